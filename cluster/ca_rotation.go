@@ -92,7 +92,9 @@ func (ca *caService) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.S
 	}
 	ca.peers.tls.SetPendingAuthority(a)
 	ca.cfg.Logger.Info("generated a new cluster CA", "fingerprint", a.Fingerprint())
-	return ca.proposeTrust(ctx, fsm.Trust{Version: t.Version + 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
+	return ca.proposeTrust(ctx, fsm.Trust{
+		Version: t.Version + 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw},
+	})
 }
 
 // proposeTrust proposes one step of a rotation.
@@ -130,7 +132,8 @@ func (ca *caService) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	if t.Issuer == 1 {
 		next.Authorities, next.Issuer = t.Authorities[1:], 0
 	}
-	ca.cfg.Logger.Info("advancing the CA rotation", "version", next.Version, "authorities", len(next.Authorities), "issuer", next.Issuer)
+	ca.cfg.Logger.Info("advancing the CA rotation", "version", next.Version, "authorities", len(next.Authorities),
+		"issuer", next.Issuer)
 	ca.logRetry(ca.proposeTrust(ctx, next))
 }
 
@@ -141,7 +144,9 @@ func (ca *caService) logRetry(err error) {
 }
 
 // laggingServers returns the servers that have not completed step t.
-func laggingServers(t fsm.Trust, s *peertls.State, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info) []string {
+func laggingServers(
+	t fsm.Trust, s *peertls.State, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info,
+) []string {
 	signs := s.Bundle.Issuing().Fingerprint().String()
 	var ids []string
 	for _, sv := range servers {
@@ -162,13 +167,16 @@ func (ca *caService) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 	t, s := ca.agreedTrust(), ca.peers.tls.Current()
 	st := fsm.TrustStatus{Version: s.Bundle.Version, Rotating: len(t.Authorities) > 1 || s.Bundle.Version != t.Version}
 	for i, a := range s.Bundle.Authorities {
-		st.Authorities = append(st.Authorities, fsm.AuthorityStatus{Fingerprint: a.Fingerprint().String(), Signs: i == s.Bundle.Issuer, End: a.Certificate.NotAfter})
+		st.Authorities = append(st.Authorities, fsm.AuthorityStatus{
+			Fingerprint: a.Fingerprint().String(), Signs: i == s.Bundle.Issuer, End: a.Certificate.NotAfter,
+		})
 	}
 	if st.Rotating {
 		servers := r.GetConfiguration().Configuration().Servers
 		seen := map[raft.ServerID]nodeinfo.Info{}
 		for _, sv := range servers {
-			if in, err := ca.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address)); err == nil && in.Member.ID == string(sv.ID) {
+			if in, err := ca.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address)); err == nil &&
+				in.Member.ID == string(sv.ID) {
 				seen[sv.ID] = in
 			}
 		}

@@ -31,7 +31,8 @@ type candidate struct {
 // lists reports whether the offer has the share's fingerprint at the share's position.
 func (c *candidate) lists(s shamir.Share) bool {
 	i := int(s.Index()) - 1
-	return c.offer.Threshold > 0 && i >= 0 && i < len(c.offer.Fingerprints) && c.offer.Fingerprints[i] == s.Fingerprint()
+	return c.offer.Threshold > 0 && i >= 0 && i < len(c.offer.Fingerprints) &&
+		c.offer.Fingerprints[i] == s.Fingerprint()
 }
 
 // candidateList holds the clusters that a node has found, and the unseal keys for each. Requests to
@@ -94,6 +95,12 @@ func (l *candidateList) setOffer(c *candidate, offer admissionOffer) {
 	defer l.mu.Unlock()
 	c.offer = offer
 	c.shares = slices.DeleteFunc(c.shares, func(s shamir.Share) bool { return !c.lists(s) })
+}
+
+func (l *candidateList) offerOf(c *candidate) admissionOffer {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return c.offer
 }
 
 // recentFailure returns the error of retry_join's latest answer to an offer, unless another attempt
@@ -168,7 +175,9 @@ func (l *candidateList) status() (st fsm.AdmissionStatus) {
 		if c.offer.Threshold == 0 || st.Waiting && len(c.shares) <= st.Progress {
 			continue
 		}
-		st = fsm.AdmissionStatus{Waiting: true, Shares: len(c.offer.Fingerprints), Threshold: c.offer.Threshold, Progress: len(c.shares)}
+		st = fsm.AdmissionStatus{
+			Waiting: true, Shares: len(c.offer.Fingerprints), Threshold: c.offer.Threshold, Progress: len(c.shares),
+		}
 		if st.Progress > 0 {
 			st.Nonce = c.nonce
 		}

@@ -35,10 +35,11 @@ func (rr *raftRunner) verifyClusterID() {
 // compareClusterID reports whether the state is initialized. It returns an error if the state
 // belongs to a different cluster than the data directory.
 func (rr *raftRunner) compareClusterID() (known bool, err error) {
-	var of fsm.Identity
-	rr.replica.View(func(m *fsm.Machine) { of = m.Identity() })
+	var of fsm.ClusterIdentity
+	rr.replica.View(func(m *fsm.Machine) { of = m.ClusterIdentity() })
 	if own := rr.identity.clusterID(); of.ClusterID != "" && of.ClusterID != own {
-		return true, fmt.Errorf("the log in %s belongs to cluster %s, but the data directory belongs to cluster %s", rr.cfg.DataDir, of.ClusterID, own)
+		return true, fmt.Errorf("the log in %s belongs to cluster %s, but the data directory belongs to cluster %s",
+			rr.cfg.DataDir, of.ClusterID, own)
 	}
 	return of.ClusterID != "", nil
 }

@@ -37,9 +37,11 @@ const recoveryTermIncrement = 1_000_000
 // recoverCluster makes the servers in peers.json the Raft configuration, if the file exists. It
 // deletes the file last, so a crash repeats the recovery. The caller holds the identity lock, and
 // Raft is not running yet.
-func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport) error {
+func (rc *recovery) recoverCluster(
+	c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport,
+) error {
 	file := peersFile(rc.cfg.DataDir)
-	b, err := os.ReadFile(file)
+	b, err := rc.readPeersFile()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -60,7 +62,8 @@ func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps r
 	rc.cfg.Logger.Warn("recovering the Raft configuration from peers.json", "file", file, "servers", to.Servers)
 	// The node's own replica later starts from the snapshot that this temporary one writes.
 	scratch := replica.New(replica.Config{
-		Logger: rc.cfg.Logger, DataDir: rc.cfg.DataDir, Closing: rc.tasks.Done(), Spawn: func(func()) bool { return false },
+		Logger: rc.cfg.Logger, DataDir: rc.cfg.DataDir, Closing: rc.tasks.Done(),
+		Spawn: func(func()) bool { return false },
 	})
 	if err := raft.RecoverCluster(c, scratch, truncatedLog{store, last}, store, snaps, trans, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
@@ -69,9 +72,12 @@ func (rc *recovery) recoverCluster(c *raft.Config, store *raftlog.Store, snaps r
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {
-		return fmt.Errorf("the cluster was recovered, but peers.json could not be deleted: delete it, or every start repeats the recovery: %w", err)
+		return fmt.Errorf("the cluster was recovered, but peers.json could not be deleted: delete it, "+
+			"or every start repeats the recovery: %w", err)
 	}
-	rc.cfg.Logger.Warn("recovered the Raft configuration and deleted peers.json. Former members that it did not list must rejoin with an empty data directory", "file", file, "servers", to.Servers)
+	rc.cfg.Logger.Warn("recovered the Raft configuration and deleted peers.json. "+
+		"Former members that it did not list must rejoin with an empty data directory", "file", file,
+		"servers", to.Servers)
 	return nil
 }
 
@@ -121,7 +127,9 @@ func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) err
 	if err == nil {
 		err = store.SetUint64([]byte("CurrentTerm"), term+recoveryTermIncrement)
 	}
-	others := slices.ContainsFunc(to.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID() })
+	others := slices.ContainsFunc(to.Servers, func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID()
+	})
 	if err != nil || others || rc.identity.current.JoinIndex == 0 {
 		return err
 	}
@@ -135,7 +143,8 @@ func (rc *recovery) advanceTerm(store *raftlog.Store, to raft.Configuration) err
 }
 
 // peersFormatHint describes the file format in error messages.
-const peersFormatHint = `The file has every server that is to be a member: [{"id": "NODE_ID", "address": "HOST:PORT", "non_voter": false}, …]`
+const peersFormatHint = `The file has every server that is to be a member: [{"id": "NODE_ID", "address": ` +
+	`"HOST:PORT", "non_voter": false}, …]`
 
 // checkOwnAddress refuses a list that gives this node a port other than its cluster port, such as
 // the API port. Peers could not reach it. Hosts are not compared, because a host can have several
@@ -147,7 +156,8 @@ func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
 	}
 	for _, s := range servers {
 		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == rc.raft.ID() && p != port {
-			return fmt.Errorf("the address of this node, %s, is %s in the list, but its cluster address is %s. %s", s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
+			return fmt.Errorf("the address of this node, %s, is %s in the list, but its cluster address is %s. %s",
+				s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
 		}
 	}
 	return nil

@@ -48,7 +48,10 @@ type Config struct {
 	SealKey seal.Key
 	// Seal holds the key services that encrypt the keys in DataDir. The default has none.
 	Seal *seal.Keeper
-	Tune Tuning
+	// ConfirmedPeers is the PeersChecksum that came with the unseal keys. A node that they seal refuses
+	// any other raft/peers.json.
+	ConfirmedPeers string
+	Tune           Tuning
 	// LeaderTask, if set, runs on its own goroutine while this node leads. It must return soon
 	// after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)
@@ -141,7 +144,8 @@ func (c *Config) Validate() error {
 		c.Join.HTTP = &http.Client{Timeout: 5 * time.Second}
 	}
 	c.Tune.setDefaults()
-	c.Tune.ProbeTimeout = cmp.Or(c.Tune.ProbeTimeout, time.Duration(float64(leadership.DefaultProbeTimeout)*c.Multiplier))
+	c.Tune.ProbeTimeout = cmp.Or(c.Tune.ProbeTimeout,
+		time.Duration(float64(leadership.DefaultProbeTimeout)*c.Multiplier))
 	return c.Join.validate()
 }
 

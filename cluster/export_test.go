@@ -147,6 +147,11 @@ func (n *Node) StallDisk() (last uint64, release func()) {
 	return last, sync.OnceFunc(unblock)
 }
 
+// FailWrites makes log writes fail at once, or work again.
+func (n *Node) FailWrites(fail bool) {
+	privateField[atomic.Bool](n.raft.Store(), "entriesLost").Store(fail)
+}
+
 // LastIndex is the last index of the node's log.
 func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 

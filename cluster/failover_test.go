@@ -16,7 +16,7 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-// useRace runs clients that use limited tokens until they are refused.
+// useRace runs clients that use use-limited tokens until they are refused.
 type useRace struct {
 	granted []atomic.Int64 // per token: acknowledged uses
 	unknown []atomic.Int64 // per token: uses of which the outcome is unknown
@@ -316,7 +316,7 @@ func TestIsolatedLeader(t *testing.T) {
 	}
 }
 
-// TestStepDownUnderLoad: leadership moves repeatedly while clients use limited tokens. No request
+// TestStepDownUnderLoad: leadership moves repeatedly while clients use use-limited tokens. No request
 // fails or is applied twice. The load repeats if no transfer succeeded, as on a busy machine.
 func TestStepDownUnderLoad(t *testing.T) {
 	t.Parallel()

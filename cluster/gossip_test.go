@@ -23,7 +23,7 @@ func TestGossipIsSecret(t *testing.T) {
 	c := start(t, 2)
 	harness.Await(t, "both nodes gossip", func() bool { return c.Nodes[0].Gossips() == 2 && c.Nodes[1].Gossips() == 2 })
 	var label string
-	c.Nodes[0].View(func(m *fsm.Machine) { label = m.Identity().ClusterID })
+	c.Nodes[0].View(func(m *fsm.Machine) { label = m.ClusterIdentity().ClusterID })
 	addr := netip.MustParseAddrPort(c.Nodes[0].Addr())
 	host, p := addr.Addr().String(), int(addr.Port())
 	key := make([]byte, 32)

@@ -67,7 +67,10 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	if r == nil {
 		return nodeinfo.LogProgress{MayNotVote: true}
 	}
-	p := nodeinfo.LogProgress{Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(), Stored: ir.acks.Committed()}
+	p := nodeinfo.LogProgress{
+		Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(),
+		Stored: ir.acks.Committed(),
+	}
 	p.LastTerm = localraft.LastLogTerm(r)
 	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {
 		p.LastContact = time.Since(last)

@@ -12,6 +12,9 @@ import (
 // Init creates a cluster with this node as its only member. It fails with Invalid if the node is
 // already in a cluster, or is configured to join an existing one.
 func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
+	if n.cfg.Seal.WantsUnsealKeys() && !n.cfg.Seal.HasKey() && n.raft.Get() == nil {
+		return fsm.Errorf(fsm.Invalid, "a node with the seal %q needs unseal keys", fsm.ShamirSeal)
+	}
 	if err := n.joiner.checkNoExistingCluster(ctx); err != nil {
 		return err
 	}

@@ -118,7 +118,8 @@ const (
 
 // errAlreadyMember is the error of Join on a node that is in a cluster.
 func errAlreadyMember() error {
-	return fsm.Errorf(fsm.Invalid, "this node is already in a cluster: to join another one, stop the node, empty its data directory and start it again")
+	return fsm.Errorf(fsm.Invalid, "this node is already in a cluster: to join another one, stop the node, "+
+		"empty its data directory and start it again")
 }
 
 // joinRequest holds the parameters of a join.
@@ -161,7 +162,9 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 			return fsm.Errorf(fsm.Unavailable, "joining: %v", err)
 		}
 		if own := j.identity.clusterID(); own != "" && own != p.ClusterID {
-			return fsm.Errorf(fsm.Unavailable, "joining: %s is in cluster %s, but the data directory of this node belongs to cluster %s", req.api, p.ClusterID, own)
+			return fsm.Errorf(fsm.Unavailable,
+				"joining: %s is in cluster %s, but the data directory of this node belongs to cluster %s",
+				req.api, p.ClusterID, own)
 		}
 		found := j.candidates.add(req, p.ClusterID)
 		fresh := !req.keepCredentials && (enroll || j.peers.tls.ClusterID() != p.ClusterID)
@@ -182,7 +185,9 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 			enroll = true // the stored credentials may predate a CA rotation
 			continue
 		case errors.As(err, &refused) && req.keepCredentials:
-			return fsm.Errorf(fsm.Invalid, "joining through %s again: %v. With an empty data directory this node joins as a new member", p.Leader, err)
+			return fsm.Errorf(fsm.Invalid,
+				"joining through %s again: %v. With an empty data directory this node joins as a new member",
+				p.Leader, err)
 		case errors.As(err, &refused):
 			return fsm.Errorf(fsm.Invalid, "joining through %s: %v", p.Leader, err)
 		case !errors.Is(err, rpc.ErrNotLeader) || ctx.Err() != nil:
@@ -223,7 +228,8 @@ func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) er
 // address. It returns the leader's last index at that time.
 func (j *joiner) requestJoin(ctx context.Context, addr, cluster string, returning, nonVoter bool) (uint64, error) {
 	in := j.reporter.localInfo()
-	in.Cluster, in.Returning, in.Incarnation, in.Empty, in.NonVoter = cluster, returning, j.identity.incarnation(), j.raft.Get() == nil, in.NonVoter || nonVoter
+	in.Cluster, in.Returning, in.Incarnation, in.Empty, in.NonVoter = cluster, returning, j.identity.incarnation(),
+		j.raft.Get() == nil, in.NonVoter || nonVoter
 	arg, err := json.Marshal(in)
 	if err != nil {
 		return 0, err
@@ -280,9 +286,12 @@ func (j *joiner) hasConfiguration() bool {
 // rejoinWithoutLog joins again with an empty log.
 func (j *joiner) rejoinWithoutLog() {
 	if !j.cfg.Join.automatic() {
-		j.cfg.Logger.Error("this node has no log: it was lost or never received. Without retry_join the node cannot rejoin automatically: use `grove operator raft join`", "cluster", j.identity.current.ClusterID)
+		j.cfg.Logger.Error("this node has no log: it was lost or never received. "+
+			"Without retry_join the node cannot rejoin automatically: use `grove operator raft join`",
+			"cluster", j.identity.current.ClusterID)
 		return
 	}
-	j.cfg.Logger.Warn("this node has no log: it was lost or never received. Rejoining the cluster", "cluster", j.identity.current.ClusterID)
+	j.cfg.Logger.Warn("this node has no log: it was lost or never received. Rejoining the cluster",
+		"cluster", j.identity.current.ClusterID)
 	j.tasks.Go(j.retryJoin)
 }

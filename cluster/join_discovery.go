@@ -109,7 +109,8 @@ func (j *joiner) checkForeignCluster() error {
 		case "":
 			unsure = true
 		default:
-			other = fmt.Errorf("data directory %s belongs to cluster %s, but %s is in cluster %s", j.cfg.DataDir, j.identity.current.ClusterID, api, p.ClusterID)
+			other = fmt.Errorf("data directory %s belongs to cluster %s, but %s is in cluster %s",
+				j.cfg.DataDir, j.identity.current.ClusterID, api, p.ClusterID)
 		}
 	}
 	if unsure && other != nil {
@@ -128,10 +129,14 @@ func (j *joiner) checkNoExistingCluster(ctx context.Context) error {
 	}
 	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx)) {
 		if p.Initialized {
-			return fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node should join it. To create a separate cluster, remove the address from the configuration", api)
+			return fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node should join it. "+
+				"To create a separate cluster, remove the address from the configuration", api)
 		}
 		if p.untrusted != nil {
-			return fsm.Errorf(fsm.Invalid, "retry_join names %s, and this node cannot ask it whether there is a cluster to join: %v. Set its CA with leader_ca_cert_file, or remove the address from the configuration", api, p.untrusted)
+			return fsm.Errorf(fsm.Invalid,
+				"retry_join names %s, and this node cannot ask it whether there is a cluster to join: %v. "+
+					"Set its CA with leader_ca_cert_file, or remove the address from the configuration",
+				api, p.untrusted)
 		}
 	}
 	return nil

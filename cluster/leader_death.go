@@ -49,12 +49,17 @@ type leaderDeathReport struct {
 	Candidate bool             `json:"candidate"` // the voter may campaign
 }
 
-// run checks the leader whenever a Raft connection to this node has closed, until ctx ends.
+// run checks the leader whenever a Raft connection to this node has closed or the leader has refused a
+// call, until ctx ends. The latter finds a leader that still sends heartbeats, but serves no follower.
 // campaign starts an election unless the term has passed.
 func (w *leaderDeathWatch) run(ctx context.Context, campaign func(ctx context.Context, term uint64)) {
 	for {
 		select {
 		case <-w.peers.port.RaftConnectionClosed():
+		case addr := <-w.peers.rpc.Refused():
+			if !w.isLeader(addr) {
+				continue
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -65,12 +70,21 @@ func (w *leaderDeathWatch) run(ctx context.Context, campaign func(ctx context.Co
 				break
 			}
 			if own.Term != 0 && own.Candidate && w.isSuccessor(ctx, own) {
-				w.log.Warn("the leader's process has ended: starting an election", "term", own.Term)
+				w.log.Warn("the leader refuses connections: starting an election", "term", own.Term)
 				campaign(ctx, own.Term)
 				break
 			}
 		}
 	}
+}
+
+func (w *leaderDeathWatch) isLeader(addr string) bool {
+	r := w.raft.Get()
+	if r == nil {
+		return false
+	}
+	leader, _ := r.LeaderWithID()
+	return string(leader) == addr
 }
 
 // probeLeader tries to connect to the leader, unless this node leads or knows none.
@@ -93,7 +107,8 @@ func (w *leaderDeathWatch) probeLeader() (report leaderDeathReport, answers bool
 	}
 	self, _ := localraft.FindServer(r, raft.ServerID(w.raft.ID()))
 	end := raftlog.Position{Term: localraft.LastLogTerm(r), Index: r.LastIndex()}
-	mayCampaign := self.ID != "" && self.Suffrage == raft.Voter && w.votes.candidacyError() == nil && w.votes.checkCandidate(end) == nil
+	mayCampaign := self.ID != "" && self.Suffrage == raft.Voter && w.votes.candidacyError() == nil &&
+		w.votes.checkCandidate(end) == nil
 	return leaderDeathReport{Term: term, LogEnd: end, Candidate: mayCampaign}, false
 }
 
@@ -114,7 +129,8 @@ func (w *leaderDeathWatch) isSuccessor(ctx context.Context, own leaderDeathRepor
 	for i, s := range others {
 		asking.Go(func() {
 			// Earlier releases refuse the call, and so confirm nothing.
-			if out, err := w.peers.rpc.Call(ctx, string(s.Address), rpc.CallLeaderDied, nil); err != nil || json.Unmarshal(out, &reports[i]) != nil {
+			if out, err := w.peers.rpc.Call(ctx, string(s.Address), rpc.CallLeaderDied, nil); err != nil ||
+				json.Unmarshal(out, &reports[i]) != nil {
 				reports[i] = leaderDeathReport{}
 			}
 		})
@@ -124,7 +140,8 @@ func (w *leaderDeathWatch) isSuccessor(ctx context.Context, own leaderDeathRepor
 		if theirs.Term != own.Term {
 			continue
 		}
-		if own.LogEnd.Behind(theirs.LogEnd) || own.LogEnd == theirs.LogEnd && theirs.Candidate && string(others[i].ID) < w.raft.ID() {
+		if own.LogEnd.Behind(theirs.LogEnd) ||
+			own.LogEnd == theirs.LogEnd && theirs.Candidate && string(others[i].ID) < w.raft.ID() {
 			return false
 		}
 		need--

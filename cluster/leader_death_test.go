@@ -12,7 +12,7 @@ import (
 func startCountingCampaigns(t *testing.T) (*harness.Cluster, *atomic.Int32) {
 	campaigns := new(atomic.Int32)
 	return startWith(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
-		if strings.Contains(message, "the leader's process has ended") {
+		if strings.Contains(message, "the leader refuses connections") {
 			campaigns.Add(1)
 		}
 	}}), campaigns
@@ -53,4 +53,14 @@ func TestSilentLeaderIsReplacedAfterTheTimeout(t *testing.T) {
 	if got := campaigns.Load(); got != 0 {
 		t.Errorf("got %d elections without a timeout, want none", got)
 	}
+}
+
+func TestLeaderWhosePortRefusesIsReplaced(t *testing.T) {
+	t.Parallel()
+	c, _ := startCountingCampaigns(t)
+	leader, followers := c.Lineup()
+	h := create(c, leader, 0)
+	c.RejectAtCutLinks()
+	c.CutInbound(leader)
+	awaitTokens(t, awaitLeaderAmong(t, followers), h)
 }

@@ -45,7 +45,8 @@ func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 		return err
 	}
 	if wait := lt.raft.Scale(2*localraft.ElectionTimeout) - time.Since(lt.lastFailedTransfer); wait > 0 {
-		return rpc.RefusedError("leadership was not transferred: the last attempt failed a moment ago: wait " + wait.Round(time.Millisecond).String())
+		return rpc.RefusedError("leadership was not transferred: the last attempt failed a moment ago: wait " +
+			wait.Round(time.Millisecond).String())
 	}
 	to, err := lt.selectSuccessor(ctx)
 	if err != nil {
@@ -57,7 +58,8 @@ func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 		return err
 	}
 	begin := time.Now()
-	if err := lt.raft.WaitForFuture(r.LeadershipTransferToServer(raft.ServerID(to.Member.ID), raft.ServerAddress(to.Member.ClusterAddr))); err != nil {
+	if err := lt.raft.WaitForFuture(r.LeadershipTransferToServer(raft.ServerID(to.Member.ID),
+		raft.ServerAddress(to.Member.ClusterAddr))); err != nil {
 		resume()
 		if !lt.leaderChanged(ctx) {
 			lt.lastFailedTransfer = time.Now()
@@ -142,7 +144,8 @@ func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to n
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %s has replicated only %d of %d log entries", to.Member.ID, in.LastIndex, r.LastIndex()))
+			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: "+
+				"%s has replicated only %d of %d log entries", to.Member.ID, in.LastIndex, r.LastIndex()))
 		}
 	}
 }

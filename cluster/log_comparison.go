@@ -122,7 +122,8 @@ func (l *memberLogs) checkCandidate(end raftlog.Position, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if end.Index < l.committed {
-		return fmt.Errorf("the candidate's log ends at entry %d, but node %s has applied entry %d", end.Index, l.committedAt, l.committed)
+		return fmt.Errorf("the candidate's log ends at entry %d, but node %s has applied entry %d",
+			end.Index, l.committedAt, l.committed)
 	}
 	patient := now.Sub(l.majoritySince) < longestLogPatience*l.electionTimeout
 	for id, v := range l.voters {
@@ -131,7 +132,8 @@ func (l *memberLogs) checkCandidate(end raftlog.Position, now time.Time) error {
 		case v.end == nil:
 			return fmt.Errorf("this node has just started, and node %s has not reported its log yet", id)
 		case patient && end.Behind(*v.end):
-			return fmt.Errorf("the candidate's log ends at entry %d of term %d, but node %s is running and has entry %d of term %d",
+			return fmt.Errorf("the candidate's log ends at entry %d of term %d, "+
+				"but node %s is running and has entry %d of term %d",
 				end.Index, end.Term, id, v.end.Index, v.end.Term)
 		}
 	}
@@ -200,7 +202,8 @@ func (g *voteGuard) detectOlderCopy(r *raft.Raft, in nodeinfo.Info) {
 	}
 	// Log only if damage on disk or another member does not already explain the gap.
 	if until := g.missing.until.Load(); until == nil || until.Index < known.Index {
-		g.cfg.Logger.Error("this data directory is an older copy: the node has acknowledged more than its log holds. Never restore a copy of a data directory: empty it so that the node rejoins",
+		g.cfg.Logger.Error("this data directory is an older copy: the node has acknowledged more than its log holds. "+
+			"Never restore a copy of a data directory: empty it so that the node rejoins",
 			"directory", g.cfg.DataDir, "last_entry", end.Index, "acknowledged", known.Index, "known_by", in.Member.ID)
 	}
 	g.setMissingEntries(known)

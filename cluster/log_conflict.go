@@ -18,8 +18,10 @@ import (
 func conflictFile(dir string) string { return filepath.Join(dir, "log-conflict") }
 
 // conflictRemedy ends the messages about a conflict.
-const conflictRemedy = "Other nodes have lost acknowledged writes, as happens when an older copy of a data directory is put back, and revoked tokens may work again. " +
-	"To continue with the cluster's state, empty this node's data directory. To continue with this node's state, recover from it alone " +
+const conflictRemedy = "Other nodes have lost acknowledged writes, " +
+	"as happens when an older copy of a data directory is put back, and revoked tokens may work again. " +
+	"To continue with the cluster's state, empty this node's data directory. To continue with this node's state, " +
+	"recover from it alone " +
 	"(docs/cluster.md, \"An older copy of a data directory\")"
 
 // stopOnConflict stops the node and keeps its log.

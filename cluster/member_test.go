@@ -187,9 +187,9 @@ func TestInitGoesOn(t *testing.T) {
 	if err := n.Init(ctx, cmd); err != nil {
 		t.Fatal(err)
 	}
-	var id fsm.Identity
+	var id fsm.ClusterIdentity
 	var version uint32
-	n.View(func(m *fsm.Machine) { id, version = m.Identity(), m.ClusterVersion() })
+	n.View(func(m *fsm.Machine) { id, version = m.ClusterIdentity(), m.ClusterVersion() })
 	if version != fsm.ClusterVersion {
 		t.Errorf("the cluster is at version %d when Init returns, want %d", version, fsm.ClusterVersion)
 	}

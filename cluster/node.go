@@ -63,8 +63,10 @@ type Node struct {
 	admission *admissionService
 
 	// The seal key, and its protection on this node.
-	sealKeys      *sealKeyService
-	sealMigration *sealMigration
+	sealKeys        *sealKeyService
+	sealMigration   *sealMigration
+	shamirSeal      *shamirSeal
+	restoreUnsealer *restoreUnsealer
 
 	// Backups and checks of the state.
 	backup  *backup.Service
@@ -85,7 +87,9 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork)}
+	n := &Node{
+		cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork),
+	}
 	if err := n.loadCredentials(id); err != nil {
 		return nil, err
 	}
@@ -102,6 +106,7 @@ func Open(cfg Config) (*Node, error) {
 		l.Close()
 		return nil, err
 	}
+	n.tasks.Go(func() { n.sealMigration.checkService(n.tasks.Context()) })
 	if err := n.joiner.startOrJoin(); err != nil {
 		n.Close()
 		return nil, err
@@ -188,17 +193,38 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return err
 }
 
-// WaitIndex returns when the local machine has applied index.
+// logCheckInterval is how often a wait for an entry checks that the node can store it.
+const logCheckInterval = 500 * time.Millisecond
+
+// WaitIndex returns when the local machine has applied index. It gives up early while the node cannot
+// write its log, so that the client can turn to another node.
 func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 	if n.replica.Applied() >= index {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
-	defer cancel()
-	if err := n.replica.WaitForIndex(ctx, index); err != nil {
-		return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet (at %d): %v", index, n.replica.Applied(), err)
+	for start := time.Now(); ; {
+		step, cancel := context.WithTimeout(ctx, logCheckInterval)
+		err := n.replica.WaitForIndex(step, index)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if failure := n.failureToStore(index); failure != nil {
+			return fsm.Errorf(fsm.Unavailable, "this node could not write its log: %v", failure)
+		}
+		if ctx.Err() != nil || time.Since(start) >= rpc.RequestTimeout {
+			return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet (at %d): %v",
+				index, n.replica.Applied(), err)
+		}
 	}
-	return nil
+}
+
+// failureToStore returns the error of the disk that keeps an entry out of the local log, or nil.
+func (n *Node) failureToStore(index uint64) error {
+	if r := n.raft.Get(); r == nil || r.LastIndex() >= index {
+		return nil
+	}
+	return n.raft.Store().Failure()
 }
 
 func isFSMError(err error) bool {

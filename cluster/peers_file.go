@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -15,6 +17,31 @@ import (
 )
 
 func peersFile(dir string) string { return filepath.Join(dir, "raft", "peers.json") }
+
+// errPeersUnconfirmed refuses a list of members that anybody with access to the disk may have written.
+var errPeersUnconfirmed = errors.New("the holders of the unseal keys have not confirmed raft/peers.json: " +
+	"start the node again, and unseal it with -confirm-peers")
+
+// PeersChecksum returns the SHA-256 in hexadecimal of raft/peers.json in a data directory, or "" if the
+// file cannot be read.
+func PeersChecksum(dir string) string {
+	b, err := os.ReadFile(peersFile(dir))
+	if err != nil {
+		return ""
+	}
+	return peersChecksum(b)
+}
+
+func peersChecksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
+
+// readPeersFile returns the content of peers.json. On a sealed node it must be the confirmed one.
+func (rc *recovery) readPeersFile() ([]byte, error) {
+	b, err := os.ReadFile(peersFile(rc.cfg.DataDir))
+	if err == nil && len(rc.cfg.Seal.KeySets()) > 0 && peersChecksum(b) != rc.cfg.ConfirmedPeers {
+		return nil, errPeersUnconfirmed
+	}
+	return b, err
+}
 
 // parsePeers parses peers.json in Vault's format. The list must contain a voter and this node.
 func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) {

@@ -29,6 +29,26 @@ func TestStalledLeader(t *testing.T) {
 	create(c, stalled, 0)
 }
 
+// TestFollowerThatCannotWriteRefusesReads: the follower has a leader and gets read indexes, but can
+// never reach them.
+func TestFollowerThatCannotWriteRefusesReads(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	leader, followers := c.Lineup()
+	failing := followers[0]
+	failing.FailWrites(true)
+	h := create(c, leader, 0)
+	harness.Await(t, "a read fails with the cause", func() bool {
+		err := failing.Barrier(ctx)
+		return err != nil && strings.HasPrefix(err.Error(), "this node could not write its log")
+	})
+	failing.FailWrites(false)
+	harness.Await(t, "reads work again", func() bool { return failing.Barrier(ctx) == nil })
+	if !hasToken(failing, h) {
+		t.Error("the follower serves reads, and lacks a token")
+	}
+}
+
 // TestDisksWriteAtTheSameTime: followers have an entry while the leader still writes it; it is
 // committed, and answered, when the leader has it, too.
 func TestDisksWriteAtTheSameTime(t *testing.T) {

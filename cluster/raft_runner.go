@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -50,13 +51,16 @@ func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err erro
 // an empty one. The caller holds the identity lock.
 func (rr *raftRunner) startRaft(store *raftlog.Store) error {
 	if rr.identity.current.Bootstrapping {
-		if err := rr.peers.tls.Bootstrap(pki.Name{Cluster: rr.identity.current.ClusterID, Node: rr.identity.current.NodeID, Incarnation: rr.identity.current.Incarnation}); err != nil {
+		if err := rr.peers.tls.Bootstrap(pki.Name{
+			Cluster: rr.identity.current.ClusterID, Node: rr.identity.current.NodeID,
+			Incarnation: rr.identity.current.Incarnation,
+		}); err != nil {
 			return err
 		}
 	}
 	if store == nil {
 		var err error
-		if store, err = raftlog.OpenEmpty(rr.cfg.DataDir, rr.cfg.Logger.Named("wal")); err != nil {
+		if store, err = rr.recovery.openEmptyLog(); err != nil {
 			return err
 		}
 	}
@@ -86,9 +90,9 @@ func (rr *raftRunner) prepareDataDir() (*snapshotstore.Store, error) {
 			return nil, err
 		}
 	}
-	snaps, err := snapshotstore.Open(rr.cfg.DataDir, 2, rr.cfg.Logger)
+	snaps, err := snapshotstore.Open(rr.cfg.DataDir, 2, rr.peers.tls.DiskKey(), rr.cfg.Logger)
 	if err == nil { // the libraries create world-readable files
-		err = disk.RestrictContent(rr.cfg.DataDir)
+		err = disk.RestrictContent(rr.cfg.DataDir, dataDirEntries)
 	}
 	return snaps, err
 }
@@ -98,11 +102,13 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 	trans := rafttransport.New(rr.peers.port.StreamLayer(), rafttransport.Config{
 		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
-		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog, OnConflict: rr.stopOnConflict,
+		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog,
+		OnConflict: rr.stopOnConflict,
 	})
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{
-		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied, Closing: rr.tasks.Done(),
+		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied,
+		Closing: rr.tasks.Done(),
 		OnEntriesLost: func() {
 			rr.replica.Stop(errors.New("a write to the log failed, and raft expects its entries: restart the process"))
 		},
@@ -111,7 +117,9 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 }
 
 // newRaft bootstraps or recovers the configuration if necessary, and creates the Raft instance.
-func (rr *raftRunner) newRaft(c *raft.Config, store *raftlog.Store, snaps *snapshotstore.Store, trans rafttransport.Transport) (*raft.Raft, error) {
+func (rr *raftRunner) newRaft(
+	c *raft.Config, store *raftlog.Store, snaps *snapshotstore.Store, trans rafttransport.Transport,
+) (*raft.Raft, error) {
 	if rr.identity.current.Bootstrapping {
 		self := raft.Server{ID: c.LocalID, Address: raft.ServerAddress(rr.raft.Addr()), Suffrage: raft.Voter}
 		err := raft.BootstrapCluster(c, store, store, snaps, trans, raft.Configuration{Servers: []raft.Server{self}})
@@ -136,7 +144,28 @@ func (rr *raftRunner) newRaft(c *raft.Config, store *raftlog.Store, snaps *snaps
 		return nil, err
 	}
 	rr.tasks.Go(func() { trans.Run(rr.tasks.Context()) })
-	return raft.NewRaft(c, rr.replica, log, store, snaps, trans)
+	r, err := newRaftWithoutPanic(c, rr.replica, log, store, snaps, trans)
+	if err != nil && strings.HasSuffix(err.Error(), raft.ErrLogNotFound.Error()) { // Raft does not wrap it
+		err = fmt.Errorf("an entry of the log in %s is damaged or forged: %w. %s", raftlog.Dir(rr.cfg.DataDir), err,
+			emptyDirectoryHint)
+	}
+	return r, err
+}
+
+// newRaftWithoutPanic is raft.NewRaft, which panics if it cannot read an entry while it looks for
+// configurations.
+func newRaftWithoutPanic(
+	c *raft.Config, machine raft.FSM, log raft.LogStore, votes raft.StableStore, snaps raft.SnapshotStore,
+	trans raft.Transport,
+) (_ *raft.Raft, err error) {
+	defer func() {
+		if p := recover(); p == raft.ErrLogNotFound {
+			err = raft.ErrLogNotFound
+		} else if p != nil {
+			panic(p)
+		}
+	}()
+	return raft.NewRaft(c, machine, log, votes, snaps, trans)
 }
 
 func (rr *raftRunner) raftConfig(notify chan<- bool) *raft.Config {
@@ -192,6 +221,7 @@ func (rr *raftRunner) stopIfUnapplied(index uint64) (stopped bool) {
 	if rr.raft.Get() == nil || index <= rr.replica.Applied() {
 		return false
 	}
-	rr.replica.Stop(fmt.Errorf("entry %d of the log in %s is damaged, and was not applied yet. Start the node again: it repairs the log", index, filepath.Join(rr.cfg.DataDir, "wal")))
+	rr.replica.Stop(fmt.Errorf("entry %d of the log in %s is damaged, and was not applied yet. Start the node again: "+
+		"it repairs the log", index, filepath.Join(rr.cfg.DataDir, "wal")))
 	return true
 }

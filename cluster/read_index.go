@@ -234,7 +234,8 @@ func (ri *readIndexer) readIndexFrom(ctx context.Context, t leadership.Target, m
 	if t.Local {
 		return ri.confirmations.Get(ctx)
 	}
-	b, err := ri.peers.rpc.Call(ctx, t.Addr, rpc.CallReadIndex, binary.BigEndian.AppendUint64(nil, ri.raft.CurrentTerm()|mark))
+	b, err := ri.peers.rpc.Call(ctx, t.Addr, rpc.CallReadIndex,
+		binary.BigEndian.AppendUint64(nil, ri.raft.CurrentTerm()|mark))
 	if err != nil {
 		return 0, err
 	}

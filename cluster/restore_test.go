@@ -110,16 +110,16 @@ func TestRestoreElsewhere(t *testing.T) {
 	if _, err := b.Nodes[1].RestoreSnapshot(ctx, bytes.NewReader(file), false); !isRefusal(err, fsm.Invalid, "force") {
 		t.Fatalf("of another cluster: %v, want Invalid, and how to force it", err)
 	}
-	var before fsm.Identity
-	b.Nodes[0].View(func(m *fsm.Machine) { before = m.Identity() })
+	var before fsm.ClusterIdentity
+	b.Nodes[0].View(func(m *fsm.Machine) { before = m.ClusterIdentity() })
 	if _, err := b.Nodes[1].RestoreSnapshot(ctx, bytes.NewReader(file), true); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range b.Nodes {
 		awaitTokens(t, n, h)
 		n.View(func(m *fsm.Machine) {
-			if m.Identity().ClusterID != before.ClusterID || len(m.Membership().All()) != 3 {
-				t.Errorf("%s became %v with members %v", n.Name, m.Identity(), m.Membership().All())
+			if m.ClusterIdentity().ClusterID != before.ClusterID || len(m.Membership().All()) != 3 {
+				t.Errorf("%s became %v with members %v", n.Name, m.ClusterIdentity(), m.Membership().All())
 			}
 		})
 		if nodeDigest(t, n) != nodeDigest(t, a.Nodes[0]) {

@@ -31,7 +31,11 @@ const sealRetryInterval = 5 * time.Second
 const (
 	pendingStart   = "the node has not stored its keys under the configured seal yet"
 	pendingUpgrade = "the keys stay in clear until all servers run a release that supports seals"
-	pendingFailure = "the node failed to store its keys under the configured seal and keeps trying: its log has the cause"
+	pendingKeys    = "the node takes up the seal \"shamir\" when it gets the unseal keys with `grove operator " +
+		"unseal -migrate`"
+	pendingFiles   = "the log and the snapshots stay in clear until the node is restarted, or sealed and unsealed"
+	pendingFailure = "the node failed to store its keys under the configured seal and keeps trying: " +
+		"its log has the cause"
 )
 
 // sealMigration stores the node's credentials as its seal blocks say, once after each start. That
@@ -48,10 +52,19 @@ type sealMigration struct {
 
 // newSealMigration starts the migration of a node whose credentials are loaded.
 func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *sealMigration {
-	sm := &sealMigration{cfg: cfg, store: store, status: fsm.NodeSeal{Configured: cfg.Seal.Type(), Stored: pki.SealType(cfg.DataDir)}}
+	sm := &sealMigration{
+		cfg: cfg, store: store, status: fsm.NodeSeal{Configured: cfg.Seal.Type(), Stored: pki.SealType(cfg.DataDir)},
+	}
+	if cfg.Seal.WantsUnsealKeys() {
+		sm.status.Configured = fsm.ShamirSeal
+	}
 	switch {
 	case store.Current() == nil:
-		sm.status.Stored = sm.status.Configured // Unseal has provided the key
+		sm.status.Stored = sm.status.Configured // Unseal, InitSealed or the join provides the key
+	case cfg.Seal.WantsUnsealKeys():
+		if sm.status.Stored != fsm.ShamirSeal {
+			sm.status.Pending = pendingKeys
+		}
 	case sm.status.Stored != "":
 		sm.attempt(ctx) // the node has just needed a key service anyway
 	case sm.status.Configured != "":
@@ -63,6 +76,9 @@ func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *s
 // run completes the migration. Keys in clear stay so during a rolling upgrade, because the previous
 // release could not read the file after a rollback.
 func (sm *sealMigration) run(ctx context.Context, r *replica.Replica) {
+	if sm.cfg.Seal.WantsUnsealKeys() {
+		return // shamirSeal stores the credentials
+	}
 	for status := sm.current(); status.Pending != "" && ctx.Err() == nil; status = sm.current() {
 		var version uint32
 		r.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
@@ -84,7 +100,8 @@ func (sm *sealMigration) attempt(ctx context.Context) bool {
 	}
 	if err != nil {
 		if before.Pending != pendingFailure && ctx.Err() == nil {
-			sm.cfg.Logger.Warn("failed to store the keys under the configured seal, will retry: they stay as they were", "stored_under", sealName(before.Stored), "error", err)
+			sm.cfg.Logger.Warn("failed to store the keys under the configured seal, will retry: they stay as they were",
+				"stored_under", sealName(before.Stored), "error", err)
 		}
 		sm.setPending(pendingFailure)
 		return false
@@ -92,8 +109,24 @@ func (sm *sealMigration) attempt(ctx context.Context) bool {
 	sm.mu.Lock()
 	sm.status.Stored, sm.status.Pending = before.Configured, ""
 	sm.mu.Unlock()
-	sm.cfg.Logger.Info("stored the keys as the configuration says", "seal", sealName(before.Configured), "previous_seal", sealName(before.Stored))
+	sm.cfg.Logger.Info("stored the keys as the configuration says", "seal", sealName(before.Configured),
+		"previous_seal", sealName(before.Stored))
 	return true
+}
+
+// recordShamir records the result of storing the credentials under unseal keys.
+func (sm *sealMigration) recordShamir(err error) {
+	sm.mu.Lock()
+	defer sm.mu.Unlock()
+	switch {
+	case sm.status.Configured != fsm.ShamirSeal: // the node is leaving that seal, and run reports on that
+	case err != nil:
+		sm.status.Pending = pendingFailure
+	case sm.store.DiskKey().IsZero():
+		sm.status.Stored, sm.status.Pending = fsm.ShamirSeal, pendingFiles
+	default:
+		sm.status.Stored, sm.status.Pending = fsm.ShamirSeal, ""
+	}
 }
 
 func sealName(sealType string) string {

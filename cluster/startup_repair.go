@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/cluster/task"
@@ -28,6 +29,7 @@ type recovery struct {
 	raft     *localraft.Handle
 	identity *identityStore
 	votes    *voteGuard
+	tls      *peertls.Store
 }
 
 // openLog opens and repairs the log of a member. It returns nil if there is neither a log nor a
@@ -35,9 +37,13 @@ type recovery struct {
 // bootstrapping node may be empty.
 func (rc *recovery) openLog() (*raftlog.Store, error) {
 	dir := rc.cfg.DataDir
+	if _, err := rc.readPeersFile(); errors.Is(err, errPeersUnconfirmed) {
+		return nil, err
+	}
 	votes, err := raftlog.OpenStable(dir)
 	if _, noFile := os.Stat(peersFile(dir)); errors.Is(err, raftlog.ErrDamaged) && noFile == nil {
-		rc.cfg.Logger.Warn("raft.db is damaged. Recreating it, because a recovery with peers.json discards earlier votes", "error", err)
+		rc.cfg.Logger.Warn("raft.db is damaged. Recreating it, "+
+			"because a recovery with peers.json discards earlier votes", "error", err)
 		if err = os.Remove(filepath.Join(dir, "raft.db")); err == nil {
 			votes, err = raftlog.OpenStable(dir)
 		}
@@ -57,7 +63,12 @@ func (rc *recovery) openLog() (*raftlog.Store, error) {
 
 // repairLog deletes damaged files and opens the log after the latest readable snapshot.
 func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
-	snapshots, err := snapshotstore.Inspect(rc.cfg.DataDir, rc.cfg.Logger)
+	if err := finishRewrite(rc.cfg.DataDir); err != nil {
+		return nil, err
+	}
+	votes.SetKey(rc.requiredDiskKey())
+	votes.AcceptKey(rc.tls.DiskKey())
+	snapshots, err := snapshotstore.Inspect(rc.cfg.DataDir, rc.requiredDiskKey(), rc.cfg.Logger)
 	if err == nil {
 		err = snapshots.DiscardInterrupted(votes)
 	}
@@ -75,12 +86,13 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 		return nil, err
 	}
 	for _, err := range damage {
-		rc.cfg.Logger.Error("the data directory is damaged. Deleting the unreadable data and fetching it from the other nodes", "error", err)
+		rc.cfg.Logger.Error("the data directory is damaged. "+
+			"Deleting the unreadable data and fetching it from the other nodes", "error", err)
 	}
 	if err := snapshots.DeleteDamaged(); err != nil || empty {
 		return nil, err
 	}
-	store, err := raftlog.OpenStore(votes, found, rc.cfg.Logger.Named("wal"))
+	store, err := rc.openInspectedLog(votes, found, snapshots)
 	if err != nil {
 		return nil, err
 	}
@@ -90,17 +102,22 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 
 // checkRepairable returns an error if this node has lost data that no other node can supply: its
 // votes, or the only copy of some entries. By writing peers.json an operator accepts that loss.
-func (rc *recovery) checkRepairable(votes *raftlog.Stable, found *raftlog.Recovery, latest raft.SnapshotMeta, damage error, empty bool) error {
+func (rc *recovery) checkRepairable(
+	votes *raftlog.Stable, found *raftlog.Recovery, latest raft.SnapshotMeta, damage error, empty bool,
+) error {
 	_, err := os.Stat(peersFile(rc.cfg.DataDir))
 	switch missing := found.Missing != (raftlog.Position{}); {
 	case err == nil && missing:
-		rc.cfg.Logger.Warn("log entries are lost. Continuing without them, because peers.json requests a recovery", "last_entry", found.Last, "lost_until", found.Missing.Index)
+		rc.cfg.Logger.Warn("log entries are lost. Continuing without them, because peers.json requests a recovery",
+			"last_entry", found.Last, "lost_until", found.Missing.Index)
 		return found.GiveUpMissing()
 	case err == nil:
 		return nil
 	case missing && !rc.othersHaveLog(found, latest):
-		return fmt.Errorf("%w. No other node has the log entries from %d to %d. To continue without them, list this node in %s as the only member "+
-			"(docs/cluster.md, \"Losing the majority\")", damage, max(found.Last, latest.Index)+1, found.Missing.Index, peersFile(rc.cfg.DataDir))
+		return fmt.Errorf("%w. No other node has the log entries from %d to %d. To continue without them, "+
+			"list this node in %s as the only member "+
+			"(docs/cluster.md, \"Losing the majority\")",
+			damage, max(found.Last, latest.Index)+1, found.Missing.Index, peersFile(rc.cfg.DataDir))
 	case empty || rc.identity.isBootstrapping():
 		return nil
 	}
@@ -110,12 +127,14 @@ func (rc *recovery) checkRepairable(votes *raftlog.Stable, found *raftlog.Recove
 // othersHaveLog reports whether another voter can supply lost entries. It uses the latest readable
 // Raft configuration, or retry_join if there is none.
 func (rc *recovery) othersHaveLog(found *raftlog.Recovery, latest raft.SnapshotMeta) bool {
-	c := latest.Configuration
-	if found.Configuration != nil {
-		c = raft.DecodeConfiguration(found.Configuration.Data)
+	c, inLog := found.Members(rc.requiredDiskKey())
+	if !inLog {
+		c = latest.Configuration
 	}
 	if len(c.Servers) == 0 {
 		return rc.cfg.Join.automatic()
 	}
-	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID() })
+	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != rc.raft.ID()
+	})
 }

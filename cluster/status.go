@@ -6,13 +6,16 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 )
 
 // Status returns this node's local view of the cluster. It works without a quorum and before the
 // node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
-	st := fsm.ClusterStatus{NodeID: n.raft.ID(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge(), Seal: n.sealMigration.current()}
+	st := fsm.ClusterStatus{
+		NodeID: n.raft.ID(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge(), Seal: n.sealMigration.current(),
+	}
 	r := n.raft.Get()
 	if r == nil {
 		return st
@@ -32,7 +35,10 @@ func (n *Node) Status() fsm.ClusterStatus {
 	st.ConfigIndex = f.Index()
 	skews := n.clocks.SkewByNode(f.Configuration().Servers)
 	for _, s := range f.Configuration().Servers {
-		sv := fsm.Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == id && id != "", Skew: skews[string(s.ID)]}
+		sv := fsm.Server{
+			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter,
+			Leader: s.ID == id && id != "", Skew: skews[string(s.ID)],
+		}
 		if st.IsLeader && sv.ID != n.raft.ID() {
 			sv.LastSeen = n.members.Reports().LastSeen(sv.ID)
 		}
@@ -74,4 +80,18 @@ func (n *Node) leaderMember(id raft.ServerID, addr raft.ServerAddress) (leader f
 		leader = n.raft.Self()
 	}
 	return leader
+}
+
+// AutopilotStatus returns the leader's view of the members' health. It works on any member.
+func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
+	st, err := queryLeader[fsm.AutopilotStatus](ctx, n.leader, rpc.CallAutopilot, nil)
+	// A leader of an earlier release does not pass on the cluster versions that the servers support.
+	for i := range st.Servers {
+		if s := &st.Servers[i]; s.MaxClusterVersion == nil && s.Healthy {
+			if in, err := n.peers.info.Fetch(ctx, s.ID, s.Address); err == nil {
+				s.MaxClusterVersion = &in.ClusterVersion
+			}
+		}
+	}
+	return st, err
 }

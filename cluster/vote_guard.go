@@ -46,7 +46,8 @@ func (g *voteGuard) ineligibleReason() string {
 		return err.Error()
 	}
 	if wait := g.raft.Store().Backoff(time.Now()); wait > 0 {
-		return "it could not write its log, and does not stand for election for another " + wait.Round(time.Millisecond).String()
+		return "it could not write its log, and does not stand for election for another " +
+			wait.Round(time.Millisecond).String()
 	}
 	return ""
 }
@@ -84,7 +85,8 @@ func (g *voteGuard) checkVote() error {
 	if g.mayVote() {
 		return nil
 	}
-	return errors.New("this node does not vote: its log lacks entries that it has acknowledged, or that the cluster had when the node joined")
+	return errors.New("this node does not vote: its log lacks entries that it has acknowledged, " +
+		"or that the cluster had when the node joined")
 }
 
 // missingEntries tracks entries that this node has acknowledged and lost.
@@ -109,7 +111,8 @@ func (g *voteGuard) setMissingEntries(until raftlog.Position) {
 			break
 		}
 	}
-	g.cfg.Logger.Warn("this node has lost log entries that it had acknowledged: it neither votes nor leads until it has them again", "until", until.Index)
+	g.cfg.Logger.Warn("this node has lost log entries that it had acknowledged: "+
+		"it neither votes nor leads until it has them again", "until", until.Index)
 }
 
 // hasAcknowledgedEntries reports whether the log has everything that this node has acknowledged.

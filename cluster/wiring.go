@@ -40,7 +40,15 @@ func (n *Node) loadCredentials(id identity) (err error) {
 		CheckIncarnation: func(name pki.Name) error { return n.members.CheckIncarnation(name) },
 		MemberProof:      func(proto string) (pki.Proof, error) { return n.admission.memberProof(proto) },
 	}, peertls.Owner{NodeID: id.NodeID, ClusterID: id.ClusterID, Bootstrapping: id.Bootstrapping})
-	return err
+	if err != nil {
+		return err
+	}
+	if n.peers.tls.Current() != nil && len(n.cfg.Seal.KeySets()) > 0 {
+		if err := id.checkSealedMember(n.cfg.DataDir); err != nil {
+			return err
+		}
+	}
+	return id.checkDiskKey(n.cfg.DataDir, n.peers.tls.DiskKey())
 }
 
 // startComponents creates the components in the order of their dependencies, and then starts the
@@ -79,6 +87,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.keys.monitorSealKey)
 	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
 	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica) })
+	n.tasks.Go(func() { n.shamirSeal.run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
@@ -105,6 +114,7 @@ func (n *Node) wireLocalState(l net.Listener) {
 	self := fsm.Member{
 		ID: n.identity.current.NodeID, ClusterAddr: cmp.Or(a.Cluster, l.Addr().String()), APIAddr: a.API,
 		Version: a.Version, Hostname: a.Hostname,
+		Sealed: n.cfg.Seal.WantsUnsealKeys() || len(n.cfg.Seal.KeySets()) > 0,
 	}
 	n.raft = localraft.New(localraft.Config{Tasks: n.tasks, Self: self, Multiplier: n.cfg.Multiplier})
 	n.replica = replica.New(replica.Config{
@@ -186,8 +196,10 @@ func (n *Node) wireServices() {
 	n.ca.admission = n.admission
 	n.sealKeys = &sealKeyService{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
-		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers,
+		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers, waitIndex: n.WaitIndex,
 	}
+	n.shamirSeal = &shamirSeal{node: n}
+	n.restoreUnsealer = &restoreUnsealer{node: n}
 	n.backup = n.newBackupService()
 }
 
@@ -209,7 +221,8 @@ func (n *Node) newBackupService() *backup.Service {
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
-		AdoptKeys: func(ctx context.Context, m *fsm.Machine) error { return n.sealKeys.adoptKeys(ctx, m) },
+		AdoptKeys:    func(ctx context.Context, m *fsm.Machine) error { return n.sealKeys.adoptKeys(ctx, m) },
+		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
 	})
 }
 
@@ -229,7 +242,7 @@ func (n *Node) wireLifecycle() {
 		proposer: n.proposer, onReady: n.startLeaderLoops,
 	}
 	n.leaderDeath = &leaderDeathWatch{log: n.cfg.Logger, peers: n.peers, raft: n.raft, votes: votes}
-	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes}
+	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes, tls: n.peers.tls}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
 		identity: n.identity, recovery: rc, votes: votes, acks: acks,

@@ -18,7 +18,8 @@ func parseCIDR(s string) (netip.Prefix, error) {
 		}
 	}
 	if err != nil || !p.IsValid() {
-		return p, fmt.Errorf("error parsing address %q: Unable to convert %q to an IPv4 or IPv6 address, or a UNIX Socket", s, s)
+		return p, fmt.Errorf("error parsing address %q: Unable to convert %q to an IPv4 or IPv6 address, "+
+			"or a UNIX Socket", s, s)
 	}
 	return p, nil
 }

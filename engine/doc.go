@@ -1,5 +1,5 @@
-// Package engine defines login methods (Method) and lease engines (LeaseEngine): the parts of Grove
-// that talk to other systems.
+// Package engine defines login methods (Method) and secrets engines with leases (LeaseEngine) and
+// without (SecretsEngine): the parts of Grove that talk to other systems or compute with secrets.
 //
 // # Contract
 //
@@ -18,10 +18,11 @@
 //
 // # How to add a login method
 //
-//  1. Write engine/NAME/NAME.go with func New() engine.Method. Copy engine/userpass, or
+//  1. Write engine/internal/NAME/NAME.go with func New() engine.Method. Copy engine/userpass, or
 //     engine/approle if there are sub-paths, use counts and expiry.
-//  2. Add it to engine/registry. Routes, ACLs, parsing, LIST, sys/auth, disabling and prefix
-//     revocation need nothing else. Each path with a Schema gets a form in the web interface.
+//  2. Implement Typed and Described, and add the method to engine/registry. Routes, ACLs, parsing,
+//     LIST, sys/auth, disabling, prefix revocation and the reference need nothing else. Each path
+//     with a Schema gets a form in the web interface.
 //  3. For the token parameters of a role or user, embed TokenParams in the stored type, add
 //     TokenGroup to the Schema of the path, call Update in the write and Show in the read.
 //     DeprecatedParams has the old spellings. Implement PolicyAssigner, so that operators are
@@ -49,7 +50,7 @@
 //
 //  1. The intent is replicated: mount, path, Secret.Internal (encrypted) and a deadline.
 //  2. Secret.Make creates the resource, in 20 s at most.
-//  3. The lease is committed, unless the token died meanwhile. One use of a limited token is
+//  3. The lease is committed, unless the token died meanwhile. One use of a use-limited token is
 //     charged here.
 //  4. The client gets the answer.
 //
@@ -78,9 +79,14 @@
 //
 // # How to add an engine without leases
 //
-// Implement SecretsEngine, and list it in Engines.Leaseless of package httpapi. Any path may have
-// the operation Patch, and may list in pages with PageFields and Request.ListPage. KV is not an
-// engine of this package; package httpapi/kvapi gives the reasons.
+// As above, with func New() engine.SecretsEngine and enginetest.Notary as the example. Path tells
+// how each path is admitted: see Public, Computes and EndsCredentials. The engine may implement
+// Periodic. Any path may have the operation Patch, and may list in pages with PageFields and
+// Request.ListPage. A restore does not remove the entries below storage.KeptPrefix.
+// KV is not an engine of this package; package httpapi/kvapi gives the reasons.
+//
+// An engine that issues certificates keeps them in Request.Certificates, and not in its storage. They
+// then expire by themselves, can end with their token, and appear in searches and notices.
 //
 // # Shared decisions
 //

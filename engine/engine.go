@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -62,15 +63,56 @@ type Path struct {
 	// Name, if set, returns the canonical form of a pattern variable. Policies, audit records and
 	// the source paths of tokens use that form, so a client's spelling makes no difference.
 	Name func(rq *Request, text string) string
-	// Login paths need no token and are rate-limited per client. Their handlers return a Login.
+	// Login paths need no token and are rate-limited per client. Those of a login method return a Login.
+	// A lease engine uses one to check a credential of its own, such as a one-time password.
 	Login bool
 	// Sudo paths need the sudo capability.
 	Sudo bool
+	// Public paths need no token, and ignore one. Their handlers see the current storage, and may
+	// neither write to it nor return a Login, a Secret or a Then. Login and Sudo take precedence.
+	Public bool
+	// Computes is true if a Write usually stores nothing, as an encryption does, or a Read may store
+	// something. Its handler then sees the current storage and runs once. Unless it writes, or the
+	// caller has limited uses or a budget, the request needs no log entry.
+	Computes bool
+	// EndsCredentials is true if the path revokes something that grants access. Rate limit quotas
+	// then neither count nor refuse its requests. It has no effect on a path without a token.
+	EndsCredentials bool
+	// BodyType is the media type of a Write whose body is not JSON, such as an OCSP request. Such a
+	// body arrives base64-encoded in the field BodyField, which Fields must declare as Text.
+	BodyType string
 	// Lends is true if a Read may return a Secret, and so issue a lease.
 	Lends bool
+	// Credentials tells which operations of a login method's path give a way to log in.
+	Credentials Credentials
+	// Alias returns the alias of the user or role that the path belongs to. It may be nil.
+	Alias func(rq *Request) string
+	// Indirect returns the values that a Write sets by way of other fields, such as the names in a CSR,
+	// so that the parameter rules of policies see them. Each map holds related fields, with nil for
+	// those without such a value. It runs before the request is authorized, and may be nil.
+	Indirect func(rq *Request) []map[string]any
 	// Exists tells an update from a create for the ACL; nil: every write is an update.
 	Exists func(rq *Request) bool
 	Ops    map[Operation]Handler
+}
+
+// BodyField is the field that holds a body of the type Path.BodyType.
+const BodyField = "body"
+
+// Credentials selects the operations of a path that set or reveal a way to log in. A token cannot use
+// them for its own owner, unless a login has issued it.
+type Credentials uint8
+
+// The selections.
+const (
+	InWrites         Credentials = 0
+	InWritesAndReads Credentials = 1
+	NoCredentials    Credentials = 2
+)
+
+// GivesCredentials reports whether an operation on a login method's path sets or reveals a way to log in.
+func (p *Path) GivesCredentials(op Operation) bool {
+	return !p.Login && op != List && (p.Credentials == InWritesAndReads || p.Credentials == InWrites && op != Read)
 }
 
 // Kinds returns the fields that the path accepts.
@@ -98,11 +140,20 @@ type Request struct {
 	Locked func(alias string) bool
 	Sealer Sealer
 	Rand   io.Reader // cryptographically random
+	Memo   *Memo     // see Once; may be nil
 	// PasswordPolicy returns the named policy from sys/policies/password, or nil if there is none.
 	PasswordPolicy func(name string) (*password.Policy, error)
 	// HasLeasesBefore reports whether the mount has leases issued before a time, including those
 	// that await revocation. It scans all leases and is set only for Periodic.Due.
 	HasLeasesBefore func(before token.Instant) bool
+	// LeaseAlive reports whether a lease is alive and its token works. It sees every revocation and lock
+	// that was acknowledged before the request. It is nil outside of the requests of clients.
+	LeaseAlive func(id string) (bool, error)
+	// OldServer is that of a migration. It is nil outside of the requests of clients.
+	OldServer OldServer
+	// Certificates are those that the mount has issued. It is nil outside of the requests of clients.
+	// Only a secrets engine may change them, and not together with a Secret or a Then.
+	Certificates *Certificates
 }
 
 // Mount describes the mount that a request addresses.
@@ -126,8 +177,10 @@ type Client struct {
 	Address string // with port
 	// DisplayName is the name for which Grove vouches, such as "token-ci". It is empty for a login.
 	DisplayName string
-	TLS         *tls.ConnectionState
-	Header      func(name string) string
+	// Identity has the values for Expand. It is nil on a path without a token.
+	Identity Identity
+	TLS      *tls.ConnectionState
+	Header   func(name string) string
 	// WaitForCPU waits for a slot for CPU-heavy work such as password hashing. Slots are shared
 	// fairly among clients. On success, the caller must call leave. A nil WaitForCPU means no
 	// limit.
@@ -143,7 +196,9 @@ type Response struct {
 	Login    *Login
 	Secret   *Secret // lease engines only
 	Warnings []string
-	Status   int // 0: 200, or 204 without data
+	// Advice are warnings for a header. Unlike Warnings, they leave a 204 as it is.
+	Advice []string
+	Status int // 0: 200, or 204 without data
 	// Then runs as a separate transaction after the handler's writes are replicated, and its result
 	// replaces this response. Use it to store a value, such as a new password, before changing an
 	// external system, or to keep the writes of a refused request. If the node crashes before Then
@@ -156,6 +211,8 @@ type Response struct {
 	// Refusal is sent to the client instead of the response, but the writes are still committed.
 	// Only a second Then may set it.
 	Refusal error
+	// AfterLogin runs once the writes of a Login are committed.
+	AfterLogin func(ctx context.Context)
 	// Raw is a complete response body for a browser. It overrides Data and Keys.
 	Raw *Raw
 }
@@ -177,6 +234,12 @@ type Login struct {
 	AliasData map[string]string
 	// Groups are the user's groups at the method. They decide about the external groups of the entity.
 	Groups []string
+	// GroupSource is set by a method whose roles read Groups from different places; see
+	// identity.Claim. The login then leaves the groups from the other places alone.
+	GroupSource string
+	// SharedAlias reports that different clients, whose groups may differ, log in under Alias. The token
+	// then keeps the groups of its own login; see token.Proof.Pinned.
+	SharedAlias bool
 	// CountedAs is the lockout key, as in Denied.Alias. It defaults to Alias.
 	CountedAs string
 	// Unguessable exempts the login from the lockout. Its secret was generated, so a lockout would
@@ -194,6 +257,9 @@ type Login struct {
 	// passcodes then calls Renew, unless NotRenewable is set, to learn whether the user still exists.
 	InDirectory bool
 }
+
+// NoGroupSource is the Login.GroupSource of a role that does not ask for groups.
+const NoGroupSource = identity.NoGroupSource
 
 // RenewalTTLs are the current TTLs of the user or role that a token was issued for. Zero values
 // select the mount's settings.

@@ -18,6 +18,13 @@ func (d *Denied) Error() string { return d.Text }
 // Invalid returns a 400 error. The message should name the problem and the allowed values.
 func Invalid(format string, args ...any) error { return fsm.Errorf(fsm.Invalid, format, args...) }
 
+// ServerError is a refusal that Vault answers with a 500, on which its clients rely. Text reaches the
+// client and the audit log in clear.
+type ServerError struct{ Text string }
+
+// Error implements error.
+func (e *ServerError) Error() string { return e.Text }
+
 // ErrForbidden is the 403 error for a locked-out user or a disallowed client address.
 var ErrForbidden error = fsm.Errorf(fsm.Forbidden, "permission denied")
 

@@ -20,6 +20,8 @@ const (
 	Object  Kind = 8 // map[string]any, as it was sent: numbers are json.Number
 	// SignedSeconds is Seconds that may be negative.
 	SignedSeconds Kind = 9
+	// Batch is the kind of BatchField; see Values.Items.
+	Batch Kind = 10
 )
 
 // Fields declares the fields that a path accepts. Pattern variables are added automatically.
@@ -41,7 +43,9 @@ type Values map[string]any
 func (v Values) Has(name string) bool { _, ok := v[name]; return ok }
 
 // Set assigns the named field to *to if it was sent. T is the Go type of the field's Kind.
-func Set[V ~map[string]any, T string | int64 | bool | time.Duration | []string | map[string]string](v V, name string, to *T) {
+func Set[V ~map[string]any, T string | int64 | bool | time.Duration | []string | map[string]string](
+	v V, name string, to *T,
+) {
 	if x, ok := v[name]; ok {
 		*to, _ = x.(T)
 	}

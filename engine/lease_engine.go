@@ -18,12 +18,12 @@ import (
 // Secret.Make. Grove replicates the input for Revoke before Make runs, so the resource is revoked
 // even if the node crashes.
 type LeaseEngine interface {
-	// Paths returns the engine's paths, none of which may be a login path. It is called once, and
-	// the result must not vary.
+	// Paths returns the engine's paths. It is called once, and the result must not vary. A Login path
+	// may check a credential other than a token, but must not return a Login.
 	Paths() []Path
 	// Revoke deletes the resource of a lease. It runs on the leader, outside any client request,
-	// until ctx ends. rq provides Sealer, Rand, Now and read-only access to the mount's current
-	// storage, even if the mount has been disabled.
+	// until ctx ends. rq provides Sealer, Rand, Now and the mount's current storage, even if the
+	// mount has been disabled. Its writes are committed before the lease is removed.
 	//
 	// Revoke must be idempotent and treat a missing resource as success. It is retried until it
 	// returns nil, may run on two nodes at once, and is also called when Make created only part of
@@ -53,19 +53,13 @@ type Targeted interface {
 	Target(l *Lease) string
 }
 
-// Periodic is implemented by lease engines that have background work.
-type Periodic interface {
-	// Due performs the pending work of one mount. The leader calls it about once a second, never
-	// concurrently for one mount. As with a Handler, its writes are replicated before Response.Then
-	// runs; the rest of the response is ignored. The chain of Then handlers must end when no work
-	// remains.
-	Due(ctx context.Context, rq *Request) (*Response, error)
-}
-
 // Secret describes a lease to issue and its external resource.
 type Secret struct {
 	// TTL and MaxTTL are the requested TTLs. The mount's TTLs supply the defaults and the limit.
 	TTL, MaxTTL time.Duration
+	// Name, if set, is the last segment of the lease's ID, which follows the path of the request. It
+	// must be random. An engine sets it to know the ID in advance; see Request.LeaseAlive.
+	Name string
 	// NotRenewable forbids renewal of the lease.
 	NotRenewable bool
 	// Internal identifies the resource to Revoke and Renew. It is encoded as JSON of at most
@@ -122,7 +116,8 @@ func LeaseContext(id string) []byte { return []byte("lease " + id) }
 // OpenLease decrypts a stored lease and returns the engine's view of it.
 func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 	l := &Lease{
-		ID: row.ID, Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued, Expires: row.Expires, TTL: row.TTL,
+		ID: row.ID, Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued, Expires: row.Expires,
+		TTL:     row.TTL,
 		Attempt: int(row.Revocation.Attempts) + 1,
 	}
 	if len(row.Data) == 0 {

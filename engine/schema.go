@@ -12,8 +12,10 @@ type Schema struct {
 	Help     string `json:"help"`
 	Deletion string `json:"deletion,omitempty"` // the consequences of a deletion
 	// Replaces is true if a write resets all fields that it omits.
-	Replaces bool    `json:"replaces,omitempty"`
-	Groups   []Group `json:"groups,omitempty"`
+	Replaces bool `json:"replaces,omitempty"`
+	// Echoes is true if the response to a write only repeats the object.
+	Echoes bool    `json:"echoes,omitempty"`
+	Groups []Group `json:"groups,omitempty"`
 	// Selector names the Text field that selects one of Variants.
 	Selector string    `json:"selector,omitempty"`
 	Variants []Variant `json:"variants,omitempty"`
@@ -150,7 +152,7 @@ func (g Group) Within(parent string, kind Kind) Group {
 
 var kindNames = []string{
 	Text: "text", Integer: "integer", Boolean: "boolean", Seconds: "seconds", Strings: "strings",
-	Array: "array", Pairs: "pairs", Object: "object", SignedSeconds: "signed_seconds",
+	Array: "array", Pairs: "pairs", Object: "object", SignedSeconds: "signed_seconds", Batch: "batch",
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -1,6 +1,9 @@
 package engine
 
-import "math"
+import (
+	"context"
+	"math"
+)
 
 // SecretsEngine is a secrets engine without leases: it only serves its paths. One value serves all
 // mounts of its type and is safe for concurrent use.
@@ -8,6 +11,15 @@ type SecretsEngine interface {
 	// Paths returns the engine's paths, none of which may be a login path or return a Secret. It is
 	// called once, and the result must not vary.
 	Paths() []Path
+}
+
+// Periodic is implemented by secrets engines, with or without leases, that have background work.
+type Periodic interface {
+	// Due performs the pending work of one mount. The leader calls it about once a second, never
+	// concurrently for one mount. As with a Handler, its writes are replicated before Response.Then
+	// runs; the rest of the response is ignored. The chain of Then handlers must end when no work
+	// remains.
+	Due(ctx context.Context, rq *Request) (*Response, error)
 }
 
 // PageFields are the fields of a list in pages; see Request.ListPage.

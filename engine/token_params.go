@@ -80,7 +80,8 @@ func (p *TokenParams) updateTypeAndUses(v Values) error {
 		case "service", "batch", "default-service", "default-batch":
 			p.Type = strings.TrimPrefix(t, "default-") // only mounts have default types
 		default:
-			return Invalid("invalid 'token_type' value %q: default, service, batch, default-service and default-batch are allowed", t)
+			return Invalid("invalid 'token_type' value %q: default, service, batch, "+
+				"default-service and default-batch are allowed", t)
 		}
 	}
 	if v.Has("token_num_uses") {
@@ -93,7 +94,8 @@ func (p *TokenParams) updateTypeAndUses(v Values) error {
 	case p.Type == "batch" && p.Period != 0:
 		return Invalid("'token_type' cannot be 'batch' or 'default_batch' when set to generate periodic tokens")
 	case p.Type == "batch" && p.NumUses != 0:
-		return Invalid("'token_type' cannot be 'batch' or 'default_batch' when set to generate tokens with limited use count")
+		return Invalid(
+			"'token_type' cannot be 'batch' or 'default_batch' when set to generate tokens with limited use count")
 	}
 	return p.CheckTTLs("'token_ttl' cannot be greater than 'token_max_ttl'")
 }
@@ -126,9 +128,12 @@ func (p *TokenParams) Show(data map[string]any) {
 		meta = map[string]string{}
 	}
 	maps.Copy(data, map[string]any{
-		"token_policies": OrEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL), "token_explicit_max_ttl": Whole(p.ExplicitMax),
-		"token_period": Whole(p.Period), "token_num_uses": p.NumUses, "token_bound_cidrs": OrEmpty(p.BoundCIDRs), "token_no_default_policy": p.NoDefault,
-		"token_type": kind, "alias_metadata": meta,
+		"token_policies": OrEmpty(p.Policies), "token_ttl": Whole(p.TTL), "token_max_ttl": Whole(p.MaxTTL),
+		"token_explicit_max_ttl": Whole(p.ExplicitMax),
+		"token_period":           Whole(p.Period), "token_num_uses": p.NumUses,
+		"token_bound_cidrs":       OrEmpty(p.BoundCIDRs),
+		"token_no_default_policy": p.NoDefault,
+		"token_type":              kind, "alias_metadata": meta,
 	})
 }
 
@@ -161,7 +166,10 @@ type DeprecatedParams struct {
 }
 
 // deprecatedFields are the request fields of DeprecatedParams.
-var deprecatedFields = Fields{"policies": Strings, "ttl": Seconds, "max_ttl": Seconds, "period": Seconds, "bound_cidrs": Strings, "num_uses": Integer}
+var deprecatedFields = Fields{
+	"policies": Strings, "ttl": Seconds, "max_ttl": Seconds, "period": Seconds, "bound_cidrs": Strings,
+	"num_uses": Integer,
+}
 
 // Only returns the subset of f with the given names.
 func (f Fields) Only(names ...string) Fields {
@@ -187,7 +195,9 @@ func (o *DeprecatedParams) Update(v Values, p *TokenParams) error {
 		o.BoundCIDRs, p.BoundCIDRs = cidrs, cidrs
 	}
 	// order: the fields are independent
-	for name, to := range map[string][2]*time.Duration{"ttl": {&o.TTL, &p.TTL}, "max_ttl": {&o.MaxTTL, &p.MaxTTL}, "period": {&o.Period, &p.Period}} {
+	for name, to := range map[string][2]*time.Duration{
+		"ttl": {&o.TTL, &p.TTL}, "max_ttl": {&o.MaxTTL, &p.MaxTTL}, "period": {&o.Period, &p.Period},
+	} {
 		if useDeprecated(v, name, to[0], to[1]) {
 			*to[0], *to[1] = v.Seconds(name), v.Seconds(name)
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
@@ -12,6 +13,12 @@ import (
 
 // AdoptionVersion is the cluster version from which tokens of an old server can be adopted.
 const AdoptionVersion = 5
+
+// MigrationVersion is the cluster version from which a migration copies objects exactly:
+// ImportSecret exists, ImportLogin accepts a disabled entity, AdoptionConfig has more fields, an
+// alias may get a new ID, and a mount may have managed keys, a listed type or an accessor with
+// identity.AnyCaseSuffix.
+const MigrationVersion = 7
 
 // MaxAdoptions is the number of accessors that the state remembers. Then adoption stops.
 const MaxAdoptions = 1 << 22
@@ -29,6 +36,11 @@ type AdoptionConfig struct {
 	SealedToken   string        `cbor:"3,keyasint,omitempty"` // for the old server
 	Until         token.Instant `cbor:"4,keyasint,omitempty"`
 	CheckInterval time.Duration `cbor:"5,keyasint,omitempty"`
+
+	// Since MigrationVersion.
+	Namespace  string `cbor:"6,keyasint,omitempty"` // without slashes at its ends
+	ClientCert string `cbor:"7,keyasint,omitempty"`
+	SealedKey  string `cbor:"8,keyasint,omitempty"` // of ClientCert
 }
 
 // AdoptionStatus holds the configuration and the progress. The CBOR keys are on disk.
@@ -42,6 +54,13 @@ type AdoptionStatus struct {
 	Adopted   uint64        `cbor:"5,keyasint,omitempty"`
 	Revoked   uint64        `cbor:"6,keyasint,omitempty"` // because the old server no longer had them
 	Barred    uint64        `cbor:"7,keyasint,omitempty"` // see barTarget
+
+	// Since MigrationVersion.
+	Hold      AdoptionHold `cbor:"8,keyasint,omitzero"`
+	OwnBarred bool         `cbor:"9,keyasint,omitempty"` // see UpdateAdopted.Own
+	// ChildrenEnd is the latest deadline of an adopted token that had a parent at the old server.
+	ChildrenEnd token.Instant `cbor:"10,keyasint,omitempty"`
+	Detached    bool          `cbor:"11,keyasint,omitempty"` // see ConfigureAdoption.Detach
 }
 
 // Adoption is an accessor of the old server that is never adopted again. The accessor is the key,
@@ -49,15 +68,24 @@ type AdoptionStatus struct {
 type Adoption struct {
 	Accessor token.Accessor `cbor:"1,keyasint"`
 	// Deadline is the last known one at the old server. It is 0 if the token was never adopted.
+	// For the key of a cutoff, it is the time of that cutoff.
 	Deadline token.Instant `cbor:"2,keyasint,omitempty"`
+
+	// Since MigrationVersion. ChildIssued is the AdoptToken.IssueTime of a token with a parent at the old
+	// server. Creates reports that its policies may have allowed children at the time of its adoption.
+	ChildIssued token.Instant `cbor:"3,keyasint,omitempty"`
+	Creates     bool          `cbor:"4,keyasint,omitempty"`
 }
 
 // Adoptions is the memory of a migration. A copy is immutable.
 type Adoptions struct {
 	AdoptionStatus
 	deadlines ordered.Map[token.Instant] // by accessor
+	lineages  ordered.Map[lineage]       // by accessor, unless it is zero
 	// revocations holds those by path and filter, which also apply to tokens that are not adopted yet.
 	revocations recentRevocations
+	holders     ordered.Map[recentRevocations] // those of holders, by entity
+	owed        ordered.Map[OwedRevocation]    // by key; the weight is the length of Sealed
 }
 
 // Adoptions returns the state of the adoption of tokens.
@@ -69,33 +97,57 @@ func (a Adoptions) Configured() bool { return a.Config.Address != "" }
 // Active reports whether tokens are adopted at now.
 func (a Adoptions) Active(now token.Instant) bool { return now < a.Config.Until }
 
+// HasAttachedChildren reports whether adopted tokens may live at now that must not outlive their
+// parents at the old server.
+func (a Adoptions) HasAttachedChildren(now token.Instant) bool {
+	return !a.Detached && now < a.ChildrenEnd
+}
+
+// IsAttached reports whether an adopted token must not outlive its parent at the old server.
+func (a Adoptions) IsAttached(accessor token.Accessor) bool {
+	return !a.Detached && a.lineages.At(string(accessor)).childIssued != 0
+}
+
 // Has reports whether the token with that accessor was adopted or is barred.
 func (a Adoptions) Has(accessor token.Accessor) bool {
 	_, ok := a.deadlines.Get(string(accessor))
 	return ok
 }
 
+// Bars reports whether the token with that hash was revoked before its adoption.
+func (a Adoptions) Bars(h token.Hash) bool { return a.Has(hashAsAccessor(h)) }
+
 // All yields the remembered accessors in their order, those of dead tokens included.
 func (a Adoptions) All(yield func(Adoption) bool) {
 	a.deadlines.All(func(accessor string, deadline token.Instant) bool {
-		return yield(Adoption{token.Accessor(accessor), deadline})
+		l := a.lineages.At(accessor)
+		return yield(Adoption{token.Accessor(accessor), deadline, l.childIssued, l.creates})
 	})
 }
 
-func (a *Adoptions) put(e Adoption) { a.deadlines = a.deadlines.Put(string(e.Accessor), e.Deadline, 0) }
+// put keeps the lineage of an accessor if e has none.
+func (a *Adoptions) put(e Adoption) {
+	a.deadlines = a.deadlines.Put(string(e.Accessor), e.Deadline, 0)
+	if l := (lineage{e.ChildIssued, e.Creates}); l != (lineage{}) {
+		a.lineages = a.lineages.Put(string(e.Accessor), l, 0)
+	}
+	if a.lineages.At(string(e.Accessor)).childIssued != 0 {
+		a.ChildrenEnd = max(a.ChildrenEnd, e.Deadline)
+	}
+}
 
 // barTarget remembers the revocation of a token that the cluster does not have, also after the end
 // of the adoption, which may be started again. Too many of them bar all tokens that were issued until
 // now.
-func (a *Adoptions) barTarget(t Target, now token.Instant) {
-	key := t.Accessor
+func (m *Machine) barTarget(t Target) {
+	a, key := &m.adoptions, t.Accessor
 	if !t.Token.IsZero() {
 		key = hashAsAccessor(t.Token)
 	}
 	switch {
 	case !a.Configured() || key == "" || len(key) > maxAccessor || a.Has(key):
 	case a.Barred >= maxBarred:
-		a.Floor = now
+		m.raiseFloor()
 	default:
 		a.put(Adoption{Accessor: key})
 		a.Barred++
@@ -107,22 +159,31 @@ func hashAsAccessor(h token.Hash) token.Accessor { return token.Accessor("#" + h
 
 // barMatching remembers a revocation by path or filter, also after the end of the adoption, which
 // may be started again. Too many of them bar all tokens that were issued until now.
-func (a *Adoptions) barMatching(r RecentRevocation, now token.Instant) {
+func (m *Machine) barMatching(r RecentRevocation) {
+	a := &m.adoptions
 	if !a.Configured() {
 		return
 	}
-	r.At = now
+	r.BarsOnly = m.holdsAdoption() && !a.Active(m.meta.at)
+	if r.At = m.meta.at; r.bounded != nil || isAtOrBelow(r.Prefix, "auth") {
+		if m.requireSweep(); m.holdsAdoption() && a.Active(r.At) {
+			a.Hold.UnsweptParents = true
+			a.Hold.suspect(AllChildren)
+		}
+	}
 	if a.revocations = append(a.revocations, r); a.revocations.tooMany() {
-		a.Floor, a.revocations = now, nil
+		a.revocations = nil
+		m.raiseFloor()
 	}
 }
 
 // limitRenewal keeps an adopted token within its deadline at the old server, whose maxima are not
 // visible. After the adoption, a periodic token of the token store is free: it has no other maximum,
-// and its holder cannot log in.
+// and its holder cannot log in. An attached one is not, because Grove would miss the end of its parent.
 func (a *Adoptions) limitRenewal(rec *token.Record, t *TTLRules, now token.Instant) {
 	deadline := a.deadlines.At(string(rec.Accessor))
-	if deadline == 0 || !a.Active(now) && t.Period > 0 && isAtOrBelow(rec.Path, "auth/token") {
+	if deadline == 0 ||
+		!a.Active(now) && t.Period > 0 && isAtOrBelow(rec.Path, "auth/token") && !a.IsAttached(rec.Accessor) {
 		return
 	}
 	t.Max = max(deadline.Sub(rec.Created), 1)
@@ -130,7 +191,7 @@ func (a *Adoptions) limitRenewal(rec *token.Record, t *TTLRules, now token.Insta
 }
 
 func (a *Adoptions) check(*Machine) error {
-	if !a.Configured() && (a.deadlines.Len() > 0 || len(a.revocations) > 0) {
+	if !a.Configured() && (a.deadlines.Len() > 0 || len(a.revocations) > 0 || a.owed.Len()+a.holders.Len() > 0) {
 		return errors.New("tokens are adopted or barred without an old server")
 	}
 	return nil
@@ -144,7 +205,7 @@ func (a *Adoptions) merge(mg *restoreMerge) {
 		*a = present
 		a.revocations = a.revocations[:len(a.revocations):len(a.revocations)]
 		for e := range saved.All {
-			if !a.Has(e.Accessor) {
+			if !a.Has(e.Accessor) && !isWindowKey(e.Accessor) { // a present window or the floor covers a saved one
 				a.put(e)
 			}
 		}
@@ -154,11 +215,14 @@ func (a *Adoptions) merge(mg *restoreMerge) {
 	}
 	if a.Configured() {
 		a.Floor, a.revocations = mg.restored.meta.at, nil
+		a.Hold.Incomplete = mg.restored.meta.supports(MigrationVersion) || mg.present.meta.supports(MigrationVersion)
 	}
 }
 
 func (a *Adoptions) memory() []memoryCount {
-	return []memoryCount{{"adoptions", func() int { return a.deadlines.Len() * adoptionBytes }}}
+	return []memoryCount{{"adoptions", func() int {
+		return (a.deadlines.Len()+a.lineages.Len()+2*a.owed.Len())*adoptionBytes + a.owed.Weight() + a.holders.Weight()
+	}}}
 }
 
 // The kinds of the snapshot rows of a migration.
@@ -166,13 +230,18 @@ const (
 	RowAdoptionStatus     RowKind = 130
 	RowAdoption           RowKind = 131
 	RowAdoptionRevocation RowKind = 132
+	RowOwedRevocation     RowKind = 133
 )
 
 func (a *Adoptions) rowTypes(*Restorer) []rowType {
 	return []rowType{
-		{RowAdoptionStatus, "adoption_status", decoding(func(s AdoptionStatus) error { a.AdoptionStatus = s; return nil })},
+		{
+			RowAdoptionStatus, "adoption_status",
+			decoding(func(s AdoptionStatus) error { a.AdoptionStatus = s; return nil }),
+		},
 		{RowAdoption, "adoptions", decoding(a.restore)},
-		{RowAdoptionRevocation, "adoption_revocations", decoding(a.revocations.restore)},
+		{RowAdoptionRevocation, "adoption_revocations", decoding(a.restoreRevocation)},
+		{RowOwedRevocation, "owed_revocations", decoding(a.restoreOwed)},
 	}
 }
 
@@ -184,6 +253,14 @@ func (a *Adoptions) restore(e Adoption) error {
 	return nil
 }
 
+func (a *Adoptions) restoreOwed(o OwedRevocation) error {
+	if _, ok := a.owed.Get(string(o.Key)); ok {
+		return fmt.Errorf("duplicate owed revocation %q", o.Key)
+	}
+	a.owed = a.owed.Put(string(o.Key), o, len(o.Sealed))
+	return nil
+}
+
 func (a *Adoptions) freeze(*Machine) frozenArea { return *a }
 func (Adoptions) portable() frozenArea          { return nil }
 
@@ -191,6 +268,7 @@ func (a Adoptions) rows() []rowSet {
 	return []rowSet{
 		rowIf(a.Configured(), RowAdoptionStatus, a.AdoptionStatus),
 		rowsFrom(RowAdoption, a.All),
-		rowsOf(RowAdoptionRevocation, a.revocations),
+		rowsOf(RowAdoptionRevocation, slices.Concat(a.revocations, slices.Concat(a.holders.Values()...))),
+		rowsOf(RowOwedRevocation, a.Owed()),
 	}
 }

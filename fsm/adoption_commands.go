@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -21,26 +22,47 @@ const (
 	causeOldServer = "old_server"
 )
 
+// NoAdoptionAddress stands for the old server between the first copy and the first adoption. It is
+// proposed from MigrationVersion on.
+const NoAdoptionAddress = "none"
+
 // ConfigureAdoption starts, changes or ends the adoption of tokens.
 type ConfigureAdoption struct {
 	Caller Caller         `cbor:"1,keyasint"`
 	Config AdoptionConfig `cbor:"2,keyasint"` // zero: end the adoption now
+	// ReleaseHold only ends the hold, and keeps the configuration. Since MigrationVersion.
+	ReleaseHold bool `cbor:"3,keyasint,omitempty"`
+	// Detach comes with the end, or after it. The adopted tokens may then outlive their parents at the old
+	// server, until the adoption starts again. Since MigrationVersion.
+	Detach bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (*ConfigureAdoption) Kind() Kind       { return KindConfigureAdoption }
 func (c *ConfigureAdoption) caller() Caller { return c.Caller }
 
+func (c *ConfigureAdoption) traits() traits { return traits{uncharged: c.announces()} }
+
+// announces reports whether c only starts the memory of revocations. It then replaces no configuration.
+func (c *ConfigureAdoption) announces() bool { return c.Config.Address == NoAdoptionAddress }
+
+func (*ConfigureAdoption) needs() requirement {
+	return requirement{AdoptionVersion, refusal.AdoptionUnsupported}
+}
+
 func (c *ConfigureAdoption) apply(m *Machine, x *applyContext) Result {
 	a := &m.adoptions
 	switch {
-	case m.meta.version < AdoptionVersion:
-		return refuse(Invalid, refusal.AdoptionUnsupported, AdoptionVersion)
-	case len(c.Config.Address)+len(c.Config.CACert)+len(c.Config.SealedToken) > maxAdoptionConfig:
+	case len(c.Config.Address)+len(c.Config.CACert)+len(c.Config.SealedToken)+
+		len(c.Config.Namespace)+len(c.Config.ClientCert)+len(c.Config.SealedKey) > maxAdoptionConfig:
 		return refuse(Invalid, refusal.AdoptionTooLarge)
+	case c.ReleaseHold && a.Configured():
+		a.releaseHold()
 	case c.Config.Address == "":
 		a.Config.Until = min(a.Config.Until, x.at)
+		a.Detached = a.Detached || c.Detach && a.Configured()
+	case c.announces() && a.Configured():
 	default:
-		a.Config, a.LastError = c.Config, ""
+		a.Config, a.LastError, a.Detached = c.Config, "", false
 	}
 	return Result{}
 }
@@ -51,7 +73,15 @@ type AdoptToken struct {
 	Token token.Record `cbor:"1,keyasint"`
 	// IdentityPolicies are those that the token has through its entity at the old server.
 	IdentityPolicies []string `cbor:"2,keyasint,omitempty"`
+	// Lead is the most by which the old server's clock is ahead. Since MigrationVersion.
+	Lead time.Duration `cbor:"3,keyasint,omitempty"`
+	// IssueTime is exact, and by the old server's clock. Since MigrationVersion, like HasParent.
+	IssueTime token.Instant `cbor:"4,keyasint,omitempty"`
+	HasParent bool          `cbor:"5,keyasint,omitempty"`
 }
+
+// issued returns the earliest time, by the cluster's clock, at which the token may have been issued.
+func (c *AdoptToken) issued() token.Instant { return c.Token.Created - token.Instant(c.Lead) }
 
 func (*AdoptToken) Kind() Kind             { return KindAdoptToken }
 func (*AdoptToken) growth(*Machine) growth { return ordinaryGrowth }
@@ -68,12 +98,17 @@ func (c *AdoptToken) apply(m *Machine, x *applyContext) Result {
 	if r, ok := c.check(m, &rec); !ok {
 		return r
 	}
-	ref, r := m.insertToken(&rec, 0)
+	ref, r := m.insertToken(&rec, 0, 0)
 	if r.Code != 0 {
 		return r
 	}
 	m.dedup.answers.Drop(rec.Hash) // records of an earlier token with this hash
-	m.adoptions.put(Adoption{rec.Accessor, rec.Deadline})
+	e := Adoption{Accessor: rec.Accessor, Deadline: rec.Deadline}
+	if c.HasParent {
+		e.ChildIssued = max(c.IssueTime, AllChildren)
+	}
+	e.Creates = m.holdsAdoption() && m.mayCreateTokens(slices.Concat(rec.Policies, c.IdentityPolicies))
+	m.adoptions.put(e)
 	m.adoptions.Adopted++
 	m.meta.events.addToken(EventTokenCreated, causeAdopted, m.tokens.forest.Token(ref))
 	return Result{Token: &rec}
@@ -85,11 +120,11 @@ func (c *AdoptToken) check(m *Machine, rec *token.Record) (r Result, ok bool) {
 	switch {
 	case !a.Active(now):
 		r = refuse(Forbidden, refusal.AdoptionEnded)
-	case rec.HasPolicy(policy.Root) || rec.Limited() || rec.Deadline <= now || rec.Deadline.Sub(now) > MaxLife ||
-		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "" || rec.TrackUsage:
+	case rec.HasPolicy(policy.Root) || rec.UseLimited() || rec.Deadline <= now || rec.Deadline.Sub(now) > MaxLife ||
+		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "" ||
+		rec.TrackUsage:
 		r = refuse(Forbidden, refusal.NotAdoptable)
-	case a.Has(rec.Accessor) || a.Has(hashAsAccessor(rec.Hash)) || rec.Created <= a.Floor ||
-		a.revocations.revokes(m.tokens.detach(rec, "", now), rec.Created):
+	case a.Has(rec.Accessor) || a.Bars(rec.Hash) || m.revokedBeforeAdoption(c, rec, min(c.issued(), now)):
 		r = refuse(Forbidden, refusal.AdoptionBarred)
 	case a.deadlines.Len() >= MaxAdoptions:
 		r = refuse(Forbidden, refusal.TooManyAdoptions, MaxAdoptions)
@@ -134,6 +169,22 @@ type UpdateAdopted struct {
 	// The last command of a check has either its start in Checked, or an Error.
 	Checked token.Instant `cbor:"2,keyasint,omitempty"`
 	Error   string        `cbor:"3,keyasint,omitempty"`
+
+	// Since MigrationVersion.
+	Owed    []OwedRevocation    `cbor:"4,keyasint,omitempty"`
+	Settled []SettledRevocation `cbor:"5,keyasint,omitempty"`
+	// Swept is AdoptionHold.LastUnswept from before a complete sweep.
+	Swept uint64 `cbor:"6,keyasint,omitempty"`
+	// Own bars the IDs of tokens that the cluster had before the first copy. An ID may have been chosen
+	// at both servers. OwnBarred marks the last of these commands.
+	Own       []token.Hash `cbor:"7,keyasint,omitempty"`
+	OwnBarred bool         `cbor:"8,keyasint,omitempty"`
+	// Unsent is the key of an owed revocation that a request has failed to pass on.
+	Unsent token.Accessor `cbor:"9,keyasint,omitempty"`
+	// Recheck comes with Checked.
+	Recheck Recheck `cbor:"10,keyasint,omitzero"`
+	// Survivors comes with Swept.
+	Survivors Survivors `cbor:"11,keyasint,omitzero"`
 }
 
 func (*UpdateAdopted) Kind() Kind { return KindUpdateAdopted }
@@ -143,7 +194,9 @@ func (c *UpdateAdopted) apply(m *Machine, _ *applyContext) Result {
 	switch {
 	case !a.Configured():
 		return refuse(Invalid, refusal.AdoptionEnded)
-	case len(c.Changes) > MaxAdoptionChanges || len(c.Error) > MaxAdoptionError:
+	case len(c.Changes)+len(c.Owed)+len(c.Settled)+len(c.Own)+len(c.Survivors.Holders) > MaxAdoptionChanges,
+		len(c.Error) > MaxAdoptionError,
+		slices.ContainsFunc(c.Owed, func(o OwedRevocation) bool { return len(o.Sealed) > maxOwedBytes }):
 		return refuse(Invalid, refusal.AdoptionTooLarge)
 	}
 	for _, change := range c.Changes {
@@ -152,7 +205,36 @@ func (c *UpdateAdopted) apply(m *Machine, _ *applyContext) Result {
 	if c.Checked != 0 || c.Error != "" {
 		a.Checked, a.LastError = max(a.Checked, c.Checked), c.Error
 	}
+	if m.meta.supports(MigrationVersion) {
+		c.updateBars(m)
+	}
 	return Result{}
+}
+
+func (c *UpdateAdopted) updateBars(m *Machine) {
+	a := &m.adoptions
+	for _, o := range c.Owed {
+		m.oweNow(o)
+	}
+	for _, s := range c.Settled {
+		s.apply(m)
+	}
+	a.Hold.finishSweep(c.Swept, c.Survivors, m.meta.at)
+	if c.Error != "" {
+		a.Hold.SweepFailed = a.Hold.LastUnswept
+	}
+	switch {
+	case c.Checked != 0:
+		c.Recheck.apply(&a.Hold)
+	case c.Error != "":
+		a.Hold.suspend(a.Hold.Suspects)
+	case c.Unsent != "":
+		a.Hold.suspend(a.owed.At(string(c.Unsent)).Suspects)
+	}
+	for _, h := range c.Own {
+		a.put(Adoption{Accessor: hashAsAccessor(h)})
+	}
+	a.OwnBarred = a.OwnBarred || c.OwnBarred
 }
 
 func (c AdoptionChange) apply(m *Machine) {
@@ -169,7 +251,7 @@ func (c AdoptionChange) apply(m *Machine) {
 		if rec.ExplicitMax > 0 {
 			deadline = min(deadline, rec.Created.Add(rec.ExplicitMax))
 		}
-		a.put(Adoption{c.Accessor, deadline})
+		a.put(Adoption{Accessor: c.Accessor, Deadline: deadline})
 		m.tokens.forest.Renew(ref, deadline, m.meta.at, rec.LeaseTTL)
 		m.meta.events.addToken(EventTokenRenewed, causeOldServer, m.tokens.forest.Token(ref))
 	}

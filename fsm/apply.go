@@ -65,6 +65,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 		m.tokens.forest.Reclaim(reclaimStep)
 	}
 	m.leases.table.Reclaim(m.meta.at, leaseStep)
+	m.certificates.reclaim()
 	return results, nil
 }
 
@@ -106,7 +107,7 @@ func (m *Machine) applyCommand(c Command) Result {
 	}
 	r.Index, r.At = m.meta.index, m.meta.at
 	m.meta.explain(&r)
-	if charged != nil && !m.tokens.refund(x.caller, &r) {
+	if charged != nil && !m.tokens.refund(c, x.caller, &r) {
 		r.Caller = charged
 		m.revokeIfUsedUp(x.caller, charged)
 	}
@@ -127,6 +128,16 @@ func (m *Machine) applyEffect(c Command, x *applyContext) Result {
 	if x.budget != 0 && !x.paying {
 		return m.applyAndSpend(c, x)
 	}
+	return m.applyIfSupported(c, x)
+}
+
+// applyIfSupported refuses a command below the cluster version that it needs.
+func (m *Machine) applyIfSupported(c Command, x *applyContext) Result {
+	if v, ok := c.(versioned); ok {
+		if need := v.needs(); !m.meta.supports(need.version) {
+			return refuse(Invalid, need.unsupported, need.version)
+		}
+	}
 	return c.apply(m, x)
 }
 
@@ -145,39 +156,53 @@ func (m *Machine) authorizeCaller(c Command, x *applyContext) (*token.Record, *R
 		return nil, new(refuse(Forbidden, refusal.PermissionDenied))
 	}
 	login := m.tokens.forest.Token(ref).Login()
-	if m.decisionStale(c, caller.Epoch, login, func(changed func(string) bool) bool { return m.tokens.forest.Token(ref).AnyPolicy(changed) }) && !traitsOf(c).anyEpoch {
+	if m.decisionStale(c, caller.Epoch, login, func(changed func(string) bool) bool {
+		return m.tokens.forest.Token(ref).AnyPolicy(changed)
+	}) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}
 	}
 	if m.ceilingsChanged(m.tokens.forest.Token(ref).Limits(), login, caller.Epoch) && !traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	if caller.Epoch != m.rules.epoch && m.tokens.rotations.changedSince(caller.Token, caller.Epoch) && !traitsOf(c).anyEpoch {
+	if caller.Epoch != m.rules.epoch && m.tokens.rotations.changedSince(caller.Token, caller.Epoch) &&
+		!traitsOf(c).anyEpoch {
 		return nil, &Result{Stale: true} // the caller's key may have ended
 	}
-	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) {
+	if m.readsChanged(c) || isSuspended(c, m.tokens.locksOf(ref, m.meta.at), m.identities.standing(login)) ||
+		m.tokens.isHeld(ref, m.meta.at) && !traitsOf(c).revokesOthers {
 		return nil, &Result{Stale: true}
 	}
-	x.caller, x.budget = ref, m.tokens.forest.Token(ref).Budget()
-	if !m.tokens.forest.Token(ref).Limited() || traitsOf(c).uncharged {
+	x.caller, x.budget = ref, payingBudget(m.tokens.forest.Token(ref))
+	if !m.tokens.forest.Token(ref).UseLimited() || traitsOf(c).uncharged {
 		return nil, nil
+	}
+	extra := uint32(traitsOf(c).extra)
+	if extra > 0 && m.tokens.forest.Token(ref).UsesLeft() <= extra {
+		return nil, &Result{Stale: true}
+	}
+	for range extra {
+		m.tokens.forest.Token(ref).Charge()
+		m.tokens.charges++
 	}
 	return m.tokens.chargeUse(ref), nil
 }
 
-// chargeUse consumes one use of a limited token and returns its record.
+// chargeUse consumes one use of a use-limited token and returns its record.
 func (ts *Tokens) chargeUse(ref forest.Ref) *token.Record {
 	ts.forest.Token(ref).Charge()
 	ts.charges++
 	return new(ts.forest.Record(ref))
 }
 
-// refund returns the use to the caller of an unavailable command: it was not applied, and will be
+// refund returns the uses to the caller of an unavailable command: it was not applied, and will be
 // sent again. At cluster version 0 the use is lost.
-func (ts *Tokens) refund(caller forest.Ref, r *Result) bool {
-	if ts.meta.version < 1 || !r.retryable() {
+func (ts *Tokens) refund(c Command, caller forest.Ref, r *Result) bool {
+	if !ts.meta.supports(refundVersion) || !r.retryable() {
 		return false
 	}
-	ts.forest.Token(caller).Refund()
+	for range 1 + traitsOf(c).extra {
+		ts.forest.Token(caller).Refund()
+	}
 	return true
 }
 
@@ -197,7 +222,7 @@ func (m *Machine) revokeIfUsedUp(ref forest.Ref, charged *token.Record) {
 // already waited for its scan.
 func (md *metadata) markLimit(revoked int) int {
 	switch {
-	case md.version < 3:
+	case !md.supports(markStepVersion):
 		return reclaimStep
 	case revoked > markStep:
 		return 0
@@ -205,12 +230,13 @@ func (md *metadata) markLimit(revoked int) int {
 	return markStep
 }
 
-// ReclaimPending reports whether the next log entry has clean-up work: dead tokens, their leases or
-// their idempotency records, or a recount for quotas. Tokens whose deaths are not audited wait for
-// PurgeDead and do not count.
+// ReclaimPending reports whether the next log entry has clean-up work: dead tokens, their leases,
+// certificates or idempotency records, or a recount for quotas. Tokens whose deaths are not audited
+// wait for PurgeDead and do not count.
 func (m *Machine) ReclaimPending() bool {
 	return m.tokens.forest.Pending() && !m.audit.defersPurge() || m.tokens.forest.PrefixRevocationPending() ||
-		m.tokens.forest.SetRevocations().Pending() || m.leases.table.Pending() || m.dedup.answers.Pending() || m.leaseQuotas.Recounting()
+		m.tokens.forest.SetRevocations().Pending() || m.leases.table.Pending() || m.dedup.answers.Pending() ||
+		m.certificates.table.Pending() || m.leaseQuotas.Recounting()
 }
 
 // Tick advances the machine's time and reclaims dead tokens, as every entry does. A new leader

@@ -34,6 +34,7 @@ func (m *Machine) listAreas() []area {
 		&m.mfa,
 		&m.cubbyholes,
 		&m.leases,
+		&m.certificates,
 		&m.leaseQuotas,
 		&m.sessions,
 		&m.dedup,

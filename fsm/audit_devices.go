@@ -2,18 +2,15 @@ package fsm
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/audit"
-	"github.com/tokengrove/grove/fsm/footprint"
-	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // auditState holds the audit devices and the progress of purging dead tokens.
 type auditState struct {
 	table *audit.Table // never nil
 	purge PurgeProgress
-	bytes int // auditFootprint of table
+	bytes int // the footprint of table
 }
 
 func (a *auditState) init(*Machine) { a.table = &audit.Table{} }
@@ -29,7 +26,7 @@ type PurgeProgress struct {
 // defersPurge reports whether dead tokens stay until their deaths are audited.
 func (a *auditState) defersPurge() bool { return len(a.table.Devices) > 0 && a.purge.Steps > 0 }
 
-func (a *auditState) setTable(t *audit.Table) { a.table, a.bytes = t, auditFootprint(t) }
+func (a *auditState) setTable(t *audit.Table) { a.table, a.bytes = t, t.Footprint() }
 
 // setAudit replaces the table of audit devices. All earlier authorisations become stale.
 func (m *Machine) setAudit(t *audit.Table) Result {
@@ -51,13 +48,8 @@ func (*EnableAudit) growth(*Machine) growth { return rescueGrowth }
 
 // apply makes all earlier authorisations stale: they would not be recorded at the new device.
 func (c *EnableAudit) apply(m *Machine, _ *applyContext) Result {
-	switch {
-	case len(c.Device.Path) < 2 || !strings.HasSuffix(c.Device.Path, "/") || c.Device.Type == "":
-		return refuse(Invalid, refusal.InvalidAuditDevice)
-	case m.audit.table.Overlaps(c.Device.Path):
-		return refuse(Invalid, refusal.AuditPathInUse)
-	case len(m.audit.table.Devices) >= audit.MaxDevices:
-		return refuse(Invalid, refusal.TooManyAuditDevices, len(m.audit.table.Devices), audit.MaxDevices)
+	if err := m.audit.table.CheckDevice(c.Device); err != nil {
+		return refuseFor(Invalid, err)
 	}
 	return m.setAudit(m.audit.table.With(c.Device))
 }
@@ -95,12 +87,8 @@ func (c *PutAuditHeader) caller() Caller { return c.Caller }
 func (*PutAuditHeader) growth(*Machine) growth { return rescueGrowth }
 
 func (c *PutAuditHeader) apply(m *Machine, _ *applyContext) Result {
-	_, known := m.audit.table.Header(c.Header.Name)
-	switch {
-	case c.Header.Name == "" || c.Header.Name != strings.ToLower(c.Header.Name):
-		return refuse(Invalid, refusal.InvalidAuditHeader)
-	case !known && len(m.audit.table.Headers) >= audit.MaxHeaders:
-		return refuse(Invalid, refusal.TooManyAuditHeaders, len(m.audit.table.Headers), audit.MaxHeaders)
+	if err := m.audit.table.CheckHeader(c.Header); err != nil {
+		return refuseFor(Invalid, err)
 	}
 	return m.setAudit(m.audit.table.WithHeader(c.Header))
 }
@@ -123,7 +111,7 @@ func (c *DeleteAuditHeader) apply(m *Machine, _ *applyContext) Result {
 }
 
 func (a *auditState) check(*Machine) error {
-	if n := auditFootprint(a.table); n != a.bytes {
+	if n := a.table.Footprint(); n != a.bytes {
 		return fmt.Errorf("audit devices have %d bytes, counted %d", n, a.bytes)
 	}
 	return a.table.Check()
@@ -139,22 +127,6 @@ func (a *auditState) merge(mg *restoreMerge) {
 
 func (a *auditState) memory() []memoryCount {
 	return []memoryCount{{"audit_devices", func() int { return a.bytes }}}
-}
-
-// Estimated memory of audit devices and headers without their texts.
-const (
-	deviceBytes = 256
-	headerBytes = 32
-)
-
-func auditFootprint(t *audit.Table) (n int) {
-	for _, d := range t.Devices {
-		n += deviceBytes + footprint.Texts(d.Path, d.Type, d.Description) + footprint.Map(d.Options, footprint.Texts)
-	}
-	for _, h := range t.Headers {
-		n += headerBytes + footprint.Texts(h.Name)
-	}
-	return n
 }
 
 // The kinds of the snapshot rows of auditing.

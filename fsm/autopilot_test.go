@@ -66,3 +66,26 @@ func TestAdmitNode(t *testing.T) {
 		t.Errorf("%d former incarnations are kept, want %d", got, maxFormerIncarnations)
 	}
 }
+
+func TestSuffrageLastsUntilTheRemoval(t *testing.T) {
+	b := newFixture(t)
+	demote := &PutSuffrage{Node: "n1", Suffrage: NonVoter}
+	b.mustApply(&AdmitNode{Node: Incarnation{Node: "n1", ID: "1"}})
+	b.wantRefused(Invalid, "needs cluster version", demote)
+	b.upgradeCluster()
+	b.wantRefused(Invalid, "before it has reported", &PutSuffrage{Node: "n2", Suffrage: Voter})
+	b.wantRefused(Invalid, "cannot be promoted or demoted", &PutSuffrage{Node: "n1", Suffrage: 3})
+	b.mustApply(demote)
+	b.mustApply(&AdmitNode{Node: Incarnation{Node: "n1", ID: "2"}})
+	restored := Membership{incarnations: map[string]nodeHistory{}}
+	if err := restored.restoreIncarnation(b.m.membership.incarnationRows()[0]); err != nil {
+		t.Fatal(err)
+	}
+	if got := restored.Suffrage("n1"); got != NonVoter {
+		t.Errorf("after a new data directory and a snapshot: got %d, want %d", got, NonVoter)
+	}
+	b.mustApply(&AnnounceMember{Member: Member{ID: "n1"}, Removed: true})
+	if got := b.m.Membership().Suffrage("n1"); got != 0 {
+		t.Errorf("after the removal: got %d, want 0", got)
+	}
+}

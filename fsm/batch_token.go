@@ -58,7 +58,8 @@ func EncodeBatchToken(b *BatchToken) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("encoding a batch token: %w", err)
 	case len(out) > MaxBatchBytes:
-		return nil, Errorf(Invalid, "a batch token holds at most %d bytes of policies, metadata, names and paths, this one would hold %d: use fewer, or a service token", MaxBatchBytes, len(out))
+		return nil, Errorf(Invalid, "a batch token holds at most %d bytes of policies, metadata, names and paths, "+
+			"this one would hold %d: use fewer, or a service token", MaxBatchBytes, len(out))
 	}
 	return out, nil
 }
@@ -79,7 +80,8 @@ func DecodeBatchToken(body []byte) (*BatchToken, error) {
 func (b *BatchToken) check() error {
 	switch {
 	case b.Path == "" || len(b.Path) > MaxBatchPath:
-		return Errorf(Invalid, "a batch token has a source path of 1 to %d bytes, this one has %d", MaxBatchPath, len(b.Path))
+		return Errorf(Invalid, "a batch token has a source path of 1 to %d bytes, this one has %d",
+			MaxBatchPath, len(b.Path))
 	case b.Created <= 0 || b.TTL <= 0 || b.TTL > MaxBatchTTL:
 		return Errorf(Invalid, "a batch token lives for at most %s, and not for ever", MaxBatchTTL)
 	case len(b.Parent) > maxAccessor:
@@ -100,7 +102,8 @@ func (b *BatchToken) deadline() token.Instant { return b.Created.Add(b.TTL) }
 // parent is unknown: Record.Parent only shows whether there is one.
 func (b *BatchToken) Record(h token.Hash) token.Record {
 	rec := token.Record{
-		Hash: h, Type: token.Batch, DisplayName: b.DisplayName, Meta: b.Meta, Policies: b.Policies, Path: b.Path, Role: b.Role,
+		Hash: h, Type: token.Batch, DisplayName: b.DisplayName, Meta: b.Meta, Policies: b.Policies, Path: b.Path,
+		Role:       b.Role,
 		BoundCIDRs: b.BoundCIDRs, Created: b.Created, TTL: b.TTL, Deadline: b.deadline(), Login: b.Login,
 		Settled: b.Settled, Inherited: b.Inherited, Limits: b.Limits,
 		Budget: b.Budget,

@@ -56,9 +56,9 @@ func TestKeyringAfterRestore(t *testing.T) {
 		"own, without keys":   {&keyring.Ring{}, true, 2, at},
 	} {
 		m, now := New(), New()
-		m.meta.identity.ClusterID, now.meta.identity.ClusterID = "other", "this"
+		m.meta.cluster.ClusterID, now.meta.cluster.ClusterID = "other", "this"
 		if c.same {
-			m.meta.identity.ClusterID = "this"
+			m.meta.cluster.ClusterID = "this"
 		}
 		m.keys.ring, now.keys.ring = c.snapshot, ring(2)
 		m.maintenance.lastRestore.StoreEpoch, m.meta.index = at.Restores, at.Index

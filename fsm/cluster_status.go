@@ -4,6 +4,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -132,4 +133,48 @@ func (r *CheckReport) OK() bool {
 		}
 	}
 	return len(r.Nodes) > 0
+}
+
+// NodeSeal describes how a node stores its keys. The JSON names are part of the wire format.
+type NodeSeal struct {
+	Configured string `json:"configured,omitempty"` // type of the active seal block; "" for none
+	Stored     string `json:"stored,omitempty"`     // type of the seal that encrypts the keys; "" for none
+	// Pending says why the keys are not stored as configured yet. It is "" if they are.
+	Pending string `json:"pending,omitempty"`
+	// Failure says why the last check of the key service has failed. It is "" if it has passed.
+	Failure string `json:"failure,omitempty"`
+}
+
+// SealStatus is the leader's view of the seal key and of the members' seals.
+type SealStatus struct {
+	KeyID     keyring.SealID `json:"key_id"`
+	Rotated   token.Instant  `json:"rotated"`    // 0: never
+	WrappedBy string         `json:"wrapped_by"` // type of the seal that opens snapshots; "" for none
+	Members   []MemberSeal   `json:"members"`
+}
+
+// MemberSeal is the seal of one member.
+type MemberSeal struct {
+	ID        string   `json:"id"`
+	Reachable bool     `json:"reachable"`
+	Seal      NodeSeal `json:"seal"`
+}
+
+// AdmissionStatus is a node's view of the admission of nodes. It is not part of the state.
+type AdmissionStatus struct {
+	// Waiting is true while the node is in no cluster, and has found one with unseal keys.
+	Waiting bool
+	// Restored is true while secrets of a restored snapshot wait for that snapshot's unseal keys.
+	Restored bool
+	// RekeyUnfinished is true while the new keys of a rekey unseal nodes besides the present ones.
+	RekeyUnfinished bool
+	// Shares and Threshold describe the unseal keys that the node waits for, or else those of its
+	// cluster. They are 0 if there are none.
+	Shares, Threshold int
+	// Progress is the number of keys that a waiting node holds. Nonce names that attempt.
+	Progress int
+	Nonce    string
+	// WrongKeys counts the refused unseal keys, and Admitted the nodes to which this node has
+	// issued a certificate, since the start of the process.
+	WrongKeys, Admitted uint64
 }

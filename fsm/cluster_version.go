@@ -14,37 +14,10 @@ import (
 // snapshot, only from a new cluster version on. The leader raises the version when every server
 // supports the next one. At version 0, the machine behaves exactly like the first release.
 //
-// Version 1 changes:
-//   - In a snapshot, each remembered result of a session is a row of its own. A session keeps at
-//     most MaxWindowBytes of results.
-//   - A node has at most MaxNodeSessions sessions.
-//   - The texts of a token, and those of all large tokens together, are bounded (MaxTokenBytes,
-//     MaxLargeTokens).
-//   - A command that is Unavailable does not charge its caller.
-//   - Repeating a pending prefix revocation of leases does not add another one.
-//   - No token or lease lives longer than MaxLife.
-//   - Too many revoked paths are merged at the mount that has most of them, instead of at all
-//     mounts. Locked-out users are not forgotten while other users have fewer failures.
-//   - One entry marks at most reclaimStep source paths as revoked. Later entries mark the others.
-//     The result counts only the tokens of the first ones.
-//   - One entry expires at most reclaimStep tokens.
-//   - A dead token releases its hash when a new token needs it. Dead tokens are always reclaimed in
-//     their order.
-//   - A mount may be local, and an audit device may have the option skip_test. Earlier builds know
-//     neither.
-//   - Cubbyholes reserve room for wrapped responses. In its cubbyhole, its idempotency records and
-//     its wrapped responses, a token may use at most an eighth of the remaining room each.
-//   - A root token that expires may be created without a caller.
-//   - EndLeases ends the leases of dead tokens before their deaths are audited.
+// Each change has a named constant. A command states the one that it needs in its method needs, and
+// any other code asks metadata.supports. The constants of the versions 1 to 3 follow this one.
 //
-// Version 2 adds revocation by filter, locks, the last use of tokens and expiry notices.
-//
-// Version 3 changes:
-//   - The tokens of a revocation by filter are marked in smaller steps; see markLimit.
-//   - Unwrap refuses a dead wrapping token even if a lock matches it, instead of being stale.
-//
-// Version 4 is that of release 0.3.0. Each of its changes has a named constant beside the code that
-// depends on it:
+// Version 4 is that of release 0.3.0. From here on, the constants stand beside their code:
 //   - MemoryBudgetVersion: the state has a memory budget, which DeriveMemoryBudget and
 //     PutMemoryBudget set. A full budget refuses growth, and bounds the failed logins and receipts.
 //   - DialectVersion: locks, notices and revocations may use the current filter dialect. Its locks
@@ -61,7 +34,7 @@ import (
 //   - optionsVersion in package httpapi/gatewayapi: the setting of a gateway may have the preset
 //     ingress-nginx and the options allow_preflight, allow_encoded_slash and extra_methods.
 //
-// Version 5 is that of release 0.4.0. Its changes have named constants, too:
+// Version 5 is that of release 0.4.0:
 //   - IdentityVersion: the state has entities and groups, and logins create them. A child has the
 //     entity of its parent; raising the version gives it to the existing children. Filters and
 //     gateways may use owners and groups, and Offboard and PruneEntities exist.
@@ -76,19 +49,62 @@ import (
 //   - TemplatesVersion: a policy may record that its templates are active. A change of a mount that
 //     they name makes the decisions of its tokens stale.
 //
-// Version 6 is that of release 0.5.0. It adds delegation, budgets, quotas and API keys. Each change
-// has a named constant beside its code.
-const ClusterVersion = 6
+// Version 6 is that of release 0.5.0. It adds delegation, budgets, quotas and API keys.
+//
+// Version 7 is that of release 0.6.0. It adds the table of switches, and closes ways in which a holder
+// escaped its limits.
+const ClusterVersion = 7
 
-// FilterVersion is the cluster version that commands with a token filter need.
+// The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
+// option skip_test; the proposer checks both.
+const (
+	// A node has at most MaxNodeSessions sessions, and a session at most MaxWindowBytes of results.
+	// In a snapshot, each result is a row of its own.
+	sessionBoundsVersion = 1
+	// The texts of tokens are bounded by MaxTokenBytes and MaxLargeTokens.
+	tokenBoundsVersion = 1
+	// A command that is Unavailable does not charge its caller.
+	refundVersion = 1
+	// Repeating a pending prefix revocation of leases does not add another one.
+	singleLeasePrefixVersion = 1
+	// No token or lease lives longer than MaxLife.
+	maxLifeVersion = 1
+	// Too many revoked paths are merged at the mount that has most of them, instead of at all mounts.
+	// Locked-out users are not forgotten while other users have fewer failures.
+	fairEvictionVersion = 1
+	// One entry expires at most reclaimStep tokens, and marks at most as many source paths as revoked.
+	// Later entries mark the others, whose tokens the result does not count.
+	boundedStepVersion = 1
+	// A dead token releases its hash when a new token needs it, and is reclaimed in its order.
+	hashReleaseVersion = 1
+	// Cubbyholes reserve room for wrapped responses. In its cubbyhole, its idempotency records and its
+	// wrapped responses, a token may use at most an eighth of the remaining room each.
+	fairShareVersion = 1
+	// A root token that expires may be created without a caller.
+	operatorRootVersion = 1
+	// EndLeases ends the leases of dead tokens before their deaths are audited.
+	endLeasesVersion = 1
+)
+
+// FilterVersion is the cluster version that adds revocation by filter, locks, the last use of tokens,
+// expiry notices, receipts and settings.
 const FilterVersion = 2
+
+// The changes of cluster version 3.
+const (
+	// The tokens of a revocation by filter are marked in smaller steps; see markLimit.
+	markStepVersion = 3
+	// Unwrap refuses a dead wrapping token even if a lock matches it, instead of being stale.
+	deadUnwrapVersion = 3
+)
 
 // ErrClusterVersion is wrapped if the log or a snapshot needs a newer build than this one.
 var ErrClusterVersion = errors.New("this build of Grove is too old for the cluster")
 
 func checkClusterVersion(version uint32) error {
 	if version > ClusterVersion {
-		return fmt.Errorf("%w: the cluster is at version %d, this build supports up to version %d; install the release that the other servers run", ErrClusterVersion, version, ClusterVersion)
+		return fmt.Errorf("%w: the cluster is at version %d, this build supports up to version %d; "+
+			"install the release that the other servers run", ErrClusterVersion, version, ClusterVersion)
 	}
 	return nil
 }
@@ -105,18 +121,21 @@ func (*SetClusterVersion) Kind() Kind { return KindSetClusterVersion }
 func (c *SetClusterVersion) afterDecode() error { return checkClusterVersion(c.Version) }
 
 func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
-	if m.meta.version < IdentityVersion && c.Version >= IdentityVersion {
+	if !m.meta.supports(IdentityVersion) && c.Version >= IdentityVersion {
 		m.adoptEarlierTokens()
 	}
-	m.enforceCeilingsIfNew(c.Version)
+	m.enforceSwitchesIfNew(c.Version)
 	m.meta.version = max(m.meta.version, c.Version)
 	m.tokens.startTracking()
 	return Result{}
 }
 
-// boundFromVersion returns bound from the given cluster version on, and 0 before.
-func (md *metadata) boundFromVersion(version uint32, bound int) int {
-	if md.version < version {
+// supports reports whether the cluster has reached the version that introduces a feature.
+func (md *metadata) supports(feature uint32) bool { return md.version >= feature }
+
+// fairBound returns bound from fairShareVersion on, and 0 before.
+func (md *metadata) fairBound(bound int) int {
+	if !md.supports(fairShareVersion) {
 		return 0
 	}
 	return bound

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -50,5 +51,38 @@ func TestRestoreKeepsTheClusterVersion(t *testing.T) {
 	past.MergeClusterState(b.m)
 	if v := past.ClusterVersion(); v != ClusterVersion {
 		t.Errorf("the cluster is at version %d after the restore, want %d", v, ClusterVersion)
+	}
+}
+
+// TestCommandsStateTheirVersion: a kind that the first release lacks is refused below its version.
+func TestCommandsStateTheirVersion(t *testing.T) {
+	withoutRequirement := []Kind{
+		// Only their proposers check the version.
+		KindSetClusterVersion, KindReplaceUnusedMount, KindEntityRenewal,
+		// Their refusal has further arguments, or follows other checks.
+		KindRecordUses, KindSettleTokens, KindPutSwitch, KindEntityLogin, KindClaimEntity, KindImportLogin,
+		// They act on objects that only a command with a requirement creates.
+		KindDeleteLock, KindDeleteNotice, KindRecordNotices, KindAdoptToken, KindUpdateAdopted, KindDeleteRateQuota,
+		KindSpendBudget, KindResizeBudget, KindDeleteMFAMethod, KindPutMFAEnforcement, KindDeleteMFAEnforcement,
+		KindAddMFASecret, KindDestroyMFASecret, KindUnlockMFASecret, KindVerifyMFA,
+	}
+	for _, k := range kinds() {
+		c := filled(k)
+		if put, ok := c.(*PutSchedule); ok {
+			put.Schedule.S3 = &S3Target{}
+		}
+		v, ok := c.(versioned)
+		if !ok {
+			if k > KindUnwrap && !slices.Contains(withoutRequirement, k) {
+				t.Errorf("%T has no method needs", c)
+			}
+			continue
+		}
+		m, need := New(), v.needs()
+		m.meta.version = need.version - 1
+		r := m.applyEffect(c, &applyContext{})
+		if r.Code != Invalid || r.Refusal.Reason != need.unsupported || need.version > ClusterVersion {
+			t.Errorf("%T at version %d: got %+v, want its refusal", c, m.meta.version, r)
+		}
 	}
 }

@@ -170,5 +170,6 @@ func (b *decodeBuffer) reset() {
 	clear(b.uses)
 	clear(b.renews)
 	clear(b.revokes)
-	b.commands, b.creates, b.uses, b.renews, b.revokes = b.commands[:0], b.creates[:0], b.uses[:0], b.renews[:0], b.revokes[:0]
+	b.commands, b.creates, b.uses, b.renews, b.revokes = b.commands[:0], b.creates[:0], b.uses[:0], b.renews[:0],
+		b.revokes[:0]
 }

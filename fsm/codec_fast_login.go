@@ -136,6 +136,8 @@ func writeClaim(w *cbor.Writer, k byte, c *identity.Claim) {
 	}
 	w.Texts(7, c.Policies)
 	w.Pairs(8, c.Custom)
+	w.Text(40, c.GroupSource)
+	w.Pairs(41, c.LoginCustom)
 	w.EndMap(outer)
 }
 
@@ -158,6 +160,10 @@ func readClaim(r *cbor.Reader, c *identity.Claim) {
 			c.Policies = r.Texts()
 		case 8:
 			c.Custom = r.Pairs()
+		case 40:
+			c.GroupSource = r.Text()
+		case 41:
+			c.LoginCustom = r.Pairs()
 		default:
 			r.Fail()
 		}

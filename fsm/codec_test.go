@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -70,19 +72,38 @@ func fill(v reflect.Value, n *int) {
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
+	reflect.TypeFor[RevokeOwn]():    {"Unadopted", "UsedUp"},
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
-	reflect.TypeFor[token.Login]():   {"Creators"},
+	reflect.TypeFor[token.Login]():   {"Creators", "Proof", "Issuers", "Account", "Bound"},
 	reflect.TypeFor[policy.Policy](): {"Templates"},
 	reflect.TypeFor[Schedule]():      {"S3"},
+	reflect.TypeFor[UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator"},
+	reflect.TypeFor[Member]():        {"Sealed"},
+	reflect.TypeFor[PutUnsealKeys](): {"Replaces"},
+	reflect.TypeFor[RotateSealKey](): {"Escrow", "NextEscrow"},
+	reflect.TypeFor[mount.Tuning]():  {"ManagedKeys", "ListedType"},
 
 	reflect.TypeFor[Lock]():           {"Dialect", "Descendants"},
-	reflect.TypeFor[Notice]():         {"Dialect"},
+	reflect.TypeFor[Notice]():         {"Dialect", "Certificates"},
 	reflect.TypeFor[RevokeByFilter](): {"Dialect"},
 
+	reflect.TypeFor[DeleteSecrets](): {"Extra"},
+	reflect.TypeFor[CopySecrets]():   {"Writer", "Extra"},
+
+	reflect.TypeFor[identity.AliasChange]():      {"NewID"},
+	reflect.TypeFor[identity.GroupAliasChange](): {"NewID"},
+
+	reflect.TypeFor[identity.Claim](): {"GroupSource", "LoginCustom"},
+	reflect.TypeFor[AdoptionConfig](): {"Namespace", "ClientCert", "SealedKey"},
+
+	reflect.TypeFor[ConfigureAdoption](): {"ReleaseHold", "Detach"},
+	reflect.TypeFor[AdoptToken]():        {"Lead", "IssueTime", "HasParent"},
+	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors"},
+
 	reflect.TypeFor[CreateToken](): {"Budgets"},
-	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage"},
+	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.
@@ -223,6 +244,33 @@ func TestLaterFieldBytes(t *testing.T) {
 	}{
 		{&PutPolicy{Policy: policy.Policy{Templates: &policy.Templates{AllowSlashes: true, Mounts: []string{"m"}}}}, "\x04\xa2\x01\xf5\x02\x81\x61m"},
 		{&CreateToken{Token: token.Record{Limits: "0,0,1,0,0,"}}, "\x18\x1c\x6a0,0,1,0,0,"},
+		{&PutRole{Role: role.Role{KeyActsForCreator: true}}, "\x18\x32\xf5"},
+		{&TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},
+		{&TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ListedType: "kv"}}}, "\x0e\x62kv"},
+		{&PutEntityAlias{Change: identity.AliasChange{NewID: identity.ID{7}}}, "\x09\x50\x07"},
+		{&PutGroupAlias{Change: identity.GroupAliasChange{NewID: identity.ID{7}}}, "\x08\x50\x07"},
+		{&ConfigureAdoption{Config: AdoptionConfig{Namespace: "n", ClientCert: "c", SealedKey: "k"}}, "\x06\x61n\x07\x61c\x08\x61k"},
+		{&PutUnsealKeys{Replaces: JoinHash{7}}, "\x03\x58\x20\x07"},
+		{&PutUnsealKeys{Keys: UnsealKeys{Next: UnsealKeySet{Threshold: 2, PublicKey: []byte{9}}}}, "\x06\xa2\x01\x02\x03\x41\x09"},
+		{&PutNotice{Notice: Notice{Certificates: NoticeCertificates{Subject: "s", Name: "n"}}}, "\x09\xa2\x01\x61s\x04\x61n"},
+		{&PutUnsealKeys{Keys: UnsealKeys{NextEscrow: keyring.Escrow{PublicKey: []byte{9}}}}, "\x07\xa3\x01\x41\x09"},
+		{&PutUnsealKeys{Keys: UnsealKeys{Interim: true}}, "\x08\xf5"},
+		{&PutUnsealKeys{Keys: UnsealKeys{Tag: []byte{7}, Authenticator: []byte{8}}}, "\x09\x41\x07\x0a\x41\x08"},
+		{&PutUnsealKeys{Keys: UnsealKeys{Next: UnsealKeySet{Threshold: 2, Tag: []byte{7}, Authenticator: []byte{8}}}}, "\x04\x41\x07\x05\x41\x08"},
+		{&RotateSealKey{NextEscrow: keyring.Escrow{PublicKey: []byte{9}}}, "\x06\xa3\x01\x41\x09"},
+		{&AnnounceMember{Member: Member{Sealed: true}}, "\x06\xf5"},
+		{&RevokeOwn{Unadopted: "f"}, "\x04\x61f"},
+		{&RevokeOwn{UsedUp: []token.Accessor{"a"}}, "\x05\x81\x61a"},
+		{&UpdateAdopted{Survivors: Survivors{7, []string{"e"}}}, "\x0b\xa2\x01\x07\x02\x81\x61e"},
+		{&ConfigureAdoption{ReleaseHold: true}, "\x03\xf5"},
+		{&ConfigureAdoption{Detach: true}, "\x04\xf5"},
+		{&AdoptToken{Lead: 7}, "\x03\x07"},
+		{&UpdateAdopted{Owed: []OwedRevocation{{"k", "s", "r", 7, 8}}}, "\x04\x81\xa5\x01\x61k\x02\x61s\x03\x61r\x04\x07\x05\x08"},
+		{&UpdateAdopted{Settled: []SettledRevocation{{"k", true, "r", 7, 8}}}, "\x05\x81\xa5\x01\x61k\x02\xf5\x03\x61r\x04\x07\x05\x08"},
+		{&UpdateAdopted{Unsent: "k", Recheck: Recheck{7, 8, 9}}, "\x09\x61k\x0a\xa3\x01\x07\x02\x08\x03\x09"},
+		{&AdoptToken{IssueTime: 7, HasParent: true}, "\x04\x07\x05\xf5"},
+		{&UpdateAdopted{Swept: 9, Own: []token.Hash{{7}}}, "\x06\x09\x07\x81"},
+		{&UpdateAdopted{OwnBarred: true}, "\x08\xf5"},
 		{&PutSchedule{Schedule: Schedule{S3: &S3Target{Bucket: "b"}}}, "\x01\x61b"},
 	} {
 		kind, body, err := EncodeCommand(c.command)

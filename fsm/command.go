@@ -13,7 +13,7 @@ type Command interface {
 
 // Caller is the token that a command is authorised by. In the same step as the effect, apply checks
 // that the token is alive and that nothing relevant has changed since Epoch, and charges one use of
-// a limited token. The zero Caller is the system itself (expiry, sessions, login).
+// a use-limited token. The zero Caller is the system itself (expiry, sessions, login).
 type Caller struct {
 	Token token.Hash `cbor:"1,keyasint,omitzero"`
 	Epoch uint64     `cbor:"2,keyasint,omitempty"`

@@ -131,6 +131,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindSetClusterVersion, func(*largeState) Command { return &SetClusterVersion{Version: ClusterVersion} }},
 	{KindAnnounceMember, func(*largeState) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
 	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
+	{KindPutSuffrage, func(*largeState) Command { return &PutSuffrage{"n1", NonVoter} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
 	{KindRotateToken, func(c *largeState) Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
 	{KindRevokeKey, func(c *largeState) Command { return &RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
@@ -242,6 +243,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindPutUnsealKeys, func(c *largeState) Command {
 		return &PutUnsealKeys{Caller: c.as(c.root), Keys: sampleUnsealKeys(1, MaxUnsealKeys)}
 	}},
+	{KindAdoptUnsealKeys, func(c *largeState) Command {
+		return &AdoptUnsealKeys{DataKeys: c.m.Keyring().Keys, Keys: sampleUnsealKeys(1, MaxUnsealKeys)}
+	}},
 	{KindUseJoinToken, func(*largeState) Command { return &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}} }},
 	{KindPutTrust, func(*largeState) Command { return &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{{1}}}} }},
 	{KindPutAutopilot, func(c *largeState) Command { return &PutAutopilot{Caller: c.as(c.root)} }},
@@ -274,7 +278,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindDeleteRateQuota, func(c *largeState) Command { return &DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
 	{KindConfigureQuotas, func(c *largeState) Command { return &ConfigureQuotas{Caller: c.as(c.root)} }},
 	{KindAddCeilings, func(c *largeState) Command {
-		c.m.settings.Table, _ = c.m.settings.With(setting.Entry{Key: delegationSetting})
+		c.m.setSwitch(SwitchDelegation, false)
 		step := new(AddCeilings)
 		for i := range MaxCeilingTokens {
 			step.Tokens = append(step.Tokens, token.Accessor(fmt.Sprintf("%024d", i)))
@@ -282,6 +286,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return step
 	}},
 	{KindPutDelegation, func(c *largeState) Command { return &PutDelegation{Caller: c.as(c.root), Enforce: true} }},
+	{KindPutSwitch, func(c *largeState) Command { return &PutSwitch{Caller: c.as(c.root), Switch: SwitchDelegation} }},
 	{KindSettleTokens, func(c *largeState) Command {
 		rec, _ := c.m.Lookup(nthHash(2), c.at)
 		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
@@ -297,6 +302,10 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindPutSecretMetadata, func(c *largeState) Command {
 		return &PutSecretMetadata{Caller: c.as(c.root), Path: secretAt("long"), Exists: true}
+	}},
+	{KindImportSecret, func(c *largeState) Command {
+		s, _ := c.m.secrets.Table(secretAt("long").UUID).Secret("long")
+		return &ImportSecret{Caller: c.as(c.root), Path: secretAt("long"), Current: s.Current, Version: &ImportedVersion{Number: s.Current}}
 	}},
 	{KindConfigureSecrets, func(c *largeState) Command { return &ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")} }},
 	{KindDeleteSecret, func(c *largeState) Command { return &DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")} }},
@@ -338,6 +347,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindIssueLease, func(c *largeState) Command {
 		step, draft := c.draft(c.secrets, c.root, "one", "")
 		return &IssueLease{step, draft}
+	}},
+	{KindChangeCertificates, func(c *largeState) Command {
+		return authority{c.fixture, c.secrets}.issue(c.root, "one")
 	}},
 	{KindRenewLease, func(c *largeState) Command {
 		step, _ := c.draft(c.secrets, c.root, "one", "")

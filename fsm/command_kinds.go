@@ -30,6 +30,7 @@ const (
 	KindPutTrust           Kind = 32
 	KindPutAutopilot       Kind = 33
 	KindAdmitNode          Kind = 34
+	KindPutSuffrage        Kind = 37
 	KindTransact           Kind = 50
 	KindRecordLoginFailure Kind = 51
 	KindUnlockUser         Kind = 52
@@ -115,6 +116,7 @@ const (
 	KindAdoptToken        Kind = 291
 	KindUpdateAdopted     Kind = 292
 	KindImportLogin       Kind = 293
+	KindImportSecret      Kind = 470
 
 	KindWriteSecret          Kind = 200
 	KindChangeSecretVersions Kind = 201
@@ -144,6 +146,8 @@ const (
 	KindOffboard      Kind = 255
 	KindPruneEntities Kind = 256
 
+	KindChangeCertificates Kind = 380
+
 	KindPutLeaseQuota    Kind = 330
 	KindDeleteLeaseQuota Kind = 331
 
@@ -156,10 +160,12 @@ const (
 	KindUnlockMFASecret      Kind = 276
 	KindVerifyMFA            Kind = 277
 
-	KindPutUnsealKeys Kind = 285
+	KindPutUnsealKeys   Kind = 285
+	KindAdoptUnsealKeys Kind = 286
 
 	KindPutDelegation Kind = 300
 	KindAddCeilings   Kind = 301
+	KindPutSwitch     Kind = 302
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -189,6 +195,7 @@ var commandTypes = map[Kind]func() Command{
 	KindPutTrust:           func() Command { return new(PutTrust) },
 	KindPutAutopilot:       func() Command { return new(PutAutopilot) },
 	KindAdmitNode:          func() Command { return new(AdmitNode) },
+	KindPutSuffrage:        func() Command { return new(PutSuffrage) },
 	KindTransact:           func() Command { return new(Transact) },
 	KindRecordLoginFailure: func() Command { return new(RecordLoginFailure) },
 	KindUnlockUser:         func() Command { return new(UnlockUser) },
@@ -269,11 +276,13 @@ var commandTypes = map[Kind]func() Command{
 	KindSettleTokens: func() Command { return new(SettleTokens) },
 
 	KindPutDelegation: func() Command { return new(PutDelegation) },
+	KindPutSwitch:     func() Command { return new(PutSwitch) },
 	KindAddCeilings:   func() Command { return new(AddCeilings) },
 
 	KindConfigureAdoption: func() Command { return new(ConfigureAdoption) },
 	KindAdoptToken:        func() Command { return new(AdoptToken) },
 	KindUpdateAdopted:     func() Command { return new(UpdateAdopted) },
+	KindImportSecret:      func() Command { return new(ImportSecret) },
 	KindImportLogin:       func() Command { return new(ImportLogin) },
 
 	KindWriteSecret:          func() Command { return new(WriteSecret) },
@@ -304,6 +313,8 @@ var commandTypes = map[Kind]func() Command{
 	KindOffboard:      func() Command { return new(Offboard) },
 	KindPruneEntities: func() Command { return new(PruneEntities) },
 
+	KindChangeCertificates: func() Command { return new(ChangeCertificates) },
+
 	KindPutLeaseQuota:    func() Command { return new(PutLeaseQuota) },
 	KindDeleteLeaseQuota: func() Command { return new(DeleteLeaseQuota) },
 
@@ -316,5 +327,6 @@ var commandTypes = map[Kind]func() Command{
 	KindUnlockMFASecret:      func() Command { return new(UnlockMFASecret) },
 	KindVerifyMFA:            func() Command { return new(VerifyMFA) },
 
-	KindPutUnsealKeys: func() Command { return new(PutUnsealKeys) },
+	KindAdoptUnsealKeys: func() Command { return new(AdoptUnsealKeys) },
+	KindPutUnsealKeys:   func() Command { return new(PutUnsealKeys) },
 }

@@ -1,10 +1,13 @@
 package fsm
 
+import "github.com/tokengrove/grove/fsm/refusal"
+
 // traits are the ways in which the machine treats a command differently from others. A command
 // declares them with a method "traits"; without one, it has the zero traits.
 //
-// The other optional methods of a command are those of the interfaces authorized, staleChecker,
-// conflictChecker, policyGranter, grower, preselector, wrapper, afterDecoder and fastCommand.
+// The other optional methods of a command are those of the interfaces authorized, versioned,
+// staleChecker, conflictChecker, policyGranter, grower, preselector, wrapper, afterDecoder and
+// fastCommand.
 type traits struct {
 	anyEpoch          bool // an outdated authorisation does not make it stale
 	uncharged         bool // it is the first of two commands of a request; the second one is charged
@@ -12,10 +15,15 @@ type traits struct {
 	needsStoredCaller bool // a batch token cannot be its caller
 	revokesOthers     bool // it may revoke tokens other than its caller
 	relievesBudget    bool // it is a remedy for a full memory budget, as revokesOthers implies
+	extra             ExtraRequests
 	// layer is positive for a command that wraps another one, whose layer must be lower. This fixes
 	// the order of wrappers and bounds their depth.
 	layer uint8
 }
+
+// ExtraRequests is the number of requests beyond the first for which a command stands. Each costs its
+// caller a use and a unit of its budgets. The command is stale if the caller has too few uses.
+type ExtraRequests uint32
 
 // The layers of the commands that wrap another one, from the inside out.
 const (
@@ -45,6 +53,18 @@ func callerOf(c Command) Caller {
 		return a.caller()
 	}
 	return Caller{}
+}
+
+// versioned is implemented by commands that not every cluster version accepts.
+type versioned interface {
+	needs() requirement
+}
+
+// requirement is the cluster version that a command needs, with the reason of its refusal below
+// that version. The version is the only argument of the refusal.
+type requirement struct {
+	version     uint32
+	unsupported refusal.Reason
 }
 
 // staleChecker is implemented by commands that rely on more than the caller's policies.

@@ -3,9 +3,9 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"maps"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/internal/cubbyhole"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -13,92 +13,36 @@ import (
 
 // Bounds of cubbyholes. A write that would exceed one is refused.
 const (
-	MaxCubbyholeEntries = 1024      // per token
-	MaxCubbyholeBytes   = 4 << 20   // keys and sealed values per token
-	MaxCubbyholes       = 512 << 20 // all tokens, including the overhead
+	MaxCubbyholeEntries = cubbyhole.MaxEntries    // per token
+	MaxCubbyholeBytes   = cubbyhole.MaxBytes      // keys and sealed values per token
+	MaxCubbyholes       = cubbyhole.MaxTotalBytes // all tokens, including the overhead
 	// MaxOwnCubbyholes is the part of MaxCubbyholes for entries that tokens write themselves, from
 	// cluster version 1 on. The rest is reserved for wrapped responses.
 	MaxOwnCubbyholes = MaxCubbyholes / 4 * 3
 )
 
-// cubbyholeOverhead is the approximate memory of an entry or owner in addition to keys and values.
-const cubbyholeOverhead = 512
-
 // CubbyholeStore holds the private storage of each token, by hash. The storage of a dead token is
 // inaccessible, and is dropped when the forest removes the token. The proposer encrypts the values
 // with a key derived from the token's ID, which is not in the log, in snapshots or in memory.
 type CubbyholeStore struct {
-	held storage.PerToken
-	// wrapped is the size of the wrapped responses that each token has created, see creatorKey.
-	wrapped map[token.Hash]int
+	table cubbyhole.Table
 
 	meta   *metadata
 	tokens *Tokens
 }
 
 func (h *CubbyholeStore) init(m *Machine) {
-	*h = CubbyholeStore{wrapped: map[token.Hash]int{}, meta: &m.meta, tokens: &m.tokens}
-}
-
-// size returns the approximate memory of all cubbyholes.
-func (h *CubbyholeStore) size() int {
-	return h.held.Bytes() + cubbyholeOverhead*(h.held.Entries()+h.held.Len())
+	*h = CubbyholeStore{table: cubbyhole.NewTable(), meta: &m.meta, tokens: &m.tokens}
 }
 
 // Full reports whether MaxCubbyholes is reached.
-func (h *CubbyholeStore) Full() bool { return h.size() >= MaxCubbyholes }
-
-// share returns the most that one token may use if all tokens may use most: an eighth of the
-// remaining room, so that few tokens cannot exhaust it.
-func (h *CubbyholeStore) share(most int) int { return max(0, most-h.size()) / 8 }
+func (h *CubbyholeStore) Full() bool { return h.table.Full() }
 
 // removeToken deletes the cubbyhole of a token.
 func (h *CubbyholeStore) removeToken(t token.Hash) {
-	if h.held.Len() > 0 {
-		h.set(t, storage.Store{})
+	if h.table.Len() > 0 {
+		h.table.Set(t, storage.Store{})
 	}
-}
-
-// set replaces the cubbyhole of a token.
-func (h *CubbyholeStore) set(t token.Hash, s storage.Store) {
-	for _, c := range [...]struct {
-		s    storage.Store
-		sign int
-	}{{h.held.Of(t), -1}, {s, 1}} {
-		creator, ok := creatorOf(c.s)
-		if !ok {
-			continue
-		}
-		if h.wrapped[creator] += c.sign * sizeOf(c.s); h.wrapped[creator] == 0 {
-			delete(h.wrapped, creator)
-		}
-	}
-	h.held = h.held.With(t, s)
-}
-
-// sizeOf returns the approximate memory of one cubbyhole.
-func sizeOf(s storage.Store) int { return s.Bytes() + cubbyholeOverhead*(s.Len()+1) }
-
-// put writes one entry, unless it would exceed a bound. most bounds all entries of this kind
-// together; 0 means no bound, as at cluster version 0.
-func (h *CubbyholeStore) put(t token.Hash, path string, e storage.Entry, most int) (r Result, ok bool) {
-	if err := storage.CheckKey(path); err != nil {
-		return refuseFor(Invalid, err), false
-	}
-	s := h.held.Of(t)
-	after := h.held.With(t, s.Put(path, e))
-	switch kept := after.Of(t); {
-	case kept.Len() > MaxCubbyholeEntries && kept.Len() > s.Len():
-		return refuse(Invalid, refusal.CubbyholeTooManyEntries, MaxCubbyholeEntries), false
-	case kept.Bytes() > MaxCubbyholeBytes && kept.Bytes() > s.Bytes():
-		return refuse(Invalid, refusal.CubbyholeTooLarge, MaxCubbyholeBytes, kept.Bytes()), false
-	case h.Full() && (kept.Bytes() > s.Bytes() || kept.Len() > s.Len()):
-		return refuse(Unavailable, refusal.CubbyholesFull, MaxCubbyholes>>20), false
-	case most > 0 && kept.Bytes() > h.share(most) && kept.Bytes() > s.Bytes():
-		return refuse(Unavailable, refusal.CubbyholeOverShare, h.size()>>20), false
-	}
-	h.set(t, after.Of(t))
-	return Result{}, true
 }
 
 // Get returns the encrypted cubbyhole of a token, false if the token is not alive. The Store
@@ -107,13 +51,13 @@ func (h *CubbyholeStore) Get(t token.Hash, now token.Instant) (storage.Store, bo
 	if _, alive := h.tokens.lookup(t, now); !alive {
 		return storage.Store{}, false
 	}
-	return h.held.Of(t).Delete(creatorKey), true
+	return h.table.Visible(t), true
 }
 
 // Usage returns the number of tokens with a cubbyhole and the approximate memory of all
 // cubbyholes.
 func (h *CubbyholeStore) Usage() (tokens, bytes int) {
-	return h.held.Len(), h.size()
+	return h.table.Len(), h.table.Size()
 }
 
 // WriteCubbyhole writes an entry to the caller's cubbyhole. The value is encrypted.
@@ -132,12 +76,12 @@ func (*WriteCubbyhole) traits() traits   { return traits{needsStoredCaller: true
 
 // conflicts reports whether the proposer authorised the wrong capability, create or update.
 func (c *WriteCubbyhole) conflicts(m *Machine) bool {
-	return (m.cubbyholes.held.Of(c.Caller.Token).Find(c.Path).Version != 0) != c.Replaces
+	return (m.cubbyholes.table.Of(c.Caller.Token).Find(c.Path).Version != 0) != c.Replaces
 }
 
 // growth gives cubbyholes no reserve, because every token has one.
 func (c *WriteCubbyhole) growth(m *Machine) growth {
-	if old := m.cubbyholes.held.Of(c.Caller.Token).Find(c.Path); old.Version != 0 && len(c.Value) <= len(old.Value) {
+	if old := m.cubbyholes.table.Of(c.Caller.Token).Find(c.Path); old.Version != 0 && len(c.Value) <= len(old.Value) {
 		return noGrowth
 	}
 	return ordinaryGrowth
@@ -147,8 +91,16 @@ func (c *WriteCubbyhole) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
 		return refuse(Invalid, refusal.CubbyholeWithoutCaller)
 	}
-	r, _ := m.cubbyholes.put(c.Caller.Token, c.Path, storage.Entry{Value: c.Value, Version: x.index}, m.meta.boundFromVersion(1, MaxOwnCubbyholes))
-	return r
+	e := storage.Entry{Value: c.Value, Version: x.index}
+	return cubbyholeResult(m.cubbyholes.table.Put(c.Caller.Token, c.Path, e, m.meta.fairBound(MaxOwnCubbyholes)))
+}
+
+// cubbyholeResult returns the result of a write to a cubbyhole.
+func cubbyholeResult(err error) Result {
+	if cubbyhole.LacksRoom(err) {
+		return refuseFor(Unavailable, err)
+	}
+	return refuseInvalid(err)
 }
 
 // DeleteCubbyhole deletes an entry of the caller's cubbyhole. A missing entry is no error.
@@ -162,47 +114,28 @@ func (c *DeleteCubbyhole) caller() Caller { return c.Caller }
 func (*DeleteCubbyhole) traits() traits   { return traits{needsStoredCaller: true} }
 
 func (c *DeleteCubbyhole) apply(m *Machine, _ *applyContext) Result {
-	m.cubbyholes.set(c.Caller.Token, m.cubbyholes.held.Of(c.Caller.Token).Delete(c.Path))
+	m.cubbyholes.table.Set(c.Caller.Token, m.cubbyholes.table.Of(c.Caller.Token).Delete(c.Path))
 	return Result{}
 }
 
 // check verifies that every cubbyhole belongs to a token and is within its bounds.
 func (h *CubbyholeStore) check(*Machine) error {
-	var wrong error
-	entries, bytes, wrapped := 0, 0, map[token.Hash]int{}
-	h.held.Walk(func(t token.Hash, s storage.Store) bool {
-		entries, bytes = entries+s.Len(), bytes+s.Bytes()
-		if creator, ok := creatorOf(s); ok {
-			wrapped[creator] += sizeOf(s)
+	return h.table.Check(func(t token.Hash, s storage.Store) error {
+		if h.tokens.forest.Find(t) == 0 {
+			return errors.New("the token is gone")
 		}
-		if err := checkStore(s, h.meta); err != nil {
-			wrong = errors.Join(wrong, fmt.Errorf("cubbyhole of %s: %w", t, err))
-		}
-		switch {
-		case h.tokens.forest.Find(t) == 0:
-			wrong = errors.Join(wrong, fmt.Errorf("a cubbyhole of token %s, which is gone", t))
-		case s.Len() == 0 || s.Len() > MaxCubbyholeEntries || s.Bytes() > MaxCubbyholeBytes:
-			wrong = errors.Join(wrong, fmt.Errorf("the cubbyhole of %s has %d entries of %d bytes", t, s.Len(), s.Bytes()))
-		}
-		return wrong == nil
+		return checkStore(s, h.meta)
 	})
-	if wrong == nil && !maps.Equal(wrapped, h.wrapped) {
-		wrong = fmt.Errorf("wrapped responses of %d creators, counted those of %d", len(wrapped), len(h.wrapped))
-	}
-	if held := h.held; wrong == nil && (entries != held.Entries() || bytes != held.Bytes()) {
-		wrong = fmt.Errorf("cubbyholes have %d entries of %d bytes, counted %d of %d", entries, bytes, held.Entries(), held.Bytes())
-	}
-	return wrong
 }
 
 func (h *CubbyholeStore) memory() []memoryCount {
-	return []memoryCount{{"cubbyholes", func() int { return footprint.Text(h.size()) }}}
+	return []memoryCount{{"cubbyholes", func() int { return footprint.Text(h.table.Size()) }}}
 }
 
 // merge lowers the versions of entries that come from a longer log.
 func (h *CubbyholeStore) merge(mg *restoreMerge) {
 	if !mg.preview {
-		h.held = h.held.CapVersions(h.meta.index)
+		h.table.CapVersions(h.meta.index)
 	}
 }
 
@@ -223,11 +156,12 @@ func (h *CubbyholeStore) rowTypes(*Restorer) []rowType {
 
 // restore adds the next entry of a snapshot.
 func (h *CubbyholeStore) restore(row CubbyholeRow) error {
-	s := h.held.Of(row.Token)
+	s := h.table.Of(row.Token)
 	if s.Find(row.Path).Version != 0 || row.Version == 0 {
-		return fmt.Errorf("entry %q of the cubbyhole of %s, of version %d, after one of version %d", row.Path, row.Token, row.Version, s.Find(row.Path).Version)
+		return fmt.Errorf("entry %q of the cubbyhole of %s, of version %d, after one of version %d",
+			row.Path, row.Token, row.Version, s.Find(row.Path).Version)
 	}
-	h.set(row.Token, s.Put(row.Path, storage.Entry{Value: row.Value, Version: row.Version}))
+	h.table.Set(row.Token, s.Put(row.Path, storage.Entry{Value: row.Value, Version: row.Version}))
 	return nil
 }
 
@@ -237,7 +171,7 @@ type frozenCubbyholes struct {
 	unversioned bool // the rows omit the versions, which are indexes of one cluster's log
 }
 
-func (h *CubbyholeStore) freeze(*Machine) frozenArea { return frozenCubbyholes{held: h.held} }
+func (h *CubbyholeStore) freeze(*Machine) frozenArea { return frozenCubbyholes{held: h.table.Freeze()} }
 func (f frozenCubbyholes) portable() frozenArea      { return frozenCubbyholes{f.held, true} }
 func (f frozenCubbyholes) rows() []rowSet            { return []rowSet{rowsFrom(RowCubbyhole, f.entries)} }
 

@@ -84,7 +84,7 @@ func TestCubbyholeBounds(t *testing.T) {
 	for i := range MaxCubbyholeEntries {
 		held = held.Put(fmt.Sprint("k", i), storage.Entry{Value: []byte("v"), Version: 1})
 	}
-	b.m.cubbyholes.held = b.m.cubbyholes.held.With(h, held)
+	b.m.cubbyholes.table.Set(h, held)
 	b.wantRefused(Invalid, "at most 1024 entries", &WriteCubbyhole{Caller: b.as(h), Path: "one-more", Value: []byte("x")})
 	b.writeCubbyhole(h, "k7", "replaced")
 	b.mustApply(&DeleteCubbyhole{Caller: b.as(h), Path: "k7"})
@@ -95,7 +95,7 @@ func TestCubbyholeBounds(t *testing.T) {
 	large := bytes.Repeat([]byte("v"), MaxCubbyholeBytes-10)
 	for i := 0; !b.m.CubbyholeStore().Full(); i++ {
 		other := b.createToken(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("x", i)) })
-		b.m.cubbyholes.held = b.m.cubbyholes.held.With(other, storage.Store{}.Put("k", storage.Entry{Value: large, Version: 1}))
+		b.m.cubbyholes.table.Set(other, storage.Store{}.Put("k", storage.Entry{Value: large, Version: 1}))
 	}
 	r := b.apply(&WriteCubbyhole{Caller: b.as(h), Path: "two-more", Value: []byte("x")})
 	if r.Code != Unavailable || !strings.Contains(r.Message, "512 MiB") {

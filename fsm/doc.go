@@ -7,7 +7,7 @@
 // whether it replayed the log or restored a snapshot (P8).
 //
 // Machine.Check verifies these invariants. P1 to P8 are the guarantees in docs/concepts.md.
-//   - A command is one step: check that the caller is alive, charge one use of a limited caller,
+//   - A command is one step: check that the caller is alive, charge one use of a use-limited caller,
 //     check that the authorisation epoch is current, then apply the effect (P1, P2).
 //   - When a token dies, all its descendants die at the same log index, reclaimed or not (P3, P4).
 //   - A proposal, named by its session and sequence number, is applied at most once. Sending it
@@ -22,16 +22,18 @@
 //
 // The state consists of areas, and Machine.listAreas is their only table. Freezing, snapshot rows,
 // restoring, checking, merging after a restore and the memory budget all iterate over it. A new kind
-// of state touches these places; notices.go is a complete example:
+// of state touches these places; rate_quotas.go and package quota are a complete example:
 //
-//  1. Its own file, with a leaf package if it has invariants of its own. The file holds a type that
-//     implements area, its frozenArea, its row kinds, its commands, and an accessor that calls
-//     areaOf.
-//  2. One line in Machine.listAreas (area.go).
+//  1. A package below fsm/internal with its values, bounds and invariants, and with every rule that
+//     needs no other area. That package imports leaves, but neither fsm nor another area.
+//  2. One file here, with a type that implements area, its frozenArea, its row kinds, an accessor
+//     that calls areaOf, and its commands. A command passes its fields to the area, and adds only
+//     what involves others: the caller, the epoch and the events.
+//  3. One line in Machine.listAreas (area.go), and a sample in the golden snapshots.
 //
 // Each new command also needs its number and one line in command_kinds.go. Its other properties are
-// methods beside it; command_traits.go lists them. An area must yield no rows, and its commands must
-// be refused, below the cluster version that introduces it; see ClusterVersion.
+// methods beside it; command_traits.go lists them. Below the cluster version that introduces an area,
+// it must yield no rows, and the method needs of each of its commands must refuse it.
 //
 // # Refusals
 //
@@ -98,7 +100,7 @@
 //
 // # Idempotency keys
 //
-// Every decision of Apply is remembered, refusals included, because a limited caller was charged
+// Every decision of Apply is remembered, refusals included, because a use-limited caller was charged
 // for it. Stale and unavailable results are not. When the store is full, new keys are refused:
 // forgetting old ones early would repeat a write silently. Answers die with their caller, with two
 // exceptions for deaths that its own request caused: the answers of a caller that spent its last

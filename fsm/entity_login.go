@@ -27,7 +27,9 @@ func (c *EntityLogin) conflicts(m *Machine) bool { return c.Transact.conflicts(m
 
 // growth gives an administrator the same reserve by the policies of a group as by the token's own.
 func (c *EntityLogin) growth(m *Machine) growth {
-	byIdentity := m.rules.growthOfHolder(func(match func(string) bool) bool { return slices.ContainsFunc(c.Claim.Policies, match) })
+	byIdentity := m.rules.growthOfHolder(func(match func(string) bool) bool {
+		return slices.ContainsFunc(c.Claim.Policies, match)
+	})
 	switch own := c.Transact.growth(m); {
 	case own != noGrowth:
 		return max(own, byIdentity)
@@ -39,7 +41,8 @@ func (c *EntityLogin) growth(m *Machine) growth {
 
 func (c *EntityLogin) apply(m *Machine, x *applyContext) Result {
 	t := &c.Transact
-	if m.mounts.byPath.At(t.Mount).Accessor != c.Claim.Mount || t.Login != nil && t.Login.Token.Login.Entity != c.Claim.Entity.String() {
+	if m.mounts.byPath.At(t.Mount).Accessor != c.Claim.Mount ||
+		t.Login != nil && t.Login.Token.Login.Entity != c.Claim.Entity.String() {
 		return refuse(Invalid, refusal.ClaimOfOtherLogin)
 	}
 	return m.identities.login(&c.Claim, func() Result {
@@ -52,8 +55,11 @@ func (c *EntityLogin) apply(m *Machine, x *applyContext) Result {
 
 // login verifies a claim, applies the rest of the login, and records the claim if that succeeds.
 func (a *identityArea) login(c *identity.Claim, rest func() Result) Result {
-	if a.meta.version < IdentityVersion {
+	if !a.meta.supports(IdentityVersion) {
 		return refuse(Invalid, refusal.IdentityUnsupported, IdentityVersion)
+	}
+	if !a.meta.supports(ProofVersion) && (c.GroupSource != "" || len(c.LoginCustom) > 0) {
+		return refuse(Invalid, refusal.ProofUnsupported, ProofVersion)
 	}
 	if err := c.Check(); err != nil {
 		return refuseFor(Invalid, err)
@@ -112,7 +118,8 @@ func (c *EntityRenewal) conflicts(m *Machine) bool { return c.Transact.conflicts
 func (c *EntityRenewal) growth(m *Machine) growth  { return c.Transact.growth(m) }
 
 func (c *EntityRenewal) apply(m *Machine, x *applyContext) Result {
-	if c.Transact.Renew == nil || m.mounts.byPath.At(c.Transact.Mount).Accessor != c.Claim.Mount || c.Claim.Check() != nil {
+	if c.Transact.Renew == nil || m.mounts.byPath.At(c.Transact.Mount).Accessor != c.Claim.Mount ||
+		c.Claim.Check() != nil {
 		return refuse(Invalid, refusal.ClaimOfOtherLogin)
 	}
 	r := c.Transact.apply(m, x)
@@ -120,4 +127,38 @@ func (c *EntityRenewal) apply(m *Machine, x *applyContext) Result {
 		m.identities.beginEpoch(true)
 	}
 	return r
+}
+
+// ImportLogin repeats for an alias what its last login at an old server has left there: its metadata
+// and its external groups. It issues no token.
+type ImportLogin struct {
+	Caller Caller         `cbor:"1,keyasint"`
+	Claim  identity.Claim `cbor:"2,keyasint"`
+}
+
+func (*ImportLogin) Kind() Kind             { return KindImportLogin }
+func (c *ImportLogin) caller() Caller       { return c.Caller }
+func (*ImportLogin) growth(*Machine) growth { return ordinaryGrowth }
+
+func (c *ImportLogin) apply(m *Machine, _ *applyContext) Result {
+	if err := m.mounts.checkAuthAccessor(c.Claim.Mount); err != nil {
+		return refuseFor(Invalid, err)
+	}
+	r := m.identities.login(&c.Claim, func() Result { return Result{} })
+	if r.Code == Forbidden && m.meta.supports(MigrationVersion) {
+		return c.applyToDisabled(&m.identities)
+	}
+	return r
+}
+
+// applyToDisabled records the claim of a disabled entity, which needs its groups when it is enabled.
+func (c *ImportLogin) applyToDisabled(a *identityArea) Result {
+	outcome := a.store.Preview(&c.Claim, a.meta.at)
+	if !a.store.Expects(&c.Claim, &outcome) {
+		return Result{Stale: true}
+	}
+	if a.store.RecordLogin(&outcome, a.nextStamp()) {
+		a.beginEpoch(outcome.GroupsChanged)
+	}
+	return Result{}
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
@@ -31,6 +30,10 @@ func (*PruneEntities) Kind() Kind       { return KindPruneEntities }
 func (c *PruneEntities) caller() Caller { return c.Caller }
 func (c *PruneEntities) traits() traits { return traits{uncharged: c.More, relievesBudget: true} }
 
+func (*PruneEntities) needs() requirement {
+	return requirement{IdentityVersion, refusal.IdentityUnsupported}
+}
+
 func (c *PruneEntities) apply(m *Machine, _ *applyContext) Result {
 	pruned := c.Pruned
 	r := m.identities.write(func(identity.Stamp) error {
@@ -48,10 +51,6 @@ func (c *PruneEntities) apply(m *Machine, _ *applyContext) Result {
 	return r
 }
 
-func isIdle(e *identity.Entity, before token.Instant) bool {
-	return e.Implicit && !e.Disabled && max(e.Created, e.LastLogin) < before
-}
-
 // Prunable returns those of ids that are implicit and have had no login since before. It omits the
 // entities that a lock names or a second factor protects, because their users would return with a
 // new ID that is free of both.
@@ -59,7 +58,7 @@ func (m *Machine) Prunable(ids []identity.ID, before token.Instant) []identity.I
 	locked := map[identity.ID]bool{}
 	for _, l := range m.tokens.locks {
 		for _, c := range l.selector.Filter.Conditions() {
-			if c.Field == filter.Owner || c.Field == filter.Entity {
+			if c.Field == filter.Owner || c.Field == filter.Issuer || c.Field == filter.Entity {
 				e, _ := m.Identities().Find(c.Value)
 				locked[e.ID] = true
 			}
@@ -67,47 +66,14 @@ func (m *Machine) Prunable(ids []identity.ID, before token.Instant) []identity.I
 	}
 	return slices.DeleteFunc(slices.Clone(ids), func(id identity.ID) bool {
 		e, _ := m.Identities().Entity(id)
-		return !isIdle(&e, before) || locked[id] || m.MFA().Protects(&e)
+		return !e.Idle(before) || locked[id] || m.MFA().Protects(&e)
 	})
 }
 
 // UnusedEntities returns the candidates for Prunable that own no live service token, in the order
 // of their last logins. If mount is set, they have an alias at the mount with that accessor.
 func (f *Frozen) UnusedEntities(before, now token.Instant, mount string) []identity.ID {
-	lastLogins := map[identity.ID]token.Instant{}
-	for e := range f.Identities().Entities {
-		if !isIdle(&e, before) {
-			continue
-		}
-		if _, ok := e.Aliases.On(mount); ok || mount == "" {
-			lastLogins[e.ID] = e.LastLogin
-		}
-	}
-	if len(lastLogins) == 0 {
-		return nil
-	}
-	for login := range f.forest().LiveView(max(f.header.At, now)).Logins {
-		for entity := range login.Entities {
-			id, _ := identity.ParseID(entity)
-			delete(lastLogins, id)
-		}
-	}
-	return sortedByTime(lastLogins)
-}
-
-func sortedByTime(times map[identity.ID]token.Instant) []identity.ID {
-	type entry struct {
-		id identity.ID
-		at token.Instant
-	}
-	entries := make([]entry, 0, len(times))
-	for id, at := range times { // order: sorted below
-		entries = append(entries, entry{id, at})
-	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(a.at, b.at), a.id.Compare(b.id)) })
-	ids := make([]identity.ID, len(entries))
-	for i, e := range entries {
-		ids[i] = e.id
-	}
-	return ids
+	return f.Identities().IdleEntities(before, mount, func(yield func(token.Login) bool) {
+		f.forest().LiveView(max(f.header.At, now)).Logins(yield)
+	})
 }

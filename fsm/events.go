@@ -33,10 +33,12 @@ const (
 // EventTypes returns all types of events.
 func EventTypes() []EventType {
 	return []EventType{
-		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked, EventTokenUnlocked,
+		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked,
+		EventTokenUnlocked,
 		EventBudgetExhausted, EventBudgetChanged,
 		EventTokenRotated, EventKeyRevoked,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
+		EventCertificateIssued, EventCertificateRevoked,
 		EventPolicyChanged, EventLeaderChanged,
 		EventQuotaChanged, EventQuotaExceeded,
 	}
@@ -76,13 +78,17 @@ type EventDetail struct {
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
 
+	Serial   string `json:"serial_number,omitempty"`
+	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
+
 	Descendants bool `json:"descendants,omitempty"` // the lock covers them
 }
 
 // Size returns the length of the texts that the event keeps in memory.
 func (e *Event) Size() int {
 	if d := e.Detail; d != nil {
-		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy)
+		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy) +
+			len(d.Serial) + len(d.IssuedAt)
 	}
 	return e.Token.Size()
 }

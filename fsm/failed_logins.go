@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -42,7 +41,7 @@ func (c *RecordLoginFailure) apply(m *Machine, x *applyContext) Result {
 	}
 	user := lockout.User{Mount: c.UUID, Alias: c.Alias}
 	rule, on := lockoutRule(&mt)
-	if on && m.meta.version >= 1 && !m.lockouts.failures.Has(user) {
+	if on && m.meta.supports(fairEvictionVersion) && !m.lockouts.failures.Has(user) {
 		m.lockouts.failures.MakeRoom()
 		m.lockouts.failures.Trim(m.budget.evictingLimit())
 	}
@@ -112,7 +111,8 @@ func (lo *Lockouts) check(m *Machine) error {
 	}
 	for _, f := range lo.failures.All() {
 		if !known[f.User.Mount] || f.Last > lo.meta.at || f.Count == 0 {
-			return fmt.Errorf("%d failures of %q at mount %q, known %v, at %d, the machine is at %d", f.Count, f.User.Alias, f.User.Mount, known[f.User.Mount], f.Last, lo.meta.at)
+			return fmt.Errorf("%d failures of %q at mount %q, known %v, at %d, the machine is at %d",
+				f.Count, f.User.Alias, f.User.Mount, known[f.User.Mount], f.Last, lo.meta.at)
 		}
 	}
 	return nil
@@ -129,15 +129,12 @@ func (lo *Lockouts) merge(mg *restoreMerge) {
 		return
 	}
 	restored, present := mg.restored.mounts.uuids(), mg.present.mounts.uuids()
-	failures := slices.Concat(
+	lo.failures = lockout.Merged(
 		slices.DeleteFunc(lo.failures.All(), func(f lockout.Failures) bool { return present[f.User.Mount] }),
-		slices.DeleteFunc(mg.present.lockouts.failures.All(), func(f lockout.Failures) bool { return !restored[f.User.Mount] }),
+		slices.DeleteFunc(mg.present.lockouts.failures.All(), func(f lockout.Failures) bool {
+			return !restored[f.User.Mount]
+		}),
 	)
-	slices.SortStableFunc(failures, func(a, b lockout.Failures) int { return cmp.Compare(a.Last, b.Last) })
-	lo.failures = lockout.New()
-	for _, f := range failures[max(0, len(failures)-lockout.MaxUsers):] {
-		lo.failures.Restore(f) // distinct users in their order, so none is refused
-	}
 }
 
 // RowFailures is the kind of the snapshot rows of failed logins.

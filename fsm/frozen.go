@@ -21,8 +21,8 @@ func (m *Machine) Freeze() *Frozen {
 	f := &Frozen{
 		header: HeaderRow{
 			Index: m.meta.index, At: m.meta.at, Epoch: m.rules.epoch,
-			ClusterID: m.meta.identity.ClusterID, ClusterName: m.meta.identity.ClusterName, Salt: m.meta.identity.Salt,
-			Floor: m.rules.changes.floor, Version: m.meta.version,
+			ClusterID: m.meta.cluster.ClusterID, ClusterName: m.meta.cluster.ClusterName, Salt: m.meta.cluster.Salt,
+			Floor: m.rules.changes.Floor, Version: m.meta.version,
 		},
 		areas: make([]frozenArea, len(m.areas.all)),
 	}
@@ -51,8 +51,8 @@ func (f *Frozen) Header() HeaderRow { return f.header }
 
 // Portable returns the part of the state that MergeClusterState takes from a snapshot. Its hash is
 // the same before and after a restore, also in another cluster, unless the restore keeps locks,
-// signing keys, failed logins, leases or disabled entities, or the snapshot is from before
-// IdentityVersion. Its index is 0, so its storage entries have no versions.
+// signing keys, failed logins, leases, certificates, disabled entities or storage entries, or the
+// snapshot is from before IdentityVersion. Its index is 0, so its storage entries have no versions.
 func (f *Frozen) Portable() *Frozen {
 	p := &Frozen{header: HeaderRow{Salt: f.header.Salt, Forest: f.header.Forest}}
 	for _, a := range f.areas {

@@ -50,7 +50,9 @@ func (l *HolderLock) expired(now token.Instant) bool { return l.Until != 0 && l.
 
 // asLock returns the lock as the covered tokens see it, which does not reveal the holder.
 func (l *HolderLock) asLock() Lock {
-	return Lock{Name: HolderLockPrefix + l.Name, Reason: l.Reason, Created: l.Created, Until: l.Until, Descendants: true}
+	return Lock{
+		Name: HolderLockPrefix + l.Name, Reason: l.Reason, Created: l.Created, Until: l.Until, Descendants: true,
+	}
 }
 
 // Validate checks the texts of the lock.
@@ -121,7 +123,8 @@ func (t *holderLocks) put(l *HolderLock) {
 }
 
 func (t *holderLocks) delete(l *HolderLock) {
-	t.byToken, t.byHolder, t.byDeadline = t.byToken.Delete(l.tokenKey()), t.byHolder.Delete(l.holderKey()), t.byDeadline.Delete(l.deadlineKey())
+	t.byToken, t.byHolder, t.byDeadline = t.byToken.Delete(l.tokenKey()), t.byHolder.Delete(l.holderKey()),
+		t.byDeadline.Delete(l.deadlineKey())
 }
 
 // nextToExpire returns nil if no lock expires.
@@ -215,20 +218,22 @@ func (ts *Tokens) HolderLocksOf(a token.Accessor, now token.Instant) []AttachedL
 }
 
 // OwnLocks returns the locks in force that belong to a holder.
-func (ts *Tokens) OwnLocks(h Holder, now token.Instant) []AttachedLock {
+func (ts *Tokens) OwnLocks(scope OwnScope, now token.Instant) []AttachedLock {
 	now = ts.meta.now(now)
-	locks := ts.holderLocks.of(ts.ownershipOf(ts.forest.Find(h.Token), h.Entity))
+	locks := ts.holderLocks.of(ts.ownershipOf(ts.forest.Find(scope.Token), scope.Entity))
 	alive := ts.forest.NewLiveness(now, maxOwnSteps)
-	return ts.attached(slices.DeleteFunc(locks, func(l *HolderLock) bool { return l.expired(now) || !alive.Holds(l.ref) }))
+	return ts.attached(slices.DeleteFunc(locks, func(l *HolderLock) bool {
+		return l.expired(now) || !alive.Holds(l.ref)
+	}))
 }
 
 // of returns the locks of a holder and of its entity.
-func (t *holderLocks) of(o *ownership) []*HolderLock {
-	if o.holder == 0 {
+func (t *holderLocks) of(o *forest.Ownership) []*HolderLock {
+	if o.Holder == 0 {
 		return nil
 	}
-	locks := locksWithPrefix(t.byHolder, holderPrefix(o.accessor(), ""))
-	for _, id := range o.entities {
+	locks := locksWithPrefix(t.byHolder, holderPrefix(o.Accessor(), ""))
+	for _, id := range o.Entities {
 		locks = append(locks, locksWithPrefix(t.byHolder, holderPrefix("", id))...)
 	}
 	return locks
@@ -251,12 +256,13 @@ func (t *holderLocks) sweep(m *Machine) {
 }
 
 func (t *holderLocks) check(m *Machine) error {
-	if m.meta.version < OwnTreeVersion && t.byToken.Len() > 0 {
+	if !m.meta.supports(OwnTreeVersion) && t.byToken.Len() > 0 {
 		return fmt.Errorf("locks of holders at cluster version %d", m.meta.version)
 	}
 	f, expiring := m.tokens.forest, 0
 	for _, l := range t.byToken.All {
-		if l.ref == 0 || f.Find(l.Token) != l.ref || len(t.on(l.Token)) > maxLocksOfToken || t.byHolder.At(l.holderKey()) != l {
+		if l.ref == 0 || f.Find(l.Token) != l.ref || len(t.on(l.Token)) > maxLocksOfToken ||
+			t.byHolder.At(l.holderKey()) != l {
 			return fmt.Errorf("the holder's lock %q on token %s is misplaced", l.Name, l.Token)
 		}
 		if t.byDeadline.At(l.deadlineKey()) == l {
@@ -264,7 +270,8 @@ func (t *holderLocks) check(m *Machine) error {
 		}
 	}
 	if t.byHolder.Len() != t.byToken.Len() || t.byDeadline.Len() != expiring {
-		return fmt.Errorf("%d locks of holders, %d by holder; %d expire, %d by deadline", t.byToken.Len(), t.byHolder.Len(), expiring, t.byDeadline.Len())
+		return fmt.Errorf("%d locks of holders, %d by holder; %d expire, %d by deadline",
+			t.byToken.Len(), t.byHolder.Len(), expiring, t.byDeadline.Len())
 	}
 	return checkCounted("locks of holders", t.byToken, holderLockFootprint)
 }
@@ -281,7 +288,8 @@ func (t *holderLocks) merge(mg *restoreMerge) {
 	for _, l := range slices.Concat(mg.present.tokens.holderLocks.byToken.Values(), restored.byToken.Values()) {
 		kept := *l
 		kept.ref = ts.forest.Find(l.Token)
-		if kept.ref != 0 && !l.expired(ts.meta.at) && t.byToken.At(l.tokenKey()) == nil && len(t.on(l.Token)) < maxLocksOfToken {
+		if kept.ref != 0 && !l.expired(ts.meta.at) && t.byToken.At(l.tokenKey()) == nil &&
+			len(t.on(l.Token)) < maxLocksOfToken {
 			t.put(&kept)
 		}
 	}

@@ -9,19 +9,13 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func (o *ownership) accessor() token.Accessor {
-	c := o.forest.Token(o.holder).Copy()
-	return c.Accessor()
-}
-
-// mayLift reports whether a lock belongs to the holder or to one of its tokens. The lock of a
+// liftableBy reports whether a lock belongs to the holder or to one of its tokens. The lock of a
 // holder that has ended is left to administrators.
-func (o *ownership) mayLift(l *HolderLock, now token.Instant) bool {
+func (l *HolderLock) liftableBy(o *forest.Ownership, now token.Instant) bool {
 	if l.Holder == "" {
-		return slices.Contains(o.entities, l.Entity)
+		return slices.Contains(o.Entities, l.Entity)
 	}
-	r := o.forest.FindAccessor(l.Holder)
-	return o.includes(r) && o.forest.NewLiveness(now, 0).Holds(r)
+	return o.IncludesAlive(l.Holder, now)
 }
 
 func (ts *Tokens) addHolderLockEvent(typ EventType, cause string, l *HolderLock) {
@@ -38,7 +32,7 @@ func (ts *Tokens) liftHolderLock(l *HolderLock, cause string) {
 // of that name. It skips the same accessors as RevokeOwn; Result.Count is the number of the others.
 type LockOwn struct {
 	Caller  Caller           `cbor:"1,keyasint"`
-	Entity  bool             `cbor:"2,keyasint,omitempty"` // see Holder
+	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnScope
 	Targets []token.Accessor `cbor:"3,keyasint"`
 	Name    string           `cbor:"4,keyasint"`
 	Reason  string           `cbor:"5,keyasint,omitempty"`
@@ -50,11 +44,11 @@ func (c *LockOwn) caller() Caller       { return c.Caller }
 func (*LockOwn) traits() traits         { return traits{needsStoredCaller: true} }
 func (*LockOwn) growth(*Machine) growth { return ordinaryGrowth }
 
+func (*LockOwn) needs() requirement { return requirement{OwnTreeVersion, refusal.OwnTreeUnsupported} }
+
 func (c *LockOwn) apply(m *Machine, x *applyContext) Result {
 	ts, lock := &m.tokens, HolderLock{Name: c.Name, Reason: c.Reason, Created: x.at, Until: c.Until}
 	switch {
-	case m.meta.version < OwnTreeVersion:
-		return refuse(Invalid, refusal.OwnTreeUnsupported, OwnTreeVersion)
 	case len(c.Targets) > MaxHolderLocks:
 		return refuse(Invalid, refusal.TooManyHolderLocks, MaxHolderLocks)
 	case x.caller == 0 || lock.Validate() != nil:
@@ -63,12 +57,12 @@ func (c *LockOwn) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.LockExpired)
 	}
 	o := ts.ownershipOf(x.caller, c.Entity)
-	if o.entities != nil {
-		lock.Entity = o.entities[0]
+	if o.Entities != nil {
+		lock.Entity = o.Entities[0]
 	} else {
-		lock.Holder = o.accessor()
+		lock.Holder = o.Accessor()
 	}
-	targets, earlier := o.targets(c.Targets, x.at), ts.holderLocks.of(o)
+	targets, earlier := o.Targets(c.Targets, x.at), ts.holderLocks.of(o)
 	ended := slices.DeleteFunc(slices.Clone(earlier), func(l *HolderLock) bool { return l.Name != c.Name })
 	if len(earlier)-len(ended)+len(targets) > MaxHolderLocks {
 		return refuse(Invalid, refusal.TooManyHolderLocks, MaxHolderLocks)
@@ -100,13 +94,17 @@ func (c *LockOwn) apply(m *Machine, x *applyContext) Result {
 
 // roomForLock returns the lock that a new one on r displaces, if r has no room without ended. Only
 // the lock of one of the holder's tokens gives way, so a child cannot keep its parent from locking.
-func (ts *Tokens) roomForLock(o *ownership, r forest.Ref, ended []*HolderLock) (displaced []*HolderLock, ok bool) {
-	locks := slices.DeleteFunc(ts.holderLocks.on(ts.forest.Token(r).Hash()), func(l *HolderLock) bool { return slices.Contains(ended, l) })
+func (ts *Tokens) roomForLock(
+	o *forest.Ownership, r forest.Ref, ended []*HolderLock,
+) (displaced []*HolderLock, ok bool) {
+	locks := slices.DeleteFunc(ts.holderLocks.on(ts.forest.Token(r).Hash()), func(l *HolderLock) bool {
+		return slices.Contains(ended, l)
+	})
 	if len(locks) < maxLocksOfToken {
 		return nil, true
 	}
 	i := slices.IndexFunc(locks, func(l *HolderLock) bool {
-		return l.expired(ts.meta.at) || l.Holder != "" && l.Holder != o.accessor() && o.mayLift(l, ts.meta.at)
+		return l.expired(ts.meta.at) || l.Holder != "" && l.Holder != o.Accessor() && l.liftableBy(o, ts.meta.at)
 	})
 	if i < 0 {
 		return nil, false
@@ -118,7 +116,7 @@ func (ts *Tokens) roomForLock(o *ownership, r forest.Ref, ended []*HolderLock) (
 // that the caller or its tokens have attached to that token. Result.Count is their number.
 type UnlockOwn struct {
 	Caller Caller         `cbor:"1,keyasint"`
-	Entity bool           `cbor:"2,keyasint,omitempty"` // see Holder
+	Entity bool           `cbor:"2,keyasint,omitempty"` // see OwnScope
 	Name   string         `cbor:"3,keyasint,omitempty"`
 	Target token.Accessor `cbor:"4,keyasint,omitempty"`
 }
@@ -127,19 +125,21 @@ func (*UnlockOwn) Kind() Kind       { return KindUnlockOwn }
 func (c *UnlockOwn) caller() Caller { return c.Caller }
 func (*UnlockOwn) traits() traits   { return traits{needsStoredCaller: true} }
 
+func (*UnlockOwn) needs() requirement { return requirement{OwnTreeVersion, refusal.OwnTreeUnsupported} }
+
 func (c *UnlockOwn) apply(m *Machine, x *applyContext) Result {
 	ts := &m.tokens
-	if m.meta.version < OwnTreeVersion {
-		return refuse(Invalid, refusal.OwnTreeUnsupported, OwnTreeVersion)
-	}
 	o := ts.ownershipOf(x.caller, c.Entity)
 	if c.Target == "" {
 		locks := slices.DeleteFunc(ts.holderLocks.of(o), func(l *HolderLock) bool { return l.Name != c.Name })
-		return ts.liftHolderLocks(locks, causeHolder, refuse(NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name)))
+		return ts.liftHolderLocks(locks, causeHolder,
+			refuse(NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name)))
 	}
 	var locks []*HolderLock
-	for _, r := range o.targets([]token.Accessor{c.Target}, x.at) {
-		locks = slices.DeleteFunc(ts.holderLocks.on(ts.forest.Token(r).Hash()), func(l *HolderLock) bool { return !o.mayLift(l, x.at) })
+	for _, r := range o.Targets([]token.Accessor{c.Target}, x.at) {
+		locks = slices.DeleteFunc(ts.holderLocks.on(ts.forest.Token(r).Hash()), func(l *HolderLock) bool {
+			return !l.liftableBy(o, x.at)
+		})
 	}
 	return ts.liftHolderLocks(locks, causeHolder, refuse(NotFound, refusal.NoOwnLock))
 }
@@ -165,11 +165,12 @@ type DeleteHolderLocks struct {
 func (*DeleteHolderLocks) Kind() Kind       { return KindDeleteHolderLocks }
 func (c *DeleteHolderLocks) caller() Caller { return c.Caller }
 
+func (*DeleteHolderLocks) needs() requirement {
+	return requirement{OwnTreeVersion, refusal.OwnTreeUnsupported}
+}
+
 func (c *DeleteHolderLocks) apply(m *Machine, _ *applyContext) Result {
 	ts := &m.tokens
-	if m.meta.version < OwnTreeVersion {
-		return refuse(Invalid, refusal.OwnTreeUnsupported, OwnTreeVersion)
-	}
 	var locks []*HolderLock
 	if r := ts.findLive(Target{Accessor: c.Target}); r != 0 {
 		locks = ts.holderLocks.on(ts.forest.Token(r).Hash())

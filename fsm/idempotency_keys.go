@@ -102,7 +102,7 @@ func (c *Once) apply(m *Machine, _ *applyContext) Result {
 	case m.dedup.answers.CallerFull(caller.Token):
 		return refuse(TooMany, refusal.TooManyKeysOfToken,
 			idempotency.MaxKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
-	case m.meta.version >= 1 && m.dedup.answers.OverShare(caller.Token):
+	case m.meta.supports(fairShareVersion) && m.dedup.answers.OverShare(caller.Token):
 		return refuse(TooMany, refusal.KeysOverShare, idempotency.Lifetime)
 	case m.dedup.answers.Full():
 		return refuse(Unavailable, refusal.KeysFull, idempotency.TotalBytes>>20, idempotency.Lifetime)
@@ -123,7 +123,7 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	} else {
 		r = m.applyEffect(c.command, &x)
 	}
-	if charged != nil && m.tokens.refund(ref, &r) {
+	if charged != nil && m.tokens.refund(c.command, ref, &r) {
 		charged = nil
 	}
 	r.Index, r.At, r.Caller = m.meta.index, m.meta.at, cmp.Or(charged, r.Caller)
@@ -135,7 +135,10 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	if err != nil {
 		panic(fmt.Sprintf("a result that cannot be encoded: %v", err))
 	}
-	kept := idempotency.Record{Caller: rec.Hash, Accessor: rec.Accessor, Key: c.Key, Request: c.Request, At: m.meta.at, Memo: c.Memo, Result: encoded}
+	kept := idempotency.Record{
+		Caller: rec.Hash, Accessor: rec.Accessor, Key: c.Key, Request: c.Request, At: m.meta.at,
+		Memo: c.Memo, Result: encoded,
+	}
 	if !m.tokens.forest.Alive(ref, m.meta.at) {
 		m.dedup.answers.Drop(rec.Hash)
 		kept.AfterDeath = &idempotency.AfterDeath{Final: true}
@@ -160,6 +163,10 @@ type Answer struct {
 func (d *Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.Instant) (Answer, bool) {
 	r := d.findAnswer(caller, k, d.meta.now(now))
 	if r == nil {
+		return Answer{}, false
+	}
+	if left := r.AfterDeath; left != nil && left.Token != nil &&
+		d.tokens.wouldBeSuspended(left.Token, left.Parent, d.meta.now(now)) {
 		return Answer{}, false
 	}
 	rs, err := DecodeResults(r.Result)
@@ -217,6 +224,9 @@ func (d *Deduplication) findAnswer(caller token.Hash, k idempotency.Key, now tok
 // last use.
 func (d *Deduplication) afterDeathOf(ref forest.Ref, rec *token.Record) idempotency.AfterDeath {
 	left := idempotency.AfterDeath{Deadline: rec.Deadline, Path: rec.Path, BoundCIDRs: rec.BoundCIDRs}
+	if d.meta.supports(ProofVersion) {
+		left.Token = new(*rec)
+	}
 	if parent := d.tokens.forest.Parent(ref); parent != 0 {
 		left.Parent = new(d.tokens.forest.Token(parent).Copy()).Accessor()
 	}

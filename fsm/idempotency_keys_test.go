@@ -135,6 +135,23 @@ func TestUsedUpIsStillRevoked(t *testing.T) {
 	}
 }
 
+// TestUsedUpTokensCannotHideInACrowd checks that a revocation by filter drops the answers of all used-up
+// tokens if they are too many to be evaluated.
+func TestUsedUpTokensCannotHideInACrowd(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	h, _ := b.createUsedUpToken(b.root)
+	revoke := func() {
+		b.mustApply(&RevokeByFilter{Caller: b.as(b.root), Filter: `meta.job == "a"`, Dialect: b.m.FilterDialect()})
+	}
+	revoke()
+	kept := *b.m.dedup.answers.Find(h, idempotency.Key{1}, b.at)
+	kept.Memo = make([]byte, maxUsedUpScan)
+	b.m.dedup.answers.Add(kept)
+	revoke()
+	b.wantNoAnswer(h, 1)
+}
+
 // TestRevokingOneself checks that a caller that revoked itself keeps only the answer to that
 // request.
 func TestRevokingOneself(t *testing.T) {

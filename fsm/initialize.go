@@ -40,12 +40,12 @@ func (c *Initialize) apply(m *Machine, x *applyContext) Result {
 	if _, err := m.tokens.forest.Insert(&root, 0); err != nil {
 		return refuseBecause(Invalid, refusal.FirstTokenNotCreated, err)
 	}
-	m.meta.identity = Identity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
+	m.meta.cluster = ClusterIdentity{ClusterID: c.ClusterID, ClusterName: c.ClusterName, Salt: c.Salt}
 	for _, p := range c.Policies {
-		putCounted(&m.rules.policies, p.Name, p, policyFootprint)
+		putCounted(&m.rules.policies, p.Name, p, policy.Footprint)
 	}
 	for _, mt := range c.Mounts {
-		putCounted(&m.mounts.byPath, mt.Path, mt, mountFootprint)
+		putCounted(&m.mounts.byPath, mt.Path, mt, mount.Footprint)
 	}
 	m.rules.epoch++
 	return Result{Token: &root}

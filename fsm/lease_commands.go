@@ -23,10 +23,11 @@ func (*IssueLease) traits() traits              { return traits{needsStoredCalle
 func (*IssueLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *IssueLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
+	if x.caller != 0 && m.tokens.forest.Token(x.caller).UseLimited() &&
+		m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
 		return refuse(Invalid, refusal.LeaseOfLastUse)
 	}
-	return m.leases.add(&c.Step, &c.Draft, lease.Active, x)
+	return m.leases.add(&c.Step, &c.Draft, lease.Active, nil, x)
 }
 
 // BeginLease records the intent to create something outside of Grove, before it is created. Unless
@@ -45,10 +46,11 @@ func (*BeginLease) traits() traits              { return traits{needsStoredCalle
 func (*BeginLease) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *BeginLease) apply(m *Machine, x *applyContext) Result {
-	if x.caller != 0 && m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() <= 1 {
+	if x.caller != 0 && m.tokens.forest.Token(x.caller).UseLimited() &&
+		m.tokens.forest.Token(x.caller).UsesLeft() <= 1 {
 		return refuse(Invalid, refusal.LeaseOfLastUse)
 	}
-	return m.leases.add(&c.Step, &c.Draft, lease.Intended, x)
+	return m.leases.add(&c.Step, &c.Draft, lease.Intended, nil, x)
 }
 
 // CommitLease turns the caller's intent into a lease, after the external thing was created. It
@@ -67,7 +69,7 @@ func (c *CommitLease) apply(m *Machine, x *applyContext) Result {
 	if x.caller == 0 {
 		return refuse(Invalid, refusal.LeaseWithoutCaller)
 	}
-	if m.tokens.forest.Token(x.caller).Limited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
+	if m.tokens.forest.Token(x.caller).UseLimited() && m.tokens.forest.Token(x.caller).UsesLeft() == 0 {
 		return c.abort(m, refusal.New(refusal.LeaseOfLastUse))
 	}
 	l, err := m.leases.table.Commit(c.ID, c.Caller.Token)
@@ -128,7 +130,7 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.SeveralEffects)
 	}
 	most := minNonZero(l.MaxTTL, c.MaxTTL)
-	if m.meta.version >= 1 {
+	if m.meta.supports(maxLifeVersion) {
 		most = min(most, MaxLife)
 	}
 	expires := min(c.Expires, l.Issued.Add(most))
@@ -233,8 +235,8 @@ func (c *RetryRevocation) apply(m *Machine, _ *applyContext) Result {
 // MaxEnded is the largest number of tokens in one EndLeases.
 const MaxEnded = 256
 
-// EndLeases revokes the leases of dead tokens that are not removed yet because their deaths are not
-// audited. It exists since cluster version 1.
+// EndLeases revokes the leases and tied certificates of dead tokens that are not removed yet because
+// their deaths are not audited. It exists since cluster version 1.
 type EndLeases struct {
 	Tokens []token.Hash `cbor:"1,keyasint"` // at most MaxEnded; live tokens are ignored
 }
@@ -249,6 +251,7 @@ func (c *EndLeases) apply(m *Machine, _ *applyContext) Result {
 	for _, h := range c.Tokens {
 		if ref := m.tokens.forest.Find(h); m.tokens.isDead(ref, m.meta.at) {
 			m.leases.table.OwnerRemoved(h)
+			m.certificates.removeToken(h)
 		}
 	}
 	return Result{}

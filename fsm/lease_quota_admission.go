@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
@@ -18,20 +20,37 @@ type QuotaExcess struct {
 	Limit  int
 	Path   string      // of the request
 	Entity identity.ID // zero unless the limit is that for each entity
+
+	cause limitKind
 }
 
+// limitKind tells the limits of one quota apart.
+type limitKind uint8
+
+const (
+	limitOfAll      limitKind = 0
+	limitOfEntity   limitKind = 1
+	limitOfHolders  limitKind = 2
+	limitOfWrapping limitKind = 3
+)
+
 func (e *QuotaExcess) refusal() *refusal.Refusal {
-	if e.Entity.IsZero() {
-		return refusal.New(refusal.LeaseQuotaExceeded, e.Path, e.Quota, e.Limit)
+	switch e.cause {
+	case limitOfEntity:
+		return refusal.New(refusal.EntityLeaseQuotaExceeded, e.Path, e.Quota, e.Limit, e.Entity)
+	case limitOfHolders:
+		return refusal.New(refusal.LeaseQuotaReserved, e.Path, e.Quota, e.Limit)
+	case limitOfWrapping:
+		return refusal.New(refusal.WrappingShareExceeded, e.Path, e.Quota, e.Limit)
 	}
-	return refusal.New(refusal.EntityLeaseQuotaExceeded, e.Path, e.Quota, e.Limit, e.Entity)
+	return refusal.New(refusal.LeaseQuotaExceeded, e.Path, e.Quota, e.Limit)
 }
 
 // Err returns the error with which Apply refuses the token or lease.
 func (e *QuotaExcess) Err() error { return &Error{Code: TooMany, Message: e.refusal().Error()} }
 
 // Enforced reports whether any limit is in force.
-func (qs *LeaseQuotas) Enforced() bool { return qs.counts.enforced != nil }
+func (qs *LeaseQuotas) Enforced() bool { return qs.counts.Enforced() != nil }
 
 // Excess returns the first limit that would refuse one of the subjects if they were added in this
 // order, or nil.
@@ -40,13 +59,13 @@ func (qs *LeaseQuotas) Excess(subjects ...leasecount.Subject) *QuotaExcess {
 		return nil
 	}
 	for i, s := range subjects {
-		for kind, c := range qs.counts.enforced.Match(s) {
+		for kind, c := range qs.counts.Enforced().Match(s) {
 			if c == nil {
 				continue
 			}
 			needed := 1
 			for _, earlier := range subjects[:i] {
-				if qs.counts.enforced.Match(earlier)[kind] == c && (!c.Key.PerEntity || earlier.Entity == s.Entity) {
+				if qs.counts.Enforced().Match(earlier)[kind] == c && (!c.Key.PerEntity || earlier.Entity == s.Entity) {
 					needed++
 				}
 			}
@@ -64,9 +83,13 @@ func (qs *LeaseQuotas) excessOf(c *leasecount.Counter, s leasecount.Subject, nee
 	q := qs.byScope[c.Key.Scope]
 	switch {
 	case !c.Key.PerEntity && q.Max > 0 && c.Total() > q.Max-needed:
-		return &QuotaExcess{Quota: q.Name, Limit: q.Max, Path: s.Path}
+		return &QuotaExcess{Quota: q.Name, Limit: q.Max, Path: s.Path, cause: limitOfAll}
+	case !c.Key.PerEntity && q.Max > 0 && s.ByHolder && c.Total() > q.MaxForHolders()-needed:
+		return &QuotaExcess{Quota: q.Name, Limit: q.MaxForHolders(), Path: s.Path, cause: limitOfHolders}
+	case q.Max > 0 && c.WrappedBy(s.WrappedBy) >= q.MaxWrappedByTree():
+		return &QuotaExcess{Quota: q.Name, Limit: q.MaxWrappedByTree(), Path: s.Path, cause: limitOfWrapping}
 	case c.Key.PerEntity && q.MaxPerEntity > 0 && qs.countOfEntity(c, s.Entity) > q.MaxPerEntity-needed:
-		return &QuotaExcess{Quota: q.Name, Limit: q.MaxPerEntity, Path: s.Path, Entity: s.Entity}
+		return &QuotaExcess{Quota: q.Name, Limit: q.MaxPerEntity, Path: s.Path, Entity: s.Entity, cause: limitOfEntity}
 	}
 	return nil
 }
@@ -84,21 +107,37 @@ func (qs *LeaseQuotas) countOfEntity(c *leasecount.Counter, id identity.ID) int 
 	return n
 }
 
-// admitToken returns a refusal and false if a quota has no room for rec.
-func (qs *LeaseQuotas) admitToken(rec *token.Record) (Result, bool) {
-	if !qs.Enforced() || rec.HasPolicy(policy.Root) && rec.Limits == "" {
+// admitToken returns a refusal and false if a quota has no room for rec. holder is the token that
+// makes it without sudo, or 0.
+func (qs *LeaseQuotas) admitToken(rec *token.Record, holder forest.Ref) (Result, bool) {
+	switch {
+	case !qs.Enforced() || rec.HasPolicy(policy.Root) && rec.Limits == "":
 		return Result{}, true
+	case rec.Login.Account != "" && isWrapping(rec):
+		return qs.admit(leasecount.OfWrapping(rec.Path, rec.Login))
 	}
-	return qs.admit(leasecount.OfToken(rec.Path, rec.Role, rec.Login))
+	return qs.admitFor(holder, leasecount.OfToken(rec.Path, rec.Role, rec.Login))
+}
+
+// admitFor is admit for a subject that the token holder makes. That may be 0.
+func (qs *LeaseQuotas) admitFor(holder forest.Ref, s leasecount.Subject) (Result, bool) {
+	s.ByHolder = qs.meta.supports(CreatorVersion) && holder != 0 &&
+		!quotacount.IsPlainRoot(qs.tokens.forest.Token(holder))
+	return qs.admit(s)
 }
 
 // admit returns a refusal and false if a quota has no room for s.
 func (qs *LeaseQuotas) admit(s leasecount.Subject) (Result, bool) {
+	if qs.meta.supports(CreatorVersion) && qs.counts.AwaitsRecount(s) {
+		return refuse(Unavailable, refusal.LeaseQuotaRecounting), false
+	}
 	e := qs.Excess(s)
 	if e == nil {
 		return Result{}, true
 	}
 	qs.violations[e.Quota]++
-	qs.meta.events.add(Event{Type: EventQuotaExceeded, Detail: &EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)}})
+	qs.meta.events.add(Event{
+		Type: EventQuotaExceeded, Detail: &EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)},
+	})
 	return Result{Code: TooMany, Refusal: e.refusal()}, false
 }

@@ -22,6 +22,8 @@ type PutLeaseQuota struct {
 func (*PutLeaseQuota) Kind() Kind       { return KindPutLeaseQuota }
 func (c *PutLeaseQuota) caller() Caller { return c.Caller }
 
+func (*PutLeaseQuota) needs() requirement { return requirement{QuotaVersion, refusal.QuotaUnsupported} }
+
 func (c *PutLeaseQuota) conflicts(m *Machine) bool {
 	_, exists := m.leaseQuotas.byName.Get(c.Name)
 	return exists != c.Update
@@ -34,8 +36,6 @@ func (c *PutLeaseQuota) apply(m *Machine, _ *applyContext) Result {
 	qs := &m.leaseQuotas
 	q := c.Merged(qs.byName.At(c.Name))
 	switch other, taken := qs.byScope[leasecount.Folded(q.Scope)]; {
-	case m.meta.version < QuotaVersion:
-		return refuse(Invalid, refusal.QuotaUnsupported, QuotaVersion)
 	case !q.Valid() || !m.validQuotaScope(q.Scope):
 		return refuse(Invalid, refusal.InvalidQuota)
 	case taken && other.Name != q.Name:
@@ -73,10 +73,11 @@ type DeleteLeaseQuota struct {
 func (*DeleteLeaseQuota) Kind() Kind       { return KindDeleteLeaseQuota }
 func (c *DeleteLeaseQuota) caller() Caller { return c.Caller }
 
+func (*DeleteLeaseQuota) needs() requirement {
+	return requirement{QuotaVersion, refusal.QuotaUnsupported}
+}
+
 func (c *DeleteLeaseQuota) apply(m *Machine, _ *applyContext) Result {
-	if m.meta.version < QuotaVersion {
-		return refuse(Invalid, refusal.QuotaUnsupported, QuotaVersion)
-	}
 	qs := &m.leaseQuotas
 	if _, exists := qs.byName.Get(c.Name); exists {
 		qs.byName = qs.byName.Delete(c.Name)

@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/quota"
@@ -15,19 +15,21 @@ import (
 type LeaseQuotas struct {
 	byName  ordered.Map[leasecount.Quota]
 	byScope map[quota.Scope]leasecount.Quota // by folded scope
-	counts  quotaCounts
+	counts  quotacount.Counts
 	// violations counts the refusals of each quota, for monitoring only: no snapshot contains it.
 	violations map[string]uint64
 	restored   recountRow // from its row until link
 
 	meta       *metadata
+	tokens     *Tokens
 	identities *identityArea
 }
 
 func (qs *LeaseQuotas) init(m *Machine) {
 	*qs = LeaseQuotas{
-		counts: quotaCounts{tokens: &m.tokens, leases: &m.leases.table}, violations: map[string]uint64{},
-		meta: &m.meta, identities: &m.identities,
+		counts:     quotacount.New(m.tokens.forest, &m.leases.table, &m.certificates.table),
+		violations: map[string]uint64{},
+		meta:       &m.meta, tokens: &m.tokens, identities: &m.identities,
 	}
 }
 
@@ -60,7 +62,7 @@ func (qs *LeaseQuotas) Get(name string) (LeaseQuotaStatus, bool) {
 	q, ok := qs.byName.Get(name)
 	s := LeaseQuotaStatus{Quota: q, Violations: qs.violations[name]}
 	for i, key := range q.Keys() {
-		if c := qs.counts.enforced.Counter(key); c == nil {
+		if c := qs.counts.Enforced().Counter(key); c == nil {
 			s.Counting = true
 		} else if i == 0 {
 			s.Counter = c.Total()
@@ -73,7 +75,7 @@ func (qs *LeaseQuotas) Get(name string) (LeaseQuotaStatus, bool) {
 // MaxPerEntity of a quota.
 func (qs *LeaseQuotas) EntityCounter(name string, entity identity.ID) int {
 	q, ok := qs.byName.Get(name)
-	c := qs.counts.enforced.Counter(leasecount.Key{Scope: leasecount.Folded(q.Scope), PerEntity: true})
+	c := qs.counts.Enforced().Counter(leasecount.Key{Scope: leasecount.Folded(q.Scope), PerEntity: true})
 	if !ok || c == nil {
 		return 0
 	}
@@ -81,15 +83,15 @@ func (qs *LeaseQuotas) EntityCounter(name string, entity identity.ID) int {
 }
 
 // Recounting reports whether further log entries must count existing tokens and leases.
-func (qs *LeaseQuotas) Recounting() bool { return qs.counts.recount != nil }
+func (qs *LeaseQuotas) Recounting() bool { return qs.counts.StepsLeft() > 0 }
 
-func (qs *LeaseQuotas) sweep(*Machine) { qs.counts.advance() }
+func (qs *LeaseQuotas) sweep(*Machine) { qs.counts.Advance() }
 
 // changed follows a change of byName.
 func (qs *LeaseQuotas) changed() {
 	qs.indexScopes()
 	maps.DeleteFunc(qs.violations, func(name string, _ uint64) bool { return qs.byName.At(name).Name == "" })
-	qs.counts.setKeys(qs.keys())
+	qs.counts.SetKeys(qs.keys())
 }
 
 func (qs *LeaseQuotas) indexScopes() {
@@ -109,22 +111,16 @@ func (qs *LeaseQuotas) keys() (keys []leasecount.Key) {
 
 // check verifies the quotas, and counts all tokens and leases again.
 func (qs *LeaseQuotas) check(m *Machine) error {
-	if n := qs.byName.Len(); n != len(qs.byScope) || n > quota.MaxQuotas || n > 0 && m.meta.version < QuotaVersion {
-		return fmt.Errorf("%d lease count quotas with %d scopes at cluster version %d", n, len(qs.byScope), m.meta.version)
+	if n := qs.byName.Len(); n != len(qs.byScope) || n > quota.MaxQuotas || n > 0 && !m.meta.supports(QuotaVersion) {
+		return fmt.Errorf("%d lease count quotas with %d scopes at cluster version %d",
+			n, len(qs.byScope), m.meta.version)
 	}
 	for name, q := range qs.byName.All {
 		if q.Name != name || !q.Valid() || !m.validQuotaScope(q.Scope) {
 			return fmt.Errorf("lease count quota %q is invalid, or its mount is gone: %+v", name, q)
 		}
 	}
-	enforced := qs.counts.enforced
-	if sameKeys(enforced, qs.keys()) == qs.Recounting() {
-		return errors.New("the keys in force do not fit the lease count quotas and their recount")
-	}
-	if enforced == nil {
-		return nil
-	}
-	if err := enforced.Compare(qs.counts.countAll(enforced.Keys()).tally); err != nil {
+	if err := qs.counts.Check(qs.keys()); err != nil {
 		return fmt.Errorf("lease count quotas: %w", err)
 	}
 	return nil
@@ -132,7 +128,7 @@ func (qs *LeaseQuotas) check(m *Machine) error {
 
 // memory leaves out a recount, whose progress differs between replicas.
 func (qs *LeaseQuotas) memory() []memoryCount {
-	return []memoryCount{{"lease_quotas", func() int { return qs.byName.Weight() + qs.counts.enforced.Footprint() }}}
+	return []memoryCount{{"lease_quotas", func() int { return qs.byName.Weight() + qs.counts.Enforced().Footprint() }}}
 }
 
 // merge keeps the quotas of the snapshot, which belong to its mounts. The counts have followed the
@@ -166,12 +162,13 @@ func (qs *LeaseQuotas) rowTypes(*Restorer) []rowType {
 	}
 }
 
-func (qs *LeaseQuotas) link(*Restorer) error {
+func (qs *LeaseQuotas) link(r *Restorer) error {
+	qs.counts = quotacount.New(qs.tokens.forest, &r.machine.leases.table, &r.machine.certificates.table)
 	qs.indexScopes()
 	if qs.restored.Steps == 0 {
 		qs.restored.Enforced = qs.keys()
 	}
-	qs.counts.rebuild(qs.restored.Enforced, qs.keys(), qs.restored.Steps)
+	qs.counts.Rebuild(qs.restored.Enforced, qs.keys(), qs.restored.Steps)
 	qs.restored = recountRow{}
 	return nil
 }
@@ -184,8 +181,8 @@ type frozenLeaseQuotas struct {
 
 func (qs *LeaseQuotas) freeze(*Machine) frozenArea {
 	f := frozenLeaseQuotas{byName: qs.byName}
-	if r := qs.counts.recount; r != nil {
-		f.recount = recountRow{r.steps, qs.counts.enforced.Keys()}
+	if steps := qs.counts.StepsLeft(); steps > 0 {
+		f.recount = recountRow{steps, qs.counts.Enforced().Keys()}
 	}
 	return f
 }
@@ -194,9 +191,12 @@ func (f frozenLeaseQuotas) portable() frozenArea { return frozenLeaseQuotas{byNa
 
 func (f frozenLeaseQuotas) compare(c *restoreComparison) {
 	present := frozenOf[frozenLeaseQuotas](c.present).byName.Values()
-	compareByName(&c.changes, "lease_count_quota", f.byName.Values(), present, func(q leasecount.Quota) (string, leasecount.Quota) { return q.Name, q })
+	compareByName(&c.changes, "lease_count_quota", f.byName.Values(), present,
+		func(q leasecount.Quota) (string, leasecount.Quota) { return q.Name, q })
 }
 
 func (f frozenLeaseQuotas) rows() []rowSet {
-	return []rowSet{rowsOf(RowLeaseQuota, f.byName.Values()), rowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount)}
+	return []rowSet{
+		rowsOf(RowLeaseQuota, f.byName.Values()), rowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount),
+	}
 }

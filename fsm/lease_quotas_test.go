@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/token"
@@ -180,7 +181,7 @@ func TestRestoreBringsBackLeaseQuotas(t *testing.T) {
 // while tokens and leases come and go.
 func TestRecountTakesTheSameStepsOnEveryReplica(t *testing.T) {
 	t.Parallel()
-	const tokens, leases = 2*recountTokenStep + 100, recountLeaseStep + 10
+	const tokens, leases = 2*quotacount.TokenStep + 100, quotacount.LeaseStep + 10
 	b := newFixture(t)
 	b.upgradeCluster()
 	mt := b.enableLeaseMount("db/")
@@ -188,7 +189,7 @@ func TestRecountTakesTheSameStepsOnEveryReplica(t *testing.T) {
 	b.createToken(b.root, func(r *token.Record) { r.Path = "sys/wrapping/wrap" })
 	for i := range tokens {
 		rec := token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint("n", i)), Type: token.Service, Path: "auth/token/create"}
-		if _, r := b.m.insertToken(&rec, 0); r.Code != 0 {
+		if _, r := b.m.insertToken(&rec, 0, 0); r.Code != 0 {
 			t.Fatal(r.Refusal)
 		}
 	}

@@ -11,17 +11,24 @@ import (
 // MaxEnded. next is the argument for the following call, zero after the last token. There are none
 // unless deaths wait to be audited.
 func (ls *Leases) DeadOwners(now token.Instant, after token.Hash, limit int) (dead []token.Hash, next token.Hash) {
-	if ls.meta.version < 1 || !ls.tokens.audit.defersPurge() || !ls.tokens.forest.Pending() {
+	return ls.tokens.unauditedDead(ls.table.OwnersAfter, now, after, limit)
+}
+
+// unauditedDead is DeadOwners for the tokens that tokensAfter yields.
+func (ts *Tokens) unauditedDead(
+	tokensAfter func(token.Hash, func(token.Hash) bool), now token.Instant, after token.Hash, limit int,
+) (dead []token.Hash, next token.Hash) {
+	if !ts.meta.supports(endLeasesVersion) || !ts.audit.defersPurge() || !ts.forest.Pending() {
 		return nil, next
 	}
-	now = ls.meta.now(now)
-	ls.table.OwnersAfter(after, func(h token.Hash) bool {
+	now = ts.meta.now(now)
+	tokensAfter(after, func(h token.Hash) bool {
 		if limit == 0 || len(dead) == MaxEnded {
 			next = after
 			return false
 		}
 		limit--
-		if after = h; ls.tokens.isDead(ls.tokens.forest.Find(h), now) {
+		if after = h; ts.isDead(ts.forest.Find(h), now) {
 			dead = append(dead, h)
 		}
 		return true
@@ -59,7 +66,9 @@ const MaxRevocations = 10_000
 // Revocations returns at most limit dead leases that await their revocation and that wanted
 // accepts. They are sorted by ID and start behind after. A lease is included from the death of its
 // token on. Its Turn is 0 until it is in the revocation queue.
-func (ls *Leases) Revocations(after string, limit int, now token.Instant, wanted func(*lease.Lease) bool) (rows []LeaseRevocation) {
+func (ls *Leases) Revocations(
+	after string, limit int, now token.Instant, wanted func(*lease.Lease) bool,
+) (rows []LeaseRevocation) {
 	now = ls.meta.now(now)
 	ls.table.Walk("", after, func(l *lease.Lease) bool {
 		if ls.awaitsRevocation(l, now) && wanted(l) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -21,15 +22,21 @@ const leaseStep = 512
 type Leases struct {
 	table lease.Table
 
-	meta   *metadata
-	tokens *Tokens
-	mounts *MountTable
-	quotas *LeaseQuotas
+	meta         *metadata
+	tokens       *Tokens
+	mounts       *MountTable
+	quotas       *LeaseQuotas
+	certificates *Certificates
 }
 
 func (ls *Leases) init(m *Machine) {
-	*ls = Leases{meta: &m.meta, tokens: &m.tokens, mounts: &m.mounts, quotas: &m.leaseQuotas}
-	ls.table.OnChange = ls.addEvent
+	*ls = Leases{
+		meta: &m.meta, tokens: &m.tokens, mounts: &m.mounts, quotas: &m.leaseQuotas, certificates: &m.certificates,
+	}
+	ls.table.OnChange = func(old, l *lease.Lease) {
+		ls.addEvent(old, l)
+		ls.certificates.leaseChanged(l)
+	}
 }
 
 func (ls *Leases) removeToken(h token.Hash) { ls.table.OwnerRemoved(h) }
@@ -44,8 +51,8 @@ type LeaseDraft struct {
 	Data      []byte        `cbor:"6,keyasint,omitempty"` // encrypted
 }
 
-// add adds a lease of the caller and writes the storage of the engine.
-func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *applyContext) Result {
+// add adds a lease of the caller and writes the storage of the engine. For certificate, see lease.Lease.
+func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, certificate []byte, x *applyContext) Result {
 	mt := ls.mounts.byPath.At(step.Mount)
 	switch {
 	case x.caller == 0:
@@ -61,17 +68,21 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, x *apply
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}
-	if ls.meta.version >= 1 {
+	if ls.meta.supports(maxLifeVersion) {
 		d.TTL, d.MaxTTL = min(d.TTL, MaxLife), min(d.MaxTTL, MaxLife)
 	}
 	l := lease.Lease{
 		ID: d.ID, Owner: step.Caller.Token, Mount: mt.UUID, State: state, Resource: d.Resource, Data: d.Data,
-		Lifetime: lease.Lifetime{Issued: x.at, Expires: x.at.Add(d.TTL), TTL: d.TTL, MaxTTL: d.MaxTTL, Renewable: d.Renewable},
+		Certificate: certificate,
+		Lifetime: lease.Lifetime{
+			Issued: x.at, Expires: x.at.Add(d.TTL), TTL: d.TTL, MaxTTL: d.MaxTTL, Renewable: d.Renewable,
+		},
 	}
 	if state == lease.Intended {
 		l.Until = x.at.Add(lease.IntentLife)
 	}
-	if r, ok := ls.quotas.admit(leasecount.OfLease(l.Path(), ls.tokens.forest.Token(x.caller).Login())); !ok {
+	if r, ok := ls.quotas.admitFor(x.caller,
+		leasecount.OfLease(l.Path(), ls.tokens.forest.Token(x.caller).Login())); !ok {
 		return r
 	}
 	switch err := ls.table.Add(l); err {
@@ -105,7 +116,7 @@ func (ls *Leases) revokeBelow(path string, forced bool) {
 	if l, ok := ls.table.Row(path); ok && l.State == lease.Active {
 		ls.table.Revoke(l, ls.meta.at, forced)
 	}
-	if ls.meta.version >= 1 {
+	if ls.meta.supports(singleLeasePrefixVersion) {
 		ls.table.RevokePrefixOnce(path+"/", forced)
 	} else {
 		ls.table.RevokePrefix(path+"/", forced)
@@ -144,7 +155,9 @@ func (ls *Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.I
 // IssuedBefore searches for an unrevoked lease, dead or alive, that a mount issued before the
 // given time. It inspects at most limit leases, in the order of their IDs, starting behind after.
 // If more is true, the search continues behind next.
-func (ls *Leases) IssuedBefore(uuid string, before token.Instant, after string, limit int) (found bool, next string, more bool) {
+func (ls *Leases) IssuedBefore(
+	uuid string, before token.Instant, after string, limit int,
+) (found bool, next string, more bool) {
 	if ls.table.OfMount(uuid) == 0 {
 		return false, "", false
 	}
@@ -192,7 +205,8 @@ func (ls *Leases) check(*Machine) error {
 	}
 	for uuid, mt := range ls.mounts.disabled.All {
 		if known[uuid] || mt.UUID != uuid || ls.table.OfMount(uuid) == 0 {
-			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v", uuid, ls.table.OfMount(uuid), known[uuid])
+			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v",
+				uuid, ls.table.OfMount(uuid), known[uuid])
 		}
 		known[uuid] = true
 	}
@@ -207,7 +221,18 @@ func (ls *Leases) check(*Machine) error {
 }
 
 func (ls *Leases) memory() []memoryCount {
-	return []memoryCount{{"leases", func() int { return ls.table.Footprint() }}}
+	return []memoryCount{{"leases", ls.footprint}}
+}
+
+// smallLeaseVersion is the cluster version from which a lease counts without largeIndexBytes, the
+// memory that its index entries need on nodes of earlier releases.
+const smallLeaseVersion, largeIndexBytes = 7, 1024
+
+func (ls *Leases) footprint() int {
+	if !ls.meta.supports(smallLeaseVersion) {
+		return ls.table.Footprint() + ls.table.Len()*largeIndexBytes
+	}
+	return ls.table.Footprint()
 }
 
 func (ls *Leases) merge(mg *restoreMerge) {
@@ -231,7 +256,7 @@ func (ls *Leases) revokeIssuedSince(now *Leases) {
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
-		putCounted(&ls.mounts.disabled, uuid, mt, mountFootprint)
+		putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
 		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
 	})
 }

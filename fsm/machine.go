@@ -6,8 +6,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Identity is set by Initialize and never changes afterwards.
-type Identity struct {
+// ClusterIdentity is set by Initialize and never changes afterwards.
+type ClusterIdentity struct {
 	ClusterID   string
 	ClusterName string
 	Salt        token.Salt
@@ -37,6 +37,7 @@ type Machine struct {
 	mfa          MFA
 	cubbyholes   CubbyholeStore
 	leases       Leases
+	certificates Certificates
 	leaseQuotas  LeaseQuotas
 	sessions     sessionTable
 	dedup        Deduplication
@@ -52,9 +53,9 @@ type Machine struct {
 
 // metadata holds the identity of the cluster and the machine's position in its log.
 type metadata struct {
-	identity Identity
-	index    uint64        // of the last entry
-	at       token.Instant // the latest time of an entry
+	cluster ClusterIdentity
+	index   uint64        // of the last entry
+	at      token.Instant // the latest time of an entry
 	// version is the cluster version. The behaviour of apply may depend on it; see ClusterVersion.
 	version uint32
 	events  entryEvents // of the last entry; not part of the state
@@ -78,10 +79,10 @@ func (m *Machine) Index() uint64 { return m.meta.index }
 func (m *Machine) Epoch() uint64 { return m.rules.epoch }
 
 // Initialized reports whether the cluster was initialized.
-func (m *Machine) Initialized() bool { return m.meta.identity.ClusterID != "" }
+func (m *Machine) Initialized() bool { return m.meta.cluster.ClusterID != "" }
 
-// Identity returns the identity that Initialize has set.
-func (m *Machine) Identity() Identity { return m.meta.identity }
+// ClusterIdentity returns the identity that Initialize has set.
+func (m *Machine) ClusterIdentity() ClusterIdentity { return m.meta.cluster }
 
 // Now returns the time for a read: the machine's time, or the local wall-clock time if that is
 // later. A slow local clock therefore never revives a token.

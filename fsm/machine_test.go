@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/change"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -39,7 +40,7 @@ func TestCreateTokenRefusals(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) { b.wantRefused(Invalid, tt.text, b.createCommand(tt.parent, tt.change)) })
 	}
 	b.wantRefused(Forbidden, "permission denied", b.createCommand(token.Hash{0x77}, nil))
-	// The limited token was charged for the refused creation.
+	// The use-limited token was charged for the refused creation.
 	if rec, _ := b.m.Lookup(limited, b.at); rec.UsesLeft != 4 {
 		t.Errorf("uses left %d, want 4", rec.UsesLeft)
 	}
@@ -240,16 +241,16 @@ func TestOnlyRelatedChangesMakeStale(t *testing.T) {
 }
 
 func TestChangesAreBounded(t *testing.T) {
-	c := changes{last: map[string]uint64{}}
-	for e := uint64(1); e <= 3*maxChanges; e++ {
-		c.record(policyKey(fmt.Sprint(e%(maxChanges+100))), e)
+	l, last := change.NewLog(0), uint64(3*change.MaxKeys)
+	for e := uint64(1); e <= last; e++ {
+		l.Record(policyKey(fmt.Sprint(e%(change.MaxKeys+100))), e)
 	}
-	if len(c.last) > maxChanges || len(c.queue) > 2*maxChanges || c.floor == 0 {
-		t.Errorf("%d names, %d queued, floor %d", len(c.last), len(c.queue), c.floor)
+	if err := l.Check(last); err != nil || len(l.Freeze()) > 2*change.MaxKeys || l.Floor == 0 {
+		t.Errorf("%d queued, floor %d, error %v", len(l.Freeze()), l.Floor, err)
 	}
-	for _, r := range c.queue.rows() {
-		if r.Epoch <= c.floor {
-			t.Fatalf("%+v is remembered below the floor %d", r, c.floor)
+	for _, e := range l.Freeze().Latest() {
+		if e.Epoch <= l.Floor {
+			t.Fatalf("%+v is remembered below the floor %d", e, l.Floor)
 		}
 	}
 }

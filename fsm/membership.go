@@ -16,6 +16,8 @@ type Member struct {
 	ClusterAddr string `cbor:"3,keyasint"`
 	Version     string `cbor:"4,keyasint"`
 	Hostname    string `cbor:"5,keyasint,omitempty"`
+	// Sealed is true if unseal keys may encrypt the disk of the node. It needs EscrowVersion.
+	Sealed bool `cbor:"6,keyasint,omitempty" json:",omitempty"`
 }
 
 // Membership holds what the nodes of the cluster know about each other: their addresses and data
@@ -47,6 +49,11 @@ func (ms *Membership) Get(id string) (Member, bool) {
 // All returns all announced nodes, sorted by ID.
 func (ms *Membership) All() []Member { return sortedValues(ms.members) }
 
+// hasSealed reports whether unseal keys may encrypt the disk of any node.
+func (ms *Membership) hasSealed() bool {
+	return slices.ContainsFunc(ms.All(), func(mb Member) bool { return mb.Sealed })
+}
+
 // AnnounceMember records the addresses of a node and replaces an earlier record. With Removed it
 // deletes the record.
 type AnnounceMember struct {
@@ -71,8 +78,12 @@ func (c *AnnounceMember) apply(m *Machine, _ *applyContext) Result {
 
 func (ms *Membership) check(*Machine) error {
 	for node, l := range ms.incarnations { // order: any failure will do
-		if node == "" || l.current == "" && len(l.former) == 0 || len(l.former) > maxFormerIncarnations || slices.Contains(l.former, l.current) {
+		if node == "" || l.current == "" && len(l.former) == 0 || len(l.former) > maxFormerIncarnations ||
+			slices.Contains(l.former, l.current) {
 			return fmt.Errorf("node %q has incarnation %q and former ones %q", node, l.current, l.former)
+		}
+		if l.suffrage > NonVoter || l.suffrage != 0 && l.current == "" {
+			return fmt.Errorf("node %q has incarnation %q and suffrage %d", node, l.current, l.suffrage)
 		}
 	}
 	if err := ms.autopilot.check(); err != nil {
@@ -93,7 +104,8 @@ func (*Membership) memory() []memoryCount { return nil }
 func (ms *Membership) merge(mg *restoreMerge) {
 	*ms = mg.present.membership
 	ms.meta = &mg.restored.meta
-	ms.members, ms.incarnations, ms.joinTokens = maps.Clone(ms.members), maps.Clone(ms.incarnations), maps.Clone(ms.joinTokens)
+	ms.members, ms.incarnations, ms.joinTokens = maps.Clone(ms.members), maps.Clone(ms.incarnations),
+		maps.Clone(ms.joinTokens)
 }
 
 // The kinds of the snapshot rows of Membership.
@@ -108,7 +120,10 @@ const (
 func (ms *Membership) rowTypes(*Restorer) []rowType {
 	return []rowType{
 		{RowMember, "members", decoding(func(mb Member) error { return insertUnique(ms.members, mb.ID, mb) })},
-		{RowJoinToken, "join_tokens", decoding(func(t JoinToken) error { return insertUnique(ms.joinTokens, t.Hash, t) })},
+		{
+			RowJoinToken, "join_tokens",
+			decoding(func(t JoinToken) error { return insertUnique(ms.joinTokens, t.Hash, t) }),
+		},
 		{RowTrust, "trust", decoding(ms.restoreTrust)},
 		{RowAutopilot, "autopilot", decoding(ms.restoreAutopilot)},
 		{RowIncarnation, "births", decoding(ms.restoreIncarnation)},

@@ -97,6 +97,10 @@ type DeriveMemoryBudget struct {
 
 func (*DeriveMemoryBudget) Kind() Kind { return KindDeriveMemoryBudget }
 
+func (*DeriveMemoryBudget) needs() requirement {
+	return requirement{MemoryBudgetVersion, refusal.BudgetUnsupported}
+}
+
 func (c *DeriveMemoryBudget) apply(m *Machine, _ *applyContext) Result {
 	return m.setBudget(MemoryBudget{Automatic: c.Bytes, Node: c.Node, Configured: m.budget.Configured})
 }
@@ -111,16 +115,17 @@ func (*PutMemoryBudget) Kind() Kind       { return KindPutMemoryBudget }
 func (c *PutMemoryBudget) caller() Caller { return c.Caller }
 func (*PutMemoryBudget) traits() traits   { return traits{relievesBudget: true} }
 
+func (*PutMemoryBudget) needs() requirement {
+	return requirement{MemoryBudgetVersion, refusal.BudgetUnsupported}
+}
+
 func (c *PutMemoryBudget) apply(m *Machine, _ *applyContext) Result {
 	return m.setBudget(MemoryBudget{Automatic: m.budget.Automatic, Node: m.budget.Node, Configured: c.Bytes})
 }
 
 // setBudget replaces the budget. A state that is above the new one stays whole.
 func (m *Machine) setBudget(b MemoryBudget) Result {
-	switch {
-	case m.meta.version < MemoryBudgetVersion:
-		return refuse(Invalid, refusal.BudgetUnsupported, MemoryBudgetVersion)
-	case !validBudget(b.Automatic) || !validBudget(b.Configured):
+	if !validBudget(b.Automatic) || !validBudget(b.Configured) {
 		return refuse(Invalid, refusal.InvalidBudget)
 	}
 	m.budget = b
@@ -128,7 +133,7 @@ func (m *Machine) setBudget(b MemoryBudget) Result {
 }
 
 func (b MemoryBudget) check(m *Machine) error {
-	if b != (MemoryBudget{}) && m.meta.version < MemoryBudgetVersion {
+	if b != (MemoryBudget{}) && !m.meta.supports(MemoryBudgetVersion) {
 		return fmt.Errorf("a memory budget at cluster version %d", m.meta.version)
 	}
 	if !validBudget(b.Automatic) || !validBudget(b.Configured) || b.ReserveStart != 0 && b.ReserveStart < b.Limit() {

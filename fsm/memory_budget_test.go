@@ -109,6 +109,14 @@ var growthKinds = []struct {
 	{"leases", "leases", func(b *budgetFixture) Command {
 		return &IssueLease{Step: *b.transact("db/"), Draft: LeaseDraft{ID: "db/creds/" + b.name(), TTL: time.Hour, MaxTTL: time.Hour}}
 	}},
+	{"certificates", "certificates", func(b *budgetFixture) Command {
+		if b.m.MemoryByArea()["certificates"] >= b.m.budget.Limit()/2 { // certificates get only half of the budget
+			return &PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
+		}
+		c := authority{b.fixture, b.m.mounts.byPath.At("db/")}.issueTied(b.root, b.name())
+		c.Added[0].Certificate.Bytes = make([]byte, 500)
+		return c
+	}},
 	{"cubbyholes", "cubbyholes", func(b *budgetFixture) Command {
 		c := &WriteCubbyhole{Caller: b.newCaller(), Path: b.name(), Value: make([]byte, 100)}
 		if _, alive := b.m.Lookup(c.Caller.Token, b.at); !alive {

@@ -1,11 +1,6 @@
 package fsm
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/tokengrove/grove/fsm/policy"
-)
+import "github.com/tokengrove/grove/fsm/policy"
 
 // growth classifies what a command adds to the state, and so how long a full budget admits it. Each
 // class above ordinaryGrowth has one more step of reserve, which the classes below cannot use up.
@@ -51,39 +46,12 @@ func (r *Rules) growthOfHolder(anyPolicy func(match func(name string) bool) bool
 
 // isAdministrative reports whether a policy is root or grants sudo below sys/.
 func (r *Rules) isAdministrative(name string) bool {
-	return name == policy.Root || r.grantsBelow(name, policy.Sudo, "sys/")
+	p, _ := r.Policy(name)
+	return name == policy.Root || p.GrantsBelow(policy.Sudo, "sys/")
 }
 
 // revokesTokens reports whether a policy allows revoking the tokens of others.
 func (r *Rules) revokesTokens(name string) bool {
-	return r.grantsBelow(name, policy.Update, "auth/token/revoke")
-}
-
-// grantsBelow reports whether a policy has a rule with the capability for a path that starts with
-// prefix. auth/token/revoke-self does not count, because every token may use it.
-func (r *Rules) grantsBelow(name string, capability policy.Capability, prefix string) bool {
 	p, _ := r.Policy(name)
-	return slices.ContainsFunc(p.Rules, func(rule policy.Rule) bool {
-		if rule.Capabilities&(capability|policy.Deny) != capability {
-			return false
-		}
-		path := rule.Path
-		if rule.Segments {
-			path = fillWildcards(path, prefix)
-		}
-		return strings.HasPrefix(path, prefix) && !strings.HasPrefix(path, "auth/token/revoke-self") ||
-			rule.Glob && strings.HasPrefix(prefix, path)
-	})
-}
-
-// fillWildcards replaces the segments "+" of a pattern with the segments that prefix has there.
-func fillWildcards(pattern, prefix string) string {
-	wanted := strings.Split(prefix, "/")
-	segments := strings.SplitN(pattern, "/", len(wanted)+1)
-	for i := range min(len(segments), len(wanted)) {
-		if segments[i] == "+" {
-			segments[i] = wanted[i]
-		}
-	}
-	return strings.Join(segments, "/")
+	return p.GrantsBelow(policy.Update, "auth/token/revoke")
 }

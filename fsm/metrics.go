@@ -18,15 +18,21 @@ type Metrics struct {
 	HolderRevocations uint64 // trees that holders have revoked, in the period of Charges
 
 	Entities, Groups int
+
+	// Certificates counts all stored ones with the issuers. Tied ones count until they are revoked.
+	Certificates, TiedCertificates, RevokedCertificates int
 }
 
 // Metrics returns the current figures in constant time.
 func (m *Machine) Metrics() Metrics {
 	t := m.leases.table.RevocationCounts()
 	return Metrics{
-		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t, Restores: m.maintenance.lastRestore.StoreEpoch,
-		Created: m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
+		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
+		Restores: m.maintenance.lastRestore.StoreEpoch,
+		Created:  m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
 		HolderLocks: m.tokens.holderLocks.byToken.Len(), HolderRevocations: m.tokens.holderRevocations,
 		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
+		Certificates: m.certificates.table.Len(), TiedCertificates: m.certificates.table.Ties(),
+		RevokedCertificates: m.certificates.table.ListedLen(),
 	}
 }

@@ -1,10 +1,11 @@
 package fsm
 
 import (
-	"cmp"
-	"fmt"
+	"encoding/binary"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
@@ -15,114 +16,100 @@ const MFAVersion = 5
 
 // MFA holds the state of multi-factor authentication at login. A copy is immutable.
 type MFA struct {
-	methods      ordered.Map[mfa.Method]      // by ID
-	enforcements ordered.Map[mfa.Enforcement] // by name
-	secrets      ordered.Map[mfa.Secret]      // by mfa.SecretKey
-	completed    ordered.Map[MFARequest]      // by MFARequest.key, until the deadline has passed
+	table     mfa.Table
+	completed ordered.Map[MFARequest] // by MFARequest.key, until the deadline has passed
 }
 
 // MFA returns the state of multi-factor authentication.
 func (m *Machine) MFA() MFA { return m.mfa }
 
 // Method returns the method with that ID, or else with that name.
-func (t MFA) Method(idOrName string) (mfa.Method, bool) {
-	if method, ok := t.methods.Get(idOrName); ok || idOrName == "" {
-		return method, ok
-	}
-	for _, method := range t.methods.All {
-		if method.Name == idOrName {
-			return method, true
-		}
-	}
-	return mfa.Method{}, false
-}
+func (t MFA) Method(idOrName string) (mfa.Method, bool) { return t.table.Method(idOrName) }
 
 // Methods returns all methods, sorted by ID.
-func (t MFA) Methods() []mfa.Method { return t.methods.Values() }
+func (t MFA) Methods() []mfa.Method { return t.table.Methods() }
 
 // Enforcement returns the enforcement with that name.
-func (t MFA) Enforcement(name string) (mfa.Enforcement, bool) { return t.enforcements.Get(name) }
+func (t MFA) Enforcement(name string) (mfa.Enforcement, bool) { return t.table.Enforcement(name) }
 
 // Enforced reports whether there is any enforcement.
-func (t MFA) Enforced() bool { return t.enforcements.Len() > 0 }
+func (t MFA) Enforced() bool { return t.table.Enforced() }
 
 // Enforcements yields all enforcements, sorted by name.
-func (t MFA) Enforcements(yield func(string, mfa.Enforcement) bool) { t.enforcements.All(yield) }
+func (t MFA) Enforcements(yield func(string, mfa.Enforcement) bool) { t.table.Enforcements(yield) }
 
 // Secret returns the secret of an entity for a method.
-func (t MFA) Secret(method, entity string) (mfa.Secret, bool) {
-	return t.secrets.Get(mfa.SecretKey(method, entity))
-}
+func (t MFA) Secret(method, entity string) (mfa.Secret, bool) { return t.table.Secret(method, entity) }
 
 // SecretsAfter yields the secrets of a method, sorted by entity, that follow the given entity.
 func (t MFA) SecretsAfter(method, entity string, yield func(mfa.Secret) bool) {
-	t.secrets.From(mfa.SecretKey(method, entity)+"\x00", func(_ string, s mfa.Secret) bool { return s.Method == method && yield(s) })
+	t.table.SecretsAfter(method, entity, yield)
 }
 
 // SecretsOf returns the secrets of an entity.
-func (t MFA) SecretsOf(entity string) (secrets []mfa.Secret) {
-	for id := range t.methods.All {
-		if s, ok := t.Secret(id, entity); ok {
-			secrets = append(secrets, s)
-		}
-	}
-	return secrets
-}
+func (t MFA) SecretsOf(entity string) (secrets []mfa.Secret) { return t.table.SecretsOf(entity) }
 
-// MaySelfEnroll reports whether an entity may get a secret for a method during a login. An entity
-// that has a secret for any method may not: a stolen password could otherwise add a second one, and
-// satisfy an enforcement that accepts either.
-func (t MFA) MaySelfEnroll(method, entity string) bool {
-	return t.methods.At(method).SelfEnrollment && len(t.SecretsOf(entity)) == 0
-}
+// MaySelfEnroll reports whether an entity may get a secret for a method during a login.
+func (t MFA) MaySelfEnroll(method, entity string) bool { return t.table.MaySelfEnroll(method, entity) }
 
 // CountSecrets returns the number of secrets, and of those that are locked out. It reads them all.
-func (t MFA) CountSecrets(now token.Instant) (all, lockedOut int) {
-	for _, s := range t.secrets.All {
-		if s.Lockout.Active(now) {
-			lockedOut++
-		}
-	}
-	return t.secrets.Len(), lockedOut
+func (t MFA) CountSecrets(now token.Instant) (all, lockedOut int) { return t.table.CountSecrets(now) }
+
+// Protects reports whether an entity has a secret, or an enforcement names it. If such an entity
+// were pruned, its next login would get a new one without that protection.
+func (t MFA) Protects(e *identity.Entity) bool {
+	return t.table.Footprint() > 0 && t.table.Protects(e.ID.String(), e.Merged.Strings())
 }
 
-func (t *MFA) putSecret(s mfa.Secret) { putCounted(&t.secrets, s.Key(), s, mfa.Secret.Footprint) }
-
-func (t *MFA) putEnforcement(e mfa.Enforcement) {
-	putCounted(&t.enforcements, e.Name, e, mfa.Enforcement.Footprint)
+// hasEntity reports whether an entity has that ID itself, and not through a merge.
+func (m *Machine) hasEntity(text string) bool {
+	id, ok := identity.ParseID(text)
+	if ok {
+		_, ok = m.identities.store.Entity(id)
+	}
+	return ok && id.String() == text
 }
 
-// missingMethod returns the first of the IDs that no method has.
-func (t MFA) missingMethod(ids ...string) (string, bool) {
-	for _, id := range ids {
-		if _, ok := t.methods.Get(id); !ok {
-			return id, true
-		}
-	}
-	return "", false
+// MFARequest identifies a login that waits for passcodes. The machine learns of it only when it is
+// completed, so waiting logins occupy nothing. The CBOR keys are on disk: never reuse one.
+type MFARequest struct {
+	Nonce    [16]byte      `cbor:"1,keyasint"`
+	Deadline token.Instant `cbor:"2,keyasint"`
 }
 
-// check verifies that enforcements and secrets refer to existing methods and entities.
-func (t *MFA) check(m *Machine) error {
-	for name, e := range t.enforcements.All {
-		if id, missing := t.missingMethod(e.Methods...); missing {
-			return fmt.Errorf("MFA enforcement %q has the unknown method %q", name, id)
-		}
-	}
-	for key, s := range t.secrets.All {
-		if _, missing := t.missingMethod(s.Method); missing || key != s.Key() || !m.hasEntity(s.Entity) {
-			return fmt.Errorf("MFA secret %q has the unknown method %q or entity %q", key, s.Method, s.Entity)
-		}
-	}
-	return checkCounted("MFA secrets", t.secrets, mfa.Secret.Footprint)
+// key sorts requests by their deadline.
+func (r MFARequest) key() string {
+	return string(append(binary.BigEndian.AppendUint64(make([]byte, 0, 24), uint64(r.Deadline)), r.Nonce[:]...))
 }
+
+// Awaits reports whether a request can still be completed at now.
+func (t MFA) Awaits(r MFARequest, now token.Instant) bool {
+	_, completed := t.completed.Get(r.key())
+	return !completed && now < r.Deadline
+}
+
+// mfaSweepStep is the number of completed requests that one log entry forgets.
+const mfaSweepStep = 256
+
+func (t *MFA) sweep(m *Machine) {
+	before := t.completed
+	before.All(func(key string, r MFARequest) bool {
+		if r.Deadline > m.meta.at {
+			return false
+		}
+		t.completed = t.completed.Delete(key)
+		return before.Len()-t.completed.Len() < mfaSweepStep
+	})
+}
+
+func (t *MFA) check(m *Machine) error { return t.table.Check(m.hasEntity) }
 
 // completedRequestBytes is the estimated memory of an entry of MFA.completed.
 const completedRequestBytes = footprint.TreeEntry + 48
 
 func (t *MFA) memory() []memoryCount {
 	return []memoryCount{{"mfa", func() int {
-		return t.methods.Weight() + t.enforcements.Weight() + t.secrets.Weight() + t.completed.Len()*completedRequestBytes
+		return t.table.Footprint() + t.completed.Len()*completedRequestBytes
 	}}}
 }
 
@@ -141,27 +128,26 @@ func (t *MFA) merge(mg *restoreMerge) {
 		return
 	}
 	saved, present := *t, mg.present.mfa
-	for key, s := range saved.secrets.All {
-		_, exists := present.secrets.Get(key)
+	for key, s := range saved.table.Secrets {
+		_, exists := present.Secret(s.Method, s.Entity)
 		if !exists && mg.present.hasMFAMethodAndEntity(&s) {
-			t.secrets = t.secrets.Delete(key)
+			t.table.DeleteSecret(s.Method, s.Entity)
 			mg.kept.add(changeOfMFASecret, RestoreOmits, key)
 		}
 	}
-	for key, s := range present.secrets.All {
+	for key, s := range present.table.Secrets {
 		if !mg.restored.hasMFAMethodAndEntity(&s) {
 			continue
 		}
-		t.putSecret(s)
-		if saved.secrets.At(key).ID != s.ID {
+		t.table.PutSecret(s)
+		if old, _ := saved.Secret(s.Method, s.Entity); old.ID != s.ID {
 			mg.kept.add(changeOfMFASecret, RestoreKeeps, key)
 		}
 	}
 }
 
 func (m *Machine) hasMFAMethodAndEntity(s *mfa.Secret) bool {
-	_, missing := m.mfa.missingMethod(s.Method)
-	return !missing && m.hasEntity(s.Entity)
+	return m.mfa.table.HasMethod(s.Method) && m.hasEntity(s.Entity)
 }
 
 // The kinds of the snapshot rows of multi-factor authentication.
@@ -174,15 +160,9 @@ const (
 
 func (t *MFA) rowTypes(*Restorer) []rowType {
 	return []rowType{
-		{RowMFAMethod, "mfa_methods", decoding(func(m mfa.Method) error {
-			return cmp.Or(m.Check(), putUnique(&t.methods, m.ID, m, mfa.Method.Footprint))
-		})},
-		{RowMFAEnforcement, "mfa_enforcements", decoding(func(e mfa.Enforcement) error {
-			return cmp.Or(e.Check(), putUnique(&t.enforcements, e.Name, e, mfa.Enforcement.Footprint))
-		})},
-		{RowMFASecret, "mfa_secrets", decoding(func(s mfa.Secret) error {
-			return cmp.Or(s.Check(), putUnique(&t.secrets, s.Key(), s, mfa.Secret.Footprint))
-		})},
+		{RowMFAMethod, "mfa_methods", decoding(t.table.RestoreMethod)},
+		{RowMFAEnforcement, "mfa_enforcements", decoding(t.table.RestoreEnforcement)},
+		{RowMFASecret, "mfa_secrets", decoding(t.table.RestoreSecret)},
 		{RowMFARequest, "mfa_completed_logins", decoding(func(r MFARequest) error {
 			return putUnique(&t.completed, r.key(), r, func(MFARequest) int { return 0 })
 		})},
@@ -198,24 +178,21 @@ func (t MFA) portable() frozenArea {
 
 func (t MFA) rows() []rowSet {
 	return []rowSet{
-		rowsOf(RowMFAMethod, t.methods.Values()),
-		rowsOf(RowMFAEnforcement, t.enforcements.Values()),
-		rowsFrom(RowMFASecret, func(yield func(mfa.Secret) bool) {
-			t.secrets.All(func(_ string, s mfa.Secret) bool { return yield(s) })
-		}),
+		rowsOf(RowMFAMethod, t.Methods()),
+		rowsFrom(RowMFAEnforcement, values(t.Enforcements)),
+		rowsFrom(RowMFASecret, values(t.table.Secrets)),
 		rowsOf(RowMFARequest, t.completed.Values()),
 	}
 }
 
 func (t MFA) compare(c *restoreComparison) {
 	present := frozenOf[MFA](c.present)
-	compareByName(&c.changes, "mfa_method", t.Methods(), present.Methods(), func(m mfa.Method) (string, mfa.Method) {
-		return m.ID, m
-	})
-	compareByName(&c.changes, "mfa_enforcement", t.enforcements.Values(), present.enforcements.Values(), func(e mfa.Enforcement) (string, mfa.Enforcement) {
-		return e.Name, e
-	})
-	compareByName(&c.changes, changeOfMFASecret, t.secrets.Values(), present.secrets.Values(), func(s mfa.Secret) (string, string) {
-		return s.Key(), s.ID
-	})
+	compareByName(&c.changes, "mfa_method", t.Methods(), present.Methods(),
+		func(m mfa.Method) (string, mfa.Method) { return m.ID, m })
+	compareByName(&c.changes, "mfa_enforcement",
+		slices.Collect(values(t.Enforcements)), slices.Collect(values(present.Enforcements)),
+		func(e mfa.Enforcement) (string, mfa.Enforcement) { return e.Name, e })
+	compareByName(&c.changes, changeOfMFASecret,
+		slices.Collect(values(t.table.Secrets)), slices.Collect(values(present.table.Secrets)),
+		func(s mfa.Secret) (string, string) { return s.Key(), s.ID })
 }

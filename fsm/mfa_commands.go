@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // enforcementsKey is the key of changes of the MFA enforcements. Such a change makes the logins that
@@ -20,11 +21,12 @@ type PutMFAMethod struct {
 func (*PutMFAMethod) Kind() Kind       { return KindPutMFAMethod }
 func (c *PutMFAMethod) caller() Caller { return c.Caller }
 
+func (*PutMFAMethod) needs() requirement { return requirement{MFAVersion, refusal.MFAUnsupported} }
+
 // conflicts also reports that another method has the name: a request with a known name updates that
 // method, and the proposer's replica may have lacked it.
 func (c *PutMFAMethod) conflicts(m *Machine) bool {
-	named, taken := m.mfa.Method(c.Method.Name)
-	return m.mfa.methods.At(c.Method.ID).Version != c.Method.Version || taken && named.ID != c.Method.ID
+	return m.mfa.table.MethodConflicts(&c.Method)
 }
 
 func (c *PutMFAMethod) growth(*Machine) growth { return growthOfVersion(c.Method.Version) }
@@ -38,18 +40,7 @@ func growthOfVersion(version uint64) growth {
 }
 
 func (c *PutMFAMethod) apply(m *Machine, _ *applyContext) Result {
-	method := c.Method
-	switch err := method.Check(); {
-	case m.meta.version < MFAVersion:
-		return refuse(Invalid, refusal.MFAUnsupported, MFAVersion)
-	case err != nil:
-		return refuseFor(Invalid, err)
-	case method.Version == 0 && m.mfa.methods.Len() >= mfa.MaxMethods:
-		return refuse(Invalid, refusal.TooManyMFAMethods, mfa.MaxMethods)
-	}
-	method.Version++
-	putCounted(&m.mfa.methods, method.ID, method, mfa.Method.Footprint)
-	return Result{}
+	return refuseInvalid(m.mfa.table.PutMethod(c.Method))
 }
 
 // DeleteMFAMethod deletes a method that no enforcement uses, with all its secrets. A missing method
@@ -63,15 +54,7 @@ func (*DeleteMFAMethod) Kind() Kind       { return KindDeleteMFAMethod }
 func (c *DeleteMFAMethod) caller() Caller { return c.Caller }
 
 func (c *DeleteMFAMethod) apply(m *Machine, _ *applyContext) Result {
-	t := &m.mfa
-	for name, e := range t.enforcements.All {
-		if slices.Contains(e.Methods, c.ID) {
-			return refuse(Invalid, refusal.MFAMethodInUse, name)
-		}
-	}
-	t.methods = t.methods.Delete(c.ID)
-	t.secrets, _ = t.secrets.Cut(mfa.SecretKey(c.ID, ""))
-	return Result{}
+	return refuseInvalid(m.mfa.table.DeleteMethod(c.ID))
 }
 
 // PutMFAEnforcement writes an enforcement. Enforcement.Version is that of the replaced one, 0 for a
@@ -85,24 +68,19 @@ func (*PutMFAEnforcement) Kind() Kind       { return KindPutMFAEnforcement }
 func (c *PutMFAEnforcement) caller() Caller { return c.Caller }
 
 func (c *PutMFAEnforcement) conflicts(m *Machine) bool {
-	return m.mfa.enforcements.At(c.Enforcement.Name).Version != c.Enforcement.Version
+	old, _ := m.mfa.Enforcement(c.Enforcement.Name)
+	return old.Version != c.Enforcement.Version
 }
 
 func (c *PutMFAEnforcement) growth(*Machine) growth { return growthOfVersion(c.Enforcement.Version) }
 
 func (c *PutMFAEnforcement) apply(m *Machine, _ *applyContext) Result {
-	e := c.Enforcement
-	if err := e.Check(); err != nil {
+	if err := m.mfa.table.PutEnforcement(c.Enforcement); err != nil {
 		return refuseFor(Invalid, err)
 	}
-	if id, missing := m.mfa.missingMethod(e.Methods...); missing {
-		return refuse(Invalid, refusal.MFAMethodNotFound, id)
+	if m.meta.supports(ProofVersion) && len(c.Enforcement.Groups) > 0 {
+		m.meta.events.add(Event{Type: EventPolicyChanged, Cause: causeIdentity, More: true})
 	}
-	if e.Version == 0 && m.mfa.enforcements.Len() >= mfa.MaxEnforcements {
-		return refuse(Invalid, refusal.TooManyMFAEnforcements, mfa.MaxEnforcements)
-	}
-	e.Version++
-	m.mfa.putEnforcement(e)
 	return m.rules.bumpEpoch(enforcementsKey)
 }
 
@@ -116,7 +94,7 @@ func (*DeleteMFAEnforcement) Kind() Kind       { return KindDeleteMFAEnforcement
 func (c *DeleteMFAEnforcement) caller() Caller { return c.Caller }
 
 func (c *DeleteMFAEnforcement) apply(m *Machine, _ *applyContext) Result {
-	m.mfa.enforcements = m.mfa.enforcements.Delete(c.Name)
+	m.mfa.table.DeleteEnforcement(c.Name)
 	return Result{}
 }
 
@@ -131,7 +109,7 @@ func (c *AddMFASecret) caller() Caller       { return c.Caller }
 func (*AddMFASecret) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *AddMFASecret) conflicts(m *Machine) bool {
-	_, exists := m.mfa.secrets.Get(c.Secret.Key())
+	_, exists := m.mfa.Secret(c.Secret.Method, c.Secret.Entity)
 	return exists || !m.hasMFAMethodAndEntity(&c.Secret)
 }
 
@@ -141,7 +119,7 @@ func (c *AddMFASecret) apply(m *Machine, x *applyContext) Result {
 		return refuseFor(Invalid, err)
 	}
 	s.Created = x.at
-	m.mfa.putSecret(s)
+	m.mfa.table.PutSecret(s)
 	return Result{}
 }
 
@@ -156,7 +134,7 @@ func (*DestroyMFASecret) Kind() Kind       { return KindDestroyMFASecret }
 func (c *DestroyMFASecret) caller() Caller { return c.Caller }
 
 func (c *DestroyMFASecret) apply(m *Machine, _ *applyContext) Result {
-	m.mfa.secrets = m.mfa.secrets.Delete(mfa.SecretKey(c.Method, c.Entity))
+	m.mfa.table.DeleteSecret(c.Method, c.Entity)
 	return Result{}
 }
 
@@ -173,7 +151,87 @@ func (c *UnlockMFASecret) caller() Caller { return c.Caller }
 func (c *UnlockMFASecret) apply(m *Machine, _ *applyContext) Result {
 	if s, ok := m.mfa.Secret(c.Method, c.Entity); ok {
 		s.Lockout = mfa.Lockout{}
-		m.mfa.putSecret(s)
+		m.mfa.table.PutSecret(s)
 	}
 	return Result{}
 }
+
+// MFAAttempt is the proposer's comparison of one passcode with a secret.
+type MFAAttempt struct {
+	Method   string   `cbor:"1,keyasint"`
+	SecretID string   `cbor:"2,keyasint,omitempty"`
+	Step     mfa.Step `cbor:"3,keyasint,omitempty"` // whose passcode it is; 0 if it is wrong
+	// Enroll replaces SecretID in a self-enrollment. It is stored if the login is completed.
+	Enroll *mfa.Secret `cbor:"4,keyasint,omitempty"`
+}
+
+// VerifyMFA decides whether the passcodes of a login count. If they do, it uses them up and
+// completes the request; the proposer then issues the token with the methods of Accepted.
+//
+// Right and wrong passcodes take the same way through the log. If a right one took a shorter way, it
+// would overtake parallel wrong guesses, and arrive before the lockout that they cause.
+type VerifyMFA struct {
+	Request  MFARequest   `cbor:"1,keyasint"`
+	Entity   string       `cbor:"2,keyasint"`
+	Attempts []MFAAttempt `cbor:"3,keyasint"` // sorted by method, at most one for each
+	// Constraints has the methods of each enforcement. One passcode of each list must count.
+	Constraints [][]string `cbor:"4,keyasint"`
+}
+
+func (*VerifyMFA) Kind() Kind { return KindVerifyMFA }
+
+func (c *VerifyMFA) conflicts(m *Machine) bool {
+	return !m.hasEntity(c.Entity) || m.mfa.table.Outdates(c.verification())
+}
+
+func (c *VerifyMFA) verification() *mfa.Verification {
+	v := &mfa.Verification{Entity: c.Entity, Constraints: c.Constraints}
+	for _, a := range c.Attempts {
+		v.Attempts = append(v.Attempts, mfa.Attempt(a))
+	}
+	return v
+}
+
+// growth admits all but enrollments: administrators must be able to log in while the budget is full,
+// and each completed request has cost a passcode.
+func (c *VerifyMFA) growth(*Machine) growth {
+	if slices.ContainsFunc(c.Attempts, func(a MFAAttempt) bool { return a.Enroll != nil }) {
+		return ordinaryGrowth
+	}
+	return noGrowth
+}
+
+// apply counts wrong passcodes even though it refuses the command. It uses up right ones only if they
+// complete the login.
+func (c *VerifyMFA) apply(m *Machine, x *applyContext) Result {
+	t, v := &m.mfa, c.verification()
+	switch {
+	case !v.WellFormed():
+		return refuse(Invalid, refusal.MFAInvalidAttempts)
+	case !t.Awaits(c.Request, x.at):
+		return refuse(Invalid, refusal.MFARequestEnded)
+	}
+	bits, err := t.table.Verify(v, x.at)
+	if err != nil {
+		return refuseFor(Forbidden, err)
+	}
+	t.completed = t.completed.Put(c.Request.key(), c.Request, 0)
+	if !m.meta.supports(ProofVersion) {
+		return Result{}
+	}
+	return Result{Count: bits}
+}
+
+// Accepted returns the methods whose passcodes have counted. Result.Count has a bit for each
+// attempt, which mfa.MaxMethods allows.
+func (c *VerifyMFA) Accepted(r *Result) (methods []string) {
+	for i, a := range c.Attempts {
+		if r.Count&(1<<i) != 0 {
+			methods = append(methods, a.Method)
+		}
+	}
+	return methods
+}
+
+// MFALockoutError returns the refusal of a passcode during a lockout.
+func MFALockoutError(l mfa.Lockout, now token.Instant) error { return l.Refusal(now) }

@@ -122,7 +122,7 @@ func mfaWorkCases() []workCase {
 		{KindDeleteMFAEnforcement, func(c *largeState) Command { return &DeleteMFAEnforcement{Caller: c.as(c.root), Name: "e"} }},
 		{KindDeleteMFAMethod, func(c *largeState) Command {
 			for _, id := range numbered("entity", maxWorkAllocations/2) {
-				c.m.mfa.putSecret(c.addMFASecret(id, "s").Secret)
+				c.m.mfa.table.PutSecret(c.addMFASecret(id, "s").Secret)
 			}
 			return &DeleteMFAMethod{Caller: c.as(c.root), ID: "m"}
 		}},

@@ -8,9 +8,6 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// shortPath returns the path of a mount without "auth/", as the API shows it.
-func shortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
-
 // EnableMount adds a mount. The proposer has generated its UUID and accessor.
 type EnableMount struct {
 	Caller Caller      `cbor:"1,keyasint"`
@@ -26,44 +23,22 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
 		return refuse(Invalid, refusal.IncompleteMount)
 	}
-	if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
-		return r
+	if err := mount.CheckPath(c.Mount.Path, "", m.mounts.byPath); err != nil {
+		return refuseFor(Invalid, err)
 	}
 	for _, mt := range m.mounts.byPath.All {
 		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
 			return refuse(Invalid, refusal.DuplicateMountID)
 		}
 	}
-	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
+	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled || m.certificates.table.IsRemoved(c.Mount.UUID) {
 		return refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
 	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
 		return refuse(Invalid, refusal.TooManyMounts, MaxMounts)
 	}
-	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mount.Footprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
-}
-
-// checkPath refuses an invalid or reserved path, and one that overlaps with a mount other than
-// that at except.
-func (t *MountTable) checkPath(path, except string) (r Result, ok bool) {
-	switch {
-	case len(path) > maxMountPath:
-		return refuse(Invalid, refusal.MountPathTooLong, maxMountPath, len(path)), false
-	case !strings.HasSuffix(path, "/") || path == "auth/" || strings.HasPrefix(path, "/") || strings.Contains(path, "//"):
-		return refuse(Invalid, refusal.InvalidMountPath, path), false
-	}
-	for _, p := range mount.Reserved {
-		if strings.HasPrefix(path, p) {
-			return refuse(Invalid, refusal.ReservedMountPath, path, p), false
-		}
-	}
-	for _, mt := range t.All() {
-		if mt.Path != except && mount.Conflict(mt.Path, path) {
-			return refuse(Invalid, refusal.MountPathInUse, shortPath(mt.Path)), false
-		}
-	}
-	return r, true
 }
 
 // TuneMount changes the settings of a mount. Its path, type, accessor and UUID cannot change.
@@ -77,12 +52,12 @@ func (c *TuneMount) caller() Caller { return c.Caller }
 
 // stale reports a change of the mount, which the proposer read before writing it.
 func (c *TuneMount) stale(m *Machine, epoch uint64) bool {
-	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
+	return m.rules.changes.Since(mountKey(c.Mount.Path), epoch)
 }
 
 func (c *TuneMount) growth(m *Machine) growth {
 	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok {
-		return replacing(mountFootprint(old), mountFootprint(c.Mount))
+		return replacing(mount.Footprint(old), mount.Footprint(c.Mount))
 	}
 	return ordinaryGrowth
 }
@@ -90,18 +65,18 @@ func (c *TuneMount) growth(m *Machine) growth {
 func (c *TuneMount) apply(m *Machine, _ *applyContext) Result {
 	old, ok := m.mounts.mountAt(c.Mount.Path, c.Mount.UUID)
 	if !ok {
-		return refuse(NotFound, refusal.MountNotFound, shortPath(c.Mount.Path))
+		return refuse(NotFound, refusal.MountNotFound, mount.ShortPath(c.Mount.Path))
 	}
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
 		return refuse(Invalid, refusal.MountIdentityChanged)
 	}
-	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mount.Footprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }
 
 // DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
-// path, with their descendants, and the leases, and deletes the storage, secrets and failed
-// logins. A missing mount is no error.
+// path, with their descendants, the leases and the tied certificates. It deletes the storage, secrets,
+// failed logins and the certificates that are not revoked. A missing mount is no error.
 type DisableMount struct {
 	Caller Caller `cbor:"1,keyasint"`
 	Path   string `cbor:"2,keyasint"`
@@ -120,11 +95,15 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 		return Result{}
 	}
 	m.leases.revokeBelow(strings.TrimSuffix(c.Path, "/"), false)
+	m.certificates.removeMount(mt.UUID, m.mounts.stores.At(mt.UUID))
 	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
 	m.lockouts.failures.ClearMount(mt.UUID)
 	m.identities.store.RemoveMount(mt.Accessor, m.identities.nextStamp())
 	m.secrets.setTable(mt.UUID, kv.Table{})
 	m.moveMount(c.Path, "")
+	if mt.Auth() {
+		m.cutOff(mt.Type, c.Path)
+	}
 	r := m.rules.bumpEpoch(mountKey(c.Path))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
 	return r
@@ -152,14 +131,17 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
 		return refuse(Invalid, refusal.RemountAcrossAuth, c.From, c.To)
 	}
-	if r, ok := m.mounts.checkPath(c.To, c.From); !ok {
-		return r
+	if err := mount.CheckPath(c.To, c.From, m.mounts.byPath); err != nil {
+		return refuseFor(Invalid, err)
 	}
 	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
 	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
 	mt.Path = c.To
-	putCounted(&m.mounts.byPath, c.To, mt, mountFootprint)
+	putCounted(&m.mounts.byPath, c.To, mt, mount.Footprint)
 	m.moveMount(c.From, c.To)
+	if mt.Auth() {
+		m.cutOff(mt.Type, c.From)
+	}
 	m.rules.bumpEpoch(mountKey(c.From))
 	r := m.rules.bumpEpoch(mountKey(c.To))
 	r.Count = m.revokeTokensBelow(strings.TrimSuffix(c.From, "/"))
@@ -177,7 +159,7 @@ func (c *PutMount) caller() Caller { return c.Caller }
 
 // stale reports a change of the mount, which the proposer read before writing it.
 func (c *PutMount) stale(m *Machine, epoch uint64) bool {
-	return m.rules.changes.changedSince(mountKey(c.Mount.Path), epoch)
+	return m.rules.changes.Since(mountKey(c.Mount.Path), epoch)
 }
 
 func (c *PutMount) growth(m *Machine) growth { return (*TuneMount)(c).growth(m) }
@@ -187,12 +169,12 @@ func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.InvalidMount)
 	}
 	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok && old.UUID != c.Mount.UUID {
-		return refuse(Invalid, refusal.MountPathTaken, shortPath(c.Mount.Path))
+		return refuse(Invalid, refusal.MountPathTaken, mount.ShortPath(c.Mount.Path))
 	} else if !ok {
-		if r, ok := m.mounts.checkPath(c.Mount.Path, ""); !ok {
-			return r
+		if err := mount.CheckPath(c.Mount.Path, "", m.mounts.byPath); err != nil {
+			return refuseFor(Invalid, err)
 		}
 	}
-	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mountFootprint)
+	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mount.Footprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }

@@ -1,13 +1,10 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -15,9 +12,6 @@ import (
 
 // MaxMounts is the largest number of mounts.
 const MaxMounts = 1 << 14
-
-// maxMountPath is the largest length of a mount's path, in bytes.
-const maxMountPath = 512
 
 // MountTable holds the mounts with their storage.
 type MountTable struct {
@@ -66,7 +60,7 @@ func (t *MountTable) setStorage(uuid string, s storage.Store) {
 	if s.Len() == 0 {
 		t.stores = t.stores.Delete(uuid)
 	} else {
-		putCounted(&t.stores, uuid, s, storageFootprint)
+		putCounted(&t.stores, uuid, s, storage.Store.Footprint)
 	}
 }
 
@@ -93,7 +87,7 @@ func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
 func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
 	t.byPath = t.byPath.Delete(mt.Path)
 	if hasLeases {
-		putCounted(&t.disabled, mt.UUID, *mt, mountFootprint)
+		putCounted(&t.disabled, mt.UUID, *mt, mount.Footprint)
 	} else {
 		t.setStorage(mt.UUID, storage.Store{})
 	}
@@ -132,15 +126,16 @@ func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
 // the MFA enforcements have changed after epoch.
 func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 	changes := &t.rules.changes
-	return t.SameMount(path, uuid, epoch) && !changes.changedSince(auditKey, epoch) &&
-		!(strings.HasPrefix(path, "auth/") && changes.changedSince(enforcementsKey, epoch))
+	return t.SameMount(path, uuid, epoch) && !changes.Since(auditKey, epoch) &&
+		!(strings.HasPrefix(path, "auth/") && changes.Since(enforcementsKey, epoch))
 }
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after
 // epoch.
 func (t *MountTable) SameMount(path, uuid string, epoch uint64) bool {
 	_, ok := t.mountAt(path, uuid)
-	return ok && epoch >= t.rules.changes.floor && epoch <= t.rules.epoch && !t.rules.changes.changedSince(mountKey(path), epoch)
+	return ok && epoch >= t.rules.changes.Floor && epoch <= t.rules.epoch &&
+		!t.rules.changes.Since(mountKey(path), epoch)
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.
@@ -178,31 +173,22 @@ func (t *MountTable) check(*Machine) error {
 	}
 	return cmp.Or(
 		checkNames("mount", t.byPath, func(mt mount.Mount) string { return mt.Path }),
-		checkCounted("mounts", t.byPath, mountFootprint),
-		checkCounted("disabled mounts", t.disabled, mountFootprint),
-		checkCounted("stored entries", t.stores, storageFootprint),
+		checkCounted("mounts", t.byPath, mount.Footprint),
+		checkCounted("disabled mounts", t.disabled, mount.Footprint),
+		checkCounted("stored entries", t.stores, storage.Store.Footprint),
 	)
 }
 
 // exceedsMountLimit reports whether a storage is larger than the cluster version allows.
 func (md *metadata) exceedsMountLimit(s storage.Store) bool {
-	return md.version < SecretsVersion && s.Bytes() > storage.MaxBytes
+	return !md.supports(SecretsVersion) && s.Bytes() > storage.MaxBytes
 }
 
 func checkStore(s storage.Store, md *metadata) error {
-	size, index := 0, md.index
-	var wrong error
-	s.Walk("", func(key string, e storage.Entry) bool {
-		size += len(key) + len(e.Value)
-		if e.Version == 0 || e.Version > index {
-			wrong = errors.Join(wrong, fmt.Errorf("%q has version %d at index %d", key, e.Version, index))
-		}
-		return true
-	})
-	if size != s.Bytes() || md.exceedsMountLimit(s) {
-		wrong = errors.Join(wrong, fmt.Errorf("%d bytes, counted %d, at most %d", size, s.Bytes(), storage.MaxBytes))
+	if md.exceedsMountLimit(s) {
+		return fmt.Errorf("%d bytes, at most %d", s.Bytes(), storage.MaxBytes)
 	}
-	return wrong
+	return s.Check(md.index)
 }
 
 func (t *MountTable) memory() []memoryCount {
@@ -212,28 +198,15 @@ func (t *MountTable) memory() []memoryCount {
 	}
 }
 
-// mountBytes is the estimated memory of a mount without its texts, including the record of its last
-// change.
-const mountBytes = 768
-
-func mountFootprint(mt mount.Mount) int {
-	t := &mt.Tuning
-	return mountBytes + footprint.Texts(mt.Path, mt.Path, mt.Type, mt.Accessor, mt.UUID, mt.Description, t.IdentityTokenKey) +
-		footprint.Map(t.Options, footprint.Texts) +
-		footprint.Lists(t.AuditRequestKeys, t.AuditResponseKeys, t.PassthroughHeaders, t.AllowedHeaders, t.DelegatedAccessors)
-}
-
-func storageFootprint(s storage.Store) int {
-	return s.Len()*footprint.TreeEntry + footprint.Text(s.Bytes())
-}
-
-// merge lowers the versions of storage entries that come from a longer log.
+// merge keeps the entries that a restore must not lose, and lowers the versions of those that come
+// from a longer log.
 func (t *MountTable) merge(mg *restoreMerge) {
+	t.keepStorage(mg)
 	if mg.preview {
 		return
 	}
 	for uuid, s := range t.stores.All {
-		putCounted(&t.stores, uuid, s.CapVersions(t.meta.index), storageFootprint)
+		putCounted(&t.stores, uuid, s.CapVersions(t.meta.index), storage.Store.Footprint)
 	}
 }
 
@@ -254,9 +227,15 @@ const (
 
 func (t *MountTable) rowTypes(*Restorer) []rowType {
 	return []rowType{
-		{RowMount, "mounts", decoding(func(mt mount.Mount) error { return putUnique(&t.byPath, mt.Path, mt, mountFootprint) })},
+		{
+			RowMount, "mounts",
+			decoding(func(mt mount.Mount) error { return putUnique(&t.byPath, mt.Path, mt, mount.Footprint) }),
+		},
 		{RowStorage, "stored", decoding(t.restoreStorage)},
-		{RowDisabledMount, "disabled_mounts", decoding(func(mt mount.Mount) error { return putUnique(&t.disabled, mt.UUID, mt, mountFootprint) })},
+		{
+			RowDisabledMount, "disabled_mounts",
+			decoding(func(mt mount.Mount) error { return putUnique(&t.disabled, mt.UUID, mt, mount.Footprint) }),
+		},
 	}
 }
 
@@ -264,9 +243,11 @@ func (t *MountTable) rowTypes(*Restorer) []rowType {
 func (t *MountTable) restoreStorage(row StorageRow) error {
 	s := t.stores.At(row.Mount)
 	if s.Find(row.Key).Version != 0 || row.Version == 0 {
-		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d", row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
+		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d",
+			row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
 	}
-	putCounted(&t.stores, row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}), storageFootprint)
+	putCounted(&t.stores, row.Mount, s.Put(row.Key, storage.Entry{Value: row.Value, Version: row.Version}),
+		storage.Store.Footprint)
 	return nil
 }
 
@@ -294,7 +275,10 @@ func (f frozenMounts) portable() frozenArea {
 }
 
 func (f frozenMounts) rows() []rowSet {
-	return []rowSet{rowsOf(RowMount, f.mounts.Values()), rowsFrom(RowStorage, f.entries), rowsOf(RowDisabledMount, f.disabled.Values())}
+	return []rowSet{
+		rowsOf(RowMount, f.mounts.Values()), rowsFrom(RowStorage, f.entries),
+		rowsOf(RowDisabledMount, f.disabled.Values()),
+	}
 }
 
 // entries yields the storage entries of all mounts, sorted by UUID and key.
@@ -315,35 +299,17 @@ func (f frozenMounts) entries(yield func(StorageRow) bool) {
 // compare compares the mounts, and the data of those that both states have.
 func (f frozenMounts) compare(c *restoreComparison) {
 	present := frozenOf[frozenMounts](c.present)
-	compareByName(&c.changes, "mount", f.mounts.Values(), present.mounts.Values(), func(mt mount.Mount) (string, string) { return mt.Path, encoded(mt) })
+	compareByName(&c.changes, "mount", f.mounts.Values(), present.mounts.Values(),
+		func(mt mount.Mount) (string, string) { return mt.Path, encoded(mt) })
 	enabled := make(map[string]bool, present.mounts.Len())
 	for _, mt := range present.mounts.All {
 		enabled[mt.UUID] = true
 	}
 	for _, mt := range f.mounts.All {
 		if enabled[mt.UUID] {
-			c.changes.compareStorage(&mt, f.stores.At(mt.UUID), present.stores.At(mt.UUID))
+			f.stores.At(mt.UUID).Differences(present.stores.At(mt.UUID), func(key string, inRestored, inPresent bool) {
+				c.changes.addEntry(&mt, key, effectOf(inRestored, inPresent))
+			})
 		}
 	}
-}
-
-func (cs *restoreChanges) compareStorage(mt *mount.Mount, restored, present storage.Store) {
-	add := func(key string, effect RestoreEffect) {
-		segment, _, _ := strings.Cut(key, "/")
-		cs.add(mt.Type+"/"+segment, effect, mt.Path+key)
-	}
-	restored.Walk("", func(key string, e storage.Entry) bool {
-		if old := present.Find(key); old.Version == 0 {
-			add(key, RestoreReturns)
-		} else if !bytes.Equal(old.Value, e.Value) {
-			add(key, RestoreReverts)
-		}
-		return true
-	})
-	present.Walk("", func(key string, _ storage.Entry) bool {
-		if restored.Find(key).Version == 0 {
-			add(key, RestoreRemoves)
-		}
-		return true
-	})
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/revokedpath"
@@ -25,6 +26,17 @@ func (*Offboard) Kind() Kind       { return KindOffboard }
 func (c *Offboard) caller() Caller { return c.Caller }
 func (*Offboard) traits() traits   { return traits{revokesOthers: true} }
 
+func (*Offboard) needs() requirement {
+	return requirement{IdentityVersion, refusal.IdentityUnsupported}
+}
+
+// DetachedFilter returns the filter that selects the tokens that an entity has detached, and that its
+// offboarding therefore spares.
+func DetachedFilter(entity identity.ID) string {
+	id := strconv.Quote(entity.String())
+	return "issuer == " + id + " and owner != " + id
+}
+
 // OwnerFilter returns the filter that selects the tokens of an entity.
 func OwnerFilter(entity identity.ID) string { return "owner == " + strconv.Quote(entity.String()) }
 
@@ -34,10 +46,7 @@ func (c *Offboard) preselection() PreselectionRequest {
 
 func (c *Offboard) apply(m *Machine, x *applyContext) Result {
 	e, stored := m.Identities().OfToken(c.Entity.String())
-	switch {
-	case m.meta.version < IdentityVersion:
-		return refuse(Invalid, refusal.IdentityUnsupported, IdentityVersion)
-	case e.ID != c.Entity && (stored || c.Disable): // the caller's policies name the ID before a merge
+	if e.ID != c.Entity && (stored || c.Disable) { // the caller's policies name the ID before a merge
 		return refuse(Invalid, refusal.EntityNotFound, c.Entity)
 	}
 	revocation := RevokeByFilter{Filter: OwnerFilter(c.Entity), Expect: c.Expect, Dialect: m.FilterDialect()}
@@ -45,9 +54,7 @@ func (c *Offboard) apply(m *Machine, x *applyContext) Result {
 	if r.Code != 0 {
 		return r
 	}
-	for _, id := range append(e.Merged.Strings(), c.Entity.String()) {
-		m.revokedPaths.revoke(revokedpath.Entry{Prefix: ownerPath(id), Version: m.StateVersion(), At: x.at}, m.meta.version)
-	}
+	m.recordOffboarding(c.Entity, &e)
 	if c.Disable && !e.Disabled {
 		// This cannot be refused: the entity exists, and only its flag changes.
 		new(PutEntity{Change: identity.EntityChange{ID: c.Entity, Disabled: new(true)}}).apply(m, x)
@@ -67,21 +74,87 @@ func (f *Frozen) OwnersOfUser(mount, user string, now token.Instant) (ids []stri
 	return slices.Compact(ids)
 }
 
-// ownerPath returns the name under which revokedPaths holds the revocation of an entity's batch
-// tokens. A full table merges these entries like those of one mount.
-func ownerPath(entity string) string { return ":owner/" + entity }
+// ownerPrefix and the ID of an entity form the name under which revokedPaths holds its offboarding.
+// A full table merges these entries like those of one mount.
+const ownerPrefix = ":owner/"
+
+// recordOffboarding revokes the batch tokens of an entity, and lets a restore repeat the revocation.
+// e is zero if no entity is stored under id.
+func (m *Machine) recordOffboarding(id identity.ID, e *identity.Entity) {
+	for _, name := range append(e.Merged.Strings(), id.String()) {
+		m.revokedPaths.revoke(revokedpath.Entry{Prefix: ownerPrefix + name, Version: m.StateVersion(), At: m.meta.at},
+			&m.meta)
+	}
+}
 
 // batchOwnerRevoked reports whether the entity of a batch token was offboarded after its issue. For
 // an orphan without one, the entities of its creators count.
 func (m *Machine) batchOwnerRevoked(b *BatchToken) bool {
+	if b.Login.Entity != "" {
+		return m.offboardedSince(token.Login{Entity: b.Login.Entity}, b.Issued)
+	}
+	return m.offboardedSince(b.Login, b.Issued)
+}
+
+// offboardedSince reports whether one of the entities of l was offboarded after a version of the state.
+func (m *Machine) offboardedSince(l token.Login, v revokedpath.Version) bool {
 	if m.revokedPaths.Len() == 0 {
 		return false
 	}
-	if b.Login.Entity != "" {
-		return m.revokedPaths.Revokes(ownerPath(b.Login.Entity), b.Issued)
+	for entity := range l.Entities {
+		if m.revokedPaths.Revokes(ownerPrefix+entity, v) {
+			return true
+		}
 	}
-	for creator := range b.Login.Entities {
-		if m.revokedPaths.Revokes(ownerPath(creator), b.Issued) {
+	return false
+}
+
+// changeOfOffboarding is the kind of the offboardings in the report of a restore.
+const changeOfOffboarding = "offboarding"
+
+// keepOffboardings repeats the offboardings since the snapshot. An entity that was also deleted
+// returns disabled.
+func (mg *restoreMerge) keepOffboardings(stamp identity.Stamp) {
+	m, offboarded := mg.restored, map[string]bool{}
+	for _, entry := range mg.present.revokedPaths.All() {
+		id, ofEntity := strings.CutPrefix(entry.Prefix, ownerPrefix)
+		if !ofEntity || !mg.snapshotVersion.Before(entry.Version) {
+			continue
+		}
+		offboarded[id] = true
+		m.revokedPaths.revoke(entry, &m.meta)
+		e, stored := m.Identities().OfToken(id)
+		if !stored {
+			continue
+		}
+		mg.kept.add(changeOfOffboarding, RestoreKeeps, e.Name)
+		if mg.present.Identities().Standing(id) == identity.Deleted && m.Identities().Disable(e, stamp) {
+			mg.kept.add(changeOfDisabledEntity, RestoreKeeps, e.Name)
+		}
+	}
+	if len(offboarded) > 0 {
+		m.tokens.revokeOwnedBy(offboarded)
+		m.dedup.answers.DropAllUsedUp() // their stored answers may contain secrets of these entities
+	}
+}
+
+// revokeOwnedBy revokes the tokens that count for one of the entities. It reads every token.
+func (ts *Tokens) revokeOwnedBy(entities map[string]bool) {
+	var owned []forest.Ref
+	ts.forest.WalkAlive(ts.meta.at, func(ref forest.Ref) bool {
+		if hasEntityIn(ts.forest.Token(ref).Login(), entities) {
+			owned = append(owned, ref)
+		}
+		return true
+	})
+	for _, ref := range owned {
+		ts.forest.Revoke(ref)
+	}
+}
+
+func hasEntityIn(l token.Login, entities map[string]bool) bool {
+	for id := range l.Entities {
+		if entities[id] {
 			return true
 		}
 	}

@@ -1,42 +1,27 @@
 package fsm
 
 import (
-	"fmt"
-
-	"github.com/tokengrove/grove/fsm/footprint"
-	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // RateQuotas holds the definitions of rate limits and their configuration. A copy is immutable.
-type RateQuotas struct {
-	byName ordered.Map[quota.Rate]
-	config quota.Config     // zero until it is written
-	table  *quota.RateTable // derived; nil without quotas
-}
+type RateQuotas struct{ set quota.RateSet }
 
 // RateQuotas returns the rate limit quotas.
 func (m *Machine) RateQuotas() RateQuotas { return m.rateQuotas }
 
 // RateTable returns the rate limits for the decisions about requests, or nil if there are none.
-func (m *Machine) RateTable() *quota.RateTable { return m.rateQuotas.table }
+func (m *Machine) RateTable() *quota.RateTable { return m.rateQuotas.set.Table() }
 
 // Get returns the quota with that name.
-func (qs RateQuotas) Get(name string) (quota.Rate, bool) { return qs.byName.Get(name) }
+func (qs RateQuotas) Get(name string) (quota.Rate, bool) { return qs.set.Get(name) }
 
 // All returns the quotas, sorted by name.
-func (qs RateQuotas) All() []quota.Rate { return qs.byName.Values() }
+func (qs RateQuotas) All() []quota.Rate { return qs.set.All() }
 
 // Config returns the configuration. Its lists must not be modified.
-func (qs RateQuotas) Config() quota.Config {
-	if qs.config.Version == 0 {
-		return quota.DefaultConfig()
-	}
-	return qs.config
-}
-
-func (qs *RateQuotas) rebuildTable() { qs.table = quota.NewRateTable(qs.All(), qs.Config()) }
+func (qs RateQuotas) Config() quota.Config { return qs.set.Config() }
 
 // PutRateQuota writes a rate limit quota.
 type PutRateQuota struct {
@@ -49,35 +34,28 @@ type PutRateQuota struct {
 func (*PutRateQuota) Kind() Kind       { return KindPutRateQuota }
 func (c *PutRateQuota) caller() Caller { return c.Caller }
 
+func (*PutRateQuota) needs() requirement { return requirement{QuotaVersion, refusal.QuotaUnsupported} }
+
 // stale reports a change of the mount, which may have taken the replaced quota along.
 func (c *PutRateQuota) stale(m *Machine, epoch uint64) bool {
-	return !c.Quota.Scope.Global() && m.rules.changes.changedSince(mountKey(c.Quota.Scope.Mount), epoch)
+	return !c.Quota.Scope.Global() && m.rules.changes.Since(mountKey(c.Quota.Scope.Mount), epoch)
 }
 
 func (c *PutRateQuota) conflicts(m *Machine) bool {
-	return m.rateQuotas.byName.At(c.Quota.Name).ID != c.Replaces
+	old, _ := m.rateQuotas.Get(c.Quota.Name)
+	return old.ID != c.Replaces
 }
 
 // growth lets an operator limit the clients that have filled the memory budget.
 func (*PutRateQuota) growth(*Machine) growth { return upkeepGrowth }
 
 func (c *PutRateQuota) apply(m *Machine, _ *applyContext) Result {
-	qs := &m.rateQuotas
-	switch {
-	case m.meta.version < QuotaVersion:
-		return refuse(Invalid, refusal.QuotaUnsupported, QuotaVersion)
-	case !c.Quota.Valid() || !m.validQuotaScope(c.Quota.Scope):
+	if !c.Quota.Valid() || !m.validQuotaScope(c.Quota.Scope) {
 		return refuse(Invalid, refusal.InvalidQuota)
-	case c.Replaces == 0 && qs.byName.Len() >= quota.MaxQuotas:
-		return refuse(Invalid, refusal.TooManyQuotas, quota.MaxQuotas)
 	}
-	for name, other := range qs.byName.All {
-		if name != c.Quota.Name && other.Scope.Same(c.Quota.Scope) {
-			return refuse(Invalid, refusal.QuotaScopeTaken, name)
-		}
+	if err := m.rateQuotas.set.Put(c.Quota); err != nil {
+		return refuseFor(Invalid, err)
 	}
-	putCounted(&qs.byName, c.Quota.Name, c.Quota, rateQuotaFootprint)
-	qs.rebuildTable()
 	m.meta.events.addQuota(causeWritten, quota.RateLimit, c.Quota.Name)
 	return Result{}
 }
@@ -92,10 +70,7 @@ func (*DeleteRateQuota) Kind() Kind       { return KindDeleteRateQuota }
 func (c *DeleteRateQuota) caller() Caller { return c.Caller }
 
 func (c *DeleteRateQuota) apply(m *Machine, _ *applyContext) Result {
-	qs := &m.rateQuotas
-	if _, ok := qs.Get(c.Name); ok {
-		qs.byName = qs.byName.Delete(c.Name)
-		qs.rebuildTable()
+	if m.rateQuotas.set.Delete(c.Name) {
 		m.meta.events.addQuota(causeDeleted, quota.RateLimit, c.Name)
 	}
 	return Result{}
@@ -111,72 +86,37 @@ type ConfigureQuotas struct {
 func (*ConfigureQuotas) Kind() Kind       { return KindConfigureQuotas }
 func (c *ConfigureQuotas) caller() Caller { return c.Caller }
 
+func (*ConfigureQuotas) needs() requirement {
+	return requirement{QuotaVersion, refusal.QuotaUnsupported}
+}
+
 func (c *ConfigureQuotas) conflicts(m *Machine) bool {
-	return c.Config.Version != m.rateQuotas.config.Version
+	return c.Config.Version != m.rateQuotas.set.ConfigVersion()
 }
 
 func (*ConfigureQuotas) growth(*Machine) growth { return upkeepGrowth }
 
 func (c *ConfigureQuotas) apply(m *Machine, _ *applyContext) Result {
-	switch {
-	case m.meta.version < QuotaVersion:
-		return refuse(Invalid, refusal.QuotaUnsupported, QuotaVersion)
-	case !c.Config.Valid():
-		return refuse(Invalid, refusal.InvalidExemptPaths, quota.MaxExemptPaths, quota.MaxPath)
+	if err := m.rateQuotas.set.Configure(c.Config); err != nil {
+		return refuseFor(Invalid, err)
 	}
-	m.rateQuotas.config = c.Config
-	m.rateQuotas.config.Version++
-	m.rateQuotas.rebuildTable()
 	m.meta.events.add(Event{Type: EventQuotaChanged, Cause: causeWritten, Detail: &EventDetail{Quota: "config"}})
 	return Result{}
 }
 
-// moveMount keeps the IDs, and therefore the counts, of the quotas that follow a mount.
 func (qs *RateQuotas) moveMount(m *Machine, from, to string) {
-	changed := false
-	for _, q := range qs.All() {
-		if q.Scope.Mount != from {
-			continue
-		}
-		if q.Scope.Mount, changed = to, true; to == "" {
-			qs.byName = qs.byName.Delete(q.Name)
-		} else {
-			putCounted(&qs.byName, q.Name, q, rateQuotaFootprint)
-		}
-		m.meta.events.addQuota(causeMount, quota.RateLimit, q.Name)
-	}
-	if changed {
-		qs.rebuildTable()
+	for _, name := range qs.set.MoveMount(from, to) {
+		m.meta.events.addQuota(causeMount, quota.RateLimit, name)
 	}
 }
 
-func (qs *RateQuotas) check(m *Machine) error {
-	for name, q := range qs.byName.All {
-		if name != q.Name || !q.Valid() || !m.validQuotaScope(q.Scope) || !qs.table.Has(q.ID) {
-			return fmt.Errorf("rate limit quota %q is invalid or has no mount: %+v", name, q)
-		}
-	}
-	return checkCounted("rate limit quotas", qs.byName, rateQuotaFootprint)
-}
+func (qs *RateQuotas) check(m *Machine) error { return qs.set.Check(m.validQuotaScope) }
 
 // merge keeps the quotas of the snapshot, which belong to its mounts.
 func (*RateQuotas) merge(*restoreMerge) {}
 
 func (qs *RateQuotas) memory() []memoryCount {
-	return []memoryCount{{"rate_quotas", func() int {
-		if qs.config.Version == 0 {
-			return qs.byName.Weight()
-		}
-		return qs.byName.Weight() + footprint.Lists(qs.config.Exempt, qs.config.AbsoluteExempt)
-	}}}
-}
-
-// rateQuotaBytes is the estimated memory of a quota without its texts, including its part of the
-// table.
-const rateQuotaBytes = 1024
-
-func rateQuotaFootprint(q quota.Rate) int {
-	return rateQuotaBytes + footprint.Texts(q.Name, q.Scope.Mount, q.Scope.Suffix, q.Scope.Role, q.MetaKey, string(q.Rate), string(q.Secondary))
+	return []memoryCount{{"rate_quotas", func() int { return qs.set.Footprint() }}}
 }
 
 // The kinds of the snapshot rows of rate limits.
@@ -187,28 +127,13 @@ const (
 
 func (qs *RateQuotas) rowTypes(*Restorer) []rowType {
 	return []rowType{
-		{RowRateQuota, "rate_quotas", decoding(qs.restoreQuota)},
-		{RowQuotaConfig, "quota_config", decoding(qs.restoreConfig)},
+		{RowRateQuota, "rate_quotas", decoding(qs.set.Restore)},
+		{RowQuotaConfig, "quota_config", decoding(qs.set.RestoreConfig)},
 	}
-}
-
-func (qs *RateQuotas) restoreQuota(q quota.Rate) error {
-	if !q.Valid() || !q.Scope.Valid() || qs.byName.Len() >= quota.MaxQuotas {
-		return fmt.Errorf("rate limit quota %q is invalid or exceeds the limit", q.Name)
-	}
-	return putUnique(&qs.byName, q.Name, q, rateQuotaFootprint)
-}
-
-func (qs *RateQuotas) restoreConfig(c quota.Config) error {
-	if !c.Valid() || c.Version == 0 || qs.config.Version != 0 {
-		return fmt.Errorf("unexpected configuration of quotas in version %d", c.Version)
-	}
-	qs.config = c
-	return nil
 }
 
 func (qs *RateQuotas) link(*Restorer) error {
-	qs.rebuildTable()
+	qs.set.RebuildTable()
 	return nil
 }
 
@@ -216,13 +141,15 @@ func (qs *RateQuotas) freeze(*Machine) frozenArea { return *qs }
 func (qs RateQuotas) portable() frozenArea        { return qs }
 
 func (qs RateQuotas) rows() []rowSet {
-	return []rowSet{rowsOf(RowRateQuota, qs.All()), rowIf(qs.config.Version > 0, RowQuotaConfig, qs.config)}
+	return []rowSet{rowsOf(RowRateQuota, qs.All()), rowIf(qs.set.ConfigVersion() > 0, RowQuotaConfig, qs.Config())}
 }
 
 func (qs RateQuotas) compare(c *restoreComparison) {
 	present := frozenOf[RateQuotas](c.present)
-	compareByName(&c.changes, "rate_quota", qs.All(), present.All(), func(q quota.Rate) (string, quota.Rate) { return q.Name, q })
-	if qs.config.Version != present.config.Version {
+	compareByName(&c.changes, "rate_quota", qs.All(), present.All(), func(q quota.Rate) (string, quota.Rate) {
+		return q.Name, q
+	})
+	if qs.set.ConfigVersion() != present.set.ConfigVersion() {
 		c.changes.add("setting", RestoreReverts, "sys/quotas/config")
 	}
 }

@@ -30,6 +30,13 @@ type RecentRevocation struct {
 	Filter  string         `cbor:"3,keyasint,omitempty"`
 	Dialect filter.Dialect `cbor:"4,keyasint,omitempty"`
 
+	// Only the revocations of an adoption have these fields, since MigrationVersion. BarsOnly is set outside
+	// of the adoption: a sweep then revokes nothing at the old server. Entity limits the revocation of a
+	// holder, and Number is its AdoptionHold.LastUnswept.
+	BarsOnly bool   `cbor:"5,keyasint,omitempty"`
+	Entity   string `cbor:"6,keyasint,omitempty"`
+	Number   uint64 `cbor:"7,keyasint,omitempty"`
+
 	bounded *filter.Filter // nil for a prefix
 }
 
@@ -43,7 +50,7 @@ func (ts *Tokens) revokeUsedUp(r RecentRevocation) {
 		return
 	}
 	r.At = ts.meta.at
-	if ts.recent = append(ts.recent, r); ts.meta.version < recentRevocationVersion || ts.recent.tooMany() {
+	if ts.recent = append(ts.recent, r); !ts.meta.supports(recentRevocationVersion) || ts.recent.tooMany() {
 		ts.receipts.RevokeAll()
 		ts.recent = nil
 	}
@@ -59,7 +66,8 @@ func (rs recentRevocations) tooMany() bool {
 			}
 		}
 	}
-	return len(rs) > maxRecentRevocations || conditions > maxRecentConditions || searches > maxRecentSearches || bytes > maxRecentBytes
+	return len(rs) > maxRecentRevocations || conditions > maxRecentConditions || searches > maxRecentSearches ||
+		bytes > maxRecentBytes
 }
 
 // revokes reports whether a revocation since the last use of t has selected it.

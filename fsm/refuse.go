@@ -24,6 +24,15 @@ func refuseFor(c Code, err error) Result {
 	return Result{Code: c, Message: err.Error()}
 }
 
+// refuseInvalid returns the Result of a command that consists of one validated change: the refusal
+// for err, or success if err is nil.
+func refuseInvalid(err error) Result {
+	if err == nil {
+		return Result{}
+	}
+	return refuseFor(Invalid, err)
+}
+
 // refuseBecause is refuse for a reason whose text includes that of cause, a refusal without
 // arguments.
 func refuseBecause(c Code, reason refusal.Reason, cause error, args ...any) Result {
@@ -49,7 +58,7 @@ func (md *metadata) refuseProposal(c Code, reason refusal.Reason) Result {
 func (md *metadata) explain(r *Result) {
 	switch {
 	case r.Refusal == nil:
-	case md.version < refusalVersion:
+	case !md.supports(refusalVersion):
 		r.Message, r.Refusal = r.Refusal.LegacyText(), nil
 	case r.Message == "":
 		r.Message = r.Refusal.Error()

@@ -3,8 +3,10 @@ package fsm
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/cubbyhole"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -13,35 +15,7 @@ import (
 const MaxWrapTTL = 100 * 365 * 24 * time.Hour
 
 // WrappedResponseKey is the cubbyhole entry of a wrapping token that holds the response.
-const WrappedResponseKey = "response"
-
-// creatorKey is the cubbyhole entry of a wrapping token that names the creator: the token whose
-// request was answered. Requests cannot write it, because keys of requests do not start with a
-// slash.
-const creatorKey = "/made-by"
-
-// creatorOf returns the creator of a wrapped response, false if s holds none.
-func creatorOf(s storage.Store) (token.Hash, bool) {
-	e := s.Find(creatorKey)
-	if e.Version == 0 || len(e.Value) != len(token.Hash{}) {
-		return token.Hash{}, false
-	}
-	return token.Hash(e.Value), true
-}
-
-// putWrapped stores a wrapped response. All responses that one token has created are bounded
-// together, like its cubbyhole. Otherwise a token that never unwraps its responses could use up the
-// room of all others.
-func (h *CubbyholeStore) putWrapped(t, creator token.Hash, e storage.Entry, most int) Result {
-	if made := h.wrapped[creator]; creator != (token.Hash{}) && most > 0 && made > 0 && made+len(e.Value) > h.share(most) {
-		return refuse(Unavailable, refusal.WrappedOverShare, made>>10)
-	}
-	r, ok := h.put(t, WrappedResponseKey, e, most)
-	if ok && creator != (token.Hash{}) {
-		h.set(t, h.held.Of(t).Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version}))
-	}
-	return r
-}
+const WrappedResponseKey = cubbyhole.ResponseKey
 
 // Wrap is a command whose response is wrapped (Vault's response wrapping). The effect, the wrapping
 // token and the response are one step: no secret is created without a response that holds it. The
@@ -61,8 +35,19 @@ type Wrap struct {
 	// Creator is the token whose request is answered, zero if there is none. It is set from cluster
 	// version 1 on.
 	Creator token.Hash `cbor:"8,keyasint,omitzero"`
+	// CountsFor is set from CreatorVersion on.
+	CountsFor WrapHolder `cbor:"45,keyasint,omitzero"`
 
 	command Command // the decoded Inner and Body
+}
+
+// WrapHolder describes the holder for which a wrapping token counts. The proposer supplies it, because
+// the creator may be a batch token, or may have spent its last use on the request.
+type WrapHolder struct {
+	Login  token.Login    `cbor:"1,keyasint,omitzero"` // of the wrapping token
+	Budget token.BudgetID `cbor:"2,keyasint,omitempty"`
+	// Decided is the version of the state at which the creator was alive.
+	Decided revokedpath.Version `cbor:"3,keyasint,omitzero"`
 }
 
 func (*Wrap) Kind() Kind        { return KindWrap }
@@ -118,13 +103,26 @@ func (c *Wrap) createToken(m *Machine, x *applyContext) Result {
 	if c.TTL <= 0 || c.TTL > MaxWrapTTL {
 		return refuse(Invalid, refusal.InvalidWrapTTL, MaxWrapTTL, c.TTL)
 	}
+	holder := c.CountsFor
+	switch {
+	case holder != WrapHolder{} && !m.meta.supports(CreatorVersion):
+		return refuse(Invalid, refusal.CreatorUnsupported, CreatorVersion)
+	case m.offboardedSince(holder.Login, holder.Decided):
+		return refuse(Forbidden, refusal.PermissionDenied)
+	case !m.tokens.budgets.table.Has(holder.Budget):
+		holder.Budget = 0 // it has ended with the last use of the creator
+	}
 	create := CreateToken{Token: token.Record{
-		Hash: c.Hash, Accessor: c.Accessor, Type: token.Service, Path: c.Path, Policies: []string{policy.Wrapping}, NumUses: 1, TTL: c.TTL, ExplicitMax: c.TTL,
+		Hash: c.Hash, Accessor: c.Accessor, Type: token.Service, Path: c.Path, Policies: []string{policy.Wrapping},
+		NumUses: 1, TTL: c.TTL, ExplicitMax: c.TTL,
+		Login: holder.Login,
 	}}
-	if r := create.insert(m, &applyContext{index: x.index, at: x.at}); r.Code != 0 {
+	insert := func() Result { return create.insert(m, &applyContext{index: x.index, at: x.at}) }
+	if r := m.tokens.budgets.create(&create.Token, holder.Budget, nil, insert); r.Code != 0 {
 		return r
 	}
-	r := m.cubbyholes.putWrapped(c.Hash, c.Creator, storage.Entry{Value: c.Content, Version: x.index}, m.meta.boundFromVersion(1, MaxCubbyholes))
+	e := storage.Entry{Value: c.Content, Version: x.index}
+	r := cubbyholeResult(m.cubbyholes.table.PutWrapped(c.Hash, c.Creator, e, m.meta.fairBound(MaxCubbyholes)))
 	if r.Code != 0 {
 		c.removeToken(m)
 	}
@@ -152,7 +150,7 @@ func (h *CubbyholeStore) Wrapped(t token.Hash, now token.Instant) (rec token.Rec
 	if !ok || !isWrapping(&rec) || rec.NumUses != 1 {
 		return token.Record{}, nil, false
 	}
-	e := h.held.Of(t).Find(WrappedResponseKey)
+	e := h.table.Of(t).Find(WrappedResponseKey)
 	return rec, e.Value, e.Version != 0
 }
 
@@ -173,7 +171,7 @@ func (*Unwrap) traits() traits   { return traits{revokesOthers: true} }
 
 // conflicts reports a lock on the wrapping token, which the proposer did not know.
 func (c *Unwrap) conflicts(m *Machine) bool {
-	if m.meta.version >= 3 && m.tokens.findLive(Target{Token: c.Token}) == 0 {
+	if m.meta.supports(deadUnwrapVersion) && m.tokens.findLive(Target{Token: c.Token}) == 0 {
 		return false // the result must be the same before and after a dead token is reclaimed
 	}
 	return len(m.tokens.Status(c.Token, m.meta.at).Locks) > 0

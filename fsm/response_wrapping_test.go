@@ -55,7 +55,7 @@ func TestFailedWrapHasNoEffect(t *testing.T) {
 	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 2 })
 	w := b.wrap(b.createCommand(limited, nil))
 	if r := b.apply(w); r.Code != Invalid || r.Caller == nil || r.Caller.UsesLeft != 1 {
-		t.Errorf("a child of a limited token: %+v, want it refused and charged", r)
+		t.Errorf("a child of a use-limited token: %+v, want it refused and charged", r)
 	}
 	b.wantAlive(false, w.Hash)
 

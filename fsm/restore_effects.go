@@ -60,10 +60,22 @@ const (
 	RestoreOmits   RestoreEffect = "omitted" // it is in the snapshot, and does not come back
 )
 
+// effectOf returns the effect on an object that differs between the restored and the present state.
+func effectOf(inRestored, inPresent bool) RestoreEffect {
+	switch {
+	case !inPresent:
+		return RestoreReturns
+	case !inRestored:
+		return RestoreRemoves
+	}
+	return RestoreReverts
+}
+
 // The kinds of the objects that a restore keeps.
 const (
 	changeOfLock       = "lock"
 	changeOfSigningKey = "signing_key"
+	changeOfSwitch     = "switch"
 )
 
 // Bounds of a RestoreEffects, besides the number of its tokens.
@@ -95,7 +107,7 @@ type restoreComparer interface {
 // restoreComparison holds the states before and after a restore, and collects their differences.
 type restoreComparison struct {
 	restored, present *Frozen
-	now               token.Instant
+	now, snapshotAt   token.Instant
 	changes           restoreChanges
 }
 
@@ -104,8 +116,11 @@ type restoreComparison struct {
 // tokens and storage entries, and therefore reads a Frozen.
 func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now token.Instant, limit int) {
 	now = m.meta.now(now)
-	m.tokens.describeRestore(report, present.forest().LiveView(now), now, limit)
-	c := restoreComparison{restored: m.Freeze(), present: present, now: now, changes: report.Effects.Changes}
+	c := restoreComparison{
+		restored: m.Freeze(), present: present, now: now, snapshotAt: report.At, changes: report.Effects.Changes,
+	}
+	revived := c.restored.Identities().Revived(present.Identities())
+	m.tokens.describeRestore(report, present.forest().LiveView(now), revived, now, limit)
 	for _, a := range c.restored.areas {
 		if comparer, ok := a.(restoreComparer); ok {
 			comparer.compare(&c)
@@ -118,14 +133,20 @@ func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now to
 	report.Effects.Changes = c.changes
 }
 
-// describeRestore counts and lists the tokens that differ from the present ones.
-func (ts *Tokens) describeRestore(report *RestoreReport, present *forest.LiveView, now token.Instant, limit int) {
+// describeRestore counts and lists the tokens that differ from the present ones. A token that works
+// again because one of its entities is revived counts as returned.
+func (ts *Tokens) describeRestore(
+	report *RestoreReport, present *forest.LiveView, revived map[string]bool, now token.Instant, limit int,
+) {
 	effects := report.Effects
 	var stays []bool // by the Ref in ts: the token is alive in both states
 	for there := range present.Tokens {
 		ref := ts.forest.Find(present.Hash(there))
 		if ref == 0 || !ts.forest.Alive(ref, now) {
 			report.Lost++
+			continue
+		}
+		if len(revived) > 0 && hasEntityIn(ts.forest.Token(ref).Login(), revived) {
 			continue
 		}
 		stays = append(stays, make([]bool, max(0, int(ref)+1-len(stays)))...)
@@ -162,12 +183,14 @@ func regains(restored forest.Token, present *forest.LiveView, there forest.Ref) 
 	if end := present.Deadline(there); end != 0 && (restored.Deadline() == 0 || restored.Deadline() > end) {
 		return true
 	}
-	return restored.Limited() && restored.UsesLeft() > present.Record(there).UsesLeft
+	return restored.UseLimited() && restored.UsesLeft() > present.Record(there).UsesLeft
 }
 
 func (ts *Tokens) restoredToken(ref forest.Ref, now token.Instant) RestoredToken {
 	rec := ts.forest.Record(ref)
-	t := RestoredToken{Accessor: rec.Accessor, Deadline: rec.Deadline, UsesLeft: rec.UsesLeft, Locked: len(ts.locksOf(ref, now)) > 0}
+	t := RestoredToken{
+		Accessor: rec.Accessor, Deadline: rec.Deadline, UsesLeft: rec.UsesLeft, Locked: len(ts.locksOf(ref, now)) > 0,
+	}
 	if parent := ts.forest.Parent(ref); parent != 0 {
 		t.Parent = ts.forest.Record(parent).Accessor
 	}

@@ -12,7 +12,7 @@ type RestoreReport struct {
 	Index   uint64        `json:"index"`      // of the snapshot
 	At      token.Instant `json:"at"`         // of the snapshot
 	Tokens  uint64        `json:"tokens"`     // live tokens of the snapshot
-	// those of them that are not alive in the present state
+	// those of them that are not alive in the present state, or whose entity was deleted
 	Returned uint64 `json:"returned"`
 	// live tokens of the present state that are missing in the snapshot
 	Lost       uint64 `json:"lost"`
@@ -21,6 +21,10 @@ type RestoreReport struct {
 	Hash string `json:"hash"`
 	// log index from which on all nodes have the restored state
 	Applied uint64 `json:"applied"`
+	// Keys describes what decrypts the snapshot, and Unreadable reports that the cluster has none of
+	// that. Both are zero if the leader runs a release that does not report them.
+	Keys       SnapshotKeys `json:"keys,omitzero"`
+	Unreadable bool         `json:"unreadable,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
 }
@@ -43,7 +47,7 @@ func (u *Maintenance) LastRestore() LastRestore { return u.lastRestore }
 // from another cluster.
 func (m *Machine) Restored() (at token.Instant, foreign bool) {
 	l := &m.maintenance.lastRestore
-	return l.Restored, l.Restored != 0 && l.Cluster != m.meta.identity.ClusterID
+	return l.Restored, l.Restored != 0 && l.Cluster != m.meta.cluster.ClusterID
 }
 
 // OriginMismatch returns the reason why the snapshot does not come from the cluster with the
@@ -52,10 +56,11 @@ func OriginMismatch(snapshot, now *Machine) string {
 	switch {
 	case !snapshot.Initialized():
 		return "it is of a cluster that was never initialized"
-	case snapshot.meta.identity.ClusterID != now.meta.identity.ClusterID:
-		return "it is of cluster " + snapshot.meta.identity.ClusterID + ", this is cluster " + now.meta.identity.ClusterID
-	case snapshot.meta.identity.Salt != now.meta.identity.Salt:
-		return "its token hashes were made with another salt: since it was taken, a snapshot of another cluster was restored here"
+	case snapshot.meta.cluster.ClusterID != now.meta.cluster.ClusterID:
+		return "it is of cluster " + snapshot.meta.cluster.ClusterID + ", this is cluster " + now.meta.cluster.ClusterID
+	case snapshot.meta.cluster.Salt != now.meta.cluster.Salt:
+		return "its token hashes were made with another salt: since it was taken, " +
+			"a snapshot of another cluster was restored here"
 	}
 	return ""
 }
@@ -63,7 +68,8 @@ func OriginMismatch(snapshot, now *Machine) string {
 // CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
 // the snapshot replaced it: MergeClusterState would drop the keys that encrypt them.
 func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
-	if OriginMismatch(snapshot, now) == "" || len(snapshot.keys.ring.Keys) == 0 || snapshot.keys.includes(&now.keys) {
+	if OriginMismatch(snapshot, now) == "" || len(snapshot.keys.ring.Keys) == 0 ||
+		snapshot.keys.ring.Includes(now.keys.ring) {
 		return 0
 	}
 	now.leases.table.Walk("", "", func(l *lease.Lease) bool {
@@ -80,7 +86,8 @@ func CountUnrevocableLeases(snapshot, now *Machine) (n int) {
 //
 // The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
 // which no token would be found. For locks, signing keys and failed logins see keepsProtections,
-// and for entities identityArea.merge.
+// for entities identityArea.merge, for certificates Certificates.merge, and for encryption keys
+// MountTable.keepStorage.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -119,11 +126,12 @@ type restoreMerge struct {
 func (m *Machine) merge(now *Machine, preview bool) RestoreReport {
 	mg := &restoreMerge{
 		restored: m, present: now, preview: preview, sameCluster: OriginMismatch(m, now) == "",
-		snapshotVersion: m.StateVersion(), snapshotHasKeys: len(m.keys.ring.Keys) > 0, snapshotClusterVersion: m.meta.version,
-		report: RestoreReport{Cluster: m.meta.identity.ClusterID, Index: m.meta.index, At: m.meta.at},
+		snapshotVersion: m.StateVersion(), snapshotHasKeys: len(m.keys.ring.Keys) > 0,
+		snapshotClusterVersion: m.meta.version,
+		report:                 RestoreReport{Cluster: m.meta.cluster.ClusterID, Index: m.meta.index, At: m.meta.at},
 	}
 	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version
-	m.meta.identity.ClusterID, m.meta.identity.ClusterName = now.meta.identity.ClusterID, now.meta.identity.ClusterName
+	m.meta.cluster.ClusterID, m.meta.cluster.ClusterName = now.meta.cluster.ClusterID, now.meta.cluster.ClusterName
 	for _, a := range m.areas.all {
 		a.merge(mg)
 	}
@@ -138,5 +146,5 @@ const keptProtectionsVersion = 4
 // keepsProtections reports whether the measures against misuse are carried over from the present
 // state. A restore is often part of the same incident as they are.
 func (mg *restoreMerge) keepsProtections() bool {
-	return mg.present.meta.version >= keptProtectionsVersion
+	return mg.present.meta.supports(keptProtectionsVersion)
 }

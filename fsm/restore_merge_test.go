@@ -90,7 +90,7 @@ func TestCountUnrevocableLeases(t *testing.T) {
 	}
 	now.m.keys.ring, other.m.keys.ring = now.m.keys.ring.With(key("now", 1)), other.m.keys.ring.With(key("other", 1))
 	now.issueLease(now.enableLeaseMount("hook/"), now.root, "leases/1", "")
-	now.m.meta.identity.ClusterID = "now"
+	now.m.meta.cluster.ClusterID = "now"
 	if n := CountUnrevocableLeases(other.m, now.m); n != 1 {
 		t.Errorf("%d leases are unrevocable, want 1", n)
 	}

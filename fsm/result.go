@@ -22,14 +22,13 @@ type Result struct {
 	Refusal *refusal.Refusal `cbor:"13,keyasint,omitempty"`
 	// Index is the log index of the entry. A read at this index or later sees the effect.
 	Index uint64 `cbor:"4,keyasint"`
-	// Caller is the record of a limited caller after the charge, or of a caller that has paid for a
+	// Caller is the record of a use-limited caller after the charge, or of a caller that has paid for a
 	// read from its budget; nil for any other caller.
 	Caller *token.Record `cbor:"5,keyasint,omitempty"`
 	// Token is the created or renewed token, after the effect.
 	Token *token.Record `cbor:"6,keyasint,omitempty"`
 	// Granted is the TTL of a renewal. Asked and Max are set if it was capped.
-	// WriteSecret uses Granted, Count and Report; see WrittenSecret.
-	// Token budgets use Granted and Report; see RefuseSpending and Budgets.
+	// WrittenSecret and RefuseSpending give Granted other meanings.
 	Granted time.Duration `cbor:"7,keyasint,omitempty"`
 	Asked   time.Duration `cbor:"8,keyasint,omitempty"`
 	Max     time.Duration `cbor:"9,keyasint,omitempty"`
@@ -38,7 +37,8 @@ type Result struct {
 	Count uint64 `cbor:"10,keyasint,omitempty"`
 	// At is the machine's time when the command was applied.
 	At token.Instant `cbor:"11,keyasint"`
-	// Report is the encoded outcome of RevokeByFilter; see RevocationReport.
+	// Report holds an encoded payload. Read it with the method that belongs to the command:
+	// RevocationReport, Budgets, ImportOutcomes or WrittenSecret.
 	Report string `cbor:"12,keyasint,omitempty"`
 }
 

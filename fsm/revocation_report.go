@@ -33,6 +33,8 @@ type RevocationReport struct {
 	Sample          []ListedToken `cbor:"8,keyasint,omitempty"` // oldest first
 	IncludesCaller  bool          `cbor:"9,keyasint,omitempty"`
 	RootTokens      uint64        `cbor:"10,keyasint,omitempty"`
+	// Certificates counts those that end with the tokens and leases, unless LeasesUncounted is set.
+	Certificates uint64 `cbor:"11,keyasint,omitempty"`
 }
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
@@ -46,12 +48,15 @@ func (s *Search) Preview(scope Scope, caller token.Hash) (RevocationReport, erro
 	}
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
+	report.Certificates = s.countCertificates(revoked, &scope)
 	return report, nil
 }
 
 // PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
 // uncovered is the number of descendants that would keep working.
-func (s *Search) PreviewLock(f *filter.Filter, descendants bool, caller token.Hash) (report RevocationReport, uncovered uint64, err error) {
+func (s *Search) PreviewLock(
+	f *filter.Filter, descendants bool, caller token.Hash,
+) (report RevocationReport, uncovered uint64, err error) {
 	locked := s.view.NewRevocation(maxReportSample)
 	if err := s.addMatches(locked.Selection, f); err != nil {
 		return report, 0, err
@@ -134,11 +139,44 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 	return counts
 }
 
-// TooManyToReport reports whether RevokeByFilter would leave the leases uncounted.
-func (ls *Leases) TooManyToReport() bool { return ls.table.Len() > maxReportLeases }
+// countCertificates counts the good certificates that are tied to a revoked token, or whose lease is in
+// scope.
+func (s *Search) countCertificates(revoked *forest.Revocation, scope *Scope) (n uint64) {
+	ties := map[token.Hash]uint64{}
+	for h := range s.certificates.Holders {
+		if h.Ended == 0 {
+			ties[h.Token] = uint64(h.Ties)
+		}
+	}
+	switch {
+	case len(ties) == 0:
+		return 0
+	case s.find != nil:
+		for h, count := range ties { // order: a sum
+			if revoked.Has(s.find(h)) {
+				n += count
+			}
+		}
+		return n // the scope of a command has no leases
+	}
+	for ref := range revoked.All {
+		h := s.view.Hash(ref)
+		n += ties[h]
+		delete(ties, h)
+	}
+	if len(scope.Prefixes) == 0 && scope.Lease == "" {
+		return n
+	}
+	for c := range s.certificates.Tied {
+		ofLease := c.Lease() != "" && (c.Lease() == scope.Lease || scope.coversPath(c.Lease()))
+		if (ofLease || scope.coversPath(c.Path())) && ties[s.certificates.Holder(c.Holder()).Token] > 0 {
+			n++
+		}
+	}
+	return n
+}
 
-// RevocationReport decodes the report of an applied RevokeByFilter.
-func (r *Result) RevocationReport() (report RevocationReport, err error) {
-	err = decMode.Unmarshal([]byte(r.Report), &report)
-	return report, err
+// TooManyToReport reports whether RevokeByFilter would leave the leases and certificates uncounted.
+func (ls *Leases) TooManyToReport() bool {
+	return max(ls.table.Len(), ls.certificates.table.HolderCount()) > maxReportLeases
 }

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -20,6 +18,10 @@ func (*RevokeByFilter) Kind() Kind       { return KindRevokeByFilter }
 func (c *RevokeByFilter) caller() Caller { return c.Caller }
 func (*RevokeByFilter) traits() traits   { return traits{revokesOthers: true} }
 
+func (*RevokeByFilter) needs() requirement {
+	return requirement{FilterVersion, refusal.FilterUnsupported}
+}
+
 func (c *RevokeByFilter) preselection() PreselectionRequest {
 	if c.Dialect == filter.Original {
 		return PreselectionRequest(c.Filter)
@@ -28,9 +30,6 @@ func (c *RevokeByFilter) preselection() PreselectionRequest {
 }
 
 func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
-	if m.meta.version < FilterVersion {
-		return refuse(Invalid, refusal.FilterUnsupported, FilterVersion)
-	}
 	if c.Dialect > m.FilterDialect() {
 		return refuse(Invalid, refusal.FilterDialectUnsupported, DialectVersion)
 	}
@@ -51,18 +50,18 @@ func (c *RevokeByFilter) apply(m *Machine, x *applyContext) Result {
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.caller), m.leases.TooManyToReport()
 	if !report.LeasesUncounted {
-		report.Leases = s.countLeases(revoked, &Scope{})
-	}
-	encoded, err := encMode.Marshal(&report)
-	if err != nil {
-		panic(fmt.Sprintf("a report that cannot be encoded: %v", err))
+		report.Leases, report.Certificates = s.countLeases(revoked, &Scope{}), s.countCertificates(revoked, &Scope{})
 	}
 	m.tokens.forest.SetRevocations().Add(revoked)
 	recent := RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, bounded: f.Bounded()}
 	m.tokens.revokeUsedUp(recent)
-	m.adoptions.barMatching(recent, m.meta.at)
+	m.dedup.dropUsedUp(recent.bounded)
+	m.barMatching(recent)
 	if report.Matched > 0 {
-		m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causeFilter, More: true, Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens}})
+		m.meta.events.add(Event{
+			Type: EventTokenRevoked, Cause: causeFilter, More: true,
+			Detail: &EventDetail{Filter: c.Filter, Count: report.Tokens},
+		})
 	}
-	return Result{Count: report.Matched, Report: string(encoded)}
+	return revocationResult(&report)
 }

@@ -6,8 +6,8 @@ import "github.com/tokengrove/grove/fsm/revokedpath"
 type revokedPaths struct{ revokedpath.Table }
 
 // revoke revokes the batch tokens that e covers.
-func (p *revokedPaths) revoke(e revokedpath.Entry, clusterVersion uint32) {
-	if clusterVersion >= 1 {
+func (p *revokedPaths) revoke(e revokedpath.Entry, md *metadata) {
+	if md.supports(fairEvictionVersion) {
 		p.MergeLargestMount()
 	}
 	p.Add(e)

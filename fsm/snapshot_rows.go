@@ -27,7 +27,7 @@ type HeaderRow struct {
 	ClusterName string        `cbor:"5,keyasint"`
 	Salt        token.Salt    `cbor:"6,keyasint"`
 	Forest      forest.Header `cbor:"7,keyasint"`
-	Floor       uint64        `cbor:"8,keyasint,omitempty"` // see changes.floor
+	Floor       uint64        `cbor:"8,keyasint,omitempty"` // see change.Log
 	// Version is the cluster version, omitted if 0. It is in the first row, so that a build that is
 	// too old reports that instead of an unknown row.
 	Version uint32 `cbor:"9,keyasint,omitempty"`
@@ -82,6 +82,11 @@ func rowsFrom[T any](kind RowKind, rows iter.Seq[T]) rowSet {
 
 // rowsOf returns the rows in a list.
 func rowsOf[T any](kind RowKind, rows []T) rowSet { return rowsFrom(kind, slices.Values(rows)) }
+
+// values yields the values of a sequence of keys and values.
+func values[V any](all func(yield func(string, V) bool)) iter.Seq[V] {
+	return func(yield func(V) bool) { all(func(_ string, v V) bool { return yield(v) }) }
+}
 
 // rowIf returns one row if exists is true, and otherwise none.
 func rowIf[T any](exists bool, kind RowKind, row T) rowSet {

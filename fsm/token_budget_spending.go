@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/base64"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -26,7 +25,7 @@ func CostOf(c Command) uint64 {
 	if _, ok := c.(authorized); !ok || traitsOf(c).revokesOthers {
 		return 0
 	}
-	return 1
+	return 1 + uint64(traitsOf(c).extra)
 }
 
 // applyAndSpend applies the command of a caller with a budget, if all its budgets can pay. As with
@@ -39,9 +38,12 @@ func (m *Machine) applyAndSpend(c Command, x *applyContext) Result {
 		return RefuseSpending(short, cost, x.at)
 	}
 	x.paying = true
-	r := c.apply(m, x)
+	r := m.applyIfSupported(c, x)
 	if cost == 0 || r.Stale || r.retryable() || traitsOf(c).uncharged {
 		return r
+	}
+	if _, isImport := c.(*ImportKeys); isImport && m.meta.supports(KeyRightsVersion) {
+		cost = importCost(&r)
 	}
 	m.tokens.spend(chain, cost, x)
 	if _, isRead := c.(*UseToken); isRead {
@@ -71,20 +73,11 @@ func (ts *Tokens) spend(chain budget.Chain, cost uint64, x *applyContext) {
 // describeSpender returns the result of a read that was paid for. It has all that a lookup of the
 // caller shows, so that its proposer need not wait for its replica.
 func (ts *Tokens) describeSpender(chain budget.Chain, x *applyContext) Result {
-	r := Result{Report: base64.RawStdEncoding.EncodeToString(chain.Encode())} // a CBOR text is UTF-8
-	if x.caller != 0 && !ts.forest.Token(x.caller).Limited() {
+	r := budgetsResult(chain)
+	if x.caller != 0 && !ts.forest.Token(x.caller).UseLimited() {
 		r.Caller = new(ts.forest.Record(x.caller))
 	}
 	return r
-}
-
-// Budgets returns the budgets of the caller after a UseToken or a SpendBudget, nil if it has none.
-func (r *Result) Budgets() budget.Chain {
-	data, err := base64.RawStdEncoding.DecodeString(r.Report)
-	if err != nil {
-		return nil
-	}
-	return budget.DecodeChain(data)
 }
 
 // RefuseSpending returns the refusal by a budget that has less than cost units left. Result.Granted
@@ -96,7 +89,8 @@ func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
 	case b.RefillAt == 0:
 		return refuse(TooMany, refusal.BudgetSpent, b.ID, b.RequestsLeft(), b.Limits.Requests)
 	}
-	r := refuse(TooMany, refusal.BudgetSpentUntil, b.ID, b.RequestsLeft(), b.Limits.Requests, b.RefillAt.Time().Format(time.RFC3339))
+	r := refuse(TooMany, refusal.BudgetSpentUntil, b.ID, b.RequestsLeft(), b.Limits.Requests,
+		b.RefillAt.Time().Format(time.RFC3339))
 	r.Granted = b.RefillAt.Sub(now)
 	return r
 }
@@ -106,7 +100,7 @@ func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
 type SpendBudget struct {
 	Caller Caller      `cbor:"1,keyasint"`
 	Cost   uint64      `cbor:"2,keyasint,omitempty"`
-	Use    bool        `cbor:"3,keyasint,omitempty"` // also consume one use of a limited caller
+	Use    bool        `cbor:"3,keyasint,omitempty"` // also consume one use of a use-limited caller
 	Key    receipt.Key `cbor:"4,keyasint,omitzero"`  // zero: no receipt
 }
 
@@ -129,9 +123,11 @@ func (c *SpendBudget) apply(m *Machine, x *applyContext) Result {
 	ts.spend(chain, c.Cost, x)
 	r := ts.describeSpender(chain, x)
 	var usedUp *receipt.UsedUp
-	if c.Use && x.caller != 0 && ts.forest.Token(x.caller).Limited() {
+	if c.Use && x.caller != 0 && ts.forest.Token(x.caller).UseLimited() {
 		if r.Caller = ts.chargeUse(x.caller); r.Caller.UsesLeft == 0 {
-			usedUp = &receipt.UsedUp{Record: ts.forest.Record(x.caller), Parent: m.dedup.afterDeathOf(x.caller, r.Caller).Parent}
+			usedUp = &receipt.UsedUp{
+				Record: ts.forest.Record(x.caller), Parent: m.dedup.afterDeathOf(x.caller, r.Caller).Parent,
+			}
 		}
 		m.revokeIfUsedUp(x.caller, r.Caller)
 	}

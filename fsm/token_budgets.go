@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -45,6 +47,15 @@ func (b *TokenBudgets) Len() int { return b.table.Len() }
 // Spent returns the units that requests have spent since the machine was made or restored.
 func (b *TokenBudgets) Spent() uint64 { return b.spent }
 
+// payingBudget returns the nearest budget that pays for the requests of t. A wrapping token is in the
+// budget of its creator, who has paid for the response already.
+func payingBudget(t forest.Token) token.BudgetID {
+	if id := t.Budget(); id != 0 && !t.HasPolicy(policy.Wrapping) {
+		return id
+	}
+	return 0
+}
+
 // LimitsRequestsOf reports whether a budget counts the requests of the service token h.
 func (ts *Tokens) LimitsRequestsOf(h token.Hash) bool {
 	if ts.budgets.Len() == 0 {
@@ -52,7 +63,7 @@ func (ts *Tokens) LimitsRequestsOf(h token.Hash) bool {
 	}
 	ref := ts.forest.Find(h)
 	var buffer [budget.MaxDepth]budget.Budget
-	return ref != 0 && ts.budgets.table.AppendChain(buffer[:0], ts.forest.Token(ref).Budget(), 0).LimitsRequests()
+	return ref != 0 && ts.budgets.table.AppendChain(buffer[:0], payingBudget(ts.forest.Token(ref)), 0).LimitsRequests()
 }
 
 // HasDead reports whether tokens that are dead at now still count in their budgets, because they are
@@ -65,7 +76,9 @@ func (ts *Tokens) HasDead(now token.Instant) bool {
 // create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
 // it opens a budget for each of the limits that is not zero, the outermost first, and sets
 // rec.Budget.
-func (b *TokenBudgets) create(rec *token.Record, creator token.BudgetID, limits []budget.Limits, insert func() Result) Result {
+func (b *TokenBudgets) create(
+	rec *token.Record, creator token.BudgetID, limits []budget.Limits, insert func() Result,
+) Result {
 	if rec.Budget = creator; creator == 0 && len(limits) == 0 {
 		return insert()
 	}
@@ -94,7 +107,7 @@ func (b *TokenBudgets) create(rec *token.Record, creator token.BudgetID, limits 
 // checkLimits returns a refusal and false if the cluster cannot store l.
 func (b *TokenBudgets) checkLimits(l budget.Limits) (r Result, ok bool) {
 	switch {
-	case !l.IsZero() && b.meta.version < TokenBudgetVersion:
+	case !l.IsZero() && !b.meta.supports(TokenBudgetVersion):
 		return refuse(Invalid, refusal.BudgetsUnsupported, TokenBudgetVersion), false
 	case !l.Valid():
 		return refuse(Invalid, refusal.InvalidTokenBudget, uint64(budget.MaxLimit)), false
@@ -161,7 +174,7 @@ func (b *TokenBudgets) link(r *Restorer) error {
 }
 
 func (b *TokenBudgets) check(m *Machine) error {
-	if b.Len() > 0 && m.meta.version < TokenBudgetVersion {
+	if b.Len() > 0 && !m.meta.supports(TokenBudgetVersion) {
 		return fmt.Errorf("token budgets at cluster version %d", m.meta.version)
 	}
 	if err := b.table.CheckChains(); err != nil {

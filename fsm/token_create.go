@@ -1,7 +1,8 @@
 package fsm
 
 import (
-	"slices"
+	"errors"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -45,7 +46,7 @@ func (c *CreateToken) grantedPolicies() []string { return c.Token.Policies }
 
 // stale reports a change of the role or of the mount's TTLs, which shaped the token.
 func (c *CreateToken) stale(m *Machine, epoch uint64) bool {
-	return m.rules.changes.changedSince(mountKey(tokenMount), epoch) || (c.Token.Role != "" && m.rules.changes.changedSince(roleKey(c.Token.Role), epoch))
+	return m.rules.creationChanged(c.Token.Role, epoch)
 }
 
 // growth always admits the root token of an operator with access to a node's disk.
@@ -62,9 +63,14 @@ func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.assignEntity(&create.Token, x); !ok {
 		return r
 	}
+	m.withholdIssuer(&create.Token, c.Token.Login.Entity)
 	if r, ok := m.assignLimits(&create, x); !ok {
 		return r
 	}
+	if r, ok := m.tokens.bindToCreator(&create, c.Token.Login.Account, x); !ok {
+		return r
+	}
+	m.tokens.assignProof(&create.Token, x)
 	return m.tokens.budgets.create(&create.Token, x.budget, c.Budgets, func() Result { return create.insert(m, x) })
 }
 
@@ -83,7 +89,7 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.checkLimits(&rec, x); !ok {
 		return r
 	}
-	if rec.TrackUsage && m.meta.version < UsageVersion {
+	if rec.TrackUsage && !m.meta.supports(UsageVersion) {
 		return refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
 	}
 	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
@@ -92,15 +98,20 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	if r, ok := m.tokens.checkRoom(&rec); !ok {
 		return r
 	}
-	if m.meta.version >= 1 {
-		rec.TTL, rec.Period, rec.ExplicitMax = min(rec.TTL, MaxLife), min(rec.Period, MaxLife), min(rec.ExplicitMax, MaxLife)
+	if m.meta.supports(maxLifeVersion) {
+		rec.TTL, rec.Period, rec.ExplicitMax = min(rec.TTL, MaxLife), min(rec.Period, MaxLife),
+			min(rec.ExplicitMax, MaxLife)
 	}
-	var parent forest.Ref
+	var parent, holder forest.Ref
 	if !rec.Orphan() {
 		parent = x.caller
 	}
-	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0, deadlineOf(&rec, x.at)
-	ref, r := m.insertToken(&rec, parent)
+	if !c.Elevated || rec.Role != "" { // a role elevates without sudo
+		holder = x.caller
+	}
+	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.at, rec.NumUses, rec.TTL, 0,
+		deadlineOf(&rec, x.at)
+	ref, r := m.insertToken(&rec, parent, holder)
 	if r.Code != 0 {
 		return r
 	}
@@ -134,7 +145,7 @@ func checkRecord(rec *token.Record) (r Result, ok bool) {
 		r = refuse(Invalid, refusal.NegativeDuration)
 	case rec.TTL == 0 && !rec.HasPolicy(policy.Root):
 		r = refuse(Invalid, refusal.TokenWithoutTTL)
-	case !slices.IsSorted(rec.Policies) || hasAdjacentDuplicate(rec.Policies):
+	case !isSortedSet(rec.Policies):
 		r = refuse(Invalid, refusal.UnsortedPolicies)
 	default:
 		return r, true
@@ -142,19 +153,19 @@ func checkRecord(rec *token.Record) (r Result, ok bool) {
 	return r, false
 }
 
-func hasAdjacentDuplicate(s []string) bool {
-	for i := 1; i < len(s); i++ {
-		if s[i] == s[i-1] {
-			return true
+func isSortedSet(names []string) bool {
+	for i := 1; i < len(names); i++ {
+		if names[i-1] >= names[i] {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
 // checkRoom returns a refusal and false if the token is too large, or if it is large and all large
 // tokens together have reached MaxLargeTokens.
 func (ts *Tokens) checkRoom(rec *token.Record) (r Result, ok bool) {
-	if ts.meta.version < 1 || rec.Size() <= forest.LargeProperties {
+	if !ts.meta.supports(tokenBoundsVersion) || rec.Size() <= forest.LargeProperties {
 		return r, true
 	}
 	if rec.Size() > MaxTokenBytes {
@@ -166,6 +177,13 @@ func (ts *Tokens) checkRoom(rec *token.Record) (r Result, ok bool) {
 	return r, true
 }
 
+// isOperatorRoot reports whether a root token without a caller is one that an operator has generated.
+// It must expire, unless it comes from the routes that take unseal keys.
+func (ts *Tokens) isOperatorRoot(c *CreateToken) bool {
+	byKeys := ts.meta.supports(EscrowVersion) && strings.HasPrefix(c.Token.Path, "sys/generate-root")
+	return ts.meta.supports(operatorRootVersion) && c.Elevated && (c.Token.TTL > 0 || byKeys)
+}
+
 // checkPrivileges returns a refusal and false if the token would have more privileges than its
 // caller may grant.
 func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok bool) {
@@ -173,13 +191,13 @@ func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 	switch {
 	case x.caller == 0 && !c.Token.Orphan():
 		r = refuse(Invalid, refusal.ParentWithoutCaller)
-	case x.caller == 0 && root && !(ts.meta.version >= 1 && c.Elevated && c.Token.TTL > 0):
+	case x.caller == 0 && root && !ts.isOperatorRoot(c):
 		r = refuse(Invalid, refusal.RootNeedsRootParent)
 	case x.caller == 0:
 		return r, true
 	case !c.Token.Orphan() && c.Token.Parent != c.Caller.Token:
 		r = refuse(Invalid, refusal.ParentIsNotCaller)
-	case ts.forest.Token(x.caller).Limited():
+	case ts.forest.Token(x.caller).UseLimited():
 		r = refuse(Invalid, refusal.LimitedParent)
 	case ts.forest.Token(x.caller).HasPolicy(policy.Root):
 		if !root || c.Token.TTL > 0 || ts.forest.Record(x.caller).TTL == 0 {
@@ -207,7 +225,7 @@ func (ts *Tokens) checkPrivileges(c *CreateToken, x *applyContext) (r Result, ok
 // While deaths wait to be audited, and always from cluster version 1 on, the dead token stays under
 // another hash. It keeps its accessor, which no other token gets, because accessors are random.
 func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
-	if ts.audit.defersPurge() || ts.meta.version >= 1 {
+	if ts.audit.defersPurge() || ts.meta.supports(hashReleaseVersion) {
 		if ref := ts.forest.Find(h); ref != 0 && !ts.forest.Alive(ref, ts.meta.at) {
 			ts.forest.ReleaseHash(ref)
 		}
@@ -221,4 +239,24 @@ func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
 		ts.forest.Reclaim(ts.forest.Len())
 		return
 	}
+}
+
+// insertToken adds a token to the forest, or returns a refusal. Every token but the first root token
+// enters here, so no command can escape the lease count quotas. holder is as in admitToken.
+func (m *Machine) insertToken(rec *token.Record, parent, holder forest.Ref) (forest.Ref, Result) {
+	if r, ok := m.leaseQuotas.admitToken(rec, holder); !ok {
+		return 0, r
+	}
+	m.tokens.releaseDeadHash(rec.Hash, rec.Accessor)
+	if !m.tokens.releaseKey(rec.Hash) {
+		return 0, refuse(Invalid, refusal.DuplicateTokenID)
+	}
+	ref, err := m.tokens.forest.Insert(rec, parent)
+	switch {
+	case errors.Is(err, forest.ErrDuplicateHash):
+		return 0, refuse(Invalid, refusal.DuplicateTokenID)
+	case err != nil:
+		return 0, refuseBecause(Invalid, refusal.TokenNotCreated, err)
+	}
+	return ref, Result{}
 }

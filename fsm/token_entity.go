@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -10,11 +11,15 @@ import (
 )
 
 // standing returns the standing of the first entity of a token that is not active, if there is one.
-// As in Vault, an orphan without an entity survives the disabling of its creator.
 func (a *identityArea) standing(l token.Login) identity.Standing {
-	if l.Entity == "" {
+	if l.AwaitsSwitch() && !a.settings.enforces(SwitchCreators) {
 		return identity.Active
 	}
+	return a.standingOfAll(l)
+}
+
+// standingOfAll is standing with SwitchCreators on.
+func (a *identityArea) standingOfAll(l token.Login) identity.Standing {
 	for id := range l.Entities {
 		if s := a.store.Standing(id); s != identity.Active {
 			return s
@@ -42,7 +47,11 @@ func (a *identityArea) callerChanged(l token.Login, epoch uint64, anyPolicy func
 	if a.store.ChangedSince(&e, epoch) || a.rules.PoliciesChanged(policies, epoch) {
 		return true
 	}
-	return e.LoginMetadataChangedSince(epoch) && (anyPolicy(a.rules.readsAliases) || slices.ContainsFunc(policies, a.rules.readsAliases))
+	if a.meta.supports(ProofVersion) && a.rules.changes.Since(enforcementsKey, epoch) {
+		return true // a group may now require a passcode
+	}
+	return e.LoginMetadataChangedSince(epoch) &&
+		(anyPolicy(a.rules.readsAliases) || slices.ContainsFunc(policies, a.rules.readsAliases))
 }
 
 // readsAliases reports whether a policy may have a template with the metadata of an alias.
@@ -54,7 +63,7 @@ func (r *Rules) readsAliases(name string) bool {
 // batchLogin returns the login of a batch token. A child from before IdentityVersion does not
 // contain the entity of its parent.
 func (ts *Tokens) batchLogin(b *BatchToken) token.Login {
-	if b.Parent == "" || b.Login.Entity != "" || ts.meta.version < IdentityVersion {
+	if b.Parent == "" || b.Login.Entity != "" || !ts.meta.supports(IdentityVersion) {
 		return b.Login
 	}
 	parent := ts.forest.FindAccessor(b.Parent)
@@ -67,6 +76,7 @@ func (ts *Tokens) batchLogin(b *BatchToken) token.Login {
 func (ts *Tokens) batchRecord(b *BatchToken, h token.Hash) token.Record {
 	rec := b.Record(h)
 	rec.Login, rec.Limits = ts.batchLogin(b), ts.batchLimits(b)
+	ts.inheritBatchProof(&rec, b.Parent)
 	return rec
 }
 
@@ -77,7 +87,14 @@ func (m *Machine) BatchRecord(b *BatchToken, h token.Hash) token.Record {
 
 // BatchStatus returns the status of a batch token.
 func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
-	return TokenStatus{Locks: ts.BatchLocks(b, now), Entity: ts.identities.standing(ts.batchLogin(b)), Budgets: ts.budgets.Chain(b.Budget, now)}
+	locks := ts.BatchLocks(b, now)
+	if b.Parent != "" && ts.suspendsAny(now) {
+		locks = ts.withSuspension(locks, ts.forest.FindAccessor(b.Parent), now)
+	}
+	return TokenStatus{
+		Locks: locks, Entity: ts.identities.standing(ts.batchLogin(b)),
+		Budgets: ts.budgets.Chain(b.Budget, now),
+	}
 }
 
 // assignEntity completes the entities of a token that its caller creates. It has the entity of its
@@ -85,7 +102,7 @@ func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
 // record claims anything else.
 func (ts *Tokens) assignEntity(rec *token.Record, x *applyContext) (r Result, ok bool) {
 	asked := rec.Login
-	if ts.meta.version < IdentityVersion {
+	if !ts.meta.supports(IdentityVersion) {
 		if !asked.IsZero() {
 			return refuse(Invalid, refusal.LoginTokenWithoutLogin), false
 		}
@@ -105,4 +122,44 @@ func (ts *Tokens) assignEntity(rec *token.Record, x *applyContext) (r Result, ok
 		return refuse(Forbidden, refusal.PermissionDenied), false
 	}
 	return r, true
+}
+
+// CreatorVersion is the cluster version from which all that a holder makes counts for that holder:
+//   - Tokens store Issuers, Account and Bound of token.Login, and filters have the field "issuer".
+//   - A wrapping token has the entities and the budget of its creator.
+//   - Lease count quotas keep a reserve, and admit nothing uncounted during a recount.
+//   - A restore keeps offboardings, and the disabling of entities that were deleted.
+const CreatorVersion = 7
+
+// bindToCreator completes the Login of a token that its caller creates. account is the proposer's
+// result for the token. It returns a refusal and false if the caller may create nothing.
+func (ts *Tokens) bindToCreator(c *CreateToken, account token.PackedAccount, x *applyContext) (r Result, ok bool) {
+	if !ts.meta.supports(CreatorVersion) || x.caller == 0 {
+		return r, true
+	}
+	creator := ts.forest.Token(x.caller).Login()
+	if !ts.MayCreate(creator) {
+		return refuse(Forbidden, refusal.CreatorNotActive), false
+	}
+	c.Token.BindTo(creator, c.Elevated)
+	c.Token.Login.Account = account
+	return r, true
+}
+
+// MayCreate reports whether an admitted token may make others. Only a token that works because
+// SwitchCreators is off may not.
+func (ts *Tokens) MayCreate(creator token.Login) bool {
+	return !creator.AwaitsSwitch() || ts.identities.standingOfAll(creator) == identity.Active
+}
+
+// TokensWithLogin yields the live tokens whose Login matches.
+func (f *Frozen) TokensWithLogin(now token.Instant, match func(token.Login) bool) iter.Seq[token.Record] {
+	return func(yield func(token.Record) bool) {
+		view := f.forest().LiveView(max(f.header.At, now))
+		for ref := range view.Tokens {
+			if match(view.Login(ref)) && !yield(view.Record(ref)) {
+				return
+			}
+		}
+	}
 }

@@ -10,7 +10,7 @@ func (*ExpireTokens) Kind() Kind { return KindExpireTokens }
 
 func (c *ExpireTokens) apply(m *Machine, _ *applyContext) Result {
 	limit := int(c.Limit)
-	if m.meta.version >= 1 {
+	if m.meta.supports(boundedStepVersion) {
 		limit = min(limit, reclaimStep)
 	}
 	return Result{Count: m.tokens.expire(limit)}

@@ -17,22 +17,11 @@ const (
 	maxChildrenVisits = 4096
 )
 
-// Lineage returns the stored token that t names and the ancestors on which it depends; see
-// forest.Token.Lineage. It returns nil if there is no such token.
-func (ts *Tokens) Lineage(t Target) []forest.TokenCopy {
-	ref := ts.forest.Find(t.Token)
-	if t.Token.IsZero() {
-		ref = ts.forest.FindAccessor(t.Accessor)
-	}
-	if ref == 0 {
-		return nil
-	}
-	return ts.forest.Token(ref).Lineage()
-}
-
 // UnsettledChildren returns as many children that depend on parent as one SettleTokens accepts.
 // after is zero for the first call, and then the result next, which is zero at the end.
-func (ts *Tokens) UnsettledChildren(parent, after token.Hash, inherited *token.Inherited) (children []forest.TokenCopy, next token.Hash) {
+func (ts *Tokens) UnsettledChildren(
+	parent, after token.Hash, inherited *token.Inherited,
+) (children []forest.TokenCopy, next token.Hash) {
 	ref := ts.findLive(Target{Token: parent})
 	if ref == 0 {
 		return nil, next
@@ -64,7 +53,7 @@ func (*SettleTokens) growth(*Machine) growth { return rescueGrowth }
 // apply skips dead and settled tokens. A refusal keeps the tokens before it settled, which changes
 // nothing that clients see.
 func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {
-	if m.meta.version < InheritanceVersion || len(c.Tokens) > maxSettledTokens {
+	if !m.meta.supports(InheritanceVersion) || len(c.Tokens) > maxSettledTokens {
 		return refuse(Invalid, refusal.InvalidSettlement, maxSettledTokens, InheritanceVersion)
 	}
 	for _, accessor := range c.Tokens {
@@ -87,7 +76,7 @@ func (c *SettleTokens) apply(m *Machine, _ *applyContext) Result {
 
 // checkInheritance returns a refusal and false if the cluster cannot store what rec inherits.
 func (ts *Tokens) checkInheritance(rec *token.Record) (r Result, ok bool) {
-	if ts.meta.version < InheritanceVersion && (rec.Settled || rec.Inherited != nil) {
+	if !ts.meta.supports(InheritanceVersion) && (rec.Settled || rec.Inherited != nil) {
 		return refuse(Invalid, refusal.InheritanceUnsupported, InheritanceVersion), false
 	}
 	return r, true

@@ -71,11 +71,14 @@ func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 	case f.Uses(filter.Locked):
 		return nil, errors.New(`the filter of a lock cannot use the field "locked"`)
 	case l.Descendants && l.Dialect == filter.Original:
-		return nil, fmt.Errorf("a lock of descendants needs cluster version %d: finish the upgrade of all servers first", DialectVersion)
+		return nil, fmt.Errorf("a lock of descendants needs cluster version %d: "+
+			"finish the upgrade of all servers first", DialectVersion)
 	case l.Descendants && f.ReadsOwners():
-		return nil, errors.New("a lock of descendants cannot negate owner or group, or combine them with other fields, because their results can change; a lock of only owners and groups always covers the descendants")
+		return nil, errors.New("a lock of descendants cannot negate owner or group, or combine them with other " +
+			"fields, because their results can change; a lock of only owners and groups always covers the descendants")
 	case l.Descendants && f.Variable() != nil:
-		return nil, fmt.Errorf("a lock of descendants cannot use this condition on %q, whose result can change: use the accessor, names, policies, metadata or a date of creation", f.Variable().Name)
+		return nil, fmt.Errorf("a lock of descendants cannot use this condition on %q, whose result can change: "+
+			"use the accessor, names, policies, metadata or a date of creation", f.Variable().Name)
 	}
 	return f.Bounded(), nil
 }
@@ -103,7 +106,9 @@ type compiledLock struct {
 type lockTable []*compiledLock
 
 func (t lockTable) search(name string) (int, bool) {
-	return slices.BinarySearchFunc(t, name, func(l *compiledLock, name string) int { return strings.Compare(l.Name, name) })
+	return slices.BinarySearchFunc(t, name, func(l *compiledLock, name string) int {
+		return strings.Compare(l.Name, name)
+	})
 }
 
 // matching returns the locks that are in force at now and satisfy match.
@@ -221,13 +226,16 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 	}
 	t := ts.forest.Token(ref)
 	return TokenStatus{
-		Locks: ts.locksOf(ref, now), Rotation: ts.rotations.Of(h), LastUsed: t.LastUsed(), Entity: ts.identities.standing(t.Login()),
-		Budgets: ts.budgets.Chain(t.Budget(), now),
+		Locks: ts.withSuspension(ts.locksOf(ref, now), ref, now), Rotation: ts.rotations.Of(h), LastUsed: t.LastUsed(),
+		Entity:  ts.identities.standing(t.Login()),
+		Budgets: ts.budgets.Chain(payingBudget(t), now),
 	}
 }
 
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
-	return ts.forest.Token(ref).Subject(forest.Environment{Now: now, TrackedSince: ts.trackedSince, Owners: ts.identities.owners()})
+	return ts.forest.Token(ref).Subject(forest.Environment{
+		Now: now, TrackedSince: ts.trackedSince, Owners: ts.identities.owners(),
+	})
 }
 
 func (ts *Tokens) locksOf(ref forest.Ref, now token.Instant) []Lock {
@@ -236,7 +244,8 @@ func (ts *Tokens) locksOf(ref forest.Ref, now token.Instant) []Lock {
 	}
 	now = ts.meta.now(now)
 	s := ts.subject(ref, now)
-	return ts.withHolderLocks(ts.locks.matching(now, func(l *compiledLock) bool { return s.LockedBy(&l.selector) }), ref, now)
+	return ts.withHolderLocks(ts.locks.matching(now, func(l *compiledLock) bool { return s.LockedBy(&l.selector) }),
+		ref, now)
 }
 
 // BatchLocks returns the locks that suspend a batch token.
@@ -246,7 +255,8 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 		return inherited
 	}
 	now = ts.meta.now(now)
-	return append(ts.locks.matching(now, ts.detach(new(ts.batchRecord(b, token.Hash{})), b.Parent, now).lockedBy), inherited...)
+	return append(ts.locks.matching(now, ts.detach(new(ts.batchRecord(b, token.Hash{})), b.Parent, now).lockedBy),
+		inherited...)
 }
 
 // WouldLock reports whether the filter of a lock matches batch, or the service token h if batch is
@@ -297,6 +307,8 @@ func (*PutLock) Kind() Kind       { return KindPutLock }
 func (c *PutLock) caller() Caller { return c.Caller }
 func (*PutLock) traits() traits   { return traits{relievesBudget: true} }
 
+func (*PutLock) needs() requirement { return requirement{FilterVersion, refusal.LockUnsupported} }
+
 func (c *PutLock) preselection() PreselectionRequest {
 	switch {
 	case c.Lock.Dialect == filter.Original:
@@ -311,8 +323,6 @@ func (c *PutLock) apply(m *Machine, x *applyContext) Result {
 	prepared := m.tokens.preselections.take(c.preselection())
 	f, err := c.Lock.compile(prepared)
 	switch {
-	case m.meta.version < FilterVersion:
-		return refuse(Invalid, refusal.LockUnsupported, FilterVersion)
 	case c.Lock.Dialect > m.FilterDialect():
 		return refuse(Invalid, refusal.LockDialectUnsupported, DialectVersion)
 	case err != nil || !m.meta.knowsFields(f):
@@ -360,7 +370,7 @@ func (c *DeleteLock) apply(m *Machine, _ *applyContext) Result {
 func (*lockTable) sweep(m *Machine) { m.tokens.expireLocks() }
 
 func (t *lockTable) check(m *Machine) error {
-	if m.meta.version < FilterVersion && len(*t) > 0 {
+	if !m.meta.supports(FilterVersion) && len(*t) > 0 {
 		return fmt.Errorf("locks at cluster version %d", m.meta.version)
 	}
 	return t.checkBounds()
@@ -444,5 +454,6 @@ func (t lockTable) rows() []rowSet {
 func (t lockTable) compare(c *restoreComparison) {
 	all := func(*compiledLock) bool { return true }
 	present := frozenOf[lockTable](c.present)
-	compareByName(&c.changes, changeOfLock, t.matching(c.now, all), present.matching(c.now, all), func(l Lock) (string, Lock) { return l.Name, l })
+	compareByName(&c.changes, changeOfLock, t.matching(c.now, all), present.matching(c.now, all),
+		func(l Lock) (string, Lock) { return l.Name, l })
 }

@@ -25,7 +25,7 @@ func (c *RenewToken) caller() Caller { return c.Caller }
 
 // stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
 func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
-	if m.rules.changes.changedSince(mountKey(tokenMount), epoch) || m.tokens.rotations.changedSince(c.Target.Token, epoch) {
+	if m.rules.changes.Since(mountKey(tokenMount), epoch) || m.tokens.rotations.changedSince(c.Target.Token, epoch) {
 		return true
 	}
 	ref := m.tokens.findLive(c.Target)
@@ -33,7 +33,7 @@ func (c *RenewToken) stale(m *Machine, epoch uint64) bool {
 		return false
 	}
 	role := m.tokens.forest.Record(ref).Role
-	return role != "" && m.rules.changes.changedSince(roleKey(role), epoch)
+	return role != "" && m.rules.changes.Since(roleKey(role), epoch)
 }
 
 // apply follows Vault's CalculateTTL: a period overrides the increment, the increment overrides the
@@ -60,7 +60,7 @@ func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *applyC
 	if !rec.Renewable || rec.Deadline == 0 {
 		return refuse(Invalid, refusal.NotRenewable)
 	}
-	if ts.meta.version >= 1 {
+	if ts.meta.supports(maxLifeVersion) {
 		t = t.Bounded()
 	}
 	g, ok := t.Resolve(x.at)

@@ -24,9 +24,11 @@ func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
 	if ref == 0 {
 		m.dedup.answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
 		m.tokens.receipts.Revoke(c.Target.Token, c.Target.Accessor)
-		m.adoptions.barTarget(c.Target, m.meta.at)
+		m.barTarget(c.Target)
+		m.oweUnknown(c.Target)
 		return Result{}
 	}
+	m.oweIfAdopted(ref)
 	m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
 	return Result{Count: 1}
 }
@@ -54,8 +56,10 @@ func (c *RevokeOrphan) apply(m *Machine, _ *applyContext) Result {
 	return Result{Count: 1}
 }
 
-// RevokePrefix revokes all tokens, with their descendants, and all leases that were issued at
-// Prefix or below it. "auth/ci" covers "auth/ci/login", but not "auth/cix". Trailing slashes are
+// RevokePrefix revokes all tokens, with their descendants, and all leases and tied certificates that
+// were issued at Prefix or below it.
+//
+// "auth/ci" covers "auth/ci/login", but not "auth/cix". Trailing slashes are
 // ignored, and an empty prefix is refused. If very many source paths match, Result.Count counts
 // only the tokens of the first ones.
 type RevokePrefix struct {
@@ -73,6 +77,7 @@ func (c *RevokePrefix) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.EmptyPrefix)
 	}
 	m.leases.revokeBelow(path, false)
+	m.certificates.revokeBelow(path)
 	return Result{Count: m.revokeTokensBelow(path)}
 }
 
@@ -93,6 +98,7 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.EmptyPrefix)
 	}
 	m.leases.revokeBelow(path, true)
+	m.certificates.revokeBelow(path)
 	return Result{Count: m.revokeTokensBelow(path)}
 }
 
@@ -101,14 +107,16 @@ func (c *RevokeForce) apply(m *Machine, _ *applyContext) Result {
 func (m *Machine) revokeTokensBelow(path string) (count uint64) {
 	m.dedup.answers.DropDeadCallersBelow(path)
 	m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})
-	m.adoptions.barMatching(RecentRevocation{Prefix: path}, m.meta.at)
-	m.revokedPaths.revoke(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, m.meta.version)
-	if m.meta.version >= 1 {
+	m.barMatching(RecentRevocation{Prefix: path})
+	m.revokedPaths.revoke(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.meta.at}, &m.meta)
+	if m.meta.supports(boundedStepVersion) {
 		count = m.tokens.forest.RevokeBelowWithin(path, reclaimStep)
 	} else {
 		count = m.tokens.forest.RevokeBelow(path)
 	}
-	m.meta.events.add(Event{Type: EventTokenRevoked, Cause: causePrefix, More: true, Detail: &EventDetail{Prefix: path, Count: count}})
+	m.meta.events.add(Event{
+		Type: EventTokenRevoked, Cause: causePrefix, More: true, Detail: &EventDetail{Prefix: path, Count: count},
+	})
 	return count
 }
 
@@ -119,4 +127,14 @@ func (ts *Tokens) endTree(ref forest.Ref, typ EventType, cause string) {
 		ts.meta.events.addTree(typ, cause, t)
 	}
 	ts.forest.Revoke(ref)
+}
+
+// stale reports that the key which names the target may stand for something else by now.
+func (c *RevokeToken) stale(m *Machine, epoch uint64) bool {
+	return m.tokens.rotations.changedSince(c.Target.Token, epoch)
+}
+
+// stale is that of RevokeToken.
+func (c *RevokeOrphan) stale(m *Machine, epoch uint64) bool {
+	return m.tokens.rotations.changedSince(c.Target.Token, epoch)
 }

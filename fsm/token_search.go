@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -22,6 +23,8 @@ type Search struct {
 	leases *lease.Frozen
 	mounts ordered.Map[mount.Mount]
 	locks  lockTable
+
+	certificates certificate.View
 	// holderLocks are the locks on env.LockedTrees.
 	holderLocks holderLocks
 	// identities is nil if env can decide all conditions on owners, and not only those of the locks.
@@ -30,6 +33,8 @@ type Search struct {
 	ancestry map[*filter.Filter]func(forest.Ref) bool
 	// find is the index by hash. It is nil in the search of a Frozen, which has no index.
 	find func(token.Hash) forest.Ref
+	// version is the cluster version of identities.
+	version uint32
 	// originalReport omits the fields that a replicated report lacks before DialectVersion.
 	originalReport bool
 }
@@ -41,8 +46,10 @@ func (f *Frozen) Search(now token.Instant) *Search {
 	s := &Search{
 		view: tokens.forest.LiveView(now), index: f.Index(), locks: locks, identities: f.Identities(),
 		leases: frozenOf[frozenLeases](f).table, mounts: frozenOf[frozenMounts](f).mounts,
-		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now), Owners: frozenOwners(f.Identities(), nil, locks)},
+		env: forest.Environment{Now: now, TrackedSince: tokens.trackedSince, Locks: locks.selectors(now)},
 	}
+	s.version, s.certificates = f.header.Version, frozenOf[frozenCertificates](f).view
+	s.env.Owners = frozenOwners(s.identities, s.version, nil, locks)
 	s.holderLocks = frozenOf[holderLocks](f)
 	s.env.LockedTrees = s.holderLocks.tops(now)
 	return s
@@ -52,8 +59,10 @@ func (f *Frozen) Search(now token.Instant) *Search {
 func (m *Machine) searchInPlace() *Search {
 	return &Search{
 		view: m.tokens.forest.LiveView(m.meta.at), index: m.meta.index,
-		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks, holderLocks: m.tokens.holderLocks,
-		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find, originalReport: m.meta.version < DialectVersion,
+		leases: m.leases.table.Freeze(), mounts: m.mounts.byPath, locks: m.tokens.locks,
+		holderLocks: m.tokens.holderLocks, certificates: m.certificates.table.View,
+		env: m.tokens.environment(m.meta.at), find: m.tokens.forest.Find,
+		originalReport: !m.meta.supports(DialectVersion),
 	}
 }
 
@@ -61,7 +70,7 @@ func (m *Machine) searchInPlace() *Search {
 func (s *Search) environmentOf(f *filter.Filter) forest.Environment {
 	env := s.env
 	if s.identities != nil && f.ReadsOwners() {
-		env.Owners = frozenOwners(s.identities, f, s.locks)
+		env.Owners = frozenOwners(s.identities, s.version, f, s.locks)
 	}
 	return env
 }
@@ -95,7 +104,9 @@ type ListedToken struct {
 
 func (s *Search) describe(ref forest.Ref) ListedToken {
 	t := ListedToken{Record: s.view.Record(ref), Children: s.view.Children(ref), LastUsed: s.view.LastUsed(ref)}
-	detached := filter.Token{Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince, Owners: s.env.Owners}
+	detached := filter.Token{
+		Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.env.TrackedSince, Owners: s.env.Owners,
+	}
 	detached.InheritedDeadline, detached.TooDeep = s.view.End(ref), s.view.Depth(ref) > filter.DepthLimit
 	if detached.InheritedDeadline != t.Record.Deadline && !s.originalReport {
 		t.EarlierEnd = detached.InheritedDeadline
@@ -157,7 +168,8 @@ func (s *Search) List(q forest.Query) (TokenPage, error) {
 // the token is not alive.
 func (s *Search) Lineage(a token.Accessor, limit int) (tokens []ListedToken) {
 	size := 0
-	for ref := s.view.FindAccessor(a); ref != 0 && len(tokens) <= limit && size <= maxPageBytes; ref = s.view.Parent(ref) {
+	for ref := s.view.FindAccessor(a); ref != 0 && len(tokens) <= limit &&
+		size <= maxPageBytes; ref = s.view.Parent(ref) {
 		t := s.describe(ref)
 		if tokens = append(tokens, t); len(tokens) > 1 {
 			size += t.Record.Size()
@@ -174,6 +186,8 @@ type Scope struct {
 	Lease    string   // ID
 	// KeepChildren spares the descendants, as RevokeOrphan does.
 	KeepChildren bool
+	// Detached selects tokens that keep working, and that a dry run names besides. It may be nil.
+	Detached *filter.Filter
 }
 
 // coversPath reports whether a source path or lease ID is at or below one of the prefixes.

@@ -204,7 +204,7 @@ func (c *randomForest) randomCondition() naiveFilter {
 		{`created <= "DURATION"`, func(t *filter.Token) bool { return c.at.Sub(t.Record.Created) <= d }},
 		{`expires < "DURATION"`, func(t *filter.Token) bool { return realEnd(t) != 0 && realEnd(t).Sub(c.at) < d }},
 		{`ttl >= "DURATION"`, func(t *filter.Token) bool { return realEnd(t) == 0 || realEnd(t).Sub(c.at) >= d }},
-		{`num_uses < 3`, func(t *filter.Token) bool { return t.Record.Limited() && t.Record.UsesLeft < 3 }},
+		{`num_uses < 3`, func(t *filter.Token) bool { return t.Record.UseLimited() && t.Record.UsesLeft < 3 }},
 		{`last_used > "DURATION"`, func(t *filter.Token) bool { return c.at.Sub(cmp.Or(t.LastUsed, t.Record.Created)) > d }},
 		{`last_used is empty`, func(t *filter.Token) bool { return t.LastUsed == 0 }},
 		{`locked == true`, func(t *filter.Token) bool { return t.Record.Meta["owner"] == "b" && t.Record.Role == "a" }},

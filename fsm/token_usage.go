@@ -47,11 +47,10 @@ type RecordUsage struct {
 
 func (*RecordUsage) Kind() Kind { return KindRecordUsage }
 
+func (*RecordUsage) needs() requirement { return requirement{UsageVersion, refusal.UsageUnsupported} }
+
 func (c *RecordUsage) apply(m *Machine, x *applyContext) (result Result) {
-	switch {
-	case m.meta.version < UsageVersion:
-		return refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
-	case len(c.Reports) > MaxUsageReports:
+	if len(c.Reports) > MaxUsageReports {
 		return refuse(Invalid, refusal.TooManyUsageReports, MaxUsageReports)
 	}
 	u, full := areaOf[*Usage](m), m.memoryFull()

@@ -31,10 +31,11 @@ type Tokens struct {
 	meta       *metadata
 	audit      *auditState // decides when dead tokens may be removed
 	identities *identityArea
+	adoptions  *Adoptions
 }
 
 func (ts *Tokens) init(m *Machine) {
-	ts.meta, ts.audit, ts.identities = &m.meta, &m.audit, &m.identities
+	ts.meta, ts.audit, ts.identities, ts.adoptions = &m.meta, &m.audit, &m.identities, &m.adoptions
 	ts.setForest(m, forest.New())
 }
 
@@ -50,12 +51,25 @@ func (ts *Tokens) sweep(*Machine) { ts.preselections.dropExpired(ts.meta.at) }
 
 // environment returns the inputs of a filter that is evaluated at now.
 func (ts *Tokens) environment(now token.Instant) forest.Environment {
-	return forest.Environment{Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now), Owners: ts.identities.owners(), LockedTrees: ts.holderLocks.tops(now)}
+	return forest.Environment{
+		Now: now, TrackedSince: ts.trackedSince, Locks: ts.locks.selectors(now),
+		Owners: ts.identities.owners(), LockedTrees: ts.holderLocks.tops(now),
+	}
 }
 
 // lookup implements Machine.Lookup.
 func (ts *Tokens) lookup(h token.Hash, now token.Instant) (token.Record, bool) {
 	return ts.liveRecord(ts.forest.Find(h), now)
+}
+
+// Exceeds reports whether the stored form of a token has more than size bytes, without decoding it.
+// size must be at least forest.LargeProperties.
+func (ts *Tokens) Exceeds(h token.Hash, size int) bool {
+	if ts.forest.ExcessBytes() == 0 {
+		return false
+	}
+	ref := ts.forest.Find(h)
+	return ref != 0 && new(ts.forest.Token(ref).Copy()).Size() > size
 }
 
 func (ts *Tokens) liveRecord(ref forest.Ref, now token.Instant) (token.Record, bool) {
@@ -83,10 +97,10 @@ func (ts *Tokens) isDead(ref forest.Ref, now token.Instant) bool {
 	return ref != 0 && !ts.forest.Alive(ref, now)
 }
 
-// Limited reports whether the token with hash h was created with a limited number of uses.
-func (ts *Tokens) Limited(h token.Hash) bool {
+// UseLimited reports whether the token with hash h was created with a limited number of uses.
+func (ts *Tokens) UseLimited(h token.Hash) bool {
 	ref := ts.forest.Find(h)
-	return ref != 0 && ts.forest.Token(ref).Limited()
+	return ref != 0 && ts.forest.Token(ref).UseLimited()
 }
 
 // Count returns the number of live tokens. It visits every unreclaimed dead token, so servers call
@@ -110,7 +124,7 @@ func (ts *Tokens) EarliestDeadline(h token.Hash) token.Instant {
 
 // check verifies the start of tracking. Machine.Checks runs the checks of the forest.
 func (ts *Tokens) check(*Machine) error {
-	if ts.meta.version < FilterVersion && ts.trackedSince != 0 {
+	if !ts.meta.supports(FilterVersion) && ts.trackedSince != 0 {
 		return fmt.Errorf("last uses at cluster version %d", ts.meta.version)
 	}
 	if ts.trackedSince > ts.meta.at {
@@ -144,7 +158,10 @@ func (ts *Tokens) rowTypes(r *Restorer) []rowType {
 		{RowRequest, "revoking_requests", decoding(r.forest.Request)},
 		{RowPathPrefixRevocation, "token_prefix_revocations", decoding(r.forest.AddPrefixRevocation)},
 		{RowRevokedToken, "token_filter_revocations", decoding(r.forest.AddRevokedToken)},
-		{RowUseTracking, "use_tracking", decoding(func(since token.Instant) error { ts.trackedSince = since; return nil })},
+		{
+			RowUseTracking, "use_tracking",
+			decoding(func(since token.Instant) error { ts.trackedSince = since; return nil }),
+		},
 	}
 }
 

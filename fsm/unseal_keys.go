@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -12,15 +15,16 @@ const UnsealVersion = 5
 const (
 	// MaxUnsealKeys is the largest number of unseal keys, as in Vault.
 	MaxUnsealKeys = 255
-	// maxMemberKey bounds UnsealKeys.MemberKey.
+	// maxMemberKey bounds UnsealKeys.MemberKey, and likewise a Tag and an Authenticator.
 	maxMemberKey = 256
 )
 
 // ShareFingerprint identifies an unseal key. It is a truncated hash, and is public.
 type ShareFingerprint [16]byte
 
-// UnsealKeys describes the shares of the secret that admits nodes. It holds neither the shares nor
-// the secret. The zero value means that there are none. The CBOR keys are on disk: never reuse one.
+// UnsealKeys describes the shares of the secret that admits nodes and opens snapshots. It holds neither
+// the shares nor the secret. The zero value means that there are none. The CBOR keys are on disk:
+// never reuse one.
 type UnsealKeys struct {
 	Threshold    uint8              `cbor:"1,keyasint,omitempty"`
 	Fingerprints []ShareFingerprint `cbor:"2,keyasint,omitempty"`
@@ -29,36 +33,132 @@ type UnsealKeys struct {
 	// MemberKey is the private key with which a member proves itself to that node, encrypted with
 	// a data key.
 	MemberKey []byte `cbor:"4,keyasint,omitempty"`
+	// Escrow is zero for keys from before EscrowVersion, which open no snapshot.
+	Escrow keyring.Escrow `cbor:"5,keyasint,omitzero"`
+	// Next are the new keys of a rekey that does not know yet whether they have reached the operator.
+	// They unseal nodes too, and open snapshots with NextEscrow. They may exist without present keys.
+	Next       UnsealKeySet   `cbor:"6,keyasint,omitzero"`
+	NextEscrow keyring.Escrow `cbor:"7,keyasint,omitzero"`
+	// Interim keys have outlasted the restore of another cluster's snapshot, because they seal nodes.
+	// AdoptUnsealKeys replaces them with those of the snapshot.
+	Interim bool `cbor:"8,keyasint,omitempty"`
+	// Tag and Authenticator are as in UnsealKeySet. They need EscrowVersion.
+	Tag           []byte `cbor:"9,keyasint,omitempty"`
+	Authenticator []byte `cbor:"10,keyasint,omitempty"`
+}
+
+// ShamirSeal is the type of the seal whose key is the secret of the unseal keys.
+const ShamirSeal = "shamir"
+
+// UnsealKeySet is what a node must know of unseal keys to recognize them, and to encrypt for them. The
+// CBOR keys and JSON names are on disk.
+type UnsealKeySet struct {
+	Threshold    uint8              `cbor:"1,keyasint,omitempty" json:"threshold"`
+	Fingerprints []ShareFingerprint `cbor:"2,keyasint,omitempty" json:"fingerprints"`
+	PublicKey    []byte             `cbor:"3,keyasint,omitempty" json:"public_key"`
+	// Tag is a MAC of the fields above with the secret of the keys. It exposes an edited snapshot.
+	Tag []byte `cbor:"4,keyasint,omitempty" json:"-"`
+	// Authenticator derives from that secret, and is encrypted with a data key. A node needs it to store
+	// credentials that these keys unseal.
+	Authenticator []byte `cbor:"5,keyasint,omitempty" json:"-"`
+}
+
+// IsZero reports whether s describes no keys.
+func (s UnsealKeySet) IsZero() bool { return s.Equal(UnsealKeySet{}) }
+
+// Equal reports whether both describe the same keys.
+func (s UnsealKeySet) Equal(o UnsealKeySet) bool {
+	return s.Threshold == o.Threshold && slices.Equal(s.Fingerprints, o.Fingerprints) &&
+		bytes.Equal(s.PublicKey, o.PublicKey)
+}
+
+func (s UnsealKeySet) withinBounds() bool {
+	return len(s.Fingerprints) <= MaxUnsealKeys && max(len(s.Tag), len(s.Authenticator)) <= maxMemberKey
+}
+
+// Lists reports whether the key with a fingerprint is one of the set.
+func (s UnsealKeySet) Lists(f ShareFingerprint) bool { return slices.Contains(s.Fingerprints, f) }
+
+// Set returns the present keys as a set.
+func (k UnsealKeys) Set() UnsealKeySet {
+	return UnsealKeySet{k.Threshold, k.Fingerprints, k.Escrow.PublicKey, k.Tag, k.Authenticator}
+}
+
+// Sets returns the present keys, and then those of an unfinished rekey.
+func (k UnsealKeys) Sets() []UnsealKeySet {
+	if k.Next.IsZero() {
+		return []UnsealKeySet{k.Set()}
+	}
+	return []UnsealKeySet{k.Set(), k.Next}
+}
+
+// validNext reports whether k.Next is either complete or zero.
+func (k UnsealKeys) validNext() bool {
+	n := k.Next
+	if n.IsZero() {
+		return k.NextEscrow.IsZero()
+	}
+	return n.Threshold > 0 && int(n.Threshold) <= len(n.Fingerprints) && n.withinBounds() &&
+		!k.NextEscrow.IsZero() && k.NextEscrow.IsValid() && bytes.Equal(n.PublicKey, k.NextEscrow.PublicKey)
 }
 
 // Exist reports whether the cluster has unseal keys.
 func (k UnsealKeys) Exist() bool { return k.Threshold > 0 }
 
+// isZero reports whether there are neither present nor next keys.
+func (k UnsealKeys) isZero() bool { return !k.Exist() && k.Next.IsZero() }
+
 // valid reports whether k is either complete or zero.
 func (k UnsealKeys) valid() bool {
-	if !k.Exist() {
-		return len(k.Fingerprints) == 0 && k.Applicant == JoinHash{} && len(k.MemberKey) == 0
+	if !k.validNext() || k.Interim && k.Escrow.IsZero() {
+		return false
 	}
-	return int(k.Threshold) <= len(k.Fingerprints) && len(k.Fingerprints) <= MaxUnsealKeys &&
-		k.Applicant != JoinHash{} && len(k.MemberKey) > 0 && len(k.MemberKey) <= maxMemberKey
+	if !k.Exist() {
+		return len(k.Fingerprints) == 0 && k.Applicant == JoinHash{} && len(k.MemberKey) == 0 && k.Escrow.IsZero()
+	}
+	return k.validSet() && k.Applicant != JoinHash{} && len(k.MemberKey) > 0
+}
+
+// validSet reports whether k has all that it takes to recognize the keys and to open their escrow.
+func (k UnsealKeys) validSet() bool {
+	return k.Exist() && int(k.Threshold) <= len(k.Fingerprints) && k.Set().withinBounds() &&
+		len(k.MemberKey) <= maxMemberKey && k.Escrow.IsValid() && k.validNext()
+}
+
+// outdated reports whether an escrow holds a seal key that was rotated away.
+func (k UnsealKeys) outdated(m *Machine) bool {
+	return slices.ContainsFunc([]keyring.Escrow{k.Escrow, k.NextEscrow}, func(e keyring.Escrow) bool {
+		return !e.IsZero() && e.Generation != m.keys.ring.SealKey.Generation
+	})
 }
 
 // UnsealKeys returns the description of the unseal keys. The caller must not modify its slices.
 func (m *Machine) UnsealKeys() UnsealKeys { return areaOf[*unsealArea](m).keys }
 
-// PutUnsealKeys replaces the unseal keys. Zero Keys remove them.
+// PutUnsealKeys replaces the unseal keys. Zero Keys remove them. The result is Stale if the seal key
+// was rotated meanwhile.
 type PutUnsealKeys struct {
 	Caller Caller     `cbor:"1,keyasint"`
 	Keys   UnsealKeys `cbor:"2,keyasint"`
+	// Replaces, unless it is zero, makes the result Stale if the present keys have another Applicant.
+	Replaces JoinHash `cbor:"3,keyasint,omitzero"`
 }
 
 func (*PutUnsealKeys) Kind() Kind       { return KindPutUnsealKeys }
 func (c *PutUnsealKeys) caller() Caller { return c.Caller }
 
+func (*PutUnsealKeys) needs() requirement {
+	return requirement{UnsealVersion, refusal.UnsealKeysUnsupported}
+}
+
+func (c *PutUnsealKeys) conflicts(m *Machine) bool {
+	return c.Keys.outdated(m) || c.Replaces != JoinHash{} && c.Replaces != m.UnsealKeys().Applicant
+}
+
 func (c *PutUnsealKeys) apply(m *Machine, _ *applyContext) Result {
 	switch {
-	case m.meta.version < UnsealVersion:
-		return refuse(Invalid, refusal.UnsealKeysUnsupported, UnsealVersion)
+	case !m.meta.supports(EscrowVersion) && !(c.Keys.Escrow.IsZero() && c.Keys.Next.IsZero()):
+		return refuse(Invalid, refusal.UnsealKeysUnsupported, EscrowVersion)
 	case !c.Keys.valid():
 		return refuse(Invalid, refusal.InvalidUnsealKeys, MaxUnsealKeys)
 	}
@@ -67,17 +167,26 @@ func (c *PutUnsealKeys) apply(m *Machine, _ *applyContext) Result {
 }
 
 // unsealArea is the area of the unseal keys. A copy is immutable.
-type unsealArea struct{ keys UnsealKeys }
+type unsealArea struct {
+	keys     UnsealKeys
+	restored []UnsealKeys // see Machine.RestoredUnsealKeys
+}
 
 // RowUnsealKeys is the kind of the snapshot row of the unseal keys.
 const RowUnsealKeys RowKind = 195
 
 func (a *unsealArea) rowTypes(*Restorer) []rowType {
-	return []rowType{{RowUnsealKeys, "unseal_keys", decoding(a.restore)}}
+	return []rowType{
+		{RowUnsealKeys, "unseal_keys", decoding(a.restore)},
+		{RowRestoredUnsealKeys, "restored_unseal_keys", decoding(func(k UnsealKeys) error {
+			a.restored = append(a.restored, k)
+			return a.check(nil)
+		})},
+	}
 }
 
 func (a *unsealArea) restore(k UnsealKeys) error {
-	if a.keys.Exist() || !k.Exist() {
+	if !a.keys.isZero() || k.isZero() {
 		return errors.New("an empty set of unseal keys, or a second one")
 	}
 	a.keys = k
@@ -85,18 +194,29 @@ func (a *unsealArea) restore(k UnsealKeys) error {
 }
 
 func (a *unsealArea) check(*Machine) error {
-	if !a.keys.valid() {
+	if !a.keys.valid() || len(a.restored) > maxRestoredUnsealKeys ||
+		slices.ContainsFunc(a.restored, func(k UnsealKeys) bool { return !k.validSet() }) {
 		return errors.New("the description of the unseal keys is incomplete or too large")
 	}
 	return nil
 }
 
-// merge never takes the keys of the snapshot, because replaced keys would admit nodes again. The
-// present keys end if the snapshot replaces the keyring, which alone decrypts their MemberKey.
+// merge never lets the keys of the snapshot admit nodes, because they may have been replaced. The
+// state remembers them for AdoptUnsealKeys if the snapshot replaces the keyring. The present keys then
+// end, unless they seal nodes. In that case they need ReencryptUnsealKeys.
 func (a *unsealArea) merge(mg *restoreMerge) {
-	a.keys = UnsealKeys{}
 	if mg.sameCluster || !mg.snapshotHasKeys {
-		a.keys = mg.present.UnsealKeys()
+		*a = *areaOf[*unsealArea](mg.present)
+		return
+	}
+	next := UnsealKeys{
+		Threshold: a.keys.Next.Threshold, Fingerprints: a.keys.Next.Fingerprints, Escrow: a.keys.NextEscrow,
+		Tag: a.keys.Next.Tag,
+	}
+	*a = unsealArea{restored: neededFor(mg.restored.keys.ring, append([]UnsealKeys{a.keys, next}, a.restored...))}
+	if own := mg.present.UnsealKeys(); !own.Escrow.IsZero() && mg.present.membership.hasSealed() {
+		own.Interim = true
+		a.keys = own
 	}
 }
 
@@ -107,23 +227,11 @@ func (a *unsealArea) freeze(*Machine) frozenArea { return *a }
 func (unsealArea) portable() frozenArea          { return nil }
 
 func (a unsealArea) rows() []rowSet {
-	return []rowSet{rowIf(a.keys.Exist(), RowUnsealKeys, a.keys)}
-}
-
-// AdmissionStatus is a node's view of the admission of nodes. It is not part of the state.
-type AdmissionStatus struct {
-	// Waiting is true while the node is in no cluster, and has found one with unseal keys.
-	Waiting bool
-	// Shares and Threshold describe the unseal keys of the node's cluster, or of the one that it
-	// has found. They are 0 if there are none.
-	Shares, Threshold int
-	// Progress is the number of keys that a waiting node holds. Nonce names that attempt.
-	Progress int
-	Nonce    string
-	// WrongKeys counts the refused unseal keys, and Admitted the nodes to which this node has
-	// issued a certificate, since the start of the process.
-	WrongKeys, Admitted uint64
+	return []rowSet{
+		rowIf(!a.keys.isZero(), RowUnsealKeys, a.keys), rowsFrom(RowRestoredUnsealKeys, slices.Values(a.restored)),
+	}
 }
 
 // ErrAwaitsUnsealKeys is the result of a join that only unseal keys can complete.
-var ErrAwaitsUnsealKeys = Errorf(Invalid, "this node waits for the unseal keys of the cluster: run `grove operator unseal` against it, or give it a join token")
+var ErrAwaitsUnsealKeys = Errorf(Invalid, "this node waits for the unseal keys of the cluster: "+
+	"run `grove operator unseal` against it, or give it a join token")

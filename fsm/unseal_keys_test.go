@@ -3,6 +3,8 @@ package fsm
 import (
 	"reflect"
 	"testing"
+
+	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 func sampleUnsealKeys(id byte, shares int) UnsealKeys {
@@ -34,11 +36,39 @@ func TestRestoreNeverRevivesUnsealKeys(t *testing.T) {
 		want  UnsealKeys
 	}{
 		"same cluster":  {restoreMerge{present: present.m, sameCluster: true, snapshotHasKeys: true}, sampleUnsealKeys(2, 3)},
-		"other cluster": {restoreMerge{present: present.m, snapshotHasKeys: true}, UnsealKeys{}},
+		"other cluster": {restoreMerge{present: present.m, restored: present.m, snapshotHasKeys: true}, UnsealKeys{}},
 	} {
-		restored := unsealArea{sampleUnsealKeys(1, 3)}
+		restored := unsealArea{keys: sampleUnsealKeys(1, 3)}
 		if restored.merge(&c.merge); !reflect.DeepEqual(restored.keys, c.want) {
 			t.Errorf("%s: got %+v, want %+v", name, restored.keys, c.want)
 		}
+	}
+}
+
+// TestEscrowNeverHoldsAnOutdatedSealKey lets a rotation and a change of the unseal keys race.
+func TestEscrowNeverHoldsAnOutdatedSealKey(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	dataKey := func(term uint32, seal byte) keyring.Key {
+		return keyring.Key{Term: term, Seal: keyring.SealID{seal}, Sealed: []byte("k")}
+	}
+	escrow := func(seal byte, generation uint32) keyring.Escrow {
+		return keyring.Escrow{PublicKey: []byte("public"), ID: keyring.SealID{seal}, Generation: generation, Data: []byte("data")}
+	}
+	b.mustApply(&AddKey{Key: dataKey(1, 1)})
+	rekey := &PutUnsealKeys{Caller: b.as(b.root), Keys: sampleUnsealKeys(1, 3)}
+	rekey.Keys.Escrow = escrow(1, 0)
+	rotation := &RotateSealKey{Keys: b.m.Keyring().Keys, Next: dataKey(2, 2)}
+	b.mustApply(rekey)
+	if r := b.apply(rotation); !r.Stale {
+		t.Errorf("a rotation that does not know the unseal keys: got %+v, want it stale", r)
+	}
+	rotation.Escrow = escrow(2, 1)
+	b.mustApply(rotation)
+	if r := b.apply(rekey); !r.Stale {
+		t.Errorf("unseal keys for the previous seal key: got %+v, want them stale", r)
+	}
+	if got := b.clone().UnsealKeys().Escrow.ID; got != (keyring.SealID{2}) {
+		t.Errorf("got the seal key %x in escrow, want the rotated one", got)
 	}
 }

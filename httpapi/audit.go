@@ -36,6 +36,7 @@ type auditTrail struct {
 	usesLeft           uint32        // of the caller, before this request was charged
 	declaredErr        error         // of enableDeclaredDevices; final for this request
 
+	mask  tokenMask
 	route *request.Route    // nil until it is known
 	check *gatewayapi.Check // nil unless the request is an authorization check
 }
@@ -49,7 +50,8 @@ func (t *auditTrail) enableDeclaredDevices() error {
 	var err error
 	if rq.State.AuditTable, err = rq.Node.Audit.EnableDeclared(rq.Ctx, rq.Node.Store); err != nil {
 		rq.Node.Log.Error("cannot enable the declared audit devices", "error", err)
-		t.declaredErr = apierror.New(http.StatusServiceUnavailable, "the audit devices of this node's configuration cannot be enabled: see its log")
+		t.declaredErr = apierror.New(http.StatusServiceUnavailable,
+			"the audit devices of this node's configuration cannot be enabled: see its log")
 	}
 	return t.declaredErr
 }
@@ -102,6 +104,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	if rs != nil && err == nil && rs.Wrap == nil {
 		r.ResponseJSON = rs.EncodeData()
 	}
+	t.mask.response(r)
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
@@ -118,7 +121,8 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 // or the error has changed since.
 func (t *auditTrail) responseRecord(err error) *audit.Record {
 	rq := t.rq
-	if reason, _ := auditError(err); t.recordedEvaluation != rq.Auth.Evaluations || reason != t.requestRecord.Error {
+	if reason, _ := auditError(err); t.recordedEvaluation != rq.Auth.Evaluations ||
+		t.mask.message(reason) != t.requestRecord.Error {
 		r := t.newRecord(err)
 		r.Type = "response"
 		return r
@@ -133,6 +137,9 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 		t.usesLeft = rq.Caller.UsesLeft
 	}
 	mt := rq.Node.MountOf(rq.Path)
+	if carriesClusterKeys(rq.Path, t.route) {
+		mt.Tuning = mount.Tuning{}
+	}
 	r := &audit.Record{
 		Headers: rq.Input.HTTP.Header, PlainRequest: mt.Tuning.AuditRequestKeys,
 		PlainResponse: mt.Tuning.AuditResponseKeys, KnownField: t.route.HasField,
@@ -140,12 +147,13 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	r.Error, _ = auditError(err)
 	r.Auth = t.auditAuth(err)
 	r.Request = &audit.Request{
-		ClientID: clientID(rq), ClientToken: string(rq.Input.Token), ClientTokenAccessor: string(rq.Caller.Accessor), Data: rq.Input.Data,
-		ID: rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
+		ClientID: clientID(rq), ClientToken: string(rq.Input.Token), ClientTokenAccessor: string(rq.Caller.Accessor),
+		Data: rq.Input.Data,
+		ID:   rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
 		Operation: auditOperation(rq.Op), Path: recordedPath(rq),
 	}
 	if t.route != nil && t.route.PlainFields != nil {
-		r.PlainRequest = t.route.PlainFields
+		r.PlainRequest = slices.Concat(t.route.PlainFields, r.PlainRequest)
 	}
 	if t.check != nil {
 		r.Request.Data, r.PlainRequest = t.check.AuditData()
@@ -156,7 +164,23 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	if conn := rq.Input.HTTP.TLS; conn != nil && len(conn.PeerCertificates) > 0 {
 		r.Request.ClientCertificateSerialNumber = conn.PeerCertificates[0].SerialNumber.String()
 	}
+	t.mask.rq = rq
+	t.mask.request(r)
 	return r
+}
+
+// clusterKeyPaths start the routes with a token that take or return unseal keys, seal keys, join tokens
+// or the parts of a root token.
+var clusterKeyPaths = []string{
+	"sys/rotate/", "sys/rekey", "sys/generate-root", "sys/decode-token",
+	"sys/grove/unseal-keys", "sys/grove/rotate-seal-key", "sys/grove/join-token",
+}
+
+// carriesClusterKeys reports whether the tuning of sys/ must not apply to a request. The keys of the
+// cluster travel in fields such as "key" and "keys", which an operator may name for other routes.
+func carriesClusterKeys(path string, rt *request.Route) bool {
+	return strings.HasPrefix(path, "sys/") && (rt == nil || rt.Entrance.IsOpen() ||
+		slices.ContainsFunc(clusterKeyPaths, func(start string) bool { return strings.HasPrefix(path, start) }))
 }
 
 // auditAuth describes the caller, which is anonymous without a valid token.
@@ -172,16 +196,19 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	}
 	allowed := rq.Auth.Decision.Allowed && (err == nil || apierror.From(err).Status != http.StatusForbidden)
 	out := &audit.Auth{
-		Accessor: string(c.Accessor), Budget: c.Budget.String(), ClientToken: string(rq.Input.Token), DisplayName: c.DisplayName,
-		Metadata: c.Meta, Policies: c.Policies, Locks: fsm.LockNames(rq.Auth.Status.Locks),
+		Accessor: string(c.Accessor), Budget: c.Budget.String(), ClientToken: string(rq.Input.Token),
+		DisplayName: c.DisplayName,
+		Metadata:    c.Meta, Policies: c.Policies, Locks: fsm.LockNames(rq.Auth.Status.Locks),
 		TokenPolicies: c.Policies, RemainingUses: t.usesLeft, PolicyResults: &audit.PolicyResults{Allowed: allowed},
 	}
 	if out.EntityID, out.IdentityPolicies = c.Login.Entity, rq.Node.IdentityPolicies(c); len(out.IdentityPolicies) > 0 {
 		out.Policies = wire.Union(c.Policies, out.IdentityPolicies)
 	}
-	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL), c.Type.String()
+	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL),
+		c.Type.String()
 	out.SetOwner(rq.Node.Owner(c.Login.Entity).Brief())
-	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits), rq.Auth.Decision.Limited && !allowed
+	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
+		rq.Auth.Decision.RefusedByLimits && !allowed
 	if allowed {
 		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
 	}
@@ -226,7 +253,7 @@ func (t *auditTrail) grants(name string) bool {
 	if t.check != nil {
 		return t.check.GrantsAny(&rec)
 	}
-	return t.rq.Node.TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest()).Allowed
+	return t.rq.Node.TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest(t.route)).Allowed
 }
 
 // clientID derives a client ID from the caller's policies, as Vault does for tokens without an
@@ -248,11 +275,14 @@ func auditedMount(n *request.Node, mt *mount.Mount) audit.Mount {
 	if mt.Auth() {
 		class = "auth"
 	}
-	return audit.Mount{Accessor: mt.Accessor, Class: class, Point: mt.Path, RunningVersion: n.Engines.Version, Type: mt.Type}
+	return audit.Mount{
+		Accessor: mt.Accessor, Class: class, Point: mt.Path, RunningVersion: n.Engines.Version, Type: mt.Type,
+	}
 }
 
 var operationNames = map[acl.Operation]string{
-	acl.Create: "create", acl.Read: "read", acl.Update: "update", acl.Delete: "delete", acl.List: "list", acl.Patch: "patch", acl.Help: "help",
+	acl.Create: "create", acl.Read: "read", acl.Update: "update", acl.Delete: "delete", acl.List: "list",
+	acl.Patch: "patch", acl.Help: "help",
 }
 
 func auditOperation(op acl.Operation) string {
@@ -278,7 +308,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 		}
 		return out
 	}
-	out.Warnings = rq.AllWarnings(rs)
+	out.Warnings = rq.Responder().AllWarnings(rs)
 	if rs.Lease.ID != "" {
 		out.Secret = &audit.Secret{LeaseID: rs.Lease.ID}
 	}
@@ -295,7 +325,8 @@ func auditIssuedToken(au *wire.Auth) *audit.Auth {
 	out := &audit.Auth{
 		Accessor: string(au.Accessor), ClientToken: string(au.ClientToken), DisplayName: au.DisplayName,
 		EntityID: au.EntityID, Metadata: au.Metadata,
-		NumUses: au.NumUses, Policies: au.Policies, TokenPolicies: au.TokenPolicies, IdentityPolicies: au.IdentityPolicies,
+		NumUses: au.NumUses, Policies: au.Policies, TokenPolicies: au.TokenPolicies,
+		IdentityPolicies: au.IdentityPolicies,
 	}
 	out.TokenTTL, out.TokenType = au.LeaseDuration, au.TokenType
 	if au.Created != 0 {

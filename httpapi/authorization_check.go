@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -15,28 +16,29 @@ import (
 
 // checkRoute describes sys/grove/authorize to the decoder. The route is not in the table: it needs
 // no policy, consumes a use only on request, and gateways call it with any method.
-var checkRoute = request.Route{Path: gatewayapi.Path, Unauthenticated: true}
+var checkRoute = request.Route{Path: policycheck.Route, Entrance: request.Check}
 
 // isCheckPath reports whether a URL path is sys/grove/authorize or below it.
 func isCheckPath(path string) bool {
-	rest, ok := strings.CutPrefix(path, "/v1/"+gatewayapi.Path)
+	rest, ok := strings.CutPrefix(path, "/v1/"+policycheck.Route)
 	return ok && (rest == "" || rest[0] == '/')
 }
 
 // isGatewayPath reports whether a URL path is that of a gateway's check.
-func isGatewayPath(path string) bool { return strings.HasPrefix(path, "/v1/"+gatewayapi.Path+"/") }
+func isGatewayPath(path string) bool { return strings.HasPrefix(path, "/v1/"+policycheck.Route+"/") }
 
 // checkHandler returns the handler that serves and times authorization checks.
 func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
-	timer, gateways := metrics.RouteTimer(gatewayapi.Path), new(gatewayapi.Cache)
+	timer, gateways := metrics.RouteTimer(policycheck.Route), new(gatewayapi.Cache)
 	return func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
 		// Gateways pass the headers of a denial to browsers, under the domain of the application.
 		delete(w.Header(), "Strict-Transport-Security")
-		rq := newContext(ro.node, w, r)
-		defer rq.ReleaseResponse()
+		p := ro.newPipeline(w, r, nil)
+		rq := p.rq
+		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
-		p := pipeline{router: ro, rq: rq, audit: auditTrail{rq: rq, check: check}}
+		p.audit.check = check
 		rs, err := p.serveCheck(check)
 		check.SetHeaders(w.Header(), err)
 		timer.Observe(p.respond(w, rs, err), time.Since(begin))
@@ -47,20 +49,19 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 // because its method, query, body and most of its headers come from the gateway's client.
 func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 	if !check.FromGateway() {
-		if err := decodeRequest(p.rq, &checkRoute); err != nil {
+		if err := p.decodeRequest(&checkRoute); err != nil {
 			return nil, err
 		}
 		if err := check.ReadFields(); err != nil {
 			return nil, err
 		}
 	}
-	slots, err := p.acquireSlot(false)
-	if err != nil {
+	if err := p.acquireSlot(p.router.limits.requestSlots); err != nil {
 		return nil, err
 	}
-	defer slots.Release()
+	defer p.releaseSlot()
 	if check.HasMistypedKey() && p.router.isRecent() {
-		return p.audit.recordResponse(nil, check.RefuseMistypedKey())
+		return p.audit.recordResponse(nil, check.RefuseMistypedKey(p))
 	}
 	for range maxAttempts {
 		if rs, err := p.attemptCheck(check); !errors.Is(err, apierror.ErrStale) {
@@ -74,7 +75,7 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 	if err := p.rq.Barrier(); err != nil {
 		return nil, err
 	}
-	if err := p.limitCheck(check, check.Decide()); err != nil {
+	if err := check.Decide(p); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

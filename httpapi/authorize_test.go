@@ -56,7 +56,7 @@ func TestFirstRequestsAfterARestart(t *testing.T) {
 	}
 }
 
-// TestSelfLookupNeedsNoReplica: a limited token's self-lookup shows the charge even if the replica
+// TestSelfLookupNeedsNoReplica: a use-limited token's self-lookup shows the charge even if the replica
 // has not applied it. Each lookup takes one command and no barrier, and apply detects the used-up
 // token.
 func TestSelfLookupNeedsNoReplica(t *testing.T) {

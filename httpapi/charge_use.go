@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
@@ -12,26 +11,26 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// chargeAndRun runs an authorized operation. A limited token and a token budget are charged here for
+// chargeAndRun runs an authorized operation. A use-limited token and a token budget are charged here for
 // a read, and by the handler's command for a write.
 func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, error) {
 	if !op.Write {
-		if err := rq.CheckWrapCapacity(); err != nil {
+		if err := rq.Wrapper().CheckCapacity(); err != nil {
 			return nil, err
 		}
 	}
 	if rq.Outcome.Free = op.Free && rq.Input.WrapTTL == 0; rq.Outcome.Free {
 		return op.Run(rq)
 	}
-	if err := checkTokenBudget(rq, op); err != nil {
-		return nil, err
-	}
 	switch {
-	case !op.Write && rq.Idempotency != nil && (isCharged(rq) || rq.Input.WrapTTL > 0):
+	case !op.Write && rq.Caller.Budget != 0 && !rq.Meter().IsCharged() &&
+		!rq.State.BarrierPassed && rq.State.Staleness < 0:
+		return nil, apierror.ErrStale // the limit was lifted after chargedByCommand, so no command orders the read
+	case !op.Write && rq.Idempotency != nil && (rq.Meter().IsCharged() || rq.Input.WrapTTL > 0):
 		return readIdempotently(rq, op)
-	case op.ChargeAfterRun && rq.Caller.Limited():
+	case op.ChargeAfterRun && rq.Caller.UseLimited():
 		return readThenCharge(rq, op)
-	case !op.Write && isCharged(rq):
+	case !op.Write && rq.Meter().IsCharged():
 		if err := chargeUse(rq, op.CallerOnly); err != nil {
 			return nil, err
 		}
@@ -39,33 +38,18 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 	return op.Run(rq)
 }
 
-// isCharged reports whether requests cost the caller a use or a unit of a budget.
-func isCharged(rq *request.Context) bool { return rq.Caller.Limited() || rq.Metered() }
-
-// checkTokenBudget refuses a caller with an empty budget before a read, and before an engine may call
-// another system. Other writes are checked with their command, which may be free.
-func checkTokenBudget(rq *request.Context, op request.Operation) error {
-	switch {
-	case rq.Caller.Budget == 0 || op.Write && rq.Mount == nil:
-		return nil
-	case !op.Write && !isCharged(rq) && !rq.State.BarrierPassed && rq.State.Staleness < 0:
-		return apierror.ErrStale // the limit was lifted after chargedByCommand, so no command orders the read
-	}
-	return rq.CheckTokenBudget(1)
-}
-
 // chargeUse consumes one use of the caller for a read; the last use is still served. It waits for
 // the replica to apply the charge, unless the read needs only the caller's record, which the result
 // contains.
 func chargeUse(rq *request.Context, callerOnly bool) error {
-	if rq.Outcome.Decided || rq.Auth.Status.Locked() {
+	if rq.Outcome.Decided || !rq.Meter().IsCharged() {
 		return nil // an earlier attempt has charged, or the token keeps its uses
 	}
 	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})
 	if err != nil {
 		return err
 	}
-	rq.UpdateCaller(&r)
+	rq.Meter().UpdateCaller(&r)
 	rq.State.Staleness = -1
 	if callerOnly && r.Caller != nil {
 		return nil
@@ -89,23 +73,17 @@ func readThenCharge(rq *request.Context, op request.Operation) (*wire.Response, 
 	return rs, nil
 }
 
-// chargeIfUncharged charges a limited token for a request that ended without a command, except
-// after a server error or while it is locked. Apply charges for a command even if it refuses it.
+// chargeIfUncharged charges the caller for a request that ended without a command, except after a
+// server error or a free refusal. Apply charges for a command even if it refuses it.
 func chargeIfUncharged(rq *request.Context, err error) error {
-	if rq.Outcome.Decided || !isCharged(rq) || rq.Auth.Status.Locked() || rq.Outcome.Free || rq.Outcome.OverTokenBudget {
+	if !rq.Meter().OwesCharge(err != nil) {
 		return err
 	}
 	if err != nil && apierror.From(err).Status >= http.StatusInternalServerError {
 		return err
 	}
-	if rq.Caller.Budget != 0 && !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr) {
-		return err // the token may be stolen, and must not empty the budget of its whole tree
-	}
 	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.TooMany {
 		return err // the refusal of a quota is free, as it is in Apply
-	}
-	if err != nil && rq.State.BarrierPassed && rq.Auth.Status.Budgets.Short(1) != nil {
-		return err // an empty budget cannot pay for the refusal
 	}
 	if rq.Idempotency != nil && err != nil {
 		f := apierror.From(err)

@@ -1,12 +1,10 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -35,8 +33,12 @@ type (
 	Seals = clusterapi.Seals
 	// Admission admits nodes by unseal keys.
 	Admission = clusterapi.Admission
+	// UnsealKeys makes the unseal keys a seal, and replaces them.
+	UnsealKeys = clusterapi.UnsealKeys
 	// Autopilot reports the health of the members.
 	Autopilot = clusterapi.Autopilot
+	// Voters decides which members vote.
+	Voters = clusterapi.Voters
 	// Prober finds out which members answer.
 	Prober = clusterapi.Prober
 	// Snapshots saves, restores and verifies the replicated state.
@@ -55,6 +57,7 @@ func JoinTLS(ctx context.Context) *tls.Config { return clusterapi.JoinTLS(ctx) }
 type Operations struct {
 	Trust     Trust
 	Autopilot Autopilot
+	Voters    Voters
 	Snapshots Snapshots
 	Prober    Prober
 	Keys      Keys
@@ -69,7 +72,10 @@ type Operations struct {
 	SealRootKey func(key []byte) ([]byte, error)
 	Seals       Seals
 	Admission   Admission
-	Peers       Peers // nil makes the node count requests by itself
+	UnsealKeys  UnsealKeys
+	// SealNode makes the node refuse further requests and wait for unseal keys. It does not block.
+	SealNode func()
+	Peers    Peers // nil makes the node count requests by itself
 }
 
 // Config configures New. Only Store and Cluster are required.
@@ -100,9 +106,6 @@ type Engines struct {
 	SampleMount string
 }
 
-// defaultSystemTTL is Vault's default of both TTLs.
-const defaultSystemTTL = 768 * time.Hour
-
 // Validate checks c and fills in zero values.
 func (c *Config) Validate() error {
 	if c.Store == nil || c.Cluster == nil {
@@ -117,12 +120,8 @@ func (c *Config) Validate() error {
 	if c.Rand == nil {
 		c.Rand = rand.Reader
 	}
-	c.MaxTTL = cmp.Or(c.MaxTTL, defaultSystemTTL)
-	if c.DefaultTTL == 0 {
-		c.DefaultTTL = min(defaultSystemTTL, c.MaxTTL)
-	}
-	if c.DefaultTTL < 0 || c.MaxTTL < 0 || c.DefaultTTL > c.MaxTTL {
-		return fmt.Errorf("default_lease_ttl %s must be positive and not above max_lease_ttl %s", c.DefaultTTL, c.MaxTTL)
+	if err := c.validateTTLs(); err != nil {
+		return err
 	}
 	return c.Limits.validate()
 }

@@ -17,9 +17,11 @@ func (p *pipeline) countUsage(err error) {
 	switch {
 	case status >= http.StatusInternalServerError:
 	case p.audit.check != nil: // the denial of a POST has the status 200
-		rq.CountRequest(&rq.Caller, err == nil && rq.Auth.Decision.Allowed, rq.ReportedOrigin(rq.Auth.ReportedClient))
+		origin := rq.Usage().ReportedOrigin(rq.Auth.ReportedClient)
+		rq.Usage().Count(&rq.Caller, err == nil && rq.Auth.Decision.Allowed, origin)
 	default:
-		refused := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
-		rq.CountRequest(&rq.Caller, !refused, rq.DirectOrigin())
+		refused := status == http.StatusUnauthorized || status == http.StatusForbidden ||
+			status == http.StatusTooManyRequests
+		rq.Usage().Count(&rq.Caller, !refused, rq.Usage().DirectOrigin())
 	}
 }

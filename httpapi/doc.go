@@ -4,26 +4,48 @@
 // # Layout
 //
 // This package routes requests and runs the checks around every handler. Start reading at
-// pipeline.serve. The sub-packages are:
+// pipeline.serve. Each family of routes is a sub-package, and no family imports another:
 //
-//	tokenapi     handlers for auth/token/ and cubbyhole/
-//	sysapi       handlers for policies, leases, wrapping, audit devices, mounts and keys
-//	clusterapi   handlers for health, membership, snapshots and metrics
-//	helpapi      handlers for the OpenAPI document and ?help=1
-//	apidoc       the description of all routes, from which those and docs/reference are generated
-//	mounts       requests to mounted auth methods and secrets engines
-//	kvapi        handlers for KV mounts, and the encryption of their values
-//	mfaapi       handlers for identity/mfa and sys/mfa/validate
-//	quotaapi     handlers for sys/quotas, and the enforcement of rate limits
-//	passcode     verification of the second factor of a login
-//	request      Route, and the Context that handlers receive
-//	field, wire  request decoding and response encoding
-//	apierror     error responses
-//	idempotency  keys and stored data of requests with an Idempotency-Key
-//	tokencrypto  generation and hashing of token IDs, and per-token encryption
-//	acl, limit   policy evaluation and admission control
-//	metric       the metrics registry
-//	apitest      a server over a cluster in memory, for tests
+//	tokenapi      auth/token/, cubbyhole/, API keys and token budgets
+//	sysapi        policies, leases, wrapping, audit devices, the mount table and the keyring
+//	mounts        requests to mounted auth methods and secrets engines, and the steps of a login
+//	kvapi         KV mounts, and the encryption of their values
+//	identityapi   entities, groups and aliases
+//	ownerapi      the search for entities, their holdings, offboarding and pruning
+//	mfaapi        identity/mfa
+//	oauthapi      OAuth2 and identity tokens
+//	searchapi     lists of tokens, bulk revocation, locks, notices and events
+//	usageapi      the usage of tokens
+//	gatewayapi    authorization checks, and the gateways that ask for them
+//	explainapi    the policy tester, and why a holder is refused
+//	quotaapi      sys/quotas, and the enforcement of rate limits
+//	migrationapi  the adoption of tokens and identities from an old server
+//	clusterapi    health, membership, seals, snapshots and metrics
+//	helpapi       the OpenAPI document and ?help=1
+//	sealedapi     the answers of a node that waits for its key service
+//	switchapi     the table of switches; it lies below internal
+//
+// The families share these packages, the last seven of which lie below internal:
+//
+//	request       Route, the gates, and the Context that handlers receive
+//	field, wire   request decoding and response encoding
+//	apierror      error responses
+//	apidoc        the description of all routes, from which help and docs/reference are generated
+//	idempotency   keys and stored data of requests with an Idempotency-Key
+//	tokencrypto   generation and hashing of token IDs, and per-token encryption
+//	passcode      verification of the second factor of a login
+//	acl, limit    policy evaluation, and the limits of concurrency and memory
+//	metric        the metrics registry; package history keeps recent figures for the charts
+//	mountview     the route of a path below a mount, and the mounts that a caller may see
+//	enginecall    the call of an engine, and the renewals that ask one
+//	policycheck   the question of an authorization check
+//	paging        the field "limit", and the rows of one page
+//	revocation    the report of a bulk revocation, and its dry run
+//	tokenrow      a token in a list
+//	nodestatus    the bodies of the status routes
+//
+// The packages ui, extauthz, keyimport, person and client are clients of the API. Package apitest is a
+// server over a cluster in memory, for tests.
 //
 // # Contract
 //
@@ -34,8 +56,10 @@
 //   - The checks in this package only refuse early. Apply decides, atomically with the effect.
 //   - A local refusal counts only after a read barrier, because the replica may lag. The same
 //     holds for a write that appears to be a no-op.
-//   - Every request of a limited token is charged exactly once, even if it is refused.
-//   - No response contains the text of an internal error, and every wait ends within 30 s.
+//   - Every request of a use-limited token is charged at most once. The table of gates tells which
+//     refusals are free; those of a handler are not.
+//   - No response contains the text of an internal error. Every wait ends within 30 s, except for
+//     streams and for reads that wait for a secret.
 //
 // # Authorization
 //
@@ -44,6 +68,24 @@
 // before each write would double its latency.
 //
 // # Admission
+//
+// The entrance of a route selects its way through the pipeline; see pipeline.serve. Every way passes
+// the one table of gates in package request. A request with a caller then has these stages:
+//
+//	decode    method, path, headers, body; a large body passes the gates first
+//	slot      the only thing that a request holds before the gates
+//	repeat    a stored response for its Idempotency-Key ends the request
+//	gates     token, wrapping, address, entity, lock, policy, rate, budget
+//	turns     a log index, a slot for a large list, a turn for costly work
+//	audit     the request record
+//	wait      Operation.Await
+//	handle    charge, handler, wrapping
+//	audit     the response record
+//
+// The waits for an index, a list slot and Operation.Await hold no slot, and lead back to the gates.
+// A stream calls Gatekeeper.Readmit before each write.
+//
+// # Overload
 //
 // A limited number of requests run at once. The others wait in one queue per client address, and
 // the queues are served round-robin. Queues per token would let an attacker create any number of
@@ -54,14 +96,14 @@
 // docs/configuration.md lists the configurable limits. These are fixed:
 //
 //	resource                              bound                                  beyond it
-//	body before the token is known        64 KiB                                 403
+//	body before the admission             64 KiB                                 the refusal
 //	memory of decoded JSON                400 bytes a value, of max_body_memory  503
 //	strings, lists and objects in a body  1 MiB, 10,000 elements                 400
 //	concurrent logins                     max_requests, counted separately       as other requests
 //	passwords hashed at once              one for each processor, for 20 s       503
 //	addresses with a login rate           16,384                                 evicts the oldest
 //	requests to one external server       32, for 10 s                           503
-//	compiled ACLs                         10,000 lists of policies               cache is emptied
+//	compiled ACLs                         a sixteenth of the memory, to 256 MiB  evicts the least recently used
 //	streams of an HTTP/2 connection       250                                    the client waits
 //
 // Status routes such as sys/health are never queued, so load balancers reach an overloaded node.
@@ -70,12 +112,13 @@
 //
 // The pipeline first looks for a stored response on the local replica. It returns one only after a
 // read barrier, so that a revoked token gets no replay. If the replica lags, apply detects the key.
-// A replay is not authorized again, since the original request was, but bound CIDRs still apply.
+// A replay is not authorized again, since the original request was, but the gates before that of
+// the policies still apply.
 // The handler cannot run again, because its role, policies or target may be gone. All parts of the
 // response other than the command's result are therefore fixed before the proposal and stored
 // encrypted, and one function renders both the original and the replay.
 //
-// A limited token's read with a key runs before the charge, so that the charge can store the
+// A use-limited token's read with a key runs before the charge, so that the charge can store the
 // response. Charging first would let one use pay for a day of fresh reads.
 //
 // # Response wrapping
@@ -98,7 +141,7 @@
 // on three nodes, but needs 800 lines that parse untrusted input. fasthttp lacks HTTP/2, and its
 // limits and errors differ from those that clients expect.
 //
-// An admitted request finishes even if its client disconnects; see newContext.
+// An admitted request finishes even if its client disconnects; see initContext.
 //
 // Lookups and new tokens are encoded without reflection, and IDs are hashed with pooled states.
 // Tests compare both with the standard library. Lists of all tokens or leases read a frozen copy of

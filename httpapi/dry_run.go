@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -19,7 +19,8 @@ var dryRunNames = []string{"dry_run", "dry-run", "dryrun", "dryRun"}
 
 // destructivePaths matches the updates that destroy something and have no dry run. Like deletions,
 // they refuse dry_run. For other operations it is user data or an unknown field.
-var destructivePaths = regexp.MustCompile(`^sys/(remount$|rotate|step-down$|grove/|storage/|wrapping/(un|re)wrap$)|^auth/.*/destroy$`)
+var destructivePaths = regexp.MustCompile(
+	`^sys/(remount$|rotate|step-down$|grove/|storage/|wrapping/(un|re)wrap$)|^auth/.*/destroy$`)
 
 // routeDryRun replaces the route of a dry run by one that only reads, so that the handler that
 // revokes is out of reach.
@@ -41,7 +42,8 @@ func (p *pipeline) routeDryRun() error {
 	case err != nil || !dryRun:
 		return err
 	case !declared:
-		return apierror.BadRequest("this operation has no dry run, and nothing was done; dry_run applies to locks, to restores, to sys/grove/kv/ and to the revocation of tokens and leases")
+		return apierror.BadRequest("this operation has no dry run, and nothing was done; dry_run applies to locks, " +
+			"to restores, to sys/grove/kv/ and to the revocation of tokens and leases")
 	case rq.Input.Data == nil:
 		rq.Input.Data = map[string]any{}
 	}
@@ -56,10 +58,11 @@ func (p *pipeline) routeDryRun() error {
 
 // mentionsDryRun is a check without allocations that excludes almost all requests.
 func mentionsDryRun(rq *request.Context) bool {
-	return strings.Contains(rq.Input.HTTP.URL.RawQuery, "dry") || slices.ContainsFunc(dryRunNames, func(name string) bool {
-		_, ok := rq.Input.Data[name]
-		return ok
-	})
+	return strings.Contains(rq.Input.HTTP.URL.RawQuery, "dry") ||
+		slices.ContainsFunc(dryRunNames, func(name string) bool {
+			_, ok := rq.Input.Data[name]
+			return ok
+		})
 }
 
 // takeDryRun removes dry_run from the data, and reports whether it is true there or in the query.
@@ -96,14 +99,11 @@ func (ro *router) dryRunHandler(op request.Operation) request.Handler {
 		if err != nil {
 			return nil, err
 		}
-		slots := ro.limits.dryRunSlots
-		if rq.Auth.Decision.Sudo {
-			slots = ro.limits.sudoDryRunSlots
-		}
-		if err := slots.Acquire(rq.Input.HTTP.Context(), rq.Input.HTTP.RemoteAddr); err != nil {
+		release, err := rq.Pacer().AcquireSlot(ro.limits.dryRunSlots)
+		if err != nil {
 			return nil, err
 		}
-		defer slots.Release()
-		return searchapi.DryRun(rq, scope)
+		defer release()
+		return revocation.DryRun(rq, scope)
 	}
 }

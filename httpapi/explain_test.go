@@ -27,6 +27,7 @@ func TestExplainAgreesWithEveryRoute(t *testing.T) {
 			if got.At("data.allowed") != (status != 401 && status != 403) {
 				t.Errorf("%s has status %d, but the explanation is %s", tc.request, status, got.Raw)
 			}
+			s.Post(id, whyPath, obj{"path": path, "capability": capabilities[method]}).Is("data.allowed", got.At("data.allowed"))
 		}
 	}
 }
@@ -41,7 +42,7 @@ func TestExplainNamesTheRule(t *testing.T) {
 		path "auth/people/users/Admin" { capabilities = ["read"] }
 		path "auth/token/create" { capabilities = ["update"], required_parameters = ["ttl"] }
 		path "sys/wrapping/wrap" { capabilities = ["update"], min_wrapping_ttl = "1m" }
-		path "app/form" { capabilities = ["update"], denied_parameters = {"a" = []} }`}).Want(204)
+		path "app/form" { capabilities = ["update"], denied_parameters = {"a" = []} }`}).Want(200)
 	for _, tc := range []struct {
 		capability, path string
 		more             obj

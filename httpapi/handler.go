@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
@@ -17,12 +18,12 @@ type Handler struct {
 // ServeHTTP serves a request of the API.
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.ServeHTTP(w, r) }
 
-// CheckToken returns an error unless id is a live token. It evaluates no policy, consumes no use
-// and writes no audit record.
+// CheckToken returns an error unless id passes the gates before that of the policies. It consumes no
+// use and writes no audit record.
 func (h Handler) CheckToken(r *http.Request, id string) error {
-	rq := newContext(h.router.node, nil, r)
+	rq := h.router.newPipeline(nil, r, nil).rq
 	rq.Input.Token = token.ID(id)
-	return rq.RequireToken()
+	return rq.Gatekeeper().AdmitPage()
 }
 
 // CountBody charges the body of r to the memory for large bodies, until release is called.
@@ -37,6 +38,20 @@ func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
 		return h.router.limits.pageSlots
 	}
 	return h.router.limits.publicPageSlots
+}
+
+// AcquirePageShare waits until the holder of the token id may take one of PageSlots. It keeps a quarter
+// of them for callers who may search all tokens. Unless it fails, the caller must call release.
+func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), err error) {
+	rq := h.router.newPipeline(nil, r, nil).rq
+	rq.Input.Token = token.ID(id)
+	if err := rq.Gatekeeper().AdmitPage(); err != nil {
+		return nil, err
+	}
+	rq.Auth.Decision.Sudo = rq.Node.TokenACL(&rq.Caller, 0).Allowed(acl.Request{
+		Op: acl.Read, Path: "sys/grove/tokens",
+	}).Sudo
+	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
 }
 
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler

@@ -4,16 +4,16 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
-	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var errBatchKey = apierror.BadRequest("header Idempotency-Key: responses cannot be stored for a batch token: send the request without a key, or with a service token")
+var errBatchKey = apierror.BadRequest("header Idempotency-Key: responses cannot be stored for a batch token: " +
+	"send the request without a key, or with a service token")
 
 // parseIdempotencyKey validates the Idempotency-Key header and sets rq.Idempotency. The key is
 // ignored for reads that cannot be replayed.
@@ -35,26 +35,28 @@ func parseIdempotencyKey(rq *request.Context, rt *request.Route) error {
 
 // replayResponse returns the stored response for the request's key. done is false if the request
 // must be executed. A stored response counts only after a read barrier, because the caller may have
-// been revoked. A locked caller receives none, and Authorize refuses it.
+// been revoked. A caller that a gate refuses receives none, and goes on to that refusal.
 func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, done bool, err error) {
 	var old fsm.Answer
 	var known bool
+	var sender *request.InspectedToken
 	k := rq.Idempotency
 	rq.Node.Store.View(rq.ReadClock)
 	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
-	if err := k.DeriveKeys(rq.Input.Token, rq.State.Identity.Salt, in); err != nil {
+	if err := k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, in); err != nil {
 		return nil, true, err
 	}
-	caller := rq.ReplayCaller()
+	caller := rq.CallerHash()
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
-			status := m.Tokens().Status(old.Caller.Hash, rq.State.Now)
-			status.Entity = m.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
-			known = !status.Locked() || rt.Exempts(rq.Op, &status)
+			sender = &request.InspectedToken{
+				Record: old.Caller, Status: m.Tokens().Status(old.Caller.Hash, rq.State.Now),
+			}
+			sender.Status.Entity = m.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
 		}
 	})
 	switch {
-	case !known || !engine.AddressAllowed(old.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
+	case !known || !rq.Gatekeeper().AdmitRepeat(rt, sender):
 		err := k.Reset(rq.Node.Rand)
 		return nil, err != nil, err
 	case !rq.State.BarrierPassed:
@@ -67,7 +69,8 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		return nil, true, err
 	}
 	k.Replayed, rq.Outcome.Decided, rq.Outcome.Index = true, true, old.Result.Index
-	rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = k.Memo.Warnings, k.Memo.Ignored, k.Memo.Replaced
+	rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = k.Memo.Warnings, k.Memo.Ignored,
+		k.Memo.Replaced
 	rq.Caller = old.Caller
 	if old.Result.Caller != nil {
 		rq.Caller = *old.Result.Caller
@@ -76,8 +79,27 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	return rs, true, err
 }
 
+// isRepeat reports whether the caller has a stored response for the request's key. It needs no body.
+func isRepeat(rq *request.Context) (known bool) {
+	values, ok := rq.Input.HTTP.Header["Idempotency-Key"]
+	if !ok {
+		return false
+	}
+	text, err := idempotency.ParseHeader(values)
+	k := idempotency.Request{Header: text}
+	if err != nil || k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, idempotency.Input{}) != nil {
+		return false
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		_, known = m.Deduplication().Answer(rq.Caller.Hash, k.Key, rq.State.Now)
+	})
+	return known
+}
+
 // errKeyReused refuses a key that was used for a different request.
-var errKeyReused = apierror.New(http.StatusUnprocessableEntity, "this Idempotency-Key was used for another request within the last 24h: send that request unchanged (method, path and body), or a new key")
+var errKeyReused = apierror.New(http.StatusUnprocessableEntity,
+	"this Idempotency-Key was used for another request within the last 24h: send that request unchanged (method, "+
+		"path and body), or a new key")
 
 // showReplay rebuilds a response from the stored result and memo.
 func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Response, error) {
@@ -92,7 +114,7 @@ func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Re
 		return &wire.Response{Status: m.Status, RenderedBody: append([]byte{}, m.Body...)}, nil
 	}
 	if rt == nil {
-		return nil, mounts.NoRouteError(rq)
+		return nil, mountview.NoRouteError(rq)
 	}
 	ignored, replaced := rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields
 	op, err := rt.Resolve(rq)
@@ -109,7 +131,7 @@ func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Re
 }
 
 // isReplayableRead reports whether the response to a read can be stored, so that a retry by a
-// limited token is not charged again. Reads on other paths are not stored, since some have effects
+// use-limited token is not charged again. Reads on other paths are not stored, since some have effects
 // outside the log.
 func isReplayableRead(rq *request.Context) bool {
 	for _, p := range []string{"auth/token/", "sys/policies/", "sys/policy", "sys/capabilities", "sys/leases/lookup"} {
@@ -129,7 +151,7 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 	}
 	rq.State.Staleness = -1
 	m := &rq.Idempotency.Memo
-	if rq.Input.WrapTTL > 0 && rq.Caller.Limited() {
+	if rq.Input.WrapTTL > 0 && rq.Caller.UseLimited() {
 		rq.Caller.UsesLeft-- // a wrapped response is rendered before the charge
 	}
 	rs, err := op.Run(rq)
@@ -142,7 +164,8 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 			return nil, err
 		}
 		if len(m.Body) > idempotency.MaxBody {
-			return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an Idempotency-Key of a limited token: send no key", len(m.Body), idempotency.MaxBody)
+			return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an "+
+				"Idempotency-Key of a limited token: send no key", len(m.Body), idempotency.MaxBody)
 		}
 	}
 	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})
@@ -158,7 +181,7 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 
 // showAfterCharge runs a lookup of the caller on its record after the charge.
 func showAfterCharge(rq *request.Context, op request.Operation, r *fsm.Result) (*wire.Response, error) {
-	rq.UpdateCaller(r)
+	rq.Meter().UpdateCaller(r)
 	rq.State.Now = r.At
 	return op.Run(rq)
 }

@@ -192,6 +192,6 @@ func TestFullQuotaBlocksNoWrappedRevocationOfAHolder(t *testing.T) {
 	holder := s.TokenWithPolicy(`path "*" { capabilities = ["read", "update"] }`)
 	child := s.ChildOf(holder, nil)
 	putCount(s, obj{"max_leases": 1})
-	s.Call("POST", holder, "sys/grove/own/tokens/revoke", obj{"token": child}, "X-Vault-Wrap-TTL", "1m").Refused(500, "the request succeeded")
+	s.Call("POST", holder, "sys/grove/own/tokens/revoke", obj{"token": child}, "X-Vault-Wrap-TTL", "1m").Want(200).Is("wrap_info", nil).Is("data", nil)
 	s.Get(child, "auth/token/lookup-self").Want(403)
 }

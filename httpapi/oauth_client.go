@@ -1,23 +1,33 @@
 package httpapi
 
 import (
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/passcode"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// isOAuth reports whether the request is for an OAuth2 endpoint. No other route of the table takes
-// the credentials of a login.
-func (p *pipeline) isOAuth() bool { return p.route != nil && p.route.Login }
-
-// authenticateOAuthClient runs oauthapi.Authenticate in a slot for logins.
-func (p *pipeline) authenticateOAuthClient() (*wire.Response, error) {
-	slots, err := p.acquireSlot(p.rq.Input.Token == "")
-	if err != nil {
+// serveOAuthClient turns the credentials of a client into a login. Unless that login is the answer,
+// the request goes on with its token.
+func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
+	rq, slots := p.rq, p.router.limits.requestSlots
+	if rq.Input.Token == "" {
+		slots = p.router.limits.quickLoginSlots
+	}
+	if err := p.acquireSlot(slots); err != nil {
 		return nil, err
 	}
-	defer slots.Release()
-	return oauthapi.Authenticate(p.rq, p.loginOAuthClient)
+	rs, err := oauthapi.Authenticate(rq, p.loginOAuthClient)
+	if apierror.IsRefusal(err) && rq.Input.Token == "" && rq.Auth.RefusedBy == request.NoGate {
+		rq.Node.Store.View(rq.ReadClock)
+		err = rq.Gatekeeper().RefuseWithoutToken(p, err)
+	}
+	if rs != nil || err != nil {
+		return p.audit.recordResponse(rs, err)
+	}
+	p.releaseSlot()
+	return p.serveCaller()
 }
 
 // loginOAuthClient implements oauthapi.Login with a pipeline of its own.
@@ -27,10 +37,12 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq}}
 	rs, err := inner.audit.recordResponse(inner.login())
 	if err != nil {
+		p.rq.Auth.RefusedBy, p.rq.Outcome.RateCounted = rq.Auth.RefusedBy, rq.Outcome.RateCounted
 		return nil, err
 	}
 	if rs.Auth.MFARequirement != nil {
-		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: send it in the header X-Vault-MFA")
+		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: " +
+			"send it in the header X-Vault-MFA")
 	}
 	p.rq.Outcome.Index = rq.Outcome.Index
 	return rs.Auth, nil

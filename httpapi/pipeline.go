@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/sysapi"
@@ -15,7 +17,8 @@ import (
 // maxAttempts limits how often a request is evaluated while the state that it depends on changes.
 const maxAttempts = 20
 
-var errTooManyAttempts = apierror.New(http.StatusServiceUnavailable, "policies, roles or mounts change faster than this request can be authorized")
+var errTooManyAttempts = apierror.New(http.StatusServiceUnavailable,
+	"policies, roles or mounts change faster than this request can be authorized")
 
 // pipeline takes one request from decoding to its response. It holds the state that handlers do not
 // see.
@@ -25,60 +28,61 @@ type pipeline struct {
 	route  *request.Route // nil if the path is not in the route table; a mount may serve it
 	audit  auditTrail
 
-	holdsListSlot bool
-	costlyRelease func() // nil unless the request has had a turn
-	loginRateKey  string // under which the login was counted against its rate limit; "" before
-	rateCounted   bool   // a rate limit quota has admitted the request
+	slot         *limit.Concurrency // nil while the request holds none
+	listSlot     func()             // releases the slot for a large list; nil without one
+	minIndex     uint64             // that the client has asked for; 0 once the replica has applied it
+	retries      bool               // a refusal before the read barrier leads to another attempt
+	loginRole    string             // of a login, if a rate limit quota needs it
+	loginRateKey string             // under which the login was counted against its rate limit; "" before
 }
 
-// serve runs a request's stages: decode, limit, authorize and handle, charge, audit.
-func (p *pipeline) serve() (*wire.Response, error) {
-	rq, rt := p.rq, p.route
-	if err := decodeRequest(rq, rt); err != nil {
-		return p.refuseEarly(err)
-	}
-	if err := p.routeDryRun(); err != nil {
-		return nil, err
-	}
-	if err := waitForIndex(rq); err != nil {
-		return nil, err
-	}
-	if rt != nil && rt.ContinuesLogin {
-		return p.continueLogin()
-	}
-	if rt != nil && rt.TakesReport {
-		return p.serveReport()
-	}
-	if rt != nil && rt.Unauthenticated {
-		return p.serveUnauthenticated()
-	}
-	if p.isOAuth() {
-		if rs, err := p.authenticateOAuthClient(); rs != nil || err != nil {
-			return p.audit.recordResponse(rs, err)
-		}
-	}
-	if p.hasMistypedKey() {
-		return p.refuseMistypedKey()
-	}
+// newPipeline starts a request. The pipeline and its context share one allocation.
+func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *request.Route) *pipeline {
+	both := new(struct {
+		p  pipeline
+		rq request.Context
+	})
+	initContext(&both.rq, ro.node, w, r)
+	both.p = pipeline{router: ro, rq: &both.rq, route: rt, audit: auditTrail{rq: &both.rq, route: rt}}
+	return &both.p
+}
 
-	if rt == nil {
-		if err := p.router.kv.Await(rq); err != nil {
+// serve decodes a request, and leads it through the entrance of its route.
+func (p *pipeline) serve() (*wire.Response, error) {
+	defer p.releaseSlot()
+	if err := p.decode(); err != nil {
+		if p.rq.Auth.RefusedBy != request.NoGate { // before a large body
 			return p.audit.recordResponse(nil, err)
 		}
-	}
-
-	isLogin := rt == nil && isLoginRequest(rq)
-	slots, err := p.acquireSlot(isLogin)
-	if err != nil {
 		return nil, err
 	}
-	defer slots.Release()
+	switch rt := p.route; {
+	case rt != nil && rt.Entrance.IsOpen():
+		return p.serveOpen(openEntrances[rt.Entrance])
+	case rt.Enters(request.ByOAuthClient):
+		return p.serveOAuthClient()
+	case rt == nil:
+		// A lagging replica may not have the mount yet, so serveCaller looks again after a read barrier.
+		if rt = mountview.FindRoute(p.rq); rt.Enters(request.Login) {
+			return p.serveLogin()
+		} else if rt.Enters(request.Public) {
+			return p.servePublicPath()
+		}
+	}
+	return p.serveCaller()
+}
 
+// serveCaller serves a request that needs a token.
+func (p *pipeline) serveCaller() (*wire.Response, error) {
+	rq := p.rq
+	if err := p.acquireSlot(p.router.limits.requestSlots); err != nil {
+		return nil, err
+	}
 	switch {
-	case isLogin:
-		return p.audit.recordResponse(p.login())
 	case rq.Input.Token == "":
 		return p.audit.recordResponse(p.serveWithoutToken())
+	case p.hasMistypedKey():
+		return p.audit.recordResponse(nil, p.refuseMistypedKey())
 	}
 	if err := p.prepare(); err != nil {
 		return p.audit.recordResponse(nil, err)
@@ -86,12 +90,15 @@ func (p *pipeline) serve() (*wire.Response, error) {
 
 	// The first attempt of a write is optimistic and uses the local replica as it is. A stale
 	// command, or a refusal that may be caused by lag, is retried after a read barrier.
+	p.retries = true
 	for range maxAttempts {
-		rs, err := p.authorizeAndHandle()
-		if rq.Outcome.RateLimited {
+		rs, err := p.admitAndHandle()
+		switch {
+		case err == errReadmit:
+			continue
+		case rq.Outcome.RateLimited:
 			return p.audit.recordResponse(nil, err)
-		}
-		if !errors.Is(err, apierror.ErrStale) && !rq.NeedsBarrier(err) {
+		case !errors.Is(err, apierror.ErrStale) && !rq.NeedsBarrier(err):
 			if err := p.audit.recordRequest(err); err != nil {
 				return nil, err
 			}
@@ -100,6 +107,7 @@ func (p *pipeline) serve() (*wire.Response, error) {
 			}
 		}
 		if err := rq.Barrier(); err != nil {
+			rq.Auth.RefusedBy = request.NoGate
 			return p.audit.recordResponse(nil, err)
 		}
 		rq.Outcome.Warnings = nil
@@ -107,19 +115,11 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	return p.audit.recordResponse(nil, errTooManyAttempts)
 }
 
-// refuseEarly ends a request that could not be decoded. Only a failed token check is audited.
-func (p *pipeline) refuseEarly(err error) (*wire.Response, error) {
-	if err == apierror.ErrMissingToken || err == apierror.ErrInvalidToken {
-		return p.audit.recordResponse(nil, err)
-	}
-	return nil, err
-}
-
 // prepare parses the Idempotency-Key and passes the read barrier that a linearizable read needs.
 func (p *pipeline) prepare() error {
 	rq, rt := p.rq, p.route
 	if rt == nil {
-		rt = mounts.FindRoute(rq)
+		rt = mountview.FindRoute(rq)
 	}
 	if err := parseIdempotencyKey(rq, rt); err != nil {
 		return err
@@ -130,12 +130,16 @@ func (p *pipeline) prepare() error {
 	return p.router.passBarrier(rq, rt)
 }
 
-// authorizeAndHandle makes one attempt at a request with a token.
-func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
+// admitAndHandle makes one attempt at a request with a token: gates, waits, audit, charge, handler.
+func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
+	rq.Auth.RefusedBy = request.NoGate
 	if rt == nil {
-		if rt = mounts.FindRoute(rq); rt != nil && rt.Login {
-			return p.login() // the replica did not have the mount when the request arrived
+		// The replica may not have had the mount when the request arrived.
+		if rt = mountview.FindRoute(rq); rt.Enters(request.Login) {
+			return p.login()
+		} else if rt.Enters(request.Public) {
+			return p.handlePublicPath()
 		}
 	}
 	p.audit.route = rt
@@ -144,73 +148,81 @@ func (p *pipeline) authorizeAndHandle() (*wire.Response, error) {
 			return rs, err
 		}
 	}
-	if err := rq.Authorize(rt); err != nil {
-		return nil, p.limitCaller(rt, sysapi.WrappingTokenError(rq, rt, err))
+	if err := rq.Gatekeeper().AdmitCaller(rt, p); err != nil {
+		if rq.Tokens().RevokesUnadoptedCaller(rt) {
+			return nil, p.barCaller(err)
+		}
+		return nil, sysapi.WrappingTokenError(rq, rt, err)
 	}
-	if err := p.limitCaller(rt, nil); err != nil {
+	if err := p.awaitIndex(); err != nil {
 		return nil, err
 	}
-	if err := p.awaitCostlyTurn(); err != nil {
+	if err := p.awaitListSlot(); err != nil {
+		return nil, err
+	}
+	if err := rq.Pacer().AwaitCostlyTurn(); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}
 	if rt == nil {
-		return nil, mounts.NoRouteError(rq)
+		return nil, mountview.NoRouteError(rq)
 	}
 	op, err := rt.Resolve(rq)
-	if err != nil {
+	if err := cmp.Or(err, checkScan(rq, &op)); err != nil {
 		return nil, err
 	}
-	return rq.WrapIfRequested(chargeAndRun(rq, op))
+	adviseOfUnreadInput(rq, rt, op.Fields)
+	if err := p.awaitOperation(&op); err != nil {
+		return nil, err
+	}
+	return rq.Wrapper().WrapIfRequested(chargeAndRun(rq, op))
 }
 
-// serveUnauthenticated serves a route that needs no token.
-func (p *pipeline) serveUnauthenticated() (*wire.Response, error) {
-	rq := p.rq
-	op, err := p.route.Resolve(rq)
-	if err != nil {
-		return nil, err
-	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		rq.State.AuditTable = m.Audit()
-	})
-	if err := p.limitStranger(nil); err != nil {
-		return p.audit.recordResponse(nil, err)
-	}
-	if p.route.NotAudited {
-		return op.Run(rq)
-	}
+// barCaller serves revoke-self for a token whose adoption has failed with cause. A revocation never
+// needs the old server.
+func (p *pipeline) barCaller(cause error) error {
 	if err := p.audit.recordRequest(nil); err != nil {
-		return nil, err
+		return err
 	}
-	return p.audit.recordResponse(op.Run(rq))
+	return p.rq.Node.Adopter.BarCaller(p.rq, cause)
 }
 
-// serveWithoutToken refuses the request, unless it turns out to be a login after a read barrier.
+// serveWithoutToken refuses the request, unless its path turns out to need none after a read barrier.
 func (p *pipeline) serveWithoutToken() (*wire.Response, error) {
+	rq := p.rq
 	if p.route == nil {
-		if err := p.rq.Barrier(); err != nil {
+		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
-		if isLoginRequest(p.rq) {
+		if rt := mountview.FindRoute(rq); rt.Enters(request.Login) {
 			return p.login()
+		} else if rt.Enters(request.Public) {
+			return p.handlePublicPath()
 		}
 	}
-	p.rq.Node.Store.View(p.rq.ReadClock)
-	return nil, p.limitStranger(sysapi.MissingTokenError(p.rq, p.route))
+	rq.Node.Store.View(rq.ReadClock)
+	if err := rq.Gatekeeper().RefuseWithoutToken(p, nil); err != nil {
+		return nil, err
+	}
+	return nil, sysapi.MissingTokenError(rq, p.route)
 }
 
-// isLoginRequest reports whether the path is a login path of an auth method. A lagging replica may
-// not have the mount yet, so false is final only after a read barrier.
-func isLoginRequest(rq *request.Context) bool {
-	rt := mounts.FindRoute(rq)
-	return rt != nil && rt.Login
+// serveLogin serves a request to a login path, in a slot that no request with a token needs.
+func (p *pipeline) serveLogin() (*wire.Response, error) {
+	slots := p.router.limits.loginSlots
+	if mounts.MayRecognize(p.rq) {
+		slots = p.router.limits.quickLoginSlots
+	}
+	if err := p.acquireSlot(slots); err != nil {
+		return nil, err
+	}
+	return p.audit.recordResponse(p.login())
 }
 
 func (p *pipeline) login() (*wire.Response, error) {
+	p.retries = true
 	rs, err := mounts.Login(p.rq, p.attemptLogin)
 	if err == nil {
 		p.refundLogin(rs)
@@ -221,8 +233,8 @@ func (p *pipeline) login() (*wire.Response, error) {
 // attemptLogin makes one attempt at a login.
 func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	rq := p.rq
-	rt := mounts.FindRoute(rq)
-	if rt == nil || !rt.Login {
+	rt := mountview.FindRoute(rq)
+	if !rt.Enters(request.Login) {
 		return nil, apierror.ErrMissingToken
 	}
 	if err := p.countLogin(); err != nil {
@@ -230,7 +242,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	}
 	p.audit.route = rt
 	op, err := rt.Resolve(rq)
-	if err := p.limitLogin(err); err != nil {
+	if err := cmp.Or(p.admitLogin(err == nil), err); err != nil {
 		return nil, err
 	}
 	rq.State.AuditTable = rq.Node.AuditTable()
@@ -240,5 +252,18 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := mounts.StoreLockoutDefaults(rq); err != nil {
 		return nil, err
 	}
-	return rq.WrapIfRequested(op.Run(rq))
+	return rq.Wrapper().WrapIfRequested(op.Run(rq))
+}
+
+// admitLogin passes the gates of a stranger. An ephemeral login is a part of another request, which
+// counts instead.
+func (p *pipeline) admitLogin(decoded bool) error {
+	rq := p.rq
+	if rq.Input.EphemeralLogin {
+		return nil
+	}
+	if t := rq.State.RateTable; decoded && t != nil && !rq.Outcome.RateCounted && t.HasRoles(rq.Mount.Entry.Path) {
+		p.loginRole = mounts.LoginRole(rq)
+	}
+	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))
 }

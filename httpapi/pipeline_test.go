@@ -121,7 +121,7 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// A request of a limited token costs one use, regardless of its result.
+// A request of a use-limited token costs one use, regardless of its result.
 func TestChargedOnce(t *testing.T) {
 	t.Parallel()
 	const text = `path "auth/token/*" { capabilities = ["create","read","update","delete","list"] }
@@ -444,7 +444,7 @@ func TestRouteTable(t *testing.T) {
 			if o.Run == nil {
 				t.Errorf("%s: operation %d has no handler", rt.Path, op)
 			}
-			if rt.Unauthenticated && (o.Write || rt.Sudo) {
+			if rt.Entrance.IsOpen() && o.Write {
 				t.Errorf("%s: open, but with a caller", rt.Path)
 			}
 			if o.Write && (op == acl.Read || op == acl.List) {

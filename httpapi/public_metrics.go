@@ -20,7 +20,7 @@ func (ro *router) withPublicMetrics(withToken http.Handler, rt request.Route, me
 	// them occupies at most one processor.
 	var collecting sync.Mutex
 	read := rt.Ops[acl.Read]
-	rt.Unauthenticated, rt.NotAudited = true, true
+	rt.Entrance = request.Status
 	rt.Ops = request.Ops{acl.Read: request.Query(read.Fields, func(rq *request.Context) (*wire.Response, error) {
 		collecting.Lock()
 		defer collecting.Unlock()
@@ -28,7 +28,8 @@ func (ro *router) withPublicMetrics(withToken http.Handler, rt request.Route, me
 	})}
 	closed := rt
 	closed.Ops = request.Ops{acl.Read: request.Query(read.Fields, func(*request.Context) (*wire.Response, error) {
-		return nil, apierror.New(http.StatusForbidden, "this listener does not serve the metrics: it has disallow_metrics")
+		return nil, apierror.New(http.StatusForbidden,
+			"this listener does not serve the metrics: it has disallow_metrics")
 	})}
 	public, refused := ro.routeHandler(&rt, metrics), ro.routeHandler(&closed, metrics)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -317,4 +318,19 @@ func TestQuotaFoldersCanOnlyBeListed(t *testing.T) {
 	s := newRateServer(t)
 	s.Get(apitest.RootID, "sys/quotas/rate-limit").Want(405)
 	s.Get(apitest.RootID, "sys/quotas/lease-count").Want(405)
+}
+
+func TestOAuthClientHasOneRateForAllItsRequests(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Put(rootID, "sys/policies/acl/oauth", obj{"policy": stanzas("sys/grove/oauth2/* update")}).Want(204)
+	s.Post(rootID, "sys/auth/approle", obj{"type": "approle"}).Want(204)
+	s.Post(rootID, "auth/approle/role/a", obj{"role_id": "a", "token_policies": "oauth"})
+	secret := s.Post(rootID, "auth/approle/role/a/secret-id", nil).Want(200).Text("data.secret_id")
+	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("a:"+secret))
+	limitPath(s, "q", "", 2, obj{"group_by": "token_then_ip"})
+	for _, status := range []int{200, 200, 429} {
+		s.Call("POST", "", "sys/grove/oauth2/introspect", "token=unknown", "Authorization", basic, "Content-Type", "application/x-www-form-urlencoded").Want(status)
+	}
 }

@@ -33,9 +33,17 @@ var accesses = []access{
 	{"GET sys/grove/migration/adoption", ``, 403, 403, 403},
 	{"POST sys/grove/migration/adoption", ``, 403, 403, 403},
 	{"DELETE sys/grove/migration/adoption", ``, 403, 403, 403},
+	{"DELETE sys/grove/migration/hold", ``, 403, 403, 403},
 	{"POST sys/grove/migration/entity", ``, 403, 403, 403},
 	{"POST sys/grove/migration/group", ``, 403, 403, 403},
 	{"POST sys/grove/migration/login", ``, 403, 403, 403},
+	{"POST sys/grove/migration/entity-alias", ``, 403, 403, 403},
+	{"POST sys/grove/migration/group-alias", ``, 403, 403, 403},
+	{"POST sys/grove/migration/secret", ``, 403, 403, 403},
+	{"GET sys/grove/migration/inventory", ``, 403, 403, 403},
+	{"POST sys/grove/migration/inventory", ``, 403, 403, 403},
+	{"DELETE sys/grove/migration/inventory", ``, 403, 403, 403},
+	{"GET sys/grove/migration/dependents", ``, 403, 403, 403},
 
 	// API keys.
 	{"POST sys/grove/keys/rotate-self", `{"reissue":true}`, 403, 403, 400},
@@ -80,6 +88,10 @@ var accesses = []access{
 	{"POST sys/grove/entities/prune", `{}`, 403, 403, 403},
 	{"GET sys/grove/inactive-templates", ``, 403, 403, 200},
 
+	// Certificates.
+	{"GET sys/grove/certificates", ``, 403, 403, 403},
+	{"POST sys/grove/certificates/revoke", `{}`, 403, 403, 403},
+
 	// MFA. The second phase of a login needs no token.
 	{"LIST identity/mfa/method", ``, 403, 403, 404},
 	{"GET identity/mfa/method/x", ``, 403, 403, 404},
@@ -110,6 +122,42 @@ var accesses = []access{
 	{"POST sys/grove/kv/copy", `{}`, 403, 400, 400},
 	{"POST sys/grove/kv/move", `{}`, 403, 400, 400},
 	{"POST sys/grove/kv/delete", `{}`, 403, 400, 400},
+
+	// Unseal keys, which the test server lacks.
+	{"POST sys/seal", ``, 403, 403, 403},
+	{"POST sys/rekey/init", ``, 404, 404, 404},
+	{"GET sys/rekey/init", ``, 404, 404, 404},
+	{"DELETE sys/rekey/init", ``, 404, 404, 404},
+	{"POST sys/rekey/update", ``, 404, 404, 404},
+	{"GET sys/rekey/verify", ``, 404, 404, 404},
+	{"POST sys/rekey/verify", ``, 404, 404, 404},
+	{"DELETE sys/rekey/verify", ``, 404, 404, 404},
+	{"POST sys/rekey-recovery-key/init", ``, 404, 404, 404},
+	{"GET sys/rekey-recovery-key/init", ``, 404, 404, 404},
+	{"DELETE sys/rekey-recovery-key/init", ``, 404, 404, 404},
+	{"POST sys/rekey-recovery-key/update", ``, 404, 404, 404},
+	{"GET sys/rekey-recovery-key/verify", ``, 404, 404, 404},
+	{"POST sys/rekey-recovery-key/verify", ``, 404, 404, 404},
+	{"DELETE sys/rekey-recovery-key/verify", ``, 404, 404, 404},
+	{"POST sys/rotate/root/init", ``, 403, 403, 404},
+	{"GET sys/rotate/root/init", ``, 403, 403, 404},
+	{"DELETE sys/rotate/root/init", ``, 403, 403, 404},
+	{"POST sys/rotate/root/update", ``, 403, 403, 404},
+	{"GET sys/rotate/root/verify", ``, 403, 403, 404},
+	{"POST sys/rotate/root/verify", ``, 403, 403, 404},
+	{"DELETE sys/rotate/root/verify", ``, 403, 403, 404},
+	{"POST sys/rotate/recovery/init", ``, 403, 403, 404},
+	{"GET sys/rotate/recovery/init", ``, 403, 403, 404},
+	{"DELETE sys/rotate/recovery/init", ``, 403, 403, 404},
+	{"POST sys/rotate/recovery/update", ``, 403, 403, 404},
+	{"GET sys/rotate/recovery/verify", ``, 403, 403, 404},
+	{"POST sys/rotate/recovery/verify", ``, 403, 403, 404},
+	{"DELETE sys/rotate/recovery/verify", ``, 403, 403, 404},
+	{"GET sys/generate-root-token/attempt", ``, 403, 403, 200},
+	{"POST sys/generate-root-token/attempt", `{}`, 403, 403, 200},
+	{"DELETE sys/generate-root-token/attempt", ``, 403, 403, 204},
+	{"POST sys/generate-root-token/update", `{"nonce":"x","key":"x"}`, 403, 403, 400},
+	{"POST sys/decode-token", `{"encoded_token":"YQ","otp":"b"}`, 200, 200, 200},
 
 	// Seals.
 	{"GET sys/grove/seal", ``, 403, 403, 403},
@@ -144,6 +192,8 @@ var accesses = []access{
 	{"POST sys/capabilities-self", `{"paths":["x"]}`, 403, 200, 200},
 	{"POST sys/capabilities", `{"paths":["x"],"token":"TOKEN"}`, 403, 403, 200},
 	{"POST sys/capabilities-accessor", `{"paths":["x"],"accessor":"ACCESSOR"}`, 403, 403, 200},
+	{"POST sys/grove/policy-check", `{}`, 403, 200, 200},
+	{"POST sys/grove/why", `{"path":"x","capability":"read"}`, 403, 200, 200},
 	{"POST sys/grove/explain", `{"path":"x","capability":"read","accessor":"ACCESSOR"}`, 403, 403, 200},
 	{"GET sys/grove/help", ``, 403, 200, 200},
 	{"GET sys/grove/help/sys/audit", ``, 403, 200, 200},
@@ -211,6 +261,8 @@ var accesses = []access{
 	{"GET sys/storage/raft/autopilot/configuration", ``, 403, 403, 200},
 	{"POST sys/storage/raft/autopilot/configuration", `{"max_trailing_logs":500}`, 403, 403, 204},
 	{"GET sys/storage/raft/autopilot/state", ``, 403, 403, 200},
+	{"POST sys/storage/raft/promote", `{"server_id":"n2"}`, 403, 403, 204},
+	{"POST sys/storage/raft/demote", `{"server_id":"n2"}`, 403, 403, 204},
 	{"POST sys/storage/raft/remove-peer", `{"server_id":"n2"}`, 403, 403, 204},
 	{"GET sys/storage/raft/snapshot", ``, 403, 403, 403},
 	{"POST sys/storage/raft/snapshot", ``, 403, 403, 403},
@@ -239,6 +291,10 @@ var accesses = []access{
 	{"GET sys/grove/locks/x", ``, 403, 403, 403},
 	{"POST sys/grove/locks/x", `{}`, 403, 403, 403},
 	{"DELETE sys/grove/locks/x", ``, 403, 403, 403},
+	{"GET sys/grove/switches", ``, 403, 403, 403},
+	{"GET sys/grove/switches/delegation", ``, 403, 403, 403},
+	{"POST sys/grove/switches/delegation", `{"enforce":true}`, 403, 403, 403},
+	{"GET sys/grove/switches/delegation/affected", ``, 403, 403, 403},
 	{"GET sys/grove/delegation", ``, 403, 403, 403},
 	{"POST sys/grove/delegation", `{"enforce":true}`, 403, 403, 403},
 	{"GET sys/grove/delegation/affected", ``, 403, 403, 403},
@@ -361,6 +417,11 @@ var accesses = []access{
 	{"GET sys/mounts", ``, 403, 403, 200},
 	{"GET sys/mounts/auth/users/tune", ``, 403, 403, 403},
 	{"POST sys/mounts/auth/users/tune", `{}`, 403, 403, 403},
+	{"POST sys/tools/hash", `{"input":""}`, 403, 200, 200},
+	{"POST sys/tools/hash/sha1", `{"input":""}`, 403, 200, 200},
+	{"POST sys/tools/random", ``, 403, 403, 200},
+	{"POST sys/tools/random/8", ``, 403, 403, 200},
+	{"POST sys/tools/random/all/8", ``, 403, 403, 200},
 	{"GET sys/mounts/hook/tune", ``, 403, 403, 200},
 	{"POST sys/mounts/hook/tune", `{"description":"x"}`, 403, 403, 204},
 	{"GET sys/mounts/hook", ``, 403, 403, 200},
@@ -370,10 +431,14 @@ var accesses = []access{
 
 // accessServer creates the objects that accesses refers to, and returns a replacer for their
 // placeholders.
-func accessServer(t *testing.T) (*apitest.Server, *strings.Replacer) {
+func accessServer(t *testing.T, change ...func(*httpapi.Config)) (*apitest.Server, *strings.Replacer) {
 	t.Helper()
 	s := apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) {
+		c.Voters = &apitest.Cluster{}
 		c.Autopilot, c.RootKeyFile = &apitest.Autopilot{}, filepath.Join(t.TempDir(), "key")
+		for _, f := range change {
+			f(c)
+		}
 	})
 	s.RaiseClusterVersion()
 	s.Post(rootID, "auth/token/roles/role", obj{}).Want(204)
@@ -449,21 +514,25 @@ func TestAccessIsComplete(t *testing.T) {
 	}
 }
 
-// TestAccessBelowMounts: all engine paths except logins need a token and a granting policy.
+// TestAccessBelowMounts: all engine paths except logins and public ones need a token and a granting policy.
 func TestAccessBelowMounts(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
 	weak := s.Token(obj{"policies": arr{"default"}})
-	verbs := map[engine.Operation]string{engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST"}
+	verbs := map[engine.Operation]string{
+		engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST", engine.Patch: "PATCH",
+	}
 	check := func(mount string, paths []engine.Path) {
 		for _, p := range paths {
 			path := mount + strings.NewReplacer("{", "", "}", "", "...", "").Replace(p.Pattern)
 			for op := range p.Ops {
-				if p.Login {
+				if p.Login || p.Public {
 					continue
 				}
-				s.Call(verbs[op], "", path, obj{}).Refused(403, "permission denied")
-				s.Call(verbs[op], weak, path, obj{}).Refused(403, "permission denied")
+				for _, id := range []string{"", weak} {
+					s.Call(verbs[op], id, path, obj{}, "Content-Type", "application/merge-patch+json").Refused(403, "permission denied")
+				}
 			}
 		}
 	}
@@ -471,7 +540,11 @@ func TestAccessBelowMounts(t *testing.T) {
 		s.Post(rootID, "sys/auth/"+kind, obj{"type": kind}).Want(204)
 		check("auth/"+kind+"/", m.Paths())
 	}
-	for kind, e := range registry.LeaseEngines() {
+	withLeases, all := registry.SecretsEngines()
+	for kind, e := range withLeases {
+		all[kind] = e
+	}
+	for kind, e := range all {
 		s.Post(rootID, "sys/mounts/"+kind, obj{"type": kind}).Want(204)
 		check(kind+"/", e.Paths())
 	}

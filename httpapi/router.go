@@ -12,26 +12,18 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
-	"github.com/tokengrove/grove/httpapi/explainapi"
-	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
-	"github.com/tokengrove/grove/httpapi/identityapi"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
-	"github.com/tokengrove/grove/httpapi/mfaapi"
 	"github.com/tokengrove/grove/httpapi/migrationapi"
 	"github.com/tokengrove/grove/httpapi/mounts"
-	"github.com/tokengrove/grove/httpapi/oauthapi"
-	"github.com/tokengrove/grove/httpapi/ownerapi"
 	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
-	"github.com/tokengrove/grove/httpapi/sysapi"
-	"github.com/tokengrove/grove/httpapi/tokenapi"
 	"github.com/tokengrove/grove/httpapi/usageapi"
 )
 
@@ -47,7 +39,6 @@ type router struct {
 	// patternStarts holds the first segments of the patterns. Other paths go to mounted directly.
 	patternStarts []string
 	mounted       http.Handler // serves the paths of mounts
-	kv            *kvapi.API
 	rates         *quotaapi.Limiter
 	clusterAPI    *clusterapi.API
 	checks        http.Handler // sys/grove/authorize and the paths below it
@@ -68,15 +59,17 @@ func New(cfg Config) (http.Handler, error) {
 		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL,
 	}
 	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits), maxStaleAge: cfg.Limits.StaleAge}
-	node.BodyMemory = ro.limits.bodyMemory
+	node.BodyMemory, node.Turns, node.LargeLookups = ro.limits.bodyMemory, request.NewTurns(), request.NewLargeLookups()
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
 		Genesis: cfg.Genesis, Version: cfg.Version, LoginRates: ro.limits.loginRates,
 		CertificateEnds: cfg.CertificateEnds,
 		Seals:           cfg.Seals,
+		Voters:          cfg.Voters,
 		Prober:          cfg.Prober,
-		Admission:       cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
+		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode,
+		Admission: cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
@@ -88,6 +81,7 @@ func New(cfg Config) (http.Handler, error) {
 		cluster.CollectMetrics(node, yield)
 		migration.CollectMetrics(node, yield)
 		ro.rates.CollectMetrics(yield)
+		collectGateMetrics(node, yield)
 		quotaapi.CollectLeaseCountMetrics(node, yield)
 		usageapi.CollectMetrics(node, yield)
 	})
@@ -101,33 +95,22 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Events.DescribeOwners(node.Owner)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
-	ro.kv = kvapi.New(closing)
-	ro.kv.Register(&node.Engines, cluster.Metrics)
-	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, ro.kv.Waits
+	kv := kvapi.New(closing)
+	kv.Register(&node.Engines, cluster.Metrics)
+	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, kv.Waits
 
-	search := &searchapi.API{Events: cfg.Events, HolderSlots: limit.NewConcurrency(maxConcurrentLists, maxWaitingDryRuns, maxListWait)}
+	search := &searchapi.API{
+		Events:      cfg.Events,
+		HolderSlots: limit.NewSharedSlots(maxConcurrentLists, maxConcurrentLists, maxWaitingDryRuns, maxListWait),
+	}
 	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
+	node.LintRoutes = request.DescribeRoutes(routes)
 	ro.register(routes, cluster.Metrics)
+	if cfg.Audit != nil {
+		cfg.Audit.MaskStoredTokens(ro.maskStoredToken)
+	}
 	return Handler{ro.limitBodyMemory(ro), ro}, nil
-}
-
-// routeTable returns all routes except those of mounted engines, in matching order.
-func routeTable(cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, slots *limit.Concurrency) []request.Route {
-	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots), cluster.Routes(), search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
-	routes = append(routes, tokenapi.KeyRoutes()...)
-	routes = append(routes, migration.Routes()...)
-	routes = append(routes, tokenapi.DelegationRoutes()...)
-	routes = append(routes, kvapi.Routes()...)
-	routes = append(routes, quotaapi.Routes()...)
-	routes = append(routes, tokenapi.BudgetRoutes()...)
-	routes = append(routes, ownerapi.Routes()...)
-	routes = append(routes, usageapi.Routes()...)
-	routes = append(routes, mfaapi.Routes()...)
-	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
-	routes = append(routes, helpapi.Routes(describe, cluster.Version, slots)...)
-	routes = append(routes, explainapi.Route(routes))
-	return routes
 }
 
 func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
@@ -146,7 +129,7 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 				ro.patternStarts = append(ro.patternStarts, start)
 			}
 		} else {
-			ro.static[path] = staticRoute{h, rt.Unauthenticated, rt.Streamed}
+			ro.static[path] = staticRoute{h, rt.Entrance.IsOpen(), rt.Has(request.Streamed)}
 		}
 		if strings.HasPrefix(rt.Path, request.WellKnown) {
 			ro.static["/"+rt.Path] = ro.static[path]
@@ -157,13 +140,6 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	ro.checks = ro.checkHandler(metrics)
 	ro.patterns.NotFoundHandler = http.NotFoundHandler()
 }
-
-// Header values of every response. They are shared and must not be modified.
-var (
-	noStore         = []string{"no-store"}
-	jsonContentType = []string{"application/json"}
-	hstsHeader      = []string{"max-age=31536000; includeSubDomains"}
-)
 
 // ServeHTTP sets the common headers, validates the path and dispatches the request.
 func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -179,7 +155,7 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if to := cleanRedirect(r.URL); to != "" {
-		http.Redirect(w, r, to, http.StatusMovedPermanently)
+		ro.answerUncleanPath(w, r, to)
 		return
 	}
 	if helpapi.Requested(r) {
@@ -187,7 +163,8 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.
 	next := ro.static[r.URL.Path]
-	if op, _, err := parseOperation(r); err == nil && op == acl.List && !next.unauthenticated && !strings.HasSuffix(r.URL.Path, "/") {
+	if op, _, err := parseOperation(r); err == nil && op == acl.List && !next.unauthenticated &&
+		!strings.HasSuffix(r.URL.Path, "/") {
 		r.URL.Path += "/"
 		next = ro.static[r.URL.Path]
 	}
@@ -203,7 +180,8 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // matchesNoPattern reports whether a path of the API can skip the linear search of the patterns.
 func (ro *router) matchesNoPattern(path string) bool {
-	return strings.HasPrefix(path, "/v1/") && !slices.ContainsFunc(ro.patternStarts, func(start string) bool { return strings.HasPrefix(path, start) })
+	return strings.HasPrefix(path, "/v1/") &&
+		!slices.ContainsFunc(ro.patternStarts, func(start string) bool { return strings.HasPrefix(path, start) })
 }
 
 // recoverPanic turns a panic into a 500, unless the handler aborted the connection on purpose.
@@ -222,16 +200,16 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	routeTimer := metrics.RouteTimer(routeLabel(rt))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
-		rq := newContext(ro.node, w, r)
-		p := pipeline{router: ro, rq: rq, route: rt, audit: auditTrail{rq: rq, route: rt}}
+		p := ro.newPipeline(w, r, rt)
+		rq := p.rq
 		defer p.releaseListSlot()
-		defer p.endCostlyTurn()
-		defer rq.ReleaseResponse()
-		if mounts.HasDotDot(rq.Path) {
+		defer rq.Pacer().EndTurn()
+		defer rq.Responder().Release()
+		if mountview.HasDotDot(rq.Path) {
 			p.route = nil
 		}
 		rs, err := p.serve()
-		status := p.respond(w, rs, err)
+		status := p.deliver(w, rs, err)
 
 		timer := routeTimer
 		if rt == nil && rq.Mount != nil && rq.Mount.Engine != nil {
@@ -245,6 +223,14 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	})
 }
 
+func collectGateMetrics(node *request.Node, yield func(metric.Metric)) {
+	for gate := range request.Gates {
+		yield(metric.Metric{
+			ID: metric.GateRefusals, LabelValue: gate.String(), Value: float64(node.GateRefusals(gate)),
+		})
+	}
+}
+
 // routeLabel returns the metric label of a route: its path up to the first variable.
 func routeLabel(rt *request.Route) string {
 	if rt == nil {
@@ -254,4 +240,5 @@ func routeLabel(rt *request.Route) string {
 	return strings.Trim(path, "/")
 }
 
-var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, such as a control character: names consist of letters, digits, punctuation, symbols and plain spaces")
+var errUnprintable = apierror.New(http.StatusBadRequest, "the path has a character that cannot be printed, "+
+	"such as a control character: names consist of letters, digits, punctuation, symbols and plain spaces")

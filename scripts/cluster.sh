@@ -27,7 +27,7 @@ start_cluster() {
 	for ((i = 0; i < nodes; i++)); do
 		cluster_addrs+=("http://127.0.0.1:$((base + 10 * i))")
 	done
-	"$binary" server -dev -dev-nodes="$nodes" -dev-root-token-id=root -dev-listen-address="127.0.0.1:$base" >"$log" 2>&1 &
+	"$binary" server -dev -dev-no-store-token -dev-nodes="$nodes" -dev-root-token-id=root -dev-listen-address="127.0.0.1:$base" >"$log" 2>&1 &
 	cluster_pid=$!
 	for ((end = SECONDS + 120; SECONDS < end; )); do
 		if ! kill -0 "$cluster_pid" 2>/dev/null; then

@@ -15,10 +15,28 @@ if [ -z "$(git tag --points-at HEAD --list "v$version")" ]; then
 	version=$version~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$(git rev-parse --short=12 HEAD)
 fi
 [ -z "$(git status --porcelain)" ] || version=$version.changed
+tag=${version/\~/-} # neither images nor charts allow "~"
 
 # stable_tar ARGUMENT... is tar without what differs between machines: owners, times, order, umask.
 stable_tar() {
 	tar --format=gnu --sort=name --owner=0 --group=0 --numeric-owner --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" "$@"
+}
+
+sha256() { sha256sum "$1" | cut -d' ' -f1; }
+
+# image_archive FOLDER ARCH NAME:TAG SETTINGS prints an image in the format of docker save. Its only
+# layer is FOLDER/layer.tar, and SETTINGS is the JSON with its user, command and volumes.
+image_archive() {
+	local config
+	cat >"$1/config" <<-EOF
+		{"architecture":"$2","os":"linux","created":"$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)",
+		"config":$4,
+		"rootfs":{"type":"layers","diff_ids":["sha256:$(sha256 "$1/layer.tar")"]}}
+	EOF
+	config=$(sha256 "$1/config").json
+	mv "$1/config" "$1/$config"
+	echo "[{\"Config\":\"$config\",\"RepoTags\":[\"$3\"],\"Layers\":[\"layer.tar\"]}]" >"$1/manifest.json"
+	stable_tar -C "$1" -c manifest.json "$config" layer.tar
 }
 
 # tool PACKAGE ARGUMENT... runs one of the tools that scripts/debian/go.mod lists. It builds the tool in

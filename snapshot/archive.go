@@ -172,7 +172,8 @@ func (u *unpacker) nextPart() error {
 	case strings.HasPrefix(h.Name, partName):
 		return nil
 	case h.Name != sumsName || h.Size == 0:
-		return fmt.Errorf("%w: the archive holds %q with %d bytes, which is not part of a Grove snapshot", ErrCorrupt, h.Name, h.Size)
+		return fmt.Errorf("%w: the archive holds %q with %d bytes, which is not part of a Grove snapshot",
+			ErrCorrupt, h.Name, h.Size)
 	}
 	if _, err := u.tar.Next(); !errors.Is(err, io.EOF) {
 		return u.archiveError(cmp.Or(err, errors.New("there are files after "+sumsName)))

@@ -43,7 +43,9 @@ func newBlockWriter(out io.Writer, workers int) (*blockWriter, error) {
 		decoder.Close()
 		return nil, fmt.Errorf("opening zstd: %w", err)
 	}
-	return &blockWriter{out: out, encoder: encoder, decoder: decoder, workers: workers, filling: newOutgoingBlock()}, nil
+	return &blockWriter{
+		out: out, encoder: encoder, decoder: decoder, workers: workers, filling: newOutgoingBlock(),
+	}, nil
 }
 
 // add appends a row to the current block.

@@ -16,11 +16,13 @@ import (
 
 var update = flag.Bool("update", false, "write fixtures of the current version that are missing, and all dumps")
 
-// TestGolden restores the fixtures of every released format version.
+// TestGolden restores the fixtures of every released format version. Together they must have every
+// kind of row.
 func TestGolden(t *testing.T) {
 	if *update {
 		writeFixtures(t)
 	}
+	missing := fsm.RowNames()
 	for version := 1; version <= Version; version++ {
 		files, err := filepath.Glob(fmt.Sprintf("testdata/v%d-*.snap", version))
 		if err != nil {
@@ -30,20 +32,31 @@ func TestGolden(t *testing.T) {
 			t.Errorf("version %d has the fixtures %v, want 3 or more", version, files)
 		}
 		for _, file := range files {
-			t.Run(filepath.Base(file), func(t *testing.T) { compareFixture(t, file) })
+			m := readFixture(t, file)
+			t.Run(filepath.Base(file), func(t *testing.T) { compareFixture(t, file, m) })
+			if err := m.Freeze().Rows(func(kind fsm.RowKind, _ any) error { delete(missing, kind); return nil }); err != nil {
+				t.Fatal(err)
+			}
 		}
+	}
+	for kind, name := range missing {
+		t.Errorf("no fixture has a row of kind %d (%s): add a sample to writeFixtures, and run scripts/golden", kind, name)
 	}
 }
 
-func compareFixture(t *testing.T, file string) {
+func readFixture(t *testing.T, file string) *fsm.Machine {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	m, err := Read(bytes.NewReader(b))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", file, err)
 	}
+	return m
+}
+
+func compareFixture(t *testing.T, file string, m *fsm.Machine) {
 	got, dump := rows(t, m), strings.TrimSuffix(file, ".snap")+".rows"
 	if *update {
 		if err := os.WriteFile(dump, got, 0o644); err != nil {
@@ -74,6 +87,17 @@ func writeFixtures(t *testing.T) {
 		"leases":     sampleLeases(t).machine,
 		"restored":   sampleRestored(t),
 		"burials":    samplePendingDeaths(t).machine,
+
+		"token-controls":  sampleTokenControls(t),
+		"keys":            sampleKeys(t),
+		"adoption-hold":   sampleAdoptionHold(t),
+		"suspension":      sampleSuspension(t),
+		"identities":      sampleIdentities(t),
+		"secrets":         sampleSecrets(t),
+		"operations":      sampleOperations(t).machine,
+		"certificates":    sampleCertificates(t),
+		"foreign-keys":    sampleForeignKeys(t),
+		"unfinished-work": sampleUnfinishedWork(t),
 	} {
 		file := filepath.Join("testdata", fmt.Sprintf("v%d-%s.snap", Version, name))
 		if _, err := os.Stat(file); err == nil {

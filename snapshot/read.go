@@ -61,8 +61,10 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 		return info, nil, err
 	}
 	if info.newer() {
-		return info, nil, fmt.Errorf("%w: a newer release of Grove wrote this snapshot at cluster version %d, and this build supports up to version %d; "+
-			"the file is intact, and that release can read it: %w", ErrVersion, info.ClusterVersion, fsm.ClusterVersion, fsm.ErrClusterVersion)
+		return info, nil, fmt.Errorf("%w: a newer release of Grove wrote this snapshot at cluster version %d, "+
+			"and this build supports up to version %d; "+
+			"the file is intact, and that release can read it: %w",
+			ErrVersion, info.ClusterVersion, fsm.ClusterVersion, fsm.ErrClusterVersion)
 	}
 	m, checks, err := restorer.Link()
 	if err == nil {
@@ -247,7 +249,8 @@ func (s *scanner) header() error {
 	}
 	s.info.Version = binary.BigEndian.Uint16(h[len(magic):])
 	if s.info.Version != Version {
-		return fmt.Errorf("%w %d, this build knows %d: read the file with the newer release of Grove that wrote it", ErrVersion, s.info.Version, Version)
+		return fmt.Errorf("%w %d, this build knows %d: read the file with the newer release of Grove that wrote it",
+			ErrVersion, s.info.Version, Version)
 	}
 	return nil
 }

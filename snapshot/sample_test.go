@@ -55,7 +55,7 @@ func (b *builder) caller() fsm.Caller {
 // child makes the command by which parent creates token n.
 func child(n int, parent token.Hash, epoch uint64) fsm.Command {
 	rec := token.Record{
-		Hash: token.Hash{2, byte(n), byte(n >> 8)}, Accessor: token.Accessor(fmt.Sprintf("%024d", n)),
+		Hash: token.Hash{2, byte(n), byte(n >> 8)}, Accessor: accessorOf(n),
 		Type: token.Service, Parent: parent, Path: fmt.Sprintf("auth/token/create/%d", n%3),
 		TTL: time.Hour, NumUses: uint32(n % 4), Policies: []string{"default"},
 	}

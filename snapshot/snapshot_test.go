@@ -437,7 +437,7 @@ func FuzzRows(f *testing.F) {
 }
 
 // sampleRenewals returns a machine at the given cluster version whose session holds n results of
-// 128 KiB. They come from n renewals of a limited token with the largest allowed metadata.
+// 128 KiB. They come from n renewals of a use-limited token with the largest allowed metadata.
 func sampleRenewals(t *testing.T, version uint32, n int) *fsm.Machine {
 	t.Helper()
 	b := sample(t, 0)

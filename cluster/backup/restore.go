@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 )
@@ -25,9 +26,10 @@ const restoreListLimit = 1000
 
 // restoreOnLeader restores a snapshot file on this node, which must be the leader. If
 // rpc.NotApplied is true for the error, nothing was restored.
-func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bool) (fsm.RestoreReport, error) {
+func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
 	if !svc.restoreSem.TryAcquire() {
-		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: try again when that restore has finished")
+		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: " +
+			"try again when that restore has finished")
 	}
 	defer svc.restoreSem.Release()
 	m, err := readSnapshot(file)
@@ -45,6 +47,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	if _, err := svc.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
+	keys := m.SnapshotKeys()
 	if err := svc.adoptKeys(ctx, m, force); err != nil {
 		return fsm.RestoreReport{}, err
 	}
@@ -56,7 +59,14 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *os.File, force bo
 	ctx = context.WithoutCancel(ctx)
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
-	return svc.replaceState(ctx, r, m, force, resume)
+	report, err := svc.replaceState(ctx, r, m, force, resume)
+	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
+	return report, err
+}
+
+// lacksSealKey reports whether this node cannot decrypt all data keys of a merged state.
+func (svc *Service) lacksSealKey(m *fsm.Machine) bool {
+	return slices.ContainsFunc(m.Keyring().Keys, func(k keyring.Key) bool { return !svc.cfg.HoldsSealKey(k.Seal) })
 }
 
 // adoptKeys prepares the data keys of a snapshot, which only a forced restore takes from it.
@@ -71,7 +81,7 @@ func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, force bool) e
 }
 
 // readSnapshot decodes and verifies a whole file.
-func readSnapshot(file *os.File) (*fsm.Machine, error) {
+func readSnapshot(file *spool) (*fsm.Machine, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
@@ -92,21 +102,25 @@ func decodeSnapshot(r io.Reader) (*fsm.Machine, error) {
 
 // replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
 // configuration changes.
-func (svc *Service) replaceState(ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc) (fsm.RestoreReport, error) {
+func (svc *Service) replaceState(
+	ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc,
+) (fsm.RestoreReport, error) {
 	leader, _, _ := svc.cfg.Leader.Current() // all entries of earlier terms are applied
 	c, image, err := svc.mergeRestored(m, force)
 	if err != nil {
 		return c, err
 	}
-	file, size, err := svc.spoolState(image)
+	file, err := svc.newSpool(func(w io.Writer) error { return snapshot.Write(w, image) })
 	if err != nil {
 		return c, rpc.RefusedError(fmt.Sprintf("failed to write the restored state; nothing was changed: %v", err))
 	}
-	defer closeAndRemove(file)
-	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster, "snapshot_time", c.At.Time(),
-		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost, "store_epoch", c.StoreEpoch)
+	defer file.remove()
+	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster,
+		"snapshot_time", c.At.Time(),
+		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
+		"store_epoch", c.StoreEpoch)
 	begin := time.Now()
-	if err := svc.restoreInRaft(r, file, size, leader.Term); err != nil {
+	if err := svc.restoreInRaft(r, file, file.Size(), leader.Term); err != nil {
 		return c, err
 	}
 	resume()
@@ -133,13 +147,16 @@ func (svc *Service) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term
 	err := svc.cfg.Raft.WaitForFuture(futureFunc(func() error {
 		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
 		// a completed restore as failed.
-		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{bufio.NewReaderSize(file, 1<<20), svc.cfg.Raft, end}, 0)
+		return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: size}, TermGuardReader{
+			bufio.NewReaderSize(file, 1<<20), svc.cfg.Raft, end,
+		}, 0)
 	}))
 	switch {
 	case err != nil && svc.cfg.Replica.WasReplaced():
 		// The next leader decides, as for any uncommitted entry. Until then this node shows the
 		// previous state.
-		return fmt.Errorf("the leader changed during the restore, and whether the cluster has the snapshot is unknown: %w", err)
+		return fmt.Errorf("the leader changed during the restore, "+
+			"and whether the cluster has the snapshot is unknown: %w", err)
 	case err != nil:
 		svc.cfg.Replica.UnpinView()
 		svc.cfg.Replica.OnRestoreRefused(end, nil)
@@ -183,13 +200,18 @@ func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepo
 			return
 		}
 		c = m.MergeClusterState(now)
+		if err = svc.cfg.CompleteKeys(m, now); err != nil {
+			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
+			return
+		}
 		f = m.Freeze()
 	})
 	if err != nil {
 		return c, nil, err
 	}
 	if err := m.Check(); err != nil {
-		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is invalid after merging with this cluster's state: %v", err))
+		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: "+
+			"it is invalid after merging with this cluster's state: %v", err))
 	}
 	m.DescribeRestore(&c, present, token.InstantOf(svc.cfg.Now()), restoreListLimit)
 	sum, err := snapshot.Digest(f.Portable())
@@ -203,37 +225,18 @@ func checkRestorable(m, now *fsm.Machine, force bool) error {
 	case !m.Initialized():
 		return rpc.RefusedError("the snapshot is not restored: " + why)
 	case why != "" && !force:
-		return rpc.RefusedError("the snapshot is not restored: " + why + "; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
+		return rpc.RefusedError("the snapshot is not restored: " + why +
+			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
 	}
 	if m.ClusterVersion() > now.ClusterVersion() {
-		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, and this cluster is at version %d until all its servers run a newer release", m.ClusterVersion(), now.ClusterVersion()))
+		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, "+
+			"and this cluster is at version %d until all its servers run a newer release",
+			m.ClusterVersion(), now.ClusterVersion()))
 	}
 	if n := fsm.CountUnrevocableLeases(m, now); n > 0 {
-		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, so leases of this cluster (%d) could never be revoked: "+
+		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, "+
+			"so leases of this cluster (%d) could never be revoked: "+
 			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
 	}
 	return nil
-}
-
-// spoolState writes an image to a temporary file and rewinds the file.
-func (svc *Service) spoolState(image *fsm.Frozen) (*os.File, int64, error) {
-	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
-	if err != nil {
-		return nil, 0, err
-	}
-	w := bufio.NewWriterSize(f, 1<<20)
-	if err = snapshot.Write(w, image); err == nil {
-		err = w.Flush()
-	}
-	var size int64
-	if err == nil {
-		size, err = f.Seek(0, io.SeekCurrent)
-	}
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err != nil {
-		closeAndRemove(f)
-	}
-	return f, size, err
 }

@@ -25,9 +25,11 @@ import (
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 )
@@ -61,6 +63,12 @@ type Config struct {
 	TransferLock   *sync.Mutex
 	// AdoptKeys makes the data keys of a snapshot readable in this cluster, if that is possible.
 	AdoptKeys func(context.Context, *fsm.Machine) error
+	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.
+	CompleteKeys func(merged, present *fsm.Machine) error
+	// HoldsSealKey reports whether this node has a seal key.
+	HoldsSealKey func(keyring.SealID) bool
+	// DiskKey returns the key for temporary files in DataDir, or zero.
+	DiskKey func() seal.DiskKey
 }
 
 // Service saves and restores snapshots for operators.
@@ -124,7 +132,8 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 		return fsm.SnapshotExport{}, err
 	}
 	if !svc.saveSem.TryAcquire() {
-		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "%d snapshots are already being saved on this node: try again later", maxSaves)
+		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable,
+			"%d snapshots are already being saved on this node: try again later", maxSaves)
 	}
 	f, err := svc.cfg.Node.Freeze()
 	if err != nil {

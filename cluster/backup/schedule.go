@@ -54,9 +54,13 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	}
 	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
 		run.File, run.Error = "", errorText(err)
-		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "path_prefix", s.PathPrefix, "error", err)
+		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "path_prefix", s.PathPrefix,
+			"error", err)
 	} else {
 		svc.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
+	}
+	if svc.destinationChanged(s) {
+		return // the result would delay the first snapshot at the new destination by an interval
 	}
 	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
 		svc.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
@@ -74,7 +78,8 @@ func errorText(err error) string {
 
 // fileName returns the name of a schedule's snapshot. The names sort by age.
 func fileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
-	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat), run.Index, tag)
+	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat),
+		run.Index, tag)
 }
 
 var fileNamePattern = regexp.MustCompile(`(?s)^(.+)-(\d{8}T\d{6}\.\d{9}Z)-\d+-([0-9a-f]{12})\.snap$`)
@@ -138,17 +143,32 @@ func (svc *Service) deleteOldSnapshots(files []string) {
 	}
 }
 
-// saveAndVerify writes a snapshot to f through quota, reads it back, and sets run.Index.
+// saveAndVerify writes a snapshot to f through quota, and reads it back.
 func (svc *Service) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
+	if err := svc.saveScheduled(ctx, quota, run); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return fmt.Errorf("writing: %w", err)
+	}
+	return verifySaved(f)
+}
+
+// saveScheduled writes a snapshot to quota, and sets run.Index.
+func (svc *Service) saveScheduled(ctx context.Context, quota *quotaWriter, run *fsm.SnapshotRun) error {
 	image, err := svc.export(ctx)
 	if err != nil {
 		return err
 	}
 	run.Index = image.Index
 	w := bufio.NewWriterSize(quota, 1<<20)
-	if err := errors.Join(image.Write(w), w.Flush(), f.Sync()); err != nil {
+	if err := errors.Join(image.Write(w), w.Flush()); err != nil {
 		return fmt.Errorf("writing: %w", err)
 	}
+	return nil
+}
+
+func verifySaved(f io.ReadSeeker) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -210,7 +230,7 @@ func (d *scheduleFolder) planRetention(s fsm.Schedule, files []os.DirEntry) {
 // several can share a folder.
 func (svc *Service) scheduleTag(s fsm.Schedule) string {
 	var cluster string
-	svc.cfg.Replica.View(func(m *fsm.Machine) { cluster = m.Identity().ClusterID })
+	svc.cfg.Replica.View(func(m *fsm.Machine) { cluster = m.ClusterIdentity().ClusterID })
 	sum := sha256.Sum256([]byte(cluster + "\x00" + s.Name))
 	return fmt.Sprintf("%x", sum[:6])
 }
@@ -229,7 +249,8 @@ func (f *quotaWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	if f.limited && uint64(len(b)) > f.room {
-		return 0, fmt.Errorf("local_max_space is too small: the retained snapshots use %d bytes, and the new one does not fit", f.used)
+		return 0, fmt.Errorf("local_max_space is too small: the retained snapshots use %d bytes, "+
+			"and the new one does not fit", f.used)
 	}
 	f.room -= min(f.room, uint64(len(b)))
 	return f.file.Write(b)

@@ -33,24 +33,24 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
+	f, err := svc.newSpool(func(w io.Writer) error {
+		return svc.saveScheduled(ctx, &quotaWriter{ctx: ctx, file: w}, run)
+	})
 	if err != nil {
 		return err
 	}
-	defer closeAndRemove(f)
-	if err := svc.saveAndVerify(ctx, f, &quotaWriter{ctx: ctx, file: f}, run); err != nil {
-		return err
-	}
-	st, err := f.Stat()
-	if err != nil {
+	defer f.remove()
+	if err := verifySaved(f); err != nil {
 		return err
 	}
 	key := folder + fileName(s, run, tag)
-	if err := bucket.Upload(ctx, key, io.NewSectionReader(f, 0, st.Size())); err != nil {
+	if err := bucket.Upload(ctx, key, f.SectionReader); err != nil {
 		return err
 	}
 	run.File = bucket.URL(key)
-	objects = slices.DeleteFunc(objects, func(o s3.Object) bool { return !isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag) })
+	objects = slices.DeleteFunc(objects, func(o s3.Object) bool {
+		return !isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag)
+	})
 	svc.deleteOldObjects(ctx, bucket, objects, int(s.Retain)-1)
 	return nil
 }
@@ -72,7 +72,8 @@ func (svc *Service) openBucket(s fsm.Schedule) (*s3.Bucket, error) {
 	if s.S3.AccessKeyID != "" {
 		secret, err := svc.cfg.Keys.Open(s.S3.Secret, fsm.S3SecretContext(s.Name))
 		if err != nil {
-			return nil, fmt.Errorf("aws_secret_access_key cannot be decrypted, so write the schedule again with it: %w", err)
+			return nil, fmt.Errorf("aws_secret_access_key cannot be decrypted, so write the schedule again with it: %w",
+				err)
 		}
 		c.SecretKey, c.SessionToken, _ = strings.Cut(string(secret), "\n")
 	}
@@ -118,7 +119,8 @@ func (svc *Service) resealS3Secrets(ctx context.Context, secrets map[string]s3Se
 			err = svc.putS3Secret(ctx, s, secret.plain)
 		}
 		if err != nil {
-			svc.cfg.Logger.Error("failed to keep the S3 credentials of a schedule through the restore: write the schedule again", "name", s.Name, "error", err)
+			svc.cfg.Logger.Error("failed to keep the S3 credentials of a schedule through the restore: "+
+				"write the schedule again", "name", s.Name, "error", err)
 		}
 	}
 }
@@ -139,4 +141,12 @@ func (svc *Service) putS3Secret(ctx context.Context, s fsm.Schedule, plain []byt
 func (svc *Service) schedules() (all []fsm.Schedule) {
 	svc.cfg.Replica.View(func(m *fsm.Machine) { all = m.Maintenance().Schedules() })
 	return all
+}
+
+// destinationChanged reports whether the schedule that s was now has another destination in S3.
+func (svc *Service) destinationChanged(s fsm.Schedule) bool {
+	var present fsm.Schedule
+	svc.cfg.Replica.View(func(m *fsm.Machine) { present, _ = m.Maintenance().Schedule(s.Name) })
+	return present.S3 != nil && (s.S3 == nil || present.PathPrefix != s.PathPrefix ||
+		present.S3.Bucket != s.S3.Bucket || present.S3.Endpoint != s.S3.Endpoint)
 }

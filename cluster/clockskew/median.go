@@ -143,7 +143,9 @@ func (c *voterClocks) missingSamples(voters []raft.Server) (ids []string) {
 }
 
 func newVoterClocks(now func() time.Time, limit time.Duration) *voterClocks {
-	return &voterClocks{start: time.Now(), now: now, limit: limit, samples: map[string]clockSample{}, reportedWrong: map[string]bool{}}
+	return &voterClocks{
+		start: time.Now(), now: now, limit: limit, samples: map[string]clockSample{}, reportedWrong: map[string]bool{},
+	}
 }
 
 // median returns the median of ds. For an even count it returns the value between the two middle

@@ -76,7 +76,8 @@ func (cm *Monitor) clockSkew() time.Duration {
 // Check returns an error if the local clock is too far off to stamp entries.
 func (cm *Monitor) Check() error {
 	if d := cm.clockSkew(); d.Abs() > cm.voters.limit {
-		return fmt.Errorf("its clock is %s from the median of the voters, and the limit is %s", d.Round(time.Millisecond), cm.voters.limit)
+		return fmt.Errorf("its clock is %s from the median of the voters, and the limit is %s",
+			d.Round(time.Millisecond), cm.voters.limit)
 	}
 	return nil
 }
@@ -94,7 +95,8 @@ func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
 		cm.logClockSkew()
 		if _, err := cm.cfg.Raft.Leading(); err == nil && cm.Check() != nil {
 			if err := transferLeadership(cm.cfg.Tasks.Context()); err != nil {
-				cm.cfg.Logger.Error("the leader's clock is wrong and leadership cannot be transferred: refusing writes", "error", err)
+				cm.cfg.Logger.Error("the leader's clock is wrong and leadership cannot be transferred: refusing writes",
+					"error", err)
 			}
 		}
 		select {
@@ -156,7 +158,8 @@ func (cm *Monitor) logClockSkew() {
 		}
 		cm.voters.reportedWrong[id] = wrong
 		if wrong {
-			cm.cfg.Logger.Warn("a clock differs from the median of the voters", "node", id, "by", skews[id].Round(time.Millisecond), "allowed", cm.voters.limit)
+			cm.cfg.Logger.Warn("a clock differs from the median of the voters", "node", id,
+				"by", skews[id].Round(time.Millisecond), "allowed", cm.voters.limit)
 		} else {
 			cm.cfg.Logger.Info("clock skew is back within the limit", "node", id)
 		}

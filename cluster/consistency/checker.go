@@ -84,9 +84,11 @@ func (cc *Checker) recordCheck(r fsm.CheckReport) {
 	for _, c := range r.Nodes {
 		switch c.State {
 		case fsm.CheckMismatch, fsm.CheckBroken:
-			cc.cfg.Logger.Error("a replica failed the consistency check", "id", c.ID, "index", c.Index, "state", c.State, "error", c.Error)
+			cc.cfg.Logger.Error("a replica failed the consistency check", "id", c.ID, "index", c.Index,
+				"state", c.State, "error", c.Error)
 		case fsm.CheckUnknown:
-			cc.cfg.Logger.Error("the replicas differ, and no majority of the voters agrees on a state hash", "id", c.ID, "index", c.Index, "hash", c.Hash)
+			cc.cfg.Logger.Error("the replicas differ, and no majority of the voters agrees on a state hash", "id", c.ID,
+				"index", c.Index, "hash", c.Hash)
 		}
 	}
 }

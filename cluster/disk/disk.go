@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // TempPattern is appended to the name of a file to form the pattern of its temporary files. A crash
@@ -42,12 +43,7 @@ func WriteFile(name string, b []byte) error {
 // Restrict removes the permissions of group and others from a folder and all files and folders in
 // it. It does not follow symbolic links in the folder, and skips folders that this user may not
 // read.
-func Restrict(dir string) error { return restrict(dir, true) }
-
-// RestrictContent does the same as Restrict, but leaves the folder itself unchanged.
-func RestrictContent(dir string) error { return restrict(dir, false) }
-
-func restrict(dir string, itself bool) error {
+func Restrict(dir string) error {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return err
@@ -56,7 +52,7 @@ func restrict(dir string, itself bool) error {
 		switch {
 		case errors.Is(err, fs.ErrPermission) && path != dir:
 			return fs.SkipDir
-		case err == nil && (itself || path != dir) && (d.IsDir() || d.Type().IsRegular()):
+		case err == nil && (d.IsDir() || d.Type().IsRegular()):
 			err = makePrivate(path, d)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // removed during the walk
@@ -64,6 +60,25 @@ func restrict(dir string, itself bool) error {
 		}
 		return err
 	})
+}
+
+// RestrictContent does the same as Restrict, but leaves the folder itself unchanged. It fails only
+// for the entries that own names: the others may belong to another user, or be mounted read-only.
+func RestrictContent(dir string, own []string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.Type()&fs.ModeSymlink != 0 {
+			continue
+		}
+		err := Restrict(filepath.Join(dir, e.Name()))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && slices.Contains(own, e.Name()) {
+			return err
+		}
+	}
+	return nil
 }
 
 func makePrivate(path string, d fs.DirEntry) error {

@@ -180,7 +180,10 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := json.Marshal(gossipMeta{ID: gp.cfg.Raft.ID(), ClusterID: clusterID, ClusterAddr: gp.cfg.Raft.Addr(), API: gp.cfg.Raft.Self().APIAddr, Version: gp.cfg.Raft.Self().Version})
+	m, err := json.Marshal(gossipMeta{
+		ID: gp.cfg.Raft.ID(), ClusterID: clusterID, ClusterAddr: gp.cfg.Raft.Addr(),
+		API: gp.cfg.Raft.Self().APIAddr, Version: gp.cfg.Raft.Self().Version,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +244,8 @@ func (gp *Pool) Addresses() []string {
 	var addrs []string
 	for _, meta := range gp.members.meta.Range {
 		var m gossipMeta
-		if json.Unmarshal(meta.([]byte), &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" && m.ID != gp.cfg.Raft.ID() {
+		if json.Unmarshal(meta.([]byte), &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" &&
+			m.ID != gp.cfg.Raft.ID() {
 			addrs = append(addrs, m.ClusterAddr)
 		}
 	}

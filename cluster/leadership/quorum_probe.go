@@ -93,7 +93,8 @@ func (l *Tracker) noLeaderReason() string {
 	}
 	switch s := l.latestProbe(); {
 	case s.responding > s.voters/2:
-		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: start the other voters and check their logs", s.responding, s.voters)
+		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: "+
+			"start the other voters and check their logs", s.responding, s.voters)
 	case s.voters > 0:
 		return fmt.Sprintf("%d of %d voters answer, %d are needed", s.responding, s.voters, s.voters/2+1)
 	}

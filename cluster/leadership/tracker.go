@@ -97,7 +97,8 @@ func (l *Tracker) SetReady(term uint64) {
 func (l *Tracker) Current() (Target, bool, context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Target{Local: string(l.leader.ID) == l.cfg.Raft.ID(), Addr: string(l.leader.Address), Term: l.readyTerm}, l.hasLeader, l.leaderCtx
+	return Target{Local: string(l.leader.ID) == l.cfg.Raft.ID(), Addr: string(l.leader.Address), Term: l.readyTerm},
+		l.hasLeader, l.leaderCtx
 }
 
 // LostSince returns when a leader was last lost, or the start time if there has been none.

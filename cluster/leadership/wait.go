@@ -32,7 +32,8 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 		return Target{}, nil, localraft.NoClusterError()
 	}
 	if err := ctx.Err(); err != nil { // ends the retry loops of the callers
-		return Target{}, nil, fsm.Errorf(fsm.Unavailable, "the leader did not answer within the request's deadline: %v", err)
+		return Target{}, nil, fsm.Errorf(fsm.Unavailable,
+			"the leader did not answer within the request's deadline: %v", err)
 	}
 	for {
 		t, ok, leaderCtx := l.Current()
@@ -88,7 +89,8 @@ func (l *Tracker) WaitStart(start time.Time) time.Time {
 
 // NoLeaderError returns an error if a request that began at start should stop waiting for a leader.
 func (l *Tracker) NoLeaderError(start time.Time) error {
-	if _, known, _ := l.Current(); known || time.Since(l.WaitStart(start)) < l.cfg.Raft.Scale(WaitTimeout) || l.quorumReachable(l.cfg.Tasks.Context()) {
+	if _, known, _ := l.Current(); known || time.Since(l.WaitStart(start)) < l.cfg.Raft.Scale(WaitTimeout) ||
+		l.quorumReachable(l.cfg.Tasks.Context()) {
 		return nil
 	}
 	return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
@@ -148,7 +150,8 @@ func (l *Tracker) Call(ctx context.Context, kind byte, arg []byte) ([]byte, erro
 			return out, nil
 		case errors.As(err, &refused):
 			return nil, fsm.Errorf(fsm.Invalid, "%s", refused)
-		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll && kind != rpc.CallSealStatus:
+		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll &&
+			kind != rpc.CallSealStatus:
 			return nil, fsm.Errorf(fsm.OutcomeUnknown, "%v", err)
 		}
 		l.WaitForChange(ctx, leaderCtx)

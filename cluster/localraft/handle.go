@@ -18,15 +18,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// Raft's timeouts for a LAN. A dead leader is detected after one to two heartbeat timeouts, and
-// replaced within about one more election timeout.
-const (
-	HeartbeatTimeout   = 400 * time.Millisecond
-	ElectionTimeout    = 400 * time.Millisecond
-	LeaderLeaseTimeout = 400 * time.Millisecond
-	CommitTimeout      = 200 * time.Millisecond // can be long: rafttransport sends commit indexes
-)
-
 // Config describes the local server.
 type Config struct {
 	Tasks *task.Group
@@ -69,11 +60,6 @@ func (h *Handle) ID() string { return h.cfg.Self.ID }
 // Addr returns the advertised cluster address of this node.
 func (h *Handle) Addr() string { return h.cfg.Self.ClusterAddr }
 
-// Scale applies the performance multiplier to a timeout.
-func (h *Handle) Scale(d time.Duration) time.Duration {
-	return time.Duration(float64(d) * h.cfg.Multiplier)
-}
-
 // AllowQuiescing sets whether this node, as leader, may send fewer heartbeats without requests.
 func (h *Handle) AllowQuiescing(allowed bool) { h.quiesceAllowed.Store(allowed) }
 
@@ -87,30 +73,11 @@ func (h *Handle) NoteRead() {
 // MayQuiesce reports whether quiescing is allowed and no read was served since the last call.
 func (h *Handle) MayQuiesce() bool { return !h.servedRead.Swap(false) && h.quiesceAllowed.Load() }
 
-// SuspendElections raises Raft's timeouts by a minute, or restores them.
-func (h *Handle) SuspendElections(suspend bool) {
-	if suspend {
-		h.extendTimeouts(time.Minute)
-	} else {
-		h.extendTimeouts(0)
-	}
-}
-
 // TriggerHeartbeats makes a leader send its next heartbeats without a pause. The library does that
 // whenever its heartbeat timeout decreases.
 func (h *Handle) TriggerHeartbeats() {
 	h.extendTimeouts(time.Nanosecond)
 	h.extendTimeouts(0)
-}
-
-func (h *Handle) extendTimeouts(extra time.Duration) {
-	r := h.Get()
-	if r == nil {
-		return
-	}
-	c := r.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = h.Scale(HeartbeatTimeout)+extra, h.Scale(ElectionTimeout)+extra
-	r.ReloadConfig(c) // cannot fail: Raft has accepted the shorter timeouts at its start
 }
 
 // NoClusterError returns the error for requests to a node that is not in a cluster yet.

@@ -44,6 +44,11 @@ func (svc *Service) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	if err := svc.addServer(ctx, r, in); err != nil {
 		return nil, err
 	}
+	if in.Member.Sealed { // a rekey must know that even if the node never answers a poll
+		if err := svc.announce(ctx, in.Member); err != nil {
+			return nil, err
+		}
+	}
 	return binary.BigEndian.AppendUint64(nil, r.LastIndex()), nil
 }
 
@@ -87,16 +92,19 @@ func (svc *Service) checkJoin(in nodeinfo.Info, s raft.Server, known bool) error
 	svc.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Membership().Trust() })
 	switch {
 	case known && svc.IncarnationOf(in.Member.ID) != "" && in.Incarnation != svc.IncarnationOf(in.Member.ID):
-		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
+		return rpc.RefusedError(
+			fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", id))
 	case in.Returning && !known:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))
 	case !known && in.Trust.Version < trust.Version:
-		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: join with a new join token", id))
+		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: "+
+			"join with a new join token", id))
 	}
 	if known && s.Address != addr && id != raft.ServerID(svc.cfg.Raft.ID()) {
 		if conn, err := svc.cfg.Port.Dial(peertls.ProtoCalls, string(s.Address), peertls.DialTimeout); err == nil {
 			conn.Close()
-			return rpc.RefusedError(fmt.Sprintf("node %s runs at %s: another process must not use a copy of its data directory", id, s.Address))
+			return rpc.RefusedError(fmt.Sprintf(
+				"node %s runs at %s: another process must not use a copy of its data directory", id, s.Address))
 		}
 	}
 	return nil
@@ -125,9 +133,11 @@ func (svc *Service) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claima
 	case !errors.Is(err, peertls.ErrOtherNode):
 		return fmt.Errorf("address %s belongs to node %s, and no other node answers there: %v", addr, old, err)
 	case member:
-		svc.cfg.Logger.Info("a member took over the address of another member, which must announce a new one", "id", claimant, "address", addr, "other", old)
+		svc.cfg.Logger.Info("a member took over the address of another member, which must announce a new one",
+			"id", claimant, "address", addr, "other", old)
 		// For an existing voter, AddNonvoter changes only the address.
-		return membershipError(svc.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
+		return membershipError(
+			svc.cfg.Raft.WaitForFuture(r.AddNonvoter(old, unreachableAddress(old), 0, ChangeTimeout)))
 	}
 	if svc.timeSinceContact(string(old)) < svc.cfg.AddressTakeoverDelay {
 		return fmt.Errorf("address %s belongs to node %s, which was seen recently and may have moved", addr, old)
@@ -136,7 +146,8 @@ func (svc *Service) reclaimAddress(r *raft.Raft, addr raft.ServerAddress, claima
 	if err := svc.cfg.ConfirmLeadership(); err != nil {
 		return fmt.Errorf("no majority answers: %w", err)
 	}
-	svc.cfg.Logger.Warn("replacing a member with a new node at the same address", "id", claimant, "address", addr, "other", old)
+	svc.cfg.Logger.Warn("replacing a member with a new node at the same address", "id", claimant, "address", addr,
+		"other", old)
 	return membershipError(svc.cfg.Raft.WaitForFuture(r.RemoveServer(old, 0, ChangeTimeout)))
 }
 

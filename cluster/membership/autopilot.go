@@ -34,7 +34,8 @@ type Autopilot struct {
 // runAutopilot runs the autopilot until ctx ends.
 func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p := &Autopilot{service: svc, raft: r, started: time.Now()}
-	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")), autopilot.WithPromoter(p),
+	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")),
+		autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
 	p.Start(ctx)
 	svc.autopilot.Store(p)
@@ -46,8 +47,9 @@ func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 func (p *Autopilot) AutopilotConfig() *autopilot.Config {
 	a := p.config()
 	return &autopilot.Config{
-		CleanupDeadServers: a.CleanupDeadServers, LastContactThreshold: a.LastContactThreshold, MaxTrailingLogs: a.MaxTrailingLogs,
-		MinQuorum: uint(a.MinQuorum), ServerStabilizationTime: a.ServerStabilizationTime,
+		CleanupDeadServers: a.CleanupDeadServers, LastContactThreshold: a.LastContactThreshold,
+		MaxTrailingLogs: a.MaxTrailingLogs,
+		MinQuorum:       uint(a.MinQuorum), ServerStabilizationTime: a.ServerStabilizationTime,
 	}
 }
 
@@ -66,7 +68,9 @@ func (p *Autopilot) KnownServers() map[raft.ServerID]*autopilot.Server {
 	dead := p.config().DeadServerLastContactThreshold
 	known := map[raft.ServerID]*autopilot.Server{}
 	for _, s := range p.raft.GetConfiguration().Configuration().Servers {
-		sv := &autopilot.Server{ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: autopilot.NodeAlive, NodeType: nodeNonVoter}
+		sv := &autopilot.Server{
+			ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: autopilot.NodeAlive, NodeType: nodeNonVoter,
+		}
 		if s.Suffrage == raft.Voter {
 			sv.NodeType = autopilot.NodeVoter
 		}
@@ -94,7 +98,9 @@ func (p *Autopilot) timeSinceContact(id string) time.Duration {
 // FetchServerStats implements autopilot.ApplicationIntegration. It uses each server's lag at the
 // time of its report. At thousands of entries per second, a slightly old index would make a healthy
 // server appear far behind.
-func (p *Autopilot) FetchServerStats(_ context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
+func (p *Autopilot) FetchServerStats(
+	_ context.Context, servers map[raft.ServerID]*autopilot.Server,
+) map[raft.ServerID]*autopilot.ServerStats {
 	stats := map[raft.ServerID]*autopilot.ServerStats{}
 	last := p.raft.LastIndex()
 	for id, s := range servers {
@@ -127,7 +133,7 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 	for id, sv := range s.Servers { // order: a map as well
 		reported, _ := p.service.reports.get(string(id))
 		types[id] = autopilot.NodeVoter
-		if !sv.HasVotingRights() && reported.info.NonVoter {
+		if !sv.HasVotingRights() && p.service.staysNonVoter(&reported.info) {
 			types[id] = nodeNonVoter
 		}
 	}
@@ -140,7 +146,7 @@ func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *auto
 	changes := p.StablePromoter.CalculatePromotionsAndDemotions(c, s)
 	changes.Promotions = slices.DeleteFunc(changes.Promotions, func(id raft.ServerID) bool {
 		reported, ok := p.service.reports.get(string(id))
-		return !ok || reported.info.NonVoter || reported.info.MayNotVote
+		return !ok || p.service.staysNonVoter(&reported.info) || reported.info.MayNotVote
 	})
 	return changes
 }
@@ -171,8 +177,10 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 			contact = 0
 		}
 		st.Servers = append(st.Servers, fsm.AutopilotServer{
-			ID: string(id), Address: string(sv.Server.Address), NodeStatus: string(sv.Server.NodeStatus), Status: string(sv.State),
-			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact, LastTerm: sv.Stats.LastTerm,
+			ID: string(id), Address: string(sv.Server.Address), NodeStatus: string(sv.Server.NodeStatus),
+			Status:   string(sv.State),
+			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact,
+			LastTerm:  sv.Stats.LastTerm,
 			LastIndex: sv.Stats.LastIndex, Healthy: sv.Health.Healthy, StableSince: sv.Health.StableSince,
 			MaxClusterVersion: p.service.maxClusterVersion(string(id)),
 		})

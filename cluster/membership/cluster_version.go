@@ -69,7 +69,8 @@ func (svc *Service) refuseOldBuild(in nodeinfo.Info) error {
 	if in.ClusterVersion >= version {
 		return nil
 	}
-	return rpc.RefusedError(fmt.Sprintf("node %s supports up to cluster version %d, and the cluster is at version %d: install the release that the other servers run (%s) on it",
+	return rpc.RefusedError(fmt.Sprintf("node %s supports up to cluster version %d, "+
+		"and the cluster is at version %d: install the release that the other servers run (%s) on it",
 		in.Member.ID, in.ClusterVersion, version, svc.cfg.Raft.Self().Version))
 }
 

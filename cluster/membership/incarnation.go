@@ -28,9 +28,12 @@ const incarnationTakeoverDelay = 3 * time.Second
 // may be the leader that delivers it.
 func (svc *Service) CheckIncarnation(name pki.Name) (err error) {
 	var gone bool
-	svc.cfg.Replica.View(func(m *fsm.Machine) { gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation) })
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation)
+	})
 	if gone {
-		return rpc.RefusedError(fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", name.Node))
+		return rpc.RefusedError(
+			fmt.Sprintf("node %s was replaced by another with the same ID and an empty data directory", name.Node))
 	}
 	return nil
 }
@@ -50,12 +53,15 @@ func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.
 	if incarnation := svc.IncarnationOf(node.Node); incarnation != "" && incarnation == node.Incarnation {
 		return nil // the same node retries after a lost response
 	}
-	if node.Node != svc.cfg.Raft.ID() && svc.timeSinceContact(node.Node) > svc.cfg.Raft.Scale(incarnationTakeoverDelay) {
+	if node.Node != svc.cfg.Raft.ID() &&
+		svc.timeSinceContact(node.Node) > svc.cfg.Raft.Scale(incarnationTakeoverDelay) {
 		if in, err := svc.cfg.Info.Fetch(ctx, node.Node, string(s.Address)); err != nil || in.Member.ID != node.Node {
 			return nil
 		}
 	}
-	return rpc.RefusedError(fmt.Sprintf("node %s is already a member and is reachable: remove it first (`grove operator raft remove-peer`), or give the new node another node_id. If that node has lost its data and is rejoining, wait a few seconds", node.Node))
+	return rpc.RefusedError(fmt.Sprintf("node %s is already a member and is reachable: remove it first (`grove "+
+		"operator raft remove-peer`), or give the new node another node_id. "+
+		"If that node has lost its data and is rejoining, wait a few seconds", node.Node))
 }
 
 // timeSinceContact returns the time since a member last answered, at most the time since this node

@@ -22,7 +22,9 @@ func budgetFor(memory int64) int64 {
 // deriveBudget returns the command that adapts the automatic budget to the voters, nil if it is
 // current. memoryOf returns 0 for a server that has not reported its memory. Such a voter may be
 // the smallest, so the budget does not rise without it.
-func deriveBudget(current fsm.MemoryBudget, servers []raft.Server, memoryOf func(id string) int64) *fsm.DeriveMemoryBudget {
+func deriveBudget(
+	current fsm.MemoryBudget, servers []raft.Server, memoryOf func(id string) int64,
+) *fsm.DeriveMemoryBudget {
 	var smallest *fsm.DeriveMemoryBudget
 	complete := true
 	for _, s := range servers {
@@ -31,7 +33,8 @@ func deriveBudget(current fsm.MemoryBudget, servers []raft.Server, memoryOf func
 		case s.Suffrage != raft.Voter:
 		case memory <= 0:
 			complete = false
-		case smallest == nil || budgetFor(memory) < smallest.Bytes || budgetFor(memory) == smallest.Bytes && id == current.Node:
+		case smallest == nil || budgetFor(memory) < smallest.Bytes ||
+			budgetFor(memory) == smallest.Bytes && id == current.Node:
 			smallest = &fsm.DeriveMemoryBudget{Bytes: budgetFor(memory), Node: id}
 		}
 	}
@@ -60,7 +63,8 @@ func (svc *Service) updateMemoryBudget(ctx context.Context, servers []raft.Serve
 		svc.cfg.Logger.Debug("failed to update the memory budget", "error", err)
 		return
 	}
-	svc.cfg.Logger.Info("derived the memory budget from the voter with the least memory", "budget", fsm.FormatBytes(c.Bytes), "node", c.Node)
+	svc.cfg.Logger.Info("derived the memory budget from the voter with the least memory",
+		"budget", fsm.FormatBytes(c.Bytes), "node", c.Node)
 }
 
 func (svc *Service) memoryStatus() (s fsm.MemoryStatus) {
@@ -79,7 +83,8 @@ func (svc *Service) logMemoryLevel(logged fsm.MemoryLevel) fsm.MemoryLevel {
 	figures := []any{"used", fsm.FormatBytes(s.Used), "budget", fsm.FormatBytes(s.Limit())}
 	switch level := s.Level(); {
 	case level == fsm.MemoryFull && logged != fsm.MemoryFull:
-		svc.cfg.Logger.Error("the memory budget is used up: refusing new tokens and data", append(figures, "remedy", s.Remedy())...)
+		svc.cfg.Logger.Error("the memory budget is used up: refusing new tokens and data",
+			append(figures, "remedy", s.Remedy())...)
 	case level == fsm.MemoryLow && logged == fsm.MemoryOK:
 		svc.cfg.Logger.Warn("the memory budget is almost used up", append(figures, "remedy", s.Remedy())...)
 	case s.Percent() < memoryRecoveredPercent && logged != fsm.MemoryOK:

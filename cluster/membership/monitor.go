@@ -21,7 +21,9 @@ const (
 
 // Monitor polls the members and keeps the replicated member list current until ctx ends. It calls
 // afterPoll with the reports of each round, and starts the autopilot after the first.
-func (svc *Service) Monitor(ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info)) {
+func (svc *Service) Monitor(
+	ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info),
+) {
 	svc.reports.reset()
 	memoryLevel := fsm.MemoryOK
 	for first := true; ctx.Err() == nil; first = false {
@@ -55,12 +57,13 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 		a, rotating = m.Membership().Autopilot(), len(m.Membership().Trust().Authorities) > 1
 		// Followers of the first release cannot quiesce, and a strict autopilot would take quiesced
 		// ones for unhealthy.
-		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= 1 && a.LastContactThreshold >= idlePollInterval)
+		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= quiesceVersion && a.LastContactThreshold >= idlePollInterval)
 	})
 	end := time.Now().Add(min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3))
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
-		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() || s.Suffrage != raft.Voter && !in.NonVoter
+		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() ||
+			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in)
 	}
 	for ctx.Err() == nil {
 		task.Sleep(ctx, task.UntilTick(memberPollInterval))
@@ -79,12 +82,8 @@ func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server)
 	}
 	last := r.LastIndex()
 	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
-	var known fsm.Member
-	svc.cfg.Replica.View(func(m *fsm.Machine) { known, _ = m.Membership().Get(in.Member.ID) })
-	if known != in.Member {
-		if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: in.Member}); err != nil {
-			svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
-		}
+	if err := svc.announce(ctx, in.Member); err != nil {
+		svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
 	}
 	if svc.IncarnationOf(in.Member.ID) != "" {
 		return in, true
@@ -93,6 +92,20 @@ func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server)
 		svc.cfg.Logger.Debug("failed to record a member's incarnation", "id", s.ID, "error", err)
 	}
 	return in, true
+}
+
+// announce updates the record of a member, if it has changed.
+func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
+	var known fsm.Member
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		known, _ = m.Membership().Get(member.ID)
+		member.Sealed = member.Sealed && m.ClusterVersion() >= fsm.EscrowVersion
+	})
+	if known == member {
+		return nil
+	}
+	_, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: member})
+	return err
 }
 
 // forgetRemoved drops members that are no longer in the configuration.
@@ -116,8 +129,14 @@ func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 		}
 	})
 	for _, mb := range gone {
+		if svc.cfg.Raft.HasServer(mb.ID) { // it has joined during the poll
+			continue
+		}
 		if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: mb, Removed: true}); err != nil {
 			svc.cfg.Logger.Debug("failed to remove a node from the member list", "id", mb.ID, "error", err)
 		}
 	}
 }
+
+// quiesceVersion is the cluster version from which all followers can quiesce.
+const quiesceVersion = 1

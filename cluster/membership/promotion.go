@@ -67,7 +67,7 @@ func (svc *Service) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID,
 		return fmt.Errorf("probing the server: %w", err)
 	case in.Member.ID != string(id):
 		return fmt.Errorf("node %s answers at its address", in.Member.ID)
-	case in.NonVoter || in.MayNotVote:
+	case svc.staysNonVoter(&in) || in.MayNotVote:
 		return fmt.Errorf("it is a permanent non-voter, or has lost its log")
 	case in.Applied+svc.maxTrailingLogs() < r.LastIndex():
 		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())

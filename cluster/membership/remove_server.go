@@ -32,7 +32,8 @@ func (svc *Service) ServeRemove(ctx context.Context, arg []byte) ([]byte, error)
 	if id == svc.cfg.Raft.ID() {
 		return nil, nil // the next leader updates the member list
 	}
-	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: fsm.Member{ID: id}, Removed: true}); err != nil {
+	if _, err := svc.cfg.Proposer.Apply(ctx,
+		&fsm.AnnounceMember{Member: fsm.Member{ID: id}, Removed: true}); err != nil {
 		svc.cfg.Logger.Debug("failed to remove a node from the member list, will retry", "id", id, "error", err)
 	}
 	return nil, nil
@@ -60,7 +61,8 @@ func (svc *Service) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) 
 	case !ok:
 		return nil, nil
 	case s.Suffrage == raft.Voter && voters <= least:
-		return nil, rpc.RefusedError(fmt.Sprintf("node %s stays a member: the cluster has %d voters, and needs at least %d", id, voters, least))
+		return nil, rpc.RefusedError(
+			fmt.Sprintf("node %s stays a member: the cluster has %d voters, and needs at least %d", id, voters, least))
 	}
 	if err := svc.cfg.Raft.WaitForFuture(r.RemoveServer(raft.ServerID(id), 0, ChangeTimeout)); err != nil {
 		return nil, membershipError(err)
@@ -88,12 +90,14 @@ func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	case s.Suffrage == raft.Voter && localraft.CountVoters(p.raft) <= int(a.MinQuorum):
 		return fmt.Errorf("the cluster has %d voters, and min_quorum is %d", localraft.CountVoters(p.raft), a.MinQuorum)
 	}
-	if in, err := svc.cfg.Info.Fetch(svc.cfg.Tasks.Context(), string(id), string(s.Address)); err == nil && in.Member.ID == string(id) {
+	if in, err := svc.cfg.Info.Fetch(svc.cfg.Tasks.Context(), string(id), string(s.Address)); err == nil &&
+		in.Member.ID == string(id) {
 		return nil // the server or the leader was only busy
 	}
 	if err := svc.cfg.Raft.WaitForFuture(p.raft.RemoveServer(id, 0, ChangeTimeout)); err != nil {
 		return err
 	}
-	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id, "silent for", p.timeSinceContact(string(id)).Round(time.Second))
+	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id,
+		"silent for", p.timeSinceContact(string(id)).Round(time.Second))
 	return nil
 }

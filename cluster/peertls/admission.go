@@ -31,7 +31,8 @@ func (t *Store) ProofConfig(proto string, p pki.Proof) (*tls.Config, error) {
 		return nil, err
 	}
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Certificates: []tls.Certificate{cert}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Certificates: []tls.Certificate{cert},
+		Time:       t.cfg.Now,
 		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		// VerifyConnection authenticates the peer by its key instead of its host name.
 		InsecureSkipVerify: true,

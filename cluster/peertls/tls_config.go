@@ -36,15 +36,17 @@ var (
 func (t *Store) activate(c *pki.Credentials) error {
 	s := &State{Credentials: c, SignedBy: c.Signer().String()}
 	s.client = &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now, DynamicRecordSizingDisabled: true,
-		ClientSessionCache: tls.NewLRUClientSessionCache(sessionCache),
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		DynamicRecordSizingDisabled: true,
+		ClientSessionCache:          tls.NewLRUClientSessionCache(sessionCache),
 		// Peers are identified by node ID, not by host name. ClientConfig adds a VerifyConnection
 		// that checks the chain and the ID.
 		InsecureSkipVerify: true,
 	}
 	s.server = &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now, DynamicRecordSizingDisabled: true,
-		NextProtos: []string{ProtoRaft, ProtoCalls, ProtoMux}, ClientAuth: tls.RequireAnyClientCert,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		DynamicRecordSizingDisabled: true,
+		NextProtos:                  []string{ProtoRaft, ProtoCalls, ProtoMux}, ClientAuth: tls.RequireAnyClientCert,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			n, err := c.Bundle.Verify(c.Name.Cluster, cs.PeerCertificates[0], x509.ExtKeyUsageClientAuth, t.cfg.Now())
 			if err == nil {

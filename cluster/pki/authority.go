@@ -73,7 +73,9 @@ func (a Authority) WithKey(seed []byte) (Authority, error) {
 }
 
 // Issue signs a certificate for a node's public key. The certificate never outlives the authority.
-func (a Authority) Issue(random io.Reader, n Name, key ed25519.PublicKey, now time.Time, life time.Duration) (*x509.Certificate, error) {
+func (a Authority) Issue(
+	random io.Reader, n Name, key ed25519.PublicKey, now time.Time, life time.Duration,
+) (*x509.Certificate, error) {
 	if a.Key == nil {
 		return nil, errors.New("this node does not hold the key of the CA")
 	}
@@ -88,7 +90,8 @@ func (a Authority) Issue(random io.Reader, n Name, key ed25519.PublicKey, now ti
 	t := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: n.Node}, URIs: []*url.URL{n.uri()},
 		NotBefore: now.Add(-backdate), NotAfter: end, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	return sign(random, t, a.Certificate, key, a.Key)
 }
@@ -99,7 +102,9 @@ func (a Authority) Derive(cluster, purpose string, n int) ([]byte, error) {
 	return hkdf.Key(sha256.New, a.Key.Seed(), []byte(cluster), "grove "+purpose, n)
 }
 
-func sign(random io.Reader, t, parent *x509.Certificate, key ed25519.PublicKey, by ed25519.PrivateKey) (*x509.Certificate, error) {
+func sign(
+	random io.Reader, t, parent *x509.Certificate, key ed25519.PublicKey, by ed25519.PrivateKey,
+) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(random, t, parent, key, by)
 	if err != nil {
 		return nil, fmt.Errorf("signing a certificate: %w", err)
@@ -139,7 +144,11 @@ const uriPrefix = "grove:"
 
 // uri returns n as the alternative name of a certificate.
 func (n Name) uri() *url.URL {
-	return &url.URL{Scheme: "urn", Opaque: uriPrefix + url.QueryEscape(n.Cluster) + ":" + url.QueryEscape(n.Node) + ":" + url.QueryEscape(n.Incarnation)}
+	return &url.URL{
+		Scheme: "urn",
+		Opaque: uriPrefix + url.QueryEscape(n.Cluster) + ":" + url.QueryEscape(n.Node) + ":" +
+			url.QueryEscape(n.Incarnation),
+	}
 }
 
 // NameOf reads the name in a certificate. The name can be trusted only after Verify.

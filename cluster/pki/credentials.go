@@ -22,6 +22,10 @@ type Credentials struct {
 	Key         ed25519.PrivateKey
 	Certificate *x509.Certificate
 	Bundle      Bundle
+	// DiskKey encrypts the log and the snapshots of this node, unless it is zero. It never leaves the node.
+	DiskKey seal.DiskKey
+	// DiskEncrypted reports that DiskKey has encrypted all of them. From then on, a file in clear is forged.
+	DiskEncrypted bool
 }
 
 // Bootstrap makes the credentials of the first node of a cluster, with a new authority. It
@@ -50,12 +54,16 @@ func (c *Credentials) Renew(random io.Reader, now time.Time, life time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	return &Credentials{Name: c.Name, Key: key, Certificate: cert, Bundle: c.Bundle}, nil
+	renewed := *c
+	renewed.Key, renewed.Certificate = key, cert
+	return &renewed, nil
 }
 
 // WithBundle returns c with another bundle and the same key and certificate.
 func (c *Credentials) WithBundle(b Bundle) *Credentials {
-	return &Credentials{Name: c.Name, Key: c.Key, Certificate: c.Certificate, Bundle: b}
+	changed := *c
+	changed.Bundle = b
+	return &changed
 }
 
 // Signer returns the fingerprint of the authority that signed the certificate, or zero if that
@@ -124,15 +132,18 @@ type (
 	}
 	fileJSON struct {
 		grantJSON
-		Key []byte `json:"key"`
+		Key           []byte `json:"key"`
+		DiskKey       []byte `json:"disk_key,omitempty"`
+		DiskEncrypted bool   `json:"disk_encrypted,omitempty"`
 	}
 )
 
 // grant is the stored form of c without the node's key.
 func (c *Credentials) grant() grantJSON {
 	g := grantJSON{
-		Format: formatVersion, ClusterID: c.Name.Cluster, NodeID: c.Name.Node, Incarnation: c.Name.Incarnation, Certificate: c.Certificate.Raw,
-		Version: c.Bundle.Version, Issuer: c.Bundle.Issuer, SealKey: c.Bundle.SealKey[:],
+		Format: formatVersion, ClusterID: c.Name.Cluster, NodeID: c.Name.Node, Incarnation: c.Name.Incarnation,
+		Certificate: c.Certificate.Raw,
+		Version:     c.Bundle.Version, Issuer: c.Bundle.Issuer, SealKey: c.Bundle.SealKey[:],
 		SealGeneration: c.Bundle.sealGeneration, OtherSealKeys: encodeSealKeys(c.Bundle.otherSealKeys),
 	}
 	for _, a := range c.Bundle.Authorities {
@@ -148,9 +159,12 @@ func (c *Credentials) grant() grantJSON {
 // credentials is the inverse of grant, with the node's key.
 func (g grantJSON) credentials(seed []byte) (*Credentials, error) {
 	if g.Format > formatVersion {
-		return nil, fmt.Errorf("format version %d, but this build supports up to %d: written by a newer Grove", g.Format, formatVersion)
+		return nil, fmt.Errorf("format version %d, but this build supports up to %d: written by a newer Grove",
+			g.Format, formatVersion)
 	}
-	c := &Credentials{Name: Name{g.ClusterID, g.NodeID, g.Incarnation}, Bundle: Bundle{Version: g.Version, Issuer: g.Issuer}}
+	c := &Credentials{
+		Name: Name{g.ClusterID, g.NodeID, g.Incarnation}, Bundle: Bundle{Version: g.Version, Issuer: g.Issuer},
+	}
 	var err error
 	if c.Key, err = keyOfSeed(seed); err != nil {
 		return nil, fmt.Errorf("key: %w", err)
@@ -219,7 +233,8 @@ func (c *Credentials) validate() error {
 	}
 	n, err := c.Bundle.Verify(c.Name.Cluster, c.Certificate, x509.ExtKeyUsageServerAuth, c.Certificate.NotBefore)
 	if err == nil && n != c.Name {
-		err = fmt.Errorf("the certificate belongs to node %q of cluster %q, want %q of %q", n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)
+		err = fmt.Errorf("the certificate belongs to node %q of cluster %q, want %q of %q",
+			n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)
 	}
 	return err
 }

@@ -25,7 +25,8 @@ func NewApplicant(random io.Reader, node, incarnation string) (*Applicant, error
 
 // Request returns the certificate request of the node, in DER.
 func (a *Applicant) Request(random io.Reader) ([]byte, error) {
-	der, err := x509.CreateCertificateRequest(random, &x509.CertificateRequest{Subject: pkix.Name{CommonName: a.Node, SerialNumber: a.Incarnation}}, a.key)
+	der, err := x509.CreateCertificateRequest(random,
+		&x509.CertificateRequest{Subject: pkix.Name{CommonName: a.Node, SerialNumber: a.Incarnation}}, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("creating a certificate request: %w", err)
 	}
@@ -51,7 +52,9 @@ func ParseRequest(der []byte) (node Name, key ed25519.PublicKey, err error) {
 
 // Grant returns the answer of a member to a new node: a certificate, and the bundle of the cluster
 // with its private keys.
-func (c *Credentials) Grant(random io.Reader, node Name, key ed25519.PublicKey, now time.Time, life time.Duration) ([]byte, error) {
+func (c *Credentials) Grant(
+	random io.Reader, node Name, key ed25519.PublicKey, now time.Time, life time.Duration,
+) ([]byte, error) {
 	n := Name{Cluster: c.Name.Cluster, Node: node.Node, Incarnation: node.Incarnation}
 	cert, err := c.Bundle.Issuing().Issue(random, n, key, now, life)
 	if err != nil {

@@ -78,12 +78,15 @@ func (s *Service) Run(ctx context.Context, request fsm.PreselectionRequest) erro
 // callOthers asks the other members to preselect. The capacity of the channel is their number, and
 // it receives a value when a call has ended.
 func (s *Service) callOthers(ctx context.Context, request fsm.PreselectionRequest) <-chan struct{} {
-	others := slices.DeleteFunc(slices.Clone(s.cfg.Raft.Servers()), func(m raft.Server) bool { return string(m.ID) == s.cfg.Raft.ID() })
+	others := slices.DeleteFunc(slices.Clone(s.cfg.Raft.Servers()), func(m raft.Server) bool {
+		return string(m.ID) == s.cfg.Raft.ID()
+	})
 	answers := make(chan struct{}, len(others))
 	for _, member := range others {
 		s.cfg.Tasks.Go(func() {
 			if _, err := s.cfg.RPC.Call(ctx, string(member.Address), rpc.CallPreselect, []byte(request)); err != nil {
-				s.cfg.Logger.Debug("a member has not preselected a revocation by filter", "node", member.ID, "error", err)
+				s.cfg.Logger.Debug("a member has not preselected a revocation by filter", "node", member.ID,
+					"error", err)
 			}
 			answers <- struct{}{}
 		})

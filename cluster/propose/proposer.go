@@ -269,6 +269,7 @@ func (p *Proposer) detectStuckTransfer(refused bool, now time.Time) {
 	case now.Sub(q.since) <= 2*timeout:
 		q.last = now
 	default:
-		p.cfg.Replica.Stop(errors.New("raft is stuck in a failed transfer of leadership and refuses writes: restart the process"))
+		p.cfg.Replica.Stop(
+			errors.New("raft is stuck in a failed transfer of leadership and refuses writes: restart the process"))
 	}
 }

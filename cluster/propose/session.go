@@ -139,7 +139,9 @@ func (s *session) finishLocked(p *proposal) {
 }
 
 // open registers the session in the state machine if necessary. send replicates a group.
-func (s *session) open(ctx context.Context, node string, send func(context.Context, fsm.Group) ([]fsm.Result, error)) error {
+func (s *session) open(
+	ctx context.Context, node string, send func(context.Context, fsm.Group) ([]fsm.Result, error),
+) error {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 	s.mu.Lock()

@@ -102,7 +102,8 @@ func (p ackState) encode() []byte {
 }
 
 func decodeAckState(b []byte) (p ackState, ok bool) {
-	if len(b) != ackFileSize || binary.LittleEndian.Uint32(b) != ackFileMagic || binary.LittleEndian.Uint32(b[4:]) != ackFileVersion {
+	if len(b) != ackFileSize || binary.LittleEndian.Uint32(b) != ackFileMagic ||
+		binary.LittleEndian.Uint32(b[4:]) != ackFileVersion {
 		return p, false
 	}
 	end := ackFileSize - 4

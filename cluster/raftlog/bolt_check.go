@@ -92,7 +92,8 @@ func (c *boltChecker) findMeta() (latest []byte) {
 			sum.Write(m[:boltMetaSize])
 			valid := binary.LittleEndian.Uint32(m) == boltMagic && uint64(binary.LittleEndian.Uint32(m[8:])) == size &&
 				binary.LittleEndian.Uint64(m[boltMetaSize:]) == sum.Sum64()
-			if valid && (latest == nil || binary.LittleEndian.Uint64(m[48:]) > binary.LittleEndian.Uint64(latest[48:])) {
+			if valid && (latest == nil ||
+				binary.LittleEndian.Uint64(m[48:]) > binary.LittleEndian.Uint64(latest[48:])) {
 				latest, c.pageSize = m, size
 			}
 		}
@@ -135,7 +136,8 @@ func (c *boltChecker) checkTree(id uint64, least, limit []byte) error {
 
 func (c *boltChecker) checkElements(p, least, limit []byte) error {
 	flags, count := binary.LittleEndian.Uint16(p[8:]), int(binary.LittleEndian.Uint16(p[10:]))
-	if flags != branchFlag && flags != leafFlag || flags == branchFlag && count == 0 || boltHeader+count*boltElement > len(p) {
+	if flags != branchFlag && flags != leafFlag || flags == branchFlag && count == 0 ||
+		boltHeader+count*boltElement > len(p) {
 		return errors.New("damaged header")
 	}
 	var last []byte
@@ -143,14 +145,16 @@ func (c *boltChecker) checkElements(p, least, limit []byte) error {
 		e := p[boltHeader+i*boltElement:]
 		position, keySize, valueSize := binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:]), uint32(0)
 		if flags == leafFlag {
-			position, keySize, valueSize = binary.LittleEndian.Uint32(e[4:]), binary.LittleEndian.Uint32(e[8:]), binary.LittleEndian.Uint32(e[12:])
+			position, keySize, valueSize = binary.LittleEndian.Uint32(e[4:]), binary.LittleEndian.Uint32(e[8:]),
+				binary.LittleEndian.Uint32(e[12:])
 		}
 		end := uint64(position) + uint64(keySize) + uint64(valueSize)
 		if end > uint64(len(e)) {
 			return errors.New("an element extends beyond the page")
 		}
 		key, value := e[position:][:keySize], e[position+keySize:end]
-		if bytes.Compare(key, least) < 0 || limit != nil && bytes.Compare(key, limit) >= 0 || i > 0 && bytes.Compare(key, last) <= 0 {
+		if bytes.Compare(key, least) < 0 || limit != nil && bytes.Compare(key, limit) >= 0 ||
+			i > 0 && bytes.Compare(key, last) <= 0 {
 			return errors.New("its keys are out of order")
 		}
 		last = key

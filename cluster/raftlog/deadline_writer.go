@@ -14,7 +14,10 @@ type deadlineWriter struct {
 }
 
 func newDeadlineWriter() deadlineWriter {
-	return deadlineWriter{deadline: WriteDeadline, writeSem: make(chan struct{}, 1), writes: make(chan write), closed: make(chan struct{})}
+	return deadlineWriter{
+		deadline: WriteDeadline, writeSem: make(chan struct{}, 1), writes: make(chan write),
+		closed: make(chan struct{}),
+	}
 }
 
 // write is a pending write and its outcome. Both channels have a buffer of one.

@@ -12,6 +12,9 @@
 //     log.
 //   - A full disk delays writes and never ends them for good.
 //
+// With a disk key, entries and votes are encrypted on the disk only.
+// Raft and other nodes see them in clear.
+//
 // Segments are filled with zeros before use, so that an append needs one fdatasync and changes no
 // metadata of the file system.
 package raftlog

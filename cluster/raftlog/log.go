@@ -15,6 +15,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	walsegment "github.com/hashicorp/raft-wal/segment"
+
+	"github.com/tokengrove/grove/cluster/seal"
 )
 
 // Log is the log on the disk. It implements raft.LogStore.
@@ -26,31 +28,48 @@ type Log struct {
 	retrier *diskRetrier
 	ackFile *ackFile
 
+	segmentSize int
+	key         seal.DiskKey // encrypts the entries, unless it is zero
+
 	unreadable chan struct{}
 	damaged    atomic.Uint64 // the last entry that could not be read
 }
 
 // Open applies the repair that Inspect planned and opens the log. Unusable entries are deleted.
 func (r *Recovery) Open(log hclog.Logger) (*Log, error) {
-	dir := logDir(r.dir)
+	dir := Dir(r.dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	if err := r.repair(); err != nil {
 		return nil, fmt.Errorf("repairing the log %s: %w", dir, err)
 	}
+	l, err := openSegments(dir, r.segmentSize, log)
+	if err != nil {
+		return nil, err
+	}
+	l.ackFile = r.ackFile
+	l.retrier.open()
+	return l, nil
+}
+
+// openSegments opens or creates the files of a log. The result has no ackFile, and retries no write.
+func openSegments(dir string, segmentSize int, log hclog.Logger) (*Log, error) {
 	p := &diskRetrier{log: log}
 	files, err := newSegmentFiles(dir, p)
 	if err != nil {
 		return nil, err
 	}
-	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(r.segmentSize),
-		wal.WithSegmentFiler(walsegment.NewFiler(dir, files)), wal.WithMetaStore(retryingMetaStore{new(metadb.BoltMetaDB), p}))
+	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize),
+		wal.WithSegmentFiler(walsegment.NewFiler(dir, files)),
+		wal.WithMetaStore(retryingMetaStore{new(metadb.BoltMetaDB), p}))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the log %s: %w", dir, err), files.close())
 	}
-	p.open()
-	return &Log{wal: w, log: log, dir: dir, files: files, retrier: p, ackFile: r.ackFile, unreadable: make(chan struct{}, 1)}, nil
+	return &Log{
+		wal: w, log: log, dir: dir, files: files, retrier: p, segmentSize: segmentSize,
+		unreadable: make(chan struct{}, 1),
+	}, nil
 }
 
 // FirstIndex implements raft.LogStore.
@@ -75,7 +94,15 @@ func (l *Log) GetLog(index uint64, e *raft.Log) error {
 	return raft.ErrLogNotFound
 }
 
-func (l *Log) read(index uint64, e *raft.Log) (err error) {
+func (l *Log) read(index uint64, e *raft.Log) error {
+	if err := l.readStored(index, e); err != nil {
+		return err
+	}
+	return openEntry(l.key, e)
+}
+
+// readStored returns an entry as it is on the disk.
+func (l *Log) readStored(index uint64, e *raft.Log) (err error) {
 	defer func() { // raft-wal's decoder panics on some damaged entries
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)
@@ -87,7 +114,7 @@ func (l *Log) read(index uint64, e *raft.Log) (err error) {
 	if e.Index != index {
 		return fmt.Errorf("%w: found entry %d instead", ErrDamaged, e.Index)
 	}
-	return VerifyChecksum(e)
+	return nil
 }
 
 // StoreLog implements raft.LogStore.
@@ -95,7 +122,7 @@ func (l *Log) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore.
 func (l *Log) StoreLogs(es []*raft.Log) error {
-	if err := l.wal.StoreLogs(es); err != nil || len(es) == 0 {
+	if err := l.wal.StoreLogs(encryptEntries(l.key, es)); err != nil || len(es) == 0 {
 		return err
 	}
 	last := es[len(es)-1]

@@ -25,8 +25,8 @@ type Recovery struct {
 	// Missing is the former end of the log if entries after the snapshot are lost, and zero
 	// otherwise. Its term is 0 if unknown.
 	Missing Position
-	// Configuration is the last usable configuration entry, or nil.
-	Configuration *raft.Log
+
+	configuration *raft.Log // the last usable one as it is stored, or nil
 
 	dir     string // the data directory
 	ackFile *ackFile
@@ -47,7 +47,7 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	}
 	runs, end := r.findRanges(files)
 	chosen := r.selectRange(runs, snapshot)
-	r.Last, r.Configuration = chosen.end()
+	r.Last, r.configuration = chosen.end()
 	acknowledged := s.ackFile.get().last
 	if end = max(end, acknowledged.Index); end <= max(r.Last, snapshot) {
 		return r, nil
@@ -59,9 +59,12 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	switch {
 	case len(r.Damage) > 0:
 	case r.Last == 0 && len(runs) > 0 && runs[0].first > snapshot+1:
-		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it has no snapshot of the entries up to %d, and the log begins after them", filepath.Join(s.dir, "snapshots"), ErrDamaged, runs[0].first-1))
+		r.Damage = append(r.Damage,
+			fmt.Errorf("%s: %w: it has no snapshot of the entries up to %d, and the log begins after them",
+				filepath.Join(s.dir, "snapshots"), ErrDamaged, runs[0].first-1))
 	default:
-		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it ends at entry %d, and this node has acknowledged entry %d", logDir(s.dir), ErrDamaged, r.Last, end))
+		r.Damage = append(r.Damage, fmt.Errorf("%s: %w: it ends at entry %d, and this node has acknowledged entry %d",
+			Dir(s.dir), ErrDamaged, r.Last, end))
 	}
 	return r, nil
 }
@@ -73,15 +76,16 @@ func (r *Recovery) GiveUpMissing() error {
 	return r.ackFile.truncateTo(Position{Index: r.Last})
 }
 
-func logDir(dir string) string { return filepath.Join(dir, "wal") }
+// Dir returns the folder of the log in a data directory.
+func Dir(dir string) string { return filepath.Join(dir, "wal") }
 
 func (r *Recovery) addDamage(name, why string) {
-	r.Damage = append(r.Damage, fmt.Errorf("%s: %w: %s", filepath.Join(logDir(r.dir), name), ErrDamaged, why))
+	r.Damage = append(r.Damage, fmt.Errorf("%s: %w: %s", filepath.Join(Dir(r.dir), name), ErrDamaged, why))
 }
 
 // readFiles parses all segment files and returns them by segment ID.
 func (r *Recovery) readFiles() (map[uint64]segment, error) {
-	names, err := os.ReadDir(logDir(r.dir))
+	names, err := os.ReadDir(Dir(r.dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -90,7 +94,7 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 		if !strings.HasSuffix(n.Name(), ".wal") {
 			continue
 		}
-		b, err := os.ReadFile(filepath.Join(logDir(r.dir), n.Name()))
+		b, err := os.ReadFile(filepath.Join(Dir(r.dir), n.Name()))
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +103,7 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 			s = segment{badHeader: true, trailingData: true}
 		}
 		if _, err := fmt.Sscanf(n.Name(), "%020d-%016x.wal", &s.BaseIndex, &s.ID); err != nil {
-			return nil, fmt.Errorf("%s is not a file of the log: remove it", filepath.Join(logDir(r.dir), n.Name()))
+			return nil, fmt.Errorf("%s is not a file of the log: remove it", filepath.Join(Dir(r.dir), n.Name()))
 		}
 		files[s.ID] = s
 	}
@@ -108,7 +112,7 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 
 // readMetadata reads the segment list, and rebuilds it if it does not match the files.
 func (r *Recovery) readMetadata(files map[uint64]segment) error {
-	name := filepath.Join(logDir(r.dir), metadb.FileName)
+	name := filepath.Join(Dir(r.dir), metadb.FileName)
 	_, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) && len(files) == 0 {
 		return nil
@@ -117,7 +121,7 @@ func (r *Recovery) readMetadata(files map[uint64]segment) error {
 		err = checkBolt(name)
 	}
 	if err == nil {
-		r.PersistentState, err = loadState(logDir(r.dir))
+		r.PersistentState, err = loadState(Dir(r.dir))
 	}
 	if r.metaLost = err != nil; !r.metaLost && r.matchesFiles(files) {
 		return nil
@@ -146,7 +150,7 @@ func (r *Recovery) repair() error {
 	if !r.changed {
 		return nil
 	}
-	dir := logDir(r.dir)
+	dir := Dir(r.dir)
 	if r.metaLost {
 		if err := os.Remove(filepath.Join(dir, metadb.FileName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

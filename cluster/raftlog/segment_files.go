@@ -41,7 +41,8 @@ func (p *diskRetrier) retry(f func() error) error {
 	err := f()
 	for first := true; err != nil && p.shouldRetry(err); first = false {
 		if first {
-			p.log.Error("failed to create the next log segment: writes are blocked until a retry succeeds", "error", err)
+			p.log.Error("failed to create the next log segment: writes are blocked until a retry succeeds",
+				"error", err)
 		}
 		time.Sleep(diskRetryInterval)
 		err = f()

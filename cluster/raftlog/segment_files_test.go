@@ -75,7 +75,7 @@ func TestLeftovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{spareName, "00000000000000000021-0000000000000009.wal"} {
-		if err := os.WriteFile(filepath.Join(logDir(dir), name), []byte("half"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(Dir(dir), name), []byte("half"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -85,7 +85,7 @@ func TestLeftovers(t *testing.T) {
 	if err := o.close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(logDir(dir), spareName)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(Dir(dir), spareName)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a spare file was left behind: %v", err)
 	}
 }
@@ -116,7 +116,7 @@ func TestForeignFile(t *testing.T) {
 	if err := o.close(); err != nil {
 		t.Fatal(err)
 	}
-	name := filepath.Join(logDir(dir), "copy of the log.wal")
+	name := filepath.Join(Dir(dir), "copy of the log.wal")
 	if err := os.WriteFile(name, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

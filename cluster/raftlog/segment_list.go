@@ -77,7 +77,9 @@ func (l *segmentList) rebuild(files map[uint64]segment) {
 			continue
 		}
 		s := files[id].SegmentInfo
-		l.Segments = slices.DeleteFunc(l.Segments, func(old types.SegmentInfo) bool { return old.BaseIndex >= s.BaseIndex })
+		l.Segments = slices.DeleteFunc(l.Segments, func(old types.SegmentInfo) bool {
+			return old.BaseIndex >= s.BaseIndex
+		})
 		s.MinIndex, s.SizeLimit, s.CreateTime = s.BaseIndex, uint32(l.segmentSize), time.Now()
 		l.Segments = append(l.Segments, s)
 	}
@@ -107,7 +109,8 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 			runs = append(runs, entryRange{first: info.MinIndex, last: info.MinIndex - 1})
 		}
 		if current := &runs[len(runs)-1]; last >= info.MinIndex || whole {
-			current.last, current.segments, current.damaged = max(current.last, last), append(current.segments, s), !whole
+			current.last, current.segments, current.damaged = max(current.last, last),
+				append(current.segments, s), !whole
 		}
 		if broken = !whole; broken {
 			r.addDamage(walsegment.FileName(info), fmt.Sprintf("entries after %d cannot be read", last))
@@ -168,7 +171,8 @@ func (r *Recovery) prepareLastSegment(chosen entryRange) {
 func (r *Recovery) addSegment(base uint64) {
 	r.changed = true
 	r.Segments = append(r.Segments, types.SegmentInfo{
-		ID: r.NextSegmentID, BaseIndex: base, MinIndex: base, SizeLimit: uint32(r.segmentSize), Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
+		ID: r.NextSegmentID, BaseIndex: base, MinIndex: base, SizeLimit: uint32(r.segmentSize),
+		Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
 	})
 	r.NextSegmentID++
 }

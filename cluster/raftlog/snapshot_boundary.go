@@ -54,7 +54,8 @@ func (s *BoundaryLog) SetBoundary(end Position) error {
 		return nil
 	}
 	if first > end.Index+1 {
-		return fmt.Errorf("the snapshot ends at entry %d, but the log begins at entry %d: the entries between them are missing", end.Index, first)
+		return fmt.Errorf("the snapshot ends at entry %d, but the log begins at entry %d: "+
+			"the entries between them are missing", end.Index, first)
 	}
 	s.boundary.Store(&end)
 	return nil

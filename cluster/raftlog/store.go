@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/seal"
 )
 
 var (
@@ -63,7 +65,7 @@ type Hooks struct {
 // OpenEmpty opens the log and the votes of a node that starts from scratch: it founds a cluster, or
 // joined one without a log. Records of earlier entries and votes in the data directory do not
 // count.
-func OpenEmpty(dir string, log hclog.Logger) (*Store, error) {
+func OpenEmpty(dir string, key seal.DiskKey, log hclog.Logger) (*Store, error) {
 	votes, err := OpenStable(dir)
 	if err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func OpenEmpty(dir string, log hclog.Logger) (*Store, error) {
 		err = votes.ResetAcknowledged()
 	}
 	if err == nil {
-		s, err = OpenStore(votes, found, log)
+		s, err = OpenStore(votes, found, key, log)
 	}
 	if err != nil {
 		return nil, errors.Join(err, votes.Close())
@@ -82,12 +84,15 @@ func OpenEmpty(dir string, log hclog.Logger) (*Store, error) {
 	return s, nil
 }
 
-// OpenStore repairs and opens an inspected log. The store closes votes.
-func OpenStore(votes *Stable, found *Recovery, log hclog.Logger) (*Store, error) {
+// OpenStore repairs and opens an inspected log. The store closes votes. key encrypts the entries and
+// the votes on the disk, unless it is zero.
+func OpenStore(votes *Stable, found *Recovery, key seal.DiskKey, log hclog.Logger) (*Store, error) {
 	l, err := found.Open(log)
 	if err != nil {
 		return nil, err
 	}
+	l.key = key
+	votes.SetKey(key)
 	s := NewStore(&logCache{LogStore: l}, votes, func() error { return errors.Join(l.Close(), votes.Close()) })
 	s.disk = l
 	return s, nil
@@ -95,7 +100,10 @@ func OpenStore(votes *Stable, found *Recovery, log hclog.Logger) (*Store, error)
 
 // NewStore returns a Store that wraps log and stable. Close calls close to release them.
 func NewStore(log raft.LogStore, stable raft.StableStore, close func() error) *Store {
-	s := &Store{log: log, stable: stable, close: close, writer: newDeadlineWriter(), growth: growth{reached: make(chan struct{}, 1)}}
+	s := &Store{
+		log: log, stable: stable, close: close, writer: newDeadlineWriter(),
+		growth: growth{reached: make(chan struct{}, 1)},
+	}
 	go s.writer.writeLoop()
 	return s
 }
@@ -158,7 +166,9 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 		s.hooks.BeforeAppend(logs)
 	}
 	first, last := logs[0].Index, logs[len(logs)-1].Index
-	return s.write(func() error { return s.log.StoreLogs(logs) }, func() error { return s.log.DeleteRange(first, last) })
+	return s.write(func() error { return s.log.StoreLogs(logs) }, func() error {
+		return s.log.DeleteRange(first, last)
+	})
 }
 
 func (s *Store) write(do, undo func() error) error {

@@ -96,7 +96,10 @@ func (a *pendingAppend) Request() *raft.AppendEntriesRequest { return a.args }
 func (a *pendingAppend) Response() *raft.AppendEntriesResponse { return a.resp }
 
 func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline {
-	w := &appendPipeline{AppendPipeline: p, sender: a, responses: make(chan raft.AppendFuture, maxQueuedResponses), closed: make(chan struct{})}
+	w := &appendPipeline{
+		AppendPipeline: p, sender: a, responses: make(chan raft.AppendFuture, maxQueuedResponses),
+		closed: make(chan struct{}),
+	}
 	if a != nil {
 		a.add(w)
 	}
@@ -107,7 +110,9 @@ func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline
 // AppendEntries implements raft.AppendPipeline. It never returns an error, because the library
 // would log it with the follower's address, which is a data race with address changes. A failure is
 // delivered as a rejection instead, which makes Raft abandon the pipeline.
-func (p *appendPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *appendPipeline) AppendEntries(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	if p.isRedundant(args) {
 		// Without the pause, the library would wake up to repeat the append every CommitTimeout.
 		p.pacer.waitForActivity()
@@ -125,7 +130,9 @@ func (p *appendPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 	return failed, nil
 }
 
-func (p *appendPipeline) appendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *appendPipeline) appendEntries(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	p.sent.mu.Lock()
 	defer p.sent.mu.Unlock()
 	end := raftlog.Position{Index: args.PrevLogEntry, Term: args.PrevLogTerm}
@@ -162,11 +169,13 @@ func (p *appendPipeline) sendParallel(logs []*raft.Log, size int, committed uint
 		return
 	}
 	defer p.sent.mu.Unlock()
-	if p.sent.term == 0 || logs[0].Term != p.sent.term || logs[0].Index != p.sent.last.Index+1 || !p.inflight.hasRoom(size) {
+	if p.sent.term == 0 || logs[0].Term != p.sent.term || logs[0].Index != p.sent.last.Index+1 ||
+		!p.inflight.hasRoom(size) {
 		return
 	}
 	args := &raft.AppendEntriesRequest{
-		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index, PrevLogTerm: p.sent.last.Term, Entries: logs, LeaderCommitIndex: committed,
+		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index, PrevLogTerm: p.sent.last.Term,
+		Entries: logs, LeaderCommitIndex: committed,
 	}
 	if _, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{true, size}); err == nil {
 		last := logs[len(logs)-1]
@@ -181,19 +190,25 @@ func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 		return false
 	}
 	defer p.sent.mu.Unlock()
-	if committed = min(committed, p.sent.last.Index); p.sent.term == 0 || committed <= p.sent.lastCommitIndex || p.inflight.rejected() {
+	if committed = min(committed, p.sent.last.Index); p.sent.term == 0 || committed <= p.sent.lastCommitIndex ||
+		p.inflight.rejected() {
 		return true
 	}
 	if !p.inflight.hasRoom(0) {
 		return false
 	}
-	args := &raft.AppendEntriesRequest{RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index, PrevLogTerm: p.sent.last.Term, LeaderCommitIndex: committed}
+	args := &raft.AppendEntriesRequest{
+		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index,
+		PrevLogTerm: p.sent.last.Term, LeaderCommitIndex: committed,
+	}
 	_, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{true, 0})
 	return err != nil || p.sent.lastCommitIndex >= committed
 }
 
 // sendRequest passes a request to the library. After an error Raft abandons the pipeline.
-func (p *appendPipeline) sendRequest(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, f appendRequest) (raft.AppendFuture, error) {
+func (p *appendPipeline) sendRequest(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, f appendRequest,
+) (raft.AppendFuture, error) {
 	limitCommitIndex(args)
 	p.sent.lastCommitIndex = max(p.sent.lastCommitIndex, args.LeaderCommitIndex)
 	p.inflight.mu.Lock()
@@ -218,7 +233,9 @@ func (p *appendPipeline) deliverReady() error {
 		f := p.inflight.pending[0]
 		switch last := f.args.Entries[len(f.args.Entries)-1].Index; {
 		case last <= p.inflight.matchIndex:
-			*f.resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: f.args.Term, LastLog: p.inflight.matchIndex, Success: true}
+			*f.resp = raft.AppendEntriesResponse{
+				RPCHeader: rpcHeader(), Term: f.args.Term, LastLog: p.inflight.matchIndex, Success: true,
+			}
 		case p.inflight.rejection != nil:
 			*f.resp = *p.inflight.rejection
 		default:

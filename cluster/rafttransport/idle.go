@@ -38,7 +38,9 @@ type idlePacer struct {
 }
 
 func newIdlePacer(interval time.Duration, trigger func()) *idlePacer {
-	return &idlePacer{interval: interval, trigger: trigger, lastActive: time.Now(), nextHeartbeat: map[raft.ServerID]time.Time{}}
+	return &idlePacer{
+		interval: interval, trigger: trigger, lastActive: time.Now(), nextHeartbeat: map[raft.ServerID]time.Time{},
+	}
 }
 
 // markActive restores the library's pace for idleAfter.

@@ -46,7 +46,8 @@ type parallelSender struct {
 // pipeline. It never blocks.
 func (s *parallelSender) sendParallel(logs []*raft.Log) {
 	size := entriesSize(logs)
-	if size > maxParallelBytes || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
+	if size > maxParallelBytes ||
+		slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
 		return
 	}
 	s.mu.Lock()

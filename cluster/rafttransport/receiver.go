@@ -60,7 +60,8 @@ type raftReceiver struct {
 
 // errBaseMismatch tells a leader that its log contradicts the follower's base. Nodes compare the
 // text, so it is part of the wire format.
-var errBaseMismatch = errors.New("the state of this node contradicts the leader's log: it needs a snapshot of the leader")
+var errBaseMismatch = errors.New("the state of this node contradicts the leader's log: " +
+	"it needs a snapshot of the leader")
 
 // errInstalling refuses a heartbeat of another term while a snapshot is being installed.
 var errInstalling = errors.New("a snapshot of another term is being installed")
@@ -81,7 +82,9 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 			r.handle(ctx, rpc)
 		case term := <-r.campaigns:
 			if term == r.currentTerm() {
-				r.handle(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1)})
+				r.handle(ctx, raft.RPC{
+					Command: &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1),
+				})
 			}
 		case <-ctx.Done():
 			return
@@ -95,7 +98,8 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 		r.acks.onAppend(q)
 		limitCommitIndex(q) // leaders of release 495c6f6 do not limit it
 		if base := r.replica.Base(); base != nil && q.Term >= r.currentTerm() && !trimAppend(*base, q) {
-			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: base.Index}, errBaseMismatch)
+			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: base.Index},
+				errBaseMismatch)
 			return
 		}
 		if err := r.checkCommitted(q); err != nil {
@@ -149,7 +153,8 @@ func (r *raftReceiver) checkCommitted(q *raft.AppendEntriesRequest) error {
 	if r.getLog(theirs.Index, &ours) != nil || ours.Term == theirs.Term {
 		return nil
 	}
-	return fmt.Errorf("the leader %s contradicts a committed entry: its entry %d is of term %d, and this node has applied one of term %d",
+	return fmt.Errorf("the leader %s contradicts a committed entry: its entry %d is of term %d, "+
+		"and this node has applied one of term %d",
 		q.ID, theirs.Index, theirs.Term, ours.Term)
 }
 
@@ -213,7 +218,9 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 		rpc.Respond(nil, errInstalling)
 		return
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: r.lastIndex(), Success: true}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{
+		RPCHeader: rpcHeader(), Term: q.Term, LastLog: r.lastIndex(), Success: true,
+	}, nil)
 }
 
 func rpcHeader() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }

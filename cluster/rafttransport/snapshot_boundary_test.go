@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 )
 
@@ -180,7 +181,7 @@ func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *test
 	disk, store := openFaultyStore(t)
 	store.SetHooks(hooks)
 	t.Cleanup(func() { store.Close() })
-	files, err := snapshotstore.Open(t.TempDir(), 2, hclog.NewNullLogger())
+	files, err := snapshotstore.Open(t.TempDir(), 2, seal.DiskKey{}, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,15 +71,19 @@ type Transport struct {
 // New returns a Transport on stream. Raft receives no requests until Run is called.
 func New(stream raft.StreamLayer, cfg Config) Transport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: 4, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout, Logger: cfg.Logger.Named("raft-net"),
+		Stream: stream, MaxPool: 4, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout,
+		Logger: cfg.Logger.Named("raft-net"),
 	})
 	t.TimeoutScale = snapshotTimeoutScale
 	in := &raftReceiver{
-		transport: t, toRaft: make(chan raft.RPC), campaigns: make(chan uint64), replica: cfg.Replica, dataDir: cfg.DataDir,
+		transport: t, toRaft: make(chan raft.RPC), campaigns: make(chan uint64), replica: cfg.Replica,
+		dataDir:    cfg.DataDir,
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
-		quiesced: quiescedTimer{timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections},
+		quiesced: quiescedTimer{
+			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
+		},
 	}
 	pacer := newIdlePacer(min(idleHeartbeatInterval, cfg.Raft.Scale(idleHeartbeatInterval)), cfg.Raft.TriggerHeartbeats)
 	replicating := func(id raft.ServerID, term uint64) bool {
@@ -138,7 +142,9 @@ func (t Transport) Consumer() <-chan raft.RPC {
 
 // AppendEntries implements raft.Transport. If the follower's state contradicts the log, it sends a
 // snapshot that reaches at least the index in the follower's response.
-func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t Transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	limitCommitIndex(args)
 	if isHeartbeat(args) && t.pacer != nil {
 		t.pacer.delayHeartbeat(id)
@@ -174,7 +180,10 @@ func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t Transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	err := t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 	switch {
 	case err != nil:
@@ -192,7 +201,9 @@ func (t Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args
 
 // sendSnapshot sends a new snapshot to a follower. Raft itself sends one only if the entries that
 // the follower needs were compacted.
-func (t Transport) sendSnapshot(id raft.ServerID, to raft.ServerAddress, by *raft.AppendEntriesRequest, reach uint64) error {
+func (t Transport) sendSnapshot(
+	id raft.ServerID, to raft.ServerAddress, by *raft.AppendEntriesRequest, reach uint64,
+) error {
 	meta, state, err := t.snapshot(reach)
 	if err != nil {
 		return err
@@ -200,8 +211,10 @@ func (t Transport) sendSnapshot(id raft.ServerID, to raft.ServerAddress, by *raf
 	defer state.Close()
 	var resp raft.InstallSnapshotResponse
 	err = t.InstallSnapshot(id, to, &raft.InstallSnapshotRequest{
-		RPCHeader: by.RPCHeader, SnapshotVersion: meta.Version, Term: by.Term, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
-		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
+		RPCHeader: by.RPCHeader, SnapshotVersion: meta.Version, Term: by.Term, LastLogIndex: meta.Index,
+		LastLogTerm:   meta.Term,
+		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+		Size: meta.Size,
 	}, &resp, state)
 	if err == nil && !resp.Success {
 		err = errors.New("the snapshot was refused")
@@ -222,7 +235,9 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 }
 
 // RequestVote implements raft.Transport. It sends nothing while the node must not campaign.
-func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t Transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}
@@ -230,7 +245,9 @@ func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *ra
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t Transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}

@@ -41,7 +41,9 @@ func (s *eventSource) publish(l *raft.Log, at token.Instant, events []fsm.Event)
 		return
 	}
 	if newTerm && at != 0 { // the bootstrap configuration has neither a leader nor a time
-		events = append(events, fsm.Event{Type: fsm.EventLeaderChanged, Detail: &fsm.EventDetail{Term: l.Term, Leader: s.leaderOf(l.Term)}})
+		events = append(events, fsm.Event{
+			Type: fsm.EventLeaderChanged, Detail: &fsm.EventDetail{Term: l.Term, Leader: s.leaderOf(l.Term)},
+		})
 	}
 	s.sink.Append(l.Index, at, events)
 }

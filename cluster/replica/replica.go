@@ -53,7 +53,9 @@ func New(cfg Config) *Replica {
 	}
 	r := &Replica{cfg: cfg, machine: fsm.New(), failed: make(chan error, 1), stopped: make(chan struct{})}
 	r.applied.signal = make(chan struct{}, 1)
-	r.hasher = &stateHasher{fail: r.Fail, spawn: cfg.Spawn, closing: cfg.Closing, running: map[uint64]bool{}, hashDone: make(chan struct{})}
+	r.hasher = &stateHasher{
+		fail: r.Fail, spawn: cfg.Spawn, closing: cfg.Closing, running: map[uint64]bool{}, hashDone: make(chan struct{}),
+	}
 	r.SetRestoreHooks(func(raftlog.Position) error { return nil }, new(snapshotstore.Uncommitted))
 	return r
 }

@@ -3,8 +3,10 @@ package rpc
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/yamux"
@@ -17,7 +19,8 @@ import (
 func (c *Transport) Call(ctx context.Context, addr string, kind byte, arg []byte) ([]byte, error) {
 	var r reply
 	var err error
-	if len(arg) <= maxMuxPayload && (kind == CallPropose || kind == CallReadIndex || kind == CallTerm || kind == CallInfo) {
+	if len(arg) <= maxMuxPayload &&
+		(kind == CallPropose || kind == CallReadIndex || kind == CallTerm || kind == CallInfo) {
 		var p *peer
 		if p, err = c.peer(ctx, addr); err == nil {
 			r, err = p.mux.call(ctx, kind, arg)
@@ -113,9 +116,19 @@ func (c *Transport) peer(ctx context.Context, addr string) (*peer, error) {
 	}
 }
 
+// Refused yields the addresses of peers that have refused a connection. An address is dropped if the
+// previous one was not received yet.
+func (c *Transport) Refused() <-chan string { return c.refused }
+
 // dial connects to addr and completes d.
 func (c *Transport) dial(addr string, d *pendingDial) {
 	d.peer, d.err = c.connect(addr)
+	if errors.Is(d.err, syscall.ECONNREFUSED) {
+		select {
+		case c.refused <- addr:
+		default:
+		}
+	}
 	c.mu.Lock()
 	delete(c.dials, addr)
 	if d.err == nil && c.closed {

@@ -160,7 +160,9 @@ type muxClient struct {
 
 // newMuxClient starts a client on stream. spawn runs its goroutines.
 func newMuxClient(stream io.ReadWriteCloser, spawn func(func()) bool) *muxClient {
-	p := &muxClient{stream: stream, writer: newFrameWriter(stream), done: make(chan struct{}), pending: map[uint32]chan reply{}}
+	p := &muxClient{
+		stream: stream, writer: newFrameWriter(stream), done: make(chan struct{}), pending: map[uint32]chan reply{},
+	}
 	if !spawn(func() { p.writer.writeLoop(p.done); p.close() }) || !spawn(p.readLoop) {
 		p.close()
 	}

@@ -24,6 +24,8 @@ const (
 	CallAutopilot byte = 12
 	CallLeave     byte = 13
 	CallUses      byte = 14
+	CallPromote   byte = 17
+	CallDemote    byte = 18
 	CallRestore   byte = 20 // the snapshot follows its frame
 	CallHash      byte = 21
 	CallCheck     byte = 22
@@ -36,10 +38,13 @@ const (
 
 	CallLeaderDied byte = 50
 
-	CallRotateSealKey byte = 40
-	CallStoreSealKey  byte = 41
-	CallFetchSealKey  byte = 42
-	CallSealStatus    byte = 43
+	CallRotateSealKey   byte = 40
+	CallStoreSealKey    byte = 41
+	CallFetchSealKey    byte = 42
+	CallSealStatus      byte = 43
+	CallActivateSealKey byte = 44
+
+	CallFollowUnsealKeys byte = 45
 
 	statusOK        byte = 0
 	statusNotLeader byte = 1 // not executed
@@ -88,7 +93,8 @@ func (e NotSentError) Unwrap() error { return e.Err }
 func NotApplied(err error) bool {
 	var refused RefusedError
 	var unsent NotSentError
-	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) || errors.As(err, &refused) || errors.As(err, &unsent)
+	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) || errors.As(err, &refused) ||
+		errors.As(err, &unsent)
 }
 
 // encodeOutcome converts a handler's result to a status and a payload.

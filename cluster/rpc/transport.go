@@ -33,6 +33,7 @@ type Config struct {
 type Transport struct {
 	cfg      Config
 	handlers Handlers
+	refused  chan string // see Refused
 
 	mu       sync.Mutex
 	peers    map[string]*peer
@@ -43,7 +44,10 @@ type Transport struct {
 
 // New returns a Transport without handlers.
 func New(cfg Config) *Transport {
-	return &Transport{cfg: cfg, peers: map[string]*peer{}, dials: map[string]*pendingDial{}, incoming: map[*yamux.Session]bool{}}
+	return &Transport{
+		cfg: cfg, refused: make(chan string, 1),
+		peers: map[string]*peer{}, dials: map[string]*pendingDial{}, incoming: map[*yamux.Session]bool{},
+	}
 }
 
 // Keep-alive intervals. A client must notice a dead connection soon, to dial again. A server only

@@ -65,10 +65,13 @@ func Open(c Config) (*Bucket, error) {
 	if b.transport, err = newTransport(t.CACert); err != nil {
 		return nil, err
 	}
-	options := &minio.Options{Secure: endpoint.Scheme == "https", Region: t.Region, Transport: b.transport, MaxRetries: attempts}
+	options := &minio.Options{Secure: endpoint.Scheme == "https", Region: t.Region, MaxRetries: attempts}
 	if options.Creds = credentials.NewStaticV4(t.AccessKeyID, c.SecretKey, c.SessionToken); t.AccessKeyID == "" {
-		options.Creds = ambientCredentials(c.Getenv)
+		if options.Creds, err = ambientCredentials(c.Getenv, t.Endpoint == ""); err != nil {
+			return nil, err
+		}
 	}
+	options.Transport = regionalTransport{next: b.transport, credentials: options.Creds}
 	if t.PathStyle {
 		options.BucketLookup = minio.BucketLookupPath
 	}
@@ -94,7 +97,8 @@ func endpointOf(t *fsm.S3Target) (*url.URL, error) {
 		text = "https://" + text
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil ||
+		strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("the S3 endpoint must be HOST[:PORT] or a URL without a path")
 	}
 	return u, nil
@@ -154,8 +158,11 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 	putCtx, cancel := context.WithTimeout(ctx, transferTimeout(file.Size()))
 	defer cancel()
 	// Content-MD5 protects the payload. All stores accept it, and buckets with object lock need it.
-	options := minio.PutObjectOptions{ServerSideEncryption: b.encryption, SendContentMd5: true, DisableContentSha256: true}
-	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(), options); err != nil {
+	options := minio.PutObjectOptions{
+		ServerSideEncryption: b.encryption, SendContentMd5: true, DisableContentSha256: true,
+	}
+	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(),
+		options); err != nil {
 		return b.failure("uploading", key, err)
 	}
 	got := sha256.New()

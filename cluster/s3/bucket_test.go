@@ -14,7 +14,7 @@ import (
 
 func open(t *testing.T, store *s3test.Server, change func(*fsm.S3Target)) *s3.Bucket {
 	t.Helper()
-	target := fsm.S3Target{Bucket: s3test.Bucket, Region: "us-east-1", Endpoint: store.URL, AccessKeyID: s3test.AccessKeyID}
+	target := fsm.S3Target{Bucket: store.Bucket, Region: "us-east-1", Endpoint: store.URL, AccessKeyID: s3test.AccessKeyID}
 	change(&target)
 	b, err := s3.Open(s3.Config{Target: target, SecretKey: s3test.SecretKey})
 	if err != nil {
@@ -48,9 +48,10 @@ func TestUploadAndList(t *testing.T) {
 func TestFailedUploadLeavesNoObject(t *testing.T) {
 	store := s3test.Start(t)
 	store.Corrupt.Store(true)
+	object := "s3://" + store.Bucket + "/a"
 	for want, change := range map[string]func(*fsm.S3Target){
-		"verifying the upload: s3://backups/a differs": func(*fsm.S3Target) {},
-		"uploading s3://backups/a: InvalidAccessKeyId": func(target *fsm.S3Target) { target.AccessKeyID = "OTHER" },
+		"verifying the upload: " + object + " differs": func(*fsm.S3Target) {},
+		"uploading " + object + ": InvalidAccessKeyId": func(target *fsm.S3Target) { target.AccessKeyID = "OTHER" },
 		"uploading s3://missing/a: NoSuchBucket":       func(target *fsm.S3Target) { target.Bucket = "missing" },
 	} {
 		if err := upload(t, open(t, store, change), "a", "content"); !strings.Contains(fmt.Sprint(err), want) {

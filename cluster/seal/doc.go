@@ -11,8 +11,12 @@
 //
 //	key service ─wraps─► envelope key ─► credentials.json: seal key ─► data keys ─► secrets
 //
+// With the seal "shamir", the unseal keys take the place of the key service, and credentials.json
+// also holds a DiskKey, which encrypts the node's log and snapshots.
+//
 // The replicated state holds the seal key in an envelope, too, so that a snapshot and the key
-// service suffice for a restore.
+// service suffice for a restore. It also holds the seal key in escrow for the unseal keys, so that a
+// snapshot and enough of those suffice, too.
 //
 // A Keyring and a Keeper are safe for concurrent use.
 //

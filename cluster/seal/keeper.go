@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 // serviceTimeout bounds one use of a key service.
@@ -26,6 +29,8 @@ type Service interface {
 type ServiceError struct {
 	Type string
 	Err  error
+
+	summary string // see Summary
 }
 
 // Error implements error.
@@ -50,6 +55,9 @@ type envelopeKey struct {
 	plain    Key
 	sealType string
 	wrapped  []byte
+	// ofActiveSeal is false for a key that a disabled seal has wrapped.
+	ofActiveSeal bool
+	recipients   []Recipient // open the key, if the seal is fsm.ShamirSeal
 }
 
 // Keeper holds a node's key services and its envelope key. The key stays in memory, so that a
@@ -58,6 +66,9 @@ type Keeper struct {
 	active   Service   // nil without a seal
 	services []Service // all that may unwrap, the active one first
 	random   io.Reader
+	shamir   bool // the unseal keys are the active seal
+
+	changing sync.Mutex // held while a new envelope key is made
 	key      atomic.Pointer[envelopeKey]
 }
 
@@ -71,7 +82,7 @@ func NewKeeper(active Service, disabled []Service, random io.Reader) *Keeper {
 	return k
 }
 
-// Type returns the type of the active seal, or "" if there is none.
+// Type returns the type of the active key service, or "" if there is none.
 func (k *Keeper) Type() string {
 	if k.active == nil {
 		return ""
@@ -94,7 +105,14 @@ func (k *Keeper) HasKeyOf(wrappedKey []byte) bool {
 // Renew replaces the envelope key with a new one of the active seal. Without an active seal it drops
 // the key. After an error the previous key remains.
 func (k *Keeper) Renew(ctx context.Context) error {
-	if k.active == nil {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	switch recipients := k.Recipients(); {
+	case k.shamir && len(recipients) == 0:
+		return nil // WrapFor makes the first key
+	case k.shamir:
+		return k.wrapFor(recipients)
+	case k.active == nil:
 		k.key.Store(nil)
 		return nil
 	}
@@ -106,7 +124,7 @@ func (k *Keeper) Renew(ctx context.Context) error {
 	defer cancel()
 	wrapped, err := k.active.Wrap(ctx, plain[:])
 	if err != nil {
-		return &ServiceError{k.Type(), fmt.Errorf("wrapping a key: %w", err)}
+		return &ServiceError{Type: k.Type(), Err: fmt.Errorf("wrapping a key: %w", err)}
 	}
 	// With a credential that may only encrypt, the node would never start again.
 	back, err := unwrapKey(ctx, k.active, wrapped)
@@ -114,9 +132,9 @@ func (k *Keeper) Renew(ctx context.Context) error {
 		return err
 	}
 	if back != plain {
-		return &ServiceError{k.Type(), errors.New("the service unwraps another key than it has wrapped")}
+		return &ServiceError{Type: k.Type(), Err: errors.New("the service unwraps another key than it has wrapped")}
 	}
-	k.key.Store(&envelopeKey{plain, k.Type(), wrapped})
+	k.key.Store(&envelopeKey{plain: plain, sealType: k.Type(), wrapped: wrapped, ofActiveSeal: true})
 	return nil
 }
 
@@ -156,10 +174,20 @@ func (k *Keeper) open(ctx context.Context, purpose string, e *Envelope) ([]byte,
 		return nil, nil, err
 	}
 	plain, err := openFrom(key.plain.cipher(), e.Data, envelopeContext(purpose))
-	if err != nil {
-		return nil, nil, fmt.Errorf("the encrypted data is damaged: %w", err)
+	if err == nil {
+		return plain, key, nil
 	}
-	return plain, key, nil
+	// The data is only at fault if the service stands by its answer.
+	again, againErr := k.findKey(ctx, e)
+	switch {
+	case againErr != nil:
+		return nil, nil, againErr
+	case again.plain != key.plain:
+		return nil, nil, &ServiceError{
+			Type: e.Type, Err: errors.New("the service has unwrapped one key to two different results"),
+		}
+	}
+	return nil, nil, fmt.Errorf("the encrypted data is damaged, or the key service returns a wrong key: %w", err)
 }
 
 // findKey returns the key of an envelope. Two seals can have the same type during a migration, so
@@ -168,14 +196,19 @@ func (k *Keeper) findKey(ctx context.Context, e *Envelope) (*envelopeKey, error)
 	if key := k.key.Load(); key != nil && bytes.Equal(key.wrapped, e.WrappedKey) {
 		return key, nil
 	}
+	if e.Type == fsm.ShamirSeal {
+		return nil, ErrNeedsUnsealKeys
+	}
 	var failures []error
-	for _, s := range k.services {
+	for i, s := range k.services {
 		if s.Type() != e.Type {
 			continue
 		}
 		plain, err := unwrapKey(ctx, s, e.WrappedKey)
 		if err == nil {
-			return &envelopeKey{plain, e.Type, e.WrappedKey}, nil
+			return &envelopeKey{
+				plain: plain, sealType: e.Type, wrapped: e.WrappedKey, ofActiveSeal: i == 0 && k.active != nil,
+			}, nil
 		}
 		failures = append(failures, err)
 	}
@@ -193,7 +226,7 @@ func unwrapKey(ctx context.Context, s Service, wrapped []byte) (Key, error) {
 		err = fmt.Errorf("got %d bytes, want %d", len(plain), KeyLength)
 	}
 	if err != nil {
-		return Key{}, &ServiceError{s.Type(), fmt.Errorf("unwrapping a key: %w", err)}
+		return Key{}, &ServiceError{Type: s.Type(), Err: fmt.Errorf("unwrapping a key: %w", err)}
 	}
 	return Key(plain), nil
 }

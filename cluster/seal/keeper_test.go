@@ -78,3 +78,46 @@ func FuzzSealedFile(f *testing.F) {
 		}
 	})
 }
+
+// wrongOnce is a key service whose next answer is a wrong key.
+type wrongOnce struct {
+	*fakeService
+	answered bool
+}
+
+func (s *wrongOnce) Unwrap(ctx context.Context, wrapped []byte) ([]byte, error) {
+	if !s.answered {
+		s.answered = true
+		return make([]byte, KeyLength), nil
+	}
+	return s.fakeService.Unwrap(ctx, wrapped)
+}
+
+func TestOneWrongAnswerIsNoDamage(t *testing.T) {
+	t.Parallel()
+	service := &fakeService{key: Key{1}}
+	e, err := renewedKeeper(t, service).Seal("purpose", []byte("content"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := NewKeeper(&wrongOnce{fakeService: service}, nil, rand.Reader)
+	if _, err := k.Unseal(t.Context(), "purpose", e); !errors.As(err, new(*ServiceError)) {
+		t.Errorf("with a wrong answer: got %v, want a ServiceError", err)
+	}
+	if _, err := k.Unseal(t.Context(), "purpose", e); err != nil {
+		t.Errorf("with the right answer: got %v, want the content", err)
+	}
+}
+
+func TestCheckFindsAWithdrawnRightAndAReplacedKey(t *testing.T) {
+	t.Parallel()
+	service := &fakeService{key: Key{1}}
+	k := renewedKeeper(t, service)
+	for _, state := range []fakeService{{key: Key{1}}, {key: Key{1}, encryptOnly: true}, {key: Key{2}}, {key: Key{1}}} {
+		*service = state
+		_, err := k.Check(t.Context())
+		if want := state != (fakeService{key: Key{1}}); errors.As(err, new(*ServiceError)) != want {
+			t.Errorf("with %+v: got %v, want a failure: %v", state, err, want)
+		}
+	}
+}

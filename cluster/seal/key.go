@@ -40,7 +40,8 @@ func ParseKey(s string) (Key, error) {
 	text, ok := strings.CutPrefix(strings.TrimSpace(s), keyPrefix)
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if !ok || err != nil || len(b) != KeyLength {
-		return k, fmt.Errorf("malformed seal key: want %s and %d characters", keyPrefix, base64.RawURLEncoding.EncodedLen(KeyLength))
+		return k, fmt.Errorf("malformed seal key: want %s and %d characters",
+			keyPrefix, base64.RawURLEncoding.EncodedLen(KeyLength))
 	}
 	copy(k[:], b)
 	if k.IsZero() {

@@ -59,7 +59,8 @@ func (k *Keyring) Seal(plain, context []byte) ([]byte, error) {
 	r := k.currentRing()
 	last := r.Last()
 	if last.Term == 0 {
-		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet: try again in a moment")
+		return nil, fsm.Errorf(fsm.Unavailable,
+			"the keyring of this cluster is not initialized yet: try again in a moment")
 	}
 	c, err := k.cipher(r, last)
 	if err != nil {
@@ -106,7 +107,7 @@ func additionalData(head, context []byte) []byte {
 func (k *Keyring) Mint() (keyring.Key, error) {
 	var r *keyring.Ring
 	var cluster string
-	k.view(func(m *fsm.Machine) { r, cluster = m.Keyring(), m.Identity().ClusterID })
+	k.view(func(m *fsm.Machine) { r, cluster = m.Keyring(), m.ClusterIdentity().ClusterID })
 	keys := k.sealKeys().Following(r)
 	switch {
 	case keys.Current.IsZero():
@@ -114,7 +115,8 @@ func (k *Keyring) Mint() (keyring.Key, error) {
 	case cluster == "":
 		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet")
 	case keys.Generation < r.SealKey.Generation:
-		return keyring.Key{}, fsm.Errorf(fsm.Unavailable, "this node has not fetched the rotated seal key yet: try again in a moment")
+		return keyring.Key{}, fsm.Errorf(fsm.Unavailable,
+			"this node has not fetched the rotated seal key yet: try again in a moment")
 	}
 	return keys.Current.NewDataKey(k.random, cluster, r.Last().Term+1)
 }
@@ -147,7 +149,12 @@ func (k *Keyring) cipher(r *keyring.Ring, key keyring.Key) (cipher.AEAD, error) 
 	}
 	data, err := own.unwrap(key)
 	if err != nil {
-		return nil, fsm.Errorf(fsm.Unavailable, "the data key of term %d is sealed under the seal key %x of cluster %s, but this node has the seal key %x: data sealed in that term cannot be read here", key.Term, key.Seal, key.Cluster, own.ID())
+		return nil, fsm.Errorf(fsm.Unavailable,
+			"the data key of term %d is sealed under the seal key %x of cluster %s, "+
+				"but this node has the seal key %x: "+
+				"data sealed in that term cannot be read here. After a restore, "+
+				"give a node the unseal keys of the snapshot with `grove operator unseal`",
+			key.Term, key.Seal, key.Cluster, own.ID())
 	}
 	c := aeadOf(data)
 	k.opened[key.Term] = c

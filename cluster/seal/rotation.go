@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
@@ -92,10 +93,10 @@ func (k Key) NewDataKey(random io.Reader, cluster string, term uint32) (keyring.
 const sealKeyPurpose = "seal key"
 
 // WrapSealKey returns the form of a seal key that snapshots carry. It is zero if the Keeper has no
-// envelope key.
+// envelope key, or one of unseal keys, for which snapshots carry an escrow.
 func (k *Keeper) WrapSealKey(key Key) (keyring.WrappedKey, error) {
 	e, err := k.Seal(sealKeyPurpose, key[:])
-	if err != nil || e == nil {
+	if err != nil || e == nil || e.Type == fsm.ShamirSeal {
 		return keyring.WrappedKey{}, err
 	}
 	return keyring.WrappedKey{ID: key.ID(), Type: e.Type, EnvelopeKey: e.WrappedKey, Data: e.Data}, nil

@@ -30,7 +30,8 @@ type Share [valueLength + 1]byte
 // Split generates a secret and its shares. With a threshold of 1, each share suffices.
 func Split(random io.Reader, shares, threshold int) (secret []byte, all []Share, err error) {
 	if threshold < 1 || threshold > shares || shares > math.MaxUint8 {
-		return nil, nil, fmt.Errorf("%d shares with a threshold of %d: want 1 to %d shares, and a threshold from 1 to their number", shares, threshold, math.MaxUint8)
+		return nil, nil, fmt.Errorf("%d shares with a threshold of %d: want 1 to %d shares, "+
+			"and a threshold from 1 to their number", shares, threshold, math.MaxUint8)
 	}
 	scalar := group.Ristretto255.RandomNonZeroScalar(random)
 	for i, s := range secretsharing.New(random, uint(threshold-1), scalar).Share(uint(shares)) {
@@ -57,7 +58,9 @@ func Combine(shares []Share) ([]byte, error) {
 			return nil, fmt.Errorf("the index %d of a share is repeated or invalid", s.Index())
 		}
 		seen[s.Index()] = true
-		p := secretsharing.Share{ID: group.Ristretto255.NewScalar().SetUint64(uint64(s.Index())), Value: group.Ristretto255.NewScalar()}
+		p := secretsharing.Share{
+			ID: group.Ristretto255.NewScalar().SetUint64(uint64(s.Index())), Value: group.Ristretto255.NewScalar(),
+		}
 		if err := p.Value.UnmarshalBinary(s[:valueLength]); err != nil {
 			return nil, fmt.Errorf("share %d: %w", s.Index(), err)
 		}

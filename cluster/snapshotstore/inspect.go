@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/seal"
 )
 
 // Inspection is the result of reading all snapshots of a data directory. It exists because Raft
@@ -25,10 +26,11 @@ type Inspection struct {
 	damaged  []string             // folders
 }
 
-// Inspect reads all snapshots to their end. It changes nothing.
-func Inspect(dataDir string, log hclog.Logger) (*Inspection, error) {
+// Inspect reads all snapshots to their end. It changes nothing. Unless key is zero, a snapshot that it
+// does not authenticate counts as damaged.
+func Inspect(dataDir string, key seal.DiskKey, log hclog.Logger) (*Inspection, error) {
 	// A crash can leave more snapshots than Raft keeps.
-	store, err := Open(dataDir, math.MaxInt, log)
+	store, err := Open(dataDir, math.MaxInt, key, log)
 	if err != nil {
 		return nil, err
 	}
@@ -40,19 +42,28 @@ func Inspect(dataDir string, log hclog.Logger) (*Inspection, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening snapshots: %w", err)
 	}
-	found, readable := &Inspection{dataDir: dataDir}, map[string]bool{}
+	found, failures := &Inspection{dataDir: dataDir}, map[string]error{}
 	for _, meta := range listed { // the latest first
-		if _, content, err := store.Open(meta.ID); err == nil {
-			content.Close()
-			readable[meta.ID] = true
+		own, content, err := store.Open(meta.ID)
+		if failures[meta.ID] = err; err != nil {
+			continue
+		}
+		content.Close()
+		if streamContext(*own) == streamContext(*meta) { // another folder may claim this ID
 			found.readable = append(found.readable, meta)
 		}
 	}
 	for _, name := range names {
-		if path := filepath.Join(store.dir, name.Name()); name.IsDir() && !readable[name.Name()] {
-			found.damaged = append(found.damaged, path)
-			found.Damage = append(found.Damage, fmt.Errorf("the snapshot %s: %w", path, raftlog.ErrDamaged))
+		why, opened := failures[name.Name()]
+		if !name.IsDir() || opened && why == nil {
+			continue
 		}
+		path := filepath.Join(store.dir, name.Name())
+		damage := fmt.Errorf("the snapshot %s: %w", path, raftlog.ErrDamaged)
+		if why != nil {
+			damage = fmt.Errorf("%w: %v", damage, why)
+		}
+		found.damaged, found.Damage = append(found.damaged, path), append(found.Damage, damage)
 	}
 	return found, nil
 }
@@ -96,5 +107,6 @@ func (s *Inspection) DeleteDamaged() error {
 // discard deletes the folder of a snapshot. It renames the folder first: the library ignores that
 // name if a crash interrupts the deletion, and the next start deletes the rest.
 func discard(path string) error {
-	return errors.Join(os.Rename(path, path+unfinished), disk.SyncDir(filepath.Dir(path)), os.RemoveAll(path+unfinished))
+	return errors.Join(os.Rename(path, path+unfinished), disk.SyncDir(filepath.Dir(path)),
+		os.RemoveAll(path+unfinished))
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/seal"
 )
 
 // Store implements raft.SnapshotStore. Each snapshot is a folder:
@@ -31,6 +32,7 @@ import (
 type Store struct {
 	*raft.FileSnapshotStore
 	dir string // the folder of the snapshots
+	key seal.DiskKey
 }
 
 const (
@@ -41,46 +43,51 @@ const (
 
 func folder(dataDir string) string { return filepath.Join(dataDir, "snapshots") }
 
-// Open opens the store in a data directory. keep is the number of snapshots to retain.
-func Open(dataDir string, keep int, log hclog.Logger) (*Store, error) {
+// Open opens the store in a data directory. keep is the number of snapshots to retain. key encrypts
+// their state, unless it is zero.
+func Open(dataDir string, keep int, key seal.DiskKey, log hclog.Logger) (*Store, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dataDir, keep, log.Named("snapshot"))
 	if err != nil {
 		return nil, fmt.Errorf("opening snapshots: %w", err)
 	}
-	return &Store{files, folder(dataDir)}, nil
+	return &Store{files, folder(dataDir), key}, nil
 }
 
 // Create implements raft.SnapshotStore.
-func (s *Store) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s *Store) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(v, index, term, c, configIndex, trans)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.addChecksum(sink.ID()); err != nil {
+	meta, err := addChecksum(filepath.Join(s.dir, sink.ID()+unfinished))
+	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	if err := disk.Restrict(s.dir); err != nil { // the library makes files that all users can read
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return sink, nil
+	if s.key.IsZero() {
+		return sink, nil
+	}
+	return &encryptingSink{SnapshotSink: sink, stream: s.key.NewWriter(sink, streamContext(meta))}, nil
 }
 
-// addChecksum writes the checksum file of a new snapshot.
-func (s *Store) addChecksum(id string) error {
-	dir := filepath.Join(s.dir, id+unfinished)
+// addChecksum writes the checksum file of the new snapshot in dir, and returns its metadata.
+func addChecksum(dir string) (meta raft.SnapshotMeta, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, "meta.json"))
 	if err != nil {
-		return err
+		return meta, err
 	}
-	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(b, &meta); err != nil {
-		return err
+		return meta, err
 	}
 	sum, err := checksumOf(meta)
 	if err != nil {
-		return err
+		return meta, err
 	}
-	return disk.WriteFile(filepath.Join(dir, checksumFile), []byte(sum+"\n"))
+	return meta, disk.WriteFile(filepath.Join(dir, checksumFile), []byte(sum+"\n"))
 }
 
 // checksumOf leaves out the size, which is not known yet when a snapshot begins.
@@ -98,6 +105,18 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	if err := s.verify(id, *meta); err != nil {
 		return nil, nil, errors.Join(err, content.Close())
+	}
+	if !s.key.IsZero() {
+		content.Close() // the library has verified the file, but its reader cannot seek
+		state, err := openState(filepath.Join(s.dir, id), *meta, s.key)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !state.encrypted { // anybody can write such a snapshot
+			return nil, nil, errors.Join(fmt.Errorf("snapshot %s is not encrypted, so this node has not written it", id),
+				state.Close())
+		}
+		content, meta.Size = state, state.Size() // a follower receives that many bytes
 	}
 	return meta, positionedContent{content, raftlog.Position{Index: meta.Index, Term: meta.Term}}, nil
 }

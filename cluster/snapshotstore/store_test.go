@@ -8,13 +8,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/seal"
 )
 
 // TestDamagedSnapshotMetadata damages each byte of meta.json and of its checksum. Open must fail or
 // return the original metadata.
 func TestDamagedSnapshotMetadata(t *testing.T) {
 	t.Parallel()
-	store, err := Open(t.TempDir(), 2, hclog.NewNullLogger())
+	store, err := Open(t.TempDir(), 2, seal.DiskKey{}, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

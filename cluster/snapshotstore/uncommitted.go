@@ -87,7 +87,8 @@ func EndingAt(dataDir string, end raftlog.Position) []string {
 	var found []string
 	entries, _ := os.ReadDir(folder(dataDir)) // a missing folder has no snapshots
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", end.Term, end.Index)) && !strings.HasSuffix(e.Name(), unfinished) {
+		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", end.Term, end.Index)) &&
+			!strings.HasSuffix(e.Name(), unfinished) {
 			found = append(found, filepath.Join(folder(dataDir), e.Name()))
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/tokengrove/grove/cmd/grove/cli"
@@ -23,13 +24,13 @@ import (
 
 // version is the number of this release. It stands only here: scripts/version reads this line for
 // the packages and the image. A build may override it with -ldflags "-X main.version=…".
-var version = "0.5.0"
+var version = "0.6.0"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
 	env := &process.Env{
-		Version: version, Getenv: os.Getenv,
+		Version: version, Program: filepath.Base(os.Args[0]), Getenv: os.Getenv,
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		StdoutIsTerminal: isTerminal(os.Stdout), StderrIsTerminal: isTerminal(os.Stderr),
 		NotifyHangup: hangup, PrepareServer: prepareServer,

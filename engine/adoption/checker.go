@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -14,9 +15,20 @@ import (
 
 const (
 	checkWorkers = 8
+	// retryTime is how long a check sends owed revocations before it looks at the tokens.
+	retryTime = 10 * time.Second
 	// finalCheckTime is how long after the end of the adoption the last check is attempted.
 	finalCheckTime = 10 * time.Minute
+	// An early check follows a pause of restFactor times the length of the last one, or of outagePause.
+	restFactor  = 4
+	outagePause = 5 * time.Second
 )
+
+var errNotChecked = errors.New("no token was checked")
+
+// ErrIncomplete is the cause of a hold that only an operator can end.
+var ErrIncomplete = errors.New("not all revocations are known, so no token with a parent is adopted: " +
+	"repeat them at the old server, and release the hold; " + releaseWarning)
 
 // Store is the replicated state machine.
 type Store interface {
@@ -32,11 +44,13 @@ type Checker struct {
 	Now   func() time.Time
 }
 
-// Run starts a check in each check interval, until ctx ends.
+// Run starts a check in each check interval, until ctx ends. It starts one earlier after a revocation,
+// which may have ended adopted children at the old server, and when suspended tokens only wait for a check.
 func (c *Checker) Run(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	var started token.Instant
+	var started, rested token.Instant
+	var followed uint64 // the revocations before the last check that has reached the old server
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,12 +58,23 @@ func (c *Checker) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		a, now := c.state()
-		needed := a.Active(now) || a.Checked < a.Config.Until && a.Active(now.Add(-finalCheckTime))
-		if needed && now.Sub(started) >= a.Config.CheckInterval {
-			started = now
-			if err := c.Check(ctx); err != nil && ctx.Err() == nil {
-				c.Log("failed to check the adopted tokens at the old server", "error", err)
-			}
+		needed := a.Active(now) ||
+			(a.Checked < a.Config.Until || a.Hold.Suspects != 0) && a.Active(now.Add(-finalCheckTime))
+		arrived := a.Hold.Suspended != 0 && a.OwedCount() == 0 && a.Hold.Held == 0 && !a.Hold.Incomplete
+		early := (a.Hold.Revocations != followed || arrived) && now >= rested
+		if !needed || !early && now.Sub(started) < a.Config.CheckInterval {
+			continue
+		}
+		started = now
+		err := c.Check(ctx)
+		_, now = c.state()
+		if rested = now.Add(restFactor * now.Sub(started)); errors.Is(err, errNotChecked) {
+			rested = now.Add(outagePause)
+		} else {
+			followed = a.Hold.Revocations
+		}
+		if err != nil && ctx.Err() == nil {
+			c.Log("failed to check the adopted tokens at the old server", "error", err)
 		}
 	}
 }
@@ -59,31 +84,44 @@ func (c *Checker) state() (a fsm.Adoptions, now token.Instant) {
 	return a, now
 }
 
-// Check asks about every living adopted token once, and records the outcome.
+// Check passes the revocations on, asks about every living adopted token once, and records the outcome.
+// A revocation that is left is an error, but the check still counts.
 func (c *Checker) Check(ctx context.Context) error {
 	a, now := c.state()
-	err := c.checkAll(ctx, a, now)
-	outcome := &fsm.UpdateAdopted{Checked: now}
-	if err != nil {
-		text := err.Error()
-		outcome = &fsm.UpdateAdopted{Error: strings.ToValidUTF8(text[:min(len(text), fsm.MaxAdoptionError)], "")}
+	outcome := new(fsm.UpdateAdopted)
+	recheck, left, err := c.check(ctx, a, now)
+	if err == nil {
+		outcome.Checked, outcome.Recheck = now, recheck
 	}
-	return cmp.Or(err, c.propose(ctx, outcome))
+	if err = errors.Join(err, left); err != nil {
+		text := strings.ReplaceAll(err.Error(), "\n", "; ")
+		outcome.Error = strings.ToValidUTF8(text[:min(len(text), fsm.MaxAdoptionError)], "")
+	}
+	return cmp.Or(err, Propose(ctx, c.Store, outcome))
+}
+
+// check returns the suspects that are left, why a revocation is left, and why a token was not checked.
+func (c *Checker) check(ctx context.Context, a fsm.Adoptions, now token.Instant) (r fsm.Recheck, left, err error) {
+	old, err := Open(a.Config, c.Keys, c.Now)
+	if err == nil {
+		defer old.Close()
+		_, err = old.LookupSelf(ctx)
+	}
+	if err != nil {
+		return r, nil, fmt.Errorf("%w: %w", errNotChecked, err)
+	}
+	unsent, unswept := old.SendOwed(ctx, c.Store, c.Keys, a.Owed(), retryTime), old.Sweep(ctx, c.Store)
+	if left = errors.Join(unsent, unswept); a.Hold.Incomplete {
+		left = errors.Join(left, ErrIncomplete)
+	}
+	sent, _ := c.state() // with the tokens that were adopted during the sweep
+	return a.Recheck(sent, unswept == nil), left, c.checkAll(ctx, old, sent, now)
 }
 
 // checkAll continues after a token that the old server fails to describe, so that one damaged token
 // does not hide the revocations of the others. It ends if a whole batch fails.
-func (c *Checker) checkAll(ctx context.Context, a fsm.Adoptions, now token.Instant) error {
-	old, err := Open(a.Config, c.Keys, c.Now)
-	if err != nil {
-		return err
-	}
-	defer old.Close()
-	if _, err := old.LookupSelf(ctx); err != nil {
-		return err
-	}
+func (c *Checker) checkAll(ctx context.Context, old *OldServer, a fsm.Adoptions, now token.Instant) (failure error) {
 	var batch []fsm.Adoption
-	var failure error
 	for e := range a.All {
 		var alive bool
 		c.Store.View(func(m *fsm.Machine) { _, alive = m.LookupAccessor(e.Accessor, now) })
@@ -97,22 +135,14 @@ func (c *Checker) checkAll(ctx context.Context, a fsm.Adoptions, now token.Insta
 			}
 		}
 	}
-	_, err = c.checkBatch(ctx, old, batch)
+	_, err := c.checkBatch(ctx, old, batch)
 	return cmp.Or(failure, err)
 }
 
 // checkBatch reports whether the old server has answered at all, and the first error.
 func (c *Checker) checkBatch(ctx context.Context, old *OldServer, batch []fsm.Adoption) (answered bool, err error) {
 	tokens, errs := make([]*Token, len(batch)), make([]error, len(batch))
-	var workers sync.WaitGroup
-	for first := range checkWorkers {
-		workers.Go(func() {
-			for i := first; i < len(batch); i += checkWorkers {
-				tokens[i], errs[i] = old.LookupAccessor(ctx, batch[i].Accessor)
-			}
-		})
-	}
-	workers.Wait()
+	inParallel(len(batch), func(i int) { tokens[i], errs[i] = old.LookupAccessor(ctx, batch[i].Accessor) })
 	var update fsm.UpdateAdopted
 	for i, e := range batch {
 		switch {
@@ -122,18 +152,34 @@ func (c *Checker) checkBatch(ctx context.Context, old *OldServer, batch []fsm.Ad
 			err = cmp.Or(err, errs[i])
 			continue
 		case tokens[i].Deadline != 0 && tokens[i].Deadline.Sub(e.Deadline).Abs() > clockTolerance:
-			update.Changes = append(update.Changes, fsm.AdoptionChange{Accessor: e.Accessor, Deadline: tokens[i].Deadline, Was: e.Deadline})
+			update.Changes = append(update.Changes, fsm.AdoptionChange{
+				Accessor: e.Accessor, Deadline: tokens[i].Deadline, Was: e.Deadline,
+			})
 		}
 		answered = true
 	}
 	if len(update.Changes) > 0 {
-		err = cmp.Or(c.propose(ctx, &update), err)
+		err = cmp.Or(Propose(ctx, c.Store, &update), err)
 	}
 	return answered, err
 }
 
-func (c *Checker) propose(ctx context.Context, update *fsm.UpdateAdopted) error {
-	r, err := c.Store.Propose(ctx, update)
+// inParallel calls do for each number below n.
+func inParallel(n int, do func(i int)) {
+	var workers sync.WaitGroup
+	for first := range checkWorkers {
+		workers.Go(func() {
+			for i := first; i < n; i += checkWorkers {
+				do(i)
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// Propose returns the refusal of a command as an error.
+func Propose(ctx context.Context, store Store, c fsm.Command) error {
+	r, err := store.Propose(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,14 @@
-// Package adoption asks the old server of a migration about tokens, and makes adopted tokens follow
-// their revocations and renewals there.
+// Package adoption asks the old server of a migration about tokens, passwords and secret IDs, and
+// makes adopted tokens follow their revocations and renewals there.
 //
 // Contract: only an explicit answer of the old server means that a token is gone. Any other
-// failure is an error and revokes nothing. No error contains a token.
+// failure is an error and revokes nothing. No error contains a credential.
 package adoption
 
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -26,54 +28,106 @@ import (
 // address that leads back to the cluster causes no loop.
 const Header = "X-Grove-Adoption"
 
-// SealContext is the associated data of fsm.AdoptionConfig.SealedToken.
-const SealContext = "adoption token"
+// The associated data of the sealed fields of fsm.AdoptionConfig.
+const (
+	tokenContext = "adoption token"
+	keyContext   = "adoption client key"
+)
 
 const (
 	requestTimeout = 5 * time.Second
 	maxAnswer      = 1 << 20
+	// A list of accessors has about 30 bytes for each token.
+	listTimeout = time.Minute
+	maxList     = 128 << 20
 )
 
 // ErrUnknownToken is the answer that the old server has no such living token.
 var ErrUnknownToken = errors.New("the old server does not know the token")
 
-// errNotFound is the answer to a read of an object that the old server lacks.
-var errNotFound = errors.New("the old server does not have the object")
+// ErrForbidden is wrapped if the old server answers with status 403.
+var ErrForbidden = errors.New("the old server refuses")
+
+// errInvalid is wrapped if the old server answers with status 400.
+var errInvalid = errors.New("the old server does not accept the request to")
+
+// ErrInternal is wrapped if the old server answers with status 500.
+var ErrInternal = errors.New("status 500")
+
+// errNotFound is the answer about an object that the old server lacks.
+var errNotFound = errors.New("the old server does not have the object or the route")
 
 // Opener decrypts data with the cluster's keyring.
 type Opener interface {
 	Open(sealed, context []byte) ([]byte, error)
 }
 
-// OldServer is a client of the old server. It is safe for concurrent use.
-type OldServer struct {
-	address, token string
-	http           *http.Client
-	now            func() time.Time
+// Credentials are the secrets with which Grove authenticates at the old server.
+type Credentials struct {
+	Token     string
+	ClientKey string // in PEM; empty without a client certificate
 }
 
-// NewOldServer returns a client that authenticates with token. It follows no redirect, because its
-// requests contain tokens.
-func NewOldServer(address, caCert, token string, now func() time.Time) (*OldServer, error) {
+// SealInto stores the credentials in a configuration.
+func (cr Credentials) SealInto(c *fsm.AdoptionConfig, keys engine.Sealer) error {
+	sealed, err := keys.Seal([]byte(cr.Token), []byte(tokenContext))
+	if c.SealedToken = string(sealed); err == nil && cr.ClientKey != "" {
+		sealed, err = keys.Seal([]byte(cr.ClientKey), []byte(keyContext))
+		c.SealedKey = string(sealed)
+	}
+	return err
+}
+
+// OldServer is a client of the old server. It is safe for concurrent use.
+type OldServer struct {
+	address, namespace, token string
+	http, lists               *http.Client
+	now                       func() time.Time
+}
+
+// NewOldServer returns a client that follows no redirect, because its requests contain credentials.
+func NewOldServer(c fsm.AdoptionConfig, cr Credentials, now func() time.Time) (*OldServer, error) {
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	c, err := remote.NewClient(caCert, remote.Bounds{Timeout: requestTimeout, MaxBody: maxAnswer, Redirect: noRedirect})
+	bounds := remote.Bounds{Timeout: requestTimeout, MaxBody: maxAnswer, Redirect: noRedirect}
+	if c.ClientCert != "" || cr.ClientKey != "" {
+		pair, err := tls.X509KeyPair([]byte(c.ClientCert), []byte(cr.ClientKey))
+		if err != nil {
+			return nil, fmt.Errorf("client_cert and client_key: %w", err)
+		}
+		bounds.Certificates = []tls.Certificate{pair}
+	}
+	client, err := remote.NewClient(c.CACert, bounds)
 	if err != nil {
 		return nil, fmt.Errorf("ca_cert: %w", err)
 	}
-	return &OldServer{address: address, token: token, http: c, now: now}, nil
+	bounds.Timeout, bounds.MaxBody = listTimeout, maxList
+	lists, err := remote.NewClient(c.CACert, bounds)
+	if err != nil {
+		return nil, fmt.Errorf("ca_cert: %w", err)
+	}
+	return &OldServer{
+		address: c.Address, namespace: c.Namespace, token: cr.Token, http: client, lists: lists, now: now,
+	}, nil
 }
 
 // Open returns the client for a stored configuration.
 func Open(c fsm.AdoptionConfig, keys Opener, now func() time.Time) (*OldServer, error) {
-	plain, err := keys.Open([]byte(c.SealedToken), []byte(SealContext))
-	if err != nil {
-		return nil, fmt.Errorf("decrypting the token for the old server: %w", err)
+	var key []byte
+	token, err := keys.Open([]byte(c.SealedToken), []byte(tokenContext))
+	if err == nil && c.SealedKey != "" {
+		key, err = keys.Open([]byte(c.SealedKey), []byte(keyContext))
 	}
-	return NewOldServer(c.Address, c.CACert, string(plain), now)
+	if err != nil {
+		return nil, fmt.Errorf("decrypting the credentials for the old server: %w", err)
+	}
+	return NewOldServer(c, Credentials{string(token), string(key)}, now)
 }
 
 // Close closes the idle connections.
-func (s *OldServer) Close() { s.http.CloseIdleConnections() }
+func (s *OldServer) Close() {
+	s.http.CloseIdleConnections()
+	s.lists.CloseIdleConnections()
+}
 
 // Lookup describes a token. It consumes none of its uses.
 func (s *OldServer) Lookup(ctx context.Context, id token.ID) (*Token, error) {
@@ -84,8 +138,11 @@ func (s *OldServer) Lookup(ctx context.Context, id token.ID) (*Token, error) {
 // for a token that the old server refuses because its entity is disabled or deleted.
 func (s *OldServer) LookupForAdoption(ctx context.Context, id token.ID) (*Token, error) {
 	t, err := s.Lookup(ctx, id)
-	if err != nil || t.Entity == "" {
-		return t, err
+	if err != nil {
+		return nil, err
+	}
+	if t.otherNamespace = strings.Trim(t.Namespace, "/") != s.namespace; t.otherNamespace || t.Entity == "" {
+		return t, nil
 	}
 	answer, err := s.send(ctx, http.MethodGet, "identity/entity/id/"+url.PathEscape(t.Entity), nil)
 	if errors.Is(err, errNotFound) {
@@ -122,6 +179,44 @@ func (s *OldServer) Renew(ctx context.Context, a token.Accessor, increment time.
 	return s.LookupAccessor(ctx, a)
 }
 
+// Policy returns the text of a policy, and whether the old server has it.
+func (s *OldServer) Policy(ctx context.Context, name string) (text string, exists bool, err error) {
+	var data struct{ Policy string }
+	err = s.get(ctx, "sys/policies/acl/"+escapePath(name), &data)
+	if errors.Is(err, errNotFound) {
+		return "", false, nil
+	}
+	return data.Policy, err == nil, err
+}
+
+// Accessors lists the accessors of all tokens.
+func (s *OldServer) Accessors(ctx context.Context) ([]string, error) {
+	patient := *s
+	patient.http = s.lists
+	var data struct{ Keys []string }
+	err := patient.get(ctx, "auth/token/accessors?list=true", &data) // never empty: it has Grove's token
+	return data.Keys, err
+}
+
+func (s *OldServer) list(ctx context.Context, path string) ([]string, error) {
+	var data struct{ Keys []string }
+	if err := s.get(ctx, path+"?list=true", &data); err != nil && !errors.Is(err, errNotFound) {
+		return nil, err
+	}
+	return data.Keys, nil
+}
+
+// get decodes the data of a read into the value that data points to.
+func (s *OldServer) get(ctx context.Context, path string, data any) error {
+	answer, err := s.send(ctx, http.MethodGet, path, nil)
+	if err == nil && json.Unmarshal(answer, &struct{ Data any }{data}) != nil {
+		return fmt.Errorf("the answer of the old server to %s has an unknown form", path)
+	}
+	return err
+}
+
+func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
 func (s *OldServer) lookup(ctx context.Context, path string, body map[string]string) (*Token, error) {
 	asked := s.now()
 	answer, err := s.post(ctx, path, body)
@@ -139,29 +234,52 @@ func (s *OldServer) post(ctx context.Context, path string, body map[string]strin
 	return s.send(ctx, http.MethodPost, path, payload)
 }
 
+// send returns the body of a success, and also that of errInvalid.
 func (s *OldServer) send(ctx context.Context, method, path string, payload []byte) ([]byte, error) {
+	answer, _, err := s.exchange(ctx, method, path, payload)
+	return answer, err
+}
+
+// exchange is like send, but also returns the header of the answer.
+func (s *OldServer) exchange(ctx context.Context, method, path string, payload []byte) ([]byte, http.Header, error) {
 	rq, err := http.NewRequestWithContext(ctx, method, s.address+"/v1/"+path, bytes.NewReader(payload))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	rq.Header = http.Header{"X-Vault-Token": {s.token}, "X-Vault-Request": {"true"}, "Content-Type": {"application/json"}, Header: {"true"}}
+	rq.Header = http.Header{"X-Vault-Request": {"true"}, "Content-Type": {"application/json"}, Header: {"true"}}
+	if s.namespace != "" {
+		rq.Header.Set("X-Vault-Namespace", s.namespace)
+	}
+	if s.token != "" {
+		rq.Header.Set("X-Vault-Token", s.token)
+	}
 	rs, err := s.http.Do(rq)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the old server: %w", err)
+		return nil, nil, fmt.Errorf("cannot reach the old server: %w", err)
 	}
 	defer rs.Body.Close()
+	answer, err := readAnswer(rs, path)
+	return answer, rs.Header, err
+}
+
+func readAnswer(rs *http.Response, path string) ([]byte, error) {
 	answer, err := io.ReadAll(rs.Body)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the answer of the old server: %w", err)
-	case rs.StatusCode == http.StatusOK:
+	case rs.StatusCode == http.StatusOK || rs.StatusCode == http.StatusNoContent:
 		return answer, nil
 	case saysUnknown(rs.StatusCode, answer):
 		return nil, ErrUnknownToken
-	case rs.StatusCode == http.StatusNotFound && method == http.MethodGet:
+	case rs.StatusCode == http.StatusInternalServerError:
+		return nil, fmt.Errorf("the old server answers %s with %w", path, ErrInternal)
+	case rs.StatusCode == http.StatusNotFound:
 		return nil, errNotFound
 	case rs.StatusCode == http.StatusForbidden:
-		return nil, fmt.Errorf("the old server refuses %s: Grove's token for it must be alive and have access to this path", path)
+		return nil, fmt.Errorf("%w %s: Grove's token for it must be alive and have access to this path",
+			ErrForbidden, path)
+	case rs.StatusCode == http.StatusBadRequest:
+		return answer, fmt.Errorf("%w %s", errInvalid, path)
 	}
 	return nil, fmt.Errorf("the old server answers %s with status %d", path, rs.StatusCode)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -30,6 +31,7 @@ type Token struct {
 	Locks            []string          `json:"locks"`
 	NumUses          int64             `json:"num_uses"`
 	Renewable        bool              `json:"renewable"`
+	Orphan           bool              `json:"orphan"`
 	CreationTime     int64             `json:"creation_time"`
 	IssueTime        time.Time         `json:"issue_time"`
 	ExpireTime       time.Time         `json:"expire_time"`
@@ -38,10 +40,23 @@ type Token struct {
 	Period           int64             `json:"period"`
 	TTL              int64             `json:"ttl"`
 
+	// Only another Grove has these restrictions.
+	Budget *struct{} `json:"budget"`
+	Limits Limits    `json:"limits"`
+
 	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
 	Deadline token.Instant `json:"-"`
 
-	entityInactive bool // set by LookupForAdoption
+	lead                           time.Duration // see fsm.AdoptToken.Lead
+	entityInactive, otherNamespace bool          // set by LookupForAdoption
+}
+
+// Limits are the restrictions that a token of another Grove has from its ancestors.
+type Limits struct {
+	Addresses bool                          `json:"addresses"`
+	MaxDepth  *int                          `json:"max_depth"`
+	Rules     []json.RawMessage             `json:"rules"`
+	Ancestors []struct{ Policies []string } `json:"ancestors"`
 }
 
 // parseToken decodes the answer to a lookup that was sent at the given time.
@@ -55,6 +70,9 @@ func parseToken(answer []byte, asked time.Time) (*Token, error) {
 		return t, nil
 	}
 	end := t.ExpireTime
+	if t.TTL > 0 { // the old server rounds its present time to a second
+		t.lead = end.Add(time.Second/2 - seconds(t.TTL)).Sub(asked)
+	}
 	if byTTL := asked.Add(seconds(t.TTL)); end.Sub(byTTL).Abs() > clockTolerance {
 		end = byTTL.Add(-time.Second) // the clocks differ, which must not lengthen the token's life
 	}
@@ -75,22 +93,37 @@ func (t *Token) Command(h token.Hash) (*fsm.AdoptToken, error) {
 		return nil, errors.New("root tokens are not adopted")
 	case t.NumUses != 0:
 		return nil, errors.New("tokens with a limited number of uses are not adopted")
-	case t.Namespace != "":
-		return nil, errors.New("tokens of a namespace are not adopted")
+	case t.otherNamespace:
+		return nil, errors.New("tokens of another namespace are not adopted")
 	case len(t.Locks) > 0:
 		return nil, errors.New("the token is locked at the old server")
+	case t.Budget != nil || t.Limits.Addresses || t.Limits.MaxDepth != nil || len(t.Limits.Rules) > 0:
+		return nil, errors.New("tokens with a budget or with limits are not adopted")
 	case t.entityInactive:
 		return nil, errors.New("the entity of the token is disabled or deleted at the old server")
 	}
+	return t.describe(h), nil
+}
+
+// describe returns the command for any token, also for one that must not be adopted.
+func (t *Token) describe(h token.Hash) *fsm.AdoptToken {
 	created := time.Unix(t.CreationTime, 0)
 	if t.IssueTime.Unix() == t.CreationTime {
 		created = t.IssueTime
 	}
+	entity, _, _ := strings.Cut(t.Entity, ".") // OpenBao appends the namespace, which the copy has dropped
 	ttl := max(seconds(t.CreationTTL), time.Second)
-	return &fsm.AdoptToken{IdentityPolicies: t.IdentityPolicies, Token: token.Record{
+	c := &fsm.AdoptToken{IdentityPolicies: t.IdentityPolicies, Lead: t.lead, Token: token.Record{
 		Hash: h, Accessor: t.Accessor, Type: token.Service, DisplayName: t.DisplayName, Meta: t.Meta,
-		Policies: slices.Compact(slices.Sorted(slices.Values(t.Policies))), Path: t.Path, Role: t.Role, BoundCIDRs: t.BoundCIDRs,
-		Created: token.InstantOf(created), TTL: ttl, LeaseTTL: ttl, ExplicitMax: seconds(t.ExplicitMaxTTL), Period: seconds(t.Period),
-		Renewable: t.Renewable, Deadline: t.Deadline, Login: token.Login{Entity: t.Entity},
-	}}, nil
+		Policies: slices.Compact(slices.Sorted(slices.Values(t.Policies))), Path: t.Path, Role: t.Role,
+		BoundCIDRs: t.BoundCIDRs,
+		Created:    token.InstantOf(created), TTL: ttl, LeaseTTL: ttl, ExplicitMax: seconds(t.ExplicitMaxTTL),
+		Period:    seconds(t.Period),
+		Renewable: t.Renewable, Deadline: t.Deadline, Login: token.Login{Entity: entity},
+	}}
+	c.IssueTime, c.HasParent = token.InstantOf(t.IssueTime), !t.Orphan
+	if t.IssueTime.IsZero() { // the latest time that creation_time allows
+		c.IssueTime = token.InstantOf(created.Add(time.Second))
+	}
+	return c
 }

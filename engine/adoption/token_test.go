@@ -29,3 +29,11 @@ func FuzzAnswerNeverGainsTerms(f *testing.F) {
 		}
 	})
 }
+
+func TestEntityOfANamespaceLosesItsSuffix(t *testing.T) {
+	const entity = "166976c3-ba65-5831-6611-0e220d86d13a"
+	c, err := (&Token{Type: "service", Deadline: 1, Entity: entity + ".pBsj0Z"}).Command(token.Hash{1})
+	if err != nil || c.Token.Login.Entity != entity {
+		t.Errorf("got %+v, %v, want the entity %s", c, err, entity)
+	}
+}

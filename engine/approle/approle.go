@@ -7,6 +7,9 @@
 //	role_id/HASH            the name of the role with that role ID
 //	secret_id/NAME/HMAC     a secret ID of a role
 //	accessor/NAME/ACCESSOR  the HMAC of the secret ID with that accessor
+//	barred/NAME/ID          marks an HMAC or an accessor that a migration must not adopt
+//	barred_key/NAME         the HMAC key of a deleted role that has such marks
+//	deleted/NAME            when the role was deleted; a migration adopts only later secret IDs
 //
 // Secret IDs are stored only as HMACs under a random key of their role. This fully protects
 // generated secret IDs, but an attacker with access to the disk can guess a short custom one.
@@ -36,7 +39,8 @@ type ops = map[engine.Operation]engine.Handler
 
 var (
 	createSecretFields = engine.Fields{
-		"metadata": engine.Text, "cidr_list": engine.Strings, "token_bound_cidrs": engine.Strings, "num_uses": engine.Integer, "ttl": engine.Seconds,
+		"metadata": engine.Text, "cidr_list": engine.Strings, "token_bound_cidrs": engine.Strings,
+		"num_uses": engine.Integer, "ttl": engine.Seconds,
 	}
 	secretField   = engine.Fields{"secret_id": engine.Text}
 	accessorField = engine.Fields{"secret_id_accessor": engine.Text}
@@ -46,25 +50,63 @@ var (
 func (method) Paths() []engine.Path {
 	const role = "role/{role_name}"
 	paths := []engine.Path{
-		{Pattern: "login", Login: true, Fields: engine.Fields{"role_id": engine.Text}.With(secretField), Ops: ops{engine.Write: login}},
+		{
+			Pattern: "login", Login: true, Fields: engine.Fields{"role_id": engine.Text}.With(secretField),
+			Ops: ops{engine.Write: login},
+		},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: role, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
-		{Pattern: role + "/secret-id", Fields: createSecretFields, Ops: ops{engine.List: listSecrets, engine.Write: generateSecret}},
-		{Pattern: role + "/custom-secret-id", Fields: createSecretFields.With(secretField), Ops: ops{engine.Write: createCustomSecret}},
-		{Pattern: role + "/secret-id/lookup", Fields: secretField, Ops: ops{engine.Write: lookupSecret}},
-		{Pattern: role + "/secret-id/destroy", Fields: secretField, Ops: ops{engine.Write: destroySecret, engine.Delete: destroySecret}},
-		{Pattern: role + "/secret-id-accessor/lookup", Fields: accessorField, Ops: ops{engine.Write: lookupAccessor}},
-		{Pattern: role + "/secret-id-accessor/destroy", Fields: accessorField, Ops: ops{engine.Write: destroyAccessor, engine.Delete: destroyAccessor}},
-		{Pattern: "tidy/secret-id", Ops: ops{engine.Write: tidy}},
+		{
+			Pattern: role, Schema: roleSchema, Exists: roleExists,
+			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
+		},
+		{
+			Pattern: role + "/secret-id", Fields: createSecretFields,
+			Ops: ops{engine.List: listSecrets, engine.Write: generateSecret},
+		},
+		{
+			Pattern: role + "/custom-secret-id", Fields: createSecretFields.With(secretField),
+			Ops: ops{engine.Write: createCustomSecret},
+		},
+		{
+			Pattern: role + "/secret-id/lookup", Credentials: engine.NoCredentials, Fields: secretField,
+			Ops: ops{engine.Write: lookupSecret},
+		},
+		{
+			Pattern: role + "/secret-id/destroy", Credentials: engine.NoCredentials, EndsCredentials: true,
+			Fields: secretField, Ops: ops{engine.Write: destroySecret, engine.Delete: destroySecret},
+		},
+		{
+			Pattern: role + "/secret-id-accessor/lookup", Credentials: engine.NoCredentials,
+			Fields: accessorField, Ops: ops{engine.Write: lookupAccessor},
+		},
+		{
+			Pattern: role + "/secret-id-accessor/destroy", Credentials: engine.NoCredentials, EndsCredentials: true,
+			Fields: accessorField, Ops: ops{engine.Write: destroyAccessor, engine.Delete: destroyAccessor},
+		},
+		{Pattern: "tidy/secret-id", Credentials: engine.NoCredentials, Ops: ops{engine.Write: tidy}},
 	}
 	roleFields := roleSchema.Kinds()
 	for _, s := range fieldPaths {
-		paths = append(paths, engine.Path{Pattern: role + "/" + s.name, Fields: roleFields.Only(s.fields...), Ops: s.ops()})
+		paths = append(paths, engine.Path{
+			Pattern: role + "/" + s.name, Fields: roleFields.Only(s.fields...), Ops: s.ops(),
+		})
 	}
 	for i := range paths {
-		paths[i].Name = engine.LowerCase
+		p := &paths[i]
+		if p.Name, p.Alias = engine.LowerCase, roleAlias; p.Pattern == role+"/role-id" {
+			p.Credentials = engine.InWritesAndReads // a role may need no secret ID
+		}
 	}
 	return paths
+}
+
+// roleAlias returns the role ID of the role in the request path, "" if there is none.
+func roleAlias(rq *engine.Request) string {
+	r, _ := loadRole(rq.Storage, roleName(rq)) // the handler reports the error
+	if r == nil {
+		return ""
+	}
+	return r.ID
 }
 
 // newUUID returns a random (version 4) UUID.

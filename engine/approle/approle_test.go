@@ -329,7 +329,7 @@ func TestSecretIDRefusals(t *testing.T) {
 func TestMetadata(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`{"k":"v","l":"w"}`, "k=v, l = w", "eyJrIjoidiIsImwiOiJ3In0="} {
-		if m, err := parseMetadata(text); err != nil || len(m) != 2 || m["k"] != "v" || m["l"] != "w" {
+		if m, err := engine.ParseMetadata(text); err != nil || len(m) != 2 || m["k"] != "v" || m["l"] != "w" {
 			t.Errorf("%q: %v %v", text, m, err)
 		}
 	}

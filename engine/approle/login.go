@@ -21,7 +21,7 @@ var dummyRole = &role{name: "-", Key: make([]byte, 32)}
 // login checks a role ID and a secret ID, and consumes one use of the secret ID. An unknown role ID
 // gets the same response as a wrong secret ID, and counts toward lockout in the same way. A lockout
 // never refuses a correct generated secret ID.
-func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+func login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	id, generated := strings.TrimSpace(rq.Text("role_id")), looksGenerated(rq.Text("secret_id"))
 	switch {
 	case id == "":
@@ -36,7 +36,11 @@ func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	s := new(secretEntry)
+	var adopted *engine.SecretID
 	if !r.NoSecretID {
+		if adopted, err = r.adoptSecret(ctx, rq, id); err != nil {
+			return nil, err
+		}
 		if s, err = authenticate(rq, r, id); err != nil {
 			return nil, err
 		}
@@ -44,7 +48,14 @@ func login(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	if !engine.AddressAllowed(r.SecretCIDRs, rq.Client.Address) {
 		return nil, addressError(rq, "role")
 	}
-	return r.loginResponse(s, generated && !r.NoSecretID)
+	rs, err := r.loginResponse(s, generated && !r.NoSecretID)
+	if err == nil && adopted != nil {
+		rs.AfterLogin, err = r.admitSecret(ctx, rq, adopted)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return rs, nil
 }
 
 // Recognize implements engine.Recognizer.
@@ -90,7 +101,9 @@ func (r *role) loginResponse(s *secretEntry, generated bool) (*engine.Response, 
 		meta = map[string]string{}
 	}
 	meta["role_name"] = r.name
-	return &engine.Response{Login: &engine.Login{TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, AliasData: meta, Data: r.name}}, nil
+	return &engine.Response{Login: &engine.Login{
+		TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, AliasData: meta, Data: r.name,
+	}}, nil
 }
 
 // findByRoleID loads the role with the given role ID. It returns dummyRole if there is none.
@@ -139,7 +152,7 @@ func (r *role) consumeUse(rq *engine.Request, sum string, s *secretEntry) error 
 	case 0:
 		return nil
 	case 1:
-		r.deleteSecret(rq.Storage, sum, s)
+		r.deleteSecret(rq, sum, s)
 		return nil
 	}
 	s.Uses--

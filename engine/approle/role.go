@@ -1,6 +1,7 @@
 package approle
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -18,7 +19,8 @@ type role struct {
 	engine.TokenParams
 	Deprecated  engine.DeprecatedParams `json:"old,omitzero"`
 	ID          string                  `json:"role_id"`
-	Key         []byte                  `json:"hmac_key"` // the HMAC key for secret IDs
+	PaddedID    string                  `json:"padded_role_id,omitempty"` // ID as written, if it had spaces around it
+	Key         []byte                  `json:"hmac_key"`                 // the HMAC key for secret IDs
 	NoSecretID  bool                    `json:"unbound,omitempty"`
 	SecretUses  uint32                  `json:"secret_id_num_uses,omitempty"`
 	SecretTTL   time.Duration           `json:"secret_id_ttl,omitempty"`
@@ -49,6 +51,9 @@ func requireRole(rq *engine.Request) (*role, error) {
 	}
 	return r, err
 }
+
+// writtenID returns the role ID as it reads back. Logins ignore the spaces around it.
+func (r *role) writtenID() string { return cmp.Or(r.PaddedID, r.ID) }
 
 func (r *role) save(rq *engine.Request) error { return rq.Storage.Save("role/"+r.name, r) }
 
@@ -90,8 +95,14 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	}
 	rq.Storage.DeletePrefix("secret_id/" + r.name + "/")
 	rq.Storage.DeletePrefix("accessor/" + r.name + "/")
+	if len(rq.Storage.List(r.barKey(""))) > 0 { // a migration may bring the role back
+		rq.Storage.Put(r.barHMACKey(), r.Key)
+	}
 	rq.Storage.Delete(roleIDKey(r.ID))
 	rq.Storage.Delete("role/" + r.name)
+	if rq.Adoption() != engine.NeverAdopted {
+		return nil, rq.Storage.Save(r.deletionKey(), rq.Now)
+	}
 	return nil, nil
 }
 
@@ -110,10 +121,10 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	case rq.Has("local_secret_ids"):
 		return nil, engine.Invalid("local_secret_ids can only be modified during role creation")
 	default:
-		id = r.ID
+		id = r.writtenID()
 	}
 	if rq.Has("role_id") {
-		if id = strings.TrimSpace(rq.Text("role_id")); id == "" {
+		if id = rq.Text("role_id"); strings.TrimSpace(id) == "" {
 			return nil, engine.Invalid("invalid role_id supplied, or failed to generate a role_id")
 		}
 	}
@@ -132,15 +143,18 @@ func (r *role) warnings(rq *engine.Request) (all []string) {
 		all = append(all, fmt.Sprintf("default-%s has no useful meaning; adjusting to %[1]s", kind))
 	}
 	if r.MaxTTL > rq.Mount.MaxTTL {
-		all = append(all, "token_max_ttl is greater than the backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
+		all = append(all, "token_max_ttl is greater than the backend mount's maximum TTL value; "+
+			"issued tokens' max TTL value will be truncated")
 	}
 	return all
 }
 
-// newRole returns a role with a new HMAC key, and a random role ID for it.
+// newRole returns a role with an HMAC key, and a random role ID for it.
 func newRole(rq *engine.Request) (*role, string, error) {
 	r := &role{name: roleName(rq), Key: make([]byte, 32), Local: rq.Boolean("local_secret_ids")}
-	if _, err := io.ReadFull(rq.Rand, r.Key); err != nil {
+	if earlier, found := rq.Storage.Find(r.barHMACKey()); found {
+		r.Key = earlier
+	} else if _, err := io.ReadFull(rq.Rand, r.Key); err != nil {
 		return nil, "", fmt.Errorf("reading random bytes: %w", err)
 	}
 	id, err := newUUID(rq.Rand)
@@ -148,7 +162,11 @@ func newRole(rq *engine.Request) (*role, string, error) {
 }
 
 // setRoleID assigns a role ID, which must be unique in the mount, and updates the index.
-func (r *role) setRoleID(rq *engine.Request, id string) error {
+func (r *role) setRoleID(rq *engine.Request, written string) error {
+	id := strings.TrimSpace(written)
+	if r.PaddedID = ""; id != written {
+		r.PaddedID = written
+	}
 	if id == r.ID {
 		return nil
 	}
@@ -184,7 +202,8 @@ func (r *role) applyFields(v engine.Values, maxTTL time.Duration) error {
 		return err
 	}
 	if r.NoSecretID && len(r.SecretCIDRs) == 0 && len(r.BoundCIDRs) == 0 {
-		return engine.Invalid("at least one constraint should be enabled on the role: bind_secret_id, secret_id_bound_cidrs or token_bound_cidrs")
+		return engine.Invalid("at least one constraint should be enabled on the role: bind_secret_id, " +
+			"secret_id_bound_cidrs or token_bound_cidrs")
 	}
 	return nil
 }

@@ -4,11 +4,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +24,7 @@ type secretEntry struct {
 	Metadata   map[string]string `json:"metadata,omitempty"`
 	CIDRs      []string          `json:"cidr_list,omitempty"`
 	TokenCIDRs []string          `json:"token_bound_cidrs,omitempty"`
+	Generated  bool              `json:"generated,omitempty"` // by this mount, so no other server has it
 }
 
 func (s *secretEntry) expired(now token.Instant) bool { return s.Deadline != 0 && s.Deadline <= now }
@@ -55,10 +52,14 @@ func (r *role) loadSecret(rq *engine.Request, sum string) (*secretEntry, error) 
 	return s, nil
 }
 
-// deleteSecret deletes a secret ID and its accessor.
-func (r *role) deleteSecret(tx *engine.Tx, sum string, s *secretEntry) {
-	tx.Delete(r.accessorKey(s.Accessor))
-	tx.Delete(r.secretKey(sum))
+// deleteSecret deletes a secret ID and its accessor. The old server of a migration may have the same
+// secret ID, which must not return from there.
+func (r *role) deleteSecret(rq *engine.Request, sum string, s *secretEntry) {
+	rq.Storage.Delete(r.accessorKey(s.Accessor))
+	rq.Storage.Delete(r.secretKey(sum))
+	if !s.Generated && rq.Adoption() != engine.NeverAdopted {
+		r.bar(rq, sum)
+	}
 }
 
 func listSecrets(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -79,7 +80,7 @@ func generateSecret(_ context.Context, rq *engine.Request) (*engine.Response, er
 	if err != nil {
 		return nil, err
 	}
-	return createSecret(rq, id)
+	return createSecret(rq, id, true)
 }
 
 // createCustomSecret creates a secret ID that the client has chosen.
@@ -91,11 +92,11 @@ func createCustomSecret(_ context.Context, rq *engine.Request) (*engine.Response
 	case len(id) > maxSecretID:
 		return nil, engine.Invalid("a secret_id has at most %d bytes, this one has %d", maxSecretID, len(id))
 	}
-	return createSecret(rq, id)
+	return createSecret(rq, id, false)
 }
 
 // createSecret stores a new secret ID and returns it in the response.
-func createSecret(rq *engine.Request, id string) (*engine.Response, error) {
+func createSecret(rq *engine.Request, id string, generated bool) (*engine.Response, error) {
 	r, err := requireRole(rq)
 	if err != nil {
 		return nil, err
@@ -107,6 +108,7 @@ func createSecret(rq *engine.Request, id string) (*engine.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.Generated = generated
 	sum := r.hashSecret(id)
 	var old secretEntry
 	switch ok, err := rq.Storage.Load(r.secretKey(sum), &old); {
@@ -115,14 +117,15 @@ func createSecret(rq *engine.Request, id string) (*engine.Response, error) {
 	case ok && !old.expired(rq.Now):
 		return nil, engine.Invalid("failed to store secret_id: SecretID is already registered")
 	case ok:
-		r.deleteSecret(rq.Storage, sum, &old)
+		r.deleteSecret(rq, sum, &old)
 	}
 	if err := r.sweep(rq); err != nil {
 		return nil, err
 	}
 	rq.Storage.Put(r.accessorKey(s.Accessor), []byte(sum))
 	return &engine.Response{Data: map[string]any{
-		"secret_id": id, "secret_id_accessor": s.Accessor, "secret_id_num_uses": s.Uses, "secret_id_ttl": engine.Whole(s.TTL),
+		"secret_id": id, "secret_id_accessor": s.Accessor, "secret_id_num_uses": s.Uses,
+		"secret_id_ttl": engine.Whole(s.TTL),
 	}}, rq.Storage.Save(r.secretKey(sum), s)
 }
 
@@ -139,7 +142,7 @@ func (r *role) newSecret(rq *engine.Request) (*secretEntry, error) {
 	if s.TokenCIDRs, err = parseSubsetCIDRs(rq.Strings("token_bound_cidrs"), r.BoundCIDRs); err != nil {
 		return nil, err
 	}
-	if s.Metadata, err = parseMetadata(rq.Text("metadata")); err != nil {
+	if s.Metadata, err = engine.ParseMetadata(rq.Text("metadata")); err != nil {
 		return nil, engine.Invalid("failed to parse metadata: failed to parse the input: %v", err)
 	}
 	s.Accessor, err = newUUID(rq.Rand)
@@ -185,7 +188,8 @@ func parseSubsetCIDRs(in, outer []string) ([]string, error) {
 }
 
 func notSubsetError(inner, outer []string) error {
-	return engine.Invalid("failed to verify subset relationship between CIDR blocks on the role %q and CIDR blocks on the secret ID %q", outer, inner)
+	return engine.Invalid("failed to verify subset relationship between CIDR blocks on the role %q and CIDR blocks "+
+		"on the secret ID %q", outer, inner)
 }
 
 // show returns the response to a lookup.
@@ -199,39 +203,10 @@ func (s *secretEntry) show() *engine.Response {
 		meta = map[string]string{}
 	}
 	return &engine.Response{Data: map[string]any{
-		"secret_id_accessor": s.Accessor, "secret_id_num_uses": s.Uses, "secret_id_ttl": engine.Whole(s.TTL), "metadata": meta,
-		"creation_time": s.Created.Time().Format(time.RFC3339Nano), "last_updated_time": s.Updated.Time().Format(time.RFC3339Nano), "expiration_time": expiration,
+		"secret_id_accessor": s.Accessor, "secret_id_num_uses": s.Uses, "secret_id_ttl": engine.Whole(s.TTL),
+		"metadata":          meta,
+		"creation_time":     s.Created.Time().Format(time.RFC3339Nano),
+		"last_updated_time": s.Updated.Time().Format(time.RFC3339Nano), "expiration_time": expiration,
 		"cidr_list": append([]string{}, s.CIDRs...), "token_bound_cidrs": append([]string{}, s.TokenCIDRs...),
 	}}
-}
-
-// parseMetadata parses the metadata of a secret ID: a JSON object of strings or a list
-// "key=value,…", optionally in base64.
-func parseMetadata(text string) (map[string]string, error) {
-	text = strings.TrimSpace(text)
-	if text == "" {
-		return nil, nil
-	}
-	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
-		text = string(b)
-	}
-	out := map[string]string{}
-	if json.Unmarshal([]byte(text), &out) == nil {
-		return out, nil
-	}
-	out = map[string]string{}
-	for pair := range strings.SplitSeq(text, ",") {
-		key, value, ok := strings.Cut(pair, "=")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		switch {
-		case strings.TrimSpace(pair) == "":
-			continue
-		case !ok:
-			return nil, errors.New("invalid <key,value> format")
-		case key == "" || value == "":
-			return nil, fmt.Errorf("invalid <key,value> pair: key: %q value: %q", key, value)
-		}
-		out[key] = value
-	}
-	return out, nil
 }

@@ -2,6 +2,7 @@ package approle
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -61,18 +62,30 @@ func lookupAccessor(_ context.Context, rq *engine.Request) (*engine.Response, er
 
 func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, sum, s, err := findBySecretID(rq)
-	if err != nil || s == nil {
+	if err != nil {
 		return nil, err
 	}
-	r.deleteSecret(rq.Storage, sum, s)
+	if s != nil {
+		r.deleteSecret(rq, sum, s)
+	} else if rq.Adoption() != engine.NeverAdopted {
+		r.bar(rq, sum)
+	}
 	return nil, nil
 }
 
 func destroyAccessor(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, sum, s, err := findByAccessor(rq)
+	accessor := rq.Text("secret_id_accessor")
+	adoptable := rq.Adoption() == engine.AdoptionAhead || rq.Adoption() == engine.Adopting
+	if _, unknown := errors.AsType[*engine.InData](err); unknown && looksGenerated(accessor) && adoptable {
+		r.bar(rq, accessor)
+		return &engine.Response{
+			Warnings: []string{"Grove has no secret ID with this accessor, and will not adopt one from the old server"},
+		}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	r.deleteSecret(rq.Storage, sum, s)
+	r.deleteSecret(rq, sum, s)
 	return nil, nil
 }

@@ -20,7 +20,8 @@ const (
 // tidy deletes expired secret IDs. They are already unusable, so this only frees storage.
 func tidy(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	rs := &engine.Response{Status: http.StatusAccepted, Warnings: []string{
-		"Tidy operation successfully started. Any information from the operation will be printed to Vault's server logs.",
+		"Tidy operation successfully started. " +
+			"Any information from the operation will be printed to Vault's server logs.",
 	}}
 	deleted := 0
 	err := forEachName(ctx, rq.Storage, "role/", func(name string) error {
@@ -36,7 +37,9 @@ func tidy(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		})
 	})
 	if deleted >= tidyLimit {
-		rs.Warnings = append(rs.Warnings, fmt.Sprintf("%d expired secret IDs were deleted, the limit for one call: call tidy again to delete the rest", deleted))
+		rs.Warnings = append(rs.Warnings,
+			fmt.Sprintf("%d expired secret IDs were deleted, the limit for one call: "+
+				"call tidy again to delete the rest", deleted))
 	}
 	return rs, err
 }
@@ -92,6 +95,6 @@ func deleteIfExpired(rq *engine.Request, r *role, sum string) (bool, error) {
 		return false, nil
 	}
 	rq.Storage.Find(key)
-	r.deleteSecret(rq.Storage, sum, &s)
+	r.deleteSecret(rq, sum, &s)
 	return true, nil
 }

@@ -8,8 +8,9 @@ import (
 
 // AdoptionRecord describes a token of an old server that the request with this ID has brought in.
 func AdoptionRecord(id string, t *token.Record) *Record {
-	return &Record{PlainRequest: []string{"expire_time"}, Entry: Entry{Type: "adoption", Auth: storedTokenAuth(t), Request: &Request{
-		ID: id, Operation: "adopt", Path: t.Path, Namespace: &Namespace{ID: "root"},
-		Data: map[string]any{"expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
-	}}}
+	return &Record{PlainRequest: []string{"expire_time"},
+		Entry: Entry{Type: "adoption", Auth: storedTokenAuth(t), Request: &Request{
+			ID: id, Operation: "adopt", Path: t.Path, Namespace: &Namespace{ID: "root"},
+			Data: map[string]any{"expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
+		}}}
 }

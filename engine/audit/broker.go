@@ -32,6 +32,7 @@ type Broker struct {
 	cfg     Config
 	mu      sync.Mutex // serializes Sync
 	current atomic.Pointer[deviceSet]
+	mask    atomic.Pointer[func(*Auth)] // see MaskStoredTokens
 
 	enabling   sync.Mutex  // serializes the proposals of EnableDeclared
 	reconciled atomic.Bool // EnableDeclared has succeeded once
@@ -178,6 +179,7 @@ func (f *deviceError) Unwrap() error { return f.err }
 // Write sends r to all devices. It returns nil if at least one device wrote it or none is enabled.
 // If it fails because Sync closed a device, it retries with the new devices.
 func (b *Broker) Write(r *Record) error {
+	b.maskStored(r)
 	for {
 		s := b.current.Load()
 		err := b.write(s, r)
@@ -225,10 +227,23 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 	return fmt.Errorf("no audit backend succeeded in logging: %w", all)
 }
 
+// MaskStoredTokens sets the function that hides live tokens in the records of deaths and notices. The
+// records of requests arrive masked.
+func (b *Broker) MaskStoredTokens(mask func(*Auth)) { b.mask.Store(&mask) }
+
+func (b *Broker) maskStored(r *Record) {
+	if mask := b.mask.Load(); mask != nil && (r.Type == "death" || r.Type == "notice") {
+		(*mask)(r.Auth)
+	}
+}
+
 // WriteAll writes rs in order and in batches. It returns nil if at least one device wrote all of
 // them, so unlike Write it fails if no device is enabled. After an error, some records may have
 // been written.
 func (b *Broker) WriteAll(rs []*Record) error {
+	for _, r := range rs {
+		b.maskStored(r)
+	}
 	s, now := b.current.Load(), b.cfg.Now().UTC().Format(time.RFC3339Nano)
 	all, done := errors.Join(s.broken...), false
 	for _, d := range s.devices {

@@ -133,7 +133,9 @@ func (b *Broker) enable(ctx context.Context, r Replica, d table.Device) error {
 	}
 	t, _ = readTable(r)
 	if _, ok := t.Device(d.Path); !ok { // keep serving, so that the other device can be disabled
-		b.cfg.Report(d.Path, fmt.Errorf("not enabled: its path overlaps another device, or %d devices exist; disable one", table.MaxDevices))
+		b.cfg.Report(d.Path,
+			fmt.Errorf("not enabled: its path overlaps another device, or %d devices exist; disable one",
+				table.MaxDevices))
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ func (p *optionParser) syslog(c *Config, timeout time.Duration) sink {
 	name, tag := strings.ToUpper(p.text("facility", "AUTH")), p.text("tag", "grove")
 	facility := slices.Index(facilities, name)
 	if name == "" || facility < 0 {
-		p.fail("facility %q is unknown: AUTH, DAEMON, USER, LOCAL0 to LOCAL7 and other syslog facilities are allowed", name)
+		p.fail("facility %q is unknown: AUTH, DAEMON, USER, LOCAL0 to LOCAL7 and other syslog facilities are allowed",
+			name)
 	}
 	if strings.ContainsAny(tag, " \r\n\x00[:") || len(tag) > 64 {
 		p.fail("tag %q: one word of at most 64 bytes is allowed", tag)

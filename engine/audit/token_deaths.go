@@ -155,7 +155,8 @@ func (d *DeathRecorder) purge(ctx context.Context, b fsm.PurgeDead) bool {
 func deathRecord(d *fsm.TokenDeath) *Record {
 	t := &d.Token
 	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: storedTokenAuth(t), Request: &Request{
-		ID: d.Request, Operation: "revoke", Path: t.Path, Namespace: &Namespace{ID: "root"}, Data: map[string]any{"reason": d.Reason},
+		ID: d.Request, Operation: "revoke", Path: t.Path, Namespace: &Namespace{ID: "root"},
+		Data: map[string]any{"reason": d.Reason},
 	}}}
 }
 
@@ -163,18 +164,32 @@ var plainReason = []string{"reason"}
 
 // NoticeRecord describes a token whose expiry a notice announces. id identifies the delivery.
 func NoticeRecord(id, notice string, t *token.Record) *Record {
-	return &Record{PlainRequest: []string{"expire_time", "notice"}, Entry: Entry{Type: "notice", Auth: storedTokenAuth(t), Request: &Request{
-		ID: id, Operation: "notify", Path: t.Path, Namespace: &Namespace{ID: "root"},
-		Data: map[string]any{"notice": notice, "expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
-	}}}
+	return &Record{PlainRequest: []string{"expire_time", "notice"},
+		Entry: Entry{Type: "notice", Auth: storedTokenAuth(t), Request: &Request{
+			ID: id, Operation: "notify", Path: t.Path, Namespace: &Namespace{ID: "root"},
+			Data: map[string]any{"notice": notice, "expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
+		}}}
+}
+
+// CertificateNoticeRecord is NoticeRecord for a certificate or an issuer of the mount at a path.
+func CertificateNoticeRecord(id, notice, mount, serial string, expires time.Time) *Record {
+	return &Record{PlainRequest: []string{"expire_time", "notice", "serial_number"},
+		Entry: Entry{Type: "notice", Auth: &Auth{}, Request: &Request{
+			ID: id, Operation: "notify", Path: mount, Namespace: &Namespace{ID: "root"},
+			Data: map[string]any{
+				"notice": notice, "serial_number": serial, "expire_time": expires.Format(time.RFC3339Nano),
+			},
+		}}}
 }
 
 // storedTokenAuth describes a token in a record that no request has caused.
 func storedTokenAuth(t *token.Record) *Auth {
 	auth := &Auth{
-		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta, NumUses: t.NumUses, Policies: t.Policies,
+		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta,
+		NumUses: t.NumUses, Policies: t.Policies,
 		Budget: t.Budget.String(), RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
 	}
-	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339), int64(t.TTL/time.Second), t.Type.String()
+	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339),
+		int64(t.TTL/time.Second), t.Type.String()
 	return auth
 }

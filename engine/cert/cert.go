@@ -40,8 +40,14 @@ func (m method) Paths() []engine.Path {
 		{Pattern: "login", Login: true, Fields: engine.Fields{"name": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
 		{Pattern: "certs", Ops: ops{engine.List: listEntries}},
-		{Pattern: "certs/{name}", Name: engine.LowerCase, Schema: entrySchema, Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: deleteEntry}},
+		{
+			Pattern: "certs/{name}", Name: engine.LowerCase, Schema: entrySchema,
+			Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: deleteEntry},
+		},
 		{Pattern: "crls", Ops: ops{engine.List: listCRLs}},
-		{Pattern: "crls/{name}", Name: engine.LowerCase, Schema: crlSchema, Ops: ops{engine.Read: readCRL, engine.Write: writeCRL, engine.Delete: deleteCRL}},
+		{
+			Pattern: "crls/{name}", Name: engine.LowerCase, Schema: crlSchema,
+			Ops: ops{engine.Read: readCRL, engine.Write: writeCRL, engine.Delete: deleteCRL},
+		},
 	}
 }

@@ -29,7 +29,10 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	return &engine.Response{Data: map[string]any{"disable_binding": c.DisableBinding, "enable_identity_alias_metadata": c.AliasMetadata, "ocsp_cache_size": c.OCSPCacheSize}}, nil
+	return &engine.Response{Data: map[string]any{
+		"disable_binding": c.DisableBinding, "enable_identity_alias_metadata": c.AliasMetadata,
+		"ocsp_cache_size": c.OCSPCacheSize,
+	}}, nil
 }
 
 func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {

@@ -13,7 +13,9 @@ import (
 
 // nameConstraints maps each allowed_* field to the certificate values that its patterns apply to.
 var nameConstraints = map[string]func(c *x509.Certificate) []string{
-	"allowed_names":                func(c *x509.Certificate) []string { return slices.Concat(commonName(c), c.DNSNames, c.EmailAddresses) },
+	"allowed_names": func(c *x509.Certificate) []string {
+		return slices.Concat(commonName(c), c.DNSNames, c.EmailAddresses)
+	},
 	"allowed_common_names":         commonName,
 	"allowed_dns_sans":             func(c *x509.Certificate) []string { return c.DNSNames },
 	"allowed_email_sans":           func(c *x509.Certificate) []string { return c.EmailAddresses },

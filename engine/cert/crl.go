@@ -30,7 +30,8 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	text := rq.Text("crl")
 	switch {
 	case rq.Text("url") != "":
-		return nil, engine.Invalid("url is not supported: upload the CRL in the crl field, and repeat that whenever it changes")
+		return nil, engine.Invalid("url is not supported: upload the CRL in the crl field, " +
+			"and repeat that whenever it changes")
 	case text == "":
 		return nil, engine.Invalid("one of 'crl' or 'url' must be provided")
 	}
@@ -43,13 +44,15 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, engine.Invalid("failed to parse CRL: %v", err)
 	}
 	if n := len(list.RevokedCertificateEntries); n > maxRevoked {
-		return nil, engine.Invalid("a CRL has at most %d certificates, this one has %d: leave out those that have expired", maxRevoked, n)
+		return nil, engine.Invalid("a CRL has at most %d certificates, this one has %d: "+
+			"leave out those that have expired", maxRevoked, n)
 	}
 	serials := make([][]byte, 0, len(list.RevokedCertificateEntries))
 	for _, r := range list.RevokedCertificateEntries {
 		s, ok := encodeSerial(r.SerialNumber)
 		if !ok {
-			return nil, engine.Invalid("the CRL has a serial number of more than %d bytes, or below zero: %s", serialSize, r.SerialNumber)
+			return nil, engine.Invalid("the CRL has a serial number of more than %d bytes, or below zero: %s",
+				serialSize, r.SerialNumber)
 		}
 		serials = append(serials, s)
 	}

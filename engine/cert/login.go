@@ -33,7 +33,8 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 		return nil, engine.ErrForbidden
 	}
 	rs := &engine.Response{Login: &engine.Login{
-		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c), Data: e.name + " " + fingerprint(c),
+		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c),
+		Data: e.name + " " + fingerprint(c),
 	}}
 	settings, err := loadConfig(rq.Storage)
 	if err != nil {
@@ -101,7 +102,9 @@ func matchEntry(rq *engine.Request, name string) (*entry, [][]*x509.Certificate,
 		return nil, nil, engine.Invalid("failed to verify client's certificate: %v", err)
 	}
 	chains = withoutRevoked(rq.Storage, chains)
-	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool { return (name == "" || name == t.name) && t.matches(chains) })
+	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool {
+		return (name == "" || name == t.name) && t.matches(chains)
+	})
 	if i < 0 {
 		return nil, nil, errNoMatch
 	}
@@ -139,7 +142,8 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 			return engine.RenewalTTLs{}, err
 		}
 		if fingerprint(a.cert) != loginFingerprint {
-			return engine.RenewalTTLs{}, engine.Invalid("client identity during renewal not matching client identity used during login")
+			return engine.RenewalTTLs{}, engine.Invalid(
+				"client identity during renewal not matching client identity used during login")
 		}
 	}
 	e, err := loadEntry(rq.Storage, name)

@@ -47,7 +47,8 @@ type ocspConfig struct {
 }
 
 func (s *ocspConfig) show(data map[string]any) {
-	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers, nonNil(s.Servers)
+	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers,
+		nonNil(s.Servers)
 	data["ocsp_fail_open"], data["ocsp_query_all_servers"] = s.FailOpen, s.All
 	data["ocsp_this_update_max_age"], data["ocsp_max_retries"] = int64(s.MaxAge.Seconds()), s.Retries
 }
@@ -83,7 +84,9 @@ func (s *ocspConfig) applyFields(v engine.Values) error {
 // checkOCSP checks whether the client's certificate, sent[0], is revoked, if the entry enables
 // OCSP. If the status is unknown and the entry fails open, ignored holds the failure and err is
 // nil.
-func (m method) checkOCSP(ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time) (ignored, err error) {
+func (m method) checkOCSP(
+	ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time,
+) (ignored, err error) {
 	if !e.OCSP.Enabled {
 		return nil, nil
 	}
@@ -121,9 +124,11 @@ func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x
 	}
 	switch {
 	case issuer == nil:
-		return engine.Invalid("cannot check the revocation status of the certificate: send the issuer's certificate, too")
+		return engine.Invalid("cannot check the revocation status of the certificate: " +
+			"send the issuer's certificate, too")
 	case len(pending) == 0:
-		return engine.Invalid("cannot check the revocation status of the certificate: it names no OCSP responder, and ocsp_servers_override is empty")
+		return engine.Invalid("cannot check the revocation status of the certificate: it names no OCSP responder, " +
+			"and ocsp_servers_override is empty")
 	}
 	q := ocspQuery{config: s, cert: c, issuer: issuer, now: now}
 	var err error
@@ -135,7 +140,8 @@ func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x
 		return err
 	}
 	defer m.responders.Release()
-	if q.client, err = remote.NewClient(s.Signers, remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
+	if q.client, err = remote.NewClient(s.Signers,
+		remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()
@@ -240,6 +246,7 @@ func (q *ocspQuery) hasTrustedSigner(a *ocsp.Response) bool {
 		if signer == nil || signer.Equal(s) {
 			return a.CheckSignatureFrom(s) == nil
 		}
-		return signer.CheckSignatureFrom(s) == nil && slices.Contains(signer.ExtKeyUsage, x509.ExtKeyUsageOCSPSigning) && !q.now.Before(signer.NotBefore) && !q.now.After(signer.NotAfter)
+		return signer.CheckSignatureFrom(s) == nil && slices.Contains(signer.ExtKeyUsage,
+			x509.ExtKeyUsageOCSPSigning) && !q.now.Before(signer.NotBefore) && !q.now.After(signer.NotAfter)
 	})
 }

@@ -33,7 +33,8 @@ func parseTrusted(e *entry) (*trustedEntry, error) {
 	if t.pinned = !isCA(t.certs[0]); t.pinned {
 		t.certs = slices.DeleteFunc(t.certs, isCA)
 		if !slices.ContainsFunc(t.certs, allowsClientAuth) {
-			return nil, engine.Invalid("nonCA certificates should have TLS client authentication set as an extended key usage")
+			return nil, engine.Invalid(
+				"nonCA certificates should have TLS client authentication set as an extended key usage")
 		}
 		return t, nil
 	}
@@ -65,7 +66,8 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 
 // allowsClientAuth reports whether the extended key usage of c permits TLS client authentication.
 func allowsClientAuth(c *x509.Certificate) bool {
-	return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+	return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage,
+		x509.ExtKeyUsageClientAuth) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
 // trustStore holds all entries of a mount and the pool of their CAs.
@@ -82,7 +84,8 @@ const maxTrusted = 4000
 // checkCapacity fails if the mount cannot hold another entry or CRL.
 func checkCapacity(tx *engine.Tx) error {
 	if len(tx.Names("cert/", "", maxTrusted))+len(tx.Names("crl/", "", maxTrusted)) >= maxTrusted {
-		return engine.Invalid("a mount has at most %d entries and CRLs together: use another mount, or one entry for an authority instead of many for its certificates", maxTrusted)
+		return engine.Invalid("a mount has at most %d entries and CRLs together: use another mount, "+
+			"or one entry for an authority instead of many for its certificates", maxTrusted)
 	}
 	return nil
 }
@@ -124,7 +127,8 @@ func loadTrustStore(tx *engine.Tx) (*trustStore, error) {
 // there is none, it returns the verification error.
 func (t *trustStore) chains(sent []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
 	opts := x509.VerifyOptions{
-		Roots: t.roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots: t.roots, Intermediates: x509.NewCertPool(), CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	for _, c := range sent[1:] {
 		opts.Intermediates.AddCert(c)

@@ -17,7 +17,10 @@ type backend struct {
 
 // New returns the engine. The keys of plugins are the valid values of plugin_name.
 func New(plugins map[string]Plugin) engine.LeaseEngine {
-	return &backend{plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now}, waitLimits: waitLimits{active: map[string]remote.Semaphore{}}}
+	return &backend{
+		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},
+		waitLimits: waitLimits{active: map[string]remote.Semaphore{}},
+	}
 }
 
 type ops = map[engine.Operation]engine.Handler
@@ -27,14 +30,23 @@ func (d *backend) Paths() []engine.Path {
 	const read, write, remove, list = engine.Read, engine.Write, engine.Delete, engine.List
 	return []engine.Path{
 		{Pattern: "config", Ops: ops{list: listOf(configPrefix)}},
-		{Pattern: "config/{name}", Schema: d.configSchema(), Exists: existsIn(configPrefix), Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig}},
+		{
+			Pattern: "config/{name}", Schema: d.configSchema(), Exists: existsIn(configPrefix),
+			Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig},
+		},
 		{Pattern: "reset/{name}", Ops: ops{write: reset}},
 		{Pattern: "rotate-root/{name}", Ops: ops{write: d.rotateRoot}},
 		{Pattern: "roles", Ops: ops{list: listOf(rolePrefix)}},
-		{Pattern: "roles/{name}", Schema: roleSchema, Exists: existsIn(rolePrefix), Ops: ops{read: readRole, write: writeRole, remove: removeFrom(rolePrefix)}},
+		{
+			Pattern: "roles/{name}", Schema: roleSchema, Exists: existsIn(rolePrefix),
+			Ops: ops{read: readRole, write: writeRole, remove: removeFrom(rolePrefix)},
+		},
 		{Pattern: "creds/{name}", Lends: true, Ops: ops{read: d.issue}},
 		{Pattern: "static-roles", Ops: ops{list: listOf(staticPrefix)}},
-		{Pattern: "static-roles/{name}", Schema: staticSchema, Exists: existsIn(staticPrefix), Ops: ops{read: readStatic, write: d.writeStatic, remove: removeFrom(staticPrefix)}},
+		{
+			Pattern: "static-roles/{name}", Schema: staticSchema, Exists: existsIn(staticPrefix),
+			Ops: ops{read: readStatic, write: d.writeStatic, remove: removeFrom(staticPrefix)},
+		},
 		{Pattern: "static-creds/{name}", Ops: ops{read: staticCreds}},
 		{Pattern: "rotate-role/{name}", Ops: ops{write: d.rotateRole}},
 	}

@@ -42,7 +42,8 @@ func randomString(r io.Reader, n int, alphabet string) (string, error) {
 func newPassword(r io.Reader) (string, error) {
 	for {
 		p, err := randomString(r, randomLength, alphanumeric+"-")
-		if err != nil || (strings.ContainsAny(p, lower) && strings.ContainsAny(p, upper) && strings.ContainsAny(p, digits) && strings.Contains(p[1:], "-") && p[0] != '-') {
+		if err != nil || (strings.ContainsAny(p, lower) && strings.ContainsAny(p, upper) &&
+			strings.ContainsAny(p, digits) && strings.Contains(p[1:], "-") && p[0] != '-') {
 			return p, err
 		}
 	}
@@ -61,9 +62,11 @@ func (c *config) newPassword(rq *engine.Request) (string, error) {
 	case err != nil:
 		return "", err
 	case p == nil:
-		return "", engine.Invalid("password policy %q does not exist: write it to sys/policies/password/%s, or change password_policy of the connection", c.PasswordPolicy, c.PasswordPolicy)
+		return "", engine.Invalid("password policy %q does not exist: write it to sys/policies/password/%s, "+
+			"or change password_policy of the connection", c.PasswordPolicy, c.PasswordPolicy)
 	case p.HasAny(unquotable):
-		return "", engine.Invalid("password policy %q allows characters that cannot be put into a statement: remove %s from its charsets", c.PasswordPolicy, unquotable)
+		return "", engine.Invalid("password policy %q allows characters that cannot be put into a statement: "+
+			"remove %s from its charsets", c.PasswordPolicy, unquotable)
 	}
 	return p.Generate(rq.Rand)
 }
@@ -105,7 +108,8 @@ func (c *config) newUsername(rq *engine.Request, role string, length int) (strin
 	if err != nil {
 		return "", err
 	}
-	name := fmt.Sprintf("v-%s-%s-%s-%d", usernamePart(rq.Client.DisplayName), usernamePart(role), s, rq.Now.Time().Unix())
+	name := fmt.Sprintf("v-%s-%s-%s-%d", usernamePart(rq.Client.DisplayName), usernamePart(role), s,
+		rq.Now.Time().Unix())
 	return name[:min(len(name), length)], nil
 }
 
@@ -122,8 +126,10 @@ func usernamePart(s string) string {
 
 // checkQuotable rejects a name or password that could break out of its quotes in a statement.
 func checkQuotable(field, s string) error {
-	if s == "" || strings.ContainsAny(s, unquotable) || strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f }) {
-		return engine.Invalid("%s %q is invalid: it must be non-empty and contain no quotes, backslashes, semicolons or control characters", field, s)
+	if s == "" || strings.ContainsAny(s, unquotable) ||
+		strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f }) {
+		return engine.Invalid("%s %q is invalid: it must be non-empty and contain no quotes, backslashes, "+
+			"semicolons or control characters", field, s)
 	}
 	return nil
 }

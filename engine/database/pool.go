@@ -53,7 +53,9 @@ func closeAll(toClose []*pool) {
 }
 
 // acquire returns the pool to use, and evicted pools that the caller must close.
-func (ps *pools) acquire(key string, plugin Plugin, c *Connection, configHash [sha256.Size]byte) (p *pool, toClose []*pool, err error) {
+func (ps *pools) acquire(
+	key string, plugin Plugin, c *Connection, configHash [sha256.Size]byte,
+) (p *pool, toClose []*pool, err error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	now := ps.now()

@@ -32,7 +32,9 @@ func retiredKey(name string, generation int) string {
 
 // retire stores a copy of the connection for its existing leases.
 func (c *config) retire(rq *engine.Request, name string) error {
-	return rq.Storage.Save(retiredKey(name, c.Generation), &retiredConfig{config: *c, RetiredAt: rq.Now, NextCheck: rq.Now.Add(retireGrace)})
+	return rq.Storage.Save(retiredKey(name, c.Generation), &retiredConfig{
+		config: *c, RetiredAt: rq.Now, NextCheck: rq.Now.Add(retireGrace),
+	})
 }
 
 // deleteConfig deletes a connection. Its leases stay valid and can still be revoked.
@@ -90,7 +92,9 @@ func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original,
 	return original, nil, err
 }
 
-func (d *backend) loadRetired(rq *engine.Request, name string, retired *retiredConfig, exists bool) (original, current *database, err error) {
+func (d *backend) loadRetired(
+	rq *engine.Request, name string, retired *retiredConfig, exists bool,
+) (original, current *database, err error) {
 	a, err := retired.account(rq, name)
 	if err != nil {
 		return nil, nil, err

@@ -36,8 +36,10 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	return &engine.Response{Data: map[string]any{
-		"db_name": r.DB, "creation_statements": engine.OrEmpty(r.Creation), "revocation_statements": engine.OrEmpty(r.Revocation), "renew_statements": engine.OrEmpty(r.Renewal),
-		"rollback_statements": engine.OrEmpty(r.Rollback), "default_ttl": int64(r.DefaultTTL / time.Second), "max_ttl": int64(r.MaxTTL / time.Second), "credential_type": "password",
+		"db_name": r.DB, "creation_statements": engine.OrEmpty(r.Creation),
+		"revocation_statements": engine.OrEmpty(r.Revocation), "renew_statements": engine.OrEmpty(r.Renewal),
+		"rollback_statements": engine.OrEmpty(r.Rollback), "default_ttl": int64(r.DefaultTTL / time.Second),
+		"max_ttl": int64(r.MaxTTL / time.Second), "credential_type": "password",
 	}}, nil
 }
 
@@ -56,7 +58,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	engine.Set(rq.Values, "max_ttl", &r.MaxTTL)
 	switch {
 	case r.DB == "":
-		return nil, engine.Invalid("db_name is missing: set it to the name of a connection, as in %sconfig/NAME", rq.Mount.Path)
+		return nil, engine.Invalid("db_name is missing: set it to the name of a connection, as in %sconfig/NAME",
+			rq.Mount.Path)
 	case r.MaxTTL > 0 && r.DefaultTTL > r.MaxTTL:
 		return nil, engine.Invalid("default_ttl %s is longer than max_ttl %s", r.DefaultTTL, r.MaxTTL)
 	}

@@ -60,9 +60,11 @@ func (db *database) checkRootRotation(now token.Instant) error {
 	case db.Username == "" || db.Password == "":
 		return engine.Invalid("connection %q has no username and password that could be changed", db.name)
 	case url != "" && !strings.Contains(url, "{{password}}"):
-		return engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
+		return engine.Invalid("connection_url has a password in it: " +
+			"replace it with {{password}} and set the password field")
 	case db.config.Pending > 0 && now < db.config.Pending.Add(rotationTimeout):
-		return engine.Unreachable("the password of connection %q is already being changed: try again in a minute", db.name)
+		return engine.Unreachable("the password of connection %q is already being changed: try again in a minute",
+			db.name)
 	}
 	return checkQuotable("username", db.Username)
 }
@@ -77,7 +79,9 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 		if db.Next == "" {
 			return nil, nil // already resolved concurrently
 		}
-		err = db.withPassword(db.Password, "", func(x Database) error { return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation) })
+		err = db.withPassword(db.Password, "", func(x Database) error {
+			return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation)
+		})
 		if isInvalid(err) && CheckRotation(DecodeStatements(db.config.Rotation, nil)) != nil {
 			return &engine.Response{Then: d.cancelRootRotation(name, db.Next, err)}, nil
 		}
@@ -90,7 +94,8 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 		case err != nil:
 			return nil, err
 		case password != db.Next:
-			return nil, engine.Invalid("the database refuses the new password of connection %q and still accepts the old one: check root_rotation_statements", name)
+			return nil, engine.Invalid("the database refuses the new password of connection %q and still accepts the "+
+				"old one: check root_rotation_statements", name)
 		}
 		return nil, db.finishRootRotation(rq, name, db.Next)
 	}

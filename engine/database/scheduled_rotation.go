@@ -126,7 +126,9 @@ func (d *backend) applyPasswords(ctx context.Context, rq *engine.Request, names 
 	for _, c := range all {
 		if c.err == nil && c.role.Next != nil {
 			running.Go(func() {
-				c.err = c.db.do(ctx, func(x Database) error { return x.SetPassword(ctx, c.role.Username, c.password, c.role.Rotation) })
+				c.err = c.db.do(ctx, func(x Database) error {
+					return x.SetPassword(ctx, c.role.Username, c.password, c.role.Rotation)
+				})
 			})
 		}
 	}

@@ -46,7 +46,8 @@ func trimStatement(s string) string { return strings.TrimFunc(s, isPadding) }
 
 // isText tells decoded SQL from the bytes that a keyword such as ROLLBACK gives as base64.
 func isText(b []byte) bool {
-	return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(c rune) bool { return unicode.IsControl(c) && !unicode.IsSpace(c) })
+	return utf8.Valid(b) &&
+		!strings.ContainsFunc(string(b), func(c rune) bool { return unicode.IsControl(c) && !unicode.IsSpace(c) })
 }
 
 // isBlank reports whether sql has only white space, semicolons and comments, in PostgreSQL, where
@@ -113,7 +114,8 @@ func Fill(statements []string, values map[string]string) []string {
 // otherwise store a password that the database has never seen.
 func CheckRotation(statements []string) error {
 	if len(statements) > 0 && !mentions(statements, "{{password}}") {
-		return engine.Invalid("the rotation statements do not contain {{password}}, so they cannot set a password: add it, or remove the statements to use the built-in ones")
+		return engine.Invalid("the rotation statements do not contain {{password}}, so they cannot set a password: " +
+			"add it, or remove the statements to use the built-in ones")
 	}
 	return nil
 }
@@ -124,7 +126,10 @@ func revocationWarnings(statements []string) []string {
 	if len(sql) == 0 || mentions(sql, "{{name}}") || mentions(sql, "{{username}}") {
 		return nil
 	}
-	return []string{"revocation_statements do not contain {{name}}, so users will stay in the database after their leases: add it, or remove the statements to use the built-in ones"}
+	return []string{
+		"revocation_statements do not contain {{name}}, so users will stay in the database after their leases: " +
+			"add it, or remove the statements to use the built-in ones",
+	}
 }
 
 func mentions(statements []string, placeholder string) bool {

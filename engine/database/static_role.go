@@ -60,7 +60,8 @@ func readStatic(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		return nil, err
 	}
 	data := map[string]any{
-		"db_name": s.DB, "username": s.Username, "rotation_period": int64(s.Period / time.Second), "rotation_statements": engine.OrEmpty(s.Rotation), "credential_type": "password",
+		"db_name": s.DB, "username": s.Username, "rotation_period": int64(s.Period / time.Second),
+		"rotation_statements": engine.OrEmpty(s.Rotation), "credential_type": "password",
 	}
 	if s.Rotated > 0 {
 		data["last_vault_rotation"] = s.Rotated.Time().Format(time.RFC3339Nano)
@@ -85,7 +86,8 @@ func (d *backend) writeStatic(_ context.Context, rq *engine.Request) (*engine.Re
 		return nil, err
 	}
 	if exists && (before.DB != s.DB || before.Username != s.Username) {
-		return nil, engine.Invalid("username and db_name of a static role cannot be changed: delete the role and create a new one")
+		return nil, engine.Invalid("username and db_name of a static role cannot be changed: " +
+			"delete the role and create a new one")
 	}
 	db, err := d.load(rq, s.DB)
 	if err != nil {
@@ -108,7 +110,8 @@ func (d *backend) writeStatic(_ context.Context, rq *engine.Request) (*engine.Re
 func (s *staticRole) check(rq *engine.Request) error {
 	switch {
 	case s.DB == "":
-		return engine.Invalid("db_name is missing: set it to the name of a connection, as in %sconfig/NAME", rq.Mount.Path)
+		return engine.Invalid("db_name is missing: set it to the name of a connection, as in %sconfig/NAME",
+			rq.Mount.Path)
 	case rq.Text("rotation_schedule") != "":
 		return engine.Invalid("rotation_schedule is not supported: use rotation_period")
 	case s.Period < minPeriod:
@@ -159,7 +162,9 @@ func (d *backend) applyStaticPassword(name string) engine.Handler {
 		c := d.applyPasswords(ctx, rq, []string{name}, d.load)[0]
 		switch {
 		case c.err == nil:
-			return &engine.Response{Then: func(_ context.Context, rq *engine.Request) (*engine.Response, error) { return nil, c.save(rq) }}, nil
+			return &engine.Response{Then: func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+				return nil, c.save(rq)
+			}}, nil
 		case c.role.Password == nil && isInvalid(c.err):
 			return &engine.Response{Then: c.discardRole}, nil
 		}
@@ -184,18 +189,24 @@ func staticCreds(_ context.Context, rq *engine.Request) (*engine.Response, error
 		return nil, err
 	}
 	if s.Password == nil {
-		return nil, engine.Unreachable("the password of role %q is not set yet, and Grove keeps retrying: %s", name, s.Error)
+		return nil, engine.Unreachable("the password of role %q is not set yet, and Grove keeps retrying: %s",
+			name, s.Error)
 	}
 	password, err := rq.Open(staticPrefix+name, s.Password)
 	if err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{Data: map[string]any{
-		"username": s.Username, "password": string(password), "last_vault_rotation": s.Rotated.Time().Format(time.RFC3339Nano),
-		"rotation_period": int64(s.Period / time.Second), "ttl": int64(max(0, s.Rotated.Add(s.Period).Sub(rq.Now)) / time.Second),
+		"username": s.Username, "password": string(password),
+		"last_vault_rotation": s.Rotated.Time().Format(time.RFC3339Nano),
+		"rotation_period":     int64(s.Period / time.Second),
+		"ttl":                 int64(max(0, s.Rotated.Add(s.Period).Sub(rq.Now)) / time.Second),
 	}}
 	if s.fromSnapshot(rq.Mount.Restored) {
-		rs.Warnings = []string{"this password was restored from a snapshot and may be out of date: if it does not work, write rotate-role/" + name}
+		rs.Warnings = []string{
+			"this password was restored from a snapshot and may be out of date: if it does not work, " +
+				"write rotate-role/" + name,
+		}
 	}
 	if s.Next != nil || s.Error != "" {
 		rs.Warnings = []string{"this password is being changed: if it no longer works, read it again"}
@@ -222,7 +233,8 @@ func (db *database) checkUnshared(rq *engine.Request, username string) error {
 		}
 		sameServer[name] = a.serverID(c) == server
 		if sameServer[name] && a.Username == username {
-			return engine.Invalid("username %q is the account of connection %q: rotate-root/%s changes its password", username, name, name)
+			return engine.Invalid("username %q is the account of connection %q: rotate-root/%s changes its password",
+				username, name, name)
 		}
 	}
 	for _, name := range rq.Storage.List(staticPrefix) {
@@ -231,7 +243,8 @@ func (db *database) checkUnshared(rq *engine.Request, username string) error {
 			return err
 		}
 		if sameServer[s.DB] && s.Username == username {
-			return engine.Invalid("static role %q already has username %q: two roles would overwrite each other's password", name, username)
+			return engine.Invalid("static role %q already has username %q: "+
+				"two roles would overwrite each other's password", name, username)
 		}
 	}
 	return nil

@@ -68,9 +68,11 @@ func templateFuncs(rq *engine.Request, generate generator) template.FuncMap {
 			b, err := base64.StdEncoding.DecodeString(s)
 			return string(b), err
 		},
-		"glob":             engine.Glob,
-		"sha256":           func(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) },
-		"base64":           func(s string) (string, error) { return bounded(base64.StdEncoding.EncodeToString([]byte(s))) },
+		"glob":   engine.Glob,
+		"sha256": func(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) },
+		"base64": func(s string) (string, error) {
+			return bounded(base64.StdEncoding.EncodeToString([]byte(s)))
+		},
 		"unix_time":        func() string { return fmt.Sprint(now.Unix()) },
 		"unix_time_millis": func() string { return fmt.Sprint(now.UnixMilli()) },
 		"timestamp":        now.Format,
@@ -169,7 +171,8 @@ func checkRandomness(rq *engine.Request, text string, data templateData) error {
 		}
 	}
 	if n := min(drawn, kept); n < minRandom {
-		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, even with long role and display names: use {{random 20}} or {{uuid}}", n, minRandom)
+		return engine.Invalid("username_template: names have %d random characters, at least %d are needed, "+
+			"even with long role and display names: use {{random 20}} or {{uuid}}", n, minRandom)
 	}
 	return checkQuotable("generated username", strings.ReplaceAll(names[0], "\x01", "x"))
 }
@@ -181,12 +184,14 @@ func templatedUsername(rq *engine.Request, text, role string, length int) (strin
 	if err := checkRandomness(rq, text, data); err != nil {
 		return "", err
 	}
-	name, err := renderUsername(text, data, templateFuncs(rq, func(n int, alphabet string) (string, error) { return randomString(rq.Rand, n, alphabet) }))
+	name, err := renderUsername(text, data,
+		templateFuncs(rq, func(n int, alphabet string) (string, error) { return randomString(rq.Rand, n, alphabet) }))
 	if err != nil {
 		return "", err
 	}
 	if len(name) > length {
-		return "", engine.Invalid("username_template generates a name of %d bytes, the database allows %d: use truncate", len(name), length)
+		return "", engine.Invalid("username_template generates a name of %d bytes, "+
+			"the database allows %d: use truncate", len(name), length)
 	}
 	return name, checkQuotable("generated username", name)
 }

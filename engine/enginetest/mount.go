@@ -39,6 +39,10 @@ type TestMount struct {
 	Sealer   engine.Sealer
 	Policies map[string]string // password policies
 	Last     *engine.Tx        // the transaction of the last request
+	// DisplayName and Identity describe the caller.
+	DisplayName  string
+	Identity     Identity
+	Certificates *Certificates
 
 	version uint64
 }
@@ -46,16 +50,24 @@ type TestMount struct {
 // New returns an empty mount and marks the test as parallel.
 func New(t *testing.T, method Engine) *TestMount {
 	t.Parallel()
-	return &TestMount{T: t, Method: method, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7", Locked: map[string]bool{}, Sealer: NewSealer()}
+	m := &TestMount{
+		T: t, Method: method, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7",
+		Locked: map[string]bool{}, Sealer: NewSealer(),
+	}
+	m.Certificates = newCertificates(&m.Now)
+	return m
 }
 
 // Request builds a request with a new transaction, without running it.
 func (m *TestMount) Request(op engine.Operation, path string, v engine.Values) *engine.Request {
 	m.Last = engine.NewTx(m.Store)
 	return &engine.Request{
-		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader, Client: engine.Client{Address: m.From, TLS: m.TLS}, Sealer: m.Sealer,
-		Mount:  engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
-		Locked: func(alias string) bool { return m.Locked[alias] },
+		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader,
+		Client: engine.Client{Address: m.From, TLS: m.TLS, DisplayName: m.DisplayName, Identity: m.Identity},
+		Sealer: m.Sealer, Certificates: engine.NewCertificates(m.Certificates, m.Now),
+		Mount:      engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
+		Locked:     func(alias string) bool { return m.Locked[alias] },
+		LeaseAlive: func(string) (bool, error) { return true, nil },
 		PasswordPolicy: func(name string) (*password.Policy, error) {
 			if text, ok := m.Policies[name]; ok {
 				return password.Parse(text)
@@ -72,7 +84,9 @@ func (m *TestMount) Do(op engine.Operation, path string, v engine.Values) (*engi
 }
 
 // DoIn is Do with a context.
-func (m *TestMount) DoIn(ctx context.Context, op engine.Operation, path string, v engine.Values) (*engine.Response, error) {
+func (m *TestMount) DoIn(
+	ctx context.Context, op engine.Operation, path string, v engine.Values,
+) (*engine.Response, error) {
 	m.Helper()
 	for _, p := range m.Method.Paths() {
 		vars, ok := match(p.Pattern, path)
@@ -96,6 +110,11 @@ func (m *TestMount) Serve(ctx context.Context, rq *engine.Request, h engine.Hand
 	rs, err := h(ctx, rq)
 	if err != nil {
 		return rs, err
+	}
+	if rq.Certificates != nil {
+		if err := m.Certificates.commit(&rq.Certificates.Changes); err != nil {
+			return nil, err
+		}
 	}
 	m.commit(rq.Storage)
 	switch {
@@ -248,6 +267,15 @@ func (m *TestMount) Warns(path string, v engine.Values, texts ...string) {
 	}
 }
 
+// Advises asserts that a write succeeds without warnings, and with one piece of advice for each text.
+func (m *TestMount) Advises(path string, v engine.Values, texts ...string) {
+	m.Helper()
+	rs, err := m.Do(engine.Write, path, v)
+	if err != nil || len(rs.Warnings) > 0 || !slices.EqualFunc(rs.Advice, texts, strings.Contains) {
+		m.Errorf("%q: got %+v, %v, want only advice with %q", path, rs, err, texts)
+	}
+}
+
 // NotStored asserts that no key or value of the storage contains secret.
 func (m *TestMount) NotStored(secret string) {
 	m.Helper()
@@ -280,4 +308,13 @@ func CheapHash(password string) string {
 		panic(err) // the password has more than 72 bytes
 	}
 	return string(hash)
+}
+
+// Restore returns the storage to an earlier value of Store, as the restore of a snapshot does.
+func (m *TestMount) Restore(backup storage.Store) {
+	m.Store.Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
+		backup = backup.Put(key, e)
+		return true
+	})
+	m.Store = backup
 }

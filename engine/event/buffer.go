@@ -199,7 +199,8 @@ func (b *Buffer) Next(after, head Position) ([]*Message, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if after.before(b.floor) || head.before(after) {
-		return nil, fmt.Errorf("%w: cannot continue after %s, this node has the events from %s to %s", ErrGone, after, b.floor, b.head)
+		return nil, fmt.Errorf("%w: cannot continue after %s, this node has the events from %s to %s",
+			ErrGone, after, b.floor, b.head)
 	}
 	from := b.countUpTo(after)
 	return b.messages(from, min(from+batchSize, b.countUpTo(head))), nil

@@ -55,7 +55,10 @@ func (m *Message) Encoded() (id string, data []byte) {
 	m.encode.Do(func() {
 		e := &m.Event
 		m.id = m.Position.String()
-		b := body{ID: m.id, Index: m.Position.Index, Time: m.At.Time(), Type: e.Type, Cause: e.Cause, More: e.More, EventDetail: e.Detail}
+		b := body{
+			ID: m.id, Index: m.Position.Index, Time: m.At.Time(), Type: e.Type, Cause: e.Cause,
+			More: e.More, EventDetail: e.Detail,
+		}
 		if rec, parent := m.Token(); rec != nil {
 			if b.Token = NewToken(rec, parent); m.owners != nil {
 				b.Token.Owner = m.owners(rec.Login.Entity).Brief()
@@ -89,8 +92,10 @@ type Token struct {
 // NewToken describes a token. parent is "" for an orphan.
 func NewToken(rec *token.Record, parent token.Accessor) *Token {
 	t := &Token{
-		Accessor: rec.Accessor, DisplayName: rec.DisplayName, Path: rec.Path, Policies: engine.OrEmpty(rec.Policies), Meta: rec.Meta, Role: rec.Role,
-		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft, CreationTime: rec.Created.Time().Unix(),
+		Accessor: rec.Accessor, DisplayName: rec.DisplayName, Path: rec.Path, Policies: engine.OrEmpty(rec.Policies),
+		Meta: rec.Meta, Role: rec.Role,
+		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft,
+		CreationTime: rec.Created.Time().Unix(),
 	}
 	t.Budget = rec.Budget.String()
 	t.Narrowed = rec.Limits.Narrowed()

@@ -217,6 +217,10 @@ func TestMaps(t *testing.T) {
 	w.Is(data, "value", "sre,ops")
 	w.Lists("map/teams", "admins", "site-reliability")
 	w.Is(w.Must(engine.Read, "map/teams", nil), "keys", []string{"admins", "site-reliability"})
+	w.Write("map/teams/admins", nil)
+	if data := w.Must(engine.Read, "map/teams/admins", nil); len(data) != 1 {
+		t.Errorf("after a write without a value: got %v, want only the key", data)
+	}
 	w.Must(engine.Delete, "map/users/AMY", nil)
 	if rs, err := w.Do(engine.Read, "map/users/amy", nil); err != nil || rs.Status != 200 || rs.Data != nil {
 		t.Errorf("without a mapping: %+v, %v, want an answer without data", rs, err)

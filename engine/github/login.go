@@ -47,7 +47,8 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	params := caller.config.TokenParams
 	params.Policies = caller.policies
 	return &engine.Response{Warnings: caller.warnings, Login: &engine.Login{
-		TokenParams: params, Alias: caller.user, Groups: caller.teams, DisplayName: caller.user, Data: base64.RawStdEncoding.EncodeToString(sealed),
+		TokenParams: params, Alias: caller.user, Groups: caller.teams, DisplayName: caller.user,
+		Data:     base64.RawStdEncoding.EncodeToString(sealed),
 		Metadata: map[string]string{"username": caller.user, "org": caller.organization}, InDirectory: true,
 	}}, nil
 }
@@ -98,8 +99,10 @@ func (gh *client) checkMembership(ctx context.Context, caller *member) error {
 	}
 	caller.organization = all[i].Login
 	if !strings.EqualFold(caller.organization, c.Organization) {
-		caller.warnings = append(caller.warnings, fmt.Sprintf("the organization name has changed to %q. It is recommended to verify and update the organization name in the config: organization_id=%d",
-			caller.organization, c.OrganizationID))
+		caller.warnings = append(caller.warnings,
+			fmt.Sprintf("the organization name has changed to %q. "+
+				"It is recommended to verify and update the organization name in the config: organization_id=%d",
+				caller.organization, c.OrganizationID))
 	}
 	return nil
 }
@@ -142,7 +145,8 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	caller, err := m.authenticate(ctx, rq, string(text))
 	switch {
 	case errors.Is(err, engine.ErrForbidden):
-		return engine.RenewalTTLs{}, engine.Invalid("GitHub no longer accepts this login's token, or its user has left the organization: not renewing")
+		return engine.RenewalTTLs{}, engine.Invalid("GitHub no longer accepts this login's token, " +
+			"or its user has left the organization: not renewing")
 	case err != nil:
 		return engine.RenewalTTLs{}, err
 	case !engine.SamePolicies(caller.policies, rec.Policies):

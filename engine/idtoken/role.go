@@ -34,16 +34,20 @@ type Role struct {
 }
 
 var (
-	reservedClaims = []string{"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash", AccessorClaim}
-	placeholder    = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
+	reservedClaims = []string{
+		"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash", AccessorClaim,
+	}
+	placeholder = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
 	// entityParameters maps Vault's parameters to the fields of the token.
 	entityParameters = map[string]string{
-		"identity.entity.id": "token.accessor", "identity.entity.name": "token.display_name", "identity.entity.metadata": "token.meta",
+		"identity.entity.id": "token.accessor", "identity.entity.name": "token.display_name",
+		"identity.entity.metadata": "token.meta",
 	}
 )
 
 func invalidClientID(id string) bool {
-	return id == "" || len(id) > maxClientID || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' })
+	return id == "" || len(id) > maxClientID ||
+		strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 // Validate checks the role against its key.
@@ -66,8 +70,10 @@ func (r *Role) Validate(k *Key) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		// Some JSON decoders ignore case.
-		if slices.ContainsFunc(reservedClaims, func(reserved string) bool { return strings.EqualFold(name, reserved) }) {
-			return engine.Invalid("top level key %q not allowed. Restricted keys: %s", name, strings.Join(reservedClaims, ", "))
+		if slices.ContainsFunc(reservedClaims,
+			func(reserved string) bool { return strings.EqualFold(name, reserved) }) {
+			return engine.Invalid("top level key %q not allowed. Restricted keys: %s",
+				name, strings.Join(reservedClaims, ", "))
 		}
 	}
 	_, err = r.Claims(&token.Record{}, "", 0, 0)
@@ -80,7 +86,9 @@ func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instan
 }
 
 // ClaimsWithEntity returns the claims of an identity token for rec, whose entity is e.
-func (r *Role) ClaimsWithEntity(rec *token.Record, e Entity, issuer string, now, expiry token.Instant) (map[string]any, error) {
+func (r *Role) ClaimsWithEntity(
+	rec *token.Record, e Entity, issuer string, now, expiry token.Instant,
+) (map[string]any, error) {
 	var failure error
 	size := 0
 	text := placeholder.ReplaceAllStringFunc(r.Template, func(p string) string {
@@ -90,7 +98,8 @@ func (r *Role) ClaimsWithEntity(rec *token.Record, e Entity, issuer string, now,
 		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, now.Time())
 		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
 		if failure, size = err, size+len(encoded); size > maxClaimBytes {
-			failure = engine.Invalid("the template inserts more than %d bytes: select fewer fields of the token and its entity", maxClaimBytes)
+			failure = engine.Invalid("the template inserts more than %d bytes: "+
+				"select fewer fields of the token and its entity", maxClaimBytes)
 		}
 		return string(encoded)
 	})
@@ -99,7 +108,8 @@ func (r *Role) ClaimsWithEntity(rec *token.Record, e Entity, issuer string, now,
 	}
 	custom, err := parseClaims(text)
 	claims := map[string]any{
-		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "iat": now.Time().Unix(), "exp": expiry.Time().Unix(), "namespace": "root",
+		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "iat": now.Time().Unix(), "exp": expiry.Time().Unix(),
+		"namespace": "root",
 	}
 	for name, value := range custom { // order: a copy
 		claims[name] = value
@@ -110,7 +120,8 @@ func (r *Role) ClaimsWithEntity(rec *token.Record, e Entity, issuer string, now,
 
 func parseClaims(text string) (claims map[string]json.RawMessage, err error) {
 	if err := json.Unmarshal([]byte(cmp.Or(text, "{}")), &claims); err != nil {
-		return nil, engine.Invalid(`error parsing template JSON: want an object with unquoted parameters as values, such as {"team": {{token.meta.team}}}`)
+		return nil, engine.Invalid(`error parsing template JSON: want an object with unquoted parameters as values, ` +
+			`such as {"team": {{token.meta.team}}}`)
 	}
 	return claims, nil
 }
@@ -146,9 +157,11 @@ func (r *Role) parameter(name string, rec *token.Record, e Entity, now time.Time
 			return now.Add(d).Unix(), nil
 		}
 	}
-	return nil, engine.Invalid("unknown template parameter %q: use token.accessor, token.display_name, token.path, token.role, "+
+	return nil, engine.Invalid("unknown template parameter %q: use token.accessor, token.display_name, "+
+		"token.path, token.role, "+
 		"token.policies, token.meta, token.meta.KEY, time.now, time.now.plus.DURATION, time.now.minus.DURATION, "+
-		"identity.entity.groups.ids, identity.entity.groups.names, or id, name, metadata or metadata.KEY after identity.entity, "+
+		"identity.entity.groups.ids, identity.entity.groups.names, or id, name, "+
+		"metadata or metadata.KEY after identity.entity, "+
 		"identity.entity.aliases.MOUNT, identity.groups.ids.ID or identity.groups.names.NAME", name)
 }
 

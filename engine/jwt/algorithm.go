@@ -28,7 +28,8 @@ var allAlgorithms = slices.Sorted(maps.Keys(algorithms))
 func checkAlgorithms(names []string) error {
 	for _, n := range names {
 		if _, ok := algorithms[jose.SignatureAlgorithm(n)]; !ok {
-			return engine.Invalid("invalid jwt_supported_algs: unsupported signing algorithm %q: %s are allowed", n, joinAlgorithms(allAlgorithms))
+			return engine.Invalid("invalid jwt_supported_algs: unsupported signing algorithm %q: %s are allowed",
+				n, joinAlgorithms(allAlgorithms))
 		}
 	}
 	return nil

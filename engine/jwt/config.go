@@ -67,10 +67,14 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		return nil, err
 	}
 	return &engine.Response{Data: map[string]any{
-		"oidc_discovery_url": c.Keys.DiscoveryURL, "oidc_discovery_ca_pem": c.Keys.DiscoveryCA, "oidc_client_id": c.Client.ID,
-		"oidc_response_mode": c.Client.Mode, "oidc_response_types": nonNil(c.Client.Types), "default_role": c.DefaultRole,
-		"jwt_validation_pubkeys": nonNil(c.Keys.PublicKeys), "jwt_supported_algs": nonNil(c.Algorithms), "jwks_url": c.Keys.JWKSURL,
-		"jwks_pairs": []string{}, "jwks_ca_pem": c.Keys.JWKSCA, "bound_issuer": c.BoundIssuer, "provider_config": map[string]any{},
+		"oidc_discovery_url": c.Keys.DiscoveryURL, "oidc_discovery_ca_pem": c.Keys.DiscoveryCA,
+		"oidc_client_id":     c.Client.ID,
+		"oidc_response_mode": c.Client.Mode, "oidc_response_types": nonNil(c.Client.Types),
+		"default_role":           c.DefaultRole,
+		"jwt_validation_pubkeys": nonNil(c.Keys.PublicKeys), "jwt_supported_algs": nonNil(c.Algorithms),
+		"jwks_url":   c.Keys.JWKSURL,
+		"jwks_pairs": []string{}, "jwks_ca_pem": c.Keys.JWKSCA, "bound_issuer": c.BoundIssuer,
+		"provider_config":    map[string]any{},
 		"namespace_in_state": c.Client.NamespaceInState, "unsupported_critical_cert_extensions": []string{},
 	}}, nil
 }
@@ -93,7 +97,7 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 		return nil, err
 	}
 	rs := &engine.Response{}
-	if rs.Warnings, err = m.probeKeys(ctx, c); err != nil {
+	if rs.Advice, err = m.probeKeys(ctx, c); err != nil {
 		return nil, err
 	}
 	if secret := rq.Text("oidc_client_secret"); secret != "" {
@@ -107,11 +111,16 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 func newConfig(v engine.Values, old *config) *config {
 	c := &config{
 		Keys: keyConfig{
-			DiscoveryURL: v.Text("oidc_discovery_url"), DiscoveryCA: v.Text("oidc_discovery_ca_pem"), JWKSURL: v.Text("jwks_url"),
-			JWKSCA: v.Text("jwks_ca_pem"), PublicKeys: v.Strings("jwt_validation_pubkeys"),
+			DiscoveryURL: v.Text("oidc_discovery_url"), DiscoveryCA: v.Text("oidc_discovery_ca_pem"),
+			JWKSURL: v.Text("jwks_url"),
+			JWKSCA:  v.Text("jwks_ca_pem"), PublicKeys: v.Strings("jwt_validation_pubkeys"),
 		},
-		Client:     clientConfig{ID: v.Text("oidc_client_id"), Mode: v.Text("oidc_response_mode"), Types: v.Strings("oidc_response_types"), NamespaceInState: true},
-		Algorithms: v.Strings("jwt_supported_algs"), BoundIssuer: v.Text("bound_issuer"), DefaultRole: strings.ToLower(v.Text("default_role")),
+		Client: clientConfig{
+			ID: v.Text("oidc_client_id"), Mode: v.Text("oidc_response_mode"),
+			Types: v.Strings("oidc_response_types"), NamespaceInState: true,
+		},
+		Algorithms: v.Strings("jwt_supported_algs"), BoundIssuer: v.Text("bound_issuer"),
+		DefaultRole: strings.ToLower(v.Text("default_role")),
 	}
 	switch {
 	case v.Has("namespace_in_state"):
@@ -163,11 +172,13 @@ func (c *config) validate(hasSecret bool) error {
 func rejectUnsupported(v engine.Values) error {
 	switch {
 	case len(v.Object("provider_config")) > 0:
-		return engine.Invalid("invalid provider_config: no provider-specific handling is supported: claims and groups come from the token, and from the provider's userinfo endpoint")
+		return engine.Invalid("invalid provider_config: no provider-specific handling is supported: " +
+			"claims and groups come from the token, and from the provider's userinfo endpoint")
 	case len(v.Strings("jwks_pairs")) > 0:
 		return engine.Invalid("jwks_pairs is not supported: use jwks_url, and a mount for each issuer")
 	case len(v.Strings("unsupported_critical_cert_extensions")) > 0:
-		return engine.Invalid("unsupported_critical_cert_extensions is not supported: certificates with unknown critical extensions are refused")
+		return engine.Invalid("unsupported_critical_cert_extensions is not supported: " +
+			"certificates with unknown critical extensions are refused")
 	}
 	return nil
 }
@@ -195,11 +206,15 @@ func (m *method) probeKeys(ctx context.Context, c *config) (warnings []string, e
 	case err != nil:
 		return nil, engine.Invalid("error checking oidc discovery URL: oidc_discovery_ca_pem: %v", err)
 	}
-	if _, _, err := s.keys.get(ctx); err != nil {
+	keys, _, err := s.keys.get(ctx)
+	if err != nil {
 		if c.Keys.DiscoveryURL == "" {
 			return nil, engine.Invalid("error checking jwks URL %s: %s", endpoint, operatorMessage(err))
 		}
 		return nil, engine.Invalid("error checking oidc discovery URL: %s", operatorMessage(err))
+	}
+	if len(keys) == 0 {
+		warnings = append(warnings, name+": the key set is empty, so logins fail until the provider publishes a key")
 	}
 	return warnings, nil
 }

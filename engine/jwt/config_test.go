@@ -103,7 +103,17 @@ func TestPlainHTTPWarning(t *testing.T) {
 	w := newTestMount(t)
 	plain := httptest.NewServer(http.HandlerFunc(w.issuer.serve))
 	t.Cleanup(plain.Close)
-	w.Warns("config", values{"jwks_url": plain.URL + "/keys"}, "can forge logins")
+	w.Advises("config", values{"jwks_url": plain.URL + "/keys"}, "can forge logins")
+}
+
+func TestProviderWithoutKeys(t *testing.T) {
+	w := newTestMount(t).withRole(nil)
+	w.issuer.setOverride(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"keys":[]}`)) })
+	w.Advises("config", values{"jwks_url": w.issuer.url + "/keys", "jwks_ca_pem": w.issuer.ca}, "key set is empty")
+	w.loginFails(fsm.Invalid, "signature", w.jwt(nil))
+	w.issuer.setOverride(nil)
+	w.issuer.advance(time.Second)
+	w.mustLogin(w.jwt(nil))
 }
 
 func TestRole(t *testing.T) {

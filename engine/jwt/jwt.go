@@ -62,7 +62,8 @@ func New() engine.Method { return newMethod(time.Now) }
 func newMethod(clock func() time.Time) *method {
 	m := &method{clock: clock, timeout: requestTimeout}
 	var err error
-	if m.sources, err = lru.NewWithEvict(maxSources, func(_ digest, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
+	if m.sources, err = lru.NewWithEvict(maxSources,
+		func(_ digest, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
 		panic(err) // the size is positive
 	}
 	if m.exchanges, err = lru.New[digest, *exchange](maxExchanges); err != nil {
@@ -76,17 +77,28 @@ type ops = map[engine.Operation]engine.Handler
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	callback := engine.Fields{
-		"state": engine.Text, "code": engine.Text, "id_token": engine.Text, "client_nonce": engine.Text, "error": engine.Text, "error_description": engine.Text,
+		"state": engine.Text, "code": engine.Text, "id_token": engine.Text, "client_nonce": engine.Text,
+		"error": engine.Text, "error_description": engine.Text,
 	}
 	return []engine.Path{
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
-		{Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{
-			Pattern: "oidc/auth_url", Login: true, Fields: engine.Fields{"role": engine.Text, "redirect_uri": engine.Text, "client_nonce": engine.Text},
-			Ops: ops{engine.Write: m.authURL},
+			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists,
+			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
 		},
-		{Pattern: "oidc/callback", Login: true, Fields: callback, Ops: ops{engine.Read: m.callback, engine.Write: m.callbackPost}},
+		{
+			Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text},
+			Ops: ops{engine.Write: m.login},
+		},
+		{
+			Pattern: "oidc/auth_url", Login: true,
+			Fields: engine.Fields{"role": engine.Text, "redirect_uri": engine.Text, "client_nonce": engine.Text},
+			Ops:    ops{engine.Write: m.authURL},
+		},
+		{
+			Pattern: "oidc/callback", Login: true, Fields: callback,
+			Ops: ops{engine.Read: m.callback, engine.Write: m.callbackPost},
+		},
 	}
 }

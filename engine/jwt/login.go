@@ -52,7 +52,11 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if aud, _ := t.audience(); len(r.Bounds.Audiences) == 0 && len(aud) > 0 {
 		return nil, engine.Invalid("audience claim found in JWT but no audiences bound to the role")
 	}
-	return r.loginResponse(name, t.claims)
+	rs, err := r.loginResponse(name, t.claims)
+	if subject, _ := t.claims["sub"].(string); err == nil {
+		rs.Login.SharedAlias = subject != rs.Login.Alias
+	}
+	return rs, err
 }
 
 var errNoRole = engine.Invalid("missing role")
@@ -122,7 +126,8 @@ func (r *role) loginResponse(name string, c claims) (*engine.Response, error) {
 		return nil, engine.Invalid("error validating claims: %v", err)
 	}
 	return &engine.Response{Login: &engine.Login{
-		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, DisplayName: user, Metadata: meta, Data: name,
+		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, GroupSource: r.Identity.groupSource(),
+		DisplayName: user, Metadata: meta, Data: name,
 	}}, nil
 }
 
@@ -140,7 +145,8 @@ func (i *identity) user(c claims) (string, error) {
 	case !ok:
 		return "", fmt.Errorf("claim %q could not be converted to string", i.User)
 	case name == "" || len(name) > lockout.MaxAlias:
-		return "", fmt.Errorf("claim %q has %d bytes: a user name must have 1 to %d", i.User, len(name), lockout.MaxAlias)
+		return "", fmt.Errorf("claim %q has %d bytes: a user name must have 1 to %d",
+			i.User, len(name), lockout.MaxAlias)
 	}
 	return name, nil
 }
@@ -159,6 +165,18 @@ func (i *identity) groups(c claims) ([]string, error) {
 		return nil, fmt.Errorf("%q claim could not be converted to string list", i.Groups)
 	}
 	return names, nil
+}
+
+// groupSource returns the role's groups_claim as a JSON pointer, so that both spellings of a claim
+// are one source.
+func (i *identity) groupSource() string {
+	switch {
+	case i.Groups == "":
+		return engine.NoGroupSource
+	case strings.HasPrefix(i.Groups, "/"):
+		return i.Groups
+	}
+	return "/" + strings.ReplaceAll(strings.ReplaceAll(i.Groups, "~", "~0"), "/", "~1")
 }
 
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.

@@ -87,11 +87,16 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	data := map[string]any{
-		"role_type": r.Type, "expiration_leeway": engine.Whole(r.Leeways.Expiration), "not_before_leeway": engine.Whole(r.Leeways.NotBefore),
-		"clock_skew_leeway": engine.Whole(r.Leeways.Skew), "bound_audiences": r.Bounds.Audiences, "bound_subject": r.Bounds.Subject,
-		"bound_claims_type": r.Bounds.Type, "bound_claims": r.Bounds.Claims, "claim_mappings": r.Identity.Mappings, "user_claim": r.Identity.User,
-		"user_claim_json_pointer": r.Identity.Pointer, "groups_claim": r.Identity.Groups, "allowed_redirect_uris": r.Browser.Redirects,
-		"oidc_scopes": r.Browser.Scopes, "verbose_oidc_logging": r.Browser.Verbose, "max_age": engine.Whole(r.Browser.MaxAge),
+		"role_type": r.Type, "expiration_leeway": engine.Whole(r.Leeways.Expiration),
+		"not_before_leeway": engine.Whole(r.Leeways.NotBefore),
+		"clock_skew_leeway": engine.Whole(r.Leeways.Skew), "bound_audiences": r.Bounds.Audiences,
+		"bound_subject":     r.Bounds.Subject,
+		"bound_claims_type": r.Bounds.Type, "bound_claims": r.Bounds.Claims, "claim_mappings": r.Identity.Mappings,
+		"user_claim":              r.Identity.User,
+		"user_claim_json_pointer": r.Identity.Pointer, "groups_claim": r.Identity.Groups,
+		"allowed_redirect_uris": r.Browser.Redirects,
+		"oidc_scopes":           r.Browser.Scopes, "verbose_oidc_logging": r.Browser.Verbose,
+		"max_age": engine.Whole(r.Browser.MaxAge),
 	}
 	r.Show(data)
 	r.Deprecated.Show(data)
@@ -109,7 +114,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		r = new(role)
 	}
 	for _, applyFields := range []func(engine.Values) error{
-		r.applyType, r.Update, func(v engine.Values) error { return r.Deprecated.Update(v, &r.TokenParams) }, r.applyLeeways, r.Bounds.applyFields, r.Identity.applyFields, r.Browser.applyFields, r.validate,
+		r.applyType, r.Update, func(v engine.Values) error { return r.Deprecated.Update(v, &r.TokenParams) },
+		r.applyLeeways, r.Bounds.applyFields, r.Identity.applyFields, r.Browser.applyFields, r.validate,
 	} {
 		if err := applyFields(rq.Values); err != nil {
 			return nil, err
@@ -119,14 +125,18 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		return nil, err
 	}
 	if limit := rq.Mount.MaxTTL; r.Period > limit {
-		return nil, engine.Invalid("'period' of %q is greater than the backend's maximum lease TTL of %q", r.Period, limit)
+		return nil, engine.Invalid("'period' of %q is greater than the backend's maximum lease TTL of %q",
+			r.Period, limit)
 	}
 	rs := &engine.Response{}
 	if r.MaxTTL > rq.Mount.MaxTTL {
-		rs.Warnings = append(rs.Warnings, "token max ttl is greater than the system or backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
+		rs.Warnings = append(rs.Warnings,
+			"token max ttl is greater than the system or backend mount's maximum TTL value; "+
+				"issued tokens' max TTL value will be truncated")
 	}
 	if r.Browser.Verbose {
-		rs.Warnings = append(rs.Warnings, "verbose_oidc_logging is stored but has no effect: this server never logs tokens or their claims")
+		rs.Warnings = append(rs.Warnings,
+			"verbose_oidc_logging is stored but has no effect: this server never logs tokens or their claims")
 	}
 	return rs, rq.Storage.Save("role/"+roleName(rq), r)
 }
@@ -227,7 +237,8 @@ func (r *role) validate(engine.Values) error {
 	switch {
 	case r.Type == typeOIDC && len(r.Browser.Redirects) == 0:
 		return engine.Invalid("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified.")
-	case r.Type == typeJWT && len(r.Bounds.Audiences) == 0 && len(r.BoundCIDRs) == 0 && r.Bounds.Subject == "" && len(r.Bounds.Claims) == 0:
+	case r.Type == typeJWT && len(r.Bounds.Audiences) == 0 && len(r.BoundCIDRs) == 0 && r.Bounds.Subject == "" &&
+		len(r.Bounds.Claims) == 0:
 		return engine.Invalid("must have at least one bound constraint when creating/updating a role")
 	}
 	return nil

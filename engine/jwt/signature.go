@@ -85,7 +85,8 @@ func parsePublicKey(text string) (crypto.PublicKey, error) {
 			key = c.PublicKey
 		}
 	default:
-		return nil, fmt.Errorf("error parsing public key: a PEM block of type %q: PUBLIC KEY, RSA PUBLIC KEY and CERTIFICATE are allowed", block.Type)
+		return nil, fmt.Errorf("error parsing public key: a PEM block of type %q: PUBLIC KEY, "+
+			"RSA PUBLIC KEY and CERTIFICATE are allowed", block.Type)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("error parsing public key: %w", err)
@@ -106,7 +107,8 @@ func isPublicKey(k any) bool {
 }
 
 // parseKeySet parses a JWK set. It skips keys that are malformed, unsupported or not meant for
-// signatures, so that the other keys remain usable.
+// signatures, so that the other keys remain usable. An empty set is valid: a new provider may have
+// no key yet, and one that has withdrawn all its keys must not keep them alive in the cache.
 func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -121,7 +123,7 @@ func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 			keys = append(keys, k)
 		}
 	}
-	if len(keys) == 0 {
+	if len(keys) == 0 && (set.Keys == nil || len(set.Keys) > 0) {
 		return nil, errors.New("the JWK set has no public key for signatures")
 	}
 	return keys, nil

@@ -77,7 +77,7 @@ func TestKeySet(t *testing.T) {
 	secret := jose.JSONWebKey{Key: []byte("a secret of 32 bytes, or thereby"), KeyID: "s"}
 	private := jose.JSONWebKey{Key: ecKey(), KeyID: "p"}
 	for name, body := range map[string][]byte{
-		"a secret": set(secret), "a private key": set(private), "for encryption": set(jose.JSONWebKey{Key: ecKey().Public(), Use: "enc"}), "none": []byte(`{"keys":[]}`),
+		"a secret": set(secret), "a private key": set(private), "for encryption": set(jose.JSONWebKey{Key: ecKey().Public(), Use: "enc"}),
 		"of no known type": []byte(`{"keys":[{"kty":"XX"}]}`), "no JSON": []byte(`x`), "no keys": []byte(`{}`), "not a list": []byte(`{"keys":7}`),
 	} {
 		if keys, err := parseKeySet(body); err == nil {

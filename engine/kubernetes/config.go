@@ -55,51 +55,72 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		keys = []string{}
 	}
 	return &engine.Response{Data: map[string]any{
-		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": len(c.Reviewer) > 0, "pem_keys": keys, "issuer": c.Issuer,
-		"disable_iss_validation": !c.CheckIssuer, "disable_local_ca_jwt": c.DisableLocal, "use_annotations_as_alias_metadata": false,
+		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": len(c.Reviewer) > 0,
+		"pem_keys": keys, "issuer": c.Issuer,
+		"disable_iss_validation": !c.CheckIssuer, "disable_local_ca_jwt": c.DisableLocal,
+		"use_annotations_as_alias_metadata": false,
 	}}, nil
 }
 
 // writeConfig replaces the configuration. As in Vault, omitted fields revert to their defaults.
 func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c := &config{
-		Host: rq.Text("kubernetes_host"), CA: rq.Text("kubernetes_ca_cert"), Keys: rq.Strings("pem_keys"), Issuer: rq.Text("issuer"),
-		CheckIssuer: rq.Has("disable_iss_validation") && !rq.Boolean("disable_iss_validation"), DisableLocal: rq.Boolean("disable_local_ca_jwt"),
+		Host: rq.Text("kubernetes_host"), CA: rq.Text("kubernetes_ca_cert"), Keys: rq.Strings("pem_keys"),
+		Issuer:       rq.Text("issuer"),
+		CheckIssuer:  rq.Has("disable_iss_validation") && !rq.Boolean("disable_iss_validation"),
+		DisableLocal: rq.Boolean("disable_local_ca_jwt"),
 	}
-	if err := m.validateConfig(c); err != nil {
+	if err := c.validate(); err != nil {
 		return nil, err
 	}
 	if rq.Boolean("use_annotations_as_alias_metadata") {
-		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: Grove does not read the annotations of service accounts")
+		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: " +
+			"Grove does not read the annotations of service accounts")
 	}
 	if reviewer := strings.TrimSpace(rq.Text("token_reviewer_jwt")); reviewer != "" {
 		if len(reviewer) > maxToken || !isHeaderSafe(reviewer) {
-			return nil, engine.Invalid("token_reviewer_jwt is not a bearer token: at most %d visible ASCII characters are allowed", maxToken)
+			return nil, engine.Invalid("token_reviewer_jwt is not a bearer token: "+
+				"at most %d visible ASCII characters are allowed", maxToken)
 		}
 		var err error
 		if c.Reviewer, err = rq.Seal(reviewerLabel, []byte(reviewer)); err != nil {
 			return nil, err
 		}
 	}
-	return nil, rq.Storage.Save(configKey, c)
+	rs, err := checkCA(rq, c)
+	if err != nil {
+		return nil, err
+	}
+	return rs, rq.Storage.Save(configKey, c)
 }
 
-// validateConfig checks the host, the CA certificate and the public keys.
-func (m *method) validateConfig(c *config) error {
+// checkCA warns of a CA that does not parse. Set-up scripts write a placeholder before the cluster
+// exists, and Vault accepts it. It is refused only if it would replace a valid certificate.
+func checkCA(rq *engine.Request, c *config) (*engine.Response, error) {
+	parses := func(c *config) bool { return x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) }
+	if c.CA == "" || parses(c) {
+		return nil, nil
+	}
+	const problem = "kubernetes_ca_cert: no certificate in PEM format was found"
+	present, err := loadConfig(rq)
+	if err == nil && present != nil && parses(present) {
+		err = engine.Invalid("%s, so the present one was kept", problem)
+	}
+	return &engine.Response{Warnings: []string{problem + ": all logins fail until one is written"}}, err
+}
+
+// validate checks the host and the public keys.
+func (c *config) validate() error {
 	if c.Host == "" {
 		return engine.Invalid("no host provided")
 	}
-	base, err := remote.ParseBase(c.Host)
-	if err != nil {
+	if _, err := remote.ParseBase(c.Host); err != nil {
 		return engine.Invalid("kubernetes_host: %v", err)
-	}
-	if _, err := m.servers.Get(base, c.CA); err != nil {
-		return engine.Invalid("kubernetes_ca_cert: %v", err)
 	}
 	if len(c.Keys) > maxKeys {
 		return engine.Invalid("pem_keys has at most %d keys, not %d", maxKeys, len(c.Keys))
 	}
-	_, err = c.publicKeys()
+	_, err := c.publicKeys()
 	return err
 }
 

@@ -40,9 +40,15 @@ type ops = map[engine.Operation]engine.Handler
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
-		{Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text}, Ops: ops{engine.Write: m.login}},
+		{
+			Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text},
+			Ops: ops{engine.Write: m.login},
+		},
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
 		{Pattern: "role", Ops: ops{engine.List: listRoles}},
-		{Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists, Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole}},
+		{
+			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists,
+			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
+		},
 	}
 }

@@ -258,6 +258,12 @@ func TestClusterFails(t *testing.T) {
 	w.Login(values{"role": "web", "jwt": text})
 }
 
+func TestPlaceholderForTheCA(t *testing.T) {
+	w := newTestMount(t, values{"kubernetes_ca_cert": "to do"})
+	w.Warns("config", values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": "later"}, "all logins fail")
+	w.Refused(fsm.Unavailable, "invalid CA", engine.Write, "login", values{"role": "web", "jwt": w.issue(web)})
+}
+
 func TestConfig(t *testing.T) {
 	w := newTestMount(t, values{"pem_keys": []string(nil), "issuer": "me"})
 	data := w.Must(engine.Read, "config", nil)

@@ -43,7 +43,9 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 func (*method) ResolveRole(rq *engine.Request) string { return rq.Text("role") }
 
 // loginWithRole reviews a parsed token and checks its service account against the named role.
-func (m *method) loginWithRole(ctx context.Context, rq *engine.Request, c *config, name, text string, tokenClaims *claims) (*engine.Response, error) {
+func (m *method) loginWithRole(
+	ctx context.Context, rq *engine.Request, c *config, name, text string, tokenClaims *claims,
+) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, name)
 	if err != nil {
 		return nil, err
@@ -69,7 +71,9 @@ func (m *method) loginWithRole(ctx context.Context, rq *engine.Request, c *confi
 
 // authenticate returns the service account of a token. It returns nil if the review rejects the
 // token or names a different account than the token's claims.
-func (m *method) authenticate(ctx context.Context, rq *engine.Request, c *config, r *role, text string, tokenClaims *claims) (*account, error) {
+func (m *method) authenticate(
+	ctx context.Context, rq *engine.Request, c *config, r *role, text string, tokenClaims *claims,
+) (*account, error) {
 	s, reviewer, err := m.apiServer(rq, c)
 	if err != nil {
 		return nil, err
@@ -96,11 +100,15 @@ func (r *role) newLogin(a *account, name string) *engine.Login {
 		alias = a.Namespace + "/" + a.Name
 	}
 	ofAccount := map[string]string{
-		"service_account_uid": a.UID, "service_account_name": a.Name, "service_account_namespace": a.Namespace, "service_account_secret_name": a.Secret,
+		"service_account_uid": a.UID, "service_account_name": a.Name, "service_account_namespace": a.Namespace,
+		"service_account_secret_name": a.Secret,
 	}
 	meta := maps.Clone(ofAccount)
 	meta["role"] = name
-	return &engine.Login{TokenParams: r.TokenParams, Alias: alias, AliasData: ofAccount, DisplayName: a.Namespace + "-" + a.Name, Metadata: meta, Data: name}
+	return &engine.Login{
+		TokenParams: r.TokenParams, Alias: alias, AliasData: ofAccount,
+		DisplayName: a.Namespace + "-" + a.Name, Metadata: meta, Data: name,
+	}
 }
 
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.

@@ -43,7 +43,9 @@ func (s *labelSelector) matches(labels map[string]string) bool {
 
 // allowsNamespace reports whether a role allows a namespace, by name or by labels. Fetching the
 // labels costs a request, so a login runs this check last.
-func (m *method) allowsNamespace(ctx context.Context, rq *engine.Request, c *config, r *role, namespace string) (bool, error) {
+func (m *method) allowsNamespace(
+	ctx context.Context, rq *engine.Request, c *config, r *role, namespace string,
+) (bool, error) {
 	if matchesAny(r.Namespaces, namespace) {
 		return true, nil
 	}
@@ -65,7 +67,9 @@ func (m *method) allowsNamespace(ctx context.Context, rq *engine.Request, c *con
 // namespaceLabels fetches the labels of a namespace. It returns nil if the namespace does not
 // exist.
 func namespaceLabels(ctx context.Context, s *remote.Server, bearer, namespace string) (map[string]string, error) {
-	a, err := s.Do(ctx, remote.Call{Method: http.MethodGet, Path: "/api/v1/namespaces/" + url.PathEscape(namespace), Bearer: bearer})
+	a, err := s.Do(ctx, remote.Call{
+		Method: http.MethodGet, Path: "/api/v1/namespaces/" + url.PathEscape(namespace), Bearer: bearer,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +77,8 @@ func namespaceLabels(ctx context.Context, s *remote.Server, bearer, namespace st
 	case http.StatusNotFound:
 		return nil, nil
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return nil, engine.Unreachable("the Kubernetes API does not let token_reviewer_jwt, or the service account of this pod, read namespaces: it answers with status %d", a.Status)
+		return nil, engine.Unreachable("the Kubernetes API does not let token_reviewer_jwt, "+
+			"or the service account of this pod, read namespaces: it answers with status %d", a.Status)
 	}
 	var found struct {
 		Metadata struct {

@@ -52,8 +52,9 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	data := map[string]any{
-		"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces, "bound_service_account_namespace_selector": r.NamespaceSelector,
-		"alias_name_source": r.AliasName,
+		"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces,
+		"bound_service_account_namespace_selector": r.NamespaceSelector,
+		"alias_name_source":                        r.AliasName,
 	}
 	if r.Audience != "" {
 		data["audience"] = r.Audience
@@ -87,7 +88,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		return nil, err
 	}
 	if r.Period > rq.Mount.MaxTTL {
-		return nil, engine.Invalid("token period of '%q' is greater than the backend's maximum lease TTL of '%q'", r.Period, rq.Mount.MaxTTL)
+		return nil, engine.Invalid("token period of '%q' is greater than the backend's maximum lease TTL of '%q'",
+			r.Period, rq.Mount.MaxTTL)
 	}
 	if err := r.applyBindings(rq.Values); err != nil {
 		return nil, err
@@ -98,7 +100,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 // warnings describes the settings that are unsafe or do not take effect as written.
 func (r *role) warnings(rq *engine.Request) (all []string) {
 	if r.MaxTTL > rq.Mount.MaxTTL {
-		all = append(all, "max_ttl is greater than the system or backend mount's maximum TTL value; issued tokens' max TTL value will be truncated")
+		all = append(all, "max_ttl is greater than the system or backend mount's maximum TTL value; "+
+			"issued tokens' max TTL value will be truncated")
 	}
 	if r.Audience == "" {
 		all = append(all, "this role does not specify an audience: it also accepts tokens issued for other services")

@@ -41,7 +41,8 @@ const reviewPath = "/apis/authentication.k8s.io/v1/tokenreviews"
 func reviewToken(ctx context.Context, s *remote.Server, reviewer, text string, audiences []string) (*account, error) {
 	bearer := cmp.Or(reviewer, text)
 	a, err := s.Do(ctx, remote.Call{Method: http.MethodPost, Path: reviewPath, Bearer: bearer, Body: tokenReview{
-		APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview", Spec: reviewSpec{Token: text, Audiences: audiences},
+		APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview",
+		Spec: reviewSpec{Token: text, Audiences: audiences},
 	}})
 	if err != nil {
 		return nil, err
@@ -50,7 +51,8 @@ func reviewToken(ctx context.Context, s *remote.Server, reviewer, text string, a
 		if reviewer == "" {
 			return nil, nil // the client's own token was rejected
 		}
-		return nil, engine.Unreachable("the Kubernetes API does not let token_reviewer_jwt, or the service account of this pod, review tokens: it answers with status %d", a.Status)
+		return nil, engine.Unreachable("the Kubernetes API does not let token_reviewer_jwt, "+
+			"or the service account of this pod, review tokens: it answers with status %d", a.Status)
 	}
 	var r tokenReview
 	if err := a.Decode(&r); err != nil {
@@ -67,7 +69,8 @@ func (s *reviewStatus) account(audiences []string) *account {
 	switch {
 	case !s.Authenticated:
 		return nil
-	case len(audiences) > 0 && !slices.ContainsFunc(s.Audiences, func(a string) bool { return slices.Contains(audiences, a) }):
+	case len(audiences) > 0 &&
+		!slices.ContainsFunc(s.Audiences, func(a string) bool { return slices.Contains(audiences, a) }):
 		return nil
 	}
 	parts := strings.Split(s.User.Username, ":") // system:serviceaccount:NAMESPACE:NAME

@@ -64,7 +64,10 @@ const (
 // defaultConfig returns Vault's default configuration.
 func defaultConfig() *config {
 	return &config{
-		Server: serverConfig{URL: "ldap://127.0.0.1", MinTLS: "tls12", MaxTLS: "tls12", ConnectTimeout: 30 * time.Second, RequestTimeout: 90 * time.Second, Aliases: "never"},
+		Server: serverConfig{
+			URL: "ldap://127.0.0.1", MinTLS: "tls12", MaxTLS: "tls12", ConnectTimeout: 30 * time.Second,
+			RequestTimeout: 90 * time.Second, Aliases: "never",
+		},
 		Users:  userConfig{Attr: "cn", Filter: defaultUserFilter},
 		Groups: groupConfig{Filter: defaultGroupFilter, Attr: "cn"},
 	}
@@ -74,21 +77,26 @@ func defaultConfig() *config {
 // without conversion.
 func (c *config) stringFields() map[string]*string {
 	return map[string]*string{
-		"url": &c.Server.URL, "tls_min_version": &c.Server.MinTLS, "tls_max_version": &c.Server.MaxTLS, "certificate": &c.Server.CA, "dereference_aliases": &c.Server.Aliases,
-		"binddn": &c.Users.BindDN, "userdn": &c.Users.Base, "userattr": &c.Users.Attr, "userfilter": &c.Users.Filter, "upndomain": &c.Users.UPNDomain,
-		"groupdn": &c.Groups.Base, "groupfilter": &c.Groups.Filter, "groupattr": &c.Groups.Attr,
+		"url": &c.Server.URL, "tls_min_version": &c.Server.MinTLS, "tls_max_version": &c.Server.MaxTLS,
+		"certificate": &c.Server.CA, "dereference_aliases": &c.Server.Aliases,
+		"binddn": &c.Users.BindDN, "userdn": &c.Users.Base, "userattr": &c.Users.Attr, "userfilter": &c.Users.Filter,
+		"upndomain": &c.Users.UPNDomain,
+		"groupdn":   &c.Groups.Base, "groupfilter": &c.Groups.Filter, "groupattr": &c.Groups.Attr,
 	}
 }
 
 func (c *config) boolFields() map[string]*bool {
 	return map[string]*bool{
-		"starttls": &c.Server.StartTLS, "insecure_tls": &c.Server.Insecure, "discoverdn": &c.Users.Discover, "username_as_alias": &c.Users.NameIsAlias,
+		"starttls": &c.Server.StartTLS, "insecure_tls": &c.Server.Insecure, "discoverdn": &c.Users.Discover,
+		"username_as_alias":    &c.Users.NameIsAlias,
 		"case_sensitive_names": &c.Users.CaseSensitive, "anonymous_group_search": &c.Groups.Anonymous,
 	}
 }
 
 func (c *config) durationFields() map[string]*time.Duration {
-	return map[string]*time.Duration{"connection_timeout": &c.Server.ConnectTimeout, "request_timeout": &c.Server.RequestTimeout}
+	return map[string]*time.Duration{
+		"connection_timeout": &c.Server.ConnectTimeout, "request_timeout": &c.Server.RequestTimeout,
+	}
 }
 
 // fixedFields lists the Vault parameters for which Grove supports only one value, with the reason.
@@ -96,8 +104,12 @@ var fixedFields = map[string]struct {
 	value bool
 	why   string
 }{
-	"deny_null_bind":               {true, "a bind without a password does not authenticate the user"},
-	"use_token_groups":             {false, "groups are found with groupfilter; (member:1.2.840.113556.1.4.1941:={{.UserDN}}) finds nested ones in Active Directory"},
+	"deny_null_bind": {true, "a bind without a password does not authenticate the user"},
+	"use_token_groups": {
+		false,
+		"groups are found with groupfilter; " +
+			"(member:1.2.840.113556.1.4.1941:={{.UserDN}}) finds nested ones in Active Directory",
+	},
 	"use_pre111_group_cn_behavior": {false, "the legacy behavior is not supported"},
 }
 
@@ -171,7 +183,7 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if err := c.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	return &engine.Response{Warnings: c.warnings()}, rq.Storage.Save(configKey, c)
+	return &engine.Response{Advice: c.warnings()}, rq.Storage.Save(configKey, c)
 }
 
 // applySecrets applies the bind password and the client key pair. It seals the password and the
@@ -203,10 +215,11 @@ func (c *config) validate() error {
 		return engine.Invalid("url: %v", err)
 	}
 	if _, ok := derefModes[c.Server.Aliases]; !ok {
-		return engine.Invalid("dereference_aliases must be never, finding, searching or always, not %q", c.Server.Aliases)
+		return engine.Invalid("dereference_aliases must be never, finding, searching or always, not %q",
+			c.Server.Aliases)
 	}
-	if c.Groups.PageSize < 0 || c.Groups.PageSize > maxPage {
-		return engine.Invalid("max_page_size must be 0 (no paging) to %d", maxPage)
+	if c.Groups.PageSize < -1 || c.Groups.PageSize > maxPage { // -1 is the default of Terraform's provider
+		return engine.Invalid("max_page_size must be at most %d, or 0 or -1 for no paging", maxPage)
 	}
 	if _, err := c.userFilter("x"); err != nil {
 		return engine.Invalid("invalid userfilter: %v", err)
@@ -227,10 +240,13 @@ func (c *config) warnings() (all []string) {
 		}
 	}
 	if c.Server.Insecure {
-		all = append(all, "insecure_tls: an attacker between this server and the directory can read passwords and log in as any user")
+		all = append(all,
+			"insecure_tls: an attacker between this server and the directory can read passwords and log in as any user")
 	}
-	if f := c.Users.Filter; f != "" && !strings.Contains(f, ".UserAttr") && !strings.Contains(strings.ToLower(f), c.Users.Attr) {
-		all = append(all, "userfilter configured does not consider userattr and may result in colliding entity aliases on logins")
+	if f := c.Users.Filter; f != "" && !strings.Contains(f, ".UserAttr") &&
+		!strings.Contains(strings.ToLower(f), c.Users.Attr) {
+		all = append(all,
+			"userfilter configured does not consider userattr and may result in colliding entity aliases on logins")
 	}
 	return all
 }

@@ -21,9 +21,11 @@ func TestConfig(t *testing.T) {
 	})
 	w.Write("config", values{"url": "LDAPS://A.org,ldap://b.org:1389", "binddn": "cn=X", "bindpass": "s3cret", "userattr": "sAMAccountName", "request_timeout": time.Minute})
 	w.Write("config", values{"starttls": true, "token_ttl": time.Minute}) // omitted fields are kept
+	w.Write("config", values{"max_page_size": int64(-1)})                 // Terraform's default
 	data = w.Must(engine.Read, "config", nil)
 	w.Has(data, map[string]any{
 		"url": "ldaps://a.org,ldap://b.org:1389", "binddn": "cn=X", "userattr": "samaccountname", "request_timeout": int64(60), "starttls": true, "token_ttl": int64(60),
+		"max_page_size": int64(-1),
 	})
 	for name, v := range data {
 		if name == "bindpass" || name == "client_tls_key" || strings.Contains(fmt.Sprint(v), "s3cret") {
@@ -56,7 +58,7 @@ func TestConfigRefuses(t *testing.T) {
 		{values{"userfilter": "(uid={{.Username}}"}, "invalid userfilter"},
 		{values{"groupfilter": "({{if .UserDN}}a=b{{end}})"}, "invalid groupfilter"},
 		{values{"dereference_aliases": "sometimes"}, "never, finding, searching or always"},
-		{values{"max_page_size": int64(-1)}, "max_page_size"},
+		{values{"max_page_size": int64(-2)}, "max_page_size"},
 		{values{"token_ttl": time.Hour, "token_max_ttl": time.Minute}, "cannot be greater"},
 	} {
 		w.Refused(fsm.Invalid, tt.text, engine.Write, "config", tt.config)
@@ -68,8 +70,8 @@ func TestConfigRefuses(t *testing.T) {
 
 func TestConfigWarns(t *testing.T) {
 	w := enginetest.New(t, New())
-	w.Warns("config", nil, "in clear text")
-	w.Warns("config", values{"starttls": true})
-	w.Warns("config", values{"insecure_tls": true}, "insecure_tls")
-	w.Warns("config", values{"insecure_tls": false, "userfilter": "(mail={{.Username}})"}, "does not consider userattr")
+	w.Advises("config", nil, "in clear text")
+	w.Advises("config", values{"starttls": true})
+	w.Advises("config", values{"insecure_tls": true}, "insecure_tls")
+	w.Advises("config", values{"insecure_tls": false, "userfilter": "(mail={{.Username}})"}, "does not consider userattr")
 }

@@ -14,7 +14,9 @@ type directory struct {
 	tls      *tls.Config
 }
 
-var tlsVersions = map[string]uint16{"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
+var tlsVersions = map[string]uint16{
+	"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13,
+}
 
 // open unseals the secrets and builds the TLS configuration.
 func (c *config) open(rq *engine.Request) (*directory, error) {
@@ -29,7 +31,10 @@ func (c *config) open(rq *engine.Request) (*directory, error) {
 	for name, v := range map[string]struct {
 		text string
 		to   *uint16
-	}{"tls_min_version": {c.Server.MinTLS, &d.tls.MinVersion}, "tls_max_version": {c.Server.MaxTLS, &d.tls.MaxVersion}} {
+	}{
+		"tls_min_version": {c.Server.MinTLS, &d.tls.MinVersion},
+		"tls_max_version": {c.Server.MaxTLS, &d.tls.MaxVersion},
+	} {
 		var ok bool
 		if *v.to, ok = tlsVersions[v.text]; !ok {
 			return nil, engine.Invalid("invalid '%s': tls10, tls11, tls12 and tls13 are allowed", name)

@@ -36,7 +36,8 @@ func parseURLs(text string) ([]address, error) {
 		part = strings.TrimSpace(part)
 		u, err := url.Parse(part)
 		switch {
-		case err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
+		case err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" ||
+			strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
 			return nil, fmt.Errorf("want ldap://host[:port] or ldaps://host[:port], separated by commas, not %q", part)
 		case len(all) == maxURLs:
 			return nil, fmt.Errorf("at most %d servers are allowed", maxURLs)
@@ -138,7 +139,9 @@ func (s *server) withSession(ctx context.Context, d *directory, servers int, f f
 	case s.inFlight <- struct{}{}:
 		defer func() { <-s.inFlight }()
 	default:
-		return &serverError{fmt.Sprintf("is slow, and %d logins are already waiting: try again later", maxConcurrent), true}
+		return &serverError{
+			fmt.Sprintf("is slow, and %d logins are already waiting: try again later", maxConcurrent), true,
+		}
 	}
 	end, _ := ctx.Deadline()
 	share := time.Until(end) / time.Duration(servers)

@@ -46,11 +46,20 @@ type ops = map[engine.Operation]engine.Handler
 // spaces and slashes.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
-		{Pattern: "login/{username...}", Name: loginName, Login: true, Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login}},
+		{
+			Pattern: "login/{username...}", Name: loginName, Login: true,
+			Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login},
+		},
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
 		{Pattern: "groups", Ops: ops{engine.List: groups.list}},
-		{Pattern: "groups/{name...}", Name: mappedName, Schema: groupSchema, Ops: ops{engine.Read: groups.read, engine.Write: groups.write, engine.Delete: groups.delete}},
+		{
+			Pattern: "groups/{name...}", Name: mappedName, Schema: groupSchema,
+			Ops: ops{engine.Read: groups.read, engine.Write: groups.write, engine.Delete: groups.delete},
+		},
 		{Pattern: "users", Ops: ops{engine.List: users.list}},
-		{Pattern: "users/{name...}", Name: mappedName, Schema: userSchema, Ops: ops{engine.Read: users.read, engine.Write: users.write, engine.Delete: users.delete}},
+		{
+			Pattern: "users/{name...}", Name: mappedName, Schema: userSchema,
+			Ops: ops{engine.Read: users.read, engine.Write: users.write, engine.Delete: users.delete},
+		},
 	}
 }

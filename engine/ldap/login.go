@@ -50,7 +50,8 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 		return nil, err
 	}
 	if !d.searchesBeforeBind() && c.Users.UPNDomain == "" && c.Users.Base == "" {
-		return nil, engine.Invalid("the configuration does not say how to find users: set userdn, upndomain, discoverdn, or binddn and bindpass")
+		return nil, engine.Invalid("the configuration does not say how to find users: set userdn, upndomain, " +
+			"discoverdn, or binddn and bindpass")
 	}
 	var user *member
 	err = m.withFailover(ctx, d, func(s *session) (err error) {
@@ -76,12 +77,15 @@ func (d *directory) loginResponse(rq *engine.Request, name string, user *member)
 	}
 	l := &engine.Login{
 		TokenParams: params, Alias: d.aliasOf(name, user), AliasData: map[string]string{"name": name}, Groups: groups,
-		CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name, NotRenewable: !d.canRenew(),
-		InDirectory: true,
+		CountedAs: foldName(name), DisplayName: name, Metadata: map[string]string{"username": name}, Data: name,
+		NotRenewable: !d.canRenew(),
+		InDirectory:  true,
 	}
 	rs := &engine.Response{Login: l}
 	if len(user.groups) == 0 {
-		rs.Warnings = append(rs.Warnings, fmt.Sprintf("no LDAP groups found in groupDN %q; only policies from locally-defined groups available", d.Groups.Base))
+		rs.Warnings = append(rs.Warnings,
+			fmt.Sprintf("no LDAP groups found in groupDN %q; only policies from locally-defined groups available",
+				d.Groups.Base))
 	}
 	if l.NotRenewable {
 		rs.Warnings = append(rs.Warnings, "this token cannot be renewed: "+notRenewableReason)
@@ -107,7 +111,8 @@ func (d *directory) canRenew() bool {
 	return d.hasAccount() || d.Users.Discover && (d.Groups.Anonymous || d.Groups.Base == "")
 }
 
-const notRenewableReason = "without binddn and bindpass in its configuration, this login method cannot look the user up again"
+const notRenewableReason = "without binddn and bindpass in its configuration, " +
+	"this login method cannot look the user up again"
 
 // authenticate returns the user with the given name and password, or nil if they are invalid.
 func (s *session) authenticate(name, password string) (*member, error) {

@@ -24,13 +24,18 @@ const (
 	maxRejectDelay = time.Second
 )
 
-var derefModes = map[string]int{"never": ldap.NeverDerefAliases, "finding": ldap.DerefFindingBaseObj, "searching": ldap.DerefInSearching, "always": ldap.DerefAlways}
+var derefModes = map[string]int{
+	"never": ldap.NeverDerefAliases, "finding": ldap.DerefFindingBaseObj,
+	"searching": ldap.DerefInSearching, "always": ldap.DerefAlways,
+}
 
 // serverResultCodes lists the result codes that indicate a server problem instead of wrong
 // credentials. The value is true if another server may succeed.
 var serverResultCodes = map[uint16]bool{
-	ldap.LDAPResultOperationsError: false, ldap.LDAPResultProtocolError: false, ldap.LDAPResultStrongAuthRequired: false, ldap.LDAPResultConfidentialityRequired: false,
-	ldap.LDAPResultAdminLimitExceeded: true, ldap.LDAPResultTimeLimitExceeded: true, ldap.LDAPResultBusy: true, ldap.LDAPResultUnavailable: true, ldap.LDAPResultOther: true,
+	ldap.LDAPResultOperationsError: false, ldap.LDAPResultProtocolError: false,
+	ldap.LDAPResultStrongAuthRequired: false, ldap.LDAPResultConfidentialityRequired: false,
+	ldap.LDAPResultAdminLimitExceeded: true, ldap.LDAPResultTimeLimitExceeded: true, ldap.LDAPResultBusy: true,
+	ldap.LDAPResultUnavailable: true, ldap.LDAPResultOther: true,
 }
 
 // classifyError converts an error of go-ldap to a serverError.
@@ -40,7 +45,10 @@ func (s *session) classifyError(err error) *serverError {
 	case s.raw.left.Load() <= 0:
 		return &serverError{fmt.Sprintf("answers with more than %d bytes", maxResponseSize), false}
 	case errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork:
-		return &serverError{fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]), serverResultCodes[ldapErr.ResultCode]}
+		return &serverError{
+			fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]),
+			serverResultCodes[ldapErr.ResultCode],
+		}
 	case s.ctx.Err() != nil || s.deadlineReached():
 		return &serverError{"did not answer in time", true}
 	}
@@ -109,7 +117,8 @@ func (s *session) bindAccount() error {
 // returns none.
 func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, error) {
 	rq := &ldap.SearchRequest{
-		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: derefModes[s.Server.Aliases], SizeLimit: limit, Filter: filter, Attributes: []string{attr},
+		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: derefModes[s.Server.Aliases], SizeLimit: limit,
+		Filter: filter, Attributes: []string{attr},
 	}
 	find := func() (*ldap.SearchResult, error) { return s.conn.Search(rq) }
 	if page := s.Groups.PageSize; page > 0 && limit == 0 {

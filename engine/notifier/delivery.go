@@ -21,11 +21,13 @@ var errNoDevice = errors.New("the notice has no url, and no audit device is enab
 
 // delivery is one attempt to announce an expiry. Its JSON form is the body of the call.
 type delivery struct {
-	ID      string       `json:"id"` // the same for all attempts, on every leader
-	Event   string       `json:"event"`
-	Notice  string       `json:"notice"`
-	Token   *event.Token `json:"token"`
-	Attempt int          `json:"attempt"` // of this leader, from 1
+	ID     string       `json:"id"` // the same for all attempts, on every leader
+	Event  string       `json:"event"`
+	Notice string       `json:"notice"`
+	Token  *event.Token `json:"token,omitempty"`
+	// Certificate replaces Token in a notice of certificates or issuers.
+	Certificate *event.Certificate `json:"certificate,omitempty"`
+	Attempt     int                `json:"attempt"` // of this leader, from 1
 
 	expiry fsm.Expiry
 	record token.Record
@@ -34,8 +36,44 @@ type delivery struct {
 	err    error
 }
 
+func (w *worker) newDelivery(name string, e fsm.Expiry) *delivery {
+	id := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", w.notice.Name, e.Accessor, e.Deadline))
+	return &delivery{
+		ID: hex.EncodeToString(id[:16]), Event: name, Notice: w.notice.Name, Attempt: w.failures[e] + 1, expiry: e,
+	}
+}
+
+func (d *delivery) auditRecord() *audit.Record {
+	if c := d.Certificate; c != nil {
+		return audit.CertificateNoticeRecord(d.ID, d.Notice, c.Mount, c.Serial, c.Expires)
+	}
+	record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
+	record.Auth.SetOwner(d.owner)
+	return record
+}
+
+// prepareCertificates returns the deliveries for the certificates or issuers that are still good.
+func (w *worker) prepareCertificates(batch []fsm.Expiry) (ds []*delivery) {
+	name, now := "certificate.expiring", w.now()
+	if w.notice.Certificates.Subject == fsm.NoticeOfIssuers {
+		name = "issuer.expiring"
+	}
+	w.cfg.Store.View(func(m *fsm.Machine) {
+		for _, e := range batch {
+			if c, good := m.ExpiringCertificate(e, now); good {
+				d := w.newDelivery(name, e)
+				d.Certificate, ds = event.NewCertificate(m, &c), append(ds, d)
+			}
+		}
+	})
+	return ds
+}
+
 // prepare returns the deliveries for the tokens that are still alive and have the same deadline.
 func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
+	if w.notice.Certificates.Subject != "" {
+		return w.prepareCertificates(batch)
+	}
 	now := w.now()
 	w.cfg.Store.View(func(m *fsm.Machine) {
 		for _, e := range batch {
@@ -45,12 +83,9 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 			}
 			rec.Deadline = e.Deadline // an ancestor may end first
 			parent, _ := m.Lookup(rec.Parent, now)
-			id := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", w.notice.Name, e.Accessor, e.Deadline))
-			ds = append(ds, &delivery{
-				ID: hex.EncodeToString(id[:16]), Event: "token.expiring", Notice: w.notice.Name,
-				Attempt: w.failures[e] + 1, expiry: e, record: rec, parent: parent.Accessor,
-				owner: m.Owner(rec.Login.Entity).Brief(),
-			})
+			d := w.newDelivery("token.expiring", e)
+			d.record, d.parent, d.owner = rec, parent.Accessor, m.Owner(rec.Login.Entity).Brief()
+			ds = append(ds, d)
 		}
 	})
 	for _, d := range ds {
@@ -73,9 +108,7 @@ func (w *worker) deliver(ctx context.Context, r *webhook.Receiver, ds []*deliver
 	var records []*audit.Record
 	for _, d := range ds {
 		if d.err == nil {
-			record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
-			record.Auth.SetOwner(d.owner)
-			sent, records = append(sent, d.expiry), append(records, record)
+			sent, records = append(sent, d.expiry), append(records, d.auditRecord())
 			continue
 		}
 		w.failures[d.expiry]++

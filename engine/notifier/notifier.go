@@ -1,4 +1,4 @@
-// Package notifier announces the expiries of tokens while this node leads.
+// Package notifier announces the expiries of tokens, certificates and issuers while this node leads.
 //
 // A notice announces each deadline of each matching token once. Deliveries are recorded in the
 // replicated state after they succeed, so a new leader continues with the others. It repeats those

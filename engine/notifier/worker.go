@@ -30,7 +30,8 @@ const (
 	maxBackoff   = 60
 )
 
-var errFull = fmt.Errorf("%d announced deadlines have not passed yet, so further notices wait: narrow the filter or shorten before", fsm.MaxSentExpiries)
+var errFull = fmt.Errorf("%d announced deadlines have not passed yet, so further notices wait: "+
+	"narrow the filter or shorten before", fsm.MaxSentExpiries)
 
 // worker serves one notice in rounds. While busy is set, its fields belong to the round.
 type worker struct {
@@ -48,7 +49,8 @@ type worker struct {
 // a notice that was deleted and created again.
 func (w *worker) serves(n *fsm.NoticeState) bool {
 	own := &w.notice
-	return n.Version == own.Version && n.Filter == own.Filter && n.Before == own.Before && bytes.Equal(n.Receiver, own.Receiver)
+	return n.Version == own.Version && n.Filter == own.Filter && n.Before == own.Before &&
+		n.Certificates == own.Certificates && bytes.Equal(n.Receiver, own.Receiver)
 }
 
 func (w *worker) now() token.Instant { return token.InstantOf(w.cfg.Now()) }
@@ -103,7 +105,7 @@ func (w *worker) backOff(err error) {
 // the receiver always refuses cannot block the others.
 func (w *worker) findDue() ([]fsm.Expiry, error) {
 	var next token.Instant
-	w.cfg.Store.View(func(m *fsm.Machine) { next = m.Tokens().NextDeadline() })
+	w.cfg.Store.View(func(m *fsm.Machine) { next = m.NextExpiry(&w.notice.Notice) })
 	old := w.failures
 	w.failures = map[fsm.Expiry]int{}
 	if next == 0 || next > w.now().Add(w.notice.Before) {

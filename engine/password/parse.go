@@ -82,7 +82,8 @@ func (d *document) policy(text string) (*Policy, error) {
 	}
 	switch {
 	case d.Length < minLength || d.Length > maxLength:
-		return nil, fmt.Errorf("passwords must be between %d and %d characters, length is %d", minLength, maxLength, d.Length)
+		return nil, fmt.Errorf("passwords must be between %d and %d characters, length is %d",
+			minLength, maxLength, d.Length)
 	case len(p.rules) == 0:
 		return nil, errors.New(`no charset specified: a policy needs a rule "charset" { charset = "…" }`)
 	case needed > d.Length:

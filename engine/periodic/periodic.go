@@ -1,4 +1,4 @@
-// Package periodic runs the background work of lease engines, such as password rotation.
+// Package periodic runs the background work of secrets engines, such as password rotation.
 //
 // A Worker runs only on the leader and has no durable state. It calls engine.Periodic.Due for each
 // mount and replicates the writes. A step whose reads have become stale runs again.
@@ -34,9 +34,11 @@ type Store interface {
 
 // Config configures a Worker.
 type Config struct {
-	// Engines maps mount types to engines. Those that do not implement engine.Periodic are skipped.
-	Engines map[string]engine.LeaseEngine
-	Sealer  engine.Sealer
+	// Engines and Leaseless map mount types to engines. Those that do not implement engine.Periodic
+	// are skipped.
+	Engines   map[string]engine.LeaseEngine
+	Leaseless map[string]engine.SecretsEngine
+	Sealer    engine.Sealer
 	// Log reports engine failures to operators.
 	Log   func(text string, args ...any) // nil: no logging
 	Now   func() time.Time               // nil: time.Now
@@ -80,7 +82,7 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		var mounts []mount.Mount
 		s.View(func(m *fsm.Machine) { mounts = m.MountTable().All() })
 		for _, mt := range mounts {
-			e, ok := w.cfg.Engines[mt.Type].(engine.Periodic)
+			e, ok := w.engineOf(mt.Type).(engine.Periodic)
 			if !ok || mt.Auth() || !w.acquire(mt.UUID) {
 				continue
 			}
@@ -98,6 +100,14 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 		case <-time.After(engine.UntilTick(w.cfg.Pause)):
 		}
 	}
+}
+
+// engineOf returns the engine that the API serves a type with, or nil.
+func (w *Worker) engineOf(mountType string) engine.SecretsEngine {
+	if e := w.cfg.Engines[mountType]; e != nil {
+		return e
+	}
+	return w.cfg.Leaseless[mountType]
 }
 
 // acquire marks a mount as busy. It returns false if the mount is already busy or backing off.
@@ -143,8 +153,9 @@ const maxAttempts = 16
 
 // runStep runs h and replicates its writes. It retries if the reads have become stale.
 func (w *Worker) runStep(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (*engine.Response, error) {
+	var memo engine.Memo
 	for range maxAttempts {
-		rs, stale, err := w.tryStep(ctx, s, h, mt)
+		rs, stale, err := w.tryStep(ctx, s, h, mt, &memo)
 		if err != nil || !stale {
 			return rs, err
 		}
@@ -152,10 +163,13 @@ func (w *Worker) runStep(ctx context.Context, s Store, h engine.Handler, mt *mou
 	return nil, nil
 }
 
-func (w *Worker) tryStep(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (rs *engine.Response, stale bool, err error) {
+func (w *Worker) tryStep(
+	ctx context.Context, s Store, h engine.Handler, mt *mount.Mount, memo *engine.Memo,
+) (rs *engine.Response, stale bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	rq, epoch := w.request(s, mt)
+	rq.Memo = memo
 	rs, err = h(bounded, rq)
 	if err != nil || !rq.Storage.Written() {
 		return rs, false, err
@@ -181,8 +195,12 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 		restored.At, restored.Foreign = m.Restored()
 	})
 	return &engine.Request{
-		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
-		Mount:  engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL, Restored: restored},
+		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer,
+		Rand: w.cfg.Rand,
+		Mount: engine.Mount{
+			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
+			MaxTTL: mt.MaxTTL, Restored: restored,
+		},
 		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
 		PasswordPolicy:  func(name string) (*password.Policy, error) { return password.Load(s, name) },
 		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },

@@ -1,4 +1,5 @@
-// Package registry lists the built-in login methods and lease engines.
+// Package registry lists the built-in login methods and secrets engines. The server, the reference
+// and the tests of admission take them from here.
 package registry
 
 import (
@@ -10,6 +11,9 @@ import (
 	"github.com/tokengrove/grove/engine/database/postgresql"
 	"github.com/tokengrove/grove/engine/database/redis"
 	"github.com/tokengrove/grove/engine/github"
+	"github.com/tokengrove/grove/engine/internal/pki"
+	"github.com/tokengrove/grove/engine/internal/sshca"
+	"github.com/tokengrove/grove/engine/internal/transit"
 	"github.com/tokengrove/grove/engine/jwt"
 	"github.com/tokengrove/grove/engine/kubernetes"
 	"github.com/tokengrove/grove/engine/ldap"
@@ -19,26 +23,47 @@ import (
 
 // Methods returns a new instance of every login method, keyed by mount type.
 func Methods() map[string]engine.Method {
-	return map[string]engine.Method{
-		"approle":    approle.New(),
-		"cert":       cert.New(),
-		"github":     github.New(),
-		"jwt":        jwt.New(),
-		"kubernetes": kubernetes.New(),
-		"ldap":       ldap.New(),
-		"oidc":       jwt.New(),
-		"userpass":   userpass.New(),
+	all := map[string]engine.Method{"oidc": jwt.New()}
+	for _, m := range []engine.Method{
+		approle.New(),
+		cert.New(),
+		github.New(),
+		jwt.New(),
+		kubernetes.New(),
+		ldap.New(),
+		userpass.New(),
+	} {
+		all[engine.MountTypeOf(m).Name] = m
 	}
+	return all
 }
 
-// LeaseEngines returns a new instance of every lease engine, keyed by mount type.
-func LeaseEngines() map[string]engine.LeaseEngine {
-	return map[string]engine.LeaseEngine{
-		"database": database.New(map[string]database.Plugin{
+// SecretsEngines returns a new instance of every secrets engine other than KV, keyed by mount type.
+func SecretsEngines() (withLeases map[string]engine.LeaseEngine, leaseless map[string]engine.SecretsEngine) {
+	withLeases, leaseless = map[string]engine.LeaseEngine{}, map[string]engine.SecretsEngine{}
+	for _, e := range []engine.SecretsEngine{
+		database.New(map[string]database.Plugin{
 			"mysql-database-plugin":      mysql.New(),
 			"postgresql-database-plugin": postgresql.New(),
 			"redis-database-plugin":      redis.New(),
 		}),
-		"webhook": webhook.New(),
+		pki.New(),
+		transit.New(),
+		sshca.New(),
+		webhook.New(),
+	} {
+		name := engine.MountTypeOf(e).Name
+		if l, ok := e.(engine.LeaseEngine); ok {
+			withLeases[name] = l
+		} else {
+			leaseless[name] = e
+		}
 	}
+	return withLeases, leaseless
+}
+
+// LeaseEngines returns those of SecretsEngines that issue leases.
+func LeaseEngines() map[string]engine.LeaseEngine {
+	withLeases, _ := SecretsEngines()
+	return withLeases
 }

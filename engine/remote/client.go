@@ -17,12 +17,14 @@ type Bounds struct {
 	Redirect func(to *http.Request, via []*http.Request) error
 	// AlsoSystem trusts the system roots in addition to the given CAs.
 	AlsoSystem bool
+	// Certificates are offered to a server that asks for one.
+	Certificates []tls.Certificate
 }
 
 // NewClient returns an HTTP client that enforces b. ca holds the trusted CAs in PEM; empty means
 // the system roots.
 func NewClient(ca string, b Bounds) (*http.Client, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12}
+	conf := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: b.Certificates}
 	if ca != "" {
 		conf.RootCAs = x509.NewCertPool()
 		if b.AlsoSystem {
@@ -35,7 +37,8 @@ func NewClient(ca string, b Bounds) (*http.Client, error) {
 		}
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.TLSClientConfig, t.TLSHandshakeTimeout, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = conf, b.Timeout, MaxConcurrent, 64<<10
+	t.TLSClientConfig, t.TLSHandshakeTimeout, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = conf, b.Timeout,
+		MaxConcurrent, 64<<10
 	return &http.Client{Transport: limitedTransport{t, b.MaxBody}, Timeout: b.Timeout, CheckRedirect: b.Redirect}, nil
 }
 

@@ -2,6 +2,7 @@ package revoker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -16,29 +17,30 @@ const (
 	auditStallTimeout = time.Second
 )
 
-// endLeases ends the leases of dead tokens while no audit device can record the deaths. Otherwise
-// an audit outage would keep their credentials valid.
+// endLeases ends the leases and tied certificates of dead tokens while no audit device can record the
+// deaths. Otherwise an audit outage would keep their credentials valid.
 func (w *Worker) endLeases(ctx context.Context, s Store) {
-	var after token.Hash
+	var after, afterHolder token.Hash
 	var purged uint64
 	since := time.Now()
 	var index uint64
 	for ctx.Err() == nil {
 		index = waitForChange(ctx, s, index)
-		var dead []token.Hash
+		var dead, holders []token.Hash
 		s.View(func(m *fsm.Machine) {
 			if d := m.Tokens().PendingDeaths(1); d.Steps == 0 || d.After != purged {
 				purged, since = d.After, time.Now()
 			}
 			if time.Since(since) >= auditStallTimeout {
-				dead, after = m.Leases().DeadOwners(token.InstantOf(w.cfg.Now()), after, ownerScanBatch)
+				now := token.InstantOf(w.cfg.Now())
+				dead, after = m.Leases().DeadOwners(now, after, ownerScanBatch)
+				holders, afterHolder = m.Certificates().DeadHolders(now, afterHolder, ownerScanBatch)
 			}
 		})
-		if len(dead) == 0 {
-			continue
-		}
-		if _, err := s.Propose(ctx, &fsm.EndLeases{Tokens: dead}); err != nil && ctx.Err() == nil {
-			w.cfg.Log("failed to end the leases of dead tokens: will retry", "tokens", len(dead), "error", err)
+		for tokens := range slices.Chunk(append(dead, holders...), fsm.MaxEnded) {
+			if _, err := s.Propose(ctx, &fsm.EndLeases{Tokens: tokens}); err != nil && ctx.Err() == nil {
+				w.cfg.Log("failed to end the leases of dead tokens: will retry", "tokens", len(tokens), "error", err)
+			}
 		}
 	}
 }

@@ -16,13 +16,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -63,7 +61,8 @@ type Limits struct {
 }
 
 func (l *Limits) setDefaults() {
-	l.Attempts, l.Concurrency, l.PerMount, l.Rate = cmp.Or(l.Attempts, 24), cmp.Or(l.Concurrency, 32), cmp.Or(l.PerMount, 8), cmp.Or(l.Rate, 200)
+	l.Attempts, l.Concurrency, l.PerMount, l.Rate = cmp.Or(l.Attempts, 24), cmp.Or(l.Concurrency, 32),
+		cmp.Or(l.PerMount, 8), cmp.Or(l.Rate, 200)
 	l.Deadline, l.Longest = cmp.Or(l.Deadline, 20*time.Second), cmp.Or(l.Longest, 10*time.Minute)
 }
 
@@ -202,13 +201,16 @@ func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
 	v := &r.Revocation
 	failures := v.Attempts + 1
 	c := &fsm.FailRevocation{
-		ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.retryDelay(err, v.Attempts), Park: failures >= w.cfg.Attempts,
+		ID: r.ID, Turn: v.Turn, Attempts: v.Attempts, Error: err.Error(), Wait: w.retryDelay(err, v.Attempts),
+		Park: failures >= w.cfg.Attempts,
 	}
 	switch {
 	case v.Forced:
-		w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID, "error", err)
+		w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID,
+			"error", err)
 	case failures >= w.cfg.Attempts:
-		w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts", failures, "error", err)
+		w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts",
+			failures, "error", err)
 	}
 	return c
 }
@@ -221,22 +223,6 @@ func (w *Worker) retryRequested(s Store, r *fsm.LeaseRevocation) (requested bool
 		requested = ok && now.Revocation != r.Revocation
 	})
 	return requested
-}
-
-// backoff returns the delay after the given number of earlier failures. Jitter spreads out
-// revocations that failed together.
-func (w *Worker) backoff(failures uint32) time.Duration {
-	d := lease.Backoff(failures, w.cfg.Longest)
-	return d - time.Duration(rand.Int64N(int64(d)/5+1))
-}
-
-// retryDelay returns the backoff, or a longer delay if the service has asked for one.
-func (w *Worker) retryDelay(err error, failures uint32) time.Duration {
-	d := w.backoff(failures)
-	if later := new(engine.RetryLater); errors.As(err, &later) {
-		d = max(d, min(later.Wait, w.cfg.Longest))
-	}
-	return d
 }
 
 // revoke calls the engine.
@@ -256,22 +242,46 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 	if err != nil {
 		return err
 	}
-	err = e.Revoke(ctx, w.request(s, r), l)
+	rq, step := w.request(s, r)
+	if err = e.Revoke(ctx, rq, l); err == nil && step != nil && rq.Storage.Written() {
+		rq.Storage.Into(step)
+		err = commit(ctx, s, step)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %s: %w", w.cfg.Deadline, err)
 	}
 	return err
 }
 
-// request returns an engine request on the mount's current storage. Its writes are discarded.
-func (w *Worker) request(s Store, r *fsm.LeaseRevocation) *engine.Request {
-	var store storage.Store
-	now := token.InstantOf(w.cfg.Now())
-	s.View(func(m *fsm.Machine) { store, now = m.MountTable().Storage(r.Lease.Mount), m.Now(now) })
-	mt := &r.Mount
-	return &engine.Request{
-		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
-		Mount:  engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL},
-		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
+// commit replicates the writes of a Revoke whose resource is an entry of the mount's storage.
+func commit(ctx context.Context, s Store, step *fsm.Transact) error {
+	r, err := s.Propose(ctx, step)
+	switch {
+	case err != nil:
+		return err
+	case r.Stale:
+		return errors.New("the mount has changed during the revocation")
 	}
+	return r.Err()
+}
+
+// request returns an engine request on the mount's current storage, and the transaction for its
+// writes. That is nil for a disabled mount, whose storage serves no client.
+func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, step *fsm.Transact) {
+	var store storage.Store
+	mt, now := &r.Mount, token.InstantOf(w.cfg.Now())
+	s.View(func(m *fsm.Machine) {
+		store, now = m.MountTable().Storage(r.Lease.Mount), m.Now(now)
+		if current, ok := m.MountTable().ByAccessor(mt.Accessor); ok && current.UUID == mt.UUID {
+			step = &fsm.Transact{Caller: fsm.Caller{Epoch: m.Epoch()}, Mount: current.Path, UUID: mt.UUID}
+		}
+	})
+	return &engine.Request{
+		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Values: engine.Values{},
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
+		Mount: engine.Mount{
+			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
+		},
+		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
+	}, step
 }

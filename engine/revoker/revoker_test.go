@@ -342,3 +342,30 @@ func TestRetryLater(t *testing.T) {
 		})
 	}
 }
+
+// deleter is an engine whose resources are entries of its storage.
+type deleter struct{ fake }
+
+func (*deleter) Revoke(_ context.Context, rq *engine.Request, l *engine.Lease) error {
+	rq.Storage.Delete(l.Path)
+	return nil
+}
+
+// The writes of Revoke are stored before the lease is gone, and do not hold up a disabled mount.
+func TestWritesOfRevokeAreStored(t *testing.T) {
+	p := newTestReplica(t)
+	for _, mt := range []string{"a/", "b/"} {
+		p.must(&fsm.Transact{Caller: p.caller(), Mount: mt, UUID: "u" + mt, Writes: []fsm.Write{
+			{Kind: fsm.WritePut, Key: "x", Value: []byte("1")}, {Kind: fsm.WritePut, Key: "y", Value: []byte("1")},
+		}})
+		p.enqueue(mt, "x/1", "")
+	}
+	p.must(&fsm.DisableMount{Caller: p.caller(), Path: "b/"})
+	p.start(&deleter{}, Limits{})
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
+	p.View(func(m *fsm.Machine) {
+		if got := m.MountTable().Storage("ua/").List("", "", 10); !slices.Equal(got, []string{"y"}) {
+			t.Errorf("the storage has %q, want only y", got)
+		}
+	})
+}

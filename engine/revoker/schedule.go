@@ -82,7 +82,8 @@ func (w *Worker) scanDue(s Store, limit int) (rows, unknown []fsm.LeaseRevocatio
 		})
 	})
 	slices.SortFunc(rows, func(a, b fsm.LeaseRevocation) int {
-		return cmp.Or(cmp.Compare(a.Revocation.Next, b.Revocation.Next), cmp.Compare(a.Revocation.Turn, b.Revocation.Turn))
+		return cmp.Or(cmp.Compare(a.Revocation.Next, b.Revocation.Next),
+			cmp.Compare(a.Revocation.Turn, b.Revocation.Turn))
 	})
 	return rows[:min(len(rows), limit)], unknown
 }

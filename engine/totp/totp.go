@@ -66,7 +66,8 @@ func (k Key) Match(passcode string, now time.Time) (matched mfa.Step, err error)
 func (k Key) URL(issuer, account string) (string, error) {
 	key, err := totp.Generate(totp.GenerateOpts{
 		Issuer: issuer, AccountName: account, Secret: k.Bytes,
-		Period: uint(k.Parameters.Period / time.Second), Digits: otp.Digits(k.Parameters.Digits), Algorithm: k.algorithm(),
+		Period: uint(k.Parameters.Period / time.Second), Digits: otp.Digits(k.Parameters.Digits),
+		Algorithm: k.algorithm(),
 	})
 	if err != nil {
 		return "", fmt.Errorf("describing a TOTP key: %w", err)

@@ -1,11 +1,13 @@
 // Package userpass implements Vault's login method for user names and passwords.
 //
 // Each user is stored at "user/NAME" with a bcrypt hash of the password. Names are lower case.
+// During a migration, "deleted/NAME" marks a user that was deleted.
 package userpass
 
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"strings"
 	"sync"
 
@@ -38,7 +40,9 @@ func New() engine.Method {
 type user struct {
 	engine.TokenParams
 	Deprecated engine.DeprecatedParams `json:"old,omitzero"`
-	Hash       []byte                  `json:"hash"`
+	Hash       []byte                  `json:"hash"` // empty until the password of the old server is adopted
+	// Readmitted is when an operator last asked for the old password of this existing user.
+	Readmitted token.Instant `json:"readmitted,omitempty"`
 }
 
 var (
@@ -49,11 +53,24 @@ var (
 // Paths implements engine.Method.
 func (m *method) Paths() []engine.Path {
 	return []engine.Path{
-		{Pattern: "login/{username}", Name: engine.LowerCase, Login: true, Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login}},
+		{
+			Pattern: "login/{username}", Name: engine.LowerCase, Login: true,
+			Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login},
+		},
 		{Pattern: "users", Ops: ops{engine.List: listUsers}},
-		{Pattern: "users/{username}", Name: engine.LowerCase, Schema: userSchema, Exists: userExists, Ops: ops{engine.Read: readUser, engine.Write: m.writeUser, engine.Delete: deleteUser}},
-		{Pattern: "users/{username}/password", Name: engine.LowerCase, Fields: passwordFields, Ops: ops{engine.Write: m.changePassword}},
-		{Pattern: "users/{username}/policies", Name: engine.LowerCase, Fields: policyFields, Ops: ops{engine.Write: changePolicies}},
+		{
+			Pattern: "users/{username}", Name: engine.LowerCase, Alias: userName, Schema: userSchema,
+			Exists: userExists,
+			Ops:    ops{engine.Read: readUser, engine.Write: m.writeUser, engine.Delete: deleteUser},
+		},
+		{
+			Pattern: "users/{username}/password", Name: engine.LowerCase, Alias: userName,
+			Fields: passwordFields, Ops: ops{engine.Write: m.changePassword},
+		},
+		{
+			Pattern: "users/{username}/policies", Name: engine.LowerCase, Alias: userName,
+			Fields: policyFields, Ops: ops{engine.Write: changePolicies},
+		},
 	}
 }
 
@@ -90,6 +107,9 @@ func readUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 }
 
 func deleteUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	if rq.Adoption() != engine.NeverAdopted && userExists(rq) {
+		rq.Storage.Put(deletionKey(userName(rq)), []byte{1})
+	}
 	rq.Storage.Delete("user/" + userName(rq))
 	return nil, nil
 }
@@ -100,11 +120,17 @@ func (m *method) writeUser(ctx context.Context, rq *engine.Request) (*engine.Res
 	if err != nil {
 		return nil, err
 	}
-	if u == nil {
-		if rq.Text("password") == "" && rq.Text("password_hash") == "" {
-			return nil, errNoPassword
-		}
+	given, adopts := rq.Text("password") != "" || rq.Text("password_hash") != "", rq.Boolean(adoptField)
+	switch {
+	case given && adopts:
+		return nil, engine.Invalid("%q cannot be supplied together with a password", adoptField)
+	case u == nil && !given && !adopts:
+		return nil, errNoPassword
+	case u == nil:
 		u = new(user)
+	case adopts:
+		u.Hash, u.Readmitted = nil, rq.Now
+		rq.Storage.Delete(deletionKey(userName(rq)))
 	}
 	if err := u.Update(rq.Values); err != nil {
 		return nil, err
@@ -112,7 +138,7 @@ func (m *method) writeUser(ctx context.Context, rq *engine.Request) (*engine.Res
 	if err := u.Deprecated.Update(rq.Values, &u.TokenParams); err != nil {
 		return nil, err
 	}
-	if rq.Text("password") != "" || rq.Text("password_hash") != "" {
+	if given {
 		if u.Hash, err = m.passwordHash(ctx, rq); err != nil {
 			return nil, err
 		}
@@ -166,8 +192,8 @@ func (m *method) passwordHash(ctx context.Context, rq *engine.Request) ([]byte, 
 		return nil, engine.Invalid(`"password" and "password_hash" cannot be supplied together`)
 	case given != "":
 		return parseHash(given)
-	case len(password) > 72:
-		return nil, engine.Invalid("a password has at most 72 bytes, this one has %d", len(password))
+	case len(password) > maxPassword:
+		return nil, engine.Invalid("a password has at most %d bytes, this one has %d", maxPassword, len(password))
 	}
 	done, err := acquireHashSlot(ctx, rq)
 	if err != nil {
@@ -195,7 +221,11 @@ func parseHash(text string) ([]byte, error) {
 	return h, nil
 }
 
-const maxCost = 14
+// Bounds of bcrypt hashes.
+const (
+	maxCost     = 14
+	maxPassword = 72 // bytes
+)
 
 // acquireHashSlot waits for permission to run bcrypt, which occupies a CPU for about 50 ms. The
 // caller must call done afterwards.
@@ -209,6 +239,8 @@ func acquireHashSlot(ctx context.Context, rq *engine.Request) (done func(), err 
 	}
 	return done, nil
 }
+
+const invalidCredentials = "invalid username or password"
 
 // login checks a password. An unknown user gets the same response as a wrong password, after the
 // same amount of work.
@@ -224,8 +256,15 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, err
 	}
+	var unchecked bool
+	if u != nil && len(u.Hash) == 0 {
+		err := adoptPassword(ctx, rq, name, u)
+		if unchecked = errors.Is(err, engine.ErrNotAsked); err != nil && !unchecked {
+			return nil, err
+		}
+	}
 	hash := m.dummyHash()
-	if u != nil {
+	if u != nil && len(u.Hash) > 0 {
 		hash = u.Hash
 	}
 	done, err := acquireHashSlot(ctx, rq)
@@ -235,13 +274,14 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	err = bcrypt.CompareHashAndPassword(hash, []byte(password))
 	done()
 	switch {
-	case u == nil || err != nil:
-		return nil, &engine.Denied{Alias: name, Text: "invalid username or password"}
+	case u == nil || len(u.Hash) == 0 || err != nil:
+		return nil, &engine.Denied{Alias: name, Text: invalidCredentials, Uncounted: unchecked}
 	case !engine.AddressAllowed(u.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
 	return &engine.Response{Login: &engine.Login{
-		TokenParams: u.TokenParams, Alias: name, DisplayName: name, Metadata: map[string]string{"username": name}, Data: name,
+		TokenParams: u.TokenParams, Alias: name, DisplayName: name, Metadata: map[string]string{"username": name},
+		Data: name,
 	}}, nil
 }
 

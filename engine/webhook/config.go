@@ -94,7 +94,8 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 // data returns the fields for a response, without the secret.
 func (c *config) data() map[string]any {
 	return map[string]any{
-		"allowed_urls": engine.OrEmpty(c.AllowedURLs), "allowed_hosts": engine.OrEmpty(c.AllowedHosts), "ca_pem": c.CA, "timeout": int64(c.timeout() / time.Second),
+		"allowed_urls": engine.OrEmpty(c.AllowedURLs), "allowed_hosts": engine.OrEmpty(c.AllowedHosts), "ca_pem": c.CA,
+		"timeout": int64(c.timeout() / time.Second),
 	}
 }
 
@@ -147,7 +148,8 @@ func (c *config) check() error {
 	}
 	for _, h := range c.AllowedHosts {
 		if h == "" || strings.ContainsAny(h, "/@?#*") {
-			return engine.Invalid("allowed_hosts: %q is not a host: want a name or IP address, with a port unless it is 443", h)
+			return engine.Invalid("allowed_hosts: %q is not a host: want a name or IP address, "+
+				"with a port unless it is 443", h)
 		}
 	}
 	if c.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) {

@@ -55,7 +55,8 @@ func (r *Receiver) Seal(s engine.Sealer, name string) ([]byte, error) {
 func (r *Receiver) Update(v engine.Values, rand io.Reader) (generated string, err error) {
 	engine.Set(v, "url", &r.URL)
 	if r.URL == "" {
-		if v.Text("secret")+v.Text("ca_pem") != "" || len(v.Strings("allowed_urls"))+len(v.Strings("allowed_hosts")) > 0 || v.Seconds("timeout") != 0 {
+		if v.Text("secret")+v.Text("ca_pem") != "" ||
+			len(v.Strings("allowed_urls"))+len(v.Strings("allowed_hosts")) > 0 || v.Seconds("timeout") != 0 {
 			return "", engine.Invalid("secret, allowed_urls, allowed_hosts, ca_pem and timeout need a url")
 		}
 		return "", nil
@@ -97,5 +98,7 @@ func (s *Sender) Send(ctx context.Context, r *Receiver, id string, body any) err
 	if err != nil {
 		return err
 	}
-	return s.backend.send(ctx, &r.Config, to, message{method: http.MethodPost, id: id, secret: r.Config.Secret, body: body})
+	return s.backend.send(ctx, &r.Config, to, message{
+		method: http.MethodPost, id: id, secret: r.Config.Secret, body: body,
+	})
 }

@@ -51,12 +51,17 @@ func Sign(secret []byte, timestamp string, body []byte) string {
 }
 
 // deliver calls the URL of a hook once.
-func (h *backend) deliver(ctx context.Context, rq *engine.Request, c *config, k *hook, l *engine.Lease, to target) error {
+func (h *backend) deliver(
+	ctx context.Context, rq *engine.Request, c *config, k *hook, l *engine.Lease, to target,
+) error {
 	secret, err := rq.Open(configKey, c.Secret)
 	if err != nil {
 		return err
 	}
-	body := payload{ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(), Attempt: l.Attempt}
+	body := payload{
+		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(),
+		Attempt: l.Attempt,
+	}
 	return h.send(ctx, c, to, message{method: k.Method, id: l.ID, secret: secret, body: body})
 }
 
@@ -161,8 +166,10 @@ func newClient(k clientKey) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			DialContext: dialer.DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: maxTimeout, ForceAttemptHTTP2: true,
-			MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10,
+			DialContext: dialer.DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: maxTimeout,
+			ForceAttemptHTTP2:   true,
+			MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
+			MaxResponseHeaderBytes: 64 << 10,
 		},
 	}
 }

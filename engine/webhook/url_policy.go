@@ -26,8 +26,10 @@ func parseURL(text string) (*url.URL, error) {
 		return nil, engine.Invalid("invalid URL: want an http or https URL with a host")
 	case u.User != nil:
 		return nil, engine.Invalid("a URL must not have a user or password in it")
-	case u.Fragment != "" || strings.ContainsAny(u.Path, "\\\x00") || (u.Path != "" && strings.TrimSuffix(path.Clean(u.Path), "/") != strings.TrimSuffix(u.Path, "/")):
-		return nil, engine.Invalid("%s: the URL must not have a fragment, or path segments that are empty, \".\" or \"..\"", origin(u))
+	case u.Fragment != "" || strings.ContainsAny(u.Path, "\\\x00") ||
+		(u.Path != "" && strings.TrimSuffix(path.Clean(u.Path), "/") != strings.TrimSuffix(u.Path, "/")):
+		return nil, engine.Invalid("%s: the URL must not have a fragment, "+
+			"or path segments that are empty, \".\" or \"..\"", origin(u))
 	}
 	return u, nil
 }
@@ -57,7 +59,8 @@ func (c *config) allowed(text string) (target, error) {
 		return target{}, err
 	}
 	for _, a := range c.AllowedURLs {
-		if p, err := parseURL(a); err == nil && p.Scheme == u.Scheme && hostOf(p) == hostOf(u) && hasPathPrefix(u.Path, p.Path) {
+		if p, err := parseURL(a); err == nil && p.Scheme == u.Scheme && hostOf(p) == hostOf(u) &&
+			hasPathPrefix(u.Path, p.Path) {
 			return target{url: u}, nil
 		}
 	}
@@ -75,7 +78,8 @@ func (c *config) allowed(text string) (target, error) {
 			return target{url: u, public: true}, nil
 		}
 	}
-	return target{}, engine.Invalid("this URL of %s may not be called: it must be at or below one of allowed_urls, or use https and one of allowed_hosts; if neither is set, it must use https and a public address", origin(u))
+	return target{}, engine.Invalid("this URL of %s may not be called: it must be at or below one of allowed_urls, "+
+		"or use https and one of allowed_hosts; if neither is set, it must use https and a public address", origin(u))
 }
 
 // hasPathPrefix reports whether p equals prefix or is below it, comparing whole segments.
@@ -99,8 +103,10 @@ func onlyPublic(_, address string, _ syscall.RawConn) error {
 
 // reserved lists special-purpose and address translation ranges that net/netip treats as public.
 var reserved = []netip.Prefix{
-	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("192.0.0.0/24"), netip.MustParsePrefix("198.18.0.0/15"),
-	netip.MustParsePrefix("240.0.0.0/4"), netip.MustParsePrefix("64:ff9b::/96"), netip.MustParsePrefix("64:ff9b:1::/48"), netip.MustParsePrefix("2002::/16"), netip.MustParsePrefix("2001::/32"),
+	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("192.0.0.0/24"),
+	netip.MustParsePrefix("198.18.0.0/15"),
+	netip.MustParsePrefix("240.0.0.0/4"), netip.MustParsePrefix("64:ff9b::/96"),
+	netip.MustParsePrefix("64:ff9b:1::/48"), netip.MustParsePrefix("2002::/16"), netip.MustParsePrefix("2001::/32"),
 }
 
 func isPublic(a netip.Addr) bool {

@@ -16,6 +16,7 @@ package webhook
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -37,13 +38,22 @@ type backend struct {
 	clients map[clientKey]*http.Client
 }
 
+//go:embed reference.yaml
+var reference string
+
+// MountType implements engine.Typed.
+func (*backend) MountType() engine.MountType {
+	return engine.MountType{Name: "webhook", Reference: reference}
+}
+
 // Description implements engine.Described.
 func (*backend) Description() string {
 	return "Calls a URL when a lease or its token ends."
 }
 
 var leaseFields = engine.Fields{
-	"url": engine.Text, "ttl": engine.Seconds, "max_ttl": engine.Seconds, "method": engine.Text, "resource": engine.Text, "data": engine.Object,
+	"url": engine.Text, "ttl": engine.Seconds, "max_ttl": engine.Seconds, "method": engine.Text,
+	"resource": engine.Text, "data": engine.Object,
 }
 
 // Paths implements engine.LeaseEngine.
@@ -75,12 +85,16 @@ func (h *backend) register(_ context.Context, rq *engine.Request) (*engine.Respo
 	if err != nil {
 		return nil, err
 	}
-	k := hook{URL: rq.Text("url"), Method: strings.ToUpper(rq.Text("method")), Resource: rq.Text("resource"), TTL: rq.Seconds("ttl"), MaxTTL: rq.Seconds("max_ttl")}
+	k := hook{
+		URL: rq.Text("url"), Method: strings.ToUpper(rq.Text("method")), Resource: rq.Text("resource"),
+		TTL: rq.Seconds("ttl"), MaxTTL: rq.Seconds("max_ttl"),
+	}
 	k.Method = cmp.Or(k.Method, http.MethodPost)
 	switch k.Method {
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
-		return nil, engine.Invalid("method %q is not supported: POST (the default), PUT, PATCH and DELETE are allowed", k.Method)
+		return nil, engine.Invalid("method %q is not supported: POST (the default), PUT, PATCH and DELETE are allowed",
+			k.Method)
 	}
 	if len(k.Resource) > maxResource || strings.ContainsRune(k.Resource, 0) {
 		return nil, engine.Invalid("resource must have at most %d bytes and no NUL bytes", maxResource)

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Bounds of a table. Every record is written to every device.
@@ -113,7 +116,8 @@ func without[T any](list []T, key string, by func(T, string) int) ([]T, bool) {
 // Check verifies that the table is sorted and within its bounds, and that no paths overlap.
 func (t *Table) Check() error {
 	if len(t.Devices) > MaxDevices || len(t.Headers) > MaxHeaders {
-		return fmt.Errorf("%d audit devices and %d headers, at most %d and %d", len(t.Devices), len(t.Headers), MaxDevices, MaxHeaders)
+		return fmt.Errorf("%d audit devices and %d headers, at most %d and %d",
+			len(t.Devices), len(t.Headers), MaxDevices, MaxHeaders)
 	}
 	for i, d := range t.Devices {
 		switch {
@@ -129,4 +133,45 @@ func (t *Table) Check() error {
 		}
 	}
 	return nil
+}
+
+// CheckDevice returns the refusal of a new device, or nil.
+func (t *Table) CheckDevice(d Device) error {
+	switch {
+	case len(d.Path) < 2 || !strings.HasSuffix(d.Path, "/") || d.Type == "":
+		return refusal.New(refusal.InvalidAuditDevice)
+	case t.Overlaps(d.Path):
+		return refusal.New(refusal.AuditPathInUse)
+	case len(t.Devices) >= MaxDevices:
+		return refusal.New(refusal.TooManyAuditDevices, len(t.Devices), MaxDevices)
+	}
+	return nil
+}
+
+// CheckHeader returns the refusal of a new or changed header, or nil.
+func (t *Table) CheckHeader(h Header) error {
+	switch _, known := t.Header(h.Name); {
+	case h.Name == "" || h.Name != strings.ToLower(h.Name):
+		return refusal.New(refusal.InvalidAuditHeader)
+	case !known && len(t.Headers) >= MaxHeaders:
+		return refusal.New(refusal.TooManyAuditHeaders, len(t.Headers), MaxHeaders)
+	}
+	return nil
+}
+
+// Estimated memory of audit devices and headers without their texts.
+const (
+	deviceBytes = 256
+	headerBytes = 32
+)
+
+// Footprint returns the estimated memory of the table.
+func (t *Table) Footprint() (n int) {
+	for _, d := range t.Devices {
+		n += deviceBytes + footprint.Texts(d.Path, d.Type, d.Description) + footprint.Map(d.Options, footprint.Texts)
+	}
+	for _, h := range t.Headers {
+		n += headerBytes + footprint.Texts(h.Name)
+	}
+	return n
 }

@@ -70,6 +70,19 @@ type Limits struct {
 // IsZero reports whether l sets no limit.
 func (l Limits) IsZero() bool { return l == Limits{} }
 
+// Exceeds reports whether a budget with the limits l can never reach one of them inside a budget with
+// the limits outer.
+func (l Limits) Exceeds(outer Limits) bool {
+	return l.ExceedsRequests(outer) || outer.Tokens > 0 && l.Tokens > outer.Tokens
+}
+
+// ExceedsRequests is Exceeds for the requests. An outer budget that is refilled more often may allow
+// more of them than its number.
+func (l Limits) ExceedsRequests(outer Limits) bool {
+	return outer.Requests > 0 && l.Requests > outer.Requests &&
+		(outer.Refill == Never || l.Refill != Never && l.Refill <= outer.Refill)
+}
+
 // Valid reports whether the limits are in range, and a refill has requests to refill.
 func (l Limits) Valid() bool {
 	return max(l.Requests, l.Tokens) <= MaxLimit && l.Refill <= Monthly && (l.Refill == Never || l.Requests > 0)

@@ -20,6 +20,17 @@ func (c Chain) LimitsTokens() bool {
 	return slices.ContainsFunc(c, func(b Budget) bool { return b.Limits.Tokens > 0 })
 }
 
+// Within reports whether the chain allows at most what a budget with the limits l does.
+func (c Chain) Within(l Limits) bool {
+	requests, tokens := l.Requests == 0, l.Tokens == 0
+	for _, b := range c {
+		refilledSooner := b.Limits.Refill != Never && (l.Refill == Never || b.Limits.Refill < l.Refill)
+		requests = requests || b.Limits.Requests > 0 && b.Limits.Requests <= l.Requests && !refilledSooner
+		tokens = tokens || b.Limits.Tokens > 0 && b.Limits.Tokens <= l.Tokens
+	}
+	return requests && tokens
+}
+
 // Short returns a budget that has less than cost requests left, or nil. Of several it returns the
 // one that the client must wait for longest.
 func (c Chain) Short(cost uint64) (short *Budget) {
@@ -58,7 +69,8 @@ func (c Chain) Encode() []byte {
 	out := make([]byte, 0, 40*len(c))
 	for _, b := range c {
 		for _, v := range [encodedFields]uint64{
-			uint64(b.ID), b.Limits.Requests, b.Limits.Tokens, uint64(b.Limits.Refill), b.Spent, uint64(b.RefillAt), b.Tokens,
+			uint64(b.ID), b.Limits.Requests, b.Limits.Tokens, uint64(b.Limits.Refill), b.Spent,
+			uint64(b.RefillAt), b.Tokens,
 		} {
 			out = binary.AppendUvarint(out, v)
 		}

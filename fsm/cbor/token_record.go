@@ -117,6 +117,10 @@ func (w *Writer) login(k byte, l *token.Login) {
 	w.Text(2, l.Entity)
 	w.Text(3, l.Data)
 	w.Text(4, l.Creators)
+	w.Text(40, string(l.Proof))
+	w.Text(45, l.Issuers)
+	w.Text(46, string(l.Account))
+	w.Bool(47, l.Bound)
 	w.EndMap(outer)
 }
 
@@ -131,6 +135,14 @@ func (r *Reader) login(l *token.Login) {
 			l.Data = r.Text()
 		case 4:
 			l.Creators = r.Text()
+		case 40:
+			l.Proof = token.PackedProof(r.Text())
+		case 45:
+			l.Issuers = r.Text()
+		case 46:
+			l.Account = token.PackedAccount(r.Text())
+		case 47:
+			l.Bound = r.Bool()
 		default:
 			r.ok = false
 		}

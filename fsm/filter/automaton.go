@@ -12,7 +12,8 @@ import (
 // maxBuildSteps bounds the work of building one automaton, and with it the size of its table.
 const maxBuildSteps = 1 << 18
 
-var errTooManyStates = errors.New("the regular expression is too complex: use fewer counted repetitions, or begin it with ^")
+var errTooManyStates = errors.New("the regular expression is too complex: use fewer counted repetitions, " +
+	"or begin it with ^")
 
 // automaton is a regular expression as a deterministic finite automaton. It needs one step for each
 // character, where package regexp needs up to one for each character and instruction. Holders
@@ -105,7 +106,8 @@ func newAutomaton(tree *syntax.Regexp) (*automaton, error) {
 }
 
 func consumesCharacter(in *syntax.Inst) bool {
-	return in.Op == syntax.InstRune || in.Op == syntax.InstRune1 || in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL
+	return in.Op == syntax.InstRune || in.Op == syntax.InstRune1 || in.Op == syntax.InstRuneAny ||
+		in.Op == syntax.InstRuneAnyNotNL
 }
 
 // findClasses partitions the characters.
@@ -117,7 +119,9 @@ func (b *automatonBuilder) findClasses() {
 		if in.Op == syntax.InstEmptyWidth && syntax.EmptyOp(in.Arg)&^(syntax.EmptyBeginText|syntax.EmptyEndText) != 0 {
 			b.contextual = true
 		}
-		setOf[pc] = slices.IndexFunc(sets, func(set *syntax.Inst) bool { return set.Arg == in.Arg && slices.Equal(set.Rune, in.Rune) })
+		setOf[pc] = slices.IndexFunc(sets, func(set *syntax.Inst) bool {
+			return set.Arg == in.Arg && slices.Equal(set.Rune, in.Rune)
+		})
 		if consumesCharacter(in) && setOf[pc] < 0 {
 			setOf[pc], sets = len(sets), append(sets, in)
 		}
@@ -167,7 +171,8 @@ func (b *automatonBuilder) findIntervals(sets []*syntax.Inst) {
 			}
 		} else if len(set.Rune) == 1 {
 			b.starts = append(b.starts, set.Rune[0], set.Rune[0]+1)
-			for r := unicode.SimpleFold(set.Rune[0]); r != set.Rune[0] && syntax.Flags(set.Arg)&syntax.FoldCase != 0; r = unicode.SimpleFold(r) {
+			for r := unicode.SimpleFold(set.Rune[0]); r != set.Rune[0] &&
+				syntax.Flags(set.Arg)&syntax.FoldCase != 0; r = unicode.SimpleFold(r) {
 				b.starts = append(b.starts, r, r+1)
 			}
 		}

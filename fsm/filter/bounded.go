@@ -36,7 +36,8 @@ func (e expression) bounded(conditions []*Condition, favourable bool) *expressio
 
 // Searches reports whether the cost of the condition grows with the length of a text.
 func (c *Condition) Searches() bool {
-	return c.Operator == Matches || c.Operator == Contains && c.Value != "" && c.Field != Accessor && c.Field != Ancestor
+	return c.Operator == Matches ||
+		c.Operator == Contains && c.Value != "" && c.Field != Accessor && c.Field != Ancestor
 }
 
 // LimitsLists reports whether the condition has the result Undecided for a list whose ElementSizes
@@ -59,7 +60,7 @@ func ElementSize(s string) int { return len(s) + 1 }
 func (f *Filter) Variable() *Condition {
 	for _, c := range f.Conditions() {
 		switch c.Field {
-		case Orphan, Parent, Ancestor, Expires, NumUses, LastUsed, Locked, Owner, Group:
+		case Orphan, Parent, Ancestor, Expires, NumUses, LastUsed, Locked, Owner, Group, Issuer:
 			return c
 		case Created:
 			if c.origin != absolute {

@@ -18,6 +18,8 @@ type Condition struct {
 	dialect Dialect
 	bounds  Range // relative to origin
 	origin  origin
+	// excludes is Filter.Negates for a condition that ReadsOwners.
+	excludes bool
 
 	// A pattern has exact, and folded if it may ignore letter case. In the original dialect it has
 	// patternSize, and may have fallback instead of exact.

@@ -35,7 +35,8 @@ func (f *Filter) CheckOriginal() error {
 		case c.Field == MetaValue && c.Operator != IsEmpty && c.MatchText(""):
 			return fmt.Errorf("a condition on meta.%.64s would also hold for tokens without that key", c.Key)
 		case c.Field == Policies && c.Operator == Equal && c.Value != c.lower,
-			c.Field == Path && c.Operator == Equal && c.userAt > 0 && c.Value[c.userAt:] != strings.ToLower(c.Value[c.userAt:]),
+			c.Field == Path && c.Operator == Equal && c.userAt > 0 &&
+				c.Value[c.userAt:] != strings.ToLower(c.Value[c.userAt:]),
 			c.Field == Policies && c.Operator == Matches && hasCapital(c.Value),
 			c.Field == Path && c.Searches() && hasCapital(afterLogin(c.Value)):
 			return fmt.Errorf("%.64q would be compared with its letter case", c.Value)
@@ -52,7 +53,8 @@ func afterLogin(path string) string {
 // hasCapital reports whether a pattern that respects letter case has a capital letter. Escapes such
 // as \S do not count.
 func hasCapital(pattern string) bool {
-	return !foldFlag.MatchString(pattern) && slices.ContainsFunc(patternCharacter.FindAllString(pattern, -1), func(s string) bool {
-		return s[0] != '\\' && s != strings.ToLower(s)
-	})
+	return !foldFlag.MatchString(pattern) &&
+		slices.ContainsFunc(patternCharacter.FindAllString(pattern, -1), func(s string) bool {
+			return s[0] != '\\' && s != strings.ToLower(s)
+		})
 }

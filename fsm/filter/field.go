@@ -32,6 +32,7 @@ const (
 	Locked      Field = 18
 	Owner       Field = 19
 	Group       Field = 20
+	Issuer      Field = 21
 )
 
 // The operators of a Condition, besides the comparisons of order. Negations are not part of it.
@@ -68,21 +69,43 @@ func Fields() []FieldInfo {
 		{"path", nil, "text", text, "source path, such as auth/ci/login", Path},
 		{"policies", []string{"token_policies"}, "list", list, `policy names: "prod" in policies`, Policies},
 		{"role", nil, "text", text, "token role", Role},
-		{"meta.KEY", []string{"metadata.KEY"}, "text", text, "metadata value; a missing key is empty, but equals and matches nothing", MetaValue},
+		{
+			"meta.KEY", []string{"metadata.KEY"}, "text", text,
+			"metadata value; a missing key is empty, but equals and matches nothing", MetaValue,
+		},
 		{"meta", []string{"metadata"}, "list", list, `metadata keys: "owner" in meta`, MetaKeys},
 		{"type", []string{"token_type"}, "text", equal, "service or batch; batch tokens are never listed", Type},
 		{"orphan", nil, "boolean", equal, "the token has no parent", Orphan},
 		{"parent", nil, "accessor", []string{Equal, "!=", IsEmpty}, "accessor of the parent", Parent},
-		{"ancestor", []string{"ancestors"}, "accessor", []string{Equal, "!=", Contains, IsEmpty}, "accessor of any ancestor", Ancestor},
-		{"created", []string{"creation_time", "issue_time"}, "time", order, `creation time or age: created < "1h" is younger than an hour`, Created},
-		{"expires", []string{"expire_time"}, "time", optional, `end of the token or an ancestor: expires < "24h" is within a day; empty if never`, Expires},
+		{
+			"ancestor", []string{"ancestors"}, "accessor", []string{Equal, "!=", Contains, IsEmpty},
+			"accessor of any ancestor", Ancestor,
+		},
+		{
+			"created", []string{"creation_time", "issue_time"}, "time", order,
+			`creation time or age: created < "1h" is younger than an hour`, Created,
+		},
+		{
+			"expires", []string{"expire_time"}, "time", optional,
+			`end of the token or an ancestor: expires < "24h" is within a day; empty if never`, Expires,
+		},
 		{"ttl", nil, "duration", optional, "remaining lifetime; empty if unlimited", Expires},
 		{"num_uses", nil, "number", optional, "remaining uses; unlimited tokens match only == 0 and is empty", NumUses},
-		{"last_used", nil, "time", optional, `last use or its age: last_used > "30d" is unused for 30 days; empty if never`, LastUsed},
+		{
+			"last_used", nil, "time", optional,
+			`last use or its age: last_used > "30d" is unused for 30 days; empty if never`, LastUsed,
+		},
 		{"bound_cidrs", nil, "list", list, "bound CIDRs, as a lookup shows them", BoundCIDRs},
 		{"entity_id", nil, "text", text, "the ID of the entity that the token was issued to", Entity},
 		{"owner", nil, "text", []string{Equal, "!=", IsEmpty}, "name or ID of the token's entity", Owner},
-		{"group", []string{"groups"}, "text", []string{Equal, "!=", Contains, IsEmpty}, "name or ID of a group of the owner, also an inherited one", Group},
+		{
+			"group", []string{"groups"}, "text", []string{Equal, "!=", Contains, IsEmpty},
+			"name or ID of a group of the owner, also an inherited one", Group,
+		},
+		{
+			"issuer", nil, "text", []string{Equal, "!=", IsEmpty},
+			"name or ID of the entity that detached the token with sudo or a role", Issuer,
+		},
 		{"renewable", nil, "boolean", equal, "the token can be renewed", Renewable},
 		{"locked", nil, "boolean", equal, "a lock suspends the token", Locked},
 	}
@@ -98,5 +121,6 @@ func findField(selector []string) (FieldInfo, error) {
 		}
 		names = append(names, info.Name)
 	}
-	return FieldInfo{}, fmt.Errorf("unknown field %q; the fields are %s", strings.Join(selector, "."), strings.Join(names, ", "))
+	return FieldInfo{}, fmt.Errorf("unknown field %q; the fields are %s",
+		strings.Join(selector, "."), strings.Join(names, ", "))
 }

@@ -13,15 +13,21 @@ type Owners interface {
 	// IsOwner reports whether the ID that a token stores stands for the entity with that name or ID.
 	IsOwner(entity, owner string) bool
 	// InGroup reports whether it stands for a member of the group with that name or ID, or of one of
-	// its subgroups. An empty group means any group.
-	InGroup(entity, group string) bool
+	// its subgroups. An empty group means any group. The pin amends the memberships.
+	InGroup(entity string, pin token.Pin, group string) bool
 }
 
-// ReadsOwners reports whether the filter has a condition on Owner or Group.
-func (f *Filter) ReadsOwners() bool { return f.Uses(Owner) || f.Uses(Group) }
+// LenientOwners makes filters decide as the nodes of release 0.5.0 do: a negated condition exempts a
+// token if it exempts one of the token's entities.
+type LenientOwners struct{ Owners }
 
-// ReadsOwners reports whether the field is Owner or Group.
-func (c *Condition) ReadsOwners() bool { return c.Field == Owner || c.Field == Group }
+// ReadsOwners reports whether the filter has a condition on Owner, Group or Issuer.
+func (f *Filter) ReadsOwners() bool { return f.Uses(Owner) || f.Uses(Group) || f.Uses(Issuer) }
+
+// ReadsOwners reports whether the field is Owner, Group or Issuer.
+func (c *Condition) ReadsOwners() bool {
+	return c.Field == Owner || c.Field == Group || c.Field == Issuer
+}
 
 // IsHereditary reports whether all descendants of a matching token match too, whatever their
 // creators choose.
@@ -44,14 +50,28 @@ func (c *Condition) compileOwner() (negated bool, err error) {
 	return negated, nil
 }
 
-// MatchLogin tests a condition on Owner or Group. A token that was made for another entity also
-// counts as a token of its creators, so that no holder can create a child that escapes a lock.
+// MatchLogin tests a condition that ReadsOwners. A token that was made for another entity also
+// counts as a token of its creators, so that no holder can create a child that escapes a lock: one of
+// its entities suffices to select it, and all are needed to exempt it.
+//
+// Only the groups that grant to a pinned login exempt it from a filter, and not those of other logins.
 func (c *Condition) MatchLogin(owners Owners, login token.Login) bool {
+	if c.Field == Issuer {
+		login = token.Login{Creators: login.Issuers}
+	}
+	_, lenient := owners.(LenientOwners)
+	needsAll := c.excludes && c.Value != "" && login.Creators != "" && !lenient
 	for entity := range login.Entities {
-		if c.Field == Owner && (c.Value == "" || c.Value == entity || owners.IsOwner(entity, c.Value)) ||
-			c.Field == Group && owners.InGroup(entity, c.Value) {
-			return true
+		if c.matchEntity(owners, entity, login.Proof) != needsAll {
+			return !needsAll
 		}
 	}
-	return false
+	return needsAll
+}
+
+func (c *Condition) matchEntity(owners Owners, entity string, proof token.PackedProof) bool {
+	if c.Field == Group {
+		return owners.InGroup(entity, proof.Pin(c.excludes), c.Value)
+	}
+	return c.Value == "" || c.Value == entity || owners.IsOwner(entity, c.Value)
 }

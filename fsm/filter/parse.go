@@ -63,6 +63,9 @@ func (d Dialect) Parse(text string) (*Filter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid filter: %w", err)
 	}
+	for _, c := range p.filter.conditions {
+		c.excludes = c.ReadsOwners() && p.filter.Negates(c)
+	}
 	return p.filter, nil
 }
 
@@ -151,7 +154,8 @@ func (p *parser) unquote(s string) (string, error) {
 	}
 	value, err := strconv.Unquote(s)
 	if err != nil {
-		return "", fmt.Errorf("the string %.40q has a line break or an invalid escape; double the backslash or use backquotes", s[1:len(s)-1])
+		return "", fmt.Errorf("the string %.40q has a line break or an invalid escape; "+
+			"double the backslash or use backquotes", s[1:len(s)-1])
 	}
 	return value, nil
 }
@@ -233,11 +237,13 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 	}
 	operator := operators[m.Operator]
 	c := &Condition{
-		Field: info.field, Name: info.Name, Key: strings.Join(selector[1:], "."), Operator: cmp.Or(operand.operator, operator.name),
-		Value: operand.value, dialect: p.filter.dialect, limit: math.MaxInt,
+		Field: info.field, Name: info.Name, Key: strings.Join(selector[1:], "."),
+		Operator: cmp.Or(operand.operator, operator.name),
+		Value:    operand.value, dialect: p.filter.dialect, limit: math.MaxInt,
 	}
 	if !slices.Contains(info.Operators, c.Operator) {
-		return nil, fmt.Errorf("the field %s allows only these operators: %s (%s)", info.Name, strings.Join(info.Operators, ", "), info.Help)
+		return nil, fmt.Errorf("the field %s allows only these operators: %s (%s)",
+			info.Name, strings.Join(info.Operators, ", "), info.Help)
 	}
 	if err := p.addCondition(c); err != nil {
 		return nil, err
@@ -255,7 +261,8 @@ func (p *parser) addCondition(c *Condition) error {
 		p.patterns++
 	}
 	if c.Index = len(p.filter.conditions); c.Index == MaxConditions || p.patterns > maxPatterns {
-		return fmt.Errorf("at most %d conditions are allowed, %d of them with regular expressions", MaxConditions, maxPatterns)
+		return fmt.Errorf("at most %d conditions are allowed, %d of them with regular expressions",
+			MaxConditions, maxPatterns)
 	}
 	p.filter.conditions = append(p.filter.conditions, c)
 	return nil

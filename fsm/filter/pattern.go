@@ -71,7 +71,8 @@ func parsePattern(pattern string, flags syntax.Flags) (*syntax.Regexp, error) {
 		return nil, err
 	}
 	if size := patternSize(tree); size > maxPatternSize {
-		return nil, fmt.Errorf("the regular expression has %d elements with its repetitions, at most %d are allowed", size, maxPatternSize)
+		return nil, fmt.Errorf("the regular expression has %d elements with its repetitions, at most %d are allowed",
+			size, maxPatternSize)
 	}
 	return tree, nil
 }
@@ -117,7 +118,8 @@ func checkPatternText(pattern string, flags syntax.Flags) error {
 		}
 	}
 	if folded > maxFoldedRunes {
-		return fmt.Errorf(`the regular expression ignores letter case in ranges of %d characters, at most %d are allowed: use a class such as \pL`, folded, maxFoldedRunes)
+		return fmt.Errorf(`the regular expression ignores letter case in ranges of %d characters, `+
+			`at most %d are allowed: use a class such as \pL`, folded, maxFoldedRunes)
 	}
 	return nil
 }

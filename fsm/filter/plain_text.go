@@ -59,11 +59,13 @@ func IsPlainText(input string) bool {
 		return true
 	}
 	_, unknown := findField(words[:1])
-	return unknown != nil && !slices.ContainsFunc(words, func(word string) bool { return slices.Contains(keywords, strings.ToLower(word)) })
+	return unknown != nil &&
+		!slices.ContainsFunc(words, func(word string) bool { return slices.Contains(keywords, strings.ToLower(word)) })
 }
 
 // ErrSecretText is the error for a text that LooksSecret. It does not repeat the text.
-var ErrSecretText = errors.New("the text looks like a token, which must not appear in a URL; look the token up, or search for a shorter part")
+var ErrSecretText = errors.New("the text looks like a token, which must not appear in a URL; look the token up, " +
+	"or search for a shorter part")
 
 // ParseText splits a text into words. A text in double quotes is one word. A blank text gives nil.
 func ParseText(text string) (*Text, error) {

@@ -20,6 +20,8 @@ type Token struct {
 	TrackedSince      token.Instant // see IdleSince
 	Locked            bool
 	Owners            Owners // needed if the filter ReadsOwners
+	// Unknown, if it is set, names the conditions that count in favour of a match of a bounded filter.
+	Unknown func(*Condition) bool
 
 	policies []string // sorted; nil until a condition needs them
 }
@@ -30,7 +32,7 @@ func (f *Filter) Match(t *Token, now token.Instant) bool {
 }
 
 func (t *Token) satisfies(c *Condition, now token.Instant) bool {
-	if t.TooDeep && c.LimitsDepth() {
+	if t.TooDeep && c.LimitsDepth() || t.Unknown != nil && t.Unknown(c) {
 		return c.undecided
 	}
 	switch rec := t.Record; c.Field {
@@ -57,7 +59,7 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 		return matchList(c, rec.BoundCIDRs)
 	case Entity:
 		return c.MatchText(rec.Login.Entity)
-	case Owner, Group:
+	case Owner, Group, Issuer:
 		return c.MatchLogin(t.Owners, rec.Login)
 	case Renewable:
 		return rec.Renewable
@@ -66,7 +68,8 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 	case Parent:
 		return len(t.Ancestors) > 0 && string(t.Ancestors[0]) == c.Value
 	case Ancestor:
-		return slices.Contains(t.Ancestors, token.Accessor(c.Value)) || t.HasAncestor != nil && t.HasAncestor(token.Accessor(c.Value))
+		return slices.Contains(t.Ancestors, token.Accessor(c.Value)) ||
+			t.HasAncestor != nil && t.HasAncestor(token.Accessor(c.Value))
 	case Created:
 		return c.Range(now).Contains(int64(rec.Created))
 	case Expires:

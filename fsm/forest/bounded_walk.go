@@ -97,6 +97,8 @@ func (w *BoundedWalk) add(r Ref, end token.Instant) {
 		return
 	}
 	t := w.forest.Token(r)
-	m := Member{Token: t.Copy(), Hash: t.Hash(), Seq: w.forest.nodes.get(r).seq, End: end, LastUsed: t.LastUsed(), ref: r}
+	m := Member{
+		Token: t.Copy(), Hash: t.Hash(), Seq: w.forest.nodes.get(r).seq, End: end, LastUsed: t.LastUsed(), ref: r,
+	}
 	w.seen[r], w.members, w.bounds.Bytes = true, append(w.members, m), w.bounds.Bytes-m.Token.Size()
 }

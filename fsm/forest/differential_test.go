@@ -181,7 +181,7 @@ func (p *pair) charge() {
 	}
 	t.rec.UsesLeft--
 	left := both(p, "Charge", func(f *Forest) uint32 { return f.Token(f.Find(t.rec.Hash)).Charge() })
-	if r := p.f.Find(t.rec.Hash); left != t.rec.UsesLeft || p.f.Token(r).UsesLeft() != left || !p.f.Token(r).Limited() {
+	if r := p.f.Find(t.rec.Hash); left != t.rec.UsesLeft || p.f.Token(r).UsesLeft() != left || !p.f.Token(r).UseLimited() {
 		p.Fatalf("Charge left %d uses, want %d", left, t.rec.UsesLeft)
 	}
 }

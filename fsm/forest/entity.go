@@ -27,7 +27,8 @@ func (f *Forest) InheritEntities() (changed int) {
 				f.setLogin(r, inherited)
 				changed++
 			}
-			for child := f.nodes.detail(r).links.child; child != 0 && f.Parent(child) != 0; child = f.nodes.detail(child).links.older {
+			for child := f.nodes.detail(r).links.child; child != 0 &&
+				f.Parent(child) != 0; child = f.nodes.detail(child).links.older {
 				pending = append(pending, child)
 			}
 		}

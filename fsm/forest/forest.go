@@ -256,7 +256,9 @@ func (x *tokenIndex) prefetchRows(rows []TokenRow) {
 
 // Find returns the token with hash h, dead or alive, or 0.
 func (f *Forest) Find(h token.Hash) Ref {
-	return Ref(f.index.byHash.find(maphash.Bytes(f.index.seed, h[:]), func(i uint32) bool { return f.nodes.detail(Ref(i)).hash == h }))
+	return Ref(f.index.byHash.find(maphash.Bytes(f.index.seed, h[:]), func(i uint32) bool {
+		return f.nodes.detail(Ref(i)).hash == h
+	}))
 }
 
 // FindAccessor returns the token with accessor a, dead or alive, or 0.

@@ -339,7 +339,7 @@ func TestChargeStopsAtZero(t *testing.T) {
 			t.Fatalf("Charge left %d, want %d", got, want)
 		}
 	}
-	if !f.Token(r).Limited() {
+	if !f.Token(r).UseLimited() {
 		t.Error("a limited token is not Limited when it is used up")
 	}
 }

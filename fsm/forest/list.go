@@ -75,7 +75,9 @@ type ListEntry struct {
 // List returns a page and the number of matches on all pages, in one scan.
 func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
 	p := pageBuilder{view: c, query: &q}
-	p.best = smallest[ListEntry]{limit: q.Limit, compare: func(a, b ListEntry) int { return q.Compare(a.Position, b.Position) }}
+	p.best = smallest[ListEntry]{
+		limit: q.Limit, compare: func(a, b ListEntry) int { return q.Compare(a.Position, b.Position) },
+	}
 	add := p.addByNumber
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
 		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
@@ -154,7 +156,8 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 	default:
 		at.Number = int64(p.view.detail(r).terms.created)
 	}
-	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) || q.After != nil && q.precedes(at.Number, q.After.Number) {
+	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) ||
+		q.After != nil && q.precedes(at.Number, q.After.Number) {
 		return
 	}
 	if q.Sort == filter.Accessor {

@@ -58,7 +58,8 @@ func (c *LiveView) aliveItself(r Ref) bool {
 
 // isDead reports whether a path was revoked.
 func (z *Frozen) isDead(p *path) bool {
-	return p.dead || len(z.prefixRevocations) > 0 && anyCovers(z.prefixRevocations, p.name, z.nodes.at(uint32(p.first)).seq)
+	return p.dead ||
+		len(z.prefixRevocations) > 0 && anyCovers(z.prefixRevocations, p.name, z.nodes.at(uint32(p.first)).seq)
 }
 
 // Parent returns the parent of r, 0 for an orphan.
@@ -94,7 +95,8 @@ func (c *LiveView) Paths(prefix string) iter.Seq2[string, iter.Seq[Ref]] {
 			}
 			for i := range page {
 				p := &page[i]
-				if p.tokens > 0 && !c.isDead(p) && strings.HasPrefix(p.name, prefix) && !yield(p.name, c.liveTokensFrom(p.first)) {
+				if p.tokens > 0 && !c.isDead(p) && strings.HasPrefix(p.name, prefix) &&
+					!yield(p.name, c.liveTokensFrom(p.first)) {
 					return
 				}
 			}
@@ -160,7 +162,8 @@ func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Durati
 		n := c.nodes.at(uint32(r))
 		byProperties[n.properties]++
 		byPath[n.path]++
-		if filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince, c.now) < int64(c.now.Add(-idleFor)) {
+		if filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince,
+			c.now) < int64(c.now.Add(-idleFor)) {
 			sum.Idle++
 		}
 		if end := c.end(n); end != 0 && end <= c.now.Add(within) {

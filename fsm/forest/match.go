@@ -82,7 +82,9 @@ func (s *Subject) HasAncestor(a token.Accessor) bool {
 		return false
 	}
 	s.Depth(math.MaxInt)
-	_, found := slices.BinarySearchFunc(s.ancestors, nodes.get(want).seq, func(r Ref, seq uint64) int { return cmp.Compare(seq, nodes.get(r).seq) })
+	_, found := slices.BinarySearchFunc(s.ancestors, nodes.get(want).seq, func(r Ref, seq uint64) int {
+		return cmp.Compare(seq, nodes.get(r).seq)
+	})
 	return found
 }
 
@@ -119,7 +121,7 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 		return c.Range(env.Now).Contains(filter.IdleSince(s.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, s.LockedBy)
-	case filter.Owner, filter.Group:
+	case filter.Owner, filter.Group, filter.Issuer:
 		return c.MatchLogin(env.Owners, f.properties.at(n.properties).decodeLogin())
 	default:
 		return f.properties.at(n.properties).satisfies(c, c.MatchText)
@@ -180,7 +182,8 @@ func (l textList) satisfies(c *filter.Condition, match func(string) bool) bool {
 		_, found := l.find(c.Element())
 		return found
 	}
-	if size := 0; c.LimitsLists() && l.any(func(s string) bool { size += filter.ElementSize(s); return size > filter.ReadLimit }) {
+	if size := 0; c.LimitsLists() &&
+		l.any(func(s string) bool { size += filter.ElementSize(s); return size > filter.ReadLimit }) {
 		return c.Undecided()
 	}
 	return l.any(match)

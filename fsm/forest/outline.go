@@ -78,7 +78,8 @@ func (c *LiveView) isSingle(r Ref) bool { return c.Parent(r) == 0 && c.children.
 // largest returns a collector of the n largest subtrees.
 func (m *treeCounter) largest(n int) smallest[Ref] {
 	return smallest[Ref]{limit: n, compare: func(a, b Ref) int {
-		return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]), cmp.Compare(m.view.nodes.at(uint32(a)).seq, m.view.nodes.at(uint32(b)).seq))
+		return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]),
+			cmp.Compare(m.view.nodes.at(uint32(a)).seq, m.view.nodes.at(uint32(b)).seq))
 	}}
 }
 

@@ -11,6 +11,11 @@ func (p *properties) decodeLogin() token.Login {
 	return d.login()
 }
 
+// Login returns the login and the entities of a token.
+func (c *LiveView) Login(r Ref) token.Login {
+	return c.properties.at(c.nodes.at(uint32(r)).properties).decodeLogin()
+}
+
 // Logins yields the logins of the live tokens, once for each set of properties, in an order that
 // differs between replicas.
 func (c *LiveView) Logins(yield func(token.Login) bool) {

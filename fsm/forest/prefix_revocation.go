@@ -57,7 +57,9 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (count uint64) {
 			pending = append(pending, c)
 		}
 	}
-	f.paths.revocations = append(pending, PrefixRevocation{Prefix: prefix, Seq: f.nextSeq - 1, Request: f.queue.requests.current})
+	f.paths.revocations = append(pending, PrefixRevocation{
+		Prefix: prefix, Seq: f.nextSeq - 1, Request: f.queue.requests.current,
+	})
 	return count + f.ApplyPrefixRevocations(limit)
 }
 
@@ -105,7 +107,8 @@ func (z *Frozen) PrefixRevocations() []PrefixRevocation { return z.prefixRevocat
 // AddPrefixRevocation adds a row of Frozen.PrefixRevocations. It must follow the token rows.
 func (b *Builder) AddPrefixRevocation(c PrefixRevocation) error {
 	if c.Prefix == "" || c.Seq >= b.header.NextSeq {
-		return fmt.Errorf("prefix revocation of %q up to token %d, the next one is %d", c.Prefix, c.Seq, b.header.NextSeq)
+		return fmt.Errorf("prefix revocation of %q up to token %d, the next one is %d",
+			c.Prefix, c.Seq, b.header.NextSeq)
 	}
 	b.forest.paths.revocations = append(b.forest.paths.revocations, c)
 	return nil

@@ -40,7 +40,9 @@ func (d *drift) watch(now, later blockTest) blockTest {
 
 // NewPreselection freezes f for an Update between env.Now and until, which must be less than a day
 // later. It must run on the writer. The summary will name at most sample tokens.
-func NewPreselection(f *Forest, expression *filter.Filter, env Environment, until token.Instant, sample int) *Preselection {
+func NewPreselection(
+	f *Forest, expression *filter.Filter, env Environment, until token.Instant, sample int,
+) *Preselection {
 	return &Preselection{
 		origin: f, filter: expression, env: env, drift: drift{until, newRefSet(len(f.nodes.pages))},
 		revoked: f.Freeze().LiveView(env.Now).NewRevocation(sample),
@@ -99,14 +101,17 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 // holdsIn reports whether the result for an unchanged token is the same in env, apart from drift.
 // Before uses are tracked, the last use of every token changes with the time.
 func (p *Preselection) holdsIn(env Environment) bool {
-	return p.env.Now <= env.Now && !p.Expired(env.Now) && p.env.TrackedSince == env.TrackedSince && env.TrackedSince != 0 &&
-		(!p.filter.Uses(filter.Locked) || slices.Equal(p.env.Locks, env.Locks) && p.env.LockedTrees == nil && env.LockedTrees == nil)
+	return p.env.Now <= env.Now && !p.Expired(env.Now) && p.env.TrackedSince == env.TrackedSince &&
+		env.TrackedSince != 0 &&
+		(!p.filter.Uses(filter.Locked) ||
+			slices.Equal(p.env.Locks, env.Locks) && p.env.LockedTrees == nil && env.LockedTrees == nil)
 }
 
 // reads reports whether the filter depends on a field, directly or through a lock.
 func (p *Preselection) reads(field filter.Field) bool {
 	return p.filter.Uses(field) ||
-		p.filter.Uses(filter.Locked) && slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
+		p.filter.Uses(filter.Locked) &&
+			slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
 }
 
 // pathsRevoked reports whether a source path may have been revoked between two states. That kills
@@ -129,10 +134,14 @@ func (p *Preselection) suspects(f *Forest, after *LiveView) refSet {
 	})
 	addDifferences(set, before.nodes.pages, after.nodes.pages, func(a, b *node) bool { return *a != *b })
 	if p.reads(filter.NumUses) {
-		addDifferences(set, before.nodes.details.pages, after.nodes.details.pages, func(a, b *detail) bool { return a.usesLeft != b.usesLeft })
+		addDifferences(set, before.nodes.details.pages, after.nodes.details.pages, func(a, b *detail) bool {
+			return a.usesLeft != b.usesLeft
+		})
 	}
 	if p.reads(filter.LastUsed) {
-		addDifferences(set, before.lastUses.pages, after.lastUses.pages, func(a, b *UnixSeconds) bool { return *a != *b })
+		addDifferences(set, before.lastUses.pages, after.lastUses.pages, func(a, b *UnixSeconds) bool {
+			return *a != *b
+		})
 	}
 	return set
 }
@@ -196,7 +205,8 @@ func (u *update) findChanges(suspects refSet) bool {
 	for r := range suspects.all {
 		was, is := old.nodeOrZero(r), u.view.nodeOrZero(r)
 		wasAlive, isAlive := old.alive.holds.contains(r), u.view.alive.holds.has(r)
-		if was.seq == is.seq && was.parent == is.parent && was.state == is.state && (was.deadline == is.deadline || !u.readsEnd) &&
+		if was.seq == is.seq && was.parent == is.parent && was.state == is.state &&
+			(was.deadline == is.deadline || !u.readsEnd) &&
 			wasAlive == isAlive && u.before.targets.contains(r) == u.matches.has(r) {
 			continue
 		}
@@ -205,7 +215,8 @@ func (u *update) findChanges(suspects refSet) bool {
 		// All children of a new token are new, and those of a removed token have lost their parent:
 		// both are suspects themselves. The tree of a dead token stays dead, unless it has orphans.
 		if was.seq == is.seq && (wasAlive || isAlive || is.state == Orphaning) {
-			for child := nodes.detail(r).links.child; child != 0 && budget >= 0; child = nodes.detail(child).links.older {
+			for child := nodes.detail(r).links.child; child != 0 &&
+				budget >= 0; child = nodes.detail(child).links.older {
 				budget -= descendants.addTree(nodes, child, budget)
 			}
 		}

@@ -15,8 +15,7 @@ import (
 //	hint | login
 //
 // limits, inherited and hint are present if their flags are set. inherited consists of a display name
-// and meta. The login is
-// optional and consists of mount, entity, data and any creators. Texts and lists start with their length as a
+// and meta. The login is optional; see appendLogin. Texts and lists start with their length as a
 // uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
 type properties struct {
@@ -143,11 +142,23 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	if rec.Login.IsZero() {
 		return b
 	}
-	b = appendText(appendText(appendText(b, rec.Login.Mount), rec.Login.Entity), rec.Login.Data)
-	if rec.Login.Creators == "" {
-		return b
+	return appendLogin(b, &rec.Login)
+}
+
+// appendLogin omits the empty texts at the end, but for the first three.
+func appendLogin(b []byte, l *token.Login) []byte {
+	const boundMark = "b"
+	texts := [...]string{
+		l.Mount, l.Entity, l.Data, l.Creators, string(l.Proof), l.Issuers, string(l.Account), boundMark[:bit(l.Bound)],
 	}
-	return appendText(b, rec.Login.Creators)
+	n := len(texts)
+	for n > 3 && texts[n-1] == "" {
+		n--
+	}
+	for _, s := range texts[:n] {
+		b = appendText(b, s)
+	}
+	return b
 }
 
 func appendText(b []byte, s string) []byte {
@@ -284,9 +295,19 @@ func (d *decoder) login() (l token.Login) {
 		l.Mount, l.Entity, l.Data = d.text(), d.text(), d.text()
 	}
 	if !d.done() {
-		l.Creators = d.text()
+		l.Creators, l.Proof = d.text(), token.PackedProof(d.optionalText())
+	}
+	if !d.done() {
+		l.Issuers, l.Account, l.Bound = d.text(), token.PackedAccount(d.optionalText()), d.optionalText() != ""
 	}
 	return l
+}
+
+func (d *decoder) optionalText() string {
+	if d.done() {
+		return ""
+	}
+	return d.text()
 }
 
 func (d *decoder) texts() []string {

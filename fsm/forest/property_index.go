@@ -18,7 +18,10 @@ func newPropertyIndex(p *properties) *propertyIndex {
 	if policies.count+meta.count <= indexStride && len(p.text) <= 32*indexStride {
 		return nil
 	}
-	return &propertyIndex{policies: policies.sample(), meta: meta.sample(), name: policies.end(), cidrs: meta.end(), login: p.login().offset}
+	return &propertyIndex{
+		policies: policies.sample(), meta: meta.sample(), name: policies.end(), cidrs: meta.end(),
+		login: p.login().offset,
+	}
 }
 
 // textList is a list in the encoding of properties. An entry is a key, or a key and its value.
@@ -52,7 +55,10 @@ func (l textList) any(match func(string) bool) bool {
 // find returns the offset behind a key.
 func (l textList) find(key string) (next int, found bool) {
 	if l.index != nil {
-		i := sort.Search(len(l.index), func(i int) bool { own, _ := textAt(l.data, int(l.index[i])); return own > key }) - 1
+		i := sort.Search(len(l.index), func(i int) bool {
+			own, _ := textAt(l.data, int(l.index[i]))
+			return own > key
+		}) - 1
 		if i < 0 {
 			return 0, false
 		}

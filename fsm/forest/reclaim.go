@@ -100,7 +100,8 @@ func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
 	if d.gone[r] {
 		return
 	}
-	for stack := []openToken{d.open(r, d.forest.queue.requestOf(r, d.forest.queue.requests.of[l]))}; len(stack) > 0 && d.left > 0; d.left-- {
+	for stack := []openToken{d.open(r, d.forest.queue.requestOf(r, d.forest.queue.requests.of[l]))}; len(stack) > 0 &&
+		d.left > 0; d.left-- {
 		top := &stack[len(stack)-1]
 		next := Ref(0) // a child that has children itself
 		if child := top.child; child != 0 {

@@ -169,7 +169,8 @@ func (z *Frozen) Requests() []RequestRow {
 func (b *Builder) Request(row RequestRow) error {
 	l, ok := b.positions[row.QueuePosition]
 	if !ok || row.Request == "" || b.forest.queue.requests.of[l] != "" {
-		return fmt.Errorf("request %q for place %d of the reclaim queue, which is empty or has a request already", row.Request, row.QueuePosition)
+		return fmt.Errorf("request %q for place %d of the reclaim queue, which is empty or has a request already",
+			row.Request, row.QueuePosition)
 	}
 	b.forest.queue.requests.set(l, row.Request)
 	return nil

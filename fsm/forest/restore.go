@@ -29,7 +29,9 @@ const (
 
 // NewBuilder returns an empty Builder. Call Header first, then Add for each row.
 func NewBuilder() *Builder {
-	return &Builder{forest: New(), reserveAt: reserveAfter, positions: map[uint64]queueItem{}, dead: map[uint64]uint32{}}
+	return &Builder{
+		forest: New(), reserveAt: reserveAfter, positions: map[uint64]queueItem{}, dead: map[uint64]uint32{},
+	}
 }
 
 // Header sets the header of the snapshot.

@@ -185,7 +185,8 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	for _, c := range f.Conditions() {
 		test := m.compileCondition(c, env)
 		if m.drift != nil && c.Range(env.Now) != c.Range(m.drift.until) {
-			test = m.drift.watch(test, m.compileCondition(c, Environment{Now: m.drift.until, TrackedSince: env.TrackedSince}))
+			test = m.drift.watch(test,
+				m.compileCondition(c, Environment{Now: m.drift.until, TrackedSince: env.TrackedSince}))
 		}
 		tests = append(tests, test)
 	}
@@ -217,7 +218,9 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 	switch c.Field {
 	case filter.Accessor:
 		return func(b block, open uint64) uint64 {
-			return b.where(open, func(r Ref, n *node) bool { return n.matchesAccessor(c, v.detail(r), v.properties.at(n.properties)) })
+			return b.where(open, func(r Ref, n *node) bool {
+				return n.matchesAccessor(c, v.detail(r), v.properties.at(n.properties))
+			})
 		}
 	case filter.Orphan:
 		// The parent of a live token is dead only if it has orphaned its children.
@@ -245,14 +248,15 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 				return b.where(open, func(r Ref, _ *node) bool { return v.LastUsed(r) == 0 })
 			}
 			return b.where(open, func(r Ref, _ *node) bool {
-				return bounds.Contains(filter.IdleSince(v.LastUsed(r), v.detail(r).terms.created, env.TrackedSince, env.Now))
+				return bounds.Contains(filter.IdleSince(v.LastUsed(r), v.detail(r).terms.created,
+					env.TrackedSince, env.Now))
 			})
 		}
 	case filter.Parent, filter.Ancestor:
 		return m.compileAncestry(c)
 	case filter.Locked:
 		return m.compileLocks(env)
-	case filter.Owner, filter.Group:
+	case filter.Owner, filter.Group, filter.Issuer:
 		return m.compileProperties(c, func(p *properties) bool { return c.MatchLogin(env.Owners, p.decodeLogin()) })
 	}
 	return m.compileInterned(c)
@@ -417,7 +421,9 @@ func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest 
 	if labels != 0 {
 		rejected := newRefSet(len(m.view.properties.pages))
 		screenLabels(&m.view.properties, labels, rejected)
-		tests = slices.Insert(tests, 0, func(b block, open uint64) uint64 { return b.withoutProperties(open, rejected) })
+		tests = slices.Insert(tests, 0, func(b block, open uint64) uint64 {
+			return b.withoutProperties(open, rejected)
+		})
 	}
 	tests = append(tests, m.compile(f, env))
 	return func(b block, open uint64) uint64 {

@@ -74,8 +74,9 @@ type Revocation struct {
 // NewRevocation returns an empty revocation. Its summary will name at most sample tokens.
 func (c *LiveView) NewRevocation(sample int) *Revocation {
 	s := &Revocation{
-		Selection: c.NewSelection(), byPath: make(counters, len(c.paths.pages)), byPolicy: newPolicyCounter(&c.properties),
-		oldest: smallest[numbered]{limit: sample, compare: compareNumbers},
+		Selection: c.NewSelection(), byPath: make(counters, len(c.paths.pages)),
+		byPolicy: newPolicyCounter(&c.properties),
+		oldest:   smallest[numbered]{limit: sample, compare: compareNumbers},
 	}
 	s.targets, s.onAdd = s.members, s.count
 	return s
@@ -173,7 +174,9 @@ type policyCounter struct {
 
 func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
 	pages := len(table.pages)
-	return &policyCounter{table, newRefSet(pages), make([]uint8, pages*pageSize), make(counters, pages), map[string]uint64{}}
+	return &policyCounter{
+		table, newRefSet(pages), make([]uint8, pages*pageSize), make(counters, pages), map[string]uint64{},
+	}
 }
 
 // add counts one token with the properties i.

@@ -157,7 +157,8 @@ type RevokedTokenRow struct {
 func (z *Frozen) RevokedTokens(yield func(RevokedTokenRow) bool) {
 	for _, set := range z.revoked.queue {
 		for _, i := range set.tokens {
-			if r := Ref(i); z.revoked.has(r) && z.nodes.at(i).seq < set.nextSeq && !yield(RevokedTokenRow{z.Hash(r), set.request}) {
+			if r := Ref(i); z.revoked.has(r) && z.nodes.at(i).seq < set.nextSeq &&
+				!yield(RevokedTokenRow{z.Hash(r), set.request}) {
 				return
 			}
 		}

@@ -18,15 +18,15 @@ func (t Token) Hash() token.Hash { return t.forest.nodes.detail(t.ref).hash }
 // Deadline returns the token's own deadline, 0 if it has none.
 func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).deadline }
 
-// Limited reports whether the token was created with a number of uses.
-func (t Token) Limited() bool { return t.forest.nodes.get(t.ref).flags.limited }
+// UseLimited reports whether the token was created with a number of uses.
+func (t Token) UseLimited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 
 // TracksUsage reports whether the token's requests are counted by day.
 func (t Token) TracksUsage() bool {
 	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).text[0]&flagTrackUsage != 0
 }
 
-// UsesLeft returns how many uses a limited token has left.
+// UsesLeft returns how many uses a use-limited token has left.
 func (t Token) UsesLeft() uint32 { return t.forest.nodes.detail(t.ref).usesLeft }
 
 // HasPolicy reports whether name is one of the token's policies.
@@ -39,7 +39,7 @@ func (t Token) AnyPolicy(match func(name string) bool) bool {
 	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).anyPolicy(match)
 }
 
-// Charge consumes one use of a limited token and returns the remaining uses. The caller must revoke
+// Charge consumes one use of a use-limited token and returns the remaining uses. The caller must revoke
 // a token that has none left.
 func (t Token) Charge() (left uint32) {
 	d := t.forest.nodes.mutableDetail(t.ref)

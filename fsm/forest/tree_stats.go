@@ -51,7 +51,9 @@ func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 // below no other one.
 func (c *LiveView) countTrees(tops []Ref) *treeCounter {
 	c.ensureScanned()
-	m := &treeCounter{view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.alive.known))}
+	m := &treeCounter{
+		view: c, tokens: make([]uint32, len(c.nodes.pages)*pageSize), inner: make(refSet, len(c.alive.known)),
+	}
 	for _, r := range tops {
 		if m.tokens[r] == 0 {
 			m.tree(r)
@@ -142,7 +144,8 @@ func (m *treeCounter) Len() int { return len(m.open) }
 
 func (m *treeCounter) Less(i, j int) bool {
 	a, b := m.open[i], m.open[j]
-	return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]), cmp.Compare(m.view.nodes.at(uint32(a)).seq, m.view.nodes.at(uint32(b)).seq)) < 0
+	return cmp.Or(cmp.Compare(m.tokens[b], m.tokens[a]),
+		cmp.Compare(m.view.nodes.at(uint32(a)).seq, m.view.nodes.at(uint32(b)).seq)) < 0
 }
 
 func (m *treeCounter) Swap(i, j int) { m.open[i], m.open[j] = m.open[j], m.open[i] }

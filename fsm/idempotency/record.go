@@ -52,6 +52,9 @@ type AfterDeath struct {
 	Parent     token.Accessor `cbor:"3,keyasint,omitempty"` // "": an orphan
 	Path       string         `cbor:"4,keyasint,omitempty"`
 	BoundCIDRs []string       `cbor:"5,keyasint,omitempty"`
+	// Token is the used-up caller, to which locks and the state of its entities still apply. It is nil
+	// before cluster version 7.
+	Token *token.Record `cbor:"6,keyasint,omitempty"`
 }
 
 // Expired reports whether the lifetime of r has ended at now.
@@ -63,6 +66,9 @@ func (r *Record) size() int {
 		n += len(m.Parent) + len(m.Path)
 		for _, c := range m.BoundCIDRs {
 			n += len(c)
+		}
+		if m.Token != nil {
+			n += m.Token.Size()
 		}
 	}
 	return n

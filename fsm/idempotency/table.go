@@ -313,3 +313,44 @@ func (t *Table) All(yield func(*Record) bool) {
 func (t *Table) Freeze() iter.Seq[*Record] {
 	return (&Table{queue: t.queue.freeze(), revocable: t.revocable}).All
 }
+
+// UsedUpBytes returns the approximate memory of the records of the used-up callers.
+func (t *Table) UsedUpBytes() int { return t.revocable.Weight() }
+
+// UsedUpFrom yields the used-up callers in a fixed order, each with its position, from which a later
+// call may continue. The table must not change meanwhile.
+func (t *Table) UsedUpFrom(position string) iter.Seq2[string, UsedUpCaller] {
+	return func(yield func(string, UsedUpCaller) bool) {
+		t.revocable.From(position, func(key string, s *callerRecords) bool {
+			r := t.anyRecord(s)
+			return yield(key, UsedUpCaller{r.Caller, r.AfterDeath})
+		})
+	}
+}
+
+// UsedUpCaller is a caller that has spent its last use and still has records.
+type UsedUpCaller struct {
+	Hash token.Hash
+	*AfterDeath
+}
+
+// FindUsedUp returns the used-up caller that is named by hash or by accessor, and false if there is none.
+func (t *Table) FindUsedUp(caller token.Hash, a token.Accessor) (UsedUpCaller, bool) {
+	if caller.IsZero() {
+		caller = t.deadCallers[a]
+	}
+	s := t.findCaller(caller)
+	if s == nil || s.path == "" {
+		return UsedUpCaller{}, false
+	}
+	r := t.anyRecord(s)
+	return UsedUpCaller{r.Caller, r.AfterDeath}, true
+}
+
+// DropAllUsedUp revokes the records of all used-up callers, in O(1).
+func (t *Table) DropAllUsedUp() {
+	if t.revocable.Len() > 0 {
+		t.bytes -= t.revocable.Weight()
+		t.revoked, t.revocable = append(t.revoked, t.revocable), ordered.Map[*callerRecords]{}
+	}
+}

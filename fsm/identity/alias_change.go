@@ -21,6 +21,8 @@ type AliasChange struct {
 	// used yet, the tokens with that ID belong to Entity from now on. Disabling the entity would
 	// otherwise miss them.
 	Derived ID `cbor:"8,keyasint,omitzero"`
+	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
+	NewID ID `cbor:"9,keyasint,omitzero"`
 }
 
 // Check validates the fields, without regard to the state.
@@ -46,17 +48,18 @@ func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
 		return refusal.New(refusal.SecondAliasForMount, e.ID, c.Mount)
 	}
 	if a.Mount != c.Mount || aliasKey(c.Mount, a.Name) != aliasKey(c.Mount, c.Name) {
-		if a.Metadata = ""; former.ID == e.ID {
+		if a.forgetLogins(); former.ID == e.ID {
 			s.dropAlias(&e, a.Mount)
 		}
 	}
 	moved := !c.Create && former.ID != e.ID
 	if moved {
 		s.dropAlias(&former, a.Mount)
+		a.reports = ""
 	}
-	a.Mount, a.Name, a.Updated = c.Mount, c.Name, stamp.At
+	a.ID, a.Mount, a.Name, a.Updated = cmp.Or(c.NewID, a.ID), c.Mount, c.Name, stamp.At
 	if c.Custom != nil {
-		a.Custom = PackPairs(*c.Custom)
+		a.setCustom(*c.Custom)
 	}
 	e.Aliases = e.Aliases.with(a)
 	if !c.Derived.IsZero() && c.Derived != e.ID && !s.Used(c.Derived) {
@@ -77,12 +80,15 @@ func (s *Store) aliasForWrite(c *AliasChange, stamp Stamp) (Entity, Alias, error
 	owner, exists := s.EntityByAliasID(c.ID)
 	a, _ := owner.Aliases.WithID(c.ID)
 	switch {
-	case c.Create && exists:
+	case c.Create && (exists || c.ID.IsZero()):
 		return owner, a, refusal.New(refusal.IdentityIDInUse, c.ID)
 	case c.Create:
 		a = Alias{ID: c.ID, Created: stamp.At}
 	case !exists:
 		return owner, a, refusal.New(refusal.AliasNotFound, c.ID)
+	}
+	if _, taken := s.EntityByAliasID(c.NewID); taken && !c.NewID.IsZero() {
+		return owner, a, refusal.New(refusal.IdentityIDInUse, c.NewID)
 	}
 	if named, taken := s.EntityByAlias(c.Mount, c.Name); taken && (named.ID != owner.ID || a.Mount != c.Mount) {
 		return owner, a, refusal.New(refusal.AliasNameInUse, c.Name, c.Mount)

@@ -19,6 +19,12 @@
 // An entity lists its groups by their keys. A group gets a new key when its alias changes, and a
 // key that no group has counts for nothing. A group of any size thus loses its members in one step.
 //
+// # Sources of groups
+//
+// The roles of one mount may read the user's groups from different sources, or from none. An alias
+// remembers the last report of each source, and the entity is a member while any of them names the
+// group. A token has the grants only of the groups that its own source has reported.
+//
 // # IDs
 //
 // Releases without stored entities derived the ID of a user from the mount and the alias. The

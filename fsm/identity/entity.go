@@ -86,12 +86,49 @@ type Alias struct {
 	Metadata, Custom Pairs
 	MergedFrom       IDs // the entities that it belonged to before merges
 	Created, Updated token.Instant
+	// LoginCustom is the custom metadata that logins have added. Each token sees only its own.
+	LoginCustom Pairs
+
+	reports Pairs // the group keys (IDs) that each Claim.GroupSource has reported last
 }
+
+// AllCustom returns the custom metadata of operators and logins together.
+func (a *Alias) AllCustom() Pairs { return withCustom(a.Custom, a.LoginCustom.Map()) }
+
+// setCustom makes pairs the result of AllCustom. A pair that a login has added stays that login's, so
+// writing back what was read gives it to no other token.
+func (a *Alias) setCustom(pairs map[string]string) {
+	own, ofLogins := map[string]string{}, map[string]string{}
+	for key, value := range pairs { // order: fills maps
+		added, byLogin := a.LoginCustom.Get(key)
+		if !byLogin || added != value {
+			own[key] = value
+			continue
+		}
+		ofLogins[key] = value
+		if stored, byOperator := a.Custom.Get(key); byOperator {
+			own[key] = stored
+		}
+	}
+	a.Custom, a.LoginCustom = PackPairs(own), PackPairs(ofLogins)
+}
+
+// forgetLogins clears all that the logins of the alias have stored.
+func (a *Alias) forgetLogins() { a.Metadata, a.LoginCustom, a.reports = "", "", "" }
+
+// HasGroups reports whether the entity may be a member of a group.
+func (e *Entity) HasGroups() bool { return e.groups != "" }
 
 // Aliases is a list of aliases, sorted by mount. Each has the layout:
 //
-//	ID: 16 | mount | name | metadata | custom metadata | merged from | created: 8 | updated: 8
+//	ID: 16 | mount | name | metadata | custom metadata | merged from | created: 8 | updated: 8 |
+//	[ zeros: 16 | login custom metadata | reports ]
+//
+// The last part is present only if one of its texts is not empty. No alias has the zero ID.
 type Aliases string
+
+// aliasExtension starts the optional part of an alias.
+const aliasExtension = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
 // All yields the aliases.
 func (as Aliases) All(yield func(Alias) bool) {
@@ -99,6 +136,10 @@ func (as Aliases) All(yield func(Alias) bool) {
 		a := Alias{
 			ID: d.id(), Mount: d.text(), Name: d.text(), Metadata: Pairs(d.text()), Custom: Pairs(d.text()),
 			MergedFrom: IDs(d.text()), Created: d.instant(), Updated: d.instant(),
+		}
+		if rest, extended := strings.CutPrefix(d.rest, aliasExtension); extended {
+			d.rest = rest
+			a.LoginCustom, a.reports = Pairs(d.text()), Pairs(d.text())
 		}
 		if !yield(a) {
 			return
@@ -141,6 +182,9 @@ func packAliases(list []Alias) Aliases {
 		b = appendText(appendText(append(b, a.ID[:]...), a.Mount), a.Name)
 		b = appendText(appendText(appendText(b, a.Metadata), a.Custom), a.MergedFrom)
 		b = appendInstant(appendInstant(b, a.Created), a.Updated)
+		if a.LoginCustom != "" || a.reports != "" {
+			b = appendText(appendText(append(b, aliasExtension...), a.LoginCustom), a.reports)
+		}
 	}
 	return Aliases(b)
 }

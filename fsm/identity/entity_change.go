@@ -7,16 +7,6 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// Bounds of entities.
-const (
-	// MaxBatch is the number of entities that one command deletes.
-	MaxBatch   = 4096
-	maxAliases = 64
-	maxMerged  = 1024 // former entities in one entity
-	// MaxMergeSources is the number of entities that one command merges into another.
-	MaxMergeSources = 128
-)
-
 // EntityChange creates an entity, or replaces the fields that are not nil. To clear a list or a map,
 // a field points to an empty one: CBOR decodes a pointer to nil as nil. The CBOR keys are on disk:
 // never reuse one.
@@ -31,7 +21,8 @@ type EntityChange struct {
 
 // Check validates the fields, without regard to the state.
 func (c *EntityChange) Check() error {
-	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies), checkIfSet(c.Metadata, checkMetadata))
+	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies),
+		checkIfSet(c.Metadata, checkMetadata))
 }
 
 // PutEntity applies a change.

@@ -56,7 +56,8 @@ const (
 )
 
 func (g *Group) footprint() int {
-	n := groupBytes + footprint.Texts(g.Name, g.Name) + footprint.Lists(g.Policies) + footprint.Map(g.Metadata, footprint.Texts) +
+	n := groupBytes + footprint.Texts(g.Name, g.Name) + footprint.Lists(g.Policies) + footprint.Map(g.Metadata,
+		footprint.Texts) +
 		len(g.Parents)*parentBytes
 	if a := g.Alias; a != nil {
 		n += groupAliasBytes + footprint.Texts(a.Mount, a.Name, a.Name)

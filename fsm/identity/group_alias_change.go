@@ -1,6 +1,10 @@
 package identity
 
-import "github.com/tokengrove/grove/fsm/refusal"
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
 
 // GroupAliasChange creates the alias of an external group, or changes or moves it. The CBOR keys
 // are on disk: never reuse one.
@@ -13,13 +17,15 @@ type GroupAliasChange struct {
 	Group       ID   `cbor:"5,keyasint"`
 	CreateGroup bool `cbor:"6,keyasint,omitempty"`
 	Key         ID   `cbor:"7,keyasint"` // random; see GroupAlias.Key
+	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
+	NewID ID `cbor:"8,keyasint,omitzero"`
 }
 
 // Check validates the fields, without regard to the state.
 func (c *GroupAliasChange) Check() error { return checkName(c.Name) }
 
 // PutGroupAlias applies a change. The groups concerned lose their members, who joined under the
-// former alias.
+// former alias. They stay if the alias only gets a new ID.
 func (s *Store) PutGroupAlias(c *GroupAliasChange, stamp Stamp) error {
 	former := s.GroupByAliasID(c.ID)
 	switch named, err := s.GroupByAlias(c.Mount, c.Name), c.Check(); {
@@ -31,6 +37,15 @@ func (s *Store) PutGroupAlias(c *GroupAliasChange, stamp Stamp) error {
 		return refusal.New(refusal.AliasNotFound, c.ID)
 	case named != nil && named != former:
 		return refusal.New(refusal.GroupAliasNameInUse, c.Name, c.Mount)
+	case c.NewID.IsZero():
+	case s.GroupByAliasID(c.NewID) != nil:
+		return refusal.New(refusal.IdentityIDInUse, c.NewID)
+	case named != nil && named.ID == c.Group:
+		g, a := named.next(stamp), *named.Alias
+		a.ID, a.Name, a.Updated = c.NewID, c.Name, stamp.At
+		g.Alias, g.Epoch = &a, stamp.Epoch
+		s.groups.put(g)
+		return nil
 	}
 	g, err := s.groupForWrite(c.Group, c.CreateGroup, stamp)
 	switch {
@@ -40,7 +55,9 @@ func (s *Store) PutGroupAlias(c *GroupAliasChange, stamp Stamp) error {
 		return refusal.New(refusal.AliasOfInternalGroup)
 	}
 	g.External, g.Epoch = true, stamp.Epoch
-	g.Alias = &GroupAlias{ID: c.ID, Mount: c.Mount, Name: c.Name, Created: stamp.At, Updated: stamp.At, Key: c.Key}
+	g.Alias = &GroupAlias{
+		ID: cmp.Or(c.NewID, c.ID), Mount: c.Mount, Name: c.Name, Created: stamp.At, Updated: stamp.At, Key: c.Key,
+	}
 	if former != nil {
 		g.Alias.Created = former.Alias.Created
 		s.DeleteGroupAlias(c.ID, stamp)

@@ -8,16 +8,6 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// Bounds of groups.
-const (
-	maxGroups = 1 << 17
-	// MaxMembers is the number of entities in an internal group. External groups have no bound.
-	MaxMembers = 16384
-	// MaxSubgroups is the number of groups that are direct members of one group.
-	MaxSubgroups = 1024
-	maxParents   = 256
-)
-
 // GroupChange creates a group, or replaces the fields that are not nil, as EntityChange does. The
 // CBOR keys are on disk: never reuse one.
 type GroupChange struct {
@@ -36,7 +26,8 @@ func (c *GroupChange) Check() error {
 	if c.Members != nil && len(*c.Members) > MaxMembers || c.Subgroups != nil && len(*c.Subgroups) > MaxSubgroups {
 		return refusal.New(refusal.TooManyGroupMembers, MaxMembers, MaxSubgroups)
 	}
-	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies), checkIfSet(c.Metadata, checkMetadata))
+	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies),
+		checkIfSet(c.Metadata, checkMetadata))
 }
 
 // PutGroup applies a change.
@@ -48,7 +39,8 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.setGroupFields(g, c, stamp), s.checkMembers(g, c.Members), s.checkSubgroups(g, c.Subgroups)); err != nil {
+	if err := cmp.Or(s.setGroupFields(g, c, stamp), s.checkMembers(g, c.Members),
+		s.checkSubgroups(g, c.Subgroups)); err != nil {
 		return err
 	}
 	s.groups.put(g)

@@ -8,15 +8,6 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// Bounds of the texts that an operator writes. Those of metadata are Vault's.
-const (
-	MaxName          = 512
-	MaxPolicies      = 1024
-	MaxMetadataPairs = 64
-	MaxMetadataKey   = 128
-	MaxMetadataValue = 512
-)
-
 // fold returns name with its ASCII letters in lower case. The case of other letters depends on the
 // release of Go, and could differ between replicas.
 func fold(name string) string {
@@ -33,10 +24,17 @@ func fold(name string) string {
 	return string(b)
 }
 
+// AnyCaseSuffix ends the accessor of a login method that ignores the case of aliases, whatever its
+// type is. All login methods of Vault do that.
+const AnyCaseSuffix = "_anycase"
+
 // aliasKey returns the spelling by which aliases of entities are compared. The case of a name
 // matters unless the login method ignores it: the JWT subjects "Bob" and "bob" are two users. An
 // accessor contains the type of its mount.
 func aliasKey(mount, name string) string {
+	if strings.HasSuffix(mount, AnyCaseSuffix) {
+		return fold(name)
+	}
 	for _, prefix := range [...]string{"auth_userpass_", "auth_ldap_", "auth_github_", "auth_token_"} {
 		if strings.HasPrefix(mount, prefix) {
 			return fold(name)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -99,12 +100,8 @@ func (s IDs) All(yield func(ID) bool) {
 
 // Has reports whether id is in the set.
 func (s IDs) Has(id ID) bool {
-	for one := range s.All {
-		if one == id {
-			return true
-		}
-	}
-	return false
+	_, found := sort.Find(s.Len(), func(i int) int { return id.Compare(new(decoder{string(s[i*len(id):])}).id()) })
+	return found
 }
 
 // Strings returns the IDs as UUIDs, nil if there are none.

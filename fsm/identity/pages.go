@@ -83,7 +83,8 @@ func (t *recordTable) allocate() (i slot) {
 		return i
 	}
 	if t.last++; int(t.last/pageSize) == len(t.pageList) {
-		t.pageList, t.shared, t.loose = append(t.pageList, new([pageSize]record)), append(t.shared, false), append(t.loose, 0)
+		t.pageList, t.shared, t.loose = append(t.pageList, new([pageSize]record)), append(t.shared, false),
+			append(t.loose, 0)
 	}
 	return t.last
 }

@@ -18,9 +18,7 @@ func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 	}
 	slices.SortFunc(disabled, func(a, b Entity) int { return a.ID.Compare(b.ID) })
 	disable := func(restored Entity, found bool) {
-		if found && !restored.Disabled {
-			restored.Disabled = true
-			s.write(&restored, stamp)
+		if found && s.Disable(restored, stamp) {
 			names = append(names, restored.Name)
 		}
 	}
@@ -36,7 +34,10 @@ func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 			if e.Aliases == "" && e.Merged == "" || s.addKeys(&e, stamp) {
 				continue
 			}
-			e = Entity{ID: s.unusedID(e.ID), Name: e.Name, Disabled: true, Created: stamp.At, Merged: e.Merged, Aliases: e.Aliases}
+			e = Entity{
+				ID: s.unusedID(e.ID), Name: e.Name, Disabled: true, Created: stamp.At, Merged: e.Merged,
+				Aliases: e.Aliases,
+			}
 		}
 		if _, taken := s.EntityByName(e.Name); taken {
 			e.Name = s.NewEntityName(e.ID)
@@ -45,6 +46,16 @@ func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 		names = append(names, e.Name)
 	}
 	return names
+}
+
+// Disable disables a stored entity, and reports whether it was enabled.
+func (s *Store) Disable(e Entity, stamp Stamp) bool {
+	if e.Disabled {
+		return false
+	}
+	e.Disabled = true
+	s.write(&e, stamp)
+	return true
 }
 
 // KeepAccounts adds an entity of the present state that a restored snapshot lacks. It gets only its
@@ -56,7 +67,8 @@ func (s *Store) KeepAccounts(e Entity, stamp Stamp) {
 	e = s.withoutUsedKeys(e)
 	aliases := slices.Collect(e.Aliases.All)
 	for i := range aliases {
-		aliases[i].Metadata, aliases[i].Custom = "", ""
+		aliases[i].forgetLogins()
+		aliases[i].Custom = ""
 	}
 	e.Name, e.Policies, e.Metadata, e.Aliases = s.NewEntityName(e.ID), "", "", packAliases(aliases)
 	e.Updated, e.epoch = stamp.At, stamp.Epoch
@@ -120,8 +132,10 @@ func (s *Store) KeepRetired(present *Store) {
 // SameRights reports whether two versions of an entity grant the same, in the same state of the
 // groups.
 func (e *Entity) SameRights(other *Entity) bool {
-	return e.Name == other.Name && e.Disabled == other.Disabled && e.Policies == other.Policies && e.Metadata == other.Metadata &&
-		e.groups == other.groups && slices.EqualFunc(slices.Collect(e.Aliases.All), slices.Collect(other.Aliases.All), func(a, b Alias) bool {
-		return a.Mount == b.Mount && a.Name == b.Name && a.Custom == b.Custom
-	})
+	return e.Name == other.Name && e.Disabled == other.Disabled && e.Policies == other.Policies &&
+		e.Metadata == other.Metadata &&
+		e.groups == other.groups &&
+		slices.EqualFunc(slices.Collect(e.Aliases.All), slices.Collect(other.Aliases.All), func(a, b Alias) bool {
+			return a.Mount == b.Mount && a.Name == b.Name && a.Custom == b.Custom && a.reports == b.reports
+		})
 }

@@ -1,6 +1,10 @@
 package identity
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Find returns the entity with that ID, also after a merge, or else with that name.
 func (s *Store) Find(nameOrID string) (Entity, bool) {
@@ -32,13 +36,24 @@ func (s Selector) IsOwner(entity, owner string) bool {
 }
 
 // InGroup implements filter.Owners.
-func (s Selector) InGroup(entity, group string) bool {
+func (s Selector) InGroup(entity string, pin token.Pin, group string) bool {
 	e, _ := s.Store.OfToken(entity)
+	if pin.Limits == "" {
+		s.Store.AddPinned(&e, pin.Groups)
+	} else {
+		s.Store.withhold(&e, outsideOf(pin))
+	}
 	if group == "" {
 		return len(s.Store.DirectGroups(&e)) > 0
 	}
 	g := s.Store.FindGroup(group)
 	return g != nil && s.Store.InGroup(&e, g.ID)
+}
+
+// outsideOf returns the test for the groups that a limiting pin does not count.
+func outsideOf(pin token.Pin) func(*Group) bool {
+	own := pinnedKeys(pin.Groups)
+	return func(g *Group) bool { return g.followsMount(pin.Limits) && !own.Has(g.key()) }
 }
 
 // standsFor reports whether the tokens that store id belong to e.
@@ -69,10 +84,14 @@ func (s *FrozenSelector) IsOwner(entity, owner string) bool {
 }
 
 // InGroup implements filter.Owners.
-func (s *FrozenSelector) InGroup(entity, group string) bool {
+func (s *FrozenSelector) InGroup(entity string, pin token.Pin, group string) bool {
 	s.prepare()
 	id, valid := ParseID(entity)
-	return valid && s.groupSets[group].hasAny(s.members[id])
+	set := s.groupSets[group]
+	if pin.Limits != "" {
+		return valid && set.hasAny(s.members[id], outsideOf(pin))
+	}
+	return valid && set.hasAny(s.members[id], nil) || set.hasAny(pinnedKeys(pin.Groups), nil)
 }
 
 func (s *FrozenSelector) prepare() {

@@ -180,3 +180,12 @@ func entityFootprint(r *record, keys int, e *Entity) int {
 func (s *Store) Footprint() (entities, groups int) {
 	return s.entityBytes + (s.retired.Len()+s.deriving.Len())*footprint.TreeEntry, s.groups.sorted.Weight()
 }
+
+// AllIDs returns the IDs that stand for the same entity as that of a token, the current one first.
+func (s *Store) AllIDs(entityID string) []string {
+	e, ok := s.OfToken(entityID)
+	if !ok {
+		return []string{entityID}
+	}
+	return append([]string{e.ID.String()}, e.Merged.Strings()...)
+}

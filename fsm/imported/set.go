@@ -58,7 +58,9 @@ func (s Set) Has(m Mark) bool {
 
 // offsetOf returns the position in a leaf at which m is, or belongs.
 func (n *node) offsetOf(m Mark) int {
-	return markSize * sort.Search(len(n.marks)/markSize, func(i int) bool { return n.marks[i*markSize:][:markSize] >= string(m[:]) })
+	return markSize * sort.Search(len(n.marks)/markSize, func(i int) bool {
+		return n.marks[i*markSize:][:markSize] >= string(m[:])
+	})
 }
 
 // With returns the set with one more mark.

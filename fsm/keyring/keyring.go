@@ -94,7 +94,8 @@ type Ring struct {
 // AcceptsCredential reports whether the key of a sealed credential is still trusted. Sealed data
 // starts with a version byte and the term as a big-endian uint32.
 func (r *Ring) AcceptsCredential(sealed []byte) bool {
-	return r.FirstCredentialTerm == 0 || len(sealed) >= 1+4 && binary.BigEndian.Uint32(sealed[1:]) >= r.FirstCredentialTerm
+	return r.FirstCredentialTerm == 0 ||
+		len(sealed) >= 1+4 && binary.BigEndian.Uint32(sealed[1:]) >= r.FirstCredentialTerm
 }
 
 // IsZero reports whether the ring has neither keys nor settings.
@@ -146,7 +147,8 @@ func (r *Ring) Check() error {
 		case int64(k.Term) != int64(i)+1:
 			return fmt.Errorf("term %d is at place %d of the keyring", k.Term, i+1)
 		case k.Cluster == "" || k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > MaxSealed:
-			return fmt.Errorf("the key of term %d is incomplete: cluster %q, %d sealed bytes", k.Term, k.Cluster, len(k.Sealed))
+			return fmt.Errorf("the key of term %d is incomplete: cluster %q, %d sealed bytes",
+				k.Term, k.Cluster, len(k.Sealed))
 		}
 	}
 	if r.FirstCredentialTerm > r.Last().Term {
@@ -156,4 +158,41 @@ func (r *Ring) Check() error {
 		return fmt.Errorf("the wrapped seal key is incomplete, or has more than %d bytes", MaxWrapped)
 	}
 	return r.Rotation.Check()
+}
+
+// Includes reports whether r has all data keys of other. Keys are never removed, so the last one
+// decides.
+func (r *Ring) Includes(other *Ring) bool {
+	last := other.Last()
+	k, _ := r.Key(last.Term)
+	return k.SameTerm(last)
+}
+
+// CheckNext returns the refusal of k as the key of the next term, or nil.
+func (r *Ring) CheckNext(k Key) error {
+	switch {
+	case len(r.Keys) >= MaxKeys:
+		return refusal.New(refusal.KeyringFull, MaxKeys)
+	case k.Seal.IsZero() || len(k.Sealed) == 0 || len(k.Sealed) > MaxSealed:
+		return refusal.New(refusal.InvalidDataKey, MaxSealed)
+	}
+	return nil
+}
+
+// Resealed returns the ring under a new seal key. keys are the present ones and next is that of a new
+// term, all encrypted with that seal key. With endCredentials, only the new term opens credentials.
+func (r *Ring) Resealed(keys []Key, next Key, wrapped WrappedKey, endCredentials bool) (*Ring, error) {
+	after := *r
+	after.Keys, after.Wrapped = append(slices.Clone(keys), next), wrapped
+	after.SealKey = RotatedKey{ID: next.Seal, Generation: r.SealKey.Generation + 1, Installed: next.Installed}
+	if endCredentials {
+		after.FirstCredentialTerm = next.Term
+	}
+	switch {
+	case len(after.Keys) > MaxKeys:
+		return nil, refusal.New(refusal.KeyringFull, MaxKeys)
+	case after.Check() != nil:
+		return nil, refusal.New(refusal.InvalidSealKey, MaxWrapped)
+	}
+	return &after, nil
 }

@@ -17,7 +17,8 @@ func (w WrappedKey) IsZero() bool { return w.ID.IsZero() && w.size() == 0 }
 
 // IsValid reports whether w is zero, or complete and within MaxWrapped.
 func (w WrappedKey) IsValid() bool {
-	return w.IsZero() || !w.ID.IsZero() && w.Type != "" && len(w.EnvelopeKey) > 0 && len(w.Data) > 0 && w.size() <= MaxWrapped
+	return w.IsZero() ||
+		!w.ID.IsZero() && w.Type != "" && len(w.EnvelopeKey) > 0 && len(w.Data) > 0 && w.size() <= MaxWrapped
 }
 
 func (w WrappedKey) size() int { return len(w.Type) + len(w.EnvelopeKey) + len(w.Data) }

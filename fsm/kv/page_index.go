@@ -74,7 +74,8 @@ func (x pageIndex) put(bounds, pages []string) pageIndex {
 	if found {
 		rest++
 	}
-	return x.putRun(slices.Concat(r.bounds[:i], bounds, r.bounds[rest:]), slices.Concat(r.pages[:i], pages, r.pages[rest:]))
+	return x.putRun(slices.Concat(r.bounds[:i], bounds, r.bounds[rest:]),
+		slices.Concat(r.pages[:i], pages, r.pages[rest:]))
 }
 
 // delete returns an index without the pages whose bounds are ≥ first and ≤ last.
@@ -87,7 +88,8 @@ func (x pageIndex) delete(first, last string) pageIndex {
 		first = head.bounds[0]
 	}
 	x.runs = x.runs.DeleteRange(first, last+"\x00")
-	return x.putRun(slices.Concat(head.bounds[:kept], tail.bounds[dropped:]), slices.Concat(head.pages[:kept], tail.pages[dropped:]))
+	return x.putRun(slices.Concat(head.bounds[:kept], tail.bounds[dropped:]),
+		slices.Concat(head.pages[:kept], tail.pages[dropped:]))
 }
 
 // putRun stores copies of the arguments as one run, or as several if they are too long.

@@ -109,10 +109,12 @@ func appendNumbers(b []byte, numbers ...uint64) []byte {
 }
 
 func (s *Secret) row(name string) Row {
-	flags := flag(s.CASRequired, flagCASRequired) | flag(s.MetadataCASRequired, flagMetadataCASRequired) | flag(s.HasCustomMetadata, flagCustomMetadata)
+	flags := flag(s.CASRequired, flagCASRequired) | flag(s.MetadataCASRequired,
+		flagMetadataCASRequired) | flag(s.HasCustomMetadata, flagCustomMetadata)
 	var buffer [128]byte
 	b := appendSecretKey(buffer[:0], name)
-	both := string(appendNumbers(b, uint64(s.Created), uint64(s.Updated), s.Current, s.Oldest, s.MetadataVersion, uint64(s.MaxVersions), uint64(s.DeleteAfter), flags))
+	both := string(appendNumbers(b, uint64(s.Created), uint64(s.Updated), s.Current, s.Oldest, s.MetadataVersion,
+		uint64(s.MaxVersions), uint64(s.DeleteAfter), flags))
 	return Row{Key: both[:len(b)], Header: both[len(b):]}
 }
 
@@ -149,7 +151,8 @@ func decodeSecret(r *Row) (s Secret) {
 	s.Current, s.Oldest, s.MetadataVersion = h.number(), h.number(), h.number()
 	s.MaxVersions, s.DeleteAfter = uint32(min(h.number(), math.MaxUint32)), time.Duration(h.number())
 	flags := h.number()
-	s.CASRequired, s.MetadataCASRequired, s.HasCustomMetadata = flags&flagCASRequired != 0, flags&flagMetadataCASRequired != 0, flags&flagCustomMetadata != 0
+	s.CASRequired, s.MetadataCASRequired, s.HasCustomMetadata = flags&flagCASRequired != 0,
+		flags&flagMetadataCASRequired != 0, flags&flagCustomMetadata != 0
 	return s
 }
 

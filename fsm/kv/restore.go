@@ -42,7 +42,8 @@ func (t Table) Check() (err error) {
 	case c.incomplete():
 		return fmt.Errorf("secret %q lacks version %d", c.name, c.next)
 	case c.usage != t.rows.usage || c.large != t.rows.large.Len():
-		return fmt.Errorf("the rows have %+v and %d large payloads, counted %+v and %d", c.usage, c.large, t.rows.usage, t.rows.large.Len())
+		return fmt.Errorf("the rows have %+v and %d large payloads, counted %+v and %d",
+			c.usage, c.large, t.rows.usage, t.rows.large.Len())
 	}
 	return nil
 }

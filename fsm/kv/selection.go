@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // The bounds of a Selection that one command deletes, moves or copies.
@@ -54,7 +56,12 @@ func (t Table) selected(s Selection, yield func(Row) bool) {
 
 // Summarize returns the summary of a selection. It does not read the values: the binding in the
 // header of a version identifies its value.
-func (t Table) Summarize(s Selection) (sum Summary) {
+func (t Table) Summarize(s Selection) Summary {
+	return t.SummarizeWhile(s, func() bool { return true })
+}
+
+// SummarizeWhile calls proceed after each row. The summary is incomplete if that returns false.
+func (t Table) SummarizeWhile(s Selection, proceed func() bool) (sum Summary) {
 	names, content := sha256.New(), sha256.New()
 	var b []byte
 	t.selected(s, func(r Row) bool {
@@ -66,7 +73,7 @@ func (t Table) Summarize(s Selection) (sum Summary) {
 		content.Write(b)
 		sum.add(&r, 1)
 		sum.TooLarge = sum.Secrets+sum.Versions > MaxSelectedRows
-		return !sum.TooLarge
+		return !sum.TooLarge && proceed()
 	})
 	names.Sum(sum.Names[:0])
 	content.Sum(sum.Content[:0])
@@ -96,14 +103,43 @@ func (t Table) RemoveAll(s Selection) Table {
 // these names may exist. bindings has the new binding of each sealed value: secret by secret, first
 // the custom metadata, then the versions. It returns false if their number is wrong.
 func (t Table) CopyFrom(source Table, from, to Selection, bindings string) (Table, bool) {
+	return t.copyRows(source, from, to, bindings, func(*Secret, *Version) {})
+}
+
+// Writer names the token that writes a version. The CBOR keys are on disk: never reuse one.
+type Writer struct {
+	Accessor token.Accessor `cbor:"1,keyasint,omitempty"`
+	Actor    string         `cbor:"2,keyasint,omitempty"`
+}
+
+// CopyAs is CopyFrom with the result of a write by w at now: each version records w, and is deleted
+// no later than the settings of t demand.
+func (t Table) CopyAs(w Writer, now token.Instant, source Table, from, to Selection, bindings string) (Table, bool) {
+	return t.copyRows(source, from, to, bindings, func(s *Secret, v *Version) {
+		v.Accessor, v.Actor = w.Accessor, w.Actor
+		if due := s.Effective(t.Config).deletionTime(now); due != 0 && !v.Destroyed &&
+			(v.Deletion == 0 || due < v.Deletion) {
+			v.Deletion = due
+		}
+	})
+}
+
+// copyRows is CopyFrom, and lets edit change each version.
+func (t Table) copyRows(source Table, from, to Selection, bindings string, edit func(*Secret, *Version)) (Table, bool) {
 	b, complete := batch{rows: t.rows}, true
+	var s Secret
+	var v Version
 	source.selected(from, func(r Row) bool {
 		name, number := splitKey(r.Key)
-		if number == "" || r.Payload == "" {
-			r.Key = from.Rename(r.Key, to)
-		} else if complete = len(bindings) >= BindingBytes; complete {
-			v := decodeVersion(&r)
-			v.Binding, bindings = bindings[:BindingBytes], bindings[BindingBytes:]
+		if number == "" {
+			s, r.Key = decodeSecret(&r), from.Rename(r.Key, to)
+		} else if complete = r.Payload == "" || len(bindings) >= BindingBytes; complete {
+			if v = decodeVersion(&r); r.Payload != "" {
+				v.Binding, bindings = bindings[:BindingBytes], bindings[BindingBytes:]
+			}
+			if v.Number != CustomMetadata {
+				edit(&s, &v)
+			}
 			r = v.row(from.Rename(name, to))
 		}
 		b.add(change{Row: r})

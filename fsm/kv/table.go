@@ -4,31 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
-)
-
-// The bounds of a secret, in bytes.
-const (
-	MaxName  = 2048
-	MaxValue = 2 << 20 // of its JSON
 )
 
 // Table holds the secrets of a mount. The zero Table is empty.
 type Table struct {
 	Config Settings
 	rows   pages
-}
-
-// CheckName validates the name of a secret.
-func CheckName(name string) error {
-	switch {
-	case name == "" || len(name) > MaxName:
-		return refusal.New(refusal.SecretNameLength, MaxName, len(name))
-	case name[0] == '/' || name[len(name)-1] == '/' || strings.Contains(name, "//") || strings.Contains(name, endOfName):
-		return refusal.New(refusal.InvalidSecretName, name)
-	}
-	return nil
 }
 
 // Usage returns the counts of the whole table.
@@ -57,7 +39,9 @@ func (t Table) Version(name string, number uint64) (Version, bool) {
 // Versions yields the versions of a secret, oldest first.
 func (t Table) Versions(name string, yield func(Version) bool) {
 	prefix := name + endOfName
-	t.rows.from(versionKey(name, 1), func(r Row) bool { return strings.HasPrefix(r.Key, prefix) && yield(decodeVersion(&r)) })
+	t.rows.from(versionKey(name, 1), func(r Row) bool {
+		return strings.HasPrefix(r.Key, prefix) && yield(decodeVersion(&r))
+	})
 }
 
 // AddVersion makes v the next version of a secret, and drops the versions beyond the limit. It sets

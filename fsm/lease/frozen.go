@@ -119,7 +119,8 @@ func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount str
 		}
 		next := *l
 		t.next.Seq++
-		next.Seq, next.Number, next.State, next.Until, next.OwnerRemoved, next.Revocation = t.next.Seq, 0, Active, 0, false, Revocation{}
+		next.Seq, next.Number, next.State, next.Until, next.OwnerRemoved, next.Revocation = t.next.Seq, 0, Active, 0,
+			false, Revocation{}
 		t.insertRevocation(&next, at, l.State == Intended)
 		added(l.Mount)
 		return true

@@ -51,6 +51,9 @@ type Lease struct {
 	// OwnerRemoved marks an intent whose token or prefix was revoked. It cannot be committed.
 	OwnerRemoved bool       `cbor:"16,keyasint,omitempty"`
 	Revocation   Revocation `cbor:"17,keyasint,omitzero"`
+	// Certificate is the serial number of the certificate that the lease stands for, or nil. The state
+	// machine revokes such a lease itself.
+	Certificate []byte `cbor:"18,keyasint,omitempty"`
 }
 
 // Lifetime holds the times of a lease. Its CBOR keys continue those of Lease.

@@ -122,7 +122,8 @@ func (c *PrefixRevocation) covers(l *Lease) bool {
 // in the queue, gets one more attempt and is then deleted.
 func (t *Table) RevokePrefix(prefix string, forced bool) {
 	if t.rows.has(prefix) {
-		t.prefixRevocations = append(t.prefixRevocations[:len(t.prefixRevocations):len(t.prefixRevocations)], PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
+		t.prefixRevocations = append(t.prefixRevocations[:len(t.prefixRevocations):len(t.prefixRevocations)],
+			PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
 	}
 }
 
@@ -132,7 +133,8 @@ func (t *Table) RevokePrefix(prefix string, forced bool) {
 // always stays, so that it finishes.
 func (t *Table) RevokePrefixOnce(prefix string, forced bool) {
 	covers := func(wide, narrow *PrefixRevocation) bool {
-		return strings.HasPrefix(narrow.Prefix, wide.Prefix) && wide.Seq >= narrow.Seq && (wide.Forced || !narrow.Forced)
+		return strings.HasPrefix(narrow.Prefix, wide.Prefix) && wide.Seq >= narrow.Seq &&
+			(wide.Forced || !narrow.Forced)
 	}
 	next := PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced}
 	var kept []PrefixRevocation

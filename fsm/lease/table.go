@@ -61,7 +61,7 @@ type Header struct {
 func (t *Table) Len() int { return t.rows.len() }
 
 // Row returns a row in any state, dead or alive.
-func (t *Table) Row(id string) (*Lease, bool) { return t.rows.get(id) }
+func (z *indexes) Row(id string) (*Lease, bool) { return z.rows.get(id) }
 
 // Walk yields the rows whose IDs start with prefix and are greater than after, sorted by ID.
 func (z *indexes) Walk(prefix, after string, yield func(*Lease) bool) {
@@ -137,8 +137,10 @@ func (t *Table) Add(l Lease) error {
 // valid reports whether l is acceptable as a new row.
 func (l *Lease) valid() bool {
 	intended := l.State == Intended && l.Until > 0
-	return (intended || (l.State == Active && l.Until == 0)) && l.Path() != "" && !strings.HasSuffix(l.ID, "/") && !l.Owner.IsZero() && l.Mount != "" && l.TTL > 0 && l.Expires > 0 &&
-		len(l.ID) <= MaxName && len(l.Resource) <= MaxName && len(l.Data) <= MaxData && !strings.Contains(l.Mount+l.Resource, "\x00") && l.Revocation == Revocation{} && !l.OwnerRemoved
+	return (intended || (l.State == Active && l.Until == 0)) && l.Path() != "" && !strings.HasSuffix(l.ID, "/") &&
+		!l.Owner.IsZero() && l.Mount != "" && l.TTL > 0 && l.Expires > 0 &&
+		len(l.ID) <= MaxName && len(l.Resource) <= MaxName && len(l.Data) <= MaxData &&
+		!strings.Contains(l.Mount+l.Resource, "\x00") && l.Revocation == Revocation{} && !l.OwnerRemoved
 }
 
 func (t *Table) hasRow(id string) bool {

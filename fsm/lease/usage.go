@@ -69,7 +69,4 @@ func (t *Table) RevocationCounts() RevocationCounts { return t.usage.revocations
 func (t *Table) OfMount(uuid string) int { return t.usage.byMount[uuid] }
 
 // Footprint returns the estimated memory of all rows and their index entries.
-func (t *Table) Footprint() int { return footprint.Text(t.usage.bytes) + t.Len()*indexBytes }
-
-// indexBytes is the memory that the radix trees need for a row beyond overhead.
-const indexBytes = 1024
+func (t *Table) Footprint() int { return footprint.Text(t.usage.bytes) }

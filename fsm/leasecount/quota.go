@@ -31,6 +31,20 @@ func (q Quota) Valid() bool {
 		min(q.Max, q.MaxPerEntity) >= 0 && most > 0 && most <= MaxLimit
 }
 
+// MaxForHolders returns the count from which the quota refuses subjects with ByHolder. A global quota
+// keeps a tenth of its places, so that no holder can keep others from logging in or operators from
+// working.
+func (q Quota) MaxForHolders() int {
+	if !q.Scope.Global() {
+		return q.Max
+	}
+	return q.Max - q.Max/10
+}
+
+// MaxWrappedByTree returns the number of wrapping tokens that one tree may have in a global quota.
+// Every token can make them, and they outlive it.
+func (q Quota) MaxWrappedByTree() int { return max(1, q.Max/4) }
+
 // Footprint returns the estimated memory of the quota with its empty counters.
 func (q Quota) Footprint() int {
 	const counters = 1024

@@ -15,6 +15,10 @@ type Subject struct {
 	Path   string      // of the request that made it
 	Role   string      // of a login
 	Entity identity.ID // zero if there is none
+	// ByHolder keeps a new subject out of the reserve of a global quota. No count depends on it.
+	ByHolder bool
+	// WrappedBy is the tree that has made a wrapping token without sudo, and "" for any other subject.
+	WrappedBy token.Accessor
 }
 
 // OfToken returns the subject of a token with the given source path, token role and login.
@@ -22,7 +26,13 @@ func OfToken(path, role string, login token.Login) Subject {
 	if role != "" && strings.HasPrefix(path, rolePath) {
 		path = rolePath + role // without the path_suffix of the role
 	}
-	return Subject{path, login.Role(), ownerOf(login)}
+	return Subject{Path: path, Role: login.Role(), Entity: ownerOf(login)}
+}
+
+// OfWrapping returns the subject of a wrapping token.
+func OfWrapping(path string, login token.Login) Subject {
+	_, tree := login.Account.Holders()
+	return Subject{Path: path, Entity: ownerOf(login), ByHolder: tree != "", WrappedBy: tree}
 }
 
 // OfLease returns the subject of a lease, which has the entity of the token that owns it.

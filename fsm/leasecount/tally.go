@@ -3,9 +3,11 @@ package leasecount
 import (
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Counter counts the subjects of one key.
@@ -13,6 +15,8 @@ type Counter struct {
 	Key      Key
 	total    int
 	byEntity map[identity.ID]int // nil unless Key.PerEntity
+	// wrappedBy counts the subjects by Subject.WrappedBy. It is nil but for the Max of a global quota.
+	wrappedBy map[token.Accessor]int
 }
 
 // Total returns the number of subjects.
@@ -21,6 +25,9 @@ func (c *Counter) Total() int { return c.total }
 // OfEntity returns the number of subjects that were made with that entity ID. The key must be
 // PerEntity.
 func (c *Counter) OfEntity(id identity.ID) int { return c.byEntity[id] }
+
+// WrappedBy returns the number of wrapping tokens of a tree in a global quota, and 0 in any other.
+func (c *Counter) WrappedBy(tree token.Accessor) int { return c.wrappedBy[tree] }
 
 // Tally counts tokens and leases for a fixed list of keys.
 type Tally struct {
@@ -41,7 +48,9 @@ type owner struct {
 
 // NewTally returns a tally without subjects. It keeps keys, which must be distinct.
 func NewTally(keys []Key) *Tally {
-	t := &Tally{keys: keys, counters: map[Key]*Counter{}, mountsWithPaths: map[string]bool{}, owners: map[uint64]*owner{}}
+	t := &Tally{
+		keys: keys, counters: map[Key]*Counter{}, mountsWithPaths: map[string]bool{}, owners: map[uint64]*owner{},
+	}
 	for _, k := range keys {
 		c := &Counter{Key: k}
 		t.counters[k] = c
@@ -50,6 +59,9 @@ func NewTally(keys []Key) *Tally {
 			t.perEntity.Add(k.Scope, c)
 		} else {
 			t.total.Add(k.Scope, c)
+		}
+		if k == (Key{}) {
+			c.wrappedBy = map[token.Accessor]int{}
 		}
 		if k.Scope.Suffix != "" {
 			t.mountsWithPaths[k.Scope.Mount] = true
@@ -96,8 +108,11 @@ func (t *Tally) foldSuffix(path string) string {
 // AddToken adds a token if n is 1, and removes it if n is -1.
 func (t *Tally) AddToken(s Subject, n int) {
 	for _, c := range t.Match(s) {
-		if c != nil {
-			t.add(c, s.Entity, n)
+		if c == nil {
+			continue
+		}
+		if t.add(c, s.Entity, n); s.WrappedBy != "" && c.wrappedBy != nil {
+			t.entries += addCount(c.wrappedBy, token.Accessor(strings.Clone(string(s.WrappedBy))), n)
 		}
 	}
 }
@@ -161,12 +176,15 @@ func (t *Tally) Footprint() int {
 // Compare returns an error if the counts differ from those of want, which has the same keys.
 func (t *Tally) Compare(want *Tally) error {
 	for _, k := range t.keys {
-		if c, w := t.counters[k], want.counters[k]; c.total != w.total || !maps.Equal(c.byEntity, w.byEntity) {
-			return fmt.Errorf("%+v counts %d for %d entities, but has %d for %d", k, c.total, len(c.byEntity), w.total, len(w.byEntity))
+		if c, w := t.counters[k], want.counters[k]; c.total != w.total || !maps.Equal(c.byEntity, w.byEntity) ||
+			!maps.Equal(c.wrappedBy, w.wrappedBy) {
+			return fmt.Errorf("%+v counts %d for %d entities, but has %d for %d",
+				k, c.total, len(c.byEntity), w.total, len(w.byEntity))
 		}
 	}
 	if t.entries != want.entries || len(t.owners) != len(want.owners) {
-		return fmt.Errorf("%d entries and %d owners are counted, but %d and %d exist", t.entries, len(t.owners), want.entries, len(want.owners))
+		return fmt.Errorf("%d entries and %d owners are counted, but %d and %d exist",
+			t.entries, len(t.owners), want.entries, len(want.owners))
 	}
 	return nil
 }

@@ -5,8 +5,10 @@
 package lockout
 
 import (
+	"cmp"
 	"container/list"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
@@ -208,4 +210,14 @@ func (t *Table) Restore(f Failures) bool {
 	}
 	t.push(f)
 	return true
+}
+
+// Merged returns a table with the most recent of the failures, whose users must be distinct.
+func Merged(lists ...[]Failures) *Table {
+	failures, t := slices.Concat(lists...), New()
+	slices.SortStableFunc(failures, func(a, b Failures) int { return cmp.Compare(a.Last, b.Last) })
+	for _, f := range failures[max(0, len(failures)-MaxUsers):] {
+		t.Restore(f) // distinct users in their order, so none is refused
+	}
+	return t
 }

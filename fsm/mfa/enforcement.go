@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Bounds of enforcements.
@@ -42,7 +43,18 @@ func (e *Enforcement) Selects(l *Login) bool {
 
 // MaySelect reports whether the enforcement can apply to any login at a mount.
 func (e *Enforcement) MaySelect(mountAccessor, mountType string) bool {
-	return len(e.Groups)+len(e.Entities) > 0 || contains(e.MountAccessors, mountAccessor) || contains(e.MountTypes, mountType)
+	return len(e.Groups)+len(e.Entities) > 0 || contains(e.MountAccessors, mountAccessor) ||
+		contains(e.MountTypes, mountType)
+}
+
+// SatisfiedBy reports whether a passcode of one of the methods satisfies the enforcement.
+func (e *Enforcement) SatisfiedBy(methods token.Texts) bool {
+	for id := range methods.All {
+		if contains(e.Methods, id) {
+			return true
+		}
+	}
+	return false
 }
 
 // Check returns a refusal if the enforcement is invalid.
@@ -56,7 +68,8 @@ func (e *Enforcement) Check() error {
 		return refusal.New(refusal.MFAEnforcementWithoutTarget)
 	}
 	for _, list := range e.lists() {
-		if len(list) > MaxTargets || !slices.Equal(list, SortedSet(list)) || slices.ContainsFunc(list, func(s string) bool { return !validName(s) }) {
+		if len(list) > MaxTargets || !slices.Equal(list, SortedSet(list)) ||
+			slices.ContainsFunc(list, func(s string) bool { return !validName(s) }) {
 			return refusal.New(refusal.MFAEnforcementList, MaxTargets, maxName)
 		}
 	}

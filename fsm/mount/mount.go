@@ -4,6 +4,10 @@ package mount
 import (
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // Mount is one entry of the mount table. Path ends in a slash. It starts with "auth/" for a login
@@ -40,35 +44,8 @@ type Tuning struct {
 	DelegatedAccessors  []string          `cbor:"10,keyasint,omitempty"`
 	IdentityTokenKey    string            `cbor:"11,keyasint,omitempty"`
 	TrimTrailingSlashes bool              `cbor:"12,keyasint,omitempty"` // without effect
-}
-
-// Lockout configures the refusal of users with too many failed logins. Zero values mean the
-// defaults.
-type Lockout struct {
-	Threshold uint32        `cbor:"1,keyasint,omitempty"` // failures that lock a user out; 0: 5
-	Duration  time.Duration `cbor:"2,keyasint,omitempty"` // from the last failure; 0: 15 min
-	Reset     time.Duration `cbor:"3,keyasint,omitempty"` // pause that resets the count; 0: 15 min
-	Disabled  bool          `cbor:"4,keyasint,omitempty"`
-}
-
-// The defaults of a Lockout.
-const (
-	DefaultLockoutThreshold = 5
-	DefaultLockoutDuration  = 15 * time.Minute
-)
-
-// Resolved returns l with defaults in its unset fields.
-func (l Lockout) Resolved() Lockout {
-	if l.Threshold == 0 {
-		l.Threshold = DefaultLockoutThreshold
-	}
-	if l.Duration == 0 {
-		l.Duration = DefaultLockoutDuration
-	}
-	if l.Reset == 0 {
-		l.Reset = DefaultLockoutDuration
-	}
-	return l
+	ManagedKeys         []string          `cbor:"13,keyasint,omitempty"` // without effect; since cluster version 7
+	ListedType          string            `cbor:"14,keyasint,omitempty"` // a spelling of Type; since cluster version 7
 }
 
 // Reserved are paths at and below which nothing can be mounted.
@@ -79,3 +56,46 @@ func (m *Mount) Auth() bool { return strings.HasPrefix(m.Path, "auth/") }
 
 // Conflict reports whether two paths overlap: they are equal, or one is below the other.
 func Conflict(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+
+// maxPath is the largest length of a mount's path, in bytes.
+const maxPath = 512
+
+// CheckPath refuses an invalid or reserved path, and one that overlaps with a mount other than that
+// at except.
+func CheckPath(path, except string, mounts ordered.Map[Mount]) error {
+	switch {
+	case len(path) > maxPath:
+		return refusal.New(refusal.MountPathTooLong, maxPath, len(path))
+	case !strings.HasSuffix(path, "/") || path == "auth/" || strings.HasPrefix(path, "/") ||
+		strings.Contains(path, "//"):
+		return refusal.New(refusal.InvalidMountPath, path)
+	}
+	for _, p := range Reserved {
+		if strings.HasPrefix(path, p) {
+			return refusal.New(refusal.ReservedMountPath, path, p)
+		}
+	}
+	for _, mt := range mounts.All {
+		if mt.Path != except && Conflict(mt.Path, path) {
+			return refusal.New(refusal.MountPathInUse, ShortPath(mt.Path))
+		}
+	}
+	return nil
+}
+
+// ShortPath returns the path of a mount without "auth/", as the API shows it.
+func ShortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
+
+// mountBytes is the estimated memory of a mount without its texts, including the record of its last
+// change.
+const mountBytes = 768
+
+// Footprint returns the estimated memory of a mount.
+func Footprint(mt Mount) int {
+	t := &mt.Tuning
+	return mountBytes +
+		footprint.Texts(mt.Path, mt.Path, mt.Type, mt.Accessor, mt.UUID, mt.Description, t.IdentityTokenKey) +
+		len(t.ListedType) + footprint.Map(t.Options, footprint.Texts) +
+		footprint.Lists(t.AuditRequestKeys, t.AuditResponseKeys, t.PassthroughHeaders, t.AllowedHeaders,
+			t.DelegatedAccessors, t.ManagedKeys)
+}

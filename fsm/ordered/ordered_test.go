@@ -10,7 +10,7 @@ import (
 )
 
 // check verifies order, balance and sums.
-func (n *node[V]) check(t *testing.T) {
+func (n *node) check(t *testing.T) {
 	t.Helper()
 	if n == nil {
 		return

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/footprint"
 )
 
 // The names of the built-in policies.
@@ -92,3 +94,52 @@ func (p *Policy) HasInactiveTemplates() bool { return !p.TemplatesActive() && p.
 // stored matched nothing, and an upgrade must not grant access. The default policy is the
 // exception, because every cluster has stored its templates for a token's own entity.
 func (p *Policy) TemplatesActive() bool { return p.Templates != nil || p.Name == Default }
+
+// Estimated memory of policies without their texts, including the record of the last change.
+const (
+	policyBytes    = 320
+	ruleBytes      = 96
+	templatesBytes = 32
+)
+
+// Footprint returns the estimated memory of a policy.
+func Footprint(p Policy) int {
+	n := policyBytes + footprint.Texts(p.Name, p.Name, p.Text)
+	if p.Templates != nil {
+		n += templatesBytes + footprint.Lists(p.Templates.Mounts)
+	}
+	for i := range p.Rules {
+		r := &p.Rules[i]
+		n += ruleBytes + footprint.Texts(r.Path) + footprint.Lists(r.RequiredParameters) +
+			footprint.Map(r.AllowedParameters, footprint.Lists) + footprint.Map(r.DeniedParameters, footprint.Lists)
+	}
+	return n
+}
+
+// GrantsBelow reports whether p has a rule with the capability for a path that starts with
+// prefix. auth/token/revoke-self does not count, because every token may use it.
+func (p *Policy) GrantsBelow(capability Capability, prefix string) bool {
+	return slices.ContainsFunc(p.Rules, func(rule Rule) bool {
+		if rule.Capabilities&(capability|Deny) != capability {
+			return false
+		}
+		path := rule.Path
+		if rule.Segments {
+			path = fillWildcards(path, prefix)
+		}
+		return strings.HasPrefix(path, prefix) && !strings.HasPrefix(path, "auth/token/revoke-self") ||
+			rule.Glob && strings.HasPrefix(prefix, path)
+	})
+}
+
+// fillWildcards replaces the segments "+" of a pattern with the segments that prefix has there.
+func fillWildcards(pattern, prefix string) string {
+	wanted := strings.Split(prefix, "/")
+	segments := strings.SplitN(pattern, "/", len(wanted)+1)
+	for i := range min(len(segments), len(wanted)) {
+		if segments[i] == "+" {
+			segments[i] = wanted[i]
+		}
+	}
+	return strings.Join(segments, "/")
+}

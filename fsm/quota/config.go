@@ -29,7 +29,9 @@ func DefaultConfig() Config {
 // Valid reports whether the lists are within their bounds.
 func (c *Config) Valid() bool {
 	return max(len(c.Exempt), len(c.AbsoluteExempt)) <= MaxExemptPaths &&
-		!slices.ContainsFunc(slices.Concat(c.Exempt, c.AbsoluteExempt), func(path string) bool { return path == "" || len(path) > MaxPath })
+		!slices.ContainsFunc(slices.Concat(c.Exempt, c.AbsoluteExempt), func(path string) bool {
+			return path == "" || len(path) > MaxPath
+		})
 }
 
 // Exempts reports whether no rate limit applies to a path. An entry is a prefix, with or without a

@@ -64,7 +64,7 @@ func (r Requests) Whole() uint64 {
 	return max(1, uint64(math.Round(n)))
 }
 
-// Grouping tells which requests share a count. It is "ip", "none", or a Holder followed by
+// Grouping tells which requests share a count. It is "ip", "none", or a HolderKind followed by
 // "_then_" and one of these two for the requests without such a holder.
 type Grouping string
 
@@ -74,16 +74,21 @@ const (
 	Together  Grouping = "none"
 )
 
-// Holder is the property of a token by which its requests are grouped.
-type Holder string
+// HolderKind is the property of a token by which its requests are grouped.
+type HolderKind string
 
-// The holders. An issued token is an orphan, or was made with a role or with sudo. All other tokens
+// Holder is the former name of HolderKind.
+//
+// Deprecated: Use HolderKind.
+type Holder = HolderKind
+
+// The kinds of holders. An issued token is an orphan, or was made with a role or with sudo. All other tokens
 // count as the nearest issued token above them, so a child gets no count of its own.
 const (
-	ByEntity Holder = "entity"
-	ByToken  Holder = "token" // the issued token
-	ByTree   Holder = "tree"  // the orphan at the top
-	ByMeta   Holder = "meta"  // a metadata value of the issued token
+	ByEntity HolderKind = "entity"
+	ByToken  HolderKind = "token" // the issued token
+	ByTree   HolderKind = "tree"  // the orphan at the top
+	ByMeta   HolderKind = "meta"  // a metadata value of the issued token
 )
 
 const then = "_then_"
@@ -91,16 +96,16 @@ const then = "_then_"
 // Groupings returns all groupings.
 func Groupings() []Grouping {
 	all := []Grouping{ByAddress, Together}
-	for _, h := range []Holder{ByEntity, ByToken, ByTree, ByMeta} {
+	for _, h := range []HolderKind{ByEntity, ByToken, ByTree, ByMeta} {
 		all = append(all, Grouping(h)+then+ByAddress, Grouping(h)+then+Together)
 	}
 	return all
 }
 
 // Holder returns the holder of the grouping, or "".
-func (g Grouping) Holder() Holder {
+func (g Grouping) Holder() HolderKind {
 	if holder, _, ok := strings.Cut(string(g), then); ok {
-		return Holder(holder)
+		return HolderKind(holder)
 	}
 	return ""
 }
@@ -111,7 +116,7 @@ func (g Grouping) UsesAddress() bool { return strings.HasSuffix(string(g), strin
 // RateRule is a Rate with the values that each request needs.
 type RateRule struct {
 	Rate
-	Holder Holder
+	Holder HolderKind
 	// Limit applies to the requests of a holder, and OtherLimit to all other requests.
 	Limit, OtherLimit uint64
 }

@@ -175,6 +175,8 @@ const (
 	FirstTokenNotCreated        Reason = 904
 	MemberWithoutID             Reason = 905
 	IncompleteAdmission         Reason = 906
+	SuffrageUnsupported         Reason = 1060
+	InvalidSuffrage             Reason = 1061
 	AutopilotThreshold          Reason = 907
 	AutopilotStabilizationTime  Reason = 908
 	AutopilotMinQuorum          Reason = 909
@@ -282,6 +284,9 @@ const (
 	TooManyAdoptions     Reason = 1265
 	AdoptedEntityMissing Reason = 1266
 	AdoptionGainsPolicy  Reason = 1267
+
+	SecretImportUnsupported Reason = 1630
+	SecretImportGap         Reason = 1631
 )
 
 // Quotas.
@@ -304,6 +309,8 @@ const (
 	TooManyInlineRules    Reason = 1303
 	TooManyCeilings       Reason = 1304
 	InvalidCeilingStep    Reason = 1305
+	UnknownSwitch         Reason = 1306
+	SwitchUnsupported     Reason = 1307
 )
 
 // A holder's own tokens.
@@ -349,6 +356,18 @@ const (
 	InvalidImport       Reason = 1428
 )
 
+// The creators of tokens.
+const (
+	CreatorUnsupported    Reason = 1550
+	CreatorNotActive      Reason = 1551
+	LeaseQuotaReserved    Reason = 1552
+	WrappingShareExceeded Reason = 1553
+	LeaseQuotaRecounting  Reason = 1554
+)
+
+// The proofs of logins.
+const ProofUnsupported Reason = 1530
+
 // Multi-factor authentication.
 const (
 	MFAUnsupported              Reason = 1200
@@ -370,4 +389,17 @@ const (
 	MFAUsedPasscode             Reason = 1216
 	MFALockedOut                Reason = 1217
 	MFAMergeConflict            Reason = 1218
+)
+
+// The reasons of certificates.
+const (
+	CertificatesUnsupported   Reason = 1700
+	InvalidCertificate        Reason = 1701
+	TooManyCertificateChanges Reason = 1702
+	DuplicateSerial           Reason = 1703
+	TiedToBatchToken          Reason = 1704
+	TiedToLastUse             Reason = 1705
+	CertificateShareExceeded  Reason = 1706
+	InvalidNoticeSubject      Reason = 1707
+	CertificatesFull          Reason = 1720
 )

@@ -74,6 +74,10 @@ func TestCallsMatchTheirTexts(t *testing.T) {
 	})
 	checkCall := func(n ast.Node) {
 		call, ok := n.(*ast.CallExpr)
+		if lit, isLiteral := n.(*ast.CompositeLit); isLiteral && fmt.Sprint(lit.Type) == "requirement" && len(lit.Elts) == 2 {
+			// The version of a requirement is the argument of its refusal.
+			call, ok = &ast.CallExpr{Fun: lit.Type, Args: []ast.Expr{lit.Elts[1], lit.Elts[0]}}, true
+		}
 		for i := 0; ok && i < len(call.Args); i++ {
 			name, isSelector := call.Args[i].(*ast.SelectorExpr)
 			if !isSelector || fmt.Sprint(name.X) != "refusal" || reasons[name.Sel.Name] == 0 {
@@ -88,6 +92,7 @@ func TestCallsMatchTheirTexts(t *testing.T) {
 	}
 	inspect("../*.go", checkCall)
 	inspect("../*/*.go", checkCall)
+	inspect("../internal/*/*.go", checkCall)
 	if len(used) != len(texts) || len(reasons) != len(texts) {
 		t.Errorf("%d reasons, %d of them in use, and %d texts; want equal numbers", len(reasons), len(used), len(texts))
 	}

@@ -3,7 +3,8 @@ package refusal
 // Texts that other packages also show outside of a refusal.
 const (
 	NotWrappingText      = "wrapping token is not valid or does not exist"
-	UnknownJoinTokenText = "the join token is unknown or has expired: create another with `grove operator join-token` on a member"
+	UnknownJoinTokenText = "the join token is unknown or has expired: " +
+		"create another with `grove operator join-token` on a member"
 )
 
 const (
@@ -19,35 +20,44 @@ var texts = map[Reason]string{
 	DelegationUnsupported: "limits of tokens need cluster version %d: finish the upgrade of all servers first",
 	InvalidLimits:         "the limits of the token are not valid",
 	NoGenerationLeft:      "this token may not create tokens: the max_depth that it was given is used up",
-	TooManyInlineRules:    "a token has at most %d inline rules from at most %d creations, including those that it inherits",
-	TooManyCeilings:       "a token is limited by at most %d ancestors with different policies, and by %d KiB of names and rules: create it with a token higher up in the tree",
-	InvalidCeilingStep:    "older tokens get the limits of their ancestors in steps of at most %d, and only before these are enforced",
+	TooManyInlineRules: "a token has at most %d inline rules from at most %d creations, " +
+		"including those that it inherits",
+	TooManyCeilings: "a token is limited by at most %d ancestors with different policies, " +
+		"and by %d KiB of names and rules: create it with a token higher up in the tree",
+	InvalidCeilingStep: "older tokens get the limits of their ancestors in steps of at most %d, " +
+		"and only before these are enforced",
+	UnknownSwitch:     "there is no switch %q: `grove operator switch list` shows all",
+	SwitchUnsupported: "the switch %s needs cluster version %d: finish the upgrade of all servers first",
 
 	// Entities and groups.
-	IdentityUnsupported:      "entities and groups need cluster version %d: finish the upgrade of all servers first",
-	IdentityName:             "a name has 1 to %d bytes, without control characters",
-	IdentityWithRoot:         "policies cannot contain root",
-	TooManyIdentityPolicies:  "an entity or a group has at most %d policies",
-	IdentityMetadata:         "invalid metadata: at most %d pairs are allowed, with keys of 1 to %d bytes and values of at most %d",
-	IdentityIDInUse:          "the new ID %s is already in use",
-	EntityNotFound:           "entity not found from id %q",
-	EntityNameInUse:          "entity name is already in use: %q",
-	EntityTooLarge:           "an entity has at most %d aliases and %d merged entities",
-	TooManyEntityDeletions:   "one request deletes at most %d entities",
-	MergeSources:             "a merge takes 1 to %d entities to merge from, and at most as many aliases to keep",
-	MergeTargetNotFound:      "entity id to merge to is invalid: %q",
-	MergeSourceNotFound:      "entity id to merge from is invalid: %q",
-	MergeIntoItself:          "to_entity_id should not be present in from_entity_ids",
-	MergeAliasClash:          "the aliases %s and %s have the same mount accessor %s: name the one that stays in conflicting_alias_ids_to_keep",
-	AliasNotFound:            "invalid alias ID provided: %q",
-	AliasNameInUse:           "alias with combination of mount accessor and name already exists: %q at %s",
-	SecondAliasForMount:      "alias already exists for requested entity and mount accessor: entity %s already has one at %s",
-	UnknownMountAccessor:     "invalid mount accessor %q: `grove auth list` shows the accessors of the login methods",
-	GroupNotFound:            "invalid group ID %q",
-	GroupNameInUse:           "group name is already in use: %q",
-	GroupTypeChanged:         "group type cannot be changed",
-	TooManyGroups:            "there are %d groups: delete one first",
-	TooManyGroupMembers:      "a group has at most %d member entities and %d member groups: nest groups, or use an external one",
+	IdentityUnsupported:     "entities and groups need cluster version %d: finish the upgrade of all servers first",
+	IdentityName:            "a name has 1 to %d bytes, without control characters",
+	IdentityWithRoot:        "policies cannot contain root",
+	TooManyIdentityPolicies: "an entity or a group has at most %d policies",
+	IdentityMetadata: "invalid metadata: at most %d pairs are allowed, " +
+		"with keys of 1 to %d bytes and values of at most %d",
+	IdentityIDInUse:        "the new ID %s is already in use",
+	EntityNotFound:         "entity not found from id %q",
+	EntityNameInUse:        "entity name is already in use: %q",
+	EntityTooLarge:         "an entity has at most %d aliases and %d merged entities",
+	TooManyEntityDeletions: "one request deletes at most %d entities",
+	MergeSources:           "a merge takes 1 to %d entities to merge from, and at most as many aliases to keep",
+	MergeTargetNotFound:    "entity id to merge to is invalid: %q",
+	MergeSourceNotFound:    "entity id to merge from is invalid: %q",
+	MergeIntoItself:        "to_entity_id should not be present in from_entity_ids",
+	MergeAliasClash: "the aliases %s and %s have the same mount accessor %s: " +
+		"name the one that stays in conflicting_alias_ids_to_keep",
+	AliasNotFound:  "invalid alias ID provided: %q",
+	AliasNameInUse: "alias with combination of mount accessor and name already exists: %q at %s",
+	SecondAliasForMount: "alias already exists for requested entity and mount accessor: " +
+		"entity %s already has one at %s",
+	UnknownMountAccessor: "invalid mount accessor %q: `grove auth list` shows the accessors of the login methods",
+	GroupNotFound:        "invalid group ID %q",
+	GroupNameInUse:       "group name is already in use: %q",
+	GroupTypeChanged:     "group type cannot be changed",
+	TooManyGroups:        "there are %d groups: delete one first",
+	TooManyGroupMembers: "a group has at most %d member entities and %d member groups: nest groups, " +
+		"or use an external one",
 	TooManyParentGroups:      "the group %s is already a member of %d groups, which is the limit",
 	MembersOfExternalGroup:   "member entities can't be set manually for external groups",
 	SubgroupsOfExternalGroup: "member groups can't be set for external groups",
@@ -57,8 +67,10 @@ var texts = map[Reason]string{
 	GroupAliasNameInUse:      "combination of mount and group alias name is already in use: %q at %s",
 	AliasOfInternalGroup:     "alias can't be set on an internal group",
 	InvalidClaim:             "a login must name its user with 1 to %d bytes, and at most %d groups",
+	ProofUnsupported:         "the proof of a login needs cluster version %d: finish the upgrade of all servers first",
 	ClaimOfOtherLogin:        "the alias does not belong to the mount or the token of the command",
-	TooManyTokenEntities:     "a token and its ancestors have at most %d different entities: create the token as an orphan, or with a token higher up in the tree",
+	TooManyTokenEntities: "a token and its ancestors have at most %d different entities: " +
+		"create the token as an orphan, or with a token higher up in the tree",
 
 	// Tokens.
 	PermissionDenied:       "permission denied",
@@ -79,7 +91,8 @@ var texts = map[Reason]string{
 	TokenWithoutTTL:        "only root tokens may have no TTL",
 	UnsortedPolicies:       "policies must be sorted and without duplicates",
 	TokenTooLarge:          "a token may have at most %d bytes of metadata, policies and names, but this one has %d",
-	LargeTokensFull:        "tokens with more than %d bytes of metadata, policies and names have reached their total limit of %d MiB: create a smaller token, or try again later",
+	LargeTokensFull: "tokens with more than %d bytes of metadata, " +
+		"policies and names have reached their total limit of %d MiB: create a smaller token, or try again later",
 	ParentWithoutCaller:    "a token that is created without a caller must be an orphan",
 	RootNeedsRootParent:    "root tokens may not be created without parent token being root",
 	ParentIsNotCaller:      "the parent of a token must be the token that creates it",
@@ -100,17 +113,23 @@ var texts = map[Reason]string{
 	FilterDialectUnsupported: "the filter needs cluster version %d",
 	EmptyOrInvalidFilter:     "the filter is empty or invalid",
 	InvalidFilter:            "the filter is invalid",
-	FilterTooExpensive:       "the filter is too expensive for these tokens: simplify its regular expressions, or start with a narrower condition",
-	UnexpectedMatches:        "the filter selects %d tokens with their descendants, but expect is %d: nothing was revoked",
-	LockUnsupported:          "a lock needs cluster version %d",
-	LockDialectUnsupported:   "the lock needs cluster version %d",
-	InvalidLock:              "the lock is invalid",
-	LockExpired:              "the end of the lock has passed",
-	LockNotFound:             "no lock is named %.128q",
-	TooManyLocks:             "at most %d locks are allowed, with a total of %d conditions and %d regular expressions: delete or combine some",
-	TooManyLockGroups:        "all locks together have at most %d conditions on groups: lock a group that contains the others, or delete a lock",
-	TooManyLockSearches:      "all locks together may search at most %d texts with contains: delete some, or compare with ==",
-	OrphansEscapeLock:        "the lock %q covers the token with its descendants, and orphans would escape it: revoke the whole tree, or delete the lock first",
+	FilterTooExpensive: "the filter is too expensive for these tokens: simplify its regular expressions, " +
+		"or start with a narrower condition",
+	UnexpectedMatches: "the filter selects %d tokens with their descendants, but expect is %d: " +
+		"nothing was revoked",
+	LockUnsupported:        "a lock needs cluster version %d",
+	LockDialectUnsupported: "the lock needs cluster version %d",
+	InvalidLock:            "the lock is invalid",
+	LockExpired:            "the end of the lock has passed",
+	LockNotFound:           "no lock is named %.128q",
+	TooManyLocks: "at most %d locks are allowed, " +
+		"with a total of %d conditions and %d regular expressions: delete or combine some",
+	TooManyLockGroups: "all locks together have at most %d conditions on groups: " +
+		"lock a group that contains the others, or delete a lock",
+	TooManyLockSearches: "all locks together may search at most %d texts with contains: delete some, " +
+		"or compare with ==",
+	OrphansEscapeLock: "the lock %q covers the token with its descendants, and orphans would escape it: " +
+		"revoke the whole tree, or delete the lock first",
 	NoticeUnsupported:        "a notice needs cluster version %d",
 	NoticeDialectUnsupported: "the notice needs cluster version %d",
 	NoticeName:               "a notice needs a name of at most %d bytes",
@@ -163,7 +182,8 @@ var texts = map[Reason]string{
 	UserNameLength:           "a user's name must have 1 to %d bytes, but this one has %d",
 
 	// Leases.
-	LeaseOfLastUse:       "Secret cannot be returned; token had one use left, so leased credentials were immediately revoked.",
+	LeaseOfLastUse: "Secret cannot be returned; token had one use left, " +
+		"so leased credentials were immediately revoked.",
 	LeaseWithoutCaller:   "a lease must belong to a service token",
 	LeaseNotFound:        "lease not found",
 	NotRenewable:         "lease is not renewable",
@@ -176,29 +196,37 @@ var texts = map[Reason]string{
 	LeasesFull:           "the cluster has reached its limit of leases: revoke some, or try again later",
 	TooManyLeasesOfToken: "this token has reached its limit of leases: revoke some, or use another token",
 	IntentNotFound:       "the secret cannot be returned, because its lease expired or was revoked meanwhile",
-	InvalidLease:         "a lease needs an ID with a slash in it, an owner, a mount and a TTL, and must not exceed the size limits",
+	InvalidLease: "a lease needs an ID with a slash in it, an owner, a mount and a TTL, " +
+		"and must not exceed the size limits",
 
 	// Cubbyholes and wrapped responses.
 	CubbyholeWithoutCaller:  "only a service token has a cubbyhole",
 	CubbyholeTooManyEntries: "the cubbyhole is full: it may hold at most %d entries",
 	CubbyholeTooLarge:       "a cubbyhole may hold at most %d bytes, but with this entry it would have %d",
-	CubbyholesFull:          "the cubbyholes of all tokens have reached their total limit of %d MiB: delete unused entries, or try again later",
-	CubbyholeOverShare:      "the cubbyholes of all tokens use %d MiB, and too little room is left for this one: write less, delete unused entries, or try again later",
-	WrappedOverShare:        "the wrapped responses that this token has made use %d KiB, which is its share of the remaining room: unwrap or revoke some, or try again later",
-	InvalidWrapTTL:          "the TTL of a wrapped response must be positive and at most %s, not %s",
-	NotWrapping:             NotWrappingText,
+	CubbyholesFull: "the cubbyholes of all tokens have reached their total limit of %d MiB: " +
+		"delete unused entries, or try again later",
+	CubbyholeOverShare: "the cubbyholes of all tokens use %d MiB, and too little room is left for this one: " +
+		"write less, delete unused entries, or try again later",
+	WrappedOverShare: "the wrapped responses that this token has made use %d KiB, " +
+		"which is its share of the remaining room: unwrap or revoke some, or try again later",
+	InvalidWrapTTL: "the TTL of a wrapped response must be positive and at most %s, not %s",
+	NotWrapping:    NotWrappingText,
 
 	// Sessions and idempotency keys.
-	ZeroSession:        "a proposal session needs an ID",
-	TooManySessions:    "the nodes have opened more than %d proposal sessions within %s",
-	SessionNotOpen:     "the proposal session of this node is not open",
-	SequenceAnswered:   "the node has already received the result of this proposal",
-	SessionWindowFull:  "this node has too many proposals in progress: try again later",
-	KeyWithoutCaller:   "an idempotency key needs a service token",
-	KeyReused:          "this idempotency key was used for another request within the last %s: a new request needs a new key",
-	TooManyKeysOfToken: "this token has reached its limit of %d idempotency keys or %d MiB of stored responses within the last %s: wait until its oldest key expires, use another token, or send the request without a key",
-	KeysOverShare:      "the store of idempotency keys is almost full, and this token has used its share: wait until its oldest key expires (after %s), use another token, or send the request without a key",
-	KeysFull:           "the store of idempotency keys has reached its limit of %d MiB within the last %s: send the request without a key, or try again later",
+	ZeroSession:       "a proposal session needs an ID",
+	TooManySessions:   "the nodes have opened more than %d proposal sessions within %s",
+	SessionNotOpen:    "the proposal session of this node is not open",
+	SequenceAnswered:  "the node has already received the result of this proposal",
+	SessionWindowFull: "this node has too many proposals in progress: try again later",
+	KeyWithoutCaller:  "an idempotency key needs a service token",
+	KeyReused: "this idempotency key was used for another request within the last %s: " +
+		"a new request needs a new key",
+	TooManyKeysOfToken: "this token has reached its limit of %d idempotency keys or %d MiB of stored responses " +
+		"within the last %s: wait until its oldest key expires, use another token, or send the request without a key",
+	KeysOverShare: "the store of idempotency keys is almost full, and this token has used its share: " +
+		"wait until its oldest key expires (after %s), use another token, or send the request without a key",
+	KeysFull: "the store of idempotency keys has reached its limit of %d MiB within the last %s: " +
+		"send the request without a key, or try again later",
 
 	// Audit devices.
 	InvalidAuditDevice:  "an audit device needs a type and a path that ends in a slash",
@@ -214,44 +242,54 @@ var texts = map[Reason]string{
 	InvalidFirstToken:           "the first token must be an orphan with the root policy that never expires",
 	FirstTokenNotCreated:        "first token: %v",
 	MemberWithoutID:             "a member needs an ID",
-	IncompleteAdmission:         "admitting a node needs its ID and the ID of its data directory",
-	AutopilotThreshold:          "last_contact_threshold and dead_server_last_contact_threshold must be positive",
-	AutopilotStabilizationTime:  "server_stabilization_time cannot be negative",
-	AutopilotMinQuorum:          "min_quorum must be set when cleanup_dead_servers is set and it should at least be %d; cleanup_dead_servers: %t, min_quorum: %d",
-	JoinTokenWithoutHash:        "a join token needs a hash",
-	InvalidJoinTTL:              "the TTL of a join token must be positive and at most %s",
-	DuplicateJoinToken:          "this join token already exists",
-	TooManyJoinTokens:           "the cluster has reached its limit of %d join tokens: wait until some expire",
-	JoinWithoutNodeKey:          "using a join token needs the key of the joining node",
-	UnknownJoinToken:            UnknownJoinTokenText,
-	JoinTokenUsed:               "the join token was used already, and admits only one node: create another with `grove operator join-token` on a member",
-	TrustOutOfOrder:             "the list of trusted authorities is at version %d, so the next step of the rotation cannot have version %d",
-	InvalidTrust:                "the list of trusted authorities is invalid: version %d, %d authorities, issuer number %d",
-	KeyringBeforeInit:           "the cluster must be initialized before a data key is added",
-	KeyringFull:                 "the keyring has reached its limit of %d terms",
-	InvalidDataKey:              "a data key must name its seal key and have 1 to %d sealed bytes",
-	SealKeyUnsupported:          "wrapping or rotating the seal key needs cluster version %d",
-	InvalidSealKey:              "the data keys and the wrapped seal key must be complete, and the latter may have at most %d bytes",
-	UnsealKeysUnsupported:       "changing the unseal keys needs cluster version %d",
-	InvalidUnsealKeys:           "the description of the unseal keys must be complete, with at most %d keys and a threshold up to their number",
-	RotationInterval:            "interval must be greater or equal to %s",
-	RotationOperations:          "max_operations must be in the range [%d,%d]",
-	InvalidCheckpoint:           "the checkpoint at index %d cannot be confirmed at index %d",
-	ScheduleName:                "a configuration of automatic snapshots needs a name of at most %d bytes",
-	ScheduleInterval:            "interval %s: %s or more is allowed",
-	ScheduleRetain:              "retain %d: 1 to %d is allowed",
-	SchedulePathPrefix:          "path_prefix: a folder of at most %d bytes is needed",
-	ScheduleFilePrefix:          "file_prefix %q: a name without slashes, *, ? and [ is needed",
-	TooManySchedules:            "there are %d configurations of automatic snapshots: delete one first",
-	S3Unsupported:               "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
-	InvalidS3Target:             "a schedule for S3 needs a bucket, texts of at most %d bytes, and a certificate and credentials of at most %d bytes",
-	ScheduleNotFound:            "no automatic snapshots are configured under the name %q",
-	BudgetUnsupported:           "a memory budget needs cluster version %d",
-	InvalidBudget:               "a memory budget must be between 1 MiB and 1 PiB",
-	BudgetFull:                  budgetFull,
-	BudgetFullForKey:            budgetFull + ". Lookups, renewals and revocations go on without an idempotency key",
-	AutomaticBudgetRemedy:       makeRoom + "give the nodes more memory" + showUsage,
-	ConfiguredBudgetRemedy:      makeRoom + "raise the budget" + showUsage,
+	SuffrageUnsupported: "promoting and demoting a node needs cluster version %d: " +
+		"finish the upgrade of all servers first",
+	InvalidSuffrage:            "node %q cannot be promoted or demoted before it has reported to the leader",
+	IncompleteAdmission:        "admitting a node needs its ID and the ID of its data directory",
+	AutopilotThreshold:         "last_contact_threshold and dead_server_last_contact_threshold must be positive",
+	AutopilotStabilizationTime: "server_stabilization_time cannot be negative",
+	AutopilotMinQuorum: "min_quorum must be set when cleanup_dead_servers is set and it should at least be " +
+		"%d; cleanup_dead_servers: %t, min_quorum: %d",
+	JoinTokenWithoutHash: "a join token needs a hash",
+	InvalidJoinTTL:       "the TTL of a join token must be positive and at most %s",
+	DuplicateJoinToken:   "this join token already exists",
+	TooManyJoinTokens:    "the cluster has reached its limit of %d join tokens: wait until some expire",
+	JoinWithoutNodeKey:   "using a join token needs the key of the joining node",
+	UnknownJoinToken:     UnknownJoinTokenText,
+	JoinTokenUsed: "the join token was used already, and admits only one node: " +
+		"create another with `grove operator join-token` on a member",
+	TrustOutOfOrder: "the list of trusted authorities is at version %d, " +
+		"so the next step of the rotation cannot have version %d",
+	InvalidTrust: "the list of trusted authorities is invalid: version %d, %d authorities, " +
+		"issuer number %d",
+	KeyringBeforeInit:  "the cluster must be initialized before a data key is added",
+	KeyringFull:        "the keyring has reached its limit of %d terms",
+	InvalidDataKey:     "a data key must name its seal key and have 1 to %d sealed bytes",
+	SealKeyUnsupported: "wrapping or rotating the seal key needs cluster version %d",
+	InvalidSealKey: "the data keys and the wrapped seal key must be complete, " +
+		"and the latter may have at most %d bytes",
+	UnsealKeysUnsupported: "changing the unseal keys needs cluster version %d",
+	InvalidUnsealKeys: "the description of the unseal keys must be complete, " +
+		"with at most %d keys and a threshold up to their number",
+	RotationInterval:   "interval must be greater or equal to %s",
+	RotationOperations: "max_operations must be in the range [%d,%d]",
+	InvalidCheckpoint:  "the checkpoint at index %d cannot be confirmed at index %d",
+	ScheduleName:       "a configuration of automatic snapshots needs a name of at most %d bytes",
+	ScheduleInterval:   "interval %s: %s or more is allowed",
+	ScheduleRetain:     "retain %d: 1 to %d is allowed",
+	SchedulePathPrefix: "path_prefix: a folder of at most %d bytes is needed",
+	ScheduleFilePrefix: "file_prefix %q: a name without slashes, *, ? and [ is needed",
+	TooManySchedules:   "there are %d configurations of automatic snapshots: delete one first",
+	S3Unsupported:      "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
+	InvalidS3Target: "a schedule for S3 needs a bucket, texts of at most %d bytes, " +
+		"and a certificate and credentials of at most %d bytes",
+	ScheduleNotFound:       "no automatic snapshots are configured under the name %q",
+	BudgetUnsupported:      "a memory budget needs cluster version %d",
+	InvalidBudget:          "a memory budget must be between 1 MiB and 1 PiB",
+	BudgetFull:             budgetFull,
+	BudgetFullForKey:       budgetFull + ". Lookups, renewals and revocations go on without an idempotency key",
+	AutomaticBudgetRemedy:  makeRoom + "give the nodes more memory" + showUsage,
+	ConfiguredBudgetRemedy: makeRoom + "raise the budget" + showUsage,
 
 	SecretsUnsupported:     "KV mounts need cluster version %d: finish the upgrade of all servers",
 	SecretNameLength:       "the name of a secret must have 1 to %d bytes, not %d",
@@ -265,7 +303,8 @@ var texts = map[Reason]string{
 	MetadataCASMismatch:    "metadata check-and-set parameter does not match the current version",
 	MixedSelections:        "from and to must both be folders, which end in a slash, or both be secrets",
 	OverlappingSelections:  "from and to overlap: neither may be or contain the other",
-	SecretExists:           "the secret %q exists, and nothing was done: delete it first, or choose another destination",
+	SecretExists: "the secret %q exists, and nothing was done: delete it first, " +
+		"or choose another destination",
 
 	AdoptionUnsupported:  "adopting tokens needs cluster version %d: finish the upgrade of all servers first",
 	AdoptionTooLarge:     "the configuration or the update of the adoption is too large",
@@ -276,63 +315,107 @@ var texts = map[Reason]string{
 	AdoptedEntityMissing: "the entity of the token does not exist here: run grove migrate again",
 	AdoptionGainsPolicy:  "the entity of the token has the policy %q here, but not at the old server",
 
+	SecretImportUnsupported: "importing secrets needs cluster version %d: finish the upgrade of all servers first",
+	SecretImportGap: "version %d would leave a gap in the history of the secret, " +
+		"or make it longer than %d versions",
+
 	QuotaUnsupported:   "quotas need cluster version %d: finish the upgrade of all servers first",
 	InvalidQuota:       "the quota has an invalid field, or its mount does not exist",
 	QuotaScopeTaken:    "quota rule with similar properties exists under the name %q",
 	TooManyQuotas:      "there are %d quotas of this type: delete one first",
 	InvalidExemptPaths: "a list of exempt paths may have %d entries of 1 to %d bytes",
 
-	LeaseQuotaExceeded:       "request path %q: lease count quota exceeded: the quota %q has reached its limit of %d; revoke tokens or leases, or wait until some expire",
-	EntityLeaseQuotaExceeded: "request path %q: lease count quota exceeded: the quota %q has reached its limit of %d for the entity %s; revoke its tokens or leases, or wait until some expire",
+	LeaseQuotaExceeded: "request path %q: lease count quota exceeded: " +
+		"the quota %q has reached its limit of %d; revoke tokens or leases, or wait until some expire",
+	EntityLeaseQuotaExceeded: "request path %q: lease count quota exceeded: the quota %q has reached its limit of %d " +
+		"for the entity %s; revoke its tokens or leases, or wait until some expire",
 
-	OwnTreeUnsupported:  "revoking and locking one's own tokens needs cluster version %d: finish the upgrade of all servers first",
+	OwnTreeUnsupported: "revoking and locking one's own tokens needs cluster version %d: " +
+		"finish the upgrade of all servers first",
 	TooManyOwnTargets:   "one request revokes at most %d of your trees: narrow the filter, or revoke their parent",
 	TooManyHolderLocks:  "a holder may keep %d trees locked: lift a lock, or lock their parent instead",
 	LockedTreesTooLarge: "a holder's lock covers at most %d tokens: lock smaller trees, or revoke them",
 	TooManyLocksOfToken: "one of the tokens already has %d locks of holders, and is suspended by them: lift one first",
-	NoOwnLock:           "none of your tokens with this accessor has a lock that you may lift; lookups name the locks of ancestors and administrators, too",
-	NoHolderLock:        "no holder has attached a lock to a live token with this accessor",
+	NoOwnLock: "none of your tokens with this accessor has a lock that you may lift; " +
+		"lookups name the locks of ancestors and administrators, too",
+	NoHolderLock: "no holder has attached a lock to a live token with this accessor",
 
-	BudgetsUnsupported:  "token budgets need cluster version %d: finish the upgrade of all servers first",
-	InvalidTokenBudget:  "a token budget has limits of at most %d, and a refill only with a limit of requests",
-	BudgetsTooDeep:      "a token can be in at most %d nested budgets: create it without a budget, or with a token higher up in the tree",
-	BudgetTokensFull:    "token budget exhausted: the budget %s allows %d living tokens; revoke one first",
-	BudgetSpent:         "token budget exhausted: the budget %s has %d of %d requests left, and does not refill",
-	BudgetSpentUntil:    "token budget exhausted: the budget %s has %d of %d requests left, and refills at %s",
-	CostExceedsBudget:   "token budget exhausted: the request costs %d, and the budget %s has only %d requests when it is full",
+	BudgetsUnsupported: "token budgets need cluster version %d: finish the upgrade of all servers first",
+	InvalidTokenBudget: "a token budget has limits of at most %d, and a refill only with a limit of requests",
+	BudgetsTooDeep: "a token can be in at most %d nested budgets: create it without a budget, " +
+		"or with a token higher up in the tree",
+	BudgetTokensFull: "token budget exhausted: the budget %s allows %d living tokens; revoke one first",
+	BudgetSpent:      "token budget exhausted: the budget %s has %d of %d requests left, and does not refill",
+	BudgetSpentUntil: "token budget exhausted: the budget %s has %d of %d requests left, and refills at %s",
+	CostExceedsBudget: "token budget exhausted: the request costs %d, " +
+		"and the budget %s has only %d requests when it is full",
 	BudgetNotFound:      "no token budget has the ID %s: a budget ends with its last token",
 	OwnBudget:           "a token cannot change the budget %s, because it is in that budget: use a token outside of it",
 	CallerWithoutBudget: "the token has no budget to spend",
 
-	KeysUnsupported:       "key prefixes and rotations need cluster version %d: finish the upgrade of all servers first",
+	KeysUnsupported: "key prefixes and rotations need cluster version %d: " +
+		"finish the upgrade of all servers first",
 	InvalidKeyPrefix:      "the prefix of the key is invalid",
 	WrappingTokenRotated:  "a wrapping token cannot be rotated: use sys/wrapping/rewrap",
 	RotationWithLastUse:   "the rotation was the token's last use, so nothing is left for a new key",
 	ReissueWithoutOverlap: "reissue needs a rotation whose overlap is running: rotate the token without it",
-	OverlapRunning:        "the token was rotated already, and its previous key works until %s: wait or revoke that key; if the new key is lost, replace it with reissue; an overlap of 0 ends both keys now",
+	OverlapRunning: "the token was rotated already, and its previous key works until %s: wait or revoke that " +
+		"key; if the new key is lost, replace it with reissue; an overlap of 0 ends both keys now",
 
-	UsageUnsupported:    "tracking the usage of tokens needs cluster version %d: finish the upgrade of all servers first",
+	UsageUnsupported: "tracking the usage of tokens needs cluster version %d: " +
+		"finish the upgrade of all servers first",
 	TooManyUsageReports: "one command records the usage of at most %d tokens",
 	ImportUnsupported:   "the import of keys needs cluster version %d: finish the upgrade of all servers first",
 	InvalidImport:       "one command imports at most %d keys, as orphans of a role and without the policy root",
 
-	MFAUnsupported:              "multi-factor authentication needs cluster version %d: finish the upgrade of all servers first",
-	MFAChoice:                   "%s must be one of %s",
-	MFARange:                    "%s must be between %s and %s",
-	MFAName:                     "%s needs 1 to %d bytes, without colons, commas, control characters and spaces at its ends",
+	CreatorUnsupported: "the creator of a wrapping token needs cluster version %d: " +
+		"finish the upgrade of all servers first",
+	CreatorNotActive: "permission denied: the token cannot create tokens, " +
+		"because the entity of its creator is disabled or deleted",
+	LeaseQuotaReserved: "request path %q: lease count quota exceeded: the quota %q keeps its places above %d for " +
+		"logins and callers with sudo; revoke tokens or leases, or wait until some expire",
+	WrappingShareExceeded: "request path %q: lease count quota exceeded: " +
+		"the quota %q allows one tree of tokens %d wrapping tokens; unwrap some, or wait until they expire",
+	LeaseQuotaRecounting: "the lease count quotas have changed, " +
+		"and the cluster is counting their tokens and leases: try again",
+
+	MFAUnsupported: "multi-factor authentication needs cluster version %d: " +
+		"finish the upgrade of all servers first",
+	MFAChoice: "%s must be one of %s",
+	MFARange:  "%s must be between %s and %s",
+	MFAName: "%s needs 1 to %d bytes, without colons, commas, " +
+		"control characters and spaces at its ends",
 	MFAIssuer:                   "issuer must be set, to at most %d bytes without colons and control characters",
 	MFAEnforcementWithoutMethod: "mfa_method_ids needs at least one method",
-	MFAEnforcementWithoutTarget: "one of auth_method_accessors, auth_method_types, identity_group_ids and identity_entity_ids must have an entry",
-	MFAEnforcementList:          "each list of an enforcement may have %d distinct entries of up to %d bytes",
-	MFAInvalidSecret:            "the TOTP secret has no ID or no key of a valid size",
-	TooManyMFAMethods:           "there are %d MFA methods: delete one first",
-	TooManyMFAEnforcements:      "there are %d login enforcements: delete one first",
-	MFAMethodInUse:              "the login enforcement %q uses this method: change or delete it first",
-	MFAMethodNotFound:           "no MFA method has the ID %q",
-	MFAInvalidAttempts:          "the passcodes of the login do not fit its entity or its enforcements",
-	MFARequestEnded:             "invalid request ID: the login has expired or was completed already; log in again",
-	MFAWrongPasscode:            "the MFA passcode is wrong",
-	MFAUsedPasscode:             "the MFA passcode was already used: wait for the next one",
-	MFALockedOut:                "the maximum TOTP validation attempts were exceeded: try again in %s",
-	MFAMergeConflict:            "conflicting MFA secrets: several of the entities have one for the method %q; destroy all but one, or set force to keep that of the first entity, starting with to_entity_id",
+	MFAEnforcementWithoutTarget: "one of auth_method_accessors, auth_method_types, " +
+		"identity_group_ids and identity_entity_ids must have an entry",
+	MFAEnforcementList:     "each list of an enforcement may have %d distinct entries of up to %d bytes",
+	MFAInvalidSecret:       "the TOTP secret has no ID or no key of a valid size",
+	TooManyMFAMethods:      "there are %d MFA methods: delete one first",
+	TooManyMFAEnforcements: "there are %d login enforcements: delete one first",
+	MFAMethodInUse:         "the login enforcement %q uses this method: change or delete it first",
+	MFAMethodNotFound:      "no MFA method has the ID %q",
+	MFAInvalidAttempts:     "the passcodes of the login do not fit its entity or its enforcements",
+	MFARequestEnded:        "invalid request ID: the login has expired or was completed already; log in again",
+	MFAWrongPasscode:       "the MFA passcode is wrong",
+	MFAUsedPasscode:        "the MFA passcode was already used: wait for the next one",
+	MFALockedOut:           "the maximum TOTP validation attempts were exceeded: try again in %s",
+	MFAMergeConflict: "conflicting MFA secrets: several of the entities have one for the method %q; " +
+		"destroy all but one, or set force to keep that of the first entity, starting with to_entity_id",
+
+	CertificatesUnsupported: "certificates need cluster version %d",
+	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +
+		"and may have %d bytes with its names",
+	TooManyCertificateChanges: "one request may change %d certificates and issuers",
+	DuplicateSerial:           "the mount already has a certificate with the serial number %s",
+	TiedToBatchToken: "the certificates of this role end with their token, which must be stored: " +
+		"use a service token instead of a batch token",
+	TiedToLastUse: "the certificates of this role end with their token, and this request is its last use: " +
+		"use a token with more uses",
+	CertificateShareExceeded: "the unexpired certificates of this entity or token take %s, more than its share of the " +
+		"memory, and revoking frees none: wait until some expire, use a role with no_store, or raise the memory budget",
+	CertificatesFull: "the unexpired certificates take %s, but may have only half of the memory budget, and revoking " +
+		"frees none: raise the memory budget, use a role with no_store, or wait until some expire",
+	InvalidNoticeSubject: "a notice has the subject tokens and may have a filter, or has the subject certificates or " +
+		"issuers and may have a mount, role and certificate_name of up to %d bytes",
 }

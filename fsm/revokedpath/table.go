@@ -236,7 +236,9 @@ func (t *Table) LostRanges() []LostRange { return t.lostRanges }
 // those older than Retention. On overflow it merges the two oldest, which may revoke more tokens
 // but never fewer.
 func (t *Table) AddLostRange(n LostRange) {
-	ranges := slices.DeleteFunc(slices.Clone(t.lostRanges), func(g LostRange) bool { return g.At.Add(Retention) <= n.At || !g.From.Before(n.From) })
+	ranges := slices.DeleteFunc(slices.Clone(t.lostRanges), func(g LostRange) bool {
+		return g.At.Add(Retention) <= n.At || !g.From.Before(n.From)
+	})
 	ranges = append(ranges, n)
 	if len(ranges) > MaxLostRanges {
 		ranges[1].From = ranges[0].From
@@ -269,7 +271,8 @@ func (t *Table) Check(last Version) error {
 		return err
 	}
 	if t.entries.Len() > MaxEntries || t.byPrefix.Len() != t.entries.Len() {
-		return fmt.Errorf("%d revoked paths with %d prefixes, at most %d", t.entries.Len(), t.byPrefix.Len(), MaxEntries)
+		return fmt.Errorf("%d revoked paths with %d prefixes, at most %d",
+			t.entries.Len(), t.byPrefix.Len(), MaxEntries)
 	}
 	before := Version{}
 	for _, x := range t.All() {
@@ -279,7 +282,8 @@ func (t *Table) Check(last Version) error {
 		case len(x.Prefix) > MaxPath || strings.HasSuffix(x.Prefix, "/"):
 			return fmt.Errorf("invalid revoked path %q", x.Prefix)
 		case known != x || last.Before(x.Version):
-			return fmt.Errorf("revoked path %q at %v, known at %v, the state is at %v", x.Prefix, x.Version, known.Version, last)
+			return fmt.Errorf("revoked path %q at %v, known at %v, the state is at %v",
+				x.Prefix, x.Version, known.Version, last)
 		case x.Version.Before(before):
 			return fmt.Errorf("revoked path %q out of order", x.Prefix)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -36,6 +37,8 @@ type Role struct {
 	KeyTTL                time.Duration `cbor:"20,keyasint,omitempty"`
 	KeyMaxTTL             time.Duration `cbor:"21,keyasint,omitempty"`
 	KeyDisableLeakReports bool          `cbor:"23,keyasint,omitempty"`
+	// KeyActsForCreator gives the keys the entity and the policies of their creator, like other tokens.
+	KeyActsForCreator bool `cbor:"50,keyasint,omitempty"`
 
 	// Budget is opened for each token of the role.
 	Budget     budget.Limits `cbor:"30,keyasint,omitzero"`
@@ -44,8 +47,11 @@ type Role struct {
 
 // HasKeyFields reports whether one of the fields for API keys is set.
 func (r *Role) HasKeyFields() bool {
-	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports
+	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports || r.KeyActsForCreator
 }
+
+// IssuesCustomerKeys reports whether the role issues API keys for others than their creator.
+func (r *Role) IssuesCustomerKeys() bool { return r.HasKeyFields() && !r.KeyActsForCreator }
 
 // UsageTracking says whether the tokens of a role count their requests. The numbers are on disk.
 type UsageTracking uint8
@@ -56,3 +62,14 @@ const (
 	UsageOn   UsageTracking = 1
 	UsageOff  UsageTracking = 2
 )
+
+// roleBytes is the estimated memory of a role without its texts, including the record of the last change.
+const roleBytes = 576
+
+// Footprint returns the estimated memory of a role.
+func Footprint(r Role) int {
+	return roleBytes + footprint.Texts(r.Name, r.Name, r.PathSuffix, r.TokenType, string(r.KeyPrefix)) +
+		footprint.Lists(
+			r.AllowedPolicies, r.DisallowedPolicies, r.AllowedPoliciesGlob, r.DisallowedPoliciesGlob,
+			r.AllowedEntityAliases, r.TokenBoundCIDRs, r.BoundCIDRs)
+}

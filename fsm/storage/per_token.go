@@ -1,25 +1,19 @@
 package storage
 
 import (
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // PerToken maps tokens to non-empty Stores. Like a Store, it is immutable. The zero value is empty.
 type PerToken struct {
-	tree    *iradix.Tree[Store]
+	stores  ordered.Map[Store] // by the hash of the token
 	entries int
 	bytes   int
 }
 
 // Len returns the number of owners.
-func (o PerToken) Len() int {
-	if o.tree == nil {
-		return 0
-	}
-	return o.tree.Len()
-}
+func (o PerToken) Len() int { return o.stores.Len() }
 
 // Entries returns the number of entries of all owners.
 func (o PerToken) Entries() int { return o.entries }
@@ -28,13 +22,7 @@ func (o PerToken) Entries() int { return o.entries }
 func (o PerToken) Bytes() int { return o.bytes }
 
 // Of returns the Store of one token.
-func (o PerToken) Of(owner token.Hash) Store {
-	if o.tree == nil {
-		return Store{}
-	}
-	s, _ := o.tree.Get(owner[:])
-	return s
-}
+func (o PerToken) Of(owner token.Hash) Store { return o.stores.At(string(owner[:])) }
 
 // With returns a copy in which owner has the Store s.
 func (o PerToken) With(owner token.Hash, s Store) PerToken {
@@ -42,16 +30,13 @@ func (o PerToken) With(owner token.Hash, s Store) PerToken {
 	if old.Len() == 0 && s.Len() == 0 {
 		return o
 	}
-	if o.tree == nil {
-		o.tree = iradix.New[Store]()
-	}
-	tree := o.tree
 	if s.Len() == 0 {
-		tree, _, _ = tree.Delete(owner[:])
+		o.stores = o.stores.Delete(string(owner[:]))
 	} else {
-		tree, _, _ = tree.Insert(owner[:], s)
+		o.stores = o.stores.Put(string(owner[:]), s, 0)
 	}
-	return PerToken{tree: tree, entries: o.entries + s.Len() - old.Len(), bytes: o.bytes + s.Bytes() - old.Bytes()}
+	o.entries, o.bytes = o.entries+s.Len()-old.Len(), o.bytes+s.Bytes()-old.Bytes()
+	return o
 }
 
 // CapVersions returns a copy in which no version is above the given one.
@@ -68,13 +53,5 @@ func (o PerToken) CapVersions(version uint64) PerToken {
 
 // Walk yields the Store of each owner, sorted by hash.
 func (o PerToken) Walk(yield func(owner token.Hash, s Store) bool) {
-	if o.tree == nil {
-		return
-	}
-	it := o.tree.Root().Iterator()
-	for k, s, ok := it.Next(); ok; k, s, ok = it.Next() {
-		if !yield(token.Hash(k), s) {
-			return
-		}
-	}
+	o.stores.All(func(key string, s Store) bool { return yield(token.Hash([]byte(key)), s) })
 }

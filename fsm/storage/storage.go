@@ -6,10 +6,12 @@
 package storage
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -22,6 +24,11 @@ const (
 	// MaxListed bounds the names of one listing that a transaction relies on.
 	MaxListed = 1 << 16
 )
+
+// KeptPrefix starts the keys of entries whose loss cannot be made good, such as encryption keys. The
+// restore of a snapshot brings such entries back if they were deleted, but neither removes nor
+// reverts one that exists.
+const KeptPrefix = "kept/"
 
 // Entry is one value. Version is the log index at which it was written, or restored from a snapshot
 // of a longer log. Version 0 means that the entry does not exist.
@@ -129,4 +136,35 @@ func CheckKey(key string) error {
 		return refusal.New(refusal.StorageKeyEmptySegment, key)
 	}
 	return nil
+}
+
+// Footprint returns the estimated memory of the entries.
+func (s Store) Footprint() int { return s.Len()*footprint.TreeEntry + footprint.Text(s.Bytes()) }
+
+// Check verifies the count of bytes, and that all versions lie between 1 and index.
+func (s Store) Check(index uint64) error {
+	size := 0
+	for key, e := range s.entries.All {
+		if size += len(key) + len(e.Value); e.Version == 0 || e.Version > index {
+			return fmt.Errorf("%q has version %d at index %d", key, e.Version, index)
+		}
+	}
+	if size != s.Bytes() {
+		return fmt.Errorf("%d bytes, counted %d", size, s.Bytes())
+	}
+	return nil
+}
+
+// Differences calls report for each key that only one of the stores has, or whose values differ.
+func (s Store) Differences(other Store, report func(key string, here, there bool)) {
+	for key, e := range s.entries.All {
+		if old := other.Find(key); old.Version == 0 || !bytes.Equal(old.Value, e.Value) {
+			report(key, true, old.Version != 0)
+		}
+	}
+	for key := range other.entries.All {
+		if s.Find(key).Version == 0 {
+			report(key, false, true)
+		}
+	}
 }

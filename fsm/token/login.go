@@ -16,9 +16,20 @@ type Login struct {
 	Entity string `cbor:"2,keyasint,omitempty"`
 	// Data is passed back to the login method when the token is renewed.
 	Data string `cbor:"3,keyasint,omitempty"`
-	// Creators lists the other entities of the token's ancestors, separated by spaces. Disabling one
-	// of them refuses the token, too. An orphan may have creators without an entity; see ForOrphan.
+	// Creators lists the other entities for which the token counts, separated by spaces: those of the
+	// token that has made it. Disabling one of them refuses the token, too.
 	Creators string `cbor:"4,keyasint,omitempty"`
+	// Proof belongs to Entity, or to Limits.Creator if the token has no entity.
+	Proof PackedProof `cbor:"40,keyasint,omitempty"`
+
+	// Issuers lists the entities whose token has detached this token or an ancestor, separated by
+	// spaces. Nothing that happens to them affects the token.
+	Issuers string `cbor:"45,keyasint,omitempty"`
+	// Account is set if the requests of the token count for its creator, and no parent tells that.
+	Account PackedAccount `cbor:"46,keyasint,omitempty"`
+	// Bound marks a token without an entity that is refused while one of its Creators is not active.
+	// The orphans of earlier releases lack the mark, and depend on a switch.
+	Bound bool `cbor:"47,keyasint,omitempty"`
 }
 
 // IsZero reports whether the token has neither a login nor an entity.
@@ -57,10 +68,25 @@ func (l Login) CountEntities() (n int) {
 // is empty.
 func (l Login) ForChild(entity string) Login {
 	if entity == "" || entity == l.Entity {
-		return Login{Entity: l.Entity, Creators: l.Creators}
+		return Login{Entity: l.Entity, Creators: l.Creators, Issuers: l.Issuers, Bound: l.Bound}
 	}
 	others := slices.DeleteFunc(slices.Collect(l.Entities), func(id string) bool { return id == entity })
 	return Login{Entity: entity, Creators: strings.Join(others, " ")}
+}
+
+// IssuersWith returns the Issuers of a token that a token with the Login holder has detached, or whose
+// new key it has received. Beyond MaxEntities, it keeps the first one and the latest.
+func (l Login) IssuersWith(holder Login) string {
+	issuers, own := strings.Fields(l.Issuers), slices.Collect(l.Entities)
+	for id := range holder.Entities {
+		if !slices.Contains(own, id) && !slices.Contains(issuers, id) {
+			issuers = append(issuers, id)
+		}
+	}
+	if excess := len(issuers) - MaxEntities; excess > 0 {
+		issuers = slices.Delete(issuers, 1, 1+excess)
+	}
+	return strings.Join(issuers, " ")
 }
 
 // ForOrphan returns the Login of an orphan that has no entity, but counts as a token of those of l
@@ -68,3 +94,27 @@ func (l Login) ForChild(entity string) Login {
 func (l Login) ForOrphan() Login {
 	return Login{Creators: strings.Join(slices.Collect(l.Entities), " ")}
 }
+
+// ForWrapping returns the Login of a wrapping token that counts as a token of the entities of l.
+func (l Login) ForWrapping() Login {
+	creators := l.ForOrphan().Creators
+	return Login{Creators: creators, Bound: creators != "", Proof: l.Proof.onlyPin()}
+}
+
+// BindTo completes the Login of a token that a token with the Login creator makes. The token counts
+// for the entities of its creator, unless it is detached. It then only records them.
+func (r *Record) BindTo(creator Login, elevated bool) {
+	l := &r.Login
+	switch l.Issuers = creator.Issuers; {
+	case !r.Orphan() || creator.Entity == "" && creator.Creators == "":
+	case elevated || r.Role != "": // sudo, or a role that makes orphans
+		l.Issuers = Login{Issuers: creator.Issuers}.IssuersWith(creator)
+	default:
+		l.Creators = creator.ForOrphan().Creators
+	}
+	l.Bound = l.Entity == "" && l.Creators != ""
+}
+
+// AwaitsSwitch reports whether the token is an orphan of an earlier release with creators, or a
+// descendant of one from that time.
+func (l Login) AwaitsSwitch() bool { return l.Entity == "" && l.Creators != "" && !l.Bound }

@@ -45,16 +45,22 @@ type Record struct {
 // Orphan reports whether the token has no parent.
 func (r *Record) Orphan() bool { return r.Parent.IsZero() }
 
-// Limited reports whether the token was created with a number of uses.
-func (r *Record) Limited() bool { return r.NumUses > 0 }
+// UseLimited reports whether the token was created with a number of uses. That is unrelated to Limits.
+func (r *Record) UseLimited() bool { return r.NumUses > 0 }
+
+// Limited is the former name of UseLimited.
+//
+// Deprecated: Use UseLimited.
+func (r *Record) Limited() bool { return r.UseLimited() }
 
 // Expired reports whether the token's own deadline has passed at now.
 func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadline <= now }
 
 // Size returns the total length of the token's texts.
 func (r *Record) Size() int {
-	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) + len(r.Login.Data) + len(r.Login.Creators)
-	n += len(r.Hint)
+	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) +
+		len(r.Login.Data) + len(r.Login.Creators)
+	n += len(r.Hint) + len(r.Login.Proof) + len(r.Login.Issuers) + len(r.Login.Account)
 	for _, p := range r.Policies {
 		n += len(p)
 	}

@@ -60,7 +60,7 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 			r = lowerPathFrom(r, anyCase)
 			a.upperCase = a.upperCase || strings.ToLower(r.Path) != r.Path
 			if r.Segments || r.Glob {
-				mergeRule(wild, patternText(r), r)
+				mergeRule(wild, PatternText(r), r)
 			} else {
 				mergeRule(plain, r.Path, r)
 			}
@@ -104,8 +104,8 @@ func lowerFrom(path string, from int) string {
 	return path[:at] + strings.ToLower(path[at:])
 }
 
-// patternText returns the pattern of r as written in the policy.
-func patternText(r *policy.Rule) string {
+// PatternText returns the pattern of r as written in the policy.
+func PatternText(r *policy.Rule) string {
 	if r.Glob {
 		return r.Path + "*"
 	}
@@ -127,7 +127,9 @@ func mergeRule(into map[string]*permissionBuilder, pattern string, r *policy.Rul
 
 func (d *permissionBuilder) add(r *policy.Rule) {
 	if (d.Capabilities|r.Capabilities)&policy.Deny != 0 {
-		*d = permissionBuilder{Rule: policy.Rule{Path: r.Path, Glob: r.Glob, Segments: r.Segments, Capabilities: policy.Deny}}
+		*d = permissionBuilder{Rule: policy.Rule{
+			Path: r.Path, Glob: r.Glob, Segments: r.Segments, Capabilities: policy.Deny,
+		}}
 		return
 	}
 	d.Capabilities |= r.Capabilities

@@ -15,14 +15,17 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 	jsonscanner "github.com/hashicorp/hcl/json/scanner"
 	jsontoken "github.com/hashicorp/hcl/json/token"
+
+	"github.com/tokengrove/grove/fsm/policy"
 )
 
 // Diagnostic is an error or warning about a part of a policy's text.
 type Diagnostic struct {
-	Line, Column int // from 1; columns count characters
-	Length       int // in characters, at least 1
-	Message      string
-	Warning      bool
+	Line    int    `json:"line"`   // from 1
+	Column  int    `json:"column"` // from 1, in characters
+	Length  int    `json:"length"` // in characters, at least 1
+	Message string `json:"message"`
+	Warning bool   `json:"warning"`
 }
 
 // maxDiagnostics bounds the result of Diagnose.
@@ -30,20 +33,40 @@ const maxDiagnostics = 50
 
 // Diagnose locates the problems of a policy: first errors, then warnings, each in the order of the
 // text. The result has an error exactly if Parse refuses the text, except that a text
-// above maxDecodeCost only gets a warning.
-func Diagnose(text string) []Diagnostic {
+// above maxDecodeCost only gets a warning. api may be nil.
+func Diagnose(api API, text string) []Diagnostic {
 	errs, warnings, tooCostly := diagnoseItems(text)
 	if tooCostly {
 		return []Diagnostic{warningAt(token.Token{}, "this policy is too complex to check before it is saved")}
 	}
 	if len(errs) == 0 {
-		if _, err := Parse("", text); err != nil {
+		if p, err := Parse("", text); err != nil {
 			errs = append(errs, syntaxDiagnostic(text, err))
+		} else {
+			warnings = append(warnings, diagnoseEffects(api, &p)...)
 		}
 	}
-	slices.SortStableFunc(errs, func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) })
+	byLine := func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) }
+	slices.SortStableFunc(errs, byLine)
+	slices.SortStableFunc(warnings, byLine)
 	all := append(errs, warnings...)
 	return all[:min(len(all), maxDiagnostics)]
+}
+
+// diagnoseEffects locates the warnings that need all rules of a valid policy.
+func diagnoseEffects(api API, p *policy.Policy) (warnings []Diagnostic) {
+	l, items := &linter{api: api, policies: []policy.Policy{*p}}, stanzas(p.Text)
+	for i := range min(len(items), len(p.Rules)) {
+		if len(warnings) < maxDiagnostics && reviewRule(&p.Rules[i]) == "" { // diagnoseStanza has the others
+			for _, message := range l.review(p.Name, &p.Rules[i]) {
+				warnings = append(warnings, warningAt(firstToken(items[i]), message))
+			}
+		}
+	}
+	if l.exhausted() {
+		warnings = append(warnings, warningAt(token.Token{}, tooLargeWarning))
+	}
+	return warnings
 }
 
 // diagnoseItems checks each stanza separately. It returns nothing for a syntax error.
@@ -126,7 +149,8 @@ func locateError(stanza *ast.ObjectItem, body *ast.ObjectType, err error) token.
 	if list, ok := item.Val.(*ast.ListType); ok {
 		for _, element := range list.List {
 			literal, ok := element.(*ast.LiteralType)
-			if ok && literal.Token.Pos.IsValid() && causes(&ast.ObjectItem{Keys: item.Keys, Val: &ast.ListType{List: []ast.Node{literal}}}) {
+			if ok && literal.Token.Pos.IsValid() &&
+				causes(&ast.ObjectItem{Keys: item.Keys, Val: &ast.ListType{List: []ast.Node{literal}}}) {
 				return literal.Token
 			}
 		}

@@ -31,7 +31,7 @@ var diagnosed = []struct {
 func TestDiagnose(t *testing.T) {
 	for _, tc := range diagnosed {
 		var got []string
-		for _, d := range Diagnose(tc.text) {
+		for _, d := range Diagnose(nil, tc.text) {
 			got = append(got, fmt.Sprintf("%d:%d+%d %s", d.Line, d.Column, d.Length, d.Message))
 		}
 		if !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
@@ -56,7 +56,7 @@ func TestDiagnoseSkipsCostlyTexts(t *testing.T) {
 		"chain of keys":  `path "a" { min_wrapping_ttl ` + strings.Repeat("abcdefgh ", 2000) + `{} }`,
 		"wide block":     `path "a" { allowed_parameters { ` + strings.Repeat("a b {} ", 3000) + `} }`,
 	} {
-		if got := Diagnose(text); !isUnchecked(got) {
+		if got := Diagnose(nil, text); !isUnchecked(got) {
 			t.Errorf("%s: got %d diagnostics, want the text to be skipped", name, len(got))
 		}
 	}
@@ -73,12 +73,12 @@ func TestParseRefusesRulesThatFitNoLogEntry(t *testing.T) {
 
 func TestMessagesAreBounded(t *testing.T) {
 	text := repeatedPath(110, "{}")
-	warnings, err := Review(&mustParse(t, text)[0])
-	if size := len(fmt.Sprint(warnings, Diagnose(text))); err != nil || len(warnings) != 101 || size > 64<<10 {
+	warnings, err := Review(nil, &mustParse(t, text)[0])
+	if size := len(fmt.Sprint(warnings, Diagnose(nil, text))); err != nil || len(warnings) != 101 || size > 64<<10 {
 		t.Errorf("got %d warnings, %d bytes and %v, want 101 short warnings", len(warnings), size, err)
 	}
 	text = repeatedPath(110, `{"policy":"deny"}`)
-	if _, err := Review(&mustParse(t, text)[0]); err == nil {
+	if _, err := Review(nil, &mustParse(t, text)[0]); err == nil {
 		t.Error("got no error for a deny on an inactive template after many warnings")
 	}
 }
@@ -92,9 +92,9 @@ func FuzzDiagnose(f *testing.F) {
 		p, err := Parse("", text)
 		if err == nil {
 			Activate(&p, false)
-			_, err = Review(&p)
+			_, err = Review(nil, &p)
 		}
-		got := Diagnose(text)
+		got := Diagnose(nil, text)
 		if isUnchecked(got) {
 			return
 		}

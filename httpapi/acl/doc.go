@@ -16,6 +16,12 @@
 // Limit adds the inline rules and the ceilings of a token to its ACL. Every question is then put to
 // each of them, and they can only take rights away.
 //
+// A constraint on parameters judges a request twice: as it is written, like Vault, and as its handler
+// uses it, after conversions and defaults and under all names of a field. Both must allow it.
+//
+// One linter finds the rules that cannot have their evident effect. Review, Diagnose, ReviewPaths and
+// ReviewInline present its results for a write, an editor, a tester and a new token.
+//
 // The rules are those of Vault 1.21 with three later security fixes:
 //   - A deny below a listed folder also applies to LIST of the folder with its slash.
 //   - The most specific rule that grants list wins among those that no deny outranks.

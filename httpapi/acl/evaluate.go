@@ -50,9 +50,23 @@ type Request struct {
 	Op   Operation
 	Path string         // without /v1/; leading slashes are ignored
 	Data map[string]any // body or query, numbers as json.Number; read only
+	// Decoder is nil if no handler reads Data. Constraints then judge it only as it is written.
+	Decoder Decoder
 	// Wrapped reports whether a wrapped response is requested, with WrapTTL as its TTL.
 	Wrapped bool
 	WrapTTL time.Duration
+	// Unknown, if set, names the parameters that are not required although Data lacks them. It is for
+	// a request that is reconstructed from its effect.
+	Unknown func(name string) bool
+	// Named is a parameter that such a request must have had, in a spelling that is unknown. Its value is
+	// among the defaults of Decoder.
+	Named string
+}
+
+// leavesOpen reports whether Data lacks a parameter because its value is unknown.
+func (r *Request) leavesOpen(name string) bool {
+	_, sent := r.Data[name]
+	return !sent && (r.Named != "" && name == r.Named || r.Unknown != nil && r.Unknown(name))
 }
 
 // Decision is the result of an authorization.
@@ -60,8 +74,8 @@ type Decision struct {
 	Allowed bool
 	Root    bool // allowed by the root policy
 	Sudo    bool // the path has the sudo capability, or Root is set, or the operation is Help
-	// Limited reports that the token's own policies allow the request, and one of its limits does not.
-	Limited bool
+	// RefusedByLimits reports that the token's own policies allow the request, and a limit does not.
+	RefusedByLimits bool
 }
 
 // Allowed authorizes r. It does not allocate unless the rule has parameter constraints or merges
@@ -86,14 +100,14 @@ func (a *ACL) ownDecision(r *Request) Decision {
 	if p == nil || p.bits&policy.Deny != 0 {
 		return Decision{}
 	}
-	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && p.allowsParameters(r)
+	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && p.allowsData(r) && p.allowsIndirect(r)
 	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || r.Op == Read && p.bits&policy.SudoRead != 0}
 }
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.
 func (a *ACL) Capabilities(path string) []string {
 	if a.limits != nil {
-		return a.limitedPermission(path, true).capabilities()
+		return a.permissionWithinLimits(path, true).capabilities()
 	}
 	if a.root {
 		return []string{policy.Root}
@@ -163,7 +177,7 @@ func (p *permission) allowsWrapTTL(r *Request) bool {
 // interfaces expect. Prefixes have no "*" at the end. Patterns with "+" are omitted, as in Vault.
 func (a *ACL) Resultant() (exact, prefixes map[string]any) {
 	if a.limits != nil {
-		return a.limitedResultant()
+		return a.resultantWithinLimits()
 	}
 	return a.ownResultant()
 }
@@ -220,7 +234,8 @@ func (a *ACL) GrantsBelow(prefix string) bool {
 		return true
 	}
 	e := a.expand()
-	return e.onPrefix(prefix, nil) == nil && slices.ContainsFunc(e.layers, func(l *layer) bool { return e.layerGrantsBelow(l, prefix) })
+	return e.onPrefix(prefix, nil) == nil &&
+		slices.ContainsFunc(e.layers, func(l *layer) bool { return e.layerGrantsBelow(l, prefix) })
 }
 
 // layerGrantsBelow is GrantsBelow for the patterns of one layer, which other layers may deny.
@@ -232,7 +247,8 @@ func (e expansion) layerGrantsBelow(l *layer, prefix string) bool {
 	}
 	for _, h := range l.wild {
 		for i := range h.patterns {
-			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) && e.onPrefix(h.text, e.wildcardPermission(h.text, p)).grants() {
+			if p := &h.patterns[i]; p.grants() && p.matchesBelow(h.text, prefix) &&
+				e.onPrefix(h.text, e.wildcardPermission(h.text, p)).grants() {
 				return true
 			}
 		}

@@ -100,13 +100,14 @@ func (p *match) reason(r *Request, allowed bool) Reason {
 func matchedRules(p *policy.Policy, anyCase int, id Identity, r *Request, deciding *match) (all []MatchedRule) {
 	var items []*ast.ObjectItem
 	for i := range p.Rules {
-		alone := CompileCaseInsensitive([]policy.Policy{{Name: p.Name, Rules: p.Rules[i : i+1], Templates: p.Templates}}, anyCase)
+		alone := CompileCaseInsensitive(
+			[]policy.Policy{{Name: p.Name, Rules: p.Rules[i : i+1], Templates: p.Templates}}, anyCase)
 		own := alone.For(id).ruleFor(r.Path, r.Op == List)
 		if own.permission == nil {
 			continue
 		}
 		m := MatchedRule{
-			Policy: p.Name, Pattern: patternText(&p.Rules[i]), Capabilities: []string{}, Conditional: own.conditional(),
+			Policy: p.Name, Pattern: PatternText(&p.Rules[i]), Capabilities: []string{}, Conditional: own.conditional(),
 			Decides: deciding.permission != nil && own.text == deciding.text && own.glob == deciding.glob &&
 				own.incomplete == deciding.incomplete && own.bits&policy.Deny == deciding.bits&policy.Deny,
 		}
@@ -142,8 +143,9 @@ func templateWarnings(p *policy.Policy, anyCase int, id Identity, path string) (
 		_, names := splitTemplate(r.Path)
 		for j, name := range names {
 			if t.value(j, id) == "" {
-				warnings = append(warnings, fmt.Sprintf("policy %q, path %q: the token has no value for %q, or an unsafe one",
-					p.Name, shorten(patternText(r)), shorten(name)))
+				warnings = append(warnings,
+					fmt.Sprintf("policy %q, path %q: the token has no value for %q, or an unsafe one",
+						p.Name, shorten(PatternText(r)), shorten(name)))
 			}
 		}
 	}

@@ -15,6 +15,10 @@ import (
 // MaxInlineRule is the length of the longest inline rule, in bytes.
 const MaxInlineRule = 1024
 
+// MaxInlineWildcards is the number of "+" segments that a new inline rule may have. With
+// token.MaxRules, it bounds the cost of a check.
+const MaxInlineWildcards = 16
+
 // selfRules are part of every list of allowed paths. Without them a narrowed token could neither
 // learn its limits nor end itself. Its policies must still grant them, and a deny takes them away.
 var selfRules = []string{
@@ -23,6 +27,7 @@ var selfRules = []string{
 	"update:auth/token/revoke-self",
 	"update:sys/capabilities-self",
 	"read:sys/internal/ui/resultant-acl",
+	"update:sys/grove/why",
 }
 
 // everyCapability is what the root policy grants, and what rules without allowed paths leave.
@@ -48,7 +53,7 @@ func ParseAllow(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return strings.Join((&permission{bits: r.Capabilities}).capabilities(), ",") + ":" + patternText(&r), nil
+	return strings.Join((&permission{bits: r.Capabilities}).capabilities(), ",") + ":" + PatternText(&r), nil
 }
 
 // ParseDeny parses the pattern of an inline deny, and returns its canonical text.
@@ -57,10 +62,11 @@ func ParseDeny(text string) (string, error) {
 		return "", errors.New("a deny has only a path, without capabilities")
 	}
 	if _, rest, _ := strings.Cut(text, ","); strings.Contains(rest, "/") {
-		return "", errors.New("a comma does not separate paths: send each path as a rule of its own, or write + for a segment with a comma")
+		return "", errors.New("a comma does not separate paths: send each path as a rule of its own, " +
+			"or write + for a segment with a comma")
 	}
 	r, err := parseInlinePattern(text)
-	return patternText(&r), err
+	return PatternText(&r), err
 }
 
 func parseAllow(text string) (policy.Rule, error) {
@@ -72,7 +78,8 @@ func parseAllow(text string) (policy.Rule, error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(capabilityNames, func(c capability) bool { return c.name == strings.TrimSpace(name) })
 		if i < 0 || capabilityNames[i].bit == policy.Deny {
-			return policy.Rule{}, fmt.Errorf("capability %.32q: want create, read, update, patch, delete, list or sudo", name)
+			return policy.Rule{}, fmt.Errorf("capability %.32q: want create, read, update, patch, delete, list or sudo",
+				name)
 		}
 		bits |= capabilityNames[i].bit
 	}
@@ -99,6 +106,10 @@ func parseInlinePattern(path string) (policy.Rule, error) {
 	r, err := parsePattern(path)
 	if err != nil {
 		return policy.Rule{}, err
+	}
+	if r.Segments && len(newPattern(&r, nil).plusSegments) > MaxInlineWildcards {
+		return policy.Rule{}, fmt.Errorf("the path has more than %d segments +: end it with * instead",
+			MaxInlineWildcards)
 	}
 	if why := unreachableReason(r.Path); why != "" && !strings.HasPrefix(why, "matches only names with that percent") {
 		return policy.Rule{}, errors.New("the path " + why)
@@ -134,7 +145,9 @@ func newInlineRule(source, path string, bits policy.Capability, anyCase int) (in
 	parsed, err := parsePattern(path)
 	r, p := lowerPathFrom(&parsed, anyCase), &permission{bits: bits}
 	if !r.Glob && !r.Segments {
-		return inlineRule{pattern: pattern{text: r.Path, permission: p}, source: source, head: r.Path, exact: true}, err == nil
+		return inlineRule{
+			pattern: pattern{text: r.Path, permission: p}, source: source, head: r.Path, exact: true,
+		}, err == nil
 	}
 	wild := newPattern(r, p)
 	return inlineRule{pattern: wild, source: source, head: wild.literalPrefix()}, err == nil
@@ -151,13 +164,20 @@ func (r *inlineRule) covers(path string, list bool) bool {
 	return strings.HasPrefix(path, r.head) && r.matches(path)
 }
 
+func (s *inlineRules) denies(path string, list bool) bool {
+	for i := range s.deny {
+		if s.deny[i].covers(path, list) {
+			return true
+		}
+	}
+	return false
+}
+
 // bitsOn returns the capabilities that the rules leave on path.
 func (s *inlineRules) bitsOn(path string, list bool) (bits policy.Capability) {
 	path = strings.TrimLeft(path, "/")
-	for i := range s.deny {
-		if s.deny[i].covers(path, list) {
-			return 0
-		}
+	if s.denies(path, list) {
+		return 0
 	}
 	if s.allowsAll {
 		return everyCapability
@@ -199,12 +219,15 @@ func (s *inlineRules) grantsBelow(prefix string) bool {
 		return false
 	}
 	return s.allowsAll || slices.ContainsFunc(s.allow, func(r inlineRule) bool {
-		return strings.HasPrefix(r.head, prefix) || !r.exact && (r.covers(prefix, false) || r.matchesBelow(r.head, prefix))
+		return strings.HasPrefix(r.head, prefix) ||
+			!r.exact && (r.covers(prefix, false) || r.matchesBelow(r.head, prefix))
 	})
 }
 
 func (s *inlineRules) hasUpperCase() bool {
-	return slices.ContainsFunc(slices.Concat(s.allow, s.deny), func(r inlineRule) bool { return strings.ToLower(r.text) != r.text })
+	return slices.ContainsFunc(slices.Concat(s.allow, s.deny), func(r inlineRule) bool {
+		return strings.ToLower(r.text) != r.text
+	})
 }
 
 // InlineExplanation is the decision of one set of inline rules.
@@ -217,7 +240,8 @@ type InlineExplanation struct {
 func ExplainInline(set token.RuleSet, anyCase int, r Request) InlineExplanation {
 	rules := compileInline(set, anyCase)
 	e := InlineExplanation{Decision: rules.allowed(&r)}
-	if i := slices.IndexFunc(rules.deny, func(d inlineRule) bool { return d.covers(strings.TrimLeft(r.Path, "/"), r.Op == List) }); i >= 0 {
+	if i := slices.IndexFunc(rules.deny,
+		func(d inlineRule) bool { return d.covers(strings.TrimLeft(r.Path, "/"), r.Op == List) }); i >= 0 {
 		e.Deny = rules.deny[i].source
 	}
 	return e

@@ -93,10 +93,22 @@ func TestExcessFindsEveryLoss(t *testing.T) {
 		kept, dropped := randomPolicy(), randomPolicy()
 		a := Limit(Compile([]policy.Policy{kept}), nil, []Ceiling{{ACL: Compile([]policy.Policy{kept, dropped})}}, 0)
 		loses := slices.ContainsFunc(paths, func(path string) bool {
-			return a.Allowed(Request{Op: Read, Path: path}).Limited || a.Allowed(Request{Op: Update, Path: path}).Limited
+			return a.Allowed(Request{Op: Read, Path: path}).RefusedByLimits || a.Allowed(Request{Op: Update, Path: path}).RefusedByLimits
 		})
 		if got := a.Excess(); (got != nil) != loses {
 			t.Fatalf("%+v below %+v: got %+v, want a loss: %v", kept.Rules, dropped.Rules, got, loses)
 		}
+	}
+}
+
+func TestInlineRuleHasFewWildcards(t *testing.T) {
+	most := strings.Repeat("+/", MaxInlineWildcards)
+	if _, err := ParseDeny(most + "a+b/*"); err != nil {
+		t.Errorf("%d wildcards: %v", MaxInlineWildcards, err)
+	}
+	_, denyErr := ParseDeny(most + "+")
+	_, allowErr := ParseAllow("read:" + most + "+/a")
+	if denyErr == nil || allowErr == nil {
+		t.Errorf("one more wildcard: got %v for a deny and %v for an allow, want errors", denyErr, allowErr)
 	}
 }

@@ -68,6 +68,10 @@ func (a *ACL) exactPermission(path string) (p *permission) {
 	return p
 }
 
+// Names reports whether a rule of the token's own policies has exactly that path, without a wildcard
+// or a template.
+func (a *ACL) Names(path string) bool { return a.exactPermission(path) != nil }
+
 // findExact returns the merged rule for exactly that path, given the matches of templates with it.
 func (a *ACL) findExact(path string, templates []match) match {
 	p := a.exactPermission(path)
@@ -166,7 +170,8 @@ func (p *permission) merge(q *permission) *permission {
 	merged := &permission{
 		bits:       p.bits | q.bits,
 		minWrapTTL: shorterBound(p.minWrapTTL, q.minWrapTTL), maxWrapTTL: shorterBound(p.maxWrapTTL, q.maxWrapTTL),
-		allowed: mergeParameters(maps.Clone(p.allowed), q.allowed), denied: mergeParameters(maps.Clone(p.denied), q.denied),
+		allowed:  mergeParameters(maps.Clone(p.allowed), q.allowed),
+		denied:   mergeParameters(maps.Clone(p.denied), q.denied),
 		required: slices.Clone(p.required),
 	}
 	for _, k := range q.required {

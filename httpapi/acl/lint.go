@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/hcl/ast"
 	"golang.org/x/text/unicode/norm"
@@ -17,42 +19,71 @@ import (
 // ignoredStanzaKeys are the valid keys of a stanza that have no effect in Grove.
 var ignoredStanzaKeys = []string{"control_group", "mfa_methods", "subscribe_event_types"}
 
+// conditionKeys are the keys of a stanza that only a grant has use for.
+var conditionKeys = []string{"allowed_parameters", "denied_parameters", "required_parameters"}
+
 // maxWarnings is the number of warnings after which Review only looks for errors.
 const maxWarnings = 100
 
 // Review returns a warning for each part of a policy that has no effect, or probably another one
 // than its author wants. It returns an error for a deny in a template that is not active, because
-// ignoring it would leave the path open.
-func Review(p *policy.Policy) (warnings []string, err error) {
+// ignoring it would leave the path open. api may be nil.
+func Review(api API, p *policy.Policy) (warnings []string, err error) {
 	if len(p.Rules) == 0 {
 		return []string{"this policy has no path: it grants nothing"}, nil
 	}
-	for i := range p.Rules {
-		r := &p.Rules[i]
-		warning := reviewRule(r)
-		if r.IsTemplate() && p.Templates == nil {
-			path := shorten(patternText(r))
-			if r.Capabilities == policy.Deny {
-				return nil, fmt.Errorf("path %q: a deny on a template would not apply: finish the upgrade of all servers first", path)
-			}
-			warning = fmt.Sprintf("path %q is a template and does not match yet: finish the upgrade of all servers, and write the policy again", path)
-		}
-		if warning != "" && len(warnings) <= maxWarnings {
-			warnings = append(warnings, warning)
+	for _, item := range stanzas(p.Text) { // first, so that other warnings cannot crowd them out
+		if len(warnings) <= maxWarnings {
+			warnings = append(warnings, ignoredKeys(item)...)
 		}
 	}
-	for _, item := range stanzas(p.Text) {
-		warnings = append(warnings, ignoredKeys(item)...)
-		if len(warnings) > maxWarnings {
-			return append(warnings[:maxWarnings], "further warnings are omitted"), nil
+	if warning := controlCharacterWarning(p.Text); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	l := &linter{api: api, policies: []policy.Policy{*p}}
+	for i := range p.Rules {
+		r := &p.Rules[i]
+		if r.IsTemplate() && p.Templates == nil {
+			path := shorten(PatternText(r))
+			if r.Capabilities == policy.Deny {
+				return nil, fmt.Errorf("path %q: a deny on a template would not apply: "+
+					"finish the upgrade of all servers first", path)
+			}
+			warnings = append(warnings,
+				fmt.Sprintf("path %q is a template and does not match yet: finish the upgrade of all servers, "+
+					"and write the policy again", path))
+		} else if len(warnings) <= maxWarnings {
+			warnings = append(warnings, l.review(p.Name, r)...)
 		}
+	}
+	switch {
+	case len(warnings) > maxWarnings:
+		return append(warnings[:maxWarnings], "further warnings are omitted"), nil
+	case l.exhausted():
+		return append(warnings, tooLargeWarning), nil
 	}
 	return warnings, nil
 }
 
+// controlCharacterWarning names the first character of a text that can hide or reorder its rules on a
+// screen.
+func controlCharacterWarning(text string) string {
+	text = strings.ReplaceAll(text, "\r\n", "\n")
+	i := strings.IndexFunc(text, func(r rune) bool {
+		return r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+	})
+	if i < 0 {
+		return ""
+	}
+	r, _ := utf8.DecodeRuneInString(text[i:])
+	return fmt.Sprintf("the text has the control character %U in line %d, which can hide a rule from its reader",
+		r, strings.Count(text[:i], "\n")+1)
+}
+
 // InactiveTemplatesWarning is the warning for a policy whose templates an earlier release stored.
 func InactiveTemplatesWarning(name string) string {
-	return fmt.Sprintf("policy %q is from a release without identities, so its templates match nothing: review it, and write it again to activate them", name)
+	return fmt.Sprintf("policy %q is from a release without identities, so its templates match nothing: review it, "+
+		"and write it again to activate them", name)
 }
 
 // reviewRule returns a warning about r, or "".
@@ -62,7 +93,7 @@ func reviewRule(r *policy.Rule) string {
 	if why == "" {
 		return ""
 	}
-	return fmt.Sprintf("path %q %s", shorten(patternText(r)), why)
+	return fmt.Sprintf("path %q %s", shorten(PatternText(r)), why)
 }
 
 // templateProblem returns the likely mistake in the template of r, or "". texts and names are the
@@ -74,8 +105,10 @@ func templateProblem(r *policy.Rule, texts, names []string) string {
 			if r.Capabilities == policy.Deny {
 				effect = "denies every value"
 			}
-			return fmt.Sprintf("%s: %q is not a selector for policies: use identity.entity.FIELD, identity.entity.aliases.MOUNT.FIELD, "+
-				"identity.groups.ids.ID.FIELD or identity.groups.names.NAME.FIELD, where FIELD is id, name or metadata.KEY, "+
+			return fmt.Sprintf("%s: %q is not a selector for policies: use identity.entity.FIELD, "+
+				"identity.entity.aliases.MOUNT.FIELD, "+
+				"identity.groups.ids.ID.FIELD or identity.groups.names.NAME.FIELD, where FIELD is id, "+
+				"name or metadata.KEY, "+
 				"and for an alias also custom_metadata.KEY", effect, shorten(name))
 		}
 	}
@@ -99,8 +132,10 @@ func unreachableReason(path string) string {
 	case !strings.HasPrefix(path, "/") && strings.Contains(path, "://"):
 		return "never matches: it is the address of a server"
 	case !norm.NFC.IsNormalString(path):
-		return fmt.Sprintf("does not match the usual spelling %+q of the same text: it has a decomposed accent or a similar character (%+q). "+
-			"Paths are compared byte by byte: write it in the Unicode form NFC, or add a rule for each spelling", shorten(norm.NFC.String(path)), shorten(path))
+		return fmt.Sprintf("does not match the usual spelling %+q of the same text: "+
+			"it has a decomposed accent or a similar character (%+q). "+
+			"Paths are compared byte by byte: write it in the Unicode form NFC, or add a rule for each spelling",
+			shorten(norm.NFC.String(path)), shorten(path))
 	case strings.ContainsFunc(path, isInvisible):
 		return fmt.Sprintf("matches only names with the same invisible character: %+q", shorten(path))
 	case strings.HasPrefix(path, ExternalPrefix):
@@ -119,7 +154,8 @@ var (
 func unreachableURLReason(path string) string {
 	switch {
 	case urlEscape.MatchString(strings.ReplaceAll(path, "%2F", "/")):
-		return "matches only names with that percent sign: gateways check the decoded path, so write the character itself, or %2F for an encoded slash"
+		return "matches only names with that percent sign: gateways check the decoded path, " +
+			"so write the character itself, or %2F for an encoded slash"
 	case urlQuery.MatchString(path):
 		return "matches only names with that question mark: gateways check the path without its query"
 	case strings.Contains(path, "/./"), strings.Contains(path, "/../"):
@@ -151,7 +187,15 @@ func ignoredKeys(item *ast.ObjectItem) (warnings []string) {
 	}
 	for _, key := range ignoredStanzaKeys {
 		if len(body.List.Filter(key).Items) > 0 {
-			warnings = append(warnings, fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", shorten(pathOf(item)), key))
+			warnings = append(warnings,
+				fmt.Sprintf("path %q: %s has no effect in Grove, and restricts nothing", shorten(pathOf(item)), key))
+		}
+	}
+	hasKey := func(key string) bool { return len(body.List.Filter(key).Items) > 0 }
+	if i := slices.IndexFunc(conditionKeys, hasKey); i >= 0 {
+		if r, err := parseRule(pathOf(item), body); err == nil && r.Capabilities == policy.Deny {
+			warnings = append(warnings, fmt.Sprintf("path %q denies every request: a deny ignores %s",
+				shorten(pathOf(item)), conditionKeys[i]))
 		}
 	}
 	return warnings

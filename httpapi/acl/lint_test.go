@@ -35,12 +35,12 @@ func TestReview(t *testing.T) {
 		`path "a" { capabilities = ["read"] ` + group + ` }`:             {`path "a": control_group has no effect`},
 		`{"path": {"a": {"capabilities": ["read"], "mfa_methods": []}}}`: {"mfa_methods"},
 	} {
-		got, err := Review(&mustParse(t, text)[0])
+		got, err := Review(nil, &mustParse(t, text)[0])
 		if err != nil || len(got) != len(want) || slices.ContainsFunc(got, func(w string) bool { return !strings.Contains(w, want[0]) }) {
 			t.Errorf("%s: %q, %v, want %q", text, got, err, want)
 		}
 	}
-	if _, err := Review(&mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
+	if _, err := Review(nil, &mustParse(t, `path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`)[0]); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
 		t.Errorf("a deny on a template: %v", err)
 	}
 }
@@ -54,7 +54,7 @@ func TestReviewOfActiveTemplates(t *testing.T) {
 		"a/{{identity.entity.nam}} read":      "never matches",
 		"a/{{identity.entity.metadata}} deny": "denies every value",
 	} {
-		got, err := Review(&activePolicies(t, false, rules(line))[0])
+		got, err := Review(nil, &activePolicies(t, false, rules(line))[0])
 		if err != nil || (want == "") != (len(got) == 0) || !strings.Contains(strings.Join(got, ""), want) {
 			t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
 		}

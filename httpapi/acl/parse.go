@@ -51,6 +51,23 @@ func Parse(name, text string) (p policy.Policy, err error) {
 	return policy.Policy{Name: name, Text: text, Rules: rules}, nil
 }
 
+// Paths returns the paths of all stanzas as they are written, even if Parse refuses their content.
+func Paths(text string) (paths []string, err error) {
+	defer func() {
+		if r := recover(); r != nil { // as in Parse
+			paths, err = nil, fmt.Errorf("not a policy: %v", r)
+		}
+	}()
+	list, err := parseObjects(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, item := range list.Filter("path").Items {
+		paths = append(paths, pathOf(item))
+	}
+	return paths, nil
+}
+
 // maxPathBytes is more than a log entry can hold. In JSON, many rules can share the text of one
 // path, so MaxText does not bound their encoded size.
 const maxPathBytes = 64 << 20

@@ -24,6 +24,16 @@ func (a *ACL) For(id Identity) *ACL {
 	return &bound
 }
 
+// AllowsWithoutTemplates reports whether the token's own policies allow r if their templates are left
+// out.
+func (a *ACL) AllowsWithoutTemplates(r Request) bool {
+	literal := ACL{root: a.root, upperCase: a.upperCase}
+	for _, l := range a.layers {
+		literal.layers = append(literal.layers, &layer{exact: l.exact, wild: l.wild})
+	}
+	return literal.Allowed(r).Allowed
+}
+
 // ReadsGroups reports whether a template needs the groups of an identity.
 func (a *ACL) ReadsGroups() bool { return a.readsGroups }
 
@@ -160,7 +170,9 @@ func (t *template) match(path string, id Identity) match {
 		}
 	case len(text) > len(path) || string(text) != path[:len(text)]:
 	case t.glob:
-		return match{pattern: newPattern(&policy.Rule{Path: path[:len(text)], Glob: true}, t.permission), head: len(text)}
+		return match{
+			pattern: newPattern(&policy.Rule{Path: path[:len(text)], Glob: true}, t.permission), head: len(text),
+		}
 	case len(text) == len(path):
 		return exactMatch(path, t.permission)
 	}
@@ -234,7 +246,7 @@ func (a *ACL) expand() expansion {
 				e.incompleteDenies = append(e.incompleteDenies, r)
 			case !complete:
 			case r.Glob || r.Segments:
-				wild[patternText(&r)] = newPattern(&r, wild[patternText(&r)].merge(t.permission))
+				wild[PatternText(&r)] = newPattern(&r, wild[PatternText(&r)].merge(t.permission))
 			default:
 				exact[r.Path] = exact[r.Path].merge(t.permission)
 			}
@@ -248,7 +260,8 @@ var denyAll = &permission{bits: policy.Deny}
 
 // onPath returns p, the permission on an exact path, unless an incomplete deny overrides it.
 func (e expansion) onPath(path string, p *permission) *permission {
-	if slices.ContainsFunc(e.incompleteDenies, func(r policy.Rule) bool { return matchesIncomplete(r.Path, r.Glob, path) }) {
+	if slices.ContainsFunc(e.incompleteDenies,
+		func(r policy.Rule) bool { return matchesIncomplete(r.Path, r.Glob, path) }) {
 		return denyAll
 	}
 	return p

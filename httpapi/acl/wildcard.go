@@ -32,7 +32,7 @@ type pattern struct {
 	prefixOnly   bool   // "prefix*": matches every path with the literal prefix
 	glob         bool   // ends in "*"
 	tailStart    int    // start of the segment with the first wildcard
-	plusSegments int    // number of "+" segments
+	plusSegments []int  // positions of the "+" segments
 	*permission
 }
 
@@ -64,10 +64,12 @@ func newWildcards(patterns map[string]pattern) wildcards {
 func newPattern(r *policy.Rule, of *permission) pattern {
 	p := pattern{text: r.Path, prefixOnly: !r.Segments, glob: r.Glob, permission: of}
 	p.tailStart = strings.LastIndexByte(p.literalPrefix(), '/') + 1
+	start := 0
 	for segment := range strings.SplitSeq(r.Path, "/") {
 		if segment == "+" {
-			p.plusSegments++
+			p.plusSegments = append(p.plusSegments, start)
 		}
+		start += len(segment) + 1
 	}
 	return p
 }
@@ -89,7 +91,8 @@ func byPriority(a, b pattern) int {
 		}
 		return 1
 	}
-	return cmp.Or(cmp.Compare(a.plusSegments, b.plusSegments), cmp.Compare(len(b.text), len(a.text)), cmp.Compare(b.text, a.text))
+	return cmp.Or(cmp.Compare(len(a.plusSegments), len(b.plusSegments)), cmp.Compare(len(b.text), len(a.text)),
+		cmp.Compare(b.text, a.text))
 }
 
 // matches reports whether p matches path, which starts with the literal prefix of p.
@@ -97,22 +100,23 @@ func (p *pattern) matches(path string) bool {
 	if p.prefixOnly {
 		return true
 	}
-	tail, path := p.text[p.tailStart:], path[p.tailStart:]
-	for {
-		want, tailRest, tailMore := strings.Cut(tail, "/")
-		have, pathRest, pathMore := strings.Cut(path, "/")
-		switch {
-		case p.glob && !tailMore:
-			return strings.HasPrefix(have, want)
-		case want != "+" && want != have:
-			return false
-		case !tailMore:
-			return !pathMore
-		case !pathMore:
+	// The text between two wildcards is compared at once, so the cost grows only with their number.
+	done, path := p.tailStart, path[p.tailStart:]
+	for _, plus := range p.plusSegments {
+		if p.glob && plus == len(p.text)-1 {
+			break // a "+" before the final "*" is text
+		}
+		if !strings.HasPrefix(path, p.text[done:plus]) {
 			return false
 		}
-		tail, path = tailRest, pathRest
+		done, path = plus+1, path[plus-done:]
+		if end := strings.IndexByte(path, '/'); end >= 0 {
+			path = path[end:]
+		} else {
+			path = ""
+		}
 	}
+	return path == p.text[done:] || p.glob && strings.HasPrefix(path, p.text[done:])
 }
 
 // matchIterator yields the patterns that match a path, highest priority first. Of the patterns

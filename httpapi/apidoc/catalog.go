@@ -60,10 +60,19 @@ func build(t Tables, files fs.FS) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{Catalog: &Catalog{Objects: map[string]*Object{}}, tables: t, common: common, texts: map[sharedText]bool{}}
+	b := &builder{
+		Catalog: &Catalog{Objects: map[string]*Object{}}, tables: t, common: common, texts: map[sharedText]bool{},
+	}
 	b.declareTexts("common", common.Parameters)
 	builtin := declaredOperations(builtinPaths(t.Routes))
+	engineTypes := map[string]map[string]*request.EngineType{"auth-*": t.Engines.Methods, "engine-*": t.Engines.Secrets}
 	for _, name := range common.Pages {
+		if prefix, ok := strings.CutSuffix(name, "*"); ok {
+			if err := b.addEnginePages(prefix, engineTypes[name]); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		source, err := readSource[pageSource](files, name)
 		if err != nil {
 			return nil, err
@@ -120,7 +129,25 @@ func (b *builder) addPage(name string, source *pageSource, declared map[string]d
 	return page
 }
 
-// addMountPage adds the page of a login method or lease engine.
+// addEnginePages adds the pages that engines bring along. Types with the same engine share a page.
+func (b *builder) addEnginePages(prefix string, types map[string]*request.EngineType) error {
+	names := slices.Sorted(maps.Keys(types))
+	for _, name := range names {
+		mt := types[name].MountType
+		if mt.Reference == "" || b.PageOf(name) != nil {
+			continue
+		}
+		source, err := parseSource[pageSource](prefix+name, []byte(mt.Reference))
+		if err != nil {
+			return err
+		}
+		source.Types = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return types[n].MountType != mt })
+		b.addMountPage(prefix+name, source)
+	}
+	return nil
+}
+
+// addMountPage adds the page of a login method or secrets engine.
 func (b *builder) addMountPage(name string, source *pageSource) {
 	mount, engineType := "auth/"+source.Types[0]+"/", b.tables.Engines.Methods[source.Types[0]]
 	if engineType == nil {
@@ -138,7 +165,8 @@ func (b *builder) addMountPage(name string, source *pageSource) {
 
 func (b *builder) addUndocumented(page *Page, declared map[string]declaration) {
 	for _, route := range slices.Sorted(maps.Keys(declared)) {
-		page.Operations = append(page.Operations, b.operation(page, &pageSource{}, &routeSource{Route: route}, declared[route]))
+		page.Operations = append(page.Operations,
+			b.operation(page, &pageSource{}, &routeSource{Route: route}, declared[route]))
 	}
 }
 

@@ -23,7 +23,7 @@ routes:
 `
 
 func lockRoutes(fields engine.Fields) []request.Route {
-	return []request.Route{{Path: "locks/{name:[^/]+}", Sudo: true, Ops: request.Ops{acl.Update: {Fields: fields}}}}
+	return []request.Route{{Path: "locks/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{acl.Update: {Fields: fields}}}}
 }
 
 func buildPage(routes []request.Route, engines request.Engines, page string) (*Catalog, error) {
@@ -73,7 +73,7 @@ func TestMisspelledKeyIsAnError(t *testing.T) {
 
 // TestEngineWithoutAPage covers the engines of a program that embeds the API.
 func TestEngineWithoutAPage(t *testing.T) {
-	login := &request.Route{Path: "login/{user...}", Login: true, Ops: request.Ops{acl.Update: {Fields: engine.Fields{"pin": engine.Integer}}}}
+	login := &request.Route{Path: "login/{user...}", Entrance: request.Login, Ops: request.Ops{acl.Update: {Fields: engine.Fields{"pin": engine.Integer}}}}
 	engines := request.Engines{Methods: map[string]*request.EngineType{"pin": {Paths: []request.EnginePath{{Route: login}}}}}
 	c, err := buildPage(nil, engines, "title: None")
 	if err != nil {

@@ -20,7 +20,9 @@ const (
 	Head   = "HEAD"
 )
 
-var methods = map[acl.Operation]string{acl.Read: Get, acl.List: List, acl.Update: Post, acl.Patch: Patch, acl.Delete: Delete, request.Head: Head}
+var methods = map[acl.Operation]string{
+	acl.Read: Get, acl.List: List, acl.Update: Post, acl.Patch: Patch, acl.Delete: Delete, request.Head: Head,
+}
 
 // declaration is an operation as its route table declares it.
 type declaration struct {
@@ -61,18 +63,19 @@ var patternVariable = regexp.MustCompile(`\{(\w+)(?:(\.\.\.)|:((?:[^{}]|\{[^{}]*
 // parsePattern splits the pattern of a route into a path in the form of OpenAPI and its variables.
 // An anonymous variable gets the name "path".
 func parsePattern(pattern string) (path string, variables []variable) {
-	path = patternVariable.ReplaceAllStringFunc(strings.TrimSuffix(pattern, request.OptionalSlash), func(text string) string {
-		m := patternVariable.FindStringSubmatch(text)
-		v := variable{m[1], cmp.Or(m[3], `[^/]+`)}
-		if v.name == "_" {
-			v.name = "path"
-		}
-		if m[2] != "" {
-			v.pattern = `.+`
-		}
-		variables = append(variables, v)
-		return "{" + v.name + "}"
-	})
+	path = patternVariable.ReplaceAllStringFunc(strings.TrimSuffix(pattern, request.OptionalSlash),
+		func(text string) string {
+			m := patternVariable.FindStringSubmatch(text)
+			v := variable{m[1], cmp.Or(m[3], `[^/]+`)}
+			if v.name == "_" {
+				v.name = "path"
+			}
+			if m[2] != "" {
+				v.pattern = `.+`
+			}
+			variables = append(variables, v)
+			return "{" + v.name + "}"
+		})
 	return strings.TrimSuffix(path, "/"), variables
 }
 

@@ -9,7 +9,8 @@
 //
 // # How to document a route
 //
-// Add an entry to the routes of a file in pages/, and run `go test ./test/reference -update`:
+// Add an entry to the routes of a file in pages/, or of an engine's reference.yaml, and run
+// `go test ./test/reference -update`:
 //
 //	routes:
 //	  - route: POST sys/grove/locks/{name}
@@ -42,5 +43,6 @@
 // other names, and "+" includes the fields of an object.
 //
 // In an example, a text in angle brackets, such as <accessor>, stands for a value that
-// test/reference supplies.
+// test/reference supplies. Without a fixture of that name, it is the field of that name in the
+// latest response of the page that has one.
 package apidoc

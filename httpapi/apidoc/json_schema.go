@@ -32,12 +32,15 @@ var (
 )
 
 var simpleSchemas = map[string]jsonSchema{
-	"string": stringSchema, "integer": {Type: "integer", Format: "int64"}, "number": {Type: "number"}, "boolean": {Type: "boolean"},
-	"seconds": {Type: "integer", Format: "int64"}, "time": {Type: "string", Format: "date-time"}, "object": objectSchema, "any": anySchema,
+	"string": stringSchema, "integer": {Type: "integer", Format: "int64"}, "number": {Type: "number"},
+	"boolean": {Type: "boolean"},
+	"seconds": {Type: "integer", Format: "int64"}, "time": {Type: "string", Format: "date-time"},
+	"object": objectSchema, "any": anySchema,
 }
 
 var parameterSchemas = map[ParameterType]jsonSchema{
-	StringParameter: stringSchema, IntegerParameter: simpleSchemas["integer"], BooleanParameter: simpleSchemas["boolean"],
+	StringParameter: stringSchema, IntegerParameter: simpleSchemas["integer"],
+	BooleanParameter:  simpleSchemas["boolean"],
 	NumberParameter:   simpleSchemas["number"],
 	DurationParameter: {Type: "string", Format: "duration"},
 	ListParameter:     {Type: "array", Items: &stringSchema}, ArrayParameter: {Type: "array", Items: &stringSchema},

@@ -34,8 +34,9 @@ const securitySchemes = `{"token":{"type":"apiKey","in":"header","name":"X-Vault
 
 // security maps an access to its alternative security requirements.
 var security = map[Access]string{
-	ByPolicy: `[{"token":[]},{"bearer":[]}]`, AnyToken: `[{"token":[]},{"bearer":[]}]`, OptionalToken: `[{},{"token":[]},{"bearer":[]}]`,
-	Public: `[]`, ClientByPolicy: `[{"token":[]},{"bearer":[]},{"client":[]}]`, Client: `[{"client":[]}]`,
+	ByPolicy: `[{"token":[]},{"bearer":[]}]`, AnyToken: `[{"token":[]},{"bearer":[]}]`,
+	OptionalToken: `[{},{"token":[]},{"bearer":[]}]`,
+	Public:        `[]`, ClientByPolicy: `[{"token":[]},{"bearer":[]},{"client":[]}]`, Client: `[{"client":[]}]`,
 }
 
 // The objects of OpenAPI that describe an operation.
@@ -81,7 +82,8 @@ type encodedOperation struct {
 // Write writes the document as JSON. It copies cached parts, so it needs little memory.
 func (d *Document) Write(to io.Writer) error {
 	w := bufio.NewWriterSize(to, 32<<10)
-	fmt.Fprintf(w, `{"openapi":"3.0.3","info":{"title":%q,"version":%s,"description":%s},"servers":[{"url":"/v1"}],"paths":{`,
+	fmt.Fprintf(w,
+		`{"openapi":"3.0.3","info":{"title":%q,"version":%s,"description":%s},"servers":[{"url":"/v1"}],"paths":{`,
 		Title, marshal(d.Version), marshal(joinSentences(documentDescription, d.Note)))
 	byPath := map[string][]Endpoint{}
 	for _, e := range d.Endpoints {
@@ -146,7 +148,9 @@ func pathMembers(endpoints []Endpoint) json.RawMessage {
 	variables := e.Variables
 	if e.MountVariable != "" {
 		path := strings.Trim(strings.TrimPrefix(e.Mount, e.mountTable()), "/")
-		variables = append([]Parameter{{Name: e.MountVariable, Type: StringParameter, Required: true, Default: path, Text: "The path of the mount."}}, variables...)
+		variables = append([]Parameter{{
+			Name: e.MountVariable, Type: StringParameter, Required: true, Default: path, Text: "The path of the mount.",
+		}}, variables...)
 	}
 	for _, v := range variables {
 		item.Parameters = append(item.Parameters, v.object("path"))
@@ -168,7 +172,9 @@ func (e Endpoint) operationID(taken map[string]int) string {
 }
 
 func (p *Parameter) object(in string) parameterObject {
-	o := parameterObject{Name: p.Name, In: in, Description: withoutLinks(p.Meaning()), Required: p.Required, Schema: p.schema()}
+	o := parameterObject{
+		Name: p.Name, In: in, Description: withoutLinks(p.Meaning()), Required: p.Required, Schema: p.schema(),
+	}
 	if p.Type == ListParameter {
 		o.Explode = new(false)
 	}
@@ -180,12 +186,15 @@ func (op *Operation) encode(c *Catalog) *encodedOperation {
 	encoded.once.Do(func() {
 		schemas := &schemaBuilder{catalog: c, objects: map[string]*jsonSchema{}}
 		o := operationObject{
-			Summary: withoutLinks(op.Summary), Tags: []string{op.Page.Title}, Security: json.RawMessage(security[op.Permission.Access]),
+			Summary: withoutLinks(op.Summary), Tags: []string{op.Page.Title},
+			Security:  json.RawMessage(security[op.Permission.Access]),
 			Responses: op.responseObjects(schemas),
 		}
 		if op.Method == List {
 			list := &jsonSchema{Type: "string", Enum: []string{"true"}}
-			o.Parameters = append(o.Parameters, parameterObject{Name: "list", In: "query", Description: "Makes the request a list.", Required: true, Schema: list})
+			o.Parameters = append(o.Parameters, parameterObject{
+				Name: "list", In: "query", Description: "Makes the request a list.", Required: true, Schema: list,
+			})
 		}
 		if op.HasBody() {
 			o.RequestBody = op.requestBodyObject()
@@ -211,7 +220,9 @@ func (op *Operation) requestBodyObject() *requestBodyObject {
 	}
 	switch {
 	case op.Body == File:
-		mediaType, media = "application/octet-stream", mediaObject{Schema: &jsonSchema{Type: "string", Format: "binary"}}
+		mediaType, media = "application/octet-stream", mediaObject{Schema: &jsonSchema{
+			Type: "string", Format: "binary",
+		}}
 	case op.Method == Patch:
 		mediaType = "application/merge-patch+json"
 	case op.Body == AnyObject:
@@ -242,7 +253,9 @@ func (op *Operation) responseObjects(schemas *schemaBuilder) map[string]response
 		responses[strconv.Itoa(e.Status)] = responseObject{withoutLinks(e.Text), failure}
 	}
 
-	success := responseObject{joinSentences("The request succeeded.", withoutLinks(r.Sentences(codeSpan))), map[string]mediaObject{}}
+	success := responseObject{
+		joinSentences("The request succeeded.", withoutLinks(r.Sentences(codeSpan))), map[string]mediaObject{},
+	}
 	if r.Fields != nil || r.Plain || r.Content == nil {
 		success.Content[jsonMedia] = mediaObject{Schema: schemas.ofResponse(r)}
 	}

@@ -117,7 +117,8 @@ func (b *builder) operation(page *Page, ps *pageSource, rs *routeSource, d decla
 
 // inherit copies the parts that rs does not set from the entry that it is like.
 func (rs *routeSource) inherit(like *routeSource) {
-	rs.Schema, rs.Body, rs.Access = cmp.Or(rs.Schema, like.Schema), cmp.Or(rs.Body, like.Body), cmp.Or(rs.Access, like.Access)
+	rs.Schema, rs.Body, rs.Access = cmp.Or(rs.Schema, like.Schema), cmp.Or(rs.Body, like.Body), cmp.Or(rs.Access,
+		like.Access)
 	if rs.Response == "" && rs.Data == nil && rs.Plain == nil {
 		rs.responseSource = like.responseSource
 	}

@@ -66,6 +66,7 @@ var parameterTypes = map[engine.Kind]ParameterType{
 	engine.Text: StringParameter, engine.Integer: IntegerParameter, engine.Boolean: BooleanParameter,
 	engine.Seconds: DurationParameter, engine.SignedSeconds: DurationParameter, engine.Strings: ListParameter,
 	engine.Array: ArrayParameter, engine.Pairs: MapParameter, engine.Object: ObjectParameter,
+	engine.Batch: ObjectsParameter,
 }
 
 // addParameters describes the variables and fields that d declares.
@@ -119,7 +120,9 @@ func (op *Operation) parameter(name string) *Parameter {
 // declaredParameters returns the fields of d in the order of its schema, or else of its entry.
 func declaredParameters(rs *routeSource, like *Operation, d *declaration) (all []Parameter) {
 	if d.schema != nil {
-		all = slices.DeleteFunc(schemaParameters(d.schema), func(p Parameter) bool { return d.fields[cmp.Or(p.Parent, p.Name)] == 0 })
+		all = slices.DeleteFunc(schemaParameters(d.schema), func(p Parameter) bool {
+			return d.fields[cmp.Or(p.Parent, p.Name)] == 0
+		})
 	}
 	add := func(p Parameter) {
 		if !slices.ContainsFunc(all, func(q Parameter) bool { return q.FullName() == p.FullName() }) {
@@ -139,7 +142,9 @@ func declaredParameters(rs *routeSource, like *Operation, d *declaration) (all [
 		text, _ := rs.Parameters.text(name)
 		attributes, _ := splitAttributes(text)
 		if kind := d.fields[name]; kind != 0 {
-			add(Parameter{Name: name, Type: parameterTypes[kind], Compat: d.schema != nil && d.schema.Compat[name] != 0})
+			add(Parameter{
+				Name: name, Type: parameterTypes[kind], Compat: d.schema != nil && d.schema.Compat[name] != 0,
+			})
 		} else if slices.Contains(attributes, "direct") {
 			add(Parameter{Name: name, direct: true})
 		}
@@ -163,7 +168,8 @@ func schemaParameters(s *engine.Schema) (all []Parameter) {
 			}
 			for _, f := range g.Fields {
 				p := Parameter{
-					Name: f.Name, Parent: g.Parent, Selector: s.Selector, Variant: v.Name, Type: parameterTypes[f.Kind], Text: plainToMarkdown(f.Help),
+					Name: f.Name, Parent: g.Parent, Selector: s.Selector, Variant: v.Name, Type: parameterTypes[f.Kind],
+					Text:    plainToMarkdown(f.Help),
 					Default: f.Default, Choices: f.Choices, Required: f.Required, secret: f.Secret, readAs: f.ReadAs,
 				}
 				if f.Format == engine.Duration {

@@ -93,7 +93,8 @@ type helpWriter struct{ strings.Builder }
 
 func (w *helpWriter) paragraphs(text, indent string) {
 	for paragraph := range strings.SplitSeq(withoutLinks(text), "\n\n") {
-		if strings.HasPrefix(paragraph, "|") || strings.HasPrefix(paragraph, "```") || strings.HasPrefix(paragraph, "- ") {
+		if strings.HasPrefix(paragraph, "|") || strings.HasPrefix(paragraph, "```") ||
+			strings.HasPrefix(paragraph, "- ") {
 			w.WriteString(indent + strings.ReplaceAll(paragraph, "\n", "\n"+indent) + "\n\n")
 		} else if paragraph != "" {
 			w.WriteString(Wrap(paragraph, indent) + "\n\n")

@@ -2,6 +2,7 @@ package apidoc
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -37,22 +38,33 @@ var capabilities = map[string]string{Get: "read", List: "list", Post: "update", 
 
 func (b *builder) permission(op *Operation, rt *request.Route) Permission {
 	p := Permission{
-		Access: ByPolicy, Capability: capabilities[op.Method], Creates: rt.Exists != nil && op.Method == Post, Sudo: rt.Sudo,
+		Access: ByPolicy, Capability: capabilities[op.Method], Creates: rt.Exists != nil && op.Method == Post,
+		Sudo:    rt.Enters(request.BySudo),
 		Further: op.source.Permission,
 	}
-	if rt.Unauthenticated || rt.Login {
+	if rt.Entrance.IsOpen() || rt.Entrance.TakesCredentials() {
 		p.Access = Public
-	} else if rt.ChecksOwnRights {
+	} else if rt.Enters(request.ByToken) {
 		p.Access = AnyToken
 	}
 	switch stated := op.source.Access; {
 	case stated == "":
-	case p.Access == Public && (stated == AnyToken || stated == OptionalToken || stated == ClientByPolicy || stated == Client):
+	case p.Access == Public &&
+		(stated == AnyToken || stated == OptionalToken || stated == ClientByPolicy || stated == Client):
 		p.Access = stated
 	default:
 		b.problem(op.where(), "access %s contradicts the route table", stated)
 	}
 	return p
+}
+
+// BuiltinPermission returns the permission of the built-in operation that serves a request, if any.
+func (c *Catalog) BuiltinPermission(method, path string) (Permission, bool) {
+	candidates := slices.DeleteFunc(c.Builtin(), func(e Endpoint) bool { return e.Method != method })
+	if found := endpointsAt(candidates, path); len(found) > 0 {
+		return found[0].Permission, true
+	}
+	return Permission{}, false
 }
 
 // PolicyPath returns the path that policies are checked against.
@@ -112,7 +124,8 @@ var defaultACL = sync.OnceValue(func() *acl.ACL {
 func (e Endpoint) grantedByDefault() bool {
 	for op, method := range methods {
 		if method == e.Method && !e.Permission.Sudo {
-			return defaultACL().Allowed(acl.Request{Op: op, Path: strings.NewReplacer("{", "", "}", "").Replace(e.PolicyPath())}).Allowed
+			return defaultACL().Allowed(
+				acl.Request{Op: op, Path: strings.NewReplacer("{", "", "}", "").Replace(e.PolicyPath())}).Allowed
 		}
 	}
 	return false

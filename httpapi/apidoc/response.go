@@ -112,7 +112,9 @@ func (b *builder) response(op *Operation) Response {
 	case op.Method == List && s.Data == nil:
 		r.Fields = []Field{{Name: "keys", Type: parseType("list of string"), Text: "The names."}}
 	case op.Summary == "":
-		r.Fields, r.MayBeEmpty = []Field{{Name: OtherFields, Type: Type{Name: "any"}, Text: "The fields are not documented."}}, true
+		r.Fields, r.MayBeEmpty = []Field{{
+			Name: OtherFields, Type: Type{Name: "any"}, Text: "The fields are not documented.",
+		}}, true
 	}
 	r.Status = http.StatusOK
 	if r.Fields == nil && !r.Plain && r.Issues == "" && r.Content == nil {
@@ -137,11 +139,14 @@ func (b *builder) addEcho(op *Operation, r *Response) {
 	}
 	for _, p := range r.Echo.Parameters {
 		switch {
-		case p.Parent != "" || p.Variant != "" || slices.ContainsFunc(r.Fields, func(f Field) bool { return f.Name == p.Name }):
+		case p.Parent != "" || p.Variant != "" ||
+			slices.ContainsFunc(r.Fields, func(f Field) bool { return f.Name == p.Name }):
 		case p.secret || p.readAs != "" || slices.Contains(op.source.Omit, p.Name):
 			r.Omitted = append(r.Omitted, p.Name)
 		default:
-			r.Fields = append(r.Fields, Field{Name: p.Name, Type: parseType(echoedTypes[p.Type]), Text: p.Meaning(), Optional: p.Compat, Echoed: true})
+			r.Fields = append(r.Fields, Field{
+				Name: p.Name, Type: parseType(echoedTypes[p.Type]), Text: p.Meaning(), Optional: p.Compat, Echoed: true,
+			})
 		}
 	}
 }

@@ -26,6 +26,7 @@ type pageSource struct {
 	Summary string `yaml:"summary"`
 	Intro   string `yaml:"intro"`
 	// Types are the types of mount that the page describes. Its routes are relative to the mount.
+	// The page of an engine.MountType omits them.
 	Types      []string       `yaml:"types"`
 	Parameters entries        `yaml:"parameters"`
 	Routes     []routeSource  `yaml:"routes"`
@@ -89,10 +90,14 @@ func readSource[T commonSource | pageSource](files fs.FS, name string) (*T, erro
 	if err != nil {
 		return nil, err
 	}
+	return parseSource[T](name, text)
+}
+
+func parseSource[T commonSource | pageSource](name string, text []byte) (*T, error) {
 	source, d := new(T), yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(source); err != nil {
-		return nil, fmt.Errorf("pages/%s.yaml: %w", name, err)
+		return nil, fmt.Errorf("page %s: %w", name, err)
 	}
 	return source, nil
 }

@@ -39,12 +39,15 @@ const auditWriteTimeout = "30s"
 // Enable enables the file device at name.
 func (r *AuditedServer) Enable(name, file string) {
 	r.Helper()
-	r.Put(RootID, "sys/audit/"+name, Obj{"type": "file", "options": Obj{"file_path": file, "write_timeout": auditWriteTimeout}}).Want(204)
+	r.Put(RootID, "sys/audit/"+name,
+		Obj{"type": "file", "options": Obj{"file_path": file, "write_timeout": auditWriteTimeout}}).Want(204)
 }
 
 // Device returns the replicated configuration of the file device f/.
 func (r *AuditedServer) Device() table.Device {
-	return table.Device{Path: "f/", Type: "file", Options: map[string]string{"file_path": r.File, "write_timeout": auditWriteTimeout}}
+	return table.Device{
+		Path: "f/", Type: "file", Options: map[string]string{"file_path": r.File, "write_timeout": auditWriteTimeout},
+	}
 }
 
 // Lines returns the audit records, flattened to dotted names.
@@ -86,7 +89,8 @@ func (r *AuditedServer) Last() (request, response map[string]any) {
 		r.Fatalf("%d records", len(ls))
 	}
 	request, response = ls[len(ls)-2], ls[len(ls)-1]
-	if request["type"] != "request" || response["type"] != "response" || request["request.id"] != response["request.id"] {
+	if request["type"] != "request" || response["type"] != "response" ||
+		request["request.id"] != response["request.id"] {
 		r.Fatalf("no pair:\n%v\n%v", request, response)
 	}
 	return request, response

@@ -50,6 +50,18 @@ func (c *Cluster) RemovePeer(_ context.Context, id string) error {
 	return c.Err
 }
 
+// PromotePeer records the call in Asked.
+func (c *Cluster) PromotePeer(_ context.Context, id string) error {
+	c.Asked = append(c.Asked, "promote "+id)
+	return c.Err
+}
+
+// DemotePeer records the call in Asked.
+func (c *Cluster) DemotePeer(_ context.Context, id string) error {
+	c.Asked = append(c.Asked, "demote "+id)
+	return c.Err
+}
+
 // StepDown records the call in Asked.
 func (c *Cluster) StepDown(context.Context) error {
 	c.Asked = append(c.Asked, "step down")
@@ -63,7 +75,10 @@ type Autopilot struct{ Err error }
 func (f *Autopilot) AutopilotStatus(context.Context) (fsm.AutopilotStatus, error) {
 	return fsm.AutopilotStatus{
 		Healthy: true, FailureTolerance: 1, Leader: "n1", Voters: []string{"n1"},
-		Servers: []fsm.AutopilotServer{{ID: "n1", Address: "a:1", Status: "leader", LastContact: 1500 * time.Millisecond, LastIndex: 7, StableSince: time.Unix(1, 0).UTC()}},
+		Servers: []fsm.AutopilotServer{{
+			ID: "n1", Address: "a:1", Status: "leader", LastContact: 1500 * time.Millisecond, LastIndex: 7,
+			StableSince: time.Unix(1, 0).UTC(),
+		}},
 	}, f.Err
 }
 

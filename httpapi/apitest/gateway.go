@@ -30,7 +30,7 @@ path "app/shop/wrapped"       { capabilities = ["read"], max_wrapping_ttl = "1m"
 func (s *Server) OpenShop(gateway ...Obj) *Server {
 	s.Helper()
 	s.RaiseClusterVersion()
-	s.Put(RootID, "sys/policies/acl/shop", Obj{"policy": shopPolicy}).Want(204)
+	s.Put(RootID, "sys/policies/acl/shop", Obj{"policy": shopPolicy}).Want(200) // with warnings about its conditions
 	s.Post(RootID, ShopGateway, Merged(Obj{"preset": "nginx"}, gateway...)).Want(204)
 	return s
 }
@@ -45,11 +45,15 @@ func (s *Server) ShopToken(more ...Obj) string {
 func (s *Server) ThroughGateway(id, method, uri string, headers ...string) *Response {
 	r, w := httptest.NewRequest("GET", "/v1/"+AuthorizePath+"/shop", nil), httptest.NewRecorder()
 	r.RemoteAddr = s.Remote
-	for pair := range slices.Chunk(append([]string{"X-Vault-Token", id, "X-Original-Method", method, "X-Original-URI", uri}, headers...), 2) {
+	for pair := range slices.Chunk(
+		append([]string{"X-Vault-Token", id, "X-Original-Method", method, "X-Original-URI", uri}, headers...), 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
 	s.Handler.ServeHTTP(w, r)
-	a := &Response{T: s.T, What: fmt.Sprintf("%s %.80q %.80q", method, uri, headers), Status: w.Code, Header: w.Header(), Raw: w.Body.String()}
+	a := &Response{
+		T: s.T, What: fmt.Sprintf("%s %.80q %.80q", method, uri, headers), Status: w.Code,
+		Header: w.Header(), Raw: w.Body.String(),
+	}
 	json.Unmarshal(w.Body.Bytes(), &a.Body) // a 200 has no body
 	return a
 }

@@ -20,7 +20,8 @@ func (s *Server) ExpectReplay(a *Response, method, id, path string, body any, ke
 	n := len(s.Store.Log)
 	b := s.Call(method, id, path, body, KeyHeader, key)
 	if b.Status != a.Status || b.Raw != a.Raw || b.Header.Get("X-Vault-Index") != a.Header.Get("X-Vault-Index") {
-		s.Errorf("%s: again: %d %s index %s\nwant %d %s index %s", a.What, b.Status, b.Raw, b.Header.Get("X-Vault-Index"), a.Status, a.Raw, a.Header.Get("X-Vault-Index"))
+		s.Errorf("%s: again: %d %s index %s\nwant %d %s index %s",
+			a.What, b.Status, b.Raw, b.Header.Get("X-Vault-Index"), a.Status, a.Raw, a.Header.Get("X-Vault-Index"))
 	}
 	if b.Header.Get("Idempotency-Replayed") != "true" {
 		s.Errorf("%s: again: the answer does not say that it is replayed", a.What)

@@ -24,7 +24,10 @@ type fakeLeaseEngine struct {
 func (b *fakeLeaseEngine) Paths() []engine.Path {
 	fields := engine.Fields{"ttl": engine.Seconds, "max_ttl": engine.Seconds, "fixed": engine.Boolean}
 	return []engine.Path{
-		{Pattern: "creds/{name}", Fields: fields, Lends: true, Ops: map[engine.Operation]engine.Handler{engine.Read: b.creds, engine.Write: b.creds}},
+		{
+			Pattern: "creds/{name}", Fields: fields, Lends: true,
+			Ops: map[engine.Operation]engine.Handler{engine.Read: b.creds, engine.Write: b.creds},
+		},
 		{Pattern: "key", Ops: map[engine.Operation]engine.Handler{engine.Write: b.key, engine.Read: readKey}},
 	}
 }
@@ -36,7 +39,8 @@ func (b *fakeLeaseEngine) creds(_ context.Context, rq *engine.Request) (*engine.
 		return nil, engine.ErrNotFound
 	}
 	return &engine.Response{Data: map[string]any{"password": "hidden-" + name}, Secret: &engine.Secret{
-		TTL: rq.Seconds("ttl"), MaxTTL: rq.Seconds("max_ttl"), NotRenewable: rq.Boolean("fixed"), Internal: map[string]string{"user": name}, Resource: "r",
+		TTL: rq.Seconds("ttl"), MaxTTL: rq.Seconds("max_ttl"), NotRenewable: rq.Boolean("fixed"),
+		Internal: map[string]string{"user": name}, Resource: "r",
 		Make: func(_ context.Context, until time.Time) error {
 			b.Made = append(b.Made, fmt.Sprintf("%s until %s", name, until.UTC().Format(time.TimeOnly)))
 			if b.DuringMake == nil {
@@ -84,14 +88,16 @@ func NewLeaseServer(t *testing.T, change ...func(*httpapi.Config)) (*Server, *fa
 	s := NewServer(t, append(change, func(c *httpapi.Config) {
 		c.Engines.Secrets = map[string]engine.LeaseEngine{"bank": b}
 	})...)
-	s.Post(RootID, "sys/mounts/bank", Obj{"type": "bank", "config": Obj{"default_lease_ttl": "1h", "max_lease_ttl": "2h"}}).Want(204)
+	s.Post(RootID, "sys/mounts/bank",
+		Obj{"type": "bank", "config": Obj{"default_lease_ttl": "1h", "max_lease_ttl": "2h"}}).Want(204)
 	return s, b
 }
 
 // RevocationQueue returns the leases that await revocation.
 func (s *Server) RevocationQueue() (ids []string) {
 	s.Store.View(func(m *fsm.Machine) {
-		for _, r := range m.Leases().Revocations("", 1000, token.InstantOf(s.Clock), func(*lease.Lease) bool { return true }) {
+		for _, r := range m.Leases().Revocations("", 1000, token.InstantOf(s.Clock),
+			func(*lease.Lease) bool { return true }) {
 			ids = append(ids, r.ID)
 		}
 	})

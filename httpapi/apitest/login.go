@@ -22,5 +22,6 @@ func (s *Server) CreateAppRole(role Obj) (roleID, secretID string) {
 	s.Helper()
 	s.Post(RootID, "sys/auth/m", Obj{"type": "approle"}).Want(204)
 	s.Post(RootID, "auth/m/role/r", role).Want(204)
-	return s.Get(RootID, "auth/m/role/r/role-id").Text("data.role_id"), s.Post(RootID, "auth/m/role/r/secret-id", nil).Want(200).Text("data.secret_id")
+	return s.Get(RootID, "auth/m/role/r/role-id").Text("data.role_id"),
+		s.Post(RootID, "auth/m/role/r/secret-id", nil).Want(200).Text("data.secret_id")
 }

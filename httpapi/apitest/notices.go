@@ -19,7 +19,8 @@ func (r *AuditedServer) RunNotifierUntil(done func(n *fsm.NoticeState) bool) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	running.Go(func() {
-		notifier.Run(ctx, notifier.Config{Store: r.Store, Sealer: r.Keys, Audit: r.Trail, Log: func(string, ...any) {}, Now: r.Store.Now, Interval: time.Millisecond,
+		notifier.Run(ctx, notifier.Config{Store: r.Store, Sealer: r.Keys, Audit: r.Trail, Log: func(string, ...any) {},
+			Now: r.Store.Now, Interval: time.Millisecond,
 			Vouched: (&request.Node{Store: r.Store}).Vouched})
 	})
 	poll.Until(r.T, "the notice reaches its state", func() bool {

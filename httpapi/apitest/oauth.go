@@ -13,7 +13,8 @@ func (s *Server) AddOAuthClient(role Obj, change ...func(*httpapi.Config)) *Serv
 	s.Configure(append(change, func(c *httpapi.Config) { c.Engines.Methods["approle"] = approle.New() })...)
 	s.RaiseClusterVersion()
 	s.Post(RootID, "sys/auth/approle", Obj{"type": "approle"}).Want(204)
-	s.Put(RootID, "sys/policies/acl/oauth", Obj{"policy": `path "sys/grove/oauth2/*" { capabilities = ["update"] }`}).Want(204)
+	s.Put(RootID, "sys/policies/acl/oauth",
+		Obj{"policy": `path "sys/grove/oauth2/*" { capabilities = ["update"] }`}).Want(204)
 	s.Post(RootID, "auth/approle/role/shop", Merged(Obj{"role_id": "shop", "token_policies": "oauth"}, role)).Want(204)
 	s.Post(RootID, "auth/approle/role/shop/custom-secret-id", Obj{"secret_id": "s3cret"}).Want(200)
 	return s

@@ -95,7 +95,10 @@ func (a *Response) Warns(texts ...string) *Response {
 // HasStandardHeaders checks the headers that every JSON response carries.
 func (a *Response) HasStandardHeaders() *Response {
 	a.Helper()
-	for h, want := range map[string]string{"Cache-Control": "no-store", "Content-Type": "application/json", "Strict-Transport-Security": "max-age=31536000; includeSubDomains"} {
+	for h, want := range map[string]string{
+		"Cache-Control": "no-store", "Content-Type": "application/json",
+		"Strict-Transport-Security": "max-age=31536000; includeSubDomains",
+	} {
 		if got := a.Header.Get(h); got != want {
 			a.Errorf("%s: header %s is %q, want %q", a.What, h, got, want)
 		}
@@ -105,7 +108,7 @@ func (a *Response) HasStandardHeaders() *Response {
 
 // Hash is the stored form of an ID.
 func (s *Server) Hash(id string) (h string) {
-	s.Store.View(func(m *fsm.Machine) { h = m.Identity().Salt.Hash(token.ID(id)).String() })
+	s.Store.View(func(m *fsm.Machine) { h = m.ClusterIdentity().Salt.Hash(token.ID(id)).String() })
 	return h
 }
 

@@ -52,7 +52,8 @@ var SharedUserpass = userpass.New()
 
 // AllEngines adds the engines that most tests omit, because compiling their routes takes time.
 func AllEngines(c *httpapi.Config) {
-	c.Engines.Methods, c.Engines.Secrets = registry.Methods(), registry.LeaseEngines()
+	c.Engines.Methods = registry.Methods()
+	c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines()
 }
 
 // Configure replaces the handler with a new one over the same state.
@@ -60,7 +61,8 @@ func (s *Server) Configure(change ...func(*httpapi.Config)) {
 	s.Helper()
 	c := httpapi.Config{
 		Operations: httpapi.Operations{Keys: s.Keys},
-		Store:      s.Store, Cluster: s.Cluster, Now: s.Store.Now, Version: "1.2.3", Genesis: httpapi.Genesis{RootTokenID: RootID, ClusterName: "test"},
+		Store:      s.Store, Cluster: s.Cluster, Now: s.Store.Now, Version: "1.2.3",
+		Genesis: httpapi.Genesis{RootTokenID: RootID, ClusterName: "test"},
 		Engines: httpapi.Engines{Methods: map[string]engine.Method{"userpass": SharedUserpass}, Sealer: s.Keys},
 	}
 	for _, f := range change {
@@ -79,7 +81,10 @@ func NewServer(t *testing.T, change ...func(*httpapi.Config)) *Server {
 	s.Put("", "sys/init", Obj{"secret_shares": 1, "secret_threshold": 1}).Want(200)
 	s.Rotate()
 	s.Store.Log = nil
-	s.Cluster.State = fsm.ClusterStatus{NodeID: "n1", Initialized: true, IsLeader: true, Leader: fsm.Member{ID: "n1", APIAddr: "http://a", ClusterAddr: "b:1"}}
+	s.Cluster.State = fsm.ClusterStatus{
+		NodeID: "n1", Initialized: true, IsLeader: true,
+		Leader: fsm.Member{ID: "n1", APIAddr: "http://a", ClusterAddr: "b:1"},
+	}
 	return s
 }
 
@@ -138,7 +143,8 @@ func (s *Server) Call(method, id, path string, body any, headers ...string) *Res
 	w := httptest.NewRecorder()
 	s.Handler.ServeHTTP(w, r)
 	a := &Response{T: s.T, What: method + " " + path, Status: w.Code, Header: w.Result().Header, Raw: w.Body.String()}
-	if err := json.Unmarshal(w.Body.Bytes(), &a.Body); err != nil && len(a.Raw) > 0 && a.Header.Get("Content-Type") == "application/json" {
+	if err := json.Unmarshal(w.Body.Bytes(), &a.Body); err != nil && len(a.Raw) > 0 &&
+		a.Header.Get("Content-Type") == "application/json" {
 		s.Errorf("%s: the body is no JSON object: %v: %q", a.What, err, a.Raw)
 	}
 	return a

@@ -56,7 +56,9 @@ func (s *Store) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	s.Index++
-	entry := fsm.AppendEntry(nil, fsm.Entry{At: token.InstantOf(s.Now()), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}})
+	entry := fsm.AppendEntry(nil, fsm.Entry{
+		At: token.InstantOf(s.Now()), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}},
+	})
 	rs, err := s.Leader.Apply(s.Index, entry)
 	if err != nil {
 		s.t.Errorf("apply %T: %v", c, err)

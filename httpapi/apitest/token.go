@@ -19,7 +19,9 @@ func (s *Server) Token(body Obj) string {
 func (s *Server) TokenWithPolicy(text string, more ...Obj) string {
 	s.Helper()
 	name := fmt.Sprintf("p%d", len(s.Store.Log))
-	s.Put(RootID, "sys/policies/acl/"+name, Obj{"policy": text}).Want(204)
+	if a := s.Put(RootID, "sys/policies/acl/"+name, Obj{"policy": text}); a.Status != 200 { // 200 has warnings
+		a.Want(204)
+	}
 	return s.Token(Merged(Obj{"policies": Arr{name}, "no_default_policy": true}, more...))
 }
 

@@ -11,7 +11,8 @@ const WrapHeader = "X-Vault-Wrap-TTL"
 func (s *Server) Wrapped(method, id, path string, body any, headers ...string) *Response {
 	s.Helper()
 	a := s.Call(method, id, path, body, append(headers, WrapHeader, "60")...).Want(200)
-	return a.Is("data", nil).Is("auth", nil).Is("lease_id", "").Is("request_id", "").Is("warnings", nil).Is("mount_type", "").
+	return a.Is("data", nil).Is("auth", nil).Is("lease_id", "").Is("request_id", "").Is("warnings", nil).
+		Is("mount_type", "").
 		Is("wrap_info.ttl", 60).Is("wrap_info.creation_path", path)
 }
 

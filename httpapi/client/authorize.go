@@ -43,7 +43,7 @@ type decision struct {
 }
 
 // Allowed reports whether a token is valid and has a capability on a path, such as "read" on
-// "app/shop/orders/7". A positive answer consumes one use of a limited token. Tokens that are bound
+// "app/shop/orders/7". A positive answer consumes one use of a use-limited token. Tokens that are bound
 // to a network are refused; see AllowedFrom. An error means that Grove has not decided.
 //
 // With a cache, revocations, new locks and changes of policies take effect within a second, also
@@ -87,7 +87,9 @@ func (c *Client) authorize(ctx context.Context, token string, q question) (d dec
 	defer cancel()
 	q.Gateway, q.Charge, q.RequestID = c.config.Gateway, true, rand.Text()
 	body, _ := json.Marshal(q) // texts and a boolean cannot fail
-	rs, err := c.call(ctx, request{method: http.MethodPost, path: "sys/grove/authorize", header: http.Header{"X-Vault-Token": {token}}, body: body})
+	rs, err := c.call(ctx, request{
+		method: http.MethodPost, path: "sys/grove/authorize", header: http.Header{"X-Vault-Token": {token}}, body: body,
+	})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:
 		return d, nil

@@ -65,7 +65,8 @@ func (c Config) Validate() error {
 	}
 	for _, address := range c.Addresses {
 		u, err := url.Parse(address)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(address, "?#") {
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
+			strings.ContainsAny(address, "?#") {
 			return fmt.Errorf("grove: address %q: want a URL such as https://grove-1:8200", address)
 		}
 	}
@@ -91,7 +92,9 @@ func New(config Config) (*Client, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{config: config, transport: config.Transport, cache: newCache(config.CacheSize), stop: stop}
 	if c.transport == nil {
-		c.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: time.Minute}
+		c.transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: time.Minute,
+		}
 	}
 	for _, address := range config.Addresses {
 		c.baseURLs = append(c.baseURLs, strings.TrimSuffix(address, "/")+"/v1/")

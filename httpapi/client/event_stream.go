@@ -66,7 +66,9 @@ func (c *Client) readStream(ctx context.Context, node int) error {
 	defer watchdog.Stop()
 	opened := time.Now()
 	path := fmt.Sprintf("sys/grove/events?heartbeat=%s&types=%s", heartbeatInterval, eventTypes)
-	answer, err := c.send(ctx, node, request{method: http.MethodGet, path: path, header: http.Header{"X-Vault-Token": {c.config.Token}}})
+	answer, err := c.send(ctx, node, request{
+		method: http.MethodGet, path: path, header: http.Header{"X-Vault-Token": {c.config.Token}},
+	})
 	if err != nil {
 		return err
 	}

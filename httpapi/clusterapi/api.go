@@ -18,8 +18,11 @@ type API struct {
 	Cluster         Cluster
 	Trust           Trust
 	Seals           Seals
-	Admission       Admission // nil for a node without unseal keys
+	Admission       Admission  // nil for a node without unseal keys
+	UnsealKeys      UnsealKeys // nil for a node without unseal keys
+	SealNode        func()     // nil for a node that cannot wait for unseal keys
 	Autopilot       Autopilot
+	Voters          Voters
 	Snapshots       Snapshots
 	Prober          Prober // may be nil
 	Genesis         Genesis
@@ -33,6 +36,7 @@ type API struct {
 
 	tokenMetrics tokenMetrics
 	activity     activity
+	rekey        rekey
 	probe        quorumProbe
 }
 
@@ -61,6 +65,14 @@ type Trust interface {
 type Autopilot interface {
 	// AutopilotStatus returns the leader's view of the members.
 	AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error)
+}
+
+// Voters decides which members vote.
+type Voters interface {
+	// PromotePeer lets the autopilot give a non-voter a vote once it has caught up.
+	PromotePeer(ctx context.Context, id string) error
+	// DemotePeer makes a node a non-voter until PromotePeer is called.
+	DemotePeer(ctx context.Context, id string) error
 }
 
 // Snapshots saves, restores and verifies the replicated state.

@@ -17,7 +17,8 @@ const minDeadServerThreshold = time.Minute
 var autopilotFields = engine.Fields{
 	"cleanup_dead_servers": engine.Boolean, "last_contact_threshold": engine.Seconds,
 	"dead_server_last_contact_threshold": engine.Seconds,
-	"max_trailing_logs":                  engine.Integer, "min_quorum": engine.Integer, "server_stabilization_time": engine.Seconds,
+	"max_trailing_logs":                  engine.Integer, "min_quorum": engine.Integer,
+	"server_stabilization_time": engine.Seconds,
 	"disable_upgrade_migration": engine.Boolean, "dr_operation_token": engine.Text,
 }
 
@@ -27,8 +28,11 @@ func readAutopilot(rq *request.Context) (*wire.Response, error) {
 	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
 	return &wire.Response{Data: map[string]any{
 		"cleanup_dead_servers": a.CleanupDeadServers, "last_contact_threshold": a.LastContactThreshold.String(),
-		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(), "max_trailing_logs": a.MaxTrailingLogs,
-		"min_quorum": a.MinQuorum, "server_stabilization_time": a.ServerStabilizationTime.String(), "disable_upgrade_migration": false,
+		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(),
+		"max_trailing_logs":                  a.MaxTrailingLogs,
+		"min_quorum":                         a.MinQuorum,
+		"server_stabilization_time":          a.ServerStabilizationTime.String(),
+		"disable_upgrade_migration":          false,
 	}, MountType: "system"}, nil
 }
 
@@ -42,18 +46,21 @@ func writeAutopilot(rq *request.Context) (*wire.Response, error) {
 			return nil, apierror.BadRequest("%s cannot be negative", name)
 		}
 	}
-	if d := rq.Fields.Seconds("dead_server_last_contact_threshold"); rq.Fields.Has("dead_server_last_contact_threshold") && d < minDeadServerThreshold {
-		return nil, apierror.BadRequest("dead_server_last_contact_threshold should not be set to less than 1m; received: %s", d)
+	if d := rq.Fields.Seconds("dead_server_last_contact_threshold"); rq.Fields.Has(
+		"dead_server_last_contact_threshold") && d < minDeadServerThreshold {
+		return nil, apierror.BadRequest(
+			"dead_server_last_contact_threshold should not be set to less than 1m; received: %s", d)
 	}
 	count := func(name string) uint64 { return uint64(rq.Fields.Integer(name)) }
 	_, err := rq.Propose(&fsm.PutAutopilot{
-		Caller:                         rq.CommandCaller(),
-		CleanupDeadServers:             field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
-		LastContactThreshold:           field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
-		DeadServerLastContactThreshold: field.IfSent(rq.Fields, "dead_server_last_contact_threshold", rq.Fields.Seconds),
-		MaxTrailingLogs:                field.IfSent(rq.Fields, "max_trailing_logs", count),
-		MinQuorum:                      field.IfSent(rq.Fields, "min_quorum", count),
-		ServerStabilizationTime:        field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
+		Caller:               rq.CommandCaller(),
+		CleanupDeadServers:   field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
+		LastContactThreshold: field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
+		DeadServerLastContactThreshold: field.IfSent(rq.Fields, "dead_server_last_contact_threshold",
+			rq.Fields.Seconds),
+		MaxTrailingLogs:         field.IfSent(rq.Fields, "max_trailing_logs", count),
+		MinQuorum:               field.IfSent(rq.Fields, "min_quorum", count),
+		ServerStabilizationTime: field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
 	})
 	return nil, err
 }
@@ -70,13 +77,17 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 	servers := map[string]any{}
 	for _, s := range st.Servers {
 		servers[s.ID] = map[string]any{
-			"id": s.ID, "name": s.ID, "address": s.Address, "node_status": s.NodeStatus, "status": s.Status, "node_type": s.NodeType,
-			"version": s.Version, "last_contact": s.LastContact.String(), "last_term": s.LastTerm, "last_index": s.LastIndex,
-			"healthy": s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano), "max_cluster_version": s.MaxClusterVersion,
+			"id": s.ID, "name": s.ID, "address": s.Address, "node_status": s.NodeStatus, "status": s.Status,
+			"node_type": s.NodeType,
+			"version":   s.Version, "last_contact": s.LastContact.String(), "last_term": s.LastTerm,
+			"last_index": s.LastIndex,
+			"healthy":    s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano),
+			"max_cluster_version": s.MaxClusterVersion,
 		}
 	}
 	return &wire.Response{Data: map[string]any{
-		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader, "cluster_version": clusterVersion(rq.Node),
-		"voters": wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
+		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
+		"cluster_version": clusterVersion(rq.Node),
+		"voters":          wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
 	}, MountType: "system"}, nil
 }

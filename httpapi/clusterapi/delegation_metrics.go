@@ -1,16 +1,22 @@
 package clusterapi
 
 import (
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// collectDelegationMetrics yields the refusals by the limits of tokens, and the state of the switch.
+// collectDelegationMetrics yields the refusals by the limits of tokens, and the state of the switches.
 func collectDelegationMetrics(n *request.Node, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.LimitRefusals, Value: float64(n.LimitRefusals())})
-	enforced := metric.Metric{ID: metric.AncestorsEnforced}
-	if n.EnforcesCeilings() {
-		enforced.Value = 1
+	for _, s := range fsm.Switches() {
+		enforced := 0.0
+		if n.Enforces(s) {
+			enforced = 1
+		}
+		yield(metric.Metric{ID: metric.SwitchEnforced, LabelValue: string(s), Value: enforced})
+		if s == fsm.SwitchDelegation {
+			yield(metric.Metric{ID: metric.AncestorsEnforced, Value: enforced})
+		}
 	}
-	yield(enforced)
 }

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/hex"
@@ -23,15 +24,16 @@ import (
 )
 
 const (
-	// rootGenerationLife is how long an attempt may take.
+	// rootGenerationLife is how long the key in the data directory is valid. An attempt of a cluster
+	// without unseal keys ends with it.
 	rootGenerationLife = 10 * time.Minute
 	// Default and maximum TTL of a generated root token.
 	defaultRootTTL = time.Hour
 	maxRootTTL     = 24 * time.Hour
 )
 
-// RootGeneration issues a root token to an operator with access to this node's disk. In place of
-// Vault's unseal keys, the node writes a random one-time key to its data directory.
+// RootGeneration issues a root token to the holders of enough unseal keys, or to an operator with
+// access to this node's disk, to which the node writes a random one-time key.
 //
 // As in Vault, starting and canceling an attempt needs no token. Only one attempt exists at a time,
 // which bounds memory and disk use.
@@ -40,11 +42,19 @@ type RootGeneration struct {
 	// SealKey, if set, encrypts the content of KeyFile, so that reading the disk does not suffice.
 	SealKey func([]byte) ([]byte, error)
 
-	mu    sync.Mutex
-	nonce string // identifies the current attempt; "" if there is none
-	key   string
-	otp   string // one-time pad that encodes the token
-	end   time.Time
+	mu          sync.Mutex
+	nonce       string // identifies the current attempt; "" if there is none
+	key         string
+	otp         string    // one-time pad that encodes the token
+	keyEnd, end time.Time // of key, and of the attempt
+	proof       keyProof
+	ttl         time.Duration // the shortest that a step has named; 0 if none has
+}
+
+// rootGrant describes the token of a completed attempt.
+type rootGrant struct {
+	otp string
+	ttl time.Duration // 0 if no step has named one
 }
 
 // rootStatus is the response of the sys/generate-root routes.
@@ -62,7 +72,7 @@ type rootStatus struct {
 }
 
 var (
-	startRootFields  = engine.Fields{"otp": engine.Text, "pgp_key": engine.Text}
+	startRootFields  = engine.Fields{"otp": engine.Text, "pgp_key": engine.Text, "ttl": engine.Seconds}
 	updateRootFields = engine.Fields{"nonce": engine.Text, "key": engine.Text, "ttl": engine.Seconds}
 )
 
@@ -74,11 +84,23 @@ func (a *API) readRootGeneration(rq *request.Context) (*wire.Response, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expire(rq.Node.Now())
-	return &wire.Response{PlainBody: rootStatus{Nonce: g.nonce, Started: g.nonce != "", Required: 1, OTPLength: token.IDLength}}, nil
+	return &wire.Response{PlainBody: g.status(a.provableKeys(rq))}, nil
+}
+
+// status describes the attempt. g.mu is held.
+func (g *RootGeneration) status(keys fsm.UnsealKeySet) rootStatus {
+	return rootStatus{
+		Nonce: g.nonce, Started: g.nonce != "", Progress: g.proof.progress(keys), Required: max(1, int(keys.Threshold)),
+		OTPLength: token.IDLength,
+	}
 }
 
 func (a *API) startRootGeneration(rq *request.Context) (*wire.Response, error) {
 	g, err := a.admitRootGeneration(rq)
+	if err != nil {
+		return nil, err
+	}
+	ttl, err := parseRootTTL(rq)
 	if err != nil {
 		return nil, err
 	}
@@ -96,13 +118,25 @@ func (a *API) startRootGeneration(rq *request.Context) (*wire.Response, error) {
 		otp = fmt.Sprintf("%.*s", token.IDLength, m.Accessor()+m.Accessor())
 		shown = otp
 	case len(otp) != token.IDLength:
-		return nil, apierror.BadRequest("OTP string is wrong length: it has %d bytes, want %d", len(otp), token.IDLength)
+		return nil, apierror.BadRequest("OTP string is wrong length: it has %d bytes, want %d",
+			len(otp), token.IDLength)
 	}
-	nonce, err := g.start(otp, &m, rq.Node.Now())
+	status, err := g.start(otp, ttl, &m, rq.Node.Now(), a.provableKeys(rq))
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{PlainBody: rootStatus{Nonce: nonce, Started: true, Required: 1, OTP: shown, OTPLength: token.IDLength}}, nil
+	status.OTP = shown
+	return &wire.Response{PlainBody: status}, nil
+}
+
+// parseRootTTL returns the TTL that a step names, or 0.
+func parseRootTTL(rq *request.Context) (time.Duration, error) {
+	ttl := rq.Fields.Seconds("ttl")
+	if rq.Fields.Has("ttl") && (ttl <= 0 || ttl > maxRootTTL) {
+		return 0, apierror.BadRequest("the TTL of a generated root token must be positive and at most %s",
+			wire.FormatDuration(maxRootTTL))
+	}
+	return ttl, nil
 }
 
 func (a *API) cancelRootGeneration(rq *request.Context) (*wire.Response, error) {
@@ -116,40 +150,67 @@ func (a *API) cancelRootGeneration(rq *request.Context) (*wire.Response, error) 
 	return nil, nil
 }
 
-// updateRootGeneration creates the root token if the client presents the key.
+// updateRootGeneration creates the root token once the client has presented the key of the data
+// directory, or enough unseal keys.
 func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) {
 	g, err := a.admitRootGeneration(rq)
 	if err != nil {
 		return nil, err
 	}
-	ttl := defaultRootTTL
-	if rq.Fields.Has("ttl") {
-		ttl = rq.Fields.Seconds("ttl")
-	}
-	if ttl <= 0 || ttl > maxRootTTL {
-		return nil, apierror.BadRequest("the TTL of a generated root token must be positive and at most %s", wire.FormatDuration(maxRootTTL))
+	ttl, err := parseRootTTL(rq)
+	if err != nil {
+		return nil, err
 	}
 	if err := rq.Barrier(); err != nil {
 		return nil, err
 	}
-	otp, err := g.finish(rq.Fields.Text("nonce"), strings.TrimSpace(rq.Fields.Text("key")), rq.Node.Now())
-	if err != nil {
-		return nil, err
+	key, keys := strings.TrimSpace(rq.Fields.Text("key")), a.provableKeys(rq)
+	share, isShare := a.asUnsealKey(key, keys)
+	if isShare && rq.Caller.Hash.IsZero() && request.ListenerOf(rq.Ctx).NoRootByKeys {
+		return nil, errDisabled("disable_unauthed_generate_root_endpoints", "sys/generate-root-token")
+	}
+	out, grant, err := g.submit(rq.Fields.Text("nonce"), key, share, keys, ttl, rq.Node.Now())
+	if err != nil || !out.Complete {
+		return &wire.Response{PlainBody: out}, err
+	}
+	with, ttl := "the key in the data directory of this node", cmp.Or(grant.ttl, defaultRootTTL)
+	if isShare {
+		with, ttl = "unseal keys", grant.ttl // as in Vault, the token does not expire by default
 	}
 	id, rec, err := createRoot(rq, ttl)
 	if err != nil {
 		return nil, err
 	}
-	rq.Node.Log.Warn("a root token was generated with the key in the data directory of this node", "accessor", rec.Accessor, "ttl", ttl, "client", rq.Input.HTTP.RemoteAddr)
+	rq.Node.Log.Warn("a root token was generated with "+with, "accessor", rec.Accessor, "ttl", ttl,
+		"client", rq.Input.HTTP.RemoteAddr)
 	encoded := make([]byte, token.IDLength)
-	subtle.XORBytes(encoded, []byte(id), []byte(otp))
-	out := rootStatus{
-		Nonce: rq.Fields.Text("nonce"), Started: true, Progress: 1, Required: 1, Complete: true,
-		EncodedToken: base64.RawStdEncoding.EncodeToString(encoded),
-	}
+	subtle.XORBytes(encoded, []byte(id), []byte(grant.otp))
+	out.EncodedToken = base64.RawStdEncoding.EncodeToString(encoded)
 	out.EncodedRootToken = out.EncodedToken
 	// Auth is only for the audit record.
 	return &wire.Response{PlainBody: out, Auth: wire.NewAuth(id, rec, ttl)}, nil
+}
+
+// asUnsealKey returns the fingerprint of key, if the cluster has keys and key has their form.
+func (a *API) asUnsealKey(key string, keys fsm.UnsealKeySet) (f fsm.ShareFingerprint, ok bool) {
+	if keys.IsZero() {
+		return f, false
+	}
+	f, err := a.UnsealKeys.Fingerprint(key)
+	return f, err == nil
+}
+
+var decodeFields = engine.Fields{"encoded_token": engine.Text, "otp": engine.Text}
+
+// decodeToken reverses the encoding of a generated root token, for clients that cannot.
+func decodeToken(rq *request.Context) (*wire.Response, error) {
+	otp := rq.Fields.Text("otp")
+	b, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(rq.Fields.Text("encoded_token"), "="))
+	if err != nil || len(b) == 0 || len(b) != len(otp) {
+		return nil, apierror.BadRequest("encoded_token and otp must be those of one root generation")
+	}
+	subtle.XORBytes(b, b, []byte(otp))
+	return &wire.Response{Data: map[string]any{"token": string(b)}, MountType: "system"}, nil
 }
 
 // admitRootGeneration checks that root generation is available and applies the rate limit.
@@ -172,33 +233,44 @@ func createRoot(rq *request.Context, ttl time.Duration) (token.ID, *token.Record
 	if m.Err != nil {
 		return "", nil, m.Err
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Identity = m.Identity() })
-	r, err := rq.Propose(&fsm.CreateToken{Elevated: true, Token: token.Record{
-		Hash: rq.Hash(id), Accessor: accessor, Type: token.Service, DisplayName: "generate-root", Policies: []string{policy.Root},
-		Path: rq.Path, TTL: ttl, ExplicitMax: ttl,
+	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Cluster = m.ClusterIdentity() })
+	// The keys permit the token, so the command carries nothing of a caller that has sent them.
+	r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.CreateToken{Elevated: true, Token: token.Record{
+		Hash: rq.KeyResolver().TokenHash(id), Accessor: accessor, Type: token.Service, DisplayName: "generate-root",
+		Policies: []string{policy.Root},
+		Path:     rq.Path, TTL: ttl, ExplicitMax: ttl,
 	}})
-	return id, r.Token, err
+	if err != nil {
+		return "", nil, err
+	}
+	rq.Outcome.Decided, rq.Outcome.Index = true, r.Index
+	return id, r.Token, r.Err()
 }
 
-// start begins an attempt and returns its nonce.
-func (g *RootGeneration) start(otp string, m *tokencrypto.Random, now time.Time) (string, error) {
+// start begins an attempt.
+func (g *RootGeneration) start(
+	otp string, ttl time.Duration, m *tokencrypto.Random, now time.Time, keys fsm.UnsealKeySet,
+) (rootStatus, error) {
 	var key [32]byte
 	m.Fill(key[:])
 	nonce := m.UUID()
 	if m.Err != nil {
-		return "", m.Err
+		return rootStatus{}, m.Err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.expire(now); g.nonce != "" {
-		return "", apierror.BadRequest("root generation already in progress")
+		return rootStatus{}, apierror.BadRequest("root generation already in progress")
 	}
 	text := hex.EncodeToString(key[:])
 	if err := g.writeKey([]byte(text + "\n")); err != nil {
-		return "", fmt.Errorf("writing the key of a root generation: %w", err)
+		return rootStatus{}, fmt.Errorf("writing the key of a root generation: %w", err)
 	}
-	g.nonce, g.key, g.otp, g.end = nonce, text, otp, now.Add(rootGenerationLife)
-	return nonce, nil
+	g.nonce, g.key, g.otp, g.ttl, g.keyEnd = nonce, text, otp, ttl, now.Add(rootGenerationLife)
+	if g.end = g.keyEnd; !keys.IsZero() {
+		g.end = now.Add(ceremonyLife)
+	}
+	return g.status(keys), nil
 }
 
 func (g *RootGeneration) writeKey(content []byte) (err error) {
@@ -210,25 +282,39 @@ func (g *RootGeneration) writeKey(content []byte) (err error) {
 	return os.WriteFile(g.KeyFile, content, 0o600)
 }
 
-// finish ends the attempt and returns its OTP if nonce and key are correct. A wrong key does not
-// end the attempt, because any client could send one.
-func (g *RootGeneration) finish(nonce, key string, now time.Time) (string, error) {
+// submit takes a key, whose fingerprint is share if it has the form of an unseal key. The last required
+// one ends the attempt, and returns its grant. A wrong key does not change the attempt, because any
+// client could send one.
+func (g *RootGeneration) submit(
+	nonce, key string, share fsm.ShareFingerprint, keys fsm.UnsealKeySet, ttl time.Duration, now time.Time,
+) (status rootStatus, grant rootGrant, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expire(now)
+	fromDisk := subtle.ConstantTimeCompare([]byte(key), []byte(g.key)) == 1 && !now.After(g.keyEnd)
 	switch {
 	case g.nonce == "":
-		return "", apierror.BadRequest("no root generation in progress: it was not started, or more than %s ago", wire.FormatDuration(rootGenerationLife))
+		err = apierror.BadRequest("no root generation in progress: it was not started on this node, or has expired")
 	case key == "":
-		return "", apierror.BadRequest("'key' must be specified in request body as JSON")
+		err = errNoKey
 	case nonce != g.nonce:
-		return "", apierror.BadRequest("incorrect nonce supplied; nonce for this root generation operation is %q", g.nonce)
-	case subtle.ConstantTimeCompare([]byte(key), []byte(g.key)) != 1:
-		return "", apierror.BadRequest("the key is wrong: it is in the file %s in the data directory of this node", filepath.Base(g.KeyFile))
+		err = apierror.BadRequest("incorrect nonce supplied; nonce for this root generation operation is %q", g.nonce)
+	case fromDisk:
+	case keys.IsZero():
+		err = apierror.BadRequest("the key is wrong: it is in the file %s in the data directory of this node",
+			filepath.Base(g.KeyFile))
+	default:
+		err = g.proof.add(share, keys)
 	}
-	otp := g.otp
+	if err == nil && ttl > 0 {
+		g.ttl = min(ttl, cmp.Or(g.ttl, ttl))
+	}
+	if status = g.status(keys); err != nil || !fromDisk && status.Progress < status.Required {
+		return status, rootGrant{}, err
+	}
+	status.Progress, status.Complete, grant = status.Required, true, rootGrant{g.otp, g.ttl}
 	g.cancel()
-	return otp, nil
+	return status, grant, nil
 }
 
 // expire ends an attempt that takes too long. g.mu is held.
@@ -243,6 +329,6 @@ func (g *RootGeneration) cancel() {
 	if g.nonce == "" {
 		return
 	}
-	g.nonce, g.key, g.otp = "", "", ""
+	g.nonce, g.key, g.otp, g.proof = "", "", "", nil
 	os.Remove(g.KeyFile)
 }

@@ -110,7 +110,7 @@ func TestGenerateRootRefusals(t *testing.T) {
 	s.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": key}).Refused(503, "no quorum")
 	s.Store.BarrierError = nil
 	s.Clock = s.Clock.Add(10*time.Minute + time.Second)
-	s.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": key}).Refused(400, "more than 10m ago")
+	s.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": key}).Refused(400, "or has expired")
 	s.Get("", apitest.RootAttemptPath).Want(200).Is("started", false)
 	for _, c := range s.Store.Log {
 		if _, ok := c.(*fsm.CreateToken); ok {

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -22,7 +23,9 @@ var initFields = engine.Fields{
 }
 
 func (a *API) readInit(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{PlainBody: map[string]any{"initialized": a.Cluster.Status().Initialized || a.admissionStatus().Waiting}}, nil
+	return &wire.Response{
+		PlainBody: map[string]any{"initialized": a.Cluster.Status().Initialized || a.admissionStatus().Waiting},
+	}, nil
 }
 
 // initialize creates the cluster, and returns the root token and the requested unseal keys.
@@ -30,7 +33,8 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	if a.admissionStatus().Waiting { // readInit reports such a node as initialized
 		return nil, fsm.Errorf(fsm.Invalid, "Vault is already initialized")
 	}
-	hasSeal := a.Cluster.Status().Seal.Configured != ""
+	sealType := a.Cluster.Status().Seal.Configured
+	hasSeal := sealType != "" && sealType != fsm.ShamirSeal
 	split, err := parseInitKeys(rq, hasSeal)
 	if err != nil {
 		return nil, err
@@ -38,6 +42,9 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	id, c, err := newClusterState(rq.Node, a.Genesis)
 	if err != nil {
 		return nil, err
+	}
+	if sealType == fsm.ShamirSeal && !a.Cluster.Status().Initialized {
+		return a.initializeSealed(rq, id, c, split)
 	}
 	if err := a.Cluster.Init(rq.Ctx, *c); err != nil {
 		return nil, err
@@ -49,11 +56,38 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{PlainBody: body}, nil
 }
 
+// initializeSealed creates a cluster whose unseal keys are its seal. As in Vault, the node is sealed
+// afterwards.
+func (a *API) initializeSealed(
+	rq *request.Context, root token.ID, c *fsm.Initialize, split keySplit,
+) (*wire.Response, error) {
+	if split.shares == 0 {
+		return nil, apierror.BadRequest("invalid seal configuration: unseal keys are the seal of this node, "+
+			"so it needs secret_shares from 1 to %d, and you must keep the keys", fsm.MaxUnsealKeys)
+	}
+	keys, err := a.UnsealKeys.InitSealed(rq.Ctx, *c, split.shares, split.threshold)
+	if keys == nil {
+		return nil, err
+	}
+	body := map[string]any{"root_token": root, "note": sealingKeysNote, "sealed_by_keys": true}
+	body["keys"], body["keys_base64"] = encodeKeys(keys)
+	if err != nil {
+		rq.Node.Log.Error("failed to store the description of the unseal keys", "error", err)
+		body["warnings"] = []string{
+			"these keys unseal this node, but admit no other and open no snapshot: " +
+				"run `grove operator rekey -lost-keys`",
+		}
+	}
+	a.SealNode()
+	return &wire.Response{PlainBody: body}, nil
+}
+
 // parseInitKeys reads the request for keys. With a seal, Vault calls them recovery keys.
 func parseInitKeys(rq *request.Context, hasSeal bool) (keySplit, error) {
 	f := rq.Fields
 	switch {
-	case f.Text("root_token_pgp_key") != "", len(f.Strings("pgp_keys")) > 0, hasSeal && len(f.Strings("recovery_pgp_keys")) > 0:
+	case f.Text("root_token_pgp_key") != "", len(f.Strings("pgp_keys")) > 0,
+		hasSeal && len(f.Strings("recovery_pgp_keys")) > 0:
 		return keySplit{}, errNoPGP
 	case hasSeal && f.Has("recovery_shares"):
 		return parseKeySplit(rq, "recovery")
@@ -67,7 +101,9 @@ func (a *API) addFirstKeys(rq *request.Context, body map[string]any, split keySp
 	keys, err := a.Admission.InitUnsealKeys(rq.Ctx, split.shares, split.threshold)
 	if err != nil {
 		rq.Node.Log.Error("failed to create the unseal keys", "error", err)
-		body["warnings"] = []string{"the cluster is initialized, but creating its unseal keys failed: run `grove operator rekey`"}
+		body["warnings"] = []string{
+			"the cluster is initialized, but creating its unseal keys failed: run `grove operator rekey`",
+		}
 		return
 	}
 	field := "keys"
@@ -98,7 +134,8 @@ func newClusterState(n *request.Node, genesis Genesis) (token.ID, *fsm.Initializ
 	var suffix [4]byte
 	m.Fill(suffix[:])
 	c.Mounts = []mount.Mount{{
-		Path: request.TokenMount, Type: "token", Accessor: "auth_token_" + hex.EncodeToString(suffix[:]), UUID: m.UUID(),
+		Path: request.TokenMount, Type: "token", Accessor: "auth_token_" + hex.EncodeToString(suffix[:]),
+		UUID:        m.UUID(),
 		Description: "token based credentials", TokenType: "default-service",
 	}}
 	return id, c, m.Err

@@ -19,7 +19,8 @@ import (
 // it returns the local view with a warning.
 func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
-		rq.Outcome.Warnings = append(rq.Outcome.Warnings, fmt.Sprintf("this is the local view of this node and may be out of date: %v", err))
+		rq.Outcome.Warnings = append(rq.Outcome.Warnings,
+			fmt.Sprintf("this is the local view of this node and may be out of date: %v", err))
 	}
 	st := a.Cluster.Status()
 	servers := []map[string]any{}
@@ -49,7 +50,9 @@ var joinFields = engine.Fields{
 
 // errNotJoined hides why a join failed. The route is unauthenticated, and a detailed error would
 // reveal which addresses this node can reach.
-var errNotJoined = apierror.New(http.StatusServiceUnavailable, "this node has not joined: there is no cluster at leader_api_addr, or no member accepted its credentials. See the log of this node")
+var errNotJoined = apierror.New(http.StatusServiceUnavailable,
+	"this node has not joined: there is no cluster at leader_api_addr, or no member accepted its credentials. "+
+		"See the log of this node")
 
 // joinRaft joins this node to a cluster. It fails if the node is already a member of one.
 func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
@@ -68,7 +71,9 @@ func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 	case err == nil:
 		return &wire.Response{PlainBody: map[string]any{"joined": true}}, nil
 	case errors.Is(err, fsm.ErrAwaitsUnsealKeys): // Vault's runbooks expect "joined" before they unseal
-		return &wire.Response{PlainBody: map[string]any{"joined": true, "warnings": []string{fsm.ErrAwaitsUnsealKeys.Message}}}, nil
+		return &wire.Response{PlainBody: map[string]any{
+			"joined": true, "warnings": []string{fsm.ErrAwaitsUnsealKeys.Message},
+		}}, nil
 	case errors.As(err, &e) && e.Code == fsm.Invalid:
 		return nil, err
 	case rq.Fields.Boolean("retry") && a.Admission != nil:
@@ -100,7 +105,10 @@ func JoinTLS(ctx context.Context) *tls.Config {
 
 // withJoinTLS returns a context that carries the request's TLS settings for JoinTLS.
 func withJoinTLS(rq *request.Context) (context.Context, error) {
-	ca, cert, key, name := rq.Fields.Text("leader_ca_cert"), rq.Fields.Text("leader_client_cert"), rq.Fields.Text("leader_client_key"), rq.Fields.Text("leader_tls_servername")
+	ca := rq.Fields.Text("leader_ca_cert")
+	cert := rq.Fields.Text("leader_client_cert")
+	key := rq.Fields.Text("leader_client_key")
+	name := rq.Fields.Text("leader_tls_servername")
 	if ca+cert+key+name == "" {
 		return rq.Ctx, nil
 	}
@@ -113,7 +121,8 @@ func withJoinTLS(rq *request.Context) (context.Context, error) {
 	if cert+key != "" {
 		pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
 		if err != nil {
-			return nil, apierror.BadRequest("leader_client_cert and leader_client_key are not a valid key pair: %v", err)
+			return nil, apierror.BadRequest("leader_client_cert and leader_client_key are not a valid key pair: %v",
+				err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

@@ -3,14 +3,13 @@ package clusterapi
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -20,26 +19,8 @@ var metricsFields = engine.Fields{"format": engine.Text}
 
 // readMetrics uses only local state, so it works without a quorum.
 func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
-	return RenderMetrics(a.Metrics, rq.Fields.Text("format"), rq.Input.HTTP.Header.Get("Accept"), rq.Node.Now())
-}
-
-// RenderMetrics returns the metrics in the format that a request names, or else that its Accept
-// header prefers.
-func RenderMetrics(r *metric.Registry, format, accept string, now time.Time) (*wire.Response, error) {
-	switch {
-	case format == "prometheus", format == "" && wantsText(accept):
-		b, err := r.Text()
-		return &wire.Response{Raw: &engine.Raw{ContentType: metric.TextType, Body: b}}, err
-	case format != "":
-		return nil, apierror.BadRequest("metric response format %q unknown: use prometheus, or omit the format for JSON", format)
-	}
-	s, err := r.Summary(now)
-	return &wire.Response{PlainBody: s}, err
-}
-
-// wantsText reports whether an Accept header asks for the Prometheus text format.
-func wantsText(accept string) bool {
-	return strings.Contains(accept, "openmetrics") || strings.Contains(accept, "prometheus")
+	return nodestatus.RenderMetrics(a.Metrics, rq.Fields.Text("format"), rq.Input.HTTP.Header.Get("Accept"),
+		rq.Node.Now())
 }
 
 // CollectMetrics yields the current gauges of the node and its cluster.
@@ -56,6 +37,9 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	}
 	gauge(metric.Leases, float64(f.Leases))
 	a.collectSecrets(n, gauge)
+	gauge(metric.Certificates, float64(f.Certificates))
+	gauge(metric.TiedCertificates, float64(f.TiedCertificates))
+	gauge(metric.RevokedCertificates, float64(f.RevokedCertificates))
 	gauge(metric.Entities, float64(f.Entities))
 	gauge(metric.Groups, float64(f.Groups))
 	collectMemoryMetrics(n, yield)
@@ -63,6 +47,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectTokenBudgetMetrics(n, yield)
 	collectMFAMetrics(n, yield)
 	collectKeyMetrics(n, yield)
+	collectTransitMetrics(n, gauge)
 	gauge(metric.Restores, float64(f.Restores))
 	yield(metric.Metric{ID: metric.HolderLocks, Value: float64(f.HolderLocks)})
 	yield(metric.Metric{ID: metric.HolderRevocations, Value: float64(f.HolderRevocations)})
@@ -74,7 +59,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	st := a.Cluster.Status()
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
-	collectSeal(st.Seal, yield)
+	collectSeal(n, st.Seal, yield)
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)
 	leads := 0.0
@@ -91,7 +76,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if st.StateAge != fsm.UnknownAge {
 		gauge(metric.StateAge, st.StateAge.Seconds())
 	}
-	gauge(metric.ClockSkew, float64(clockSkewMillis(st, st.NodeID))/1000)
+	gauge(metric.ClockSkew, float64(nodestatus.ClockSkewMillis(st, st.NodeID))/1000)
 	if n.Audit != nil {
 		failures := n.Audit.Failures()
 		for _, path := range slices.Sorted(maps.Keys(failures)) {

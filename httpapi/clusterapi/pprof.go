@@ -21,7 +21,8 @@ const (
 	defaultProfileTime = 30 * time.Second
 )
 
-var errProfileRunning = apierror.New(http.StatusServiceUnavailable, "a profile of this kind is already running on this node")
+var errProfileRunning = apierror.New(http.StatusServiceUnavailable,
+	"a profile of this kind is already running on this node")
 
 // readProfile returns a profile of this node for go tool pprof or go tool trace.
 func readProfile(rq *request.Context) (*wire.Response, error) {
@@ -35,7 +36,8 @@ func readProfile(rq *request.Context) (*wire.Response, error) {
 	default:
 		p := pprof.Lookup(name)
 		if p == nil {
-			return nil, apierror.New(http.StatusNotFound, "no profile "+name+": allocs, block, goroutine, heap, mutex, threadcreate, profile and trace are allowed")
+			return nil, apierror.New(http.StatusNotFound, "no profile "+name+
+				": allocs, block, goroutine, heap, mutex, threadcreate, profile and trace are allowed")
 		}
 		err = p.WriteTo(&b, int(rq.Fields.Integer("debug")))
 	}
@@ -59,7 +61,8 @@ func recordProfile(rq *request.Context, start func() error, stop func()) error {
 	if d <= 0 || d > maxProfileTime {
 		return apierror.BadRequest("seconds: the duration must be positive and at most %s, not %s", maxProfileTime, d)
 	}
-	if err := wire.ExtendDeadline(http.NewResponseController(rq.Input.Writer).SetWriteDeadline, d+wire.StreamIdleTimeout); err != nil {
+	if err := wire.ExtendDeadline(http.NewResponseController(rq.Input.Writer).SetWriteDeadline,
+		d+wire.StreamIdleTimeout); err != nil {
 		return err
 	}
 	if start() != nil {

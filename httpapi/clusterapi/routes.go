@@ -1,13 +1,15 @@
 package clusterapi
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
-	routes := append(a.nodeRoutes(), a.raftRoutes()...)
+	routes := slices.Concat(a.nodeRoutes(), a.raftRoutes(), a.rekeyRoutes())
 	// Updates such as a restore act on the cluster directly, so Apply never checks their caller.
 	for _, rt := range routes {
 		if op, ok := rt.Ops[acl.Update]; ok {
@@ -20,84 +22,159 @@ func (a *API) Routes() []request.Route {
 
 func (a *API) nodeRoutes() []request.Route {
 	return []request.Route{
-		{Path: "sys/health", Unauthenticated: true, NotAudited: true, Ops: request.Ops{
+		{Path: "sys/health", Entrance: request.Status, Ops: request.Ops{
 			acl.Read:     request.Read(a.health),
 			request.Head: request.Read(a.health),
 		}},
-		{Path: "sys/init", Unauthenticated: true, NotAudited: true, Ops: request.Ops{
+		{Path: "sys/init", Entrance: request.Status, Ops: request.Ops{
 			acl.Read:   request.Read(a.readInit),
 			acl.Update: request.Query(initFields, a.initialize),
 		}},
-		{Path: "sys/generate-root/attempt", Unauthenticated: true, Ops: request.Ops{
+		{Path: "sys/generate-root/attempt", Entrance: request.Public, Ops: request.Ops{
 			acl.Read:   request.Read(a.readRootGeneration),
 			acl.Update: request.Query(startRootFields, a.startRootGeneration),
 			acl.Delete: request.Read(a.cancelRootGeneration),
 		}},
-		{Path: "sys/generate-root/update", Unauthenticated: true, Ops: request.Ops{
+		{Path: "sys/generate-root/update", Entrance: request.Public, Ops: request.Ops{
 			acl.Update: request.Query(updateRootFields, a.updateRootGeneration),
 		}},
-		{Path: "sys/seal-status", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.sealStatus)}},
-		{Path: "sys/unseal", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Update: request.Query(unsealFields, a.unseal)}},
-		{Path: "sys/leader", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.leader)}},
-		{Path: "sys/grove/cluster", Unauthenticated: true, NotAudited: true, Ops: request.Ops{acl.Read: request.Read(a.readClusterInfo)}},
-		{Path: "sys/grove/join-token", Sudo: true, Ops: request.Ops{
+		{Path: "sys/generate-root-token/attempt", Ops: request.Ops{
+			acl.Read:   request.Read(inEnvelope(a.readRootGeneration)),
+			acl.Update: request.Query(startRootFields, inEnvelope(a.startRootGeneration)),
+			acl.Delete: request.Read(a.cancelRootGeneration),
+		}},
+		{Path: "sys/generate-root-token/update", Ops: request.Ops{
+			acl.Update: request.Query(updateRootFields, inEnvelope(a.updateRootGeneration)),
+		}},
+		{
+			Path: "sys/decode-token", Entrance: request.Public,
+			Ops: request.Ops{acl.Update: request.Query(decodeFields, decodeToken)},
+		},
+		{Path: "sys/seal", Entrance: request.BySudo, Ops: request.Ops{acl.Update: request.Query(nil, a.seal)}},
+		{Path: "sys/seal-status", Entrance: request.Status, Ops: request.Ops{acl.Read: request.Read(a.sealStatus)}},
+		{
+			Path: "sys/unseal", Entrance: request.Status,
+			Ops: request.Ops{acl.Update: request.Query(unsealFields, a.unseal)},
+		},
+		{Path: "sys/leader", Entrance: request.Status, Ops: request.Ops{acl.Read: request.Read(a.leader)}},
+		{
+			Path: "sys/grove/cluster", Entrance: request.Status,
+			Ops: request.Ops{acl.Read: request.Read(a.readClusterInfo)},
+		},
+		{Path: "sys/grove/join-token", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(joinTokenFields, a.makeJoinToken, showJoinToken),
 		}},
-		{Path: "sys/grove/unseal-keys", Sudo: true, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(unsealKeyFields, a.replaceUnsealKeys, refuseKeyReplay),
-			acl.Delete: request.Write(nil, a.deleteUnsealKeys),
+		{Path: "sys/grove/unseal-keys", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(unsealKeyFields, a.replaceUnsealKeys, refuseKeyReplay).
+				Needs(unsealKeyFeature),
+			acl.Delete: request.Write(nil, a.deleteUnsealKeys).Needs(unsealKeyFeature),
 		}},
-		{Path: "sys/grove/rotate-ca", Sudo: true, Ops: request.Ops{
+		{Path: "sys/grove/rotate-ca", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(a.readCA),
 			acl.Update: request.Query(nil, a.rotateCA),
 		}},
-		{Path: "sys/grove/seal", Sudo: true, Ops: request.Ops{acl.Read: request.Read(a.readSeals)}},
-		{Path: "sys/grove/rotate-seal-key", Sudo: true, Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, a.rotateSealKey)}},
-		{Path: "sys/metrics", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)}},
-		{Path: "sys/grove/stats", Sudo: true, WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Query(statsFields, a.readStats)}},
-		{Path: "sys/grove/memory", Sudo: true, Ops: request.Ops{
+		{Path: "sys/grove/seal", Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(a.readSeals)}},
+		{
+			Path: "sys/grove/rotate-seal-key", Entrance: request.BySudo,
+			Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, a.rotateSealKey)},
+		},
+		{
+			Path: "sys/metrics", Workload: request.WithoutQuorum,
+			Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)},
+		},
+		{
+			Path: "sys/grove/stats", Entrance: request.BySudo, Workload: request.WithoutQuorum,
+			Ops: request.Ops{acl.Read: request.Query(statsFields, a.readStats)},
+		},
+		{Path: "sys/grove/memory", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(readMemory),
-			acl.Update: request.Write(memoryFields, writeMemory),
+			acl.Update: request.Write(memoryFields, writeMemory).Needs(memoryFeature),
 		}},
-		{Path: "sys/pprof/{profile:[a-z]+}", Sudo: true, WithoutQuorum: true, Ops: request.Ops{
-			acl.Read: request.Query(pprofFields, readProfile),
-		}},
-		{Path: "sys/ha-status", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.haStatus)}},
+		{Path: "sys/pprof/{profile:[a-z]+}", Entrance: request.BySudo, Workload: request.WithoutQuorum,
+			Ops: request.Ops{
+				acl.Read: request.Query(pprofFields, readProfile),
+			}},
+		{Path: "sys/ha-status", Workload: request.WithoutQuorum, Ops: request.Ops{acl.Read: request.Read(a.haStatus)}},
 		{Path: "sys/internal/counters/tokens", Ops: request.Ops{acl.Read: request.Read(countTokens)}},
 		{Path: "sys/version-history/", Ops: request.Ops{acl.List: request.Read(a.versionHistory)}},
 	}
 }
 
+// rekeyRoutes returns Vault's routes for a rekey, and OpenBao's, which also need a token. A cluster has
+// one set of keys, so those for recovery keys are the same.
+func (a *API) rekeyRoutes() []request.Route {
+	steps := func(prefix string, entrance request.Entrance, render func(handler) handler) []request.Route {
+		step := func(h handler) handler { return render(a.admitRekey(h)) }
+		return []request.Route{
+			{Path: prefix + "/init", Entrance: entrance, Ops: request.Ops{
+				acl.Read:   request.Read(step(a.readRekey)),
+				acl.Update: request.Query(startRekeyFields, step(a.startRekey)),
+				acl.Delete: request.Read(step(a.cancelRekey)),
+			}},
+			{Path: prefix + "/update", Entrance: entrance, Ops: request.Ops{
+				acl.Update: request.Query(rekeyKeyFields, step(a.updateRekey)),
+			}},
+			{Path: prefix + "/verify", Entrance: entrance, Ops: request.Ops{
+				acl.Read:   request.Read(step(a.readVerification)),
+				acl.Update: request.Query(rekeyKeyFields, step(a.verifyRekey)),
+				acl.Delete: request.Read(step(a.restartVerification)),
+			}},
+		}
+	}
+	return slices.Concat(
+		steps("sys/rekey", request.Public, refuseIfDisabled), steps("sys/rekey-recovery-key", request.Public,
+			refuseIfDisabled),
+		steps("sys/rotate/root", request.ByPolicy, inEnvelope), steps("sys/rotate/recovery", request.ByPolicy,
+			inEnvelope),
+	)
+}
+
 func (a *API) raftRoutes() []request.Route {
 	return []request.Route{
-		{Path: "sys/step-down", Sudo: true, Ops: request.Ops{acl.Update: request.Query(nil, a.stepDown)}},
-		{Path: "sys/storage/raft/configuration", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.raftConfiguration)}},
+		{Path: "sys/step-down", Entrance: request.BySudo, Ops: request.Ops{acl.Update: request.Query(nil, a.stepDown)}},
+		{
+			Path: "sys/storage/raft/configuration", Workload: request.WithoutQuorum,
+			Ops: request.Ops{acl.Read: request.Read(a.raftConfiguration)},
+		},
 		{Path: "sys/storage/raft/autopilot/configuration", Ops: request.Ops{
 			acl.Read:   request.Read(readAutopilot),
 			acl.Update: request.Write(autopilotFields, writeAutopilot),
 		}},
-		{Path: "sys/storage/raft/autopilot/state", WithoutQuorum: true, Ops: request.Ops{acl.Read: request.Read(a.autopilotState)}},
-		{Path: "sys/storage/raft/join", Unauthenticated: true, Ops: request.Ops{acl.Update: request.Query(joinFields, a.joinRaft)}},
-		{Path: "sys/storage/raft/remove-peer", Ops: request.Ops{acl.Update: request.Query(removePeerFields, a.removePeer)}},
-		{Path: "sys/storage/raft/snapshot", Sudo: true, Streamed: true, Ops: request.Ops{
+		{
+			Path: "sys/storage/raft/autopilot/state", Workload: request.WithoutQuorum,
+			Ops: request.Ops{acl.Read: request.Read(a.autopilotState)},
+		},
+		{
+			Path: "sys/storage/raft/join", Entrance: request.Public,
+			Ops: request.Ops{acl.Update: request.Query(joinFields, a.joinRaft)},
+		},
+		{
+			Path: "sys/storage/raft/remove-peer",
+			Ops:  request.Ops{acl.Update: request.Query(removePeerFields, a.removePeer)},
+		},
+		{Path: "sys/storage/raft/promote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.PromotePeer)}},
+		{Path: "sys/storage/raft/demote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.DemotePeer)}},
+		{Path: "sys/storage/raft/snapshot", Entrance: request.BySudo, Workload: request.Streamed, Ops: request.Ops{
 			acl.Read:   request.Read(a.saveSnapshot),
 			acl.Update: request.Query(restoreFields, a.restoreSnapshot),
 		}},
-		{Path: "sys/storage/raft/snapshot-force", Sudo: true, Streamed: true, Ops: request.Ops{
-			acl.Update: request.Query(restoreFields, a.forceSnapshot),
-		}},
-		{Path: "sys/storage/raft/snapshot-auto/config" + request.OptionalSlash, Sudo: true, Ops: request.Ops{
-			acl.List: request.Read(listSchedules),
-		}},
-		{Path: "sys/storage/raft/snapshot-auto/config/{name:[^/]+}", Sudo: true, Ops: request.Ops{
+		{Path: "sys/storage/raft/snapshot-force", Entrance: request.BySudo, Workload: request.Streamed,
+			Ops: request.Ops{
+				acl.Update: request.Query(restoreFields, a.forceSnapshot),
+			}},
+		{Path: "sys/storage/raft/snapshot-auto/config" + request.OptionalSlash, Entrance: request.BySudo,
+			Ops: request.Ops{
+				acl.List: request.Read(listSchedules),
+			}},
+		{Path: "sys/storage/raft/snapshot-auto/config/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Query(scheduleFields, readSchedule),
 			acl.Update: request.Write(scheduleFields, writeSchedule),
 			acl.Delete: request.Write(scheduleFields, deleteSchedule),
 		}},
-		{Path: "sys/storage/raft/snapshot-auto/status/{name:[^/]+}", Sudo: true, Ops: request.Ops{
+		{Path: "sys/storage/raft/snapshot-auto/status/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read: request.Read(readScheduleStatus),
 		}},
-		{Path: "sys/grove/check", Sudo: true, Ops: request.Ops{
+		{Path: "sys/grove/check", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(a.lastCheck),
 			acl.Update: request.Query(nil, a.checkReplicas),
 		}},

@@ -3,8 +3,6 @@ package clusterapi
 import (
 	"context"
 	"encoding/hex"
-	"net/http"
-	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -23,6 +21,18 @@ type Seals interface {
 	SealStatus(ctx context.Context) (fsm.SealStatus, error)
 }
 
+// seal makes this node close its state and wait for the unseal keys.
+func (a *API) seal(rq *request.Context) (*wire.Response, error) {
+	if a.SealNode == nil || a.Cluster.Status().Seal.Stored != fsm.ShamirSeal {
+		return nil, apierror.BadRequest(`this node cannot be sealed, because it starts without unseal keys: ` +
+			`stop its process, or give it the block seal "shamir" {}`)
+	}
+	a.rekey.awaitHandover(rq.Ctx)
+	rq.Node.Log.Warn("sealing this node", "accessor", rq.Caller.Accessor, "client", rq.Input.HTTP.RemoteAddr)
+	a.SealNode()
+	return nil, nil
+}
+
 var rotateSealKeyFields = engine.Fields{"revoke_batch_tokens": engine.Boolean}
 
 // rotateSealKey replaces the seal key and reports the new one's ID.
@@ -37,10 +47,11 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)
 	}
-	if st.WrappedBy == "" {
-		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, and keep the old key for older snapshots")
+	if snapshotKeys(rq.Node).NeedsSealKey() {
+		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
+			"and keep the old key for older snapshots")
 	}
-	return &wire.Response{Data: sealData(st), MountType: "system"}, nil
+	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
 }
 
 // readSeals describes the seal key, and how each member stores it.
@@ -52,19 +63,36 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: sealData(st), MountType: "system"}, nil
+	if snapshotKeys(rq.Node).NeedsSealKey() {
+		rq.Warn("%s", sealKeyWarning)
+	}
+	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
 }
 
-func sealData(st fsm.SealStatus) map[string]any {
+// sealKeyWarning is shown while nothing but the seal key decrypts the cluster's snapshots.
+const sealKeyWarning = "another cluster can decrypt the snapshots of this one only with its seal key. " +
+	"Run `grove operator rekey` with a root token to get unseal keys that open them, " +
+	"or keep the output of `grove operator seal-key`"
+
+func snapshotKeys(n *request.Node) (keys fsm.SnapshotKeys) {
+	n.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })
+	return keys
+}
+
+func sealData(n *request.Node, st fsm.SealStatus) map[string]any {
 	nodes, protected := []map[string]any{}, true
 	for _, m := range st.Members {
-		protected = protected && m.Seal.Stored != ""
+		protected = protected && m.Seal.Stored != "" && (m.Seal.Stored != fsm.ShamirSeal || m.Seal.Pending == "")
 		nodes = append(nodes, map[string]any{
-			"node_id": m.ID, "reachable": m.Reachable, "configured": m.Seal.Configured, "stored": m.Seal.Stored, "pending": m.Seal.Pending,
+			"node_id": m.ID, "reachable": m.Reachable, "configured": m.Seal.Configured, "stored": m.Seal.Stored,
+			"pending": m.Seal.Pending,
+			"failure": m.Seal.Failure,
 		})
 	}
 	data := map[string]any{
-		"seal_key_id": hex.EncodeToString(st.KeyID[:]), "rotation_time": nil, "snapshot_seal": st.WrappedBy, "protected": protected, "nodes": nodes,
+		"seal_key_id": hex.EncodeToString(st.KeyID[:]), "rotation_time": nil, "snapshot_seal": st.WrappedBy,
+		"protected": protected, "nodes": nodes,
+		"snapshot_unseal_threshold": snapshotKeys(n).UnsealThreshold,
 	}
 	if st.Rotated != 0 {
 		data["rotation_time"] = formatInstant(st.Rotated)
@@ -74,36 +102,31 @@ func sealData(st fsm.SealStatus) map[string]any {
 
 // describeSeal adds the node's seal to the body of sys/seal-status.
 func describeSeal(body map[string]any, s fsm.NodeSeal) {
-	if s.Configured != "" {
+	switch {
+	case s.Stored != fsm.ShamirSeal:
+	case body["initialized"] == true:
+		body["sealed_by_keys"] = true
+	default:
+		body["t"], body["n"] = 0, 0
+	}
+	if s.Configured != "" && s.Configured != fsm.ShamirSeal {
 		body["type"], body["recovery_seal"] = s.Configured, true
 	}
 	if s.Pending != "" {
-		body["migration"], body["warnings"] = true, []string{s.Pending}
+		body["migration"] = true
+		addWarning(body, s.Pending)
+	}
+	if s.Failure != "" {
+		addWarning(body, "this node may stay sealed at its next start: "+s.Failure)
 	}
 }
 
-// SealedStatus returns the body of sys/seal-status for a node that waits for its key service.
-func SealedStatus(version, sealType string, initialized bool, reason string) map[string]any {
-	body := sealStatusBody(version, fsm.ClusterStatus{Initialized: initialized})
-	body["type"], body["sealed"], body["warnings"] = sealType, true, []string{reason}
-	body["recovery_seal"] = true
-	return body
+func addWarning(body map[string]any, text string) {
+	warnings, _ := body["warnings"].([]string)
+	body["warnings"] = append(warnings, text)
 }
 
-// SealedHealth returns the response of sys/health for a node that waits for its key service. As in
-// Vault, the status of a node that is not initialized takes precedence.
-func SealedHealth(r *http.Request, version string, initialized bool, reason string, now time.Time) (*wire.Response, error) {
-	condition := "sealedcode"
-	if !initialized {
-		condition = "uninitcode"
-	}
-	code, err := healthCode(r, condition)
-	body := healthBody(version, fsm.ClusterStatus{Initialized: initialized}, now)
-	body["sealed"], body["standby"], body["warnings"] = true, true, []string{reason}
-	return &wire.Response{Status: code, PlainBody: body}, err
-}
-
-func collectSeal(s fsm.NodeSeal, yield func(metric.Metric)) {
+func collectSeal(n *request.Node, s fsm.NodeSeal, yield func(metric.Metric)) {
 	flag := func(id metric.ID, set bool) {
 		m := metric.Metric{ID: id}
 		if set {
@@ -114,4 +137,6 @@ func collectSeal(s fsm.NodeSeal, yield func(metric.Metric)) {
 	flag(metric.Sealed, false)
 	flag(metric.SealProtected, s.Stored != "")
 	flag(metric.SealPending, s.Pending != "")
+	flag(metric.SealFailing, s.Failure != "")
+	flag(metric.SnapshotsNeedSealKey, snapshotKeys(n).NeedsSealKey())
 }

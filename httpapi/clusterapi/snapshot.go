@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -22,44 +21,18 @@ func (a *API) saveSnapshot(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	switch keys := snapshotKeys(rq.Node); {
+	case a.admissionStatus().Restored:
+		rq.Advise("%s", restoredKeysWarning)
+	case keys.NeedsSealKey():
+		rq.Advise("%s", sealKeyWarning)
+	case keys.Seal != "" && keys.UnsealThreshold == 0:
+		rq.Advise("no recovery keys open this snapshot if the %s seal is lost: run `grove operator rekey` to get some",
+			keys.Seal)
+	}
 	return &wire.Response{Stream: &wire.Stream{Write: image.Write, Headers: map[string]string{
 		"Content-Type":        "application/octet-stream",
 		"Content-Disposition": fmt.Sprintf("attachment; filename=%q", image.ID+".snap"),
 		"X-Grove-Snapshot-Id": image.ID, "X-Grove-Index": strconv.FormatUint(image.Index, 10),
 	}}}, nil
-}
-
-// checkReplicas compares and verifies the states of all nodes.
-func (a *API) checkReplicas(rq *request.Context) (*wire.Response, error) {
-	if a.Snapshots == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
-	report, err := a.Snapshots.CheckReplicas(rq.Ctx)
-	return showCheckReport(rq, report, err)
-}
-
-// lastCheck returns the result of the leader's last periodic replica check.
-func (a *API) lastCheck(rq *request.Context) (*wire.Response, error) {
-	if a.Snapshots == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
-	report, err := a.Snapshots.LastCheck(rq.Ctx)
-	return showCheckReport(rq, report, err)
-}
-
-func showCheckReport(rq *request.Context, report fsm.CheckReport, err error) (*wire.Response, error) {
-	if err != nil {
-		return nil, err
-	}
-	nodes := []map[string]any{}
-	for _, n := range report.Nodes {
-		nodes = append(nodes, map[string]any{"node_id": n.ID, "index": n.Index, "state_hash": n.Hash, "state": n.State, "error": n.Error})
-		if n.State != fsm.CheckOK {
-			rq.Warn("node %s: %s: %s", n.ID, n.State, n.Error)
-		}
-	}
-	return &wire.Response{
-		Data:      map[string]any{"ok": report.OK(), "index": report.Index, "state_hash": report.Hash, "nodes": nodes},
-		MountType: "system",
-	}, nil
 }

@@ -34,10 +34,13 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 	}
 	f := rq.Fields
 	s.S3 = &fsm.S3Target{
-		Bucket: f.Text("aws_s3_bucket"), Region: cmp.Or(f.Text("aws_s3_region"), defaultS3Region), Endpoint: f.Text("aws_s3_endpoint"),
-		DisableTLS: f.Boolean("aws_s3_disable_tls"), PathStyle: f.Boolean("aws_s3_force_path_style"), CACert: f.Text("aws_s3_ca_cert"),
+		Bucket: f.Text("aws_s3_bucket"), Region: cmp.Or(f.Text("aws_s3_region"), defaultS3Region),
+		Endpoint:   f.Text("aws_s3_endpoint"),
+		DisableTLS: f.Boolean("aws_s3_disable_tls"), PathStyle: f.Boolean("aws_s3_force_path_style"),
+		CACert:      f.Text("aws_s3_ca_cert"),
 		AccessKeyID: strings.TrimSpace(f.Text("aws_access_key_id")),
-		Encrypt:     f.Boolean("aws_s3_server_side_encryption"), KMS: f.Boolean("aws_s3_enable_kms"), KMSKey: f.Text("aws_s3_kms_key"),
+		Encrypt:     f.Boolean("aws_s3_server_side_encryption"), KMS: f.Boolean("aws_s3_enable_kms"),
+		KMSKey: f.Text("aws_s3_kms_key"),
 	}
 	if err := cmp.Or(checkS3Prefix(s), checkS3Target(s.S3)); err != nil {
 		return err
@@ -46,7 +49,8 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 		rq.Warn("local_max_space has no effect with storage_type=aws-s3")
 	}
 	if e := s.S3.Endpoint; strings.HasPrefix(e, "http://") || s.S3.DisableTLS && !strings.HasPrefix(e, "https://") {
-		rq.Warn("the snapshots are sent without TLS, so their accessors, policies and metadata can be read on the network")
+		rq.Warn("the snapshots are sent without TLS, so their accessors, " +
+			"policies and metadata can be read on the network")
 	}
 	return readS3Secret(rq, s)
 }
@@ -55,9 +59,12 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 // retention would never delete them.
 func checkS3Prefix(s *fsm.Schedule) error {
 	folder := "/" + strings.Trim(s.PathPrefix, "/")
-	if len(folder) > maxS3Prefix || path.Clean(folder) != folder || strings.ContainsFunc(folder+s.FilePrefix, unicode.IsControl) {
-		return apierror.BadRequest("path_prefix %q: want a folder in the bucket such as grove/daily, of at most %d bytes, "+
-			"without empty segments, dots as segments, or control characters in it or in file_prefix", s.PathPrefix, maxS3Prefix-1)
+	if len(folder) > maxS3Prefix || path.Clean(folder) != folder ||
+		strings.ContainsFunc(folder+s.FilePrefix, unicode.IsControl) {
+		return apierror.BadRequest("path_prefix %q: want a folder in the bucket such as grove/daily, "+
+			"of at most %d bytes, "+
+			"without empty segments, dots as segments, or control characters in it or in file_prefix",
+			s.PathPrefix, maxS3Prefix-1)
 	}
 	return nil
 }
@@ -65,11 +72,13 @@ func checkS3Prefix(s *fsm.Schedule) error {
 func checkS3Target(t *fsm.S3Target) error {
 	switch {
 	case !validBucket.MatchString(t.Bucket):
-		return apierror.BadRequest("aws_s3_bucket %q: want the name of a bucket, of 3 to 63 letters, digits, dots and hyphens", t.Bucket)
+		return apierror.BadRequest("aws_s3_bucket %q: want the name of a bucket, of 3 to 63 letters, digits, "+
+			"dots and hyphens", t.Bucket)
 	case !validRegion.MatchString(t.Region):
 		return apierror.BadRequest("aws_s3_region %q: want a name such as eu-central-1", t.Region)
 	case t.Endpoint != "" && !validS3Endpoint(t.Endpoint):
-		return apierror.BadRequest("aws_s3_endpoint: want HOST[:PORT] or an http or https URL, without credentials, bucket or path")
+		return apierror.BadRequest("aws_s3_endpoint: want HOST[:PORT] or an http or https URL, " +
+			"without credentials, bucket or path")
 	case t.CACert != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(t.CACert)):
 		return apierror.BadRequest("aws_s3_ca_cert: want certificates in PEM format")
 	case t.Encrypt && t.KMS:
@@ -92,10 +101,12 @@ func validS3Endpoint(text string) bool {
 // readS3Secret encrypts the secret of the request. Without one, the schedule keeps its present
 // secret, unless that would go with another key ID or to another server.
 func readS3Secret(rq *request.Context, s *fsm.Schedule) (err error) {
-	key, session := strings.TrimSpace(rq.Fields.Text("aws_secret_access_key")), strings.TrimSpace(rq.Fields.Text("aws_session_token"))
+	key := strings.TrimSpace(rq.Fields.Text("aws_secret_access_key"))
+	session := strings.TrimSpace(rq.Fields.Text("aws_session_token"))
 	switch t := s.S3; {
 	case strings.ContainsFunc(t.AccessKeyID+key+session, unicode.IsControl):
-		return apierror.BadRequest("aws_access_key_id, aws_secret_access_key and aws_session_token must each be one line of text")
+		return apierror.BadRequest(
+			"aws_access_key_id, aws_secret_access_key and aws_session_token must each be one line of text")
 	case t.AccessKeyID == "" && key+session == "":
 		return nil
 	case t.AccessKeyID == "":
@@ -107,8 +118,10 @@ func readS3Secret(rq *request.Context, s *fsm.Schedule) (err error) {
 		return err
 	}
 	old, _ := findSchedule(rq)
-	if o := old.S3; session != "" || o == nil || o.AccessKeyID != s.S3.AccessKeyID || o.Endpoint != s.S3.Endpoint || o.DisableTLS != s.S3.DisableTLS {
-		return apierror.BadRequest("aws_secret_access_key is needed: the stored one is kept only with the same aws_access_key_id and endpoint")
+	if o := old.S3; session != "" || o == nil || o.AccessKeyID != s.S3.AccessKeyID || o.Endpoint != s.S3.Endpoint ||
+		o.DisableTLS != s.S3.DisableTLS {
+		return apierror.BadRequest("aws_secret_access_key is needed: " +
+			"the stored one is kept only with the same aws_access_key_id and endpoint")
 	}
 	s.S3.Secret = old.S3.Secret
 	return nil
@@ -118,7 +131,8 @@ func readS3Secret(rq *request.Context, s *fsm.Schedule) (err error) {
 func addS3Fields(data map[string]any, t *fsm.S3Target) {
 	maps.Copy(data, map[string]any{
 		"storage_type": "aws-s3", "aws_s3_bucket": t.Bucket, "aws_s3_region": t.Region, "aws_s3_endpoint": t.Endpoint,
-		"aws_s3_disable_tls": t.DisableTLS, "aws_s3_force_path_style": t.PathStyle, "aws_s3_ca_cert": t.CACert, "aws_access_key_id": t.AccessKeyID,
+		"aws_s3_disable_tls": t.DisableTLS, "aws_s3_force_path_style": t.PathStyle, "aws_s3_ca_cert": t.CACert,
+		"aws_access_key_id":             t.AccessKeyID,
 		"aws_s3_server_side_encryption": t.Encrypt, "aws_s3_enable_kms": t.KMS, "aws_s3_kms_key": t.KMSKey,
 	})
 }

@@ -17,7 +17,8 @@ import (
 var scheduleFields = engine.Fields{
 	"interval": engine.Seconds, "retain": engine.Integer, "path_prefix": engine.Text, "file_prefix": engine.Text,
 	"storage_type": engine.Text, "local_max_space": engine.Integer,
-	"aws_s3_bucket": engine.Text, "aws_s3_region": engine.Text, "aws_s3_endpoint": engine.Text, "aws_s3_ca_cert": engine.Text,
+	"aws_s3_bucket": engine.Text, "aws_s3_region": engine.Text, "aws_s3_endpoint": engine.Text,
+	"aws_s3_ca_cert":    engine.Text,
 	"aws_access_key_id": engine.Text, "aws_secret_access_key": engine.Text, "aws_session_token": engine.Text,
 	"aws_s3_disable_tls": engine.Boolean, "aws_s3_force_path_style": engine.Boolean,
 	"aws_s3_server_side_encryption": engine.Boolean, "aws_s3_enable_kms": engine.Boolean, "aws_s3_kms_key": engine.Text,
@@ -101,7 +102,8 @@ func readSchedule(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	data := map[string]any{
-		"interval": wire.Seconds(s.Interval), "retain": s.Retain, "path_prefix": s.PathPrefix, "file_prefix": s.FilePrefix,
+		"interval": wire.Seconds(s.Interval), "retain": s.Retain, "path_prefix": s.PathPrefix,
+		"file_prefix":  s.FilePrefix,
 		"storage_type": "local", "local_max_space": s.MaxSpace,
 	}
 	if s.S3 != nil {
@@ -122,11 +124,13 @@ func readScheduleStatus(rq *request.Context) (*wire.Response, error) {
 		next = token.InstantOf(rq.Node.Now()) // at once
 	}
 	return &wire.Response{Data: map[string]any{
-		"consecutive_errors": s.Failures, "last_snapshot_error": s.Last.Error, "next_snapshot_start": formatInstant(next),
+		"consecutive_errors": s.Failures, "last_snapshot_error": s.Last.Error,
+		"next_snapshot_start": formatInstant(next),
 		"last_snapshot_start": formatInstant(s.Good.Start), "last_snapshot_end": formatInstant(s.Good.End),
 		"last_snapshot_url":   fileURL(s.Good.File),
 		"last_snapshot_index": s.Good.Index, "last_snapshot_node": s.Good.Node,
-		"snapshot_start": formatInstant(s.Last.Start), "snapshot_url": fileURL(s.Last.File), "snapshot_node": s.Last.Node,
+		"snapshot_start": formatInstant(s.Last.Start), "snapshot_url": fileURL(s.Last.File),
+		"snapshot_node": s.Last.Node,
 	}, MountType: "system"}, nil
 }
 

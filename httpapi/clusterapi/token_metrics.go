@@ -51,7 +51,8 @@ func (c *tokenMetrics) get(n *request.Node, tokens uint64) []metric.Metric {
 			{ID: metric.TokensUnused, Value: float64(counts.Idle)},
 			{ID: metric.TokensExpiring, Value: float64(counts.Expiring)},
 		},
-		largestSeries(metric.TokensByPolicy, counts.ByPolicy), largestSeries(metric.TokensByPath, counts.ByPath), largestSeries(metric.TokensByRole, counts.ByRole),
+		largestSeries(metric.TokensByPolicy, counts.ByPolicy), largestSeries(metric.TokensByPath, counts.ByPath),
+		largestSeries(metric.TokensByRole, counts.ByRole),
 	)
 	if locked, err := state.CountLocked(n.LocalInstant()); err != nil {
 		n.Log.Warn("failed to count the locked tokens", "error", err)
@@ -117,5 +118,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 }
 
 func revocationsByState(f *fsm.Metrics) map[string]int {
-	return map[string]int{"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked}
+	return map[string]int{
+		"pending": f.Revocations.Pending, "retrying": f.Revocations.Retrying, "parked": f.Revocations.Parked,
+	}
 }

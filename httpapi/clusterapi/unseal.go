@@ -10,11 +10,15 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
+
+var unsealKeyFeature = request.Feature{Name: "changing the unseal keys", Since: fsm.UnsealVersion}
 
 // Admission admits nodes by unseal keys.
 type Admission interface {
@@ -32,16 +36,53 @@ type Admission interface {
 	RetryJoin(ctx context.Context, apiAddr, token string, nonVoter bool)
 }
 
+// UnsealKeys makes the unseal keys the seal of a node, and replaces them without a moment in which
+// nobody holds keys that work.
+type UnsealKeys interface {
+	// InitSealed is Cluster.Init for a node with that seal. With keys and an error, the cluster exists.
+	InitSealed(ctx context.Context, c fsm.Initialize, shares, threshold int) ([][]byte, error)
+	// MigrateWithKey gives one key to a member that is to take up that seal.
+	MigrateWithKey(ctx context.Context, key string) error
+	// SealedByKeys reports whether a member may have that seal. It needs a current replica.
+	SealedByKeys(ctx context.Context) bool
+	// Fingerprint identifies a key. A malformed one is Invalid.
+	Fingerprint(key string) (fsm.ShareFingerprint, error)
+	// StageUnsealKeys lets next unseal the nodes too, and ActivateUnsealKeys ends the keys whose
+	// Applicant is replaces. Both return the members that have not confirmed the change.
+	StageUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error)
+	ActivateUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error)
+}
+
 // WrongKeyRate is the number of wrong unseal keys that one client may send in a second.
 const WrongKeyRate = 1
 
 // keysNote accompanies new keys, because Vault's keys of the same name protect the disk.
-const keysNote = "These keys admit nodes to the cluster. They do not encrypt the disk, and a node needs none to restart."
+const keysNote = "These keys admit nodes to the cluster, and open its snapshots on a new cluster. " +
+	"They do not encrypt the disk, and a node needs none to restart."
+
+// admittingKeysNote accompanies new keys without an escrow.
+const admittingKeysNote = "These keys only admit nodes to the cluster. A node needs none to restart."
+
+// sealingKeysNote accompanies new keys that are the seal.
+const sealingKeysNote = "These keys unseal a node after each start, admit nodes, and open snapshots. Without them, " +
+	"the data is lost."
+
+// restoredKeysWarning is shown while the secrets of a restored snapshot wait for its unseal keys.
+const restoredKeysWarning = "the secrets of a restored snapshot cannot be read yet. Until you give this cluster " +
+	"the unseal keys of that snapshot with `grove operator unseal`, its own snapshots need those keys too"
 
 var (
-	unsealFields    = engine.Fields{"key": engine.Text, "reset": engine.Boolean, "migrate": engine.Boolean}
-	unsealKeyFields = engine.Fields{"secret_shares": engine.Integer, "secret_threshold": engine.Integer, "pgp_keys": engine.Strings}
+	unsealFields = engine.Fields{
+		"key": engine.Text, "reset": engine.Boolean, "migrate": engine.Boolean,
+		"confirm_peers": engine.Text, // only a sealed node reads it
+	}
+	unsealKeyFields = engine.Fields{
+		"secret_shares": engine.Integer, "secret_threshold": engine.Integer, "pgp_keys": engine.Strings,
+		"lost_keys": engine.Boolean, "discard_unfinished": engine.Boolean,
+	}
 
+	errSealNeedsRoot = apierror.New(http.StatusForbidden, "the unseal keys are the seal of this cluster: "+
+		"replace them with `grove operator rekey -init` and the present keys, or with a root token and -lost-keys")
 	errNoPGP = apierror.BadRequest("PGP keys are not supported: the keys and the root token are shown once, in clear")
 )
 
@@ -53,9 +94,16 @@ func (a *API) admissionStatus() fsm.AdmissionStatus {
 	return a.Admission.AdmissionStatus()
 }
 
-// unseal gives a key to a waiting node. On a member it changes nothing.
+// unseal gives a key to a node that waits to join, or that has restored a snapshot which it cannot
+// decrypt. A member also takes keys for a migration and for an unfinished rekey, and ignores others.
 func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 	key := strings.TrimSpace(rq.Fields.Text("key"))
+	if st := a.Cluster.Status(); key != "" && st.Initialized && st.Leader.ID != "" {
+		// A follower that has not applied a restore yet would ignore the key. Scripts also send spare
+		// keys to nodes without a quorum, so a failure is not an error.
+		_ = rq.Barrier()
+	}
+	st, admission := a.Cluster.Status(), a.admissionStatus()
 	switch {
 	case a.Admission == nil:
 		return nil, apierror.ErrUnsupportedPath
@@ -63,30 +111,40 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		a.Admission.ResetUnsealKeys()
 	case key == "":
 		return nil, apierror.BadRequest("'key' must be specified in request body as JSON, or 'reset' set to true")
-	case !a.Cluster.Status().Initialized:
-		if err := a.submitUnsealKey(rq, key); err != nil {
+	case st.Initialized && rq.Fields.Boolean("migrate") && st.Seal.Configured == fsm.ShamirSeal &&
+		st.Seal.Stored != fsm.ShamirSeal:
+		if err := a.submitUnsealKey(rq, key, a.UnsealKeys.MigrateWithKey); err != nil {
 			return nil, err
 		}
+	case !st.Initialized || admission.Restored || admission.RekeyUnfinished:
+		if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
+			return nil, err
+		}
+	case admission.Threshold == 0:
+		rq.Advise("the key has changed nothing, and this cluster has no unseal keys: run `grove operator rekey` " +
+			"to get keys that open its snapshots")
 	}
 	return a.sealStatus(rq)
 }
 
 // submitUnsealKey charges the client's rate for each key that fails.
-func (a *API) submitUnsealKey(rq *request.Context, key string) error {
+func (a *API) submitUnsealKey(rq *request.Context, key string, submit func(context.Context, string) error) error {
 	client := rq.Input.HTTP.RemoteAddr
 	if !a.WrongKeys.Allow(rq.Path, client, rq.Node.Now()) {
-		return apierror.New(http.StatusTooManyRequests, "too many wrong unseal keys from this address: try again in a second")
+		return apierror.New(http.StatusTooManyRequests,
+			"too many wrong unseal keys from this address: try again in a second")
 	}
-	err := a.Admission.SubmitUnsealKey(rq.Ctx, key)
+	err := submit(rq.Ctx, key)
 	if err == nil {
 		a.WrongKeys.Refund(rq.Path, client)
 		return nil
 	}
-	rq.Node.Log.Warn("an unseal key has not admitted this node", "client", client, "error", err)
+	rq.Node.Log.Warn("an unseal key has failed", "client", client, "error", err)
 	if e := new(fsm.Error); errors.As(err, &e) && e.Code == fsm.Invalid {
 		return err
 	}
-	return apierror.New(http.StatusServiceUnavailable, "this node has not joined: the cluster is not reachable, or has not accepted the keys. See the log of this node, and send the key again")
+	return apierror.New(http.StatusServiceUnavailable, "this node is not unsealed: the cluster is not reachable, "+
+		"or has not accepted the keys. See the log of this node, and send the key again")
 }
 
 // describeAdmission adds the unseal keys to the body of sys/seal-status. As in Vault, a node that
@@ -97,6 +155,15 @@ func describeAdmission(body map[string]any, st fsm.AdmissionStatus) {
 	}
 	if st.Waiting {
 		body["initialized"] = true
+	}
+	if st.RekeyUnfinished {
+		addWarning(body, "a rekey was interrupted, so the old and the new keys both work: "+
+			"give this node the new ones with `grove operator unseal`. If nobody has them, run `grove operator rekey` "+
+			"with -init and the old ones, or with -discard-unfinished")
+	}
+	if st.Restored {
+		addWarning(body, "the secrets of a restored snapshot cannot be read yet: "+
+			"give this node the unseal keys of that snapshot with `grove operator unseal`")
 	}
 }
 
@@ -117,7 +184,8 @@ func parseKeySplit(rq *request.Context, prefix string) (keySplit, error) {
 	case s.shares < 0 || s.shares > fsm.MaxUnsealKeys:
 		return s, apierror.BadRequest("%s_shares is %d: want 1 to %d", prefix, s.shares, fsm.MaxUnsealKeys)
 	case s.threshold < 0 || s.threshold > s.shares:
-		return s, apierror.BadRequest("%s_threshold is %d: want 1 to %d, the number of shares", prefix, s.threshold, s.shares)
+		return s, apierror.BadRequest("%s_threshold is %d: want 1 to %d, the number of shares",
+			prefix, s.threshold, s.shares)
 	}
 	return s, nil
 }
@@ -131,18 +199,8 @@ func encodeKeys(keys [][]byte) (inHex, inBase64 []string) {
 	return inHex, inBase64
 }
 
-// checkUnsealKeysSupported refuses a change of the keys during an upgrade.
-func (a *API) checkUnsealKeysSupported(rq *request.Context) error {
-	switch {
-	case a.Admission == nil:
-		return apierror.ErrUnsupportedPath
-	case !rq.Node.SupportsVersion(fsm.UnsealVersion):
-		return apierror.BadRequest("changing the unseal keys needs cluster version %d: finish the upgrade", fsm.UnsealVersion)
-	}
-	return nil
-}
-
-// replaceUnsealKeys generates unseal keys, which end the earlier ones.
+// replaceUnsealKeys generates unseal keys, which end the earlier ones. They only admit nodes, unless the
+// caller is a root token that no creator has narrowed.
 func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	split, err := parseKeySplit(rq, "secret")
 	switch {
@@ -153,22 +211,81 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	case len(rq.Fields.Strings("pgp_keys")) > 0:
 		return nil, errNoPGP
 	}
-	if err := a.checkUnsealKeysSupported(rq); err != nil {
+	if a.Admission == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	a.rekey.awaitHandover(rq.Ctx)
+	if err := rq.Barrier(); err != nil {
 		return nil, err
 	}
 	keys, description, err := a.Admission.MintUnsealKeys(split.shares, split.threshold)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: description}); err != nil {
+	sealing, byRoot := a.sealedByKeys(rq), rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
+	if !byRoot {
+		if sealing {
+			return nil, errSealNeedsRoot
+		}
+		// Keys with an escrow are as strong as a root token, and sudo on this path grants less.
+		description.Escrow = keyring.Escrow{}
+	}
+	if err := a.putUnsealKeys(rq, description, sealing); err != nil {
 		return nil, err
 	}
-	data := map[string]any{"n": split.shares, "t": split.threshold, "note": keysNote}
+	note := keysNote
+	switch {
+	case !byRoot:
+		note = admittingKeysNote
+		rq.Warn("these keys open no snapshot and generate no root token: only a root token creates keys that do")
+	case description.Escrow.IsZero():
+		note = admittingKeysNote
+		rq.Warn("these keys open no snapshot, because the upgrade of the cluster is not finished: " +
+			"replace them again afterwards")
+	}
+	if a.admissionStatus().Restored {
+		rq.Warn("%s", restoredKeysWarning)
+	}
+	data := map[string]any{"n": split.shares, "t": split.threshold, "note": note}
 	data["keys"], data["keys_base64"] = encodeKeys(keys)
+	if sealing {
+		data["note"], data["sealed_by_keys"] = sealingKeysNote, true
+	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func (a *API) sealedByKeys(rq *request.Context) bool {
+	return a.UnsealKeys != nil && a.UnsealKeys.SealedByKeys(rq.Ctx)
+}
+
+// putUnsealKeys replaces the keys on the word of a token. If they are the seal, the client must say
+// that it means that.
+func (a *API) putUnsealKeys(rq *request.Context, next fsm.UnsealKeys, sealing bool) error {
+	present := presentKeys(rq)
+	switch {
+	case sealing && !rq.Fields.Boolean("lost_keys"):
+		return apierror.BadRequest("the unseal keys are the seal of this cluster: replace them with " +
+			"`grove operator rekey -init` and the present keys, or add -lost-keys (lost_keys) if too few are left")
+	case a.rekey.mayBeDelivered(present.Next) && !rq.Fields.Boolean("discard_unfinished"):
+		return apierror.BadRequest("an earlier rekey is unfinished, and its keys may be the only ones that anybody " +
+			"holds: give them to `grove operator unseal` first, or add -discard-unfinished (discard_unfinished) " +
+			"if nobody has received them")
+	case sealing:
+		return a.handOver(rq, present.Applicant, next)
+	case next.Escrow.IsZero() || a.UnsealKeys == nil: // no snapshot will depend on these keys
+		_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: next})
+		return err
+	}
+	// The request itself proposes the staging, so that its token and its Idempotency-Key apply.
+	present.Next, present.NextEscrow = next.Set(), next.Escrow
+	_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: present, Replaces: present.Applicant})
+	if err == nil {
+		a.activateAfterResponse(rq, present.Applicant, next)
+	}
+	return err
 }
 
 // refuseKeyReplay answers a repeated Idempotency-Key. The keys are never stored, not even encrypted.
@@ -176,12 +293,21 @@ func refuseKeyReplay(_ *request.Context, _ *fsm.Result, err error) (*wire.Respon
 	if err != nil {
 		return nil, err
 	}
-	return nil, apierror.New(http.StatusConflict, "the unseal keys were replaced, and cannot be shown again: replace them once more, with a new Idempotency-Key")
+	return nil, apierror.New(http.StatusConflict,
+		"the unseal keys were replaced, and cannot be shown again: replace them once more, with a new Idempotency-Key")
 }
 
 func (a *API) deleteUnsealKeys(rq *request.Context) (*wire.Response, error) {
-	if err := a.checkUnsealKeysSupported(rq); err != nil {
+	if a.Admission == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	a.rekey.awaitHandover(rq.Ctx)
+	if err := rq.Barrier(); err != nil {
 		return nil, err
+	}
+	if a.sealedByKeys(rq) {
+		return nil, apierror.BadRequest("the unseal keys are the seal of this cluster: " +
+			"remove that seal from all nodes first")
 	}
 	_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller()})
 	return nil, err

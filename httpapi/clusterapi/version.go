@@ -1,9 +1,13 @@
 package clusterapi
 
 import (
+	"strings"
+
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // clusterVersion returns the cluster version that the local replica has applied.
@@ -24,4 +28,15 @@ func collectVersions(n *request.Node, release string, yield func(metric.Metric))
 	yield(metric.Metric{ID: metric.BuildInfo, LabelValue: release, Value: 1})
 	yield(metric.Metric{ID: metric.ClusterVersion, Value: float64(clusterVersion(n))})
 	yield(metric.Metric{ID: metric.MaxClusterVersion, Value: fsm.ClusterVersion})
+}
+
+// versionHistory lists only the running version. Earlier versions are not recorded.
+func (a *API) versionHistory(rq *request.Context) (*wire.Response, error) {
+	v := strings.TrimPrefix(a.Version, "v")
+	return &wire.Response{Data: map[string]any{
+		"keys": []string{v},
+		"key_info": map[string]any{v: map[string]any{
+			"previous_version": nil, "build_date": nodestatus.BuildDate, "timestamp_installed": nodestatus.BuildDate,
+		}},
+	}, MountType: "system"}, nil
 }

@@ -1,14 +1,16 @@
-// Package explainapi serves sys/grove/explain, which tells whether a request would be authorized,
-// and by which rules.
+// Package explainapi tells whether a request would be authorized, and by which rules. An
+// administrator asks at sys/grove/explain, and the holder of a token at sys/grove/why.
 //
-// Contract: the package evaluates no rule itself. A path of the API is decided by the ACL of the
-// pipeline, and an external path by the code of sys/grove/authorize. The answer reveals only
-// policies that the caller may read, and tokens that the caller may look up.
+// Contract: the package evaluates no rule itself. A request passes the gates of package request. A
+// path of the API is decided by the ACL of the pipeline, and an external path by the code of
+// sys/grove/authorize. The answer reveals only policies that the caller may read, and tokens that
+// the caller may look up. It never depends on whether an object exists at the path.
 package explainapi
 
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 
@@ -18,9 +20,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/gatewayapi"
-	"github.com/tokengrove/grove/httpapi/mounts"
-	"github.com/tokengrove/grove/httpapi/oauthapi"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -55,79 +56,101 @@ var fields = engine.Fields{
 
 // operations maps capabilities to operations. sudo has none.
 var operations = map[string]acl.Operation{
-	"create": acl.Create, "read": acl.Read, "update": acl.Update, "patch": acl.Patch, "delete": acl.Delete, "list": acl.List,
+	"create": acl.Create, "read": acl.Read, "update": acl.Update, "patch": acl.Patch, "delete": acl.Delete,
+	"list": acl.List,
 }
 
-// explainer knows the other routes of the API.
+// explainer knows the routes of the API.
 type explainer struct {
 	routes   []request.Route
 	patterns func() []*mux.Route // of routes; compiled on first use
 }
 
-// Route returns the route of this package. others are the remaining routes, in matching order.
-func Route(others []request.Route) request.Route {
-	e := &explainer{routes: others, patterns: sync.OnceValue(func() (all []*mux.Route) {
+// Routes returns the routes of this package. others are the remaining routes, in matching order.
+func Routes(others []request.Route) []request.Route {
+	e := new(explainer)
+	own := []request.Route{
+		{Path: Path, Ops: request.Ops{acl.Update: request.Query(fields, e.explain)}},
+		// A token without uses to spare, or with an empty budget, must be able to ask.
+		{
+			Path: WhyPath, Entrance: request.ByToken,
+			Ops: request.Ops{acl.Update: {Fields: whyFields, Run: e.why, Free: true}},
+		},
+	}
+	e.routes = slices.Concat(others, own)
+	e.patterns = sync.OnceValue(func() (all []*mux.Route) {
 		router := mux.NewRouter()
-		for i := range others {
-			all = append(all, router.Path("/"+others[i].Path))
+		for i := range e.routes {
+			all = append(all, router.Path("/"+e.routes[i].Path))
 		}
 		return all
-	})}
-	return request.Route{Path: Path, Ops: request.Ops{acl.Update: request.Query(fields, e.explain)}}
+	})
+	return own
 }
 
 func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
-		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl, entity_id, and policies, accessor or token", unknown[0])
+		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl, "+
+			"entity_id, and policies, accessor or token", unknown[0])
 	}
-	if err := gatewayapi.CheckQuestion(rq.Fields.Text("capability"), rq.Fields.Text("path")); err != nil {
+	if err := policycheck.Validate(rq.Fields.Text("capability"), rq.Fields.Text("path")); err != nil {
 		return nil, err
 	}
 	s, err := findSubject(rq)
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: e.decide(rq, s), MountType: "system"}, nil
+	return &wire.Response{Data: e.decide(rq, s, rq.Fields.Text("capability")).answer, MountType: "system"}, nil
 }
 
-func (e *explainer) decide(rq *request.Context, s *subject) *Answer {
-	capability := rq.Fields.Text("capability")
-	asked, rt := e.route(rq)
+// decide returns the question with its answer.
+func (e *explainer) decide(rq *request.Context, s *subject, capability string) *question {
+	asked, rt := e.route(rq, s, capability)
+	asked.Caller = s.Record
 	q := &question{rq: rq, asked: asked, route: rt, capability: capability, subject: s}
-	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest())
+	a := q.judgePolicies()
+	q.answer, q.public = a, a.Reason == Public
+	if r := q.firstRefusal(); r != nil {
+		a.Allowed, a.Reason, a.RefusedBy = false, r.reason(), r
+	}
+	if asked.Op == acl.Create && rt != nil && rt.Exists == nil && a.Reason != Public {
+		rq.Warn("every write to this path needs update, and none needs create")
+	}
+	return q
+}
+
+// judgePolicies returns the answer that follows from the subject's own policies.
+func (q *question) judgePolicies() *Answer {
+	rq, asked, rt, s := q.rq, q.asked, q.route, q.subject
+	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest(rt))
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, x.Warnings...)
-	if capability == "sudo" && x.Sudo && !x.Root {
+	if !s.forHolder { // these warnings quote policies
+		rq.Outcome.Warnings = slices.Concat(rq.Outcome.Warnings, x.Warnings,
+			s.policies.Review(rq.Node.LintAPI(), spellings(asked)...))
+	}
+	if q.capability == "sudo" && x.Sudo && !x.Root {
 		a.Allowed, a.Reason = true, acl.Granted
 	}
 	switch {
-	case rt != nil && (rt.Unauthenticated || rt.Login && asked.Mount != nil || rt.Path == oauthapi.TokenPath):
+	case q.ignoresToken() || rt != nil && rt.Entrance.TakesOptionalToken():
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
-	case s.Status.Locked() && !rt.Exempts(asked.Op, &s.Status):
-		a.Allowed, a.Reason, a.RefusedBy = false, Locked, q.lockRefusal()
+	case q.forbids(x.Reason):
 	case rt != nil && rt.Path == "sys/grove/token-preview":
-		creation := asked.ACLRequest()
+		creation := asked.ACLRequest(rt)
 		creation.Path = "auth/token/create"
 		x = s.policies.Explain(0, creation)
 		a.Allowed, a.Reason, a.Rules = x.Allowed, x.Reason, x.Rules
 		rq.Warn("a preview needs the right to create the token: this answer is for auth/token/create without a role")
-	case rt != nil && rt.ChecksOwnRights:
+	case rt.Enters(request.ByToken):
 		a.Allowed, a.Reason, a.Rules = true, Public, a.Rules[:0]
 		if strings.HasPrefix(rt.Path, "sys/grove/kv/") {
-			rq.Warn("this route needs no policy of its own, but rights on each secret that it touches: its dry run names a missing one")
+			rq.Warn("this route needs no policy of its own, but rights on each secret that it touches: " +
+				"its dry run names a missing one")
 		}
-	case rt != nil && rt.Sudo && a.Allowed && !x.Sudo:
+	case rt.Enters(request.BySudo) && a.Allowed && !x.Sudo:
 		a.Allowed, a.Reason = false, MissingSudo
-	case q.isExternal():
+	case q.isExternal() && withheldGroupObstacle(q) == nil: // that refusal has a reason of its own
 		a.applyGateway(q.gatewayGrants(s.Record.Policies, token.Limits{}), x.Conditional())
-	}
-	if q.public = a.Reason == Public; a.Allowed {
-		if a.RefusedBy = q.firstObstacle(); a.RefusedBy != nil {
-			a.Allowed, a.Reason = false, a.RefusedBy.Kind
-		}
-	}
-	if asked.Op == acl.Create && rt != nil && rt.Exists == nil && a.Reason != Public {
-		rq.Warn("every write to this path needs update, and none needs create")
 	}
 	return a
 }
@@ -144,38 +167,49 @@ func (a *Answer) applyGateway(allowed, conditional bool) {
 }
 
 // route returns the request in question as the pipeline would authorize it, and its route or nil.
-func (e *explainer) route(rq *request.Context) (*request.Context, *request.Route) {
-	op, path := operations[rq.Fields.Text("capability")], rq.Fields.Text("path")
+func (e *explainer) route(rq *request.Context, s *subject, capability string) (*request.Context, *request.Route) {
+	op, path := operations[capability], rq.Fields.Text("path")
 	switch {
 	case op == acl.List:
 		path = strings.TrimSuffix(path, "/") + "/"
-	case (op == acl.Update || op == acl.Patch) && e.staticRoute(path).TakesPrefix():
-		path = strings.TrimSuffix(path, "/")
+	case op == acl.Update || op == acl.Patch:
+		if rt, _ := e.staticRoute(path); rt.TakesPrefix() {
+			path = strings.TrimSuffix(path, "/")
+		}
 	}
-	asked := &request.Context{Ctx: rq.Ctx, Node: rq.Node, Op: op, Path: path, Input: request.Input{
+	hidden := s.hidesMount(rq, path)
+	if !hidden {
+		path = secretPath(rq, op, path)
+	}
+	asked := &request.Context{Ctx: rq.Ctx, Node: rq.Node, State: rq.State, Op: op, Path: path, Input: request.Input{
 		HTTP: rq.Input.HTTP, Path: path, Data: rq.Fields.Object("parameters"),
 		WrapTTL: min(rq.Fields.Seconds("wrap_ttl"), rq.Node.MaxTTL),
 	}}
-	rt := e.staticRoute(path)
+	rt, variables := e.staticRoute(path)
+	asked.Input.HTTP = mux.SetURLVars(rq.Input.HTTP, variables)
 	switch {
 	case rt == nil:
-		rt = mounts.FindRoute(asked)
+		// Anybody can find a route that needs no token by trying it.
+		if rt = mountview.FindRoute(asked); hidden && (rt == nil || rt.Entrance.HasCaller()) {
+			rt, asked.Mount, asked.Path, asked.Auth.CaseInsensitiveFrom = nil, nil, path, 0
+		}
 	case rt.Canonicalize != nil:
 		asked.CanonicalizeSystemPath()
 	}
 	return asked, rt
 }
 
-// staticRoute returns the route of a path outside the mounted engines, or nil.
-func (e *explainer) staticRoute(path string) *request.Route {
-	if strings.HasPrefix(path+"/", gatewayapi.Path+"/") {
-		return &request.Route{Unauthenticated: true}
+// staticRoute returns the route of a path outside the mounted engines, or nil, and the variables of
+// the path.
+func (e *explainer) staticRoute(path string) (*request.Route, map[string]string) {
+	if strings.HasPrefix(path+"/", policycheck.Route+"/") {
+		return &request.Route{Entrance: request.Check}, nil
 	}
 	r := &http.Request{URL: &url.URL{Path: "/" + path}}
 	for i, pattern := range e.patterns() {
-		if pattern.Match(r, new(mux.RouteMatch)) {
-			return &e.routes[i]
+		if match := new(mux.RouteMatch); pattern.Match(r, match) {
+			return &e.routes[i], match.Vars
 		}
 	}
-	return nil
+	return nil, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // LeaseQuota is the reason for a request whose token or lease has no room in a lease count quota.
@@ -15,7 +16,8 @@ const LeaseQuota acl.Reason = "lease_count_quota"
 func leaseQuotaObstacle(q *question) *Refusal {
 	subjects := q.madeByRequest()
 	if q.asked.Input.WrapTTL > 0 {
-		subjects = append(subjects, leasecount.Subject{Path: q.asked.Input.Path})
+		q.asked.Auth.Decision.Sudo = q.rq.Node.HasSudo(&q.subject.Record, q.asked.Path)
+		subjects = append(subjects, q.asked.Wrapper().Subject())
 	}
 	var excess *fsm.QuotaExcess
 	q.rq.Node.Store.View(func(m *fsm.Machine) { excess = m.LeaseQuotas().Excess(subjects...) })
@@ -31,21 +33,32 @@ func (q *question) madeByRequest() []leasecount.Subject {
 	asked, caller := q.asked, &q.subject.Record
 	switch {
 	case q.route == nil:
+	case q.route.Enters(request.Login) && q.subject.forHolder: // only a correct login learns of its quota
 	case asked.Op == acl.Update && strings.HasPrefix(q.route.Path, "auth/token/create"):
 		return q.madeByTokenStore()
-	case asked.Op == acl.Update && q.route.Login && asked.Mount != nil:
+	case asked.Op == acl.Update && q.route.Enters(request.Login):
 		role, _ := asked.Input.Data["role"].(string)
 		return []leasecount.Subject{{Path: asked.Path, Role: role}}
 	case asked.Op == acl.Read && asked.Mount != nil && asked.Mount.Engine.Secrets != nil && q.route.Ops[acl.Read].Write:
-		return []leasecount.Subject{leasecount.OfLease(asked.Path, caller.Login)}
+		return q.madeByCaller(leasecount.OfLease(asked.Path, caller.Login), false)
 	}
 	return nil
 }
 
+// madeByCaller keeps s out of the reserve of a global quota as Apply does.
+func (q *question) madeByCaller(s leasecount.Subject, sudo bool) []leasecount.Subject {
+	caller := &q.subject.Record
+	s.ByHolder = !sudo && (!caller.HasPolicy(policy.Root) || caller.Limits != "") &&
+		q.rq.Node.SupportsVersion(fsm.CreatorVersion)
+	return []leasecount.Subject{s}
+}
+
 func (q *question) madeByTokenStore() []leasecount.Subject {
 	path, caller := q.asked.Path, &q.subject.Record
-	if caller.HasPolicy(policy.Root) && caller.Limits == "" && !strings.HasPrefix(path, "auth/token/create/") && q.asked.Input.Data["policies"] == nil {
+	withRole := strings.HasPrefix(path, "auth/token/create/")
+	if caller.HasPolicy(policy.Root) && caller.Limits == "" && !withRole && q.asked.Input.Data["policies"] == nil {
 		return nil // a root token
 	}
-	return []leasecount.Subject{leasecount.OfToken(path, "", caller.Login.ForChild(""))}
+	return q.madeByCaller(leasecount.OfToken(path, "", caller.Login.ForChild("")),
+		!withRole && q.rq.Node.HasSudo(caller, path))
 }

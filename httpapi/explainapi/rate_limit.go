@@ -1,22 +1,31 @@
 package explainapi
 
 import (
+	"errors"
 	"fmt"
 
-	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// rateLimitObstacle names the rate limit quota whose count is used up on this node. A quota by
-// address is judged for the address that asks for the explanation.
-func rateLimitObstacle(q *question) *Refusal {
-	asked := *q.asked
-	asked.Caller, asked.Input.Token = q.subject.Record, q.rq.Input.Token
-	if q.rq.Fields.Has("token") {
-		asked.Input.Token = token.ID(q.rq.Fields.Text("token"))
+// RateLimit is the reason of a request that a rate limit quota refuses.
+const RateLimit acl.Reason = "rate_limit"
+
+// CountRate implements request.RateCounter, but only reads the counts of this node. A quota by address
+// is judged for the address that asks for the explanation. The refusal of another gate lasts longer
+// than that of a quota, so the explanation names it.
+func (q *question) CountRate(_ request.Party, refused bool) error {
+	if refused {
+		return nil
 	}
-	name, wait := q.rq.Node.RateLimits.Exhausted(&asked, q.route)
+	name, wait := q.rq.Node.RateLimits.Exhausted(q.asked, q.route)
 	if name == "" {
 		return nil
 	}
-	return &Refusal{Kind: "rate_limit", Name: name, Message: fmt.Sprintf("the rate limit quota %q admits no further request for %s", name, wait)}
+	q.rateWait = wait
+	q.refusal = &Refusal{
+		Kind: RateLimit, Name: name,
+		Message: fmt.Sprintf("the rate limit quota %q admits no further request for %s", name, wait),
+	}
+	return errors.New(q.refusal.Message)
 }

@@ -1,9 +1,10 @@
 package explainapi
 
 import (
+	"cmp"
 	"strings"
+	"time"
 
-	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -30,41 +31,86 @@ type question struct {
 	route      *request.Route   // of asked; may be nil
 	capability string
 	subject    *subject
-	public     bool // the route checks no policy for its path
+	public     bool          // the route checks no policy for its path
+	answer     *Answer       // as far as the subject's own policies decide it
+	refusal    *Refusal      // of Permitted or CountRate
+	rateWait   time.Duration // until an exhausted rate limit admits the request
 }
 
-// obstacles lists all that can refuse a request that the token's policies allow, in the order of the
-// pipeline. Each returns nil if it has no objection, and neither charges nor counts anything.
-var obstacles = []func(*question) *Refusal{
-	inlineRuleObstacle,
-	ancestorObstacle,
-	rateLimitObstacle,
-	depthObstacle,
-	leaseQuotaObstacle,
-	budgetObstacle,
-}
-
-// firstObstacle returns the first refusal of obstacles, or nil.
-func (q *question) firstObstacle() *Refusal {
-	for _, obstacle := range obstacles {
-		if r := obstacle(q); r != nil {
-			return r
-		}
+// reason returns the reason of an answer that r refuses.
+func (r *Refusal) reason() acl.Reason {
+	if r.Kind == entityKind || r.Kind == lockKind {
+		return Locked
 	}
-	return nil
+	return r.Kind
+}
+
+// The kinds of refusal whose reason is Locked.
+const (
+	entityKind acl.Reason = "entity"
+	lockKind   acl.Reason = "lock"
+)
+
+// firstRefusal runs the gates, and then the checks that a creation meets in its handler and in
+// Apply. It returns nil if the request would succeed, or if the subject's own policies refuse it. It
+// neither charges nor counts anything.
+func (q *question) firstRefusal() *Refusal {
+	a, status := q.admission(), &q.subject.Status
+	switch gate, err := a.Pass(); gate {
+	case request.NoGate:
+		return cmp.Or(depthObstacle(q), leaseQuotaObstacle(q), fullBudgetObstacle(q))
+	case request.PolicyGate, request.RateGate:
+		return q.refusal
+	case request.EntityGate:
+		return &Refusal{Kind: entityKind, Message: status.Explain()}
+	case request.LockGate:
+		return &Refusal{Kind: lockKind, Name: status.Locks[0].Name, Message: status.Explain()}
+	case request.BudgetGate:
+		return &Refusal{Kind: Budget, Name: a.ShortBudget().ID.String(), Message: err.Error()}
+	default:
+		return &Refusal{Kind: acl.Reason(gate.String()), Message: "the token is not valid for this request"}
+	}
+}
+
+// admission returns the terms on which the request would pass the gates. The address from which it
+// would come is unknown.
+func (q *question) admission() request.Admission {
+	asked := q.asked
+	if q.ignoresToken() {
+		asked.Caller = token.Record{}
+		return request.StrangerAdmission(q)
+	}
+	asked.Auth.Status, asked.Input.Token = q.subject.Status, q.rq.Input.Token
+	if q.rq.Fields.Has("token") {
+		asked.Input.Token = token.ID(q.rq.Fields.Text("token"))
+	}
+	asked.State.BarrierPassed = true // the pipeline would pass one before it refuses
+	a := asked.Gatekeeper().CallerAdmission(q.route)
+	a.Permission, a.Rate = q, q
+	a.Waived |= request.SetOf(request.AddressGate)
+	return a
+}
+
+// ignoresToken reports whether the route admits a request whatever its token is.
+func (q *question) ignoresToken() bool {
+	rt := q.route
+	return rt != nil &&
+		(!rt.Entrance.HasCaller() && !rt.Entrance.TakesOptionalToken() || rt.Path == request.OAuthTokenPath)
+}
+
+// Permitted implements request.Permission.
+func (q *question) Permitted() bool {
+	if !q.answer.Allowed {
+		if q.subject.forHolder && !q.route.Enters(request.ByToken) {
+			q.refusal = inlineRuleObstacle(q) // a holder can read these rules, and its creator can change them
+		}
+		return false
+	}
+	q.refusal = cmp.Or(inlineRuleObstacle(q), withheldGroupObstacle(q), ancestorObstacle(q), metadataObstacle(q))
+	return q.refusal == nil
 }
 
 // isExternal reports whether a gateway decides the request.
 func (q *question) isExternal() bool {
 	return q.route == nil && strings.HasPrefix(q.asked.Path, acl.ExternalPrefix)
-}
-
-// lockRefusal names the first lock of a suspended token, or the standing of its entity.
-func (q *question) lockRefusal() *Refusal {
-	status := &q.subject.Status
-	if status.Entity != identity.Active || len(status.Locks) == 0 {
-		return &Refusal{Kind: "entity", Message: status.Explain()}
-	}
-	name := status.Locks[0].Name
-	return &Refusal{Kind: "lock", Name: name, Message: status.Explain()}
 }

@@ -7,19 +7,23 @@ import (
 )
 
 var sentences = map[acl.Reason]string{
-	acl.RootPolicy:        "The root policy allows everything.",
-	acl.Granted:           "The matching pattern with the highest priority grants this capability.",
-	acl.NoRule:            "No rule matches this path, and everything is denied by default.",
-	acl.DenyRule:          "A rule denies this path. A deny replaces all other rules with the same pattern.",
-	acl.DenyWithoutValue:  "A template denies this path, because the token has no safe value for it. Such a deny overrides all other rules.",
-	acl.MissingCapability: "The matching pattern with the highest priority lacks this capability. Other patterns do not add to it.",
-	acl.WrongWrapping:     "The rule requires a wrapped response with a TTL within its bounds.",
-	acl.WrongParameters:   "The rule grants this capability, but not with these parameters.",
-	Public:                "This route checks no policy.",
-	Locked:                "The token is locked, so its policies do not apply.",
-	MissingSudo:           "The rule grants this capability, but the route also needs sudo.",
-	Conditional:           "The rule restricts parameters or wrapping, which Grove cannot check for an external path.",
-	OtherSpelling:         "Another rule refuses this path in another case, or with or without a final slash. External servers may not tell these apart.",
+	acl.RootPolicy: "The root policy allows everything.",
+	acl.Granted:    "The matching pattern with the highest priority grants this capability.",
+	acl.NoRule:     "No rule matches this path, and everything is denied by default.",
+	acl.DenyRule:   "A rule denies this path. A deny replaces all other rules with the same pattern.",
+	acl.DenyWithoutValue: "A template denies this path, because the token has no safe value for it. " +
+		"Such a deny overrides all other rules.",
+	acl.MissingCapability: "The matching pattern with the highest priority lacks this capability. " +
+		"Other patterns do not add to it.",
+	acl.WrongWrapping:   "The rule requires a wrapped response with a TTL within its bounds.",
+	acl.WrongParameters: "The rule grants this capability, but not with these parameters.",
+	NotAllowed:          "The policies or limits of the token do not allow this request.",
+	Public:              "This route checks no policy.",
+	Locked:              "The token is locked, so its policies do not apply.",
+	MissingSudo:         "The rule grants this capability, but the route also needs sudo.",
+	Conditional:         "The rule restricts parameters or wrapping, which Grove cannot check for an external path.",
+	OtherSpelling: "Another rule refuses this path in another case, or with or without a final slash. " +
+		"External servers may not tell these apart.",
 }
 
 // Sentence returns the cause of the decision for people.

@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/sysapi"
 )
 
 // subject is the token that a question is about. A question about a list of policies uses a token
@@ -21,6 +21,8 @@ import (
 type subject struct {
 	*request.InspectedToken
 	policies request.TokenPolicies
+	// forHolder reports that the caller may be unable to read the policies; see question.answerHolder.
+	forHolder bool
 }
 
 // findSubject returns the subject of the request, if the caller may see it, all its policies
@@ -30,8 +32,8 @@ func findSubject(rq *request.Context) (*subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subject{t, rq.Node.TokenPolicies(&t.Record)}
-	for _, ceiling := range s.policies.Ceilings {
+	s := &subject{InspectedToken: t, policies: rq.Node.TokenPolicies(&t.Record)}
+	for _, ceiling := range slices.Concat(s.policies.Ceilings, s.policies.Withheld) {
 		for _, name := range ceiling.Names {
 			if err := requireCapability(rq, "read", "sys/policies/acl/"+name, nil); err != nil {
 				return nil, err
@@ -46,19 +48,32 @@ func findSubject(rq *request.Context) (*subject, error) {
 			rq.Warn("policy %q does not exist, and grants nothing", name)
 		}
 	}
-	if cidrs := t.Record.BoundCIDRs; len(cidrs) > 0 {
-		rq.Warn("the token works only from %s", strings.Join(cidrs, ", "))
-	}
+	warnOfWithheldPolicies(rq, &s.policies)
+	s.warnOfAddresses(rq)
 	return s, nil
 }
 
+func (s *subject) warnOfAddresses(rq *request.Context) {
+	if cidrs := s.Record.BoundCIDRs; len(cidrs) > 0 {
+		rq.Warn("the token works only from %s", strings.Join(cidrs, ", "))
+	}
+}
+
+func inspectCaller(rq *request.Context) *request.InspectedToken {
+	return &request.InspectedToken{
+		Record: rq.Caller, Status: rq.Auth.Status, BatchParent: rq.BatchTokens().ParentOfCaller(),
+	}
+}
+
 func findToken(rq *request.Context) (*request.InspectedToken, error) {
-	sent := slices.DeleteFunc([]string{"policies", "accessor", "token"}, func(name string) bool { return !rq.Fields.Has(name) })
+	sent := slices.DeleteFunc([]string{"policies", "accessor", "token"}, func(name string) bool {
+		return !rq.Fields.Has(name)
+	})
 	switch {
 	case rq.Fields.Has("entity_id") && !slices.Equal(sent, []string{"policies"}):
 		return nil, apierror.BadRequest("entity_id needs policies, and neither accessor nor token")
 	case len(sent) == 0:
-		return &request.InspectedToken{Record: rq.Caller, Status: rq.Auth.Status, BatchParent: rq.BatchParent()}, nil
+		return inspectCaller(rq), nil
 	case len(sent) > 1:
 		return nil, apierror.BadRequest("send only one of policies, accessor and token")
 	case sent[0] == "accessor":
@@ -81,6 +96,7 @@ func addEntity(rq *request.Context, t *request.InspectedToken, id string) error 
 	if err := requireCapability(rq, "read", "identity/entity/id/"+id, nil); err != nil {
 		return err
 	}
+	t.Record.Login.Proof = rq.Node.AssumedProof()
 	var stored bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		_, stored = m.Identities().OfToken(id)
@@ -97,7 +113,7 @@ func lookUpToken(rq *request.Context, path, field string) (*request.InspectedTok
 	if err := requireCapability(rq, "update", path, map[string]any{field: rq.Fields.Text(field)}); err != nil {
 		return nil, err
 	}
-	t, err := rq.InspectToken(token.ID(rq.Fields.Text("token")), token.Accessor(rq.Fields.Text("accessor")))
+	t, err := rq.Tokens().Inspect(token.ID(rq.Fields.Text("token")), token.Accessor(rq.Fields.Text("accessor")))
 	if err == nil && t == nil {
 		err = apierror.BadRequest("invalid %s: the token has ended, or never existed", field)
 	}
@@ -105,9 +121,11 @@ func lookUpToken(rq *request.Context, path, field string) (*request.InspectedTok
 }
 
 func requireCapability(rq *request.Context, capability, path string, data map[string]any) error {
-	path, anyCase := sysapi.PolicyPath(rq, path)
-	if rq.Node.TokenACL(&rq.Caller, anyCase).Allowed(acl.Request{Op: operations[capability], Path: path, Data: data}).Allowed {
+	path, anyCase := mountview.PolicyPath(rq, path)
+	if rq.Node.TokenACL(&rq.Caller, anyCase).
+		Allowed(acl.Request{Op: operations[capability], Path: path, Data: data}).Allowed {
 		return nil
 	}
-	return apierror.New(http.StatusForbidden, fmt.Sprintf("the explanation needs the capability %s on %s", capability, path))
+	return apierror.New(http.StatusForbidden,
+		fmt.Sprintf("the explanation needs the capability %s on %s", capability, path))
 }

@@ -19,11 +19,15 @@ type healthService struct {
 }
 
 // Check implements healthv1.HealthServer.
-func (s *healthService) Check(ctx context.Context, message *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
+func (s *healthService) Check(
+	ctx context.Context, message *healthv1.HealthCheckRequest,
+) (*healthv1.HealthCheckResponse, error) {
 	if name, known := message.GetService(), authv3.Authorization_ServiceDesc.ServiceName; name != "" && name != known {
 		return nil, status.Errorf(codes.NotFound, "unknown service %.64q: want none or %s", name, known)
 	}
-	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: "/v1/sys/health"}, Header: http.Header{}, Body: http.NoBody}
+	r := &http.Request{
+		Method: http.MethodGet, URL: &url.URL{Path: "/v1/sys/health"}, Header: http.Header{}, Body: http.NoBody,
+	}
 	w := &response{header: http.Header{}}
 	s.api.ServeHTTP(w, r.WithContext(ctx))
 	if w.status != http.StatusOK {

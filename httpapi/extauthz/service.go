@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 )
 
 // NewHandler returns the service as a handler for an HTTP/2 server. api is the handler of the HTTP
@@ -49,7 +50,7 @@ func (s *service) Check(ctx context.Context, message *authv3.CheckRequest) (*aut
 	attributes := message.GetAttributes()
 	name := cmp.Or(attributes.GetContextExtensions()["gateway"], s.gateway)
 	r := &http.Request{
-		Method: http.MethodGet, URL: &url.URL{Path: "/v1/" + gatewayapi.Path + "/" + name},
+		Method: http.MethodGet, URL: &url.URL{Path: "/v1/" + policycheck.Route + "/" + name},
 		Header: requestHeaders(attributes), Body: http.NoBody,
 	}
 	if p, ok := peer.FromContext(ctx); ok {
@@ -104,14 +105,18 @@ func (w *response) Write(b []byte) (int, error) { return w.body.Write(b) }
 
 // approval sets the configured X-Grove-* headers, and removes all others that the client has sent.
 func (w *response) approval(sent http.Header) *authv3.CheckResponse {
-	ok := &authv3.OkHttpResponse{Headers: w.headerOptions(gatewayapi.IsGroveHeader), ResponseHeadersToAdd: w.headerOptions(isRateHeader)}
+	ok := &authv3.OkHttpResponse{
+		Headers: w.headerOptions(gatewayapi.IsGroveHeader), ResponseHeadersToAdd: w.headerOptions(isRateHeader),
+	}
 	for name := range sent {
 		if gatewayapi.IsGroveHeader(name) && w.header[name] == nil {
 			ok.HeadersToRemove = append(ok.HeadersToRemove, strings.ToLower(name))
 		}
 	}
 	slices.Sort(ok.HeadersToRemove)
-	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: ok}}
+	return &authv3.CheckResponse{
+		Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: ok},
+	}
 }
 
 // denialHeaders are the headers of a denial that reach the client.
@@ -127,9 +132,14 @@ func (w *response) denial() *authv3.CheckResponse {
 	}
 	denied := &authv3.DeniedHttpResponse{
 		Status: &typev3.HttpStatus{Code: typev3.StatusCode(w.status)}, Body: w.body.String(),
-		Headers: w.headerOptions(func(name string) bool { return slices.Contains(denialHeaders, name) || isRateHeader(name) }),
+		Headers: w.headerOptions(func(name string) bool {
+			return slices.Contains(denialHeaders, name) || isRateHeader(name)
+		}),
 	}
-	return &authv3.CheckResponse{Status: status.New(code, "").Proto(), HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied}}
+	return &authv3.CheckResponse{
+		Status:       status.New(code, "").Proto(),
+		HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: denied},
+	}
 }
 
 func (w *response) headerOptions(include func(name string) bool) (options []*corev3.HeaderValueOption) {

@@ -18,7 +18,8 @@ import (
 // maxMessageBytes is well above Envoy's default limit of 60 KiB for the headers of a request.
 const maxMessageBytes = 256 << 10
 
-const unreadableMessage = "Envoy's message must describe an HTTP request in valid UTF-8, uncompressed and in at most 256 KiB"
+const unreadableMessage = "Envoy's message must describe an HTTP request in valid UTF-8, " +
+	"uncompressed and in at most 256 KiB"
 
 // replaceUnreadableMessages replaces a check that is compressed or too large before it is read. A
 // gRPC message starts with this prefix:

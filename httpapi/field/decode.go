@@ -17,7 +17,9 @@ import (
 //
 // A field that was not sent is absent from the result. A null becomes the zero value, except that a
 // null duration counts as not sent.
-func Decode(s engine.Fields, raw map[string]any, captured map[string]string) (out engine.Values, ignored, replaced []string, err error) {
+func Decode(
+	s engine.Fields, raw map[string]any, captured map[string]string,
+) (out engine.Values, ignored, replaced []string, err error) {
 	if len(raw) == 0 && len(captured) == 0 {
 		return nil, nil, nil, nil
 	}
@@ -34,7 +36,8 @@ func Decode(s engine.Fields, raw map[string]any, captured map[string]string) (ou
 			ignored = append(ignored, name)
 		case raw[name] != nil || k != engine.Seconds && k != engine.SignedSeconds:
 			if out[name], err = convert(k, raw[name]); err != nil {
-				return nil, nil, nil, apierror.BadRequest("Field validation failed: error converting input for field %q: %v", name, err)
+				return nil, nil, nil, apierror.BadRequest(
+					"Field validation failed: error converting input for field %q: %v", name, err)
 			}
 		}
 	}
@@ -60,7 +63,8 @@ func IgnoredWarning(names []string) string {
 
 // ReplacedWarning is Vault's warning about fields that the path overrides.
 func ReplacedWarning(names []string) string {
-	return fmt.Sprintf("Endpoint replaced the value of these parameters with the values captured from the endpoint's path: %v", names)
+	return fmt.Sprintf(
+		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: %v", names)
 }
 
 // IfSent returns a pointer to the value of a field, or nil if the field was not sent.

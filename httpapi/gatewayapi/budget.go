@@ -29,24 +29,26 @@ func (c *Check) readCost(fields engine.Values) error {
 	return nil
 }
 
+// findReceipt reports whether an earlier copy of the check has paid from the caller's budgets.
+func (c *Check) findReceipt() bool {
+	if rq := c.rq; c.requestID != "" && !c.paid {
+		key := c.receiptKey(&rq.Caller)
+		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(key, rq.State.Now) })
+	}
+	return c.paid
+}
+
 // spendBudget is Charge for an allowed token with a budget.
 func (c *Check) spendBudget() error {
 	rq := c.rq
-	command := &fsm.SpendBudget{Caller: rq.CommandCaller(), Cost: c.cost, Use: c.charge && rq.Caller.Limited()}
+	command := &fsm.SpendBudget{Caller: rq.CommandCaller(), Cost: c.cost, Use: c.charge && rq.Caller.UseLimited()}
 	switch {
-	case !command.Use && (c.cost == 0 || !rq.Metered()):
+	case !command.Use && (c.cost == 0 || !rq.Meter().CountsRequests()):
 		return nil
 	case c.requestID != "":
 		command.Key = c.receiptKey(&rq.Caller)
-		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(command.Key, rq.State.Now) })
 	case rq.Input.HTTP.Header["Idempotency-Key"] != nil && !c.FromGateway():
 		return errIdempotencyKey
-	}
-	if c.paid {
-		return nil
-	}
-	if err := rq.CheckTokenBudget(c.cost); err != nil {
-		return err
 	}
 	r, err := rq.Propose(command)
 	switch r.Code {
@@ -56,7 +58,7 @@ func (c *Check) spendBudget() error {
 	case fsm.Forbidden:
 		return apierror.ErrStale // the token has died, perhaps by an earlier copy of this check
 	}
-	rq.UpdateCaller(&r)
+	rq.Meter().UpdateCaller(&r)
 	return err
 }
 

@@ -7,6 +7,7 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -15,16 +16,15 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// Path is the route of checks. A gateway appends a slash and its name.
-const Path = "sys/grove/authorize"
+var requestIDFeature = request.Feature{Name: "request_id", Since: fsm.FilterVersion}
 
 // Gateways may show these errors to their clients.
 var (
@@ -32,13 +32,14 @@ var (
 	errInvalidToken = apierror.New(http.StatusUnauthorized, "invalid token")
 	errLockedToken  = apierror.New(http.StatusUnauthorized, "the token is locked")
 	errTwoTokens    = apierror.New(http.StatusUnauthorized, "the request has different tokens: send one")
-	errWrongAddress = apierror.New(http.StatusUnauthorized, "the client's address is unknown or outside the token's bound CIDRs")
-	errDenied       = apierror.New(http.StatusForbidden, "permission denied")
+	errWrongAddress = apierror.New(http.StatusUnauthorized,
+		"the client's address is unknown or outside the token's bound CIDRs")
+	errDenied = apierror.New(http.StatusForbidden, "permission denied")
 )
 
 var errIdempotencyKey = apierror.BadRequest("header Idempotency-Key: use request_id to charge a repeated check once")
 
-// Check is one request to Path. After a read barrier, the pipeline calls Decide, Charge and
+// Check is one request to its route. After a read barrier, the pipeline calls Decide, Charge and
 // Response. It starts over after apierror.ErrStale.
 type Check struct {
 	rq       *request.Context
@@ -57,21 +58,21 @@ type Check struct {
 	index uint64 // the decision has seen all writes up to this index
 }
 
-// NewCheck starts the check of a request to Path or below it.
+// NewCheck starts the check of a request to its route or below it.
 func NewCheck(rq *request.Context, gateways *Cache) *Check {
 	c := &Check{rq: rq, gateways: gateways, cost: defaultCost}
 	if c.FromGateway() {
-		c.gatewayName, rq.Op, rq.Input.Token = rq.Path[len(Path)+1:], acl.Read, ""
+		c.gatewayName, rq.Op, rq.Input.Token = rq.Path[len(policycheck.Route)+1:], acl.Read, ""
 	}
 	return c
 }
 
 // FromGateway reports whether the question is in the headers of a gateway, and not in fields.
-func (c *Check) FromGateway() bool { return c.rq.Path != Path }
+func (c *Check) FromGateway() bool { return c.rq.Path != policycheck.Route }
 
 // Decide answers the questions from the local replica. A denial is an error, except for the POST
 // of a service.
-func (c *Check) Decide() error {
+func (c *Check) Decide(rate request.RateCounter) error {
 	rq := c.rq
 	rq.Caller, rq.Auth.Decision.Allowed = token.Record{}, false
 	rq.Auth.Evaluations++
@@ -80,28 +81,65 @@ func (c *Check) Decide() error {
 		rq.State.Epoch, rq.State.AuditTable, c.index = m.Epoch(), m.Audit(), m.Index()
 	})
 	err := c.applyGateway()
-	if rq.Auth.ReportedClient = c.client; err != nil {
+	rq.Auth.ReportedClient = c.client
+	switch {
+	case err != nil:
 		c.identifyRefusedCaller()
-		return err
-	}
-	if c.preflight {
+		return c.refuseRequest(rate, err)
+	case c.preflight:
 		rq.Auth.Decision.Allowed = true
-		return nil
+		return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(rate))
+	case rq.Input.Token == "":
+		return rq.Gatekeeper().RefuseWithoutToken(rate, errMissingToken)
 	}
-	if err := c.authenticate(); err != nil {
+	a, err := c.admission()
+	if err != nil {
 		return err
 	}
-	allowed := true
+	a.Rate = rate
+	return c.refusalOf(rq.Gatekeeper().AdmitRequest(a))
+}
+
+// refuseRequest counts a request that fails whatever its token is, unless the node is the cause.
+func (c *Check) refuseRequest(rate request.RateCounter, reason error) error {
+	if !apierror.IsRefusal(reason) {
+		return reason
+	}
+	return cmp.Or(c.rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(rate)), reason)
+}
+
+// refusalOf words the refusal of a gate for the clients of a gateway.
+func (c *Check) refusalOf(err error) error {
+	switch rq := c.rq; rq.Auth.RefusedBy {
+	case request.TokenGate, request.WrappingGate:
+		rq.Caller = token.Record{}
+		return errInvalidToken
+	case request.AddressGate:
+		return errWrongAddress
+	case request.EntityGate, request.LockGate:
+		if !rq.Auth.Status.OnlyHeld() {
+			return lockError(&rq.Auth.Status)
+		}
+	case request.PolicyGate:
+		if rq.Op != acl.Read {
+			return nil
+		}
+		return errDenied
+	}
+	return err
+}
+
+// Permitted implements request.Permission. It answers all questions.
+func (c *Check) Permitted() bool {
+	rq, allowed := c.rq, true
 	for i := range c.questions {
 		q := &c.questions[i]
 		q.Allowed = q.grantedTo(rq, &rq.Caller)
 		allowed = allowed && q.Allowed
 		c.noteLimitRefusal(q)
 	}
-	if rq.Auth.Decision.Allowed = allowed; !allowed && rq.Op == acl.Read {
-		return errDenied
-	}
-	return nil
+	rq.Auth.Decision.Allowed = allowed
+	return allowed
 }
 
 // noteLimitRefusal records it if only the limits of the caller have refused a question.
@@ -111,8 +149,8 @@ func (c *Check) noteLimitRefusal(q *question) {
 	}
 	unlimited := c.rq.Caller
 	if unlimited.Limits = ""; q.grantedTo(c.rq, &unlimited) {
-		c.rq.Auth.Decision.Limited = true
-		c.rq.CountLimitRefusal()
+		c.rq.Auth.Decision.RefusedByLimits = true
+		c.rq.Gatekeeper().CountLimitRefusal()
 	}
 }
 
@@ -123,35 +161,34 @@ func (c *Check) identifyRefusedCaller() {
 	if rq.Input.Token == "" {
 		return
 	}
-	if t, err := rq.InspectToken(rq.Input.Token, ""); err == nil && t != nil {
+	if t, err := rq.Tokens().Inspect(rq.Input.Token, ""); err == nil && t != nil {
 		rq.Caller, rq.Auth.Status = t.Record, t.Status
 	}
 }
 
-// authenticate sets the caller if the token is valid.
-func (c *Check) authenticate() error {
+// admission sets the caller if the token is alive, and returns what the gates need to know.
+func (c *Check) admission() (request.Admission, error) {
 	rq := c.rq
-	if rq.Input.Token == "" {
-		return errMissingToken
-	}
-	t, err := rq.InspectToken(rq.Input.Token, "")
+	t, err := rq.Tokens().Inspect(rq.Input.Token, "")
 	if err != nil {
-		return err
+		return request.Admission{}, err
 	}
 	if t == nil {
 		t = c.findUsedUp()
 	}
-	if t == nil || t.Record.HasPolicy(policy.Wrapping) {
-		return errInvalidToken
+	a := t.Admission(rq)
+	if t == nil {
+		return a, nil
 	}
 	rq.Caller, rq.Auth.Status = t.Record, t.Status
-	if !c.addressAllowed(rq.Caller.BoundCIDRs) {
-		return errWrongAddress
+	a.Permission = c
+	if len(rq.Caller.BoundCIDRs) > 0 {
+		a.Address, a.Via = c.addresses()
 	}
-	if rq.Admit(&rq.Caller, &rq.Auth.Status) != nil {
-		return lockError(&rq.Auth.Status)
+	if rq.Caller.Budget != 0 && !c.findReceipt() {
+		a.Cost = c.cost
 	}
-	return nil
+	return a, nil
 }
 
 // findUsedUp returns a token without uses left if it has paid for this request, and nil otherwise.
@@ -159,7 +196,7 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 	if !c.charge || c.requestID == "" {
 		return nil
 	}
-	hash, now := c.rq.Hash(c.rq.Input.Token), c.rq.State.Now
+	hash, now := c.rq.KeyResolver().TokenHash(c.rq.Input.Token), c.rq.State.Now
 	c.rq.Node.Store.View(func(m *fsm.Machine) {
 		if rec := m.Tokens().UsedUp(hash, now); rec != nil && m.Tokens().HasReceipt(c.receiptKey(rec), now) {
 			t, c.paid = &request.InspectedToken{Record: *rec, Status: fsm.TokenStatus{LastUsed: now}}, true
@@ -168,36 +205,37 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 	return t
 }
 
-// addressAllowed checks the bound CIDRs. Any holder of the token can forge a client address, so the
-// remote address must match too, unless it is a trusted address of the gateway. A gateway is never
-// the client itself.
-func (c *Check) addressAllowed(cidrs []string) bool {
-	if len(cidrs) == 0 {
-		return true
+// addresses returns the addresses that the bound CIDRs must contain. Any holder of the token can
+// forge a client address, so the remote address must match too, unless it is a trusted address of the
+// gateway. A gateway is never the client itself.
+func (c *Check) addresses() (client string, via *string) {
+	peer := &c.rq.Input.HTTP.RemoteAddr
+	switch {
+	case !c.client.IsValid() && c.gateway == nil:
+		return *peer, nil
+	case !c.client.IsValid():
+		return "", nil
+	case c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 &&
+		engine.AddressAllowed(c.gateway.TrustedAddresses, *peer):
+		peer = nil
 	}
-	peerAllowed := engine.AddressAllowed(cidrs, c.rq.Input.HTTP.RemoteAddr)
-	if !c.client.IsValid() {
-		return peerAllowed && c.gateway == nil
-	}
-	peerTrusted := c.gateway != nil && len(c.gateway.TrustedAddresses) > 0 &&
-		engine.AddressAllowed(c.gateway.TrustedAddresses, c.rq.Input.HTTP.RemoteAddr)
-	return (peerAllowed || peerTrusted) && engine.AddressAllowed(cidrs, netip.AddrPortFrom(c.client, 0).String())
+	return netip.AddrPortFrom(c.client, 0).String(), peer
 }
 
-// Charge consumes one use of a limited token if the check asks for it and is allowed, and pays from
+// Charge consumes one use of a use-limited token if the check asks for it and is allowed, and pays from
 // the budgets of the token.
 func (c *Check) Charge() error {
 	rq := c.rq
 	if rq.Caller.Budget != 0 && rq.Auth.Decision.Allowed && !c.paid {
 		return c.spendBudget()
 	}
-	if !c.charge || c.paid || !rq.Auth.Decision.Allowed || !rq.Caller.Limited() {
+	if !c.charge || c.paid || !rq.Auth.Decision.Allowed || !rq.Caller.UseLimited() {
 		return nil
 	}
 	var command fsm.Command = &fsm.UseToken{Caller: rq.CommandCaller()}
 	if c.requestID != "" {
-		if !rq.Node.SupportsVersion(fsm.FilterVersion) {
-			return apierror.BadRequest("request_id needs cluster version %d: finish the upgrade of all servers first", fsm.FilterVersion)
+		if requestIDFeature.Missing(rq.Node) {
+			return requestIDFeature.Refusal()
 		}
 		command = &fsm.ChargeToken{Caller: rq.CommandCaller(), Key: c.receiptKey(&rq.Caller)}
 	}
@@ -212,7 +250,7 @@ func (c *Check) Charge() error {
 		return err
 	case r.Caller != nil:
 		rq.Caller = *r.Caller
-		rq.LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
+		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 	}
 	return nil
 }
@@ -236,7 +274,9 @@ func (c *Check) AuditData() (data map[string]any, plain []string) {
 	for i, q := range c.questions {
 		questions[i] = q.Capability + " " + q.Path
 	}
-	data = map[string]any{"questions": questions, "charge": c.charge, "gateway": c.gatewayName, "request_id": c.requestID}
+	data = map[string]any{
+		"questions": questions, "charge": c.charge, "gateway": c.gatewayName, "request_id": c.requestID,
+	}
 	if c.client.IsValid() {
 		data["client_address"] = c.client.String()
 	}

@@ -2,6 +2,7 @@ package gatewayapi
 
 import (
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -9,7 +10,10 @@ import (
 // Check serves them outside of the route table.
 func CheckRoutes() []request.Route {
 	return []request.Route{
-		{Path: Path, Unauthenticated: true, Ops: request.Ops{acl.Read: {Fields: checkFields}, acl.Update: {Fields: checkFields}}},
-		{Path: Path + "/{name}", Unauthenticated: true, Ops: request.Ops{acl.Read: {}}},
+		{
+			Path: policycheck.Route, Entrance: request.Check,
+			Ops: request.Ops{acl.Read: {Fields: checkFields}, acl.Update: {Fields: checkFields}},
+		},
+		{Path: policycheck.Route + "/{name}", Entrance: request.Check, Ops: request.Ops{acl.Read: {}}},
 	}
 }

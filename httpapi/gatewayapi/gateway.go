@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -126,12 +127,16 @@ func (g *gateway) validate() error {
 	switch {
 	case !known:
 		return fmt.Errorf("preset %.64q: want %s", g.Preset, presetNames)
-	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" || g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
+	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" ||
+		g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
 		return errors.New("set preset (" + presetNames + "), or method_header, uri_header and, for {host}, host_header")
 	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader != "":
-		return errors.New("the preset envoy takes no method_header, host_header or uri_header: Envoy's message has these values")
-	case !strings.HasPrefix(prefix, acl.ExternalPrefix) || len(prefix) > maxText || checkPath(prefix) != nil || strings.ContainsAny(prefix, "{}*+"):
-		return fmt.Errorf("path_prefix %.64q: want a path below app/ without wildcards and under %d bytes, such as app/shop or app/{host}", g.PathPrefix, maxText)
+		return errors.New("the preset envoy takes no method_header, host_header or uri_header: " +
+			"Envoy's message has these values")
+	case !strings.HasPrefix(prefix, acl.ExternalPrefix) || len(prefix) > maxText ||
+		policycheck.ValidatePath(prefix) != nil || strings.ContainsAny(prefix, "{}*+"):
+		return fmt.Errorf("path_prefix %.64q: want a path below app/ without wildcards and under %d bytes, "+
+			"such as app/shop or app/{host}", g.PathPrefix, maxText)
 	case g.ClientAddressHeader != "" && len(g.TrustedAddresses) == 0:
 		return errors.New("client_address_header needs trusted_addresses, the addresses of the gateway")
 	}
@@ -139,7 +144,8 @@ func (g *gateway) validate() error {
 }
 
 func (g *gateway) validateLists() error {
-	if len(g.TokenFrom) == 0 || max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses), len(g.ExtraMethods)) > maxEntries {
+	if len(g.TokenFrom) == 0 ||
+		max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses), len(g.ExtraMethods)) > maxEntries {
 		return fmt.Errorf("token_from needs an entry, and no list may have more than %d", maxEntries)
 	}
 	if _, err := engine.ParseCIDRs(g.TrustedAddresses); err != nil {
@@ -155,7 +161,8 @@ func (g *gateway) validateLists() error {
 		name := newResponseHeader(field).name
 		switch {
 		case len(field) > maxText || !fieldPattern.MatchString(field):
-			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies, entity_id, owner, groups or meta.KEY", field)
+			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies, entity_id, owner, "+
+				"groups or meta.KEY", field)
 		case slices.Contains(names, name):
 			return fmt.Errorf("response_headers: two entries set the header %s", name)
 		}

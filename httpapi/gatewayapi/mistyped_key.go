@@ -23,16 +23,16 @@ func (c *Check) HasMistypedKey() bool {
 		_, query, _ := strings.Cut(r.Header.Get(g.URIHeader), "?")
 		id, _ = g.findToken(r, query)
 	}
-	return c.rq.IsMistypedKey(id)
+	return c.rq.KeyResolver().IsMistyped(id)
 }
 
 // RefuseMistypedKey takes the place of Decide after HasMistypedKey. It reads the questions for the
 // audit record.
-func (c *Check) RefuseMistypedKey() error {
+func (c *Check) RefuseMistypedKey(rate request.RateCounter) error {
 	err := c.applyGateway()
 	if c.rq.Auth.ReportedClient = c.client; err != nil {
-		return err
+		return c.refuseRequest(rate, err)
 	}
 	c.rq.Node.KeyCounts.Mistyped.Add(1)
-	return errMistypedKey
+	return c.rq.Gatekeeper().RefuseWithoutToken(rate, errMistypedKey)
 }

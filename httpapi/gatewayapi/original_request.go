@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -116,7 +117,7 @@ func (g *gateway) clientAddress(h http.Header) (netip.Addr, error) {
 	if g.ClientAddressHeader == "" {
 		return netip.Addr{}, nil
 	}
-	list, err := singleHeader(h, g.ClientAddressHeader, maxPath)
+	list, err := singleHeader(h, g.ClientAddressHeader, policycheck.MaxPath)
 	// The gateway appends its peer. Earlier entries come from the client.
 	return parseAddress(strings.TrimSpace(list[strings.LastIndexByte(list, ',')+1:])), err
 }

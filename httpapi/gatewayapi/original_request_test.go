@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 )
 
 var pathParameters = regexp.MustCompile(`;[^/]*`)
@@ -54,7 +56,7 @@ func FuzzOriginalRequest(f *testing.F) {
 		_, query, _ := strings.Cut(uri, "?")
 		want := path.Join("app", strings.Split(q.Path, "/")[1], "v1", lenientPath(uri))
 		checked := append(q.aliases, q.Path)
-		if !slices.Contains(checked, want) && !slices.Contains(checked, want+"/") || capabilities[q.Capability] == 0 {
+		if !slices.Contains(checked, want) && !slices.Contains(checked, want+"/") || policycheck.Validate(q.Capability, "app") != nil {
 			t.Errorf("%q %q %q: got %+v, want the path %q", method, host, uri, q, want)
 		}
 		if id, err := g.findToken(&http.Request{Header: h}, query); err != nil && id != "" {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // ApplicationPaths returns the external paths of a decided check, with the other paths that a server
@@ -29,10 +28,4 @@ func (c *Check) Client() (addr netip.Addr, trusted bool) {
 		return netip.Addr{}, false
 	}
 	return c.client, len(c.gateway.TrustedAddresses) > 0
-}
-
-// AcceptsToken reports whether the result of Decide means that the token is valid for its client,
-// whatever its policies allow.
-func AcceptsToken(rq *request.Context, result error) bool {
-	return !rq.Caller.Hash.IsZero() && (result == nil || result == errDenied)
 }

@@ -8,11 +8,19 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
+
+var ownerHeaderFeature = request.Feature{Name: "the header entity_id, owner or groups", Since: fsm.IdentityVersion}
+
+var optionsFeature = request.Feature{
+	Name:   "the preset ingress-nginx, allow_preflight, allow_encoded_slash and extra_methods",
+	Plural: true, Since: optionsVersion,
+}
 
 var gatewayFields = Schema.Kinds()
 
@@ -27,9 +35,10 @@ type gatewayData struct {
 // Routes returns the routes that configure gateways.
 func Routes() []request.Route {
 	return []request.Route{
-		{Path: "sys/grove/gateways/", Sudo: true, Ops: request.Ops{acl.List: request.Read(listGateways)}},
-		{Path: "sys/grove/gateways/{name}", Sudo: true, Ops: request.Ops{
-			acl.Read: request.Read(readGateway), acl.Update: request.Write(gatewayFields, writeGateway), acl.Delete: request.Write(nil, deleteGateway),
+		{Path: "sys/grove/gateways/", Entrance: request.BySudo, Ops: request.Ops{acl.List: request.Read(listGateways)}},
+		{Path: "sys/grove/gateways/{name}", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Read: request.Read(readGateway), acl.Update: request.Write(gatewayFields, writeGateway),
+			acl.Delete: request.Write(nil, deleteGateway),
 		}},
 	}
 }
@@ -67,11 +76,11 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	if err := cmp.Or(refuseUnknownFields(rq), CheckName(name), g.validate()); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
-	if g.needsOptionsVersion() && !rq.Node.SupportsVersion(optionsVersion) {
-		return nil, apierror.BadRequest("the preset ingress-nginx, allow_preflight, allow_encoded_slash and extra_methods need cluster version %d: finish the upgrade of all servers first", optionsVersion)
+	if g.needsOptionsVersion() && optionsFeature.Missing(rq.Node) {
+		return nil, optionsFeature.Refusal()
 	}
 	if slices.ContainsFunc(g.ResponseHeaders, isOwnerField) {
-		if err := rq.RequireIdentityVersion("the header entity_id, owner or groups"); err != nil {
+		if err := ownerHeaderFeature.Check(rq.Node); err != nil {
 			return nil, err
 		}
 	}
@@ -89,17 +98,20 @@ func (g *gateway) warnOfClientValues(rq *request.Context) {
 		return
 	}
 	if strings.EqualFold(g.RequestIDHeader, "X-Request-ID") {
-		rq.Warn("ingress-nginx keeps the X-Request-ID of a client, which can then repeat a request without a charge: unset request_id_header")
+		rq.Warn("ingress-nginx keeps the X-Request-ID of a client, which can then repeat a request without a charge: " +
+			"unset request_id_header")
 	}
 	if strings.Contains(g.PathPrefix, hostVariable) {
-		rq.Warn("ingress-nginx reports the client's Host header, which can differ from the host that it routes to: use one gateway for each Ingress instead of {host}")
+		rq.Warn("ingress-nginx reports the client's Host header, which can differ from the host that it routes to: " +
+			"use one gateway for each Ingress instead of {host}")
 	}
 }
 
 // refuseUnknownFields keeps a misspelled restriction from being stored as no restriction.
 func refuseUnknownFields(rq *request.Context) error {
 	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
-		return apierror.BadRequest("unknown field %.64q: want %s", unknown[0], strings.Join(slices.Sorted(maps.Keys(gatewayFields)), ", "))
+		return apierror.BadRequest("unknown field %.64q: want %s",
+			unknown[0], strings.Join(slices.Sorted(maps.Keys(gatewayFields)), ", "))
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/apidoc"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -18,10 +18,7 @@ const maxMounts = 100
 // readDocument returns the OpenAPI document. A caller without a token gets only the routes that
 // need none.
 func (a *api) readDocument(rq *request.Context) (*wire.Response, error) {
-	known, err := sysapi.FindOptionalCaller(rq)
-	if err != nil {
-		return nil, err
-	}
+	known := rq.HasToken()
 	catalog, err := a.catalog(rq)
 	if err != nil {
 		return nil, err
@@ -40,20 +37,22 @@ var notInVariable = regexp.MustCompile(`\W`)
 func addMounts(rq *request.Context, d *apidoc.Document, known bool) {
 	generic := rq.Fields.Boolean("generic_mount_paths")
 	var types []string
-	for _, mt := range sysapi.VisibleMounts(rq, known) {
+	for _, mt := range mountview.Visible(rq, known) {
 		kind := rq.Node.Engines.TypeName(&mt)
 		page := d.Catalog.PageOf(kind)
 		switch {
 		case page == nil, generic && slices.Contains(types, kind):
 			continue
 		case len(types) == maxMounts:
-			d.Note = fmt.Sprintf("Only the first %d mounts are described; generic_mount_paths describes one of each type.", maxMounts)
+			d.Note = fmt.Sprintf("Only the first %d mounts are described; "+
+				"generic_mount_paths describes one of each type.", maxMounts)
 			return
 		}
 		types = append(types, kind)
 		for _, e := range page.At(mt.Path) {
 			if generic {
-				e.MountVariable = notInVariable.ReplaceAllString(strings.TrimPrefix(mt.Path, "auth/"), "_") + "mount_path"
+				e.MountVariable = notInVariable.ReplaceAllString(strings.TrimPrefix(mt.Path, "auth/"), "_") +
+					"mount_path"
 			}
 			d.Endpoints = append(d.Endpoints, e)
 		}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -27,7 +27,7 @@ func Requested(r *http.Request) bool {
 		return false
 	}
 	path, ok := strings.CutPrefix(r.URL.Path, "/v1/")
-	return ok && !strings.HasPrefix(path+"/", gatewayapi.Path+"/")
+	return ok && !strings.HasPrefix(path+"/", policycheck.Route+"/")
 }
 
 // Redirect returns the request for the help on the path of r. Audit devices and metrics see that
@@ -48,9 +48,7 @@ var errNoHelp = apierror.New(http.StatusNotFound, apierror.Multi(
 
 // readHelp describes a path in the form that Vault's clients expect.
 func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
-	if known, err := sysapi.FindOptionalCaller(rq); err != nil {
-		return nil, err
-	} else if !known {
+	if !rq.HasToken() {
 		return nil, apierror.ErrMissingToken
 	}
 	catalog, err := a.catalog(rq)
@@ -59,21 +57,24 @@ func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
 	}
 	path := strings.Trim(rq.Fields.Text("path"), "/")
 	if len(path) > maxPath {
-		return nil, apierror.BadRequest("the path has %d bytes: help is available for paths of up to %d", len(path), maxPath)
+		return nil, apierror.BadRequest("the path has %d bytes: help is available for paths of up to %d",
+			len(path), maxPath)
 	}
 	help := catalog.FindHelp(candidates(rq, catalog, path), path)
 	if help == nil {
 		return nil, errNoHelp
 	}
 	document := &apidoc.Document{Catalog: catalog, Version: a.version, Endpoints: help.Endpoints}
-	return &wire.Response{Stream: &wire.Stream{Write: func(w io.Writer) error { return writeHelp(w, help, document) }}}, nil
+	return &wire.Response{
+		Stream: &wire.Stream{Write: func(w io.Writer) error { return writeHelp(w, help, document) }},
+	}, nil
 }
 
 // candidates returns the operations of the mount that serves path, if the caller may see it, and
 // otherwise the built-in ones.
 func candidates(rq *request.Context, catalog *apidoc.Catalog, path string) []apidoc.Endpoint {
 	mt := rq.Node.MountOf(path + "/")
-	if page := catalog.PageOf(rq.Node.Engines.TypeName(&mt)); page != nil && sysapi.IsVisible(rq, &mt, true) {
+	if page := catalog.PageOf(rq.Node.Engines.TypeName(&mt)); page != nil && mountview.IsVisible(rq, &mt, true) {
 		return page.At(mt.Path)
 	}
 	return catalog.Builtin()

@@ -12,9 +12,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apidoc"
-	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/sysapi"
 )
 
 // Path is the path of the route that serves ?help=1. The path in question follows it.
@@ -38,17 +36,17 @@ func (a *api) catalog(rq *request.Context) (*apidoc.Catalog, error) {
 	return a.built, a.err
 }
 
-// Routes returns the routes of this package. slots is the node's limit on concurrent requests.
-func Routes(describe Describe, version string, slots *limit.Concurrency) []request.Route {
+// Routes returns the routes of this package.
+func Routes(describe Describe, version string) []request.Route {
 	a := &api{describe: describe, version: version}
-	help := request.Ops{acl.Read: request.Read(sysapi.WithSlot(slots, a.readHelp))}
+	help := request.Ops{acl.Read: request.Read(a.readHelp)}
 	return []request.Route{
-		{Path: "sys/internal/specs/openapi", Unauthenticated: true, Ops: request.Ops{
-			acl.Read:   request.Query(documentFields, sysapi.WithSlot(slots, a.readDocument)),
-			acl.Update: request.Query(documentFields, sysapi.WithSlot(slots, a.readDocument)),
+		{Path: "sys/internal/specs/openapi", Entrance: request.ByOptionalToken, Ops: request.Ops{
+			acl.Read:   request.Query(documentFields, a.readDocument),
+			acl.Update: request.Query(documentFields, a.readDocument),
 		}},
-		{Path: strings.TrimSuffix(Path, "/"), Unauthenticated: true, Ops: help},
-		{Path: Path + "{path:.*}", Unauthenticated: true, Ops: help},
+		{Path: strings.TrimSuffix(Path, "/"), Entrance: request.ByOptionalToken, Ops: help},
+		{Path: Path + "{path:.*}", Entrance: request.ByOptionalToken, Ops: help},
 	}
 }
 

@@ -122,7 +122,10 @@ func (h *History) Read(name string, now time.Time) (s Series, ok bool) {
 		if r.Name != name {
 			continue
 		}
-		s = Series{Start: now.Truncate(r.Step).Add(-time.Duration(r.Steps-1) * r.Step).UTC(), StepSeconds: int(r.Step / time.Second)}
+		s = Series{
+			Start:       now.Truncate(r.Step).Add(-time.Duration(r.Steps-1) * r.Step).UTC(),
+			StepSeconds: int(r.Step / time.Second),
+		}
 		for n := range r.Steps {
 			start, found := s.Start.Add(time.Duration(n)*r.Step), step{}
 			if h.rings != nil && h.rings[i][r.index(start)].start.Equal(start) {
@@ -143,7 +146,9 @@ func (s *Series) append(st *step) {
 		}
 		return &n
 	}
-	s.Requests, s.Refused, s.Failed = append(s.Requests, known(st.requests)), append(s.Refused, known(st.refused)), append(s.Failed, known(st.failed))
-	s.Created, s.Ended, s.Uses = append(s.Created, known(st.created)), append(s.Ended, known(st.ended)), append(s.Uses, known(st.uses))
+	s.Requests, s.Refused, s.Failed = append(s.Requests, known(st.requests)), append(s.Refused, known(st.refused)),
+		append(s.Failed, known(st.failed))
+	s.Created, s.Ended, s.Uses = append(s.Created, known(st.created)), append(s.Ended, known(st.ended)), append(s.Uses,
+		known(st.uses))
 	s.Median, s.P99 = append(s.Median, percentile(&st.latencies, 50)), append(s.P99, percentile(&st.latencies, 99))
 }

@@ -19,15 +19,18 @@ func ParseHeader(vs []string) (string, error) {
 	if strings.HasPrefix(text, `"`) {
 		var ok bool
 		if text, ok = unquote(text[1:]); !ok {
-			return "", apierror.BadRequest(`header Idempotency-Key: a string that starts with a quotation mark ends with one, has nothing after it, and has \ only before " and \`)
+			return "", apierror.BadRequest(`header Idempotency-Key: a string that starts with a quotation mark ends ` +
+				`with one, has nothing after it, and has \ only before " and \`)
 		}
 	}
 	if len(text) == 0 || len(text) > maxKeyLength {
-		return "", apierror.BadRequest("header Idempotency-Key: a key has 1 to %d characters, this one has %d", maxKeyLength, len(text))
+		return "", apierror.BadRequest("header Idempotency-Key: a key has 1 to %d characters, this one has %d",
+			maxKeyLength, len(text))
 	}
 	for i := range len(text) {
 		if text[i] <= ' ' || text[i] > '~' {
-			return "", apierror.BadRequest("header Idempotency-Key: only visible ASCII characters are allowed, character %d is not", i+1)
+			return "", apierror.BadRequest("header Idempotency-Key: only visible ASCII characters are allowed, "+
+				"character %d is not", i+1)
 		}
 	}
 	return text, nil

@@ -20,7 +20,8 @@ func aliasRoutes(path string) []request.Route {
 		{Path: path, Ops: request.Ops{acl.Update: write(aliasFields.With(idOnly), putAlias)}},
 		listRoute(path+"/id/", listAliases),
 		{Path: path + "/id/{id}", Ops: request.Ops{
-			acl.Read: request.Read(readAlias), acl.Update: write(aliasFields, putAlias), acl.Delete: write(nil, deleteAlias),
+			acl.Read: request.Read(readAlias), acl.Update: write(aliasFields, putAlias),
+			acl.Delete: write(nil, deleteAlias),
 		}},
 	}
 }
@@ -35,7 +36,12 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 	if err != nil || c == nil {
 		return nil, err
 	}
-	return propose(rq, &fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{"id": c.ID.String(), "canonical_id": c.Entity.String()})
+	if err := guardEntities(rq, c.Entity); err != nil {
+		return nil, err
+	}
+	return propose(rq, &fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{
+		"id": c.ID.String(), "canonical_id": c.Entity.String(),
+	})
 }
 
 // aliasChange returns the change of the alias with the field "id", or else with the mount and the
@@ -56,7 +62,8 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, er
 			return nil, apierror.BadRequest("invalid canonical ID %.64q: it is not associated with an entity", text)
 		}
 	}
-	if c.Entity == owner && c.Mount == old.Mount && c.Name == old.Name && (c.Custom == nil || identity.PackPairs(*c.Custom) == old.Custom) {
+	if c.Entity == owner && c.Mount == old.Mount && c.Name == old.Name &&
+		(c.Custom == nil || identity.PackPairs(*c.Custom) == old.AllCustom()) {
 		return nil, nil
 	}
 	kind, err := mountTypeOf(m, c.Mount)
@@ -67,7 +74,7 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, er
 	if kind == "userpass" {
 		loginName = strings.ToLower(loginName)
 	}
-	c.Derived = rq.UnusedDerivedID(s, c.Mount, loginName)
+	c.Derived = rq.Entities().UnusedDerivedID(s, c.Mount, loginName)
 	if c.CreateEntity = c.Entity.IsZero(); c.CreateEntity {
 		c.Entity = c.Derived
 	}
@@ -97,7 +104,8 @@ func findAliasForWrite(rq *request.Context, s *identity.Store) (identity.ID, ide
 func mountTypeOf(m *fsm.Machine, accessor string) (string, error) {
 	mt, ok := m.MountTable().ByAccessor(accessor)
 	if !ok || !mt.Auth() {
-		return "", apierror.BadRequest("invalid mount accessor %.64q: `grove auth list` shows the accessors of the login methods", accessor)
+		return "", apierror.BadRequest("invalid mount accessor %.64q: "+
+			"`grove auth list` shows the accessors of the login methods", accessor)
 	}
 	return mt.Type, nil
 }

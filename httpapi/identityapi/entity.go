@@ -8,15 +8,19 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 var (
-	entityFields = engine.Fields{"name": engine.Text, "policies": engine.Strings, "metadata": engine.Pairs, "disabled": engine.Boolean}
-	idOnly       = engine.Fields{"id": engine.Text}
-	mergeFields  = engine.Fields{
-		"to_entity_id": engine.Text, "from_entity_ids": engine.Strings, "conflicting_alias_ids_to_keep": engine.Strings, "force": engine.Boolean,
+	entityFields = engine.Fields{
+		"name": engine.Text, "policies": engine.Strings, "metadata": engine.Pairs, "disabled": engine.Boolean,
+	}
+	idOnly      = engine.Fields{"id": engine.Text}
+	mergeFields = engine.Fields{
+		"to_entity_id": engine.Text, "from_entity_ids": engine.Strings, "conflicting_alias_ids_to_keep": engine.Strings,
+		"force": engine.Boolean,
 	}
 )
 
@@ -25,12 +29,20 @@ func entityRoutes() []request.Route {
 	return []request.Route{
 		{Path: "identity/entity", Ops: request.Ops{acl.Update: write(entityFields.With(idOnly), putEntity)}},
 		listRoute("identity/entity/id/", listEntities),
-		{Path: "identity/entity/id/{id}", Ops: request.Ops{acl.Read: request.Read(readEntity), acl.Update: put, acl.Delete: write(nil, deleteEntity)}},
+		{
+			Path: "identity/entity/id/{id}",
+			Ops: request.Ops{
+				acl.Read: request.Read(readEntity), acl.Update: put, acl.Delete: write(nil, deleteEntity),
+			},
+		},
 		listRoute("identity/entity/name/", listEntityNames),
 		{Path: "identity/entity/name/" + nameVar, Canonicalize: canonicalName, Ops: request.Ops{
 			acl.Read: request.Read(readEntity), acl.Update: put, acl.Delete: write(nil, deleteEntityByName),
 		}},
-		{Path: "identity/entity/batch-delete", Ops: request.Ops{acl.Update: write(engine.Fields{"entity_ids": engine.Strings}, deleteEntities)}},
+		{
+			Path: "identity/entity/batch-delete",
+			Ops:  request.Ops{acl.Update: write(engine.Fields{"entity_ids": engine.Strings}, deleteEntities)},
+		},
 		{Path: "identity/entity/merge", Ops: request.Ops{acl.Update: write(mergeFields, mergeEntities)}},
 	}
 }
@@ -54,7 +66,7 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 		c.Disabled = new(rq.Fields.Boolean("disabled"))
 	}
 	c.Policies, err = policiesField(rq)
-	if err := cmp.Or(err, checkMetadataKeys(rq), invalid(c.Check())); err != nil {
+	if err := cmp.Or(err, guardEntities(rq, t.id), checkMetadataKeys(rq), invalid(c.Check())); err != nil {
 		return nil, err
 	}
 	var data map[string]any
@@ -64,6 +76,9 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 	rs, err := propose(rq, &fsm.PutEntity{Caller: rq.CommandCaller(), Change: c}, data)
 	if err == nil {
 		adviseOfMissingPolicies(rq, c.Policies)
+		if rq.Fields.Boolean("disabled") {
+			revocation.AdviseOfTiedCertificates(rq)
+		}
 	}
 	return rs, err
 }
@@ -120,5 +135,9 @@ func mergeEntities(rq *request.Context) (*wire.Response, error) {
 		c.Keep = *keep
 	}
 	c.From = *from
+	if err := guardEntities(rq,
+		append([]identity.ID{c.To}, c.From[:min(len(c.From), identity.MaxMergeSources)]...)...); err != nil {
+		return nil, err
+	}
 	return propose(rq, &fsm.MergeEntities{Caller: rq.CommandCaller(), Merge: c, Force: rq.Fields.Boolean("force")}, nil)
 }

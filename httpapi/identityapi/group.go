@@ -22,7 +22,10 @@ func groupRoutes() []request.Route {
 	return []request.Route{
 		{Path: "identity/group", Ops: request.Ops{acl.Update: write(groupFields.With(idOnly), putGroup)}},
 		listRoute("identity/group/id/", listGroups),
-		{Path: "identity/group/id/{id}", Ops: request.Ops{acl.Read: request.Read(readGroup), acl.Update: put, acl.Delete: write(nil, deleteGroup)}},
+		{
+			Path: "identity/group/id/{id}",
+			Ops:  request.Ops{acl.Read: request.Read(readGroup), acl.Update: put, acl.Delete: write(nil, deleteGroup)},
+		},
 		listRoute("identity/group/name/", listGroupNames),
 		{Path: "identity/group/name/" + nameVar, Canonicalize: canonicalName, Ops: request.Ops{
 			acl.Read: request.Read(readGroup), acl.Update: put, acl.Delete: write(nil, deleteGroupByName),

@@ -16,10 +16,14 @@ var groupAliasFields = engine.Fields{"name": engine.Text, "mount_accessor": engi
 
 func groupAliasRoutes() []request.Route {
 	return []request.Route{
-		{Path: "identity/group-alias", Ops: request.Ops{acl.Update: write(groupAliasFields.With(idOnly), putGroupAlias)}},
+		{
+			Path: "identity/group-alias",
+			Ops:  request.Ops{acl.Update: write(groupAliasFields.With(idOnly), putGroupAlias)},
+		},
 		listRoute("identity/group-alias/id/", listGroupAliases),
 		{Path: "identity/group-alias/id/{id}", Ops: request.Ops{
-			acl.Read: request.Read(readGroupAlias), acl.Update: write(groupAliasFields, putGroupAlias), acl.Delete: write(nil, deleteGroupAlias),
+			acl.Read: request.Read(readGroupAlias), acl.Update: write(groupAliasFields, putGroupAlias),
+			acl.Delete: write(nil, deleteGroupAlias),
 		}},
 	}
 }
@@ -34,14 +38,19 @@ func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 	if err != nil || c == nil {
 		return nil, err
 	}
-	return propose(rq, &fsm.PutGroupAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{"id": c.ID.String(), "canonical_id": c.Group.String()})
+	return propose(rq, &fsm.PutGroupAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{
+		"id": c.ID.String(), "canonical_id": c.Group.String(),
+	})
 }
 
 // groupAliasChange returns the change of the alias with the field "id", or of a new one. It returns
 // nil if nothing changes, so that the group keeps its members.
 func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAliasChange, error) {
 	s, text := m.Identities(), rq.Fields.Text("id")
-	c := &identity.GroupAliasChange{ID: idField(rq, "id"), Create: text == "", Mount: rq.Fields.Text("mount_accessor"), Name: rq.Fields.Text("name")}
+	c := &identity.GroupAliasChange{
+		ID: idField(rq, "id"), Create: text == "", Mount: rq.Fields.Text("mount_accessor"),
+		Name: rq.Fields.Text("name"),
+	}
 	former := s.GroupByAliasID(c.ID)
 	switch {
 	case !c.Create && former == nil:
@@ -52,7 +61,8 @@ func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAlias
 		return nil, apierror.BadRequest("missing mount_accessor")
 	case rq.Fields.Text("canonical_id") != "":
 		if c.Group = idField(rq, "canonical_id"); s.Group(c.Group) == nil {
-			return nil, apierror.BadRequest("invalid group ID given in 'canonical_id': %.64q", rq.Fields.Text("canonical_id"))
+			return nil, apierror.BadRequest("invalid group ID given in 'canonical_id': %.64q",
+				rq.Fields.Text("canonical_id"))
 		}
 	case former != nil:
 		c.Group = former.ID

@@ -2,20 +2,17 @@ package identityapi
 
 import (
 	"iter"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
-
-var pageFields = engine.Fields{"after": engine.Text, "limit": engine.Integer}
 
 // listing is the state that a list reads.
 type listing struct {
@@ -35,35 +32,6 @@ func newListing(rq *request.Context) (*listing, error) {
 	return l, nil
 }
 
-type entry[T any] struct {
-	key   string
-	value T
-}
-
-// page returns the entries that the fields "after" and "limit" select, sorted by key. It holds at
-// most twice the limit in memory.
-func page[T any](rq *request.Context, all iter.Seq2[string, T]) (entries []entry[T]) {
-	after, limit := rq.Fields.Text("after"), rq.Fields.Integer("limit")
-	sortAndCut := func() {
-		slices.SortFunc(entries, func(a, b entry[T]) int { return strings.Compare(a.key, b.key) })
-		if limit > 0 && int64(len(entries)) > limit {
-			entries = entries[:limit]
-		}
-	}
-	before := "" // no larger key is on the page; "" while it is not full
-	for key, value := range all {
-		if key <= after || before != "" && key > before {
-			continue
-		}
-		if entries = append(entries, entry[T]{key, value}); limit > 0 && int64(len(entries)/2) >= limit {
-			sortAndCut()
-			before = entries[limit-1].key
-		}
-	}
-	sortAndCut()
-	return entries
-}
-
 type listData[I any] struct {
 	Keys    []string     `json:"keys"`
 	KeyInfo map[string]I `json:"key_info,omitempty"`
@@ -71,10 +39,16 @@ type listData[I any] struct {
 
 // showPage answers with a page of keys, and with their descriptions unless describe is nil.
 func showPage[T, I any](rq *request.Context, all iter.Seq2[string, T], describe func(T) I) (*wire.Response, error) {
+	page := paging.Collector[string, T]{After: new(rq.Fields.Text("after")), Compare: strings.Compare}
+	page.Limit, _ = paging.Vault.Read(rq.Fields)
+	for key, value := range all {
+		page.Add(key, value)
+	}
 	d := &listData[I]{KeyInfo: map[string]I{}}
-	for _, e := range page(rq, all) {
-		if d.Keys = append(d.Keys, e.key); describe != nil {
-			d.KeyInfo[e.key] = describe(e.value)
+	rows, _ := page.Page()
+	for _, r := range rows {
+		if d.Keys = append(d.Keys, r.Key); describe != nil {
+			d.KeyInfo[r.Key] = describe(r.Value)
 		}
 	}
 	if len(d.Keys) == 0 {
@@ -118,7 +92,9 @@ func listEntities(rq *request.Context) (*wire.Response, error) {
 		l.Entities(func(e identity.Entity) bool { return yield(e.ID.String(), e) })
 	}
 	return showPage(rq, all, func(e identity.Entity) *entityInfo {
-		info := &entityInfo{Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit, LastLogin: timeOrNull(e.LastLogin)}
+		info := &entityInfo{
+			Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit, LastLogin: timeOrNull(e.LastLogin),
+		}
 		for a := range e.Aliases.All {
 			info.Aliases = append(info.Aliases, l.summarize(&a))
 		}
@@ -150,7 +126,7 @@ type aliasInfo struct {
 
 func (l *listing) describeAlias(a ownedAlias) *aliasInfo {
 	mt := l.mounts[a.Mount]
-	return &aliasInfo{a.Name, a.owner.String(), a.Custom.Map(), bool(mt.Local), newMountData(a.Mount, &mt)}
+	return &aliasInfo{a.Name, a.owner.String(), a.AllCustom().Map(), bool(mt.Local), newMountData(a.Mount, &mt)}
 }
 
 func listAliases(rq *request.Context) (*wire.Response, error) {

@@ -11,7 +11,8 @@ import (
 )
 
 var lookupFields = engine.Fields{
-	"id": engine.Text, "name": engine.Text, "alias_id": engine.Text, "alias_name": engine.Text, "alias_mount_accessor": engine.Text,
+	"id": engine.Text, "name": engine.Text, "alias_id": engine.Text, "alias_name": engine.Text,
+	"alias_mount_accessor": engine.Text,
 }
 
 func lookupRoutes() []request.Route {
@@ -46,14 +47,16 @@ func lookUpGroup(rq *request.Context) (*wire.Response, error) {
 func checkCriteria(rq *request.Context) error {
 	given := func(name string) bool { return rq.Fields.Text(name) != "" }
 	n := 0
-	for _, set := range []bool{given("id"), given("name"), given("alias_id"), given("alias_name") || given("alias_mount_accessor")} {
+	for _, set := range []bool{given("id"), given("name"), given("alias_id"), given("alias_name") ||
+		given("alias_mount_accessor")} {
 		if set {
 			n++
 		}
 	}
 	switch {
 	case n == 0:
-		return apierror.BadRequest("query parameter not supplied: set id, name, alias_id, or alias_name with alias_mount_accessor")
+		return apierror.BadRequest("query parameter not supplied: set id, name, alias_id, " +
+			"or alias_name with alias_mount_accessor")
 	case n > 1:
 		return apierror.BadRequest("query parameter conflict; please supply distinct set of query parameters")
 	case given("alias_name") != given("alias_mount_accessor"):

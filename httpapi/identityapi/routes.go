@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -30,5 +31,7 @@ func canonicalName(_ *request.Context, name string) (string, int) { return strin
 
 // listRoute declares a list that reads a frozen copy of all entities or groups.
 func listRoute(path string, h request.Handler) request.Route {
-	return request.Route{Path: path, LargeList: true, Ops: request.Ops{acl.List: request.Query(pageFields, h)}}
+	return request.Route{
+		Path: path, Workload: request.LargeList, Ops: request.Ops{acl.List: request.Query(engine.PageFields, h)},
+	}
 }

@@ -14,16 +14,26 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var errUpgradePending = apierror.BadRequest("entities and groups need cluster version %d: finish the upgrade of all servers first", fsm.IdentityVersion)
-
 // write declares an operation that proposes a command of fsm.IdentityVersion.
 func write(fields engine.Fields, h request.Handler) request.Operation {
 	return request.Write(fields, func(rq *request.Context) (*wire.Response, error) {
-		if !rq.Node.SupportsVersion(fsm.IdentityVersion) {
-			return nil, errUpgradePending
+		if err := rq.GuardCredentials(nil); err != nil { // see guardEntities for the writes that name one
+			return nil, err
 		}
 		return h(rq)
-	})
+	}).Needs(request.Feature{Name: "entities and groups", Plural: true, Since: fsm.IdentityVersion})
+}
+
+// guardEntities keeps a confined token from changing its own entity, or giving it another account.
+func guardEntities(rq *request.Context, ids ...identity.ID) error {
+	for _, id := range ids {
+		if err := rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) {
+			return s.Entity(id)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // propose proposes c, and answers with data, or with 204 if data is nil.
@@ -95,7 +105,8 @@ func policiesField(rq *request.Context) (*[]string, error) {
 	}
 	names := wire.OrEmpty(request.SanitizePolicies(rq.Fields.Strings("policies"), false))
 	if i := slices.IndexFunc(names, func(name string) bool { return len(name) > request.MaxNameBytes }); i >= 0 {
-		return nil, apierror.BadRequest("field policies: the name %.64q has more than %d bytes", names[i], request.MaxNameBytes)
+		return nil, apierror.BadRequest("field policies: the name %.64q has more than %d bytes",
+			names[i], request.MaxNameBytes)
 	}
 	return &names, request.CheckPolicies(names, true) // the change refuses root, with Vault's text
 }
@@ -130,7 +141,8 @@ func checkMetadataKeys(rq *request.Context) error {
 		}
 	}
 	if first != "" {
-		return apierror.BadRequest("invalid metadata: the key %.64q must consist of letters, digits and = / + _ -, and must not start with the reserved \"vault-\"", first)
+		return apierror.BadRequest("invalid metadata: the key %.64q must consist of letters, digits and = / + _ -, "+
+			"and must not start with the reserved \"vault-\"", first)
 	}
 	return nil
 }

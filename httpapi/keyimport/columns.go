@@ -19,20 +19,30 @@ const (
 	fieldMeta    field = "meta"    // a JSON object
 	fieldActive  field = "active"  // false skips the key
 	fieldRevoked field = "revoked" // anything but false skips the key
+	fieldIgnore  field = "ignore"  // the user knows that the column has no effect
 
 	metaPrefix = "meta."
 )
 
 // usualHeaders lists the headers that need no mapping, in the form that simplify returns.
 var usualHeaders = map[field][]string{
-	fieldKey:     {"key", "apikey", "token", "apitoken", "accesstoken", "secret", "secretkey", "rawkey", "keyvalue", "plaintext"},
-	fieldSHA256:  {"sha256", "hash", "keyhash", "hashedkey", "apikeyhash", "tokenhash", "hashedtoken", "keysha256", "sha256hash", "digest", "tokendigest"},
-	fieldName:    {"name", "displayname", "keyname", "label"},
-	fieldOwner:   {"owner", "entity", "entityid", "entityname"},
-	fieldExpires: {"expires", "expiresat", "expireson", "expiry", "expirydate", "expiration", "expirationdate", "expirationtime", "expiretime", "validuntil"},
-	fieldMeta:    {"meta", "metadata"},
-	fieldActive:  {"active", "isactive", "enabled", "isenabled", "status", "state", "keystatus", "keystate"},
-	fieldRevoked: endHeaders("revoked", "disabled", "deleted", "deactivated", "inactive", "suspended", "blocked", "archived"),
+	fieldKey: {
+		"key", "apikey", "token", "apitoken", "accesstoken", "secret", "secretkey", "rawkey", "keyvalue", "plaintext",
+	},
+	fieldSHA256: {
+		"sha256", "hash", "keyhash", "hashedkey", "apikeyhash", "tokenhash", "hashedtoken", "keysha256",
+		"sha256hash", "digest", "tokendigest",
+	},
+	fieldName:  {"name", "displayname", "keyname", "label"},
+	fieldOwner: {"owner", "entity", "entityid", "entityname"},
+	fieldExpires: {
+		"expires", "expiresat", "expireson", "expiry", "expirydate", "expiration", "expirationdate",
+		"expirationtime", "expiretime", "validuntil",
+	},
+	fieldMeta:   {"meta", "metadata"},
+	fieldActive: {"active", "isactive", "enabled", "isenabled", "status", "state", "keystatus", "keystate"},
+	fieldRevoked: endHeaders("revoked", "disabled", "deleted", "deactivated", "inactive", "suspended", "blocked",
+		"archived"),
 }
 
 // endHeaders returns the usual headers of a flag or a time that marks a key as ended. Ignoring such a
@@ -57,40 +67,43 @@ func simplify(header string) string {
 
 // Columns holds the meanings that a user has given to headers. The zero value has none.
 type Columns struct {
-	headers map[field]string // simplified; "" turns the field off
+	// DateOrder is the order of day and month in the expiries.
+	DateOrder DateOrder
+
+	fields map[string]field // by simplified header
+	// mapped holds the fields that their usual headers no longer name. A field without any header has
+	// the value false.
+	mapped map[field]bool
 }
 
 // ParseColumns parses mappings of the form FIELD=HEADER.
 func ParseColumns(mappings []string) (Columns, error) {
-	c := Columns{headers: map[field]string{}}
+	c := Columns{fields: map[string]field{}, mapped: map[field]bool{}}
 	for _, mapping := range mappings {
 		name, header, ok := strings.Cut(mapping, "=")
 		f := field(strings.TrimSpace(name))
-		if !ok || usualHeaders[f] == nil && f.metaKey() == "" {
-			return c, fmt.Errorf("column %.64q: want FIELD=HEADER, with the field key, sha256, name, owner, expires, active, revoked, meta or meta.KEY", mapping)
+		if !ok || usualHeaders[f] == nil && f.metaKey() == "" && f != fieldIgnore {
+			return c, fmt.Errorf("column %.64q: want FIELD=HEADER, with the field key, sha256, name, owner, expires, "+
+				"active, revoked, ignore, meta or meta.KEY", mapping)
 		}
 		header = simplify(header)
-		if _, taken := c.headers[f]; taken || header != "" && c.chosenFor(header) != "" {
+		if _, taken := c.mapped[f]; taken && !f.repeats() || c.fields[header] != "" {
 			return c, fmt.Errorf("column %.64q: its field or its header is mapped twice", mapping)
 		}
-		c.headers[f] = header
+		if c.mapped[f] = c.mapped[f] || header != ""; header != "" {
+			c.fields[header] = f
+		}
 	}
 	return c, nil
 }
+
+// repeats reports whether several columns may have the meaning f.
+func (f field) repeats() bool { return f == fieldActive || f == fieldRevoked || f == fieldIgnore }
 
 // metaKey returns the key of a pair of metadata, and "" for other fields.
 func (f field) metaKey() string {
 	if key, ok := strings.CutPrefix(string(f), metaPrefix); ok {
 		return key
-	}
-	return ""
-}
-
-func (c Columns) chosenFor(simplified string) field {
-	for f, header := range c.headers {
-		if header == simplified {
-			return f
-		}
 	}
 	return ""
 }
@@ -101,14 +114,17 @@ func (c Columns) fieldOf(header string) field {
 	if simplified == "" {
 		return ""
 	}
-	if f := c.chosenFor(simplified); f != "" {
+	if f := c.fields[simplified]; f != "" {
 		return f
 	}
 	f := usualField(header, simplified)
-	if _, chosen := c.headers[f]; chosen {
+	switch hasHeader, mapped := c.mapped[f]; {
+	case !mapped:
+		return f
+	case hasHeader:
 		return ""
 	}
-	return f
+	return fieldIgnore
 }
 
 func usualField(header, simplified string) field {
@@ -127,17 +143,17 @@ func usualField(header, simplified string) field {
 // checkDistinct refuses a header in which two columns have one meaning.
 func checkDistinct(fields []field) error {
 	for i, f := range fields {
-		if f != "" && f != fieldActive && f != fieldRevoked && slices.Contains(fields[:i], f) {
+		if f != "" && !f.repeats() && slices.Contains(fields[:i], f) {
 			return fmt.Errorf("two columns could hold %[1]s: choose one with the column mapping %[1]s=HEADER", f)
 		}
 	}
 	return nil
 }
 
-// missing returns a mapped field for which has returns false, or "".
-func (c Columns) missing(has func(field) bool) field {
-	for f, header := range c.headers {
-		if header != "" && !has(f) {
+// missing returns the field of a mapped header for which has returns false, or "".
+func (c Columns) missing(has func(simplified string) bool) field {
+	for header, f := range c.fields {
+		if f != fieldIgnore && !has(header) {
 			return f
 		}
 	}

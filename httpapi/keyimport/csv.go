@@ -15,8 +15,10 @@ const maxTitleLines = 100
 
 var separators = []rune{',', ';', '\t', '|'}
 
-var errNoHeader = errors.New("no header names a column key or sha256, with commas, semicolons or tabs between the columns: " +
-	"add such a line, or name your column with the column mapping key=HEADER or sha256=HEADER; a file of JSON lines must start with an object")
+var errNoHeader = errors.New("no header names a column key or sha256, with commas, " +
+	"semicolons or tabs between the columns: " +
+	"add such a line, or name your column with the column mapping key=HEADER or sha256=HEADER; " +
+	"a file of JSON lines must start with an object")
 
 // csvHeader is a line that names a column of keys or hashes.
 type csvHeader struct {
@@ -25,6 +27,10 @@ type csvHeader struct {
 	cells        []string
 	fields       []field
 	known        int // number of cells with a meaning
+}
+
+func (h *csvHeader) has(simplified string) bool {
+	return slices.ContainsFunc(h.cells, func(cell string) bool { return simplify(cell) == simplified })
 }
 
 func newCSVReader(text io.Reader, separator rune) *csv.Reader {
@@ -74,6 +80,7 @@ func readHeader(line string, columns Columns) (best csvHeader) {
 // csvRows reads the rows after a header.
 type csvRows struct {
 	header csvHeader
+	order  DateOrder
 	text   *io.LimitedReader // to one row
 	cells  *csv.Reader
 }
@@ -86,16 +93,16 @@ func (r *Reader) startCSV(text *bufio.Reader, head string) error {
 	if err := checkDistinct(h.fields); err != nil {
 		return fmt.Errorf("line %d: %w", h.line, err)
 	}
-	if f := r.columns.missing(func(f field) bool { return slices.Contains(h.fields, f) }); f != "" {
+	if f := r.columns.missing(h.has); f != "" {
 		return fmt.Errorf("line %d: the header lacks the column that is mapped to %s", h.line, f)
 	}
 	for i, cell := range h.cells {
-		if h.fields[i] == "" {
-			r.ignore(cell)
+		if err := r.noteHeader(cell, h.fields[i]); err != nil {
+			return fmt.Errorf("line %d: %w", h.line, err)
 		}
 	}
 	text.Discard(h.offset) // cannot fail: head is in the buffer
-	rows := &csvRows{header: h, text: &io.LimitedReader{R: text}}
+	rows := &csvRows{header: h, order: r.columns.DateOrder, text: &io.LimitedReader{R: text}}
 	rows.cells = newCSVReader(rows.text, h.separator)
 	r.next = rows.next
 	return nil
@@ -108,11 +115,15 @@ func (c *csvRows) next() (Row, error) {
 		syntax, malformed := errors.AsType[*csv.ParseError](err)
 		switch {
 		case malformed && (syntax.Line > syntax.StartLine || c.text.N == 0):
-			return Row{}, fmt.Errorf("line %d: a quote is not closed, so the following lines cannot be read", c.lineOf(syntax.StartLine))
+			return Row{}, fmt.Errorf("line %d: a quote is not closed, so the following lines cannot be read",
+				c.lineOf(syntax.StartLine))
 		case c.text.N == 0:
 			return Row{}, fmt.Errorf("a line has more than %d bytes", maxRowBytes)
 		case malformed:
-			return Row{Line: c.lineOf(syntax.Line), Err: errors.New(`a quote is misplaced: enclose the cell in quotes, and write "" for a quote in it`)}, nil
+			return Row{
+				Line: c.lineOf(syntax.Line),
+				Err:  errors.New(`a quote is misplaced: enclose the cell in quotes, and write "" for a quote in it`),
+			}, nil
 		case err != nil:
 			return Row{}, err
 		case slices.ContainsFunc(cells, hasText) && !c.isHeader(cells):
@@ -129,16 +140,19 @@ func hasText(cell string) bool { return trim(cell) != "" }
 
 // isHeader also recognizes the repeated headers of concatenated files.
 func (c *csvRows) isHeader(cells []string) bool {
-	return slices.EqualFunc(cells, c.header.cells, func(a, b string) bool { return strings.EqualFold(trim(a), trim(b)) })
+	return slices.EqualFunc(cells, c.header.cells, func(a, b string) bool {
+		return strings.EqualFold(trim(a), trim(b))
+	})
 }
 
 func (c *csvRows) row(line int, cells []string) Row {
 	row, fields := Row{Line: line}, c.header.fields
 	if len(cells) > len(fields) && slices.ContainsFunc(cells[len(fields):], hasText) {
-		row.Err = fmt.Errorf("the row has %d cells and the header %d: enclose cells with a %q in quotes", len(cells), len(fields), c.header.separator)
+		row.Err = fmt.Errorf("the row has %d cells and the header %d: enclose cells with a %q in quotes",
+			len(cells), len(fields), c.header.separator)
 	}
 	for i, cell := range cells[:min(len(cells), len(fields))] {
-		row.set(fields[i], cell)
+		row.set(fields[i], cell, c.order)
 	}
 	return row
 }

@@ -40,7 +40,8 @@ type Reader struct {
 
 // NewReader detects the encoding and the format of a file, and reads its header.
 func NewReader(file io.Reader, columns Columns) (*Reader, error) {
-	text := bufio.NewReaderSize(transform.NewReader(file, transform.Chain(unicode.BOMOverride(encoding.Nop.NewDecoder()), new(lineEnds))), headBytes)
+	text := bufio.NewReaderSize(transform.NewReader(file,
+		transform.Chain(unicode.BOMOverride(encoding.Nop.NewDecoder()), new(lineEnds))), headBytes)
 	head, err := text.Peek(headBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -49,7 +50,8 @@ func NewReader(file io.Reader, columns Columns) (*Reader, error) {
 	switch start := trim(string(head)); {
 	case start == "":
 		return nil, errors.New("the file is empty")
-	case strings.HasPrefix(start, "PK\x03\x04"), strings.HasPrefix(start, "\xd0\xcf\x11\xe0"), strings.HasPrefix(start, "\x1f\x8b"):
+	case strings.HasPrefix(start, "PK\x03\x04"), strings.HasPrefix(start, "\xd0\xcf\x11\xe0"),
+		strings.HasPrefix(start, "\x1f\x8b"):
 		return nil, errors.New("the file is a workbook or is compressed: save it as CSV, or unpack it")
 	case bytes.IndexByte(head, 0) >= 0:
 		return nil, errors.New("the file has zero bytes, as UTF-16 without a byte order mark does: save it as UTF-8")
@@ -67,12 +69,13 @@ func NewReader(file io.Reader, columns Columns) (*Reader, error) {
 // Read returns the next row, and io.EOF after the last one. Other errors end the file, too.
 func (r *Reader) Read() (Row, error) {
 	row, err := r.next()
-	if _, chosen := r.columns.headers[fieldKey]; err != nil || chosen || row.Key.SHA256 != "" {
+	if _, chosen := r.columns.mapped[fieldKey]; err != nil || chosen || row.Key.SHA256 != "" {
 		return row, err
 	}
 	// Imported as a key, a hash would open the account for everyone who has seen the old database.
 	if _, isDigest := wire.ParseSHA256(row.Key.Key); isDigest {
-		return row, fmt.Errorf("line %d: the key could also be a SHA-256 hash: say which it is with the column mapping key=HEADER or sha256=HEADER", row.Line)
+		return row, fmt.Errorf("line %d: the key could also be a SHA-256 hash: "+
+			"say which it is with the column mapping key=HEADER or sha256=HEADER", row.Line)
 	}
 	return row, nil
 }
@@ -80,10 +83,18 @@ func (r *Reader) Read() (Row, error) {
 // Ignored returns the headers that have had no meaning so far.
 func (r *Reader) Ignored() []string { return r.ignored }
 
-func (r *Reader) ignore(header string) {
-	if header = fmt.Sprintf("%.64s", strings.ToValidUTF8(trim(header), "?")); header != "" && len(r.ignored) < maxIgnored && !slices.Contains(r.ignored, header) {
-		r.ignored = append(r.ignored, header)
+// noteHeader remembers a header if it is ignored, and refuses one that must not be.
+func (r *Reader) noteHeader(header string, f field) error {
+	if f != "" && f != fieldIgnore {
+		return nil
 	}
+	if shown := shownHeader(header); shown != "" && len(r.ignored) < maxIgnored && !slices.Contains(r.ignored, shown) {
+		r.ignored = append(r.ignored, shown)
+	}
+	if f == fieldIgnore {
+		return nil
+	}
+	return checkUnknown(header)
 }
 
 // lineEnds is a transform.Transformer that replaces CR LF and CR by LF.

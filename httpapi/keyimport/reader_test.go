@@ -144,3 +144,57 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+func TestAnUnknownStateOrDeadlineStopsTheImport(t *testing.T) {
+	for _, header := range []string{
+		"deleted_at_m", "revoked_at_utc", "expires_at_ms", "is_expired", "isBanned", "Valid To", "not_after", "exp", "ends_at", "account status", "TTL",
+	} {
+		for _, text := range []string{replaced("meta.plan", header), `{"key":"sk_live_4eC39HqLyjWD","` + header + `":null}`} {
+			if rows, err := read(text); len(rows) > 0 || err == nil || !strings.Contains(err.Error(), "ignore="+header) {
+				t.Errorf("%.50q: got %q, %v; want an error that names the column", text, rows, err)
+			}
+			if _, err := read(text, "ignore="+header); err != nil {
+				t.Errorf("%.50q with ignore: %v", text, err)
+			}
+		}
+	}
+	for _, header := range []string{"last_activity", "created_at_m", "statement", "vendor", "export_id"} {
+		if _, err := read(replaced("meta.plan", header)); err != nil {
+			t.Errorf("%s: %v", header, err)
+		}
+	}
+	const two = "key,deleted_at_m,revoked_at\nsk_live_4eC39HqLyjWD,1,\nsk_live_9Xb71KmQp0Zt,,1\n"
+	if _, err := read(two, "revoked=deleted_at_m"); err == nil {
+		t.Error("a mapping has hidden the column revoked_at")
+	}
+	if got, err := read(two, "revoked=deleted_at_m", "revoked=revoked_at"); err != nil || fmt.Sprint(got) != "[inactive inactive]" {
+		t.Errorf("two mapped columns: got %q, %v; want both keys inactive", got, err)
+	}
+	if _, err := read(`{"key":"sk_live_4eC39HqLyjWD","attributes":{"revoked":true}}`); err == nil {
+		t.Error("a state in a nested object was ignored")
+	}
+}
+
+func TestOrderOfDates(t *testing.T) {
+	for _, c := range []struct {
+		text  string
+		order DateOrder
+		want  string
+	}{
+		{"12/31/2030", "", "2030-12-31T00:00"}, {"31/12/2030", "", "2030-12-31"}, {"5/5/2030", "", "2030-05-05"}, {"1.2.2030", "", "2030-02-01"},
+		{"01/02/2030", MonthFirst, "2030-01-02"}, {"01-02-2030", DayFirst, "2030-02-01"}, {"12/31/2030 1:30 PM", "", "2030-12-31T13:30"},
+		{"01/02/2030", "", "day from month"}, {"12/31/2030", DayFirst, "month above 12"}, {"12/31/30", "", "two digits"}, {"2/30/2030", "", "not a time"},
+	} {
+		if got := fmt.Sprint(parseExpiry(c.text, c.order)); !strings.Contains(got, c.want) {
+			t.Errorf("%s in the order %q: got %s, want %s", c.text, c.order, got, c.want)
+		}
+	}
+}
+
+func TestRoundedNumbersAreInvalid(t *testing.T) {
+	for _, text := range []string{replaced("sk_live_4eC39HqLyjWD", "1.23456789012346E+19"), replaced("gold", "1.23457E+11"), replaced("2030-01-31", "1.9E+12")} {
+		if got, err := read(text); err != nil || !strings.Contains(got[0], "a spreadsheet has rounded") {
+			t.Errorf("got %q, %v; want the first row refused", got, err)
+		}
+	}
+}

@@ -124,7 +124,8 @@ func (f firstLines) check(row *Row) error {
 		digest, valid = sha256.Sum256([]byte(row.Key.Key)), true
 	}
 	if first, repeated := f[[16]byte(digest[:])]; repeated && row.Inactive {
-		return fmt.Errorf("line %d has the same key and counts, but this row marks the key as ended: revoke the key if it is imported", first)
+		return fmt.Errorf("line %d has the same key and counts, but this row marks the key as ended: "+
+			"revoke the key if it is imported", first)
 	} else if repeated {
 		return fmt.Errorf("line %d has the same key", first)
 	}

@@ -36,13 +36,15 @@ func customTexts(sent map[string]any) (map[string]string, error) {
 		v, _, _, err := field.Decode(engine.Fields{"value": engine.Text}, map[string]any{"value": sent[key]}, nil)
 		switch value := v.Text("value"); {
 		case key == "" || len(key) > maxCustomKey:
-			return nil, invalidCustomMetadata("length of key %.200q is %d but must be 0 < len(key) <= %d", key, len(key), maxCustomKey)
+			return nil, invalidCustomMetadata("length of key %.200q is %d but must be 0 < len(key) <= %d",
+				key, len(key), maxCustomKey)
 		case strings.ContainsFunc(key, unprintable):
 			return nil, invalidCustomMetadata("key %q contains unprintable characters", key)
 		case err != nil:
 			return nil, invalidCustomMetadata("value for key %q must be a string", key)
 		case value == "" || len(value) > maxCustomValue:
-			return nil, invalidCustomMetadata("length of value for key %q is %d but must be 0 < len(value) <= %d", key, len(value), maxCustomValue)
+			return nil, invalidCustomMetadata("length of value for key %q is %d but must be 0 < len(value) <= %d",
+				key, len(value), maxCustomValue)
 		case strings.ContainsFunc(value, unprintable):
 			return nil, invalidCustomMetadata("value for key %q contains unprintable characters", key)
 		default:
@@ -66,7 +68,9 @@ func sealCustomMetadata(n *request.Node, p *fsm.SecretPath, sent map[string]any)
 }
 
 // patchCustomMetadata merges the custom metadata of the request into those of s.
-func patchCustomMetadata(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret) (*fsm.CustomMetadata, error) {
+func patchCustomMetadata(
+	rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret,
+) (*fsm.CustomMetadata, error) {
 	value, err := openCustomMetadata(rq.Node, t, p, s)
 	if err != nil {
 		return nil, err

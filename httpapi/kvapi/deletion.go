@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -13,10 +14,15 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+var versionsFields = engine.Fields{"versions": engine.Strings}
+
 func deleteCurrentVersion(rq *request.Context) (*wire.Response, error) {
 	_, err := rq.Propose(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: kv.Delete})
 	return nil, err
 }
+
+// versionsPerStep is the number of changed versions that make a step of request.Pacer.Pace.
+const versionsPerStep = 4
 
 // changeVersions returns the handler that applies an action to the versions that a request names.
 func changeVersions(action kv.Action) request.Handler {
@@ -28,7 +34,14 @@ func changeVersions(action kv.Action) request.Handler {
 		if err != nil {
 			return nil, err
 		}
-		_, err = rq.Propose(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: action, Versions: numbers})
+		for range len(numbers) / versionsPerStep { // a long list makes a large command, which needs a turn
+			if err := rq.Pacer().Pace(); err != nil {
+				return nil, err
+			}
+		}
+		_, err = rq.Propose(&fsm.ChangeSecretVersions{
+			Caller: callerOf(rq), Path: pathOf(rq), Action: action, Versions: numbers,
+		})
 		return nil, err
 	}
 }
@@ -36,7 +49,8 @@ func changeVersions(action kv.Action) request.Handler {
 // mentionsDryRun reports whether the body or the query has dry_run in any spelling.
 func mentionsDryRun(rq *request.Context) bool {
 	isDryRun := func(name string) bool { return strings.HasPrefix(name, "dry") }
-	return slices.ContainsFunc(rq.Outcome.IgnoredFields, isDryRun) || strings.Contains(rq.Input.HTTP.URL.RawQuery, "dry")
+	return slices.ContainsFunc(rq.Outcome.IgnoredFields, isDryRun) ||
+		strings.Contains(rq.Input.HTTP.URL.RawQuery, "dry")
 }
 
 // versionNumbers parses the field versions. A number below 1 names no version, as in Vault.
@@ -53,7 +67,8 @@ func versionNumbers(texts []string, action kv.Action) ([]uint64, error) {
 	for i, text := range texts {
 		n, err := strconv.ParseInt(field.PlainInteger(text), 10, 64)
 		if err != nil {
-			return nil, apierror.BadRequest("Field validation failed: error converting input for field \"versions\": %.40q is not a whole number", text)
+			return nil, apierror.BadRequest("Field validation failed: error converting input for field \"versions\": "+
+				"%.40q is not a whole number", text)
 		}
 		numbers[i] = uint64(max(n, 0))
 	}

@@ -4,6 +4,9 @@
 // stored, with every digit of its numbers. A read uses one immutable kv.Table. A write is one
 // command, which decides about check-and-set and assigns the version.
 //
+// A folder request, and a recursive or detailed list, stands for many single requests. It needs their
+// rights and counts against their limits (singleRequests), and it does that work in paced turns.
+//
 // # Encryption
 //
 // The node that receives a write encrypts the value, but only Apply knows its version, and a move

@@ -125,3 +125,14 @@ func TestExpectInTheQueryIsNotIgnored(t *testing.T) {
 	s.Post(root, "sys/grove/kv/delete?dry_run=true", obj{"path": "secret/team/"}).Want(200).Is("data.dry_run", true)
 	s.wantSecrets("team/a")
 }
+
+// OpenBao's command "kv scan" sends a read with scan=true.
+func TestScanIsARecursiveList(t *testing.T) {
+	s := newServer(t)
+	s.write("team/deep/a", "team/closed/b")
+	s.Post(root, "plain/team/deep/a", obj{"k": "v"}).Want(204)
+	s.Get(root, "plain/team?scan=true").Want(200).Is("data.keys", arr{"deep/a"})
+	id := s.TokenWithPolicy(rule("secret/metadata/*", "list") + rule("secret/metadata/team/closed/", "deny"))
+	s.Get(id, "secret/metadata/team?scan=true").Want(200).Is("data.keys", arr{"deep/a"})
+	s.Get(id, "secret/metadata/team?scan=false").Want(403)
+}

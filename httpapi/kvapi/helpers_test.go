@@ -9,8 +9,9 @@ import (
 )
 
 type (
-	obj = apitest.Obj
-	arr = apitest.Arr
+	obj      = apitest.Obj
+	arr      = apitest.Arr
+	response = apitest.Response
 )
 
 const root = apitest.RootID

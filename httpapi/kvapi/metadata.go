@@ -47,8 +47,8 @@ func metadataBytes(s *kv.Secret) int64 {
 	return n
 }
 
-func showMetadata(n *request.Node, t kv.Table, p *fsm.SecretPath, s *kv.Secret) (*metadataData, error) {
-	custom, err := openCustomMetadata(n, t, p, s)
+func showMetadata(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret) (*metadataData, error) {
+	custom, err := openCustomMetadata(rq.Node, t, p, s)
 	if err != nil {
 		return nil, err
 	}
@@ -58,10 +58,15 @@ func showMetadata(n *request.Node, t kv.Table, p *fsm.SecretPath, s *kv.Secret) 
 		CustomMetadata: custom, Versions: make(map[uint64]versionData, s.Versions()),
 	}
 	t.Versions(p.Name, func(v kv.Version) bool {
-		data.Versions[v.Number] = versionData{writerData{v.Accessor, v.Actor}, formatTime(v.Created), formatTime(v.Deletion), v.Destroyed}
-		return true
+		data.Versions[v.Number] = versionData{
+			writerData{v.Accessor, v.Actor}, formatTime(v.Created), formatTime(v.Deletion), v.Destroyed,
+		}
+		if len(data.Versions)%rowsPerStep == 0 {
+			err = rq.Pacer().Pace()
+		}
+		return err == nil
 	})
-	return data, nil
+	return data, err
 }
 
 func readMetadata(rq *request.Context) (*wire.Response, error) {
@@ -74,10 +79,10 @@ func readMetadata(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	if err := rq.ReserveResponse(metadataBytes(&s)); err != nil {
+	if err := rq.Responder().Reserve(metadataBytes(&s)); err != nil {
 		return nil, err
 	}
-	data, err := showMetadata(rq.Node, t, &p, &s)
+	data, err := showMetadata(rq, t, &p, &s)
 	return dataResponse(data), err
 }
 
@@ -131,7 +136,8 @@ func newMetadataWrite(rq *request.Context) (*fsm.PutSecretMetadata, error) {
 	warnIfMandated(rq, "cas_required", t.Config.CASRequired)
 	warnIfMandated(rq, "metadata_cas_required", t.Config.MetadataCASRequired)
 	return &fsm.PutSecretMetadata{
-		Caller: callerOf(rq), Path: pathOf(rq), Exists: rq.Auth.TargetExists, CAS: checkAndSet(rq.Fields, "metadata_cas"), Settings: change,
+		Caller: callerOf(rq), Path: pathOf(rq), Exists: rq.Auth.TargetExists,
+		CAS: checkAndSet(rq.Fields, "metadata_cas"), Settings: change,
 	}, nil
 }
 

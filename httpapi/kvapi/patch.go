@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -19,17 +20,22 @@ import (
 // patchTimeout limits the time for which a patch waits for its turn and repeats.
 const patchTimeout = 20 * time.Second
 
-var errPatchOvertaken = apierror.New(http.StatusServiceUnavailable, "other writes of this secret overtook the patch for 20s, and nothing was done: try again")
+// maxWaitingPatches is half of the default number of request slots, because a waiting patch holds one.
+const maxWaitingPatches = 512
+
+var errPatchOvertaken = apierror.New(http.StatusServiceUnavailable,
+	"other writes of this secret overtook the patch for 20s, and nothing was done: try again")
 
 // patchTurns lets one patch of each secret run on a node. If all ran at once, each round would
 // apply one and replicate the others in vain.
 type patchTurns struct {
-	seed  maphash.Seed
-	turns [256]chan struct{} // secrets share them by the hash of their path
+	seed    maphash.Seed
+	turns   [256]chan struct{} // secrets share them by the hash of their path
+	waiting *limit.Places
 }
 
 func newPatchTurns() *patchTurns {
-	p := &patchTurns{seed: maphash.MakeSeed()}
+	p := &patchTurns{seed: maphash.MakeSeed(), waiting: limit.NewPlaces(maxWaitingPatches, maxWaitingPatches)}
 	for i := range p.turns {
 		p.turns[i] = make(chan struct{}, 1)
 	}
@@ -49,12 +55,10 @@ func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Respo
 	defer cancel()
 	path := pathOf(rq)
 	turn := p.turns[maphash.Comparable(p.seed, path)%uint64(len(p.turns))]
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return nil, errPatchOvertaken
+	if err := p.awaitTurn(ctx, rq, turn); err != nil {
+		return nil, err
 	}
+	defer func() { <-turn }()
 	for previous := (kv.Secret{}); ctx.Err() == nil; {
 		t, err := tableOf(rq)
 		if err != nil {
@@ -78,6 +82,28 @@ func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Respo
 		previous = s
 	}
 	return nil, errPatchOvertaken
+}
+
+// awaitTurn fills turn, unless the caller has its share of waiting patches or the client leaves.
+func (p *patchTurns) awaitTurn(ctx context.Context, rq *request.Context, turn chan<- struct{}) error {
+	select {
+	case turn <- struct{}{}:
+		return nil
+	default:
+	}
+	share := rq.Pacer().Share()
+	if p.waiting.Enter(share, 1) != nil {
+		return limit.ErrOverloaded
+	}
+	defer p.waiting.Leave(share, 1)
+	select {
+	case turn <- struct{}{}:
+		return nil
+	case <-rq.Input.HTTP.Context().Done():
+		return limit.ErrOverloaded
+	case <-ctx.Done():
+		return errPatchOvertaken
+	}
 }
 
 // patchData adds a version that is the current one with a JSON merge patch applied.
@@ -108,7 +134,9 @@ func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
 }
 
 // patchedWrite returns the command that stores the successor of v.
-func patchedWrite(rq *request.Context, p *fsm.SecretPath, v *kv.Version, patch map[string]any) (*fsm.WriteSecret, error) {
+func patchedWrite(
+	rq *request.Context, p *fsm.SecretPath, v *kv.Version, patch map[string]any,
+) (*fsm.WriteSecret, error) {
 	value, err := openForResponse(rq, p, v)
 	if err != nil {
 		return nil, err
@@ -126,7 +154,9 @@ func patchedWrite(rq *request.Context, p *fsm.SecretPath, v *kv.Version, patch m
 }
 
 // refuseDeleted answers the patch of a deleted or destroyed version with a 404 that describes it.
-func refuseDeleted(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret, v *kv.Version) (*wire.Response, error) {
+func refuseDeleted(
+	rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secret, v *kv.Version,
+) (*wire.Response, error) {
 	custom, err := openCustomMetadata(rq.Node, t, p, s)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -18,13 +19,17 @@ import (
 type API struct {
 	dataRoute *request.Route // nil until Register
 	patches   *patchTurns
-	waits     waitCounts
+	places    *limit.Places // of the waits
+	watches   *watchList
 	closing   context.Context
 }
 
 // New returns the API of a node. closing ends all waits when the node stops.
 func New(closing context.Context) *API {
-	return &API{patches: newPatchTurns(), closing: closing}
+	return &API{
+		patches: newPatchTurns(), places: limit.NewPlaces(maxNodeWaits, maxTreeWaits),
+		watches: newWatchList(), closing: closing,
+	}
 }
 
 // Register adds both KV versions to the types of mount. If an embedding program has its own engine
@@ -64,8 +69,13 @@ const nameVariable = "{path...}"
 const (
 	dataSection     = "data/"
 	metadataSection = "metadata/"
+	deleteSection   = "delete/"
 	undeleteSection = "undelete/"
+	destroySection  = "destroy/"
 )
+
+// listRoute stands for the routes that list a folder when the rights on its subfolders are checked.
+var listRoute = &request.Route{Ops: request.Ops{acl.List: {Fields: listFields}}}
 
 func unversionedRoute() *request.Route {
 	return &request.Route{Path: nameVariable, Exists: secretExists, Ops: request.Ops{
@@ -79,21 +89,24 @@ func unversionedRoute() *request.Route {
 func (a *API) versionedRoutes() []*request.Route {
 	changeRoute := func(section string, action kv.Action) *request.Route {
 		return &request.Route{Path: section + nameVariable, Ops: request.Ops{
-			acl.Update: request.Write(engine.Fields{"versions": engine.Strings}, changeVersions(action)),
+			acl.Update: request.Write(versionsFields, changeVersions(action)),
 		}}
 	}
 	return []*request.Route{
-		{Path: "config", Ops: request.Ops{acl.Read: request.Read(readConfig), acl.Update: request.Write(configFields, writeConfig)}},
+		{
+			Path: "config",
+			Ops:  request.Ops{acl.Read: request.Read(readConfig), acl.Update: request.Write(configFields, writeConfig)},
+		},
 		{Path: dataSection + nameVariable, Exists: secretExists, Ops: request.Ops{
-			acl.Read:   request.Query(readFields, readData),
+			acl.Read:   {Fields: readFields, Run: readData, Await: a.await},
 			acl.Update: request.WriteWithReplay(writeFields, writeData, showWritten),
 			acl.Patch:  request.WriteWithReplay(writeFields, a.patchData, showWritten),
 			acl.Delete: request.Write(nil, deleteCurrentVersion),
 		}},
 		{Path: "subkeys/" + nameVariable, Ops: request.Ops{acl.Read: request.Query(subkeysFields, readSubkeys)}},
-		changeRoute("delete/", kv.Delete),
+		changeRoute(deleteSection, kv.Delete),
 		changeRoute(undeleteSection, kv.Undelete),
-		changeRoute("destroy/", kv.Destroy),
+		changeRoute(destroySection, kv.Destroy),
 		{Path: metadataSection + nameVariable, Exists: secretExists, Ops: request.Ops{
 			acl.Read:   request.Read(readMetadata),
 			acl.Update: request.Write(metadataFields, writeMetadata),
@@ -101,18 +114,24 @@ func (a *API) versionedRoutes() []*request.Route {
 			acl.Delete: request.Write(nil, deleteSecret),
 			acl.List:   request.Query(listFields, listNames),
 		}},
-		{Path: "detailed-metadata/" + nameVariable, Ops: request.Ops{acl.List: request.Query(listFields, listWithMetadata)}},
+		{
+			Path: "detailed-metadata/" + nameVariable,
+			Ops:  request.Ops{acl.List: request.Query(listFields, listWithMetadata)},
+		},
 	}
 }
 
 // invalidPathRoute answers the paths of version 1 in a mount of version 2. Clients show its warning.
 func invalidPathRoute() *request.Route {
-	commands := map[acl.Operation]string{acl.Read: "get", acl.Update: "put", acl.Patch: "patch", acl.Delete: "delete", acl.List: "list"}
+	commands := map[acl.Operation]string{
+		acl.Read: "get", acl.Update: "put", acl.Patch: "patch", acl.Delete: "delete", acl.List: "list",
+	}
 	rt := &request.Route{Path: nameVariable, Ops: request.Ops{}}
 	for op, command := range commands {
 		rt.Ops[op] = request.Read(func(rq *request.Context) (*wire.Response, error) {
 			rq.Outcome.IgnoredFields = nil
-			rq.Warn("Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints to use. "+
+			rq.Warn("Invalid path for a versioned K/V secrets engine. "+
+				"See the API docs for the appropriate API endpoints to use. "+
 				"If using the CLI, use 'grove kv %s' for this operation.", command)
 			return &wire.Response{Status: http.StatusNotFound, MountType: fsm.SecretsMountType}, nil
 		})
@@ -120,17 +139,23 @@ func invalidPathRoute() *request.Route {
 	return rt
 }
 
-// Routes returns the routes that delete, move and copy folders.
+// Routes returns the routes that delete, move and copy folders, and the one that imports secrets.
 func Routes() []request.Route {
 	route := func(name string, fields engine.Fields, h request.Handler) request.Route {
 		return request.Route{
-			Path: "sys/grove/kv/" + name, ChecksOwnRights: true, LargeList: true, PlainFields: []string{"path", "from", "to", "expect"},
-			Ops: request.Ops{acl.Update: request.Write(fields, h)},
+			Path: "sys/grove/kv/" + name, Entrance: request.ByToken, Workload: request.LargeList,
+			PlainFields: []string{"path", "from", "to", "expect"},
+			Ops:         request.Ops{acl.Update: request.Write(fields, h)},
 		}
 	}
 	return []request.Route{
 		route("delete", deleteFolderFields, deleteFolder),
-		route("move", copyFolderFields, func(rq *request.Context) (*wire.Response, error) { return copyFolder(rq, true) }),
-		route("copy", copyFolderFields, func(rq *request.Context) (*wire.Response, error) { return copyFolder(rq, false) }),
+		route("move", copyFolderFields, func(rq *request.Context) (*wire.Response, error) {
+			return copyFolder(rq, true)
+		}),
+		route("copy", copyFolderFields, func(rq *request.Context) (*wire.Response, error) {
+			return copyFolder(rq, false)
+		}),
+		importRoute(),
 	}
 }

@@ -54,13 +54,17 @@ func decodeWrite(rq *request.Context) (data map[string]any, cas fsm.CheckAndSet,
 		return nil, 0, apierror.BadRequest("no data provided")
 	}
 	if options := rq.Fields.Object("options"); len(options) > 0 {
-		v, _, _, err := field.Decode(engine.Fields{"cas": engine.Integer}, options, nil)
+		v, ignored, _, err := field.Decode(engine.Fields{"cas": engine.Integer}, options, nil)
 		if err != nil {
-			return nil, 0, apierror.BadRequest("error parsing check-and-set parameter: options.cas must be a whole number")
+			return nil, 0, apierror.BadRequest("error parsing check-and-set parameter: " +
+				"options.cas must be a whole number")
+		}
+		if len(ignored) > 0 {
+			rq.Advise("The option %s was ignored: cas is the only one", request.QuoteName(ignored[0]))
 		}
 		cas = checkAndSet(v, "cas")
 	}
-	return rq.Fields.Object("data"), cas, rq.CheckWrapAfterEffect()
+	return rq.Fields.Object("data"), cas, rq.Wrapper().CheckAfterEffect()
 }
 
 // checkAndSet converts a field that holds an expected version. No version matches a negative number.
@@ -77,13 +81,19 @@ func newWrite(rq *request.Context, data map[string]any, first uint64, count int)
 	if err != nil {
 		return nil, err
 	}
-	actor := rq.Identity(&rq.Caller, rq.Input.Token).DisplayName
+	writer := writerOf(rq)
 	c := &fsm.WriteSecret{
 		Caller: callerOf(rq), Path: pathOf(rq), Sealed: sealed, First: first, Exists: rq.Auth.TargetExists,
-		Accessor: rq.Caller.Accessor, Actor: strings.ToValidUTF8(actor[:min(len(actor), maxActor)], ""),
+		Accessor: writer.Accessor, Actor: writer.Actor,
 	}
 	c.Bindings = key.appendBindings(make([]byte, 0, count*kv.BindingBytes), &c.Path, first, count)
 	return c, nil
+}
+
+// writerOf returns the caller as a version records it.
+func writerOf(rq *request.Context) kv.Writer {
+	actor := rq.Tokens().Profile(&rq.Caller, rq.Input.Token).DisplayName
+	return kv.Writer{Accessor: rq.Caller.Accessor, Actor: strings.ToValidUTF8(actor[:min(len(actor), maxActor)], "")}
 }
 
 // showWritten renders the result of a write or a patch.

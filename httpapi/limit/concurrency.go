@@ -52,7 +52,8 @@ func NewConcurrency(slots, queue int, wait time.Duration) *Concurrency {
 }
 
 // ErrOverloaded rejects a request that did not get a slot. The request had no effect.
-var ErrOverloaded = fsm.Errorf(fsm.Unavailable, "this node is overloaded: the request could not be queued or waited too long, and nothing was done; try again")
+var ErrOverloaded = fsm.Errorf(fsm.Unavailable,
+	"this node is overloaded: the request could not be queued or waited too long, and nothing was done; try again")
 
 // Acquire waits for a slot. If it returns nil, the caller must call Release. remote is the client's
 // address and port. ctx ends when the client disconnects.

@@ -24,6 +24,11 @@ const (
 	Secrets
 	SecretVersions
 	SecretWaits
+	TransitKeys
+	TransitKeyVersions
+	Certificates
+	TiedCertificates
+	RevokedCertificates
 	Entities
 	Groups
 	KeyRotations
@@ -38,6 +43,7 @@ const (
 	MFASecrets
 	MFALockouts
 	MFALogins
+	GateRefusals
 	RateQuotaRefusals
 	RateQuotaOverflows
 	LeaseQuotaCounter
@@ -61,6 +67,8 @@ const (
 	Sealed
 	SealProtected
 	SealPending
+	SealFailing
+	SnapshotsNeedSealKey
 	UnsealKeys
 	WrongUnsealKeys
 	AdmittedNodes
@@ -73,6 +81,7 @@ const (
 	MemoryRefusals
 	LimitRefusals
 	AncestorsEnforced
+	SwitchEnforced
 	numberOfIDs
 )
 
@@ -101,14 +110,16 @@ func Definitions() []Definition { return slices.Clone(definitions[:]) }
 // The details of the metrics that need a scan of all tokens.
 const (
 	scanDetails   = "With more than 10,000 tokens, it is up to a minute old."
-	seriesDetails = "The 20 most frequent values have their own series, and the others are added up as `(other)`. " + scanDetails
+	seriesDetails = "The 20 most frequent values have their own series, and the others are added up as `(other)`. " +
+		scanDetails
 )
 
 var definitions = [numberOfIDs]Definition{
 	RequestDuration: {
 		Name: "grove_http_request_duration_seconds", Type: Histogram, Labels: []string{"route", "code"},
 		Help: "How long requests took, by route and status.",
-		Details: "`route` is the path up to its first variable, the type of the mount for a login method or secrets engine, " +
+		Details: "`route` is the path up to its first variable, " +
+			"the type of the mount for a login method or secrets engine, " +
 			"or `none`. `code` is the status, or `other` for a rare one.",
 	},
 	Tokens: {
@@ -176,9 +187,31 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_kv_versions", Type: Gauge,
 		Help: "Versions of these secrets, including deleted and destroyed ones.",
 	},
+	TransitKeys: {
+		Name: "grove_transit_keys", Type: Gauge,
+		Help: "Keys in all mounts of the transit engine.",
+	},
+	TransitKeyVersions: {
+		Name: "grove_transit_key_versions", Type: Gauge,
+		Help: "Stored versions of these keys, including those that are out of use.",
+	},
 	SecretWaits: {
 		Name: "grove_kv_waits", Type: Gauge,
 		Help: "Requests that wait on this node for the next version of a secret.",
+	},
+	Certificates: {
+		Name: "grove_certificates", Type: Gauge,
+		Help: "Stored certificates and issuers of all secrets engines, including revoked ones.",
+	},
+	TiedCertificates: {
+		Name: "grove_certificates_tied", Type: Gauge,
+		Help: "Certificates that end with their token and are in no revocation list yet.",
+	},
+	RevokedCertificates: {
+		Name: "grove_certificates_revoked", Type: Gauge,
+		Help: "Entries of all revocation lists of certificates.",
+		Details: "An entry stays until its certificate expires, " +
+			"so [shorter lifetimes](../certificates.md#size-and-limits) keep the lists small.",
 	},
 	Entities: {
 		Name: "grove_entities", Type: Gauge,
@@ -204,8 +237,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	AdoptionAttempts: {
 		Name: "grove_adoption_attempts_total", Type: Counter, Labels: []string{"result"},
-		Help:    "Attempts of this node to adopt a token of the old server, by result.",
-		Details: "`result` is `adopted`, `unknown`, `refused`, `limited` or `failed`. It exists only while [tokens are adopted](../migration.md).",
+		Help: "Attempts of this node to adopt a token of the old server, by result.",
+		Details: "`result` is `adopted`, `unknown`, `refused`, `limited` or `failed`. " +
+			"It exists only while [tokens are adopted](../migration.md).",
 	},
 	AdoptionCheckAge: {
 		Name: "grove_adoption_check_age_seconds", Type: Gauge,
@@ -257,7 +291,8 @@ var definitions = [numberOfIDs]Definition{
 	MFALogins: {
 		Name: "grove_mfa_logins_total", Type: Counter, Labels: []string{"result"},
 		Help: "Second factors that this node has asked for or checked.",
-		Details: "The result is `required`, `accepted`, `enrolled`, `wrong`, `replayed`, `locked_out`, or `unusable` for a " +
+		Details: "The result is `required`, `accepted`, `enrolled`, `wrong`, `replayed`, `locked_out`, " +
+			"or `unusable` for a " +
 			"missing passcode or secret.",
 	},
 	RaftLeader: {
@@ -286,7 +321,8 @@ var definitions = [numberOfIDs]Definition{
 	StateAge: {
 		Name: "grove_state_age_seconds", Type: Gauge,
 		Help: "Time since a majority last confirmed that this node's state is current.",
-		Details: "It is usually under three seconds, and is absent until the node has caught up after its start. Stale reads " +
+		Details: "It is usually under three seconds, " +
+			"and is absent until the node has caught up after its start. Stale reads " +
 			"compare it with `max_stale_age`.",
 	},
 	ClockSkew: {
@@ -314,8 +350,8 @@ var definitions = [numberOfIDs]Definition{
 	},
 	Sealed: {
 		Name: "grove_sealed", Type: Gauge,
-		Help:    "1 while the starting node waits for its key service, else 0.",
-		Details: "A sealed node reports only this metric, and needs no token for it.",
+		Help:    "1 while the starting node waits for its key service or for unseal keys, else 0.",
+		Details: "A sealed node reports only this metric and the wrong unseal keys, and needs no token for that.",
 	},
 	SealProtected: {
 		Name: "grove_seal_protected", Type: Gauge,
@@ -326,13 +362,23 @@ var definitions = [numberOfIDs]Definition{
 		Help:    "1 while the node has not stored its keys as its seal blocks say, else 0.",
 		Details: "If it lasts, the key service fails or an upgrade is unfinished; `grove status` has the reason.",
 	},
+	SealFailing: {
+		Name: "grove_seal_failing", Type: Gauge,
+		Help:    "1 if the node's last check of its key service has failed, else 0.",
+		Details: "The node keeps serving, but may stay sealed at its next start; `grove status` has the reason.",
+	},
+	SnapshotsNeedSealKey: {
+		Name: "grove_snapshots_need_seal_key", Type: Gauge,
+		Help:    "1 if neither a seal nor unseal keys decrypt the cluster's snapshots, else 0.",
+		Details: "`grove operator rekey` makes unseal keys that do.",
+	},
 	UnsealKeys: {
 		Name: "grove_unseal_keys", Type: Gauge,
 		Help: "The number of unseal keys of the cluster, or 0 if it has none.",
 	},
 	WrongUnsealKeys: {
 		Name: "grove_wrong_unseal_keys_total", Type: Counter,
-		Help: "Unseal keys that this node has refused while it waited to join.",
+		Help: "Unseal keys that this node has refused while it was sealed or waited to join.",
 	},
 	AdmittedNodes: {
 		Name: "grove_admitted_nodes_total", Type: Counter,
@@ -359,8 +405,14 @@ var definitions = [numberOfIDs]Definition{
 	},
 	LeaseQuotaRefusals: {
 		Name: "grove_lease_quota_refusals_total", Type: Counter, Labels: []string{"quota"},
-		Help:    "Tokens and leases that a lease count quota has refused in the whole cluster.",
-		Details: "Every node counts the same refusals. It omits those that a node decides without a log entry: batch tokens, logins with MFA and wrapped reads.",
+		Help: "Tokens and leases that a lease count quota has refused in the whole cluster.",
+		Details: "Every node counts the same refusals. It omits those that a node decides without a log entry: " +
+			"batch tokens, logins with MFA and wrapped reads.",
+	},
+	GateRefusals: {
+		Name: "grove_gate_refusals_total", Type: Counter, Labels: []string{"gate"},
+		Help:    "Requests to this node that a gate of the admission has refused.",
+		Details: "The gates are token, wrapping, address, entity, lock, policy, rate and budget.",
 	},
 	RateQuotaRefusals: {
 		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},
@@ -379,7 +431,8 @@ var definitions = [numberOfIDs]Definition{
 	CertificateExpiry: {
 		Name: "grove_certificate_expiry_timestamp_seconds", Type: Gauge, Labels: []string{"certificate"},
 		Help: "End of a certificate of this node, in seconds since 1970.",
-		Details: "The label is the file of a listener's certificate, or `node` or `authority` for the links between nodes. " +
+		Details: "The label is the file of a listener's certificate, " +
+			"or `node` or `authority` for the links between nodes. " +
 			"Alert when the value less `time()` is under a week.",
 	},
 	MemoryBudget: {
@@ -397,11 +450,16 @@ var definitions = [numberOfIDs]Definition{
 	},
 	LimitRefusals: {
 		Name: "grove_token_limit_refusals_total", Type: Counter,
-		Help: "Requests to this node that a token's policies allow, and that its inline rules, its ancestors or its depth refuse.",
+		Help: "Requests to this node that a token's policies allow, and that its inline rules, " +
+			"its ancestors or its depth refuse.",
 	},
 	AncestorsEnforced: {
 		Name: "grove_delegation_enforced", Type: Gauge,
 		Help: "1 if a child may do only what its ancestors may, else 0.",
+	},
+	SwitchEnforced: {
+		Name: "grove_switch_enforced", Type: Gauge, Labels: []string{"name"},
+		Help: "1 if the switch is on, else 0.",
 	},
 	MemoryRefusals: {
 		Name: "grove_memory_refusals_total", Type: Counter,

@@ -28,7 +28,10 @@ func (r *Registry) Summary(now time.Time) (*Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Summary{Timestamp: now.UTC().Format("2006-01-02 15:04:05 -0700 MST"), Gauges: []Entry{}, Points: []Entry{}, Counters: []Entry{}, Samples: []Entry{}}
+	s := &Summary{
+		Timestamp: now.UTC().Format("2006-01-02 15:04:05 -0700 MST"), Gauges: []Entry{}, Points: []Entry{},
+		Counters: []Entry{}, Samples: []Entry{},
+	}
 	for _, f := range all {
 		for _, m := range f.GetMetric() {
 			s.add(f, m)

@@ -43,7 +43,8 @@ func New(read func(yield func(Metric))) *Registry {
 		Name: requests.Name, Help: requests.Help,
 		Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
 	}, requests.Labels)}
-	r.prometheus.MustRegister(r.requests, collector(read), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.prometheus.MustRegister(r.requests, collector(read), collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
 

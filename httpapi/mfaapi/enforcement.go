@@ -61,6 +61,11 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	_, err := rq.Propose(&fsm.PutMFAEnforcement{Caller: rq.CommandCaller(), Enforcement: e})
+	if err == nil && len(e.Groups) > 0 && rq.Node.SupportsVersion(fsm.ProofVersion) {
+		rq.Advise("The groups of this enforcement grant their policies only to tokens whose login has shown one " +
+			"of its passcodes: " +
+			"their members may have to log in again")
+	}
 	return nil, err
 }
 
@@ -75,13 +80,15 @@ type targetList struct {
 func targetLists(rq *request.Context, e *mfa.Enforcement) []targetList {
 	types := slices.Sorted(maps.Keys(rq.Node.Engines.Methods))
 	return []targetList{
-		{"auth_method_accessors", &e.MountAccessors, "the accessor of a login method other than token", func(m *fsm.Machine, accessor string) bool {
-			mt, ok := m.MountTable().ByAccessor(accessor)
-			return ok && mt.Auth() && mt.Path != request.TokenMount
-		}},
-		{"auth_method_types", &e.MountTypes, "one of " + strings.Join(types, ", "), func(_ *fsm.Machine, name string) bool {
-			return slices.Contains(types, name)
-		}},
+		{"auth_method_accessors", &e.MountAccessors, "the accessor of a login method other than token",
+			func(m *fsm.Machine, accessor string) bool {
+				mt, ok := m.MountTable().ByAccessor(accessor)
+				return ok && mt.Auth() && mt.Path != request.TokenMount
+			}},
+		{"auth_method_types", &e.MountTypes, "one of " + strings.Join(types, ", "),
+			func(_ *fsm.Machine, name string) bool {
+				return slices.Contains(types, name)
+			}},
 		{"identity_group_ids", &e.Groups, "the ID of a group", func(m *fsm.Machine, text string) bool {
 			id, ok := identity.ParseID(text)
 			return ok && id.String() == text && m.Identities().Group(id) != nil
@@ -102,10 +109,12 @@ func updateTargets(rq *request.Context, e *mfa.Enforcement) (err error) {
 		}
 		values := mfa.SortedSet(rq.Fields.Strings(list.field))
 		if len(values) > mfa.MaxTargets {
-			return apierror.BadRequest("%s has %d entries, at most %d are allowed: use a group", list.field, len(values), mfa.MaxTargets)
+			return apierror.BadRequest("%s has %d entries, at most %d are allowed: use a group",
+				list.field, len(values), mfa.MaxTargets)
 		}
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			if i := slices.IndexFunc(values, func(v string) bool { return !list.exists(m, v) && !slices.Contains(*list.values, v) }); i >= 0 {
+			if i := slices.IndexFunc(values,
+				func(v string) bool { return !list.exists(m, v) && !slices.Contains(*list.values, v) }); i >= 0 {
 				err = apierror.BadRequest("%s: %.128q is invalid: it must be %s", list.field, values[i], list.want)
 			}
 		})

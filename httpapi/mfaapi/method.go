@@ -15,9 +15,11 @@ import (
 )
 
 var methodFields = engine.Fields{
-	"method_name": engine.Text, "issuer": engine.Text, "period": engine.Seconds, "key_size": engine.Integer, "qr_size": engine.Integer,
-	"algorithm": engine.Text, "digits": engine.Integer, "skew": engine.Integer, "max_validation_attempts": engine.Integer,
-	"enable_self_enrollment": engine.Boolean,
+	"method_name": engine.Text, "issuer": engine.Text, "period": engine.Seconds, "key_size": engine.Integer,
+	"qr_size":   engine.Integer,
+	"algorithm": engine.Text, "digits": engine.Integer, "skew": engine.Integer,
+	"max_validation_attempts": engine.Integer,
+	"enable_self_enrollment":  engine.Boolean,
 }
 
 const defaultMaxAttempts = 5
@@ -25,8 +27,10 @@ const defaultMaxAttempts = 5
 func methodData(m *mfa.Method) object {
 	return object{
 		"id": m.ID, "name": m.Name, "type": "totp", "namespace_id": "root", "namespace_path": "", "issuer": m.Issuer,
-		"algorithm": m.Parameters.Algorithm, "digits": m.Parameters.Digits, "period": wire.Seconds(m.Parameters.Period), "skew": m.Parameters.Skew,
-		"key_size": m.KeySize, "qr_size": m.QRSize, "max_validation_attempts": m.MaxAttempts, "enable_self_enrollment": m.SelfEnrollment,
+		"algorithm": m.Parameters.Algorithm, "digits": m.Parameters.Digits, "period": wire.Seconds(m.Parameters.Period),
+		"skew":     m.Parameters.Skew,
+		"key_size": m.KeySize, "qr_size": m.QRSize, "max_validation_attempts": m.MaxAttempts,
+		"enable_self_enrollment": m.SelfEnrollment,
 	}
 }
 
@@ -84,8 +88,10 @@ func putMethod(rq *request.Context, old *mfa.Method) error {
 	f := rq.Fields
 	m := mfa.Method{
 		ID: old.ID, Version: old.Version, Name: cmp.Or(f.Text("method_name"), old.Name), Issuer: f.Text("issuer"),
-		Parameters: mfa.Parameters{Algorithm: "SHA1", Digits: 6, Period: 30 * time.Second, Skew: 1}, KeySize: 20, QRSize: 200,
-		MaxAttempts: cmp.Or(f.Integer("max_validation_attempts"), defaultMaxAttempts), SelfEnrollment: f.Boolean("enable_self_enrollment"),
+		Parameters: mfa.Parameters{Algorithm: "SHA1", Digits: 6, Period: 30 * time.Second, Skew: 1}, KeySize: 20,
+		QRSize:         200,
+		MaxAttempts:    cmp.Or(f.Integer("max_validation_attempts"), defaultMaxAttempts),
+		SelfEnrollment: f.Boolean("enable_self_enrollment"),
 	}
 	engine.Set(f, "algorithm", &m.Parameters.Algorithm)
 	engine.Set(f, "digits", &m.Parameters.Digits)

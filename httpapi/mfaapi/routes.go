@@ -1,8 +1,8 @@
 // Package mfaapi serves multi-factor authentication at login: the TOTP methods, secrets and
-// enforcements below identity/mfa, and the second phase of a login at sys/mfa/validate.
+// enforcements below identity/mfa.
 //
 // Contract: a key appears in one response, and is never replaced. Package mounts decides whether a
-// login needs passcodes, and package passcode verifies them.
+// login needs passcodes and serves its second phase, and package passcode verifies them.
 package mfaapi
 
 import (
@@ -13,8 +13,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/mounts"
-	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -32,54 +30,29 @@ func Routes() []request.Route {
 		{Path: methodsPath, Ops: request.Ops{acl.List: request.Read(listMethods)}},
 		{Path: totpPath, Ops: request.Ops{acl.Update: write(methodFields, createMethod)}},
 		{Path: totpPath + "/", Ops: request.Ops{acl.List: request.Read(listMethods)}},
-		{Path: totpPath + "/generate", Ops: request.Ops{acl.Update: write(engine.Fields{"method_id": engine.Text}, generateOwnSecret)}},
+		{
+			Path: totpPath + "/generate",
+			Ops:  request.Ops{acl.Update: write(engine.Fields{"method_id": engine.Text}, generateOwnSecret)},
+		},
 		{Path: totpPath + "/admin-generate", Ops: request.Ops{acl.Update: write(ofEntity, generateSecret)}},
 		{Path: totpPath + "/admin-destroy", Ops: request.Ops{acl.Update: write(ofEntity, destroySecret)}},
 		{Path: totpPath + "/admin-unlock", Ops: request.Ops{acl.Update: write(ofEntity, unlockSecret)}},
-		{Path: totpPath + "/self-enroll", Unauthenticated: true, ContinuesLogin: true, Ops: request.Ops{
-			acl.Update: request.Query(engine.Fields{"mfa_request_id": engine.Text, "method_id": engine.Text}, selfEnroll),
-		}},
 		{Path: totpPath + "/{method_id}", Ops: request.Ops{
-			acl.Read: request.Read(readMethod), acl.Update: write(methodFields, updateMethod), acl.Delete: write(nil, deleteMethod),
+			acl.Read: request.Read(readMethod), acl.Update: write(methodFields, updateMethod),
+			acl.Delete: write(nil, deleteMethod),
 		}},
 		{Path: totpPath + "/{method_id}/entities/", Ops: request.Ops{
-			acl.List: request.Query(engine.Fields{"after": engine.Text, "limit": engine.Integer, "locked": engine.Boolean}, listSecrets),
+			acl.List: request.Query(
+				engine.Fields{"after": engine.Text, "limit": engine.Integer, "locked": engine.Boolean}, listSecrets),
 		}},
 		{Path: methodsPath + "{method_id}", Ops: request.Ops{acl.Read: request.Read(readMethod)}},
 		{Path: "identity/mfa/self", Ops: request.Ops{acl.Read: request.Read(readOwnSecrets)}},
 		{Path: enforcementsPath, Ops: request.Ops{acl.List: request.Read(listEnforcements)}},
 		{Path: enforcementsPath + "{name}", Ops: request.Ops{
-			acl.Read: request.Read(readEnforcement), acl.Update: write(enforcementFields, writeEnforcement), acl.Delete: write(nil, deleteEnforcement),
-		}},
-		{Path: "sys/mfa/validate", Unauthenticated: true, ContinuesLogin: true, Ops: request.Ops{
-			acl.Update: request.Query(engine.Fields{"mfa_request_id": engine.Text, "mfa_payload": engine.Object}, validate),
+			acl.Read: request.Read(readEnforcement), acl.Update: write(enforcementFields, writeEnforcement),
+			acl.Delete: write(nil, deleteEnforcement),
 		}},
 	}
-}
-
-// write declares an operation whose command earlier releases do not know.
-func write(fields engine.Fields, h request.Handler) request.Operation {
-	return request.Write(fields, func(rq *request.Context) (*wire.Response, error) {
-		if !rq.Node.SupportsVersion(fsm.MFAVersion) {
-			return nil, apierror.BadRequest("multi-factor authentication needs cluster version %d: finish the upgrade of all servers first", fsm.MFAVersion)
-		}
-		return h(rq)
-	})
-}
-
-func validate(rq *request.Context) (*wire.Response, error) {
-	if !rq.Fields.Has("mfa_payload") {
-		return nil, apierror.BadRequest("missing mfa_payload: send a list with one passcode for each method")
-	}
-	codes, err := passcode.FromPayload(rq.Fields.Object("mfa_payload"))
-	if err != nil {
-		return nil, err
-	}
-	return mounts.CompleteLogin(rq, rq.Fields.Text("mfa_request_id"), codes)
-}
-
-func selfEnroll(rq *request.Context) (*wire.Response, error) {
-	return rq.WrapIfRequested(mounts.SelfEnroll(rq, rq.Fields.Text("mfa_request_id"), rq.Fields.Text("method_id")))
 }
 
 // object is the data of a response, or an entry of its key_info.
@@ -93,4 +66,9 @@ func listWithInfo(info map[string]object) (*wire.Response, error) {
 		return nil, apierror.ErrNotFound
 	}
 	return respond(object{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}), nil
+}
+
+// write declares an operation whose command earlier releases do not know.
+func write(fields engine.Fields, h request.Handler) request.Operation {
+	return request.Write(fields, h).Needs(request.Feature{Name: "multi-factor authentication", Since: fsm.MFAVersion})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -25,7 +26,8 @@ func findEntity(rq *request.Context, id string) (e identity.Entity, exists bool)
 func callerEntity(rq *request.Context) (string, error) {
 	e, exists := findEntity(rq, rq.Caller.Login.Entity)
 	if !exists {
-		return "", apierror.BadRequest("missing entity ID: this token has no entity; log in with a login method, or use admin-generate")
+		return "", apierror.BadRequest("missing entity ID: this token has no entity; log in with a login method, " +
+			"or use admin-generate")
 	}
 	return e.ID.String(), nil
 }
@@ -76,8 +78,16 @@ func generateSecret(rq *request.Context) (*wire.Response, error) {
 	return addSecret(rq, &m, entity)
 }
 
+// guardSecret keeps a confined token from obtaining or removing the second factor of its owner.
+func guardSecret(rq *request.Context, entity string) error {
+	return rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) { return s.OfToken(entity) })
+}
+
 // addSecret only warns if the entity has a secret.
 func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Response, error) {
+	if err := guardSecret(rq, entity); err != nil {
+		return nil, err
+	}
 	if _, exists := rq.Node.MFA().Secret(m.ID, entity); exists {
 		if !rq.State.BarrierPassed {
 			return nil, apierror.ErrStale // the replica may not know that it was destroyed
@@ -93,7 +103,7 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 	if err != nil {
 		return nil, err
 	}
-	rs, err := passcode.Describe(key, m, entity)
+	rs, err := passcode.Describe(rq, key, m, entity)
 	if err == nil {
 		rs, err = rq.Prerender(rs)
 	}
@@ -122,6 +132,9 @@ func changeSecret(rq *request.Context, command func(method, entity string) fsm.C
 	}
 	m, entity, err := namedMethodAndEntity(rq)
 	if err == nil {
+		err = guardSecret(rq, entity)
+	}
+	if err == nil {
 		_, err = rq.Propose(command(m.ID, entity))
 	}
 	return nil, err
@@ -136,11 +149,18 @@ func secretData(rq *request.Context, s *mfa.Secret) object {
 	return data
 }
 
+var secretLimit = paging.Limit{
+	Default: maxListed, Min: 1, Max: maxListed, ZeroIsDefault: true,
+	Refuse: func(_ int64, l paging.Limit) error {
+		return apierror.BadRequest("limit must be between 1 and %d", l.Max)
+	},
+}
+
 // listSecrets lists the entities that have a secret for a method.
 func listSecrets(rq *request.Context) (*wire.Response, error) {
-	limit := cmp.Or(rq.Fields.Integer("limit"), maxListed)
-	if limit < 0 || limit > maxListed {
-		return nil, apierror.BadRequest("limit must be between 1 and %d", maxListed)
+	limit, err := secretLimit.Read(rq.Fields)
+	if err != nil {
+		return nil, err
 	}
 	info := map[string]object{}
 	rq.Node.MFA().SecretsAfter(rq.Fields.Text("method_id"), rq.Fields.Text("after"), func(s mfa.Secret) bool {
@@ -149,7 +169,7 @@ func listSecrets(rq *request.Context) (*wire.Response, error) {
 			info[s.Entity] = secretData(rq, &s)
 			info[s.Entity]["entity_id"], info[s.Entity]["name"] = s.Entity, e.Name
 		}
-		return int64(len(info)) < limit
+		return len(info) < limit
 	})
 	return listWithInfo(info)
 }

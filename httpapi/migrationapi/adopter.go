@@ -1,6 +1,7 @@
 package migrationapi
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -23,7 +24,18 @@ const (
 	maxWaiting = 128
 	maxWait    = 5 * time.Second
 	maxTokenID = 512 // bytes
+	// Renewals and revocations go on without the old server after these times.
+	renewalWait    = 3 * time.Second
+	revocationWait = time.Second
 )
+
+// maxBarredCallers is the number of barred tokens from which unverified callers bar no more. Package
+// fsm remembers four times as many, so strangers cannot use up the room of the operators.
+const maxBarredCallers = 1 << 15
+
+// maxOwedForCallers is the number of owed revocations from which unverified callers add no more, for the
+// same reason.
+const maxOwedForCallers = 1 << 10
 
 // refusalMemory is how long a node refuses a token without asking the old server again.
 const refusalMemory = 10 * time.Second
@@ -38,15 +50,19 @@ const (
 )
 
 var (
-	errTooManyGuesses = apierror.New(http.StatusTooManyRequests, "too many unknown tokens: the old server is not asked about this one now; try again later")
-	errOldServer      = apierror.New(http.StatusServiceUnavailable, "the token is unknown here, and the old server cannot be asked about it: try again later")
+	errTooManyGuesses = apierror.New(http.StatusTooManyRequests,
+		"too many unknown tokens: the old server is not asked about this one now; try again later")
+	errOldServer = apierror.New(http.StatusServiceUnavailable,
+		"the credential is unknown here, and the old server cannot be asked about it: try again later")
 )
 
 // API adopts tokens for the requests of one node, and serves the routes of a migration.
 type API struct {
 	slots   *limit.Concurrency
 	guesses *guessLimit
-	refused *expiringSet[token.Hash]
+	bars    *guessLimit              // of unverified callers
+	refused *expiringSet[token.Hash] // tokens, and the credentials of logins
+	sweeper sweeper
 
 	mu          sync.Mutex
 	config      fsm.AdoptionConfig // of old
@@ -58,25 +74,45 @@ type API struct {
 // New returns an API without a connection to an old server.
 func New() *API {
 	return &API{
-		slots: limit.NewConcurrency(maxAsking, maxWaiting, maxWait), guesses: newGuessLimit(), refused: newExpiringSet[token.Hash](refusalMemory),
-		attempts: map[string]uint64{resultAdopted: 0, resultUnknown: 0, resultRefused: 0, resultLimited: 0, resultFailed: 0},
+		slots: limit.NewConcurrency(maxAsking, maxWaiting, maxWait), guesses: newGuessLimit(), bars: newGuessLimit(),
+		refused: newExpiringSet[token.Hash](refusalMemory),
+		attempts: map[string]uint64{
+			resultAdopted: 0, resultUnknown: 0, resultRefused: 0, resultLimited: 0, resultFailed: 0,
+		},
 	}
 }
 
 // Adopt implements request.Adopter.
 func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
 	state, now := readState(rq.Node)
-	if !state.Active(now) || !mayBeServiceToken(id) || rq.Input.HTTP.Header.Get(adoption.Header) != "" {
+	if !state.Active(now) || !mayBeServiceToken(id) || fromAdoption(rq) {
 		return false, nil
 	}
-	hash := rq.Hash(id)
-	if a.refused.has(hash, rq.Node.Now()) {
+	hash := rq.KeyResolver().TokenHash(id)
+	if a.refused.has(hash, rq.Node.Now()) || state.Bars(hash) ||
+		state.Bars(rq.KeyResolver().TokenHash(adoption.InnerID(id))) {
 		return false, nil
 	}
-	t, err := a.ask(rq, state.Config, id)
-	if t != nil {
+	var c *fsm.AdoptToken
+	var refusal, held error
+	known, err := a.ask(rq.Ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
+		var t *adoption.Token
+		if t, held, err = a.lookupForAdoption(rq, old, id); err != nil {
+			return false, err
+		}
+		if c, refusal = t.Command(hash); refusal == nil {
+			refusal, err = limitPolicies(rq, old, t, c)
+		}
+		return true, err
+	})
+	switch {
+	case known && refusal != nil:
+		a.count(resultRefused, refusal)
+	case known && held != nil:
+		err = a.refuseHeld(rq, c, held)
+	case known:
 		var adopted bool
-		if adopted, err = a.store(rq, t, hash); adopted {
+		if adopted, err = a.store(rq, c); adopted {
 			return true, nil
 		}
 	}
@@ -86,50 +122,54 @@ func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
 	return false, err
 }
 
+// fromAdoption reports whether a request comes from the adoption of a cluster, perhaps of this one.
+func fromAdoption(rq *request.Context) bool { return rq.Input.HTTP.Header.Get(adoption.Header) != "" }
+
 // mayBeServiceToken spares the old server the texts that cannot be adopted, such as JWTs.
 func mayBeServiceToken(id token.ID) bool {
 	text := string(id)
-	return len(text) <= maxTokenID && !request.IsBatchToken(id) && !strings.HasPrefix(text, "b.") && !strings.HasPrefix(text, "eyJ") &&
+	return len(text) <= maxTokenID && !request.IsBatchToken(id) && !strings.HasPrefix(text, "b.") &&
+		!strings.HasPrefix(text, "eyJ") &&
 		!strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// ask looks a token up at the old server. It returns nil if the token is unknown there.
-func (a *API) ask(rq *request.Context, config fsm.AdoptionConfig, id token.ID) (*adoption.Token, error) {
+// ask lets question ask the old server about a credential, within the bounds of this node. question
+// reports whether the credential is known there; any other counts as a guess.
+func (a *API) ask(
+	ctx context.Context, rq *request.Context, question func(*adoption.OldServer) (bool, error),
+) (known bool, err error) {
 	// The slot comes first, so that waiting requests hold none of their client's attempts.
-	if err := a.slots.Acquire(rq.Ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+	if err := a.slots.Acquire(ctx, rq.Input.HTTP.RemoteAddr); err != nil {
 		a.count(resultLimited, nil)
-		return nil, err
+		return false, err
 	}
 	defer a.slots.Release()
 	attempt, ok := a.guesses.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now())
 	if !ok {
 		a.count(resultLimited, nil)
-		return nil, errTooManyGuesses
+		return false, errTooManyGuesses
 	}
-	var t *adoption.Token
-	old, err := a.oldServer(rq.Node, config)
+	old, err := a.oldServer(rq.Node)
 	if err == nil {
-		t, err = old.LookupForAdoption(rq.Ctx, id)
+		known, err = question(old)
 	}
-	if err == nil {
+	if err == nil && known {
 		attempt.refund()
-		return t, nil
+		return true, nil
 	}
 	attempt.fail(rq.Node.Now())
-	if errors.Is(err, adoption.ErrUnknownToken) {
+	if err == nil || errors.Is(err, adoption.ErrUnknownToken) {
 		a.count(resultUnknown, nil)
-		return nil, nil
+		return false, nil
 	}
 	a.count(resultFailed, err)
-	return nil, errOldServer
+	return false, errOldServer
 }
 
 // store proposes the adoption, and waits until the local replica has applied it.
-func (a *API) store(rq *request.Context, t *adoption.Token, hash token.Hash) (bool, error) {
-	c, err := t.Command(hash)
-	if err != nil {
-		a.count(resultRefused, err)
-		return false, nil
+func (a *API) store(rq *request.Context, c *fsm.AdoptToken) (bool, error) {
+	if holdFeature.Missing(rq.Node) {
+		c.Lead, c.IssueTime, c.HasParent = 0, 0, false
 	}
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
 	if err == nil && (r.Code == fsm.Forbidden || r.Code == fsm.Invalid) {
@@ -146,7 +186,8 @@ func (a *API) store(rq *request.Context, t *adoption.Token, hash token.Hash) (bo
 	if err != nil {
 		a.count(resultFailed, err)
 		// The client's request itself has had no effect, whatever became of the adoption.
-		return false, apierror.New(http.StatusServiceUnavailable, "the token of the old server could not be stored: try again later")
+		return false, apierror.New(http.StatusServiceUnavailable,
+			"the token of the old server could not be stored: try again later")
 	}
 	if r.Token != nil {
 		a.count(resultAdopted, nil)
@@ -168,32 +209,129 @@ func recordAdoption(rq *request.Context, rec *token.Record) {
 // stays within the deadline that it has granted before.
 func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time.Duration) error {
 	state, now := readState(rq.Node)
-	if !state.Active(now) || !state.Has(accessor) || rq.Input.HTTP.Header.Get(adoption.Header) != "" {
+	if !state.Active(now) || !state.Has(accessor) || fromAdoption(rq) {
 		return nil
 	}
-	if err := a.slots.Acquire(rq.Ctx, rq.Input.HTTP.RemoteAddr); err != nil {
-		return err
-	}
-	defer a.slots.Release()
-	t := new(adoption.Token) // without a deadline, which revokes the token
-	old, err := a.oldServer(rq.Node, state.Config)
-	if err == nil {
-		var renewed *adoption.Token
-		if renewed, err = old.Renew(rq.Ctx, accessor, increment); err == nil {
-			t = renewed
-		}
-	}
-	if err != nil && !errors.Is(err, adoption.ErrUnknownToken) {
+	deadline, err := a.renewAtOldServer(rq, accessor, increment)
+	if err != nil && !errors.Is(err, adoption.ErrUnknownToken) { // an unknown token has no deadline, which revokes it
 		a.count(resultFailed, err)
 		rq.Warn("the old server did not renew this adopted token, so it ends no later than before")
 		return nil
 	}
-	_, err = rq.Node.Store.Propose(rq.Ctx, &fsm.UpdateAdopted{Changes: []fsm.AdoptionChange{{Accessor: accessor, Deadline: t.Deadline}}})
+	_, err = rq.Node.Store.Propose(rq.Ctx,
+		&fsm.UpdateAdopted{Changes: []fsm.AdoptionChange{{Accessor: accessor, Deadline: deadline}}})
 	return err
 }
 
-// oldServer returns the client for a configuration, and keeps it for later requests.
-func (a *API) oldServer(n *request.Node, config fsm.AdoptionConfig) (*adoption.OldServer, error) {
+func (a *API) renewAtOldServer(
+	rq *request.Context, accessor token.Accessor, increment time.Duration,
+) (deadline token.Instant, err error) {
+	ctx, cancel := context.WithTimeout(rq.Ctx, renewalWait)
+	defer cancel()
+	old, err := a.oldServer(rq.Node)
+	if err != nil {
+		return 0, err
+	}
+	if err := a.slots.Acquire(ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+		return 0, err
+	}
+	defer a.slots.Release()
+	t, err := old.Renew(ctx, accessor, increment)
+	if err != nil {
+		return 0, err
+	}
+	return t.Deadline, nil
+}
+
+// Bar implements request.Adopter. The old server accepts several spellings of one ID, so Bar covers
+// their common part. If the old server tells the accessor in time, Bar also ends a token that was
+// adopted under another spelling.
+func (a *API) Bar(rq *request.Context, id token.ID) error {
+	if id == "" || !mayBeServiceToken(id) || fromAdoption(rq) {
+		return nil
+	}
+	state, now := readState(rq.Node)
+	if !keepsChildren(rq) {
+		var suspects token.Instant
+		if state.Active(now) {
+			suspects = fsm.AllChildren
+		}
+		if err := oweToken(rq, id, suspects); err != nil {
+			return err
+		}
+	}
+	if err := barInnerID(rq, id); err != nil { // the revocation itself bars id
+		return err
+	}
+	if !state.Active(now) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, revocationWait)
+	defer cancel()
+	var t *adoption.Token
+	known, _ := a.ask(ctx, rq, func(old *adoption.OldServer) (_ bool, err error) { // the token is barred in any case
+		t, err = old.Lookup(ctx, id)
+		return err == nil && t.Accessor != "", err
+	})
+	if !known {
+		return nil
+	}
+	if _, alive := rq.Tokens().Find(fsm.Target{Accessor: t.Accessor}); alive && !state.Has(t.Accessor) {
+		return nil // it is a token of this cluster
+	}
+	if keepsChildren(rq) { // a revocation by accessor would be owed to the old server
+		ended := []fsm.AdoptionChange{{Accessor: t.Accessor}}
+		return adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.UpdateAdopted{Changes: ended})
+	}
+	return revoke(rq, fsm.Target{Accessor: t.Accessor})
+}
+
+// BarCaller implements request.Adopter. Any stranger gets here while the old server is down, so the bar
+// and the owed revocation each count as a guess.
+func (a *API) BarCaller(rq *request.Context, cause error) error {
+	state, _ := readState(rq.Node)
+	if state.Barred >= maxBarredCallers || !a.allowsWrite(rq) {
+		return cause
+	}
+	if err := barInnerID(rq, rq.Input.Token); err != nil {
+		return err
+	}
+	// This also ends the token if another request has adopted it by now.
+	if err := revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(rq.Input.Token)}); err != nil {
+		return err
+	}
+	if state.OwedCount() >= maxOwedForCallers || !a.allowsWrite(rq) {
+		return cause // its children are not held, so the revocation is not complete
+	}
+	adviseUnsent(rq)
+	return oweToken(rq, rq.Input.Token, 0) // a stranger suspends nobody
+}
+
+// allowsWrite charges an unverified caller for one write.
+func (a *API) allowsWrite(rq *request.Context) bool {
+	attempt, ok := a.bars.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now())
+	if ok {
+		attempt.fail(rq.Node.Now())
+	}
+	return ok
+}
+
+// barInnerID bars the other spellings of an ID.
+func barInnerID(rq *request.Context, id token.ID) error {
+	if inner := adoption.InnerID(id); inner != id {
+		return revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(inner)})
+	}
+	return nil
+}
+
+func revoke(rq *request.Context, t fsm.Target) error {
+	return adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.RevokeToken{Target: t})
+}
+
+// oldServer returns the client for the present configuration, and keeps it for later requests.
+func (a *API) oldServer(n *request.Node) (*adoption.OldServer, error) {
+	state, _ := readState(n)
+	config := state.Config
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.config == config {
@@ -216,6 +354,13 @@ func (a *API) count(result string, problem error) {
 	if problem != nil {
 		a.lastProblem = problem.Error()
 	}
+}
+
+// report shows a problem that has stopped no attempt in the status.
+func (a *API) report(problem error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lastProblem = problem.Error()
 }
 
 func readState(n *request.Node) (state fsm.Adoptions, now token.Instant) {

@@ -29,25 +29,37 @@ type pair struct {
 	operator string // the token that asks old
 	requests atomic.Int64
 	down     atomic.Bool
+	before   func(*http.Request) // runs before old gets a request
 }
 
 func newPair(t *testing.T) *pair {
+	p := newUnstartedPair(t)
+	p.start()
+	return p
+}
+
+func newUnstartedPair(t *testing.T) *pair {
 	t.Parallel()
 	p := &pair{Server: apitest.NewServer(t), old: apitest.NewServer(t)}
 	p.RaiseClusterVersion()
 	p.old.RaiseClusterVersion()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if p.before != nil {
+			p.before(r)
+		}
 		if p.requests.Add(1); p.down.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+		w.Header().Set("Date", p.old.Clock.UTC().Format(http.TimeFormat))
 		p.old.Handler.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
 	const rules = `path "auth/token/*" { capabilities = ["update"] }
+		path "sys/policies/acl/*" { capabilities = ["read"] }
+		path "auth/token/revoke-accessor" { capabilities = ["deny"] }
 		path "identity/entity/id/*" { capabilities = ["read"] }`
 	p.url, p.operator = server.URL, p.old.TokenWithPolicy(rules, obj{"ttl": "500h"})
-	p.start()
 	return p
 }
 
@@ -58,8 +70,9 @@ func (p *pair) start() {
 
 func (p *pair) advance(d time.Duration) { p.Clock, p.old.Clock = p.Clock.Add(d), p.old.Clock.Add(d) }
 
+// oldToken returns an orphan, like the token of a login.
 func (p *pair) oldToken(more ...obj) string {
-	return p.old.Token(apitest.Merged(obj{"policies": []string{"web"}, "ttl": "1h"}, more...))
+	return p.old.Token(apitest.Merged(obj{"policies": []string{"web"}, "ttl": "1h", "no_parent": true}, more...))
 }
 
 func (p *pair) check() error {

@@ -28,7 +28,10 @@ type guessLimit struct {
 }
 
 func newGuessLimit() *guessLimit {
-	return &guessLimit{limit.NewRate(clientGuesses), limit.NewRate(peerGuesses), limit.NewRate(classGuesses), newExpiringSet[netip.Addr](suspectTime)}
+	return &guessLimit{
+		limit.NewRate(clientGuesses), limit.NewRate(peerGuesses), limit.NewRate(classGuesses),
+		newExpiringSet[netip.Addr](suspectTime),
+	}
 }
 
 // charge is one attempt in one bucket.
@@ -53,7 +56,9 @@ func (g *guessLimit) begin(remote string, reported netip.Addr, now time.Time) (*
 	if g.suspects.has(a.peer, now) {
 		class = "suspect"
 	}
-	for _, c := range []charge{{g.clients, limit.ClientNetwork(reported).String(), remote}, {g.peers, "", remote}, {g.classes, class, ""}} {
+	for _, c := range []charge{
+		{g.clients, limit.ClientNetwork(reported).String(), remote}, {g.peers, "", remote}, {g.classes, class, ""},
+	} {
 		if !c.rate.Allow(c.name, c.address, now) {
 			a.refund()
 			return nil, false

@@ -1,6 +1,8 @@
 package migrationapi
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -10,9 +12,12 @@ import (
 )
 
 var (
-	entityFields = engine.Fields{"id": engine.Text, "name": engine.Text, "disabled": engine.Boolean}
-	groupFields  = engine.Fields{"id": engine.Text, "name": engine.Text, "external": engine.Boolean}
-	loginFields  = engine.Fields{"mount_accessor": engine.Text, "name": engine.Text, "metadata": engine.Pairs, "groups": engine.Array}
+	importFields = engine.Fields{"id": engine.Text, "name": engine.Text, "policies": engine.Strings}
+	entityFields = importFields.With(engine.Fields{"disabled": engine.Boolean})
+	groupFields  = importFields.With(engine.Fields{"external": engine.Boolean})
+	loginFields  = engine.Fields{
+		"mount_accessor": engine.Text, "name": engine.Text, "metadata": engine.Pairs, "groups": engine.Array,
+	}
 )
 
 // importEntity creates an entity with a given ID. Tokens and the paths of secrets contain the ID.
@@ -25,6 +30,9 @@ func importEntity(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	change := identity.EntityChange{ID: id, Create: true, Name: &name, Disabled: new(rq.Fields.Boolean("disabled"))}
+	if change.Policies, err = decodePolicies(rq); err != nil {
+		return nil, err
+	}
 	_, err = rq.Propose(&fsm.PutEntity{Caller: rq.CommandCaller(), Change: change})
 	return nil, err
 }
@@ -38,11 +46,28 @@ func importGroup(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	change := identity.GroupChange{ID: id, Create: true, Name: &name, External: new(rq.Fields.Boolean("external"))}
+	if change.Policies, err = decodePolicies(rq); err != nil {
+		return nil, err
+	}
 	_, err = rq.Propose(&fsm.PutGroup{Caller: rq.CommandCaller(), Change: change})
 	return nil, err
 }
 
-func decodeImport(rq *request.Context, inUse func(*identity.Store, identity.ID, string) bool) (identity.ID, string, error) {
+// decodePolicies returns the policies of a new entity or group, which so never exists without their denies.
+func decodePolicies(rq *request.Context) (*[]string, error) {
+	names := request.SanitizePolicies(rq.Fields.Strings("policies"), false)
+	if len(names) == 0 {
+		return nil, nil
+	}
+	if slices.ContainsFunc(names, func(name string) bool { return len(name) > request.MaxNameBytes }) {
+		return nil, apierror.BadRequest("policies: want names of at most %d bytes", request.MaxNameBytes)
+	}
+	return &names, request.CheckPolicies(names, true) // the change refuses root
+}
+
+func decodeImport(
+	rq *request.Context, inUse func(*identity.Store, identity.ID, string) bool,
+) (identity.ID, string, error) {
 	name := rq.Fields.Text("name")
 	id, ok := identity.ParseID(rq.Fields.Text("id"))
 	if !ok || id.IsZero() || name == "" {
@@ -53,23 +78,28 @@ func decodeImport(rq *request.Context, inUse func(*identity.Store, identity.ID, 
 	if taken {
 		return id, name, apierror.BadRequest("the name %.64q is in use, or the ID %s is or was in use", name, id)
 	}
-	return id, name, requireVersion(rq)
+	return id, name, nil
 }
 
 // importLogin gives an alias the metadata and the external groups of its last login at the old
 // server. Without them, an adopted token would lack the policies of these groups.
 func importLogin(rq *request.Context) (*wire.Response, error) {
-	if err := requireVersion(rq); err != nil {
-		return nil, err
-	}
 	f := rq.Fields
-	claim, err := rq.ClaimEntity(identity.Claim{Mount: f.Text("mount_accessor"), Name: f.Text("name"), Metadata: f.Pairs("metadata"), Groups: f.Strings("groups")})
-	switch {
-	case err != nil:
-		return nil, err
-	case claim == nil || !claim.Claim.NewAlias.IsZero():
-		return nil, apierror.BadRequest("no entity has the alias %.64q at the login method with the accessor %.64q", f.Text("name"), f.Text("mount_accessor"))
+	c := identity.Claim{
+		Mount: f.Text("mount_accessor"), Name: f.Text("name"), Metadata: f.Pairs("metadata"),
+		Groups: f.Strings("groups"),
 	}
-	_, err = rq.Propose(&fsm.ImportLogin{Caller: rq.CommandCaller(), Claim: claim.Claim})
+	var exists bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if _, exists = m.Identities().EntityByAlias(c.Mount, c.Name); exists && c.Check() == nil {
+			e := m.Identities().Preview(&c, rq.State.Now).Entity
+			c.Entity, c.Policies = e.ID, m.Identities().Policies(&e)
+		}
+	})
+	if !exists {
+		return nil, apierror.BadRequest("no entity has the alias %.64q at the login method with the accessor %.64q",
+			c.Name, c.Mount)
+	}
+	_, err := rq.Propose(&fsm.ImportLogin{Caller: rq.CommandCaller(), Claim: c})
 	return nil, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -40,7 +41,7 @@ func Login(rq *request.Context, attempt func() (*wire.Response, error)) (*wire.R
 			return nil, e
 		}
 		if unconfirmed && readsStillValid(rq) {
-			if d := new(engine.Denied); errors.As(err, &d) && d.Alias != "" && (callbacks{rq}).lockedOut(d.Alias) {
+			if d := new(engine.Denied); errors.As(err, &d) && d.Alias != "" && enginecall.LockedOut(rq, d.Alias) {
 				// A locked-out client must not learn whether its guess was wrong.
 				return nil, apierror.ErrPermissionDenied
 			}
@@ -48,7 +49,8 @@ func Login(rq *request.Context, attempt func() (*wire.Response, error)) (*wire.R
 		}
 		rq.Outcome.Warnings = nil
 	}
-	return nil, apierror.New(http.StatusServiceUnavailable, "the login conflicted with too many concurrent changes: try again")
+	return nil, apierror.New(http.StatusServiceUnavailable,
+		"the login conflicted with too many concurrent changes: try again")
 }
 
 // waitBackoff waits with exponential backoff and jitter, which spreads out conflicting logins.

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -52,7 +53,7 @@ func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error)
 	switch {
 	case errors.Is(err, request.ErrEntityDisabled) && !rq.State.BarrierPassed:
 		return nil, errClaimOutdated
-	case err != nil && l.CountedAs != "" && (callbacks{rq}).lockedOut(l.CountedAs):
+	case err != nil && l.CountedAs != "" && enginecall.LockedOut(rq, l.CountedAs):
 		return nil, apierror.ErrPermissionDenied // a locked-out client must not learn that its guess was right
 	case err != nil:
 		return nil, err
@@ -65,8 +66,9 @@ func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error)
 }
 
 func claimEntity(rq *request.Context, l *engine.Login) (*request.EntityClaim, error) {
-	return rq.ClaimEntity(identity.Claim{
-		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata, Groups: l.Groups,
+	return rq.Entities().Claim(identity.Claim{
+		Mount: rq.Mount.Entry.Accessor, Name: l.Alias, Metadata: l.AliasData, Custom: l.AliasMetadata,
+		Groups: l.Groups, GroupSource: l.GroupSource,
 	})
 }
 
@@ -84,27 +86,10 @@ func loginCommand(claim *request.EntityClaim, t *fsm.Transact, countedAs string)
 	return &fsm.BatchLogin{Transact: *t, Alias: countedAs}
 }
 
-// identityPolicies returns the policies that the entity has after the login.
-func identityPolicies(claim *request.EntityClaim) []string {
-	if claim == nil {
-		return nil
-	}
-	return claim.Claim.Policies
-}
-
 // entityID returns the entity of the token of a login.
 func entityID(rq *request.Context, l *engine.Login, claim *request.EntityClaim) string {
 	if claim == nil {
-		return rq.DerivedEntityID(rq.Mount.Entry.Accessor, l.Alias).String()
+		return rq.Entities().DerivedID(rq.Mount.Entry.Accessor, l.Alias).String()
 	}
 	return claim.Entity.ID.String()
-}
-
-// withCurrentGroups adds the groups that a directory has just reported to a renewal.
-func withCurrentGroups(rq *request.Context, t *fsm.Transact, entityID string, user *engine.DirectoryUser) fsm.Command {
-	entity, ok := identity.ParseID(entityID)
-	if user == nil || !ok || !rq.Node.SupportsVersion(fsm.IdentityVersion) {
-		return t
-	}
-	return &fsm.EntityRenewal{Transact: *t, Claim: identity.Claim{Mount: rq.Mount.Entry.Accessor, Name: user.Alias, Groups: user.Groups, Entity: entity}}
 }

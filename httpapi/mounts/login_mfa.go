@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -37,7 +38,10 @@ func findChallenge(rq *request.Context, claim *request.EntityClaim) *passcode.Ch
 		return nil
 	}
 	entity := claim.Entity.ID.String()
-	l := mfa.Login{MountAccessor: rq.Mount.Entry.Accessor, MountType: rq.Mount.Entry.Type, Entities: append(claim.Entity.Merged.Strings(), entity)}
+	l := mfa.Login{
+		MountAccessor: rq.Mount.Entry.Accessor, MountType: rq.Mount.Entry.Type,
+		Entities: append(claim.Entity.Merged.Strings(), entity),
+	}
 	for _, g := range claim.Groups {
 		l.Groups = append(l.Groups, g.ID.String())
 	}
@@ -61,7 +65,7 @@ func issueOrChallenge(rq *request.Context, l *engine.Login, claim *request.Entit
 		if hasHeader {
 			rq.Warn("Found an MFA header, but no login enforcement applies to this login: the passcode was ignored")
 		}
-		return issueLoginToken(rq, l, claim)
+		return issueLoginToken(rq, l, claim, nil)
 	}
 	p, err := newPendingLogin(rq, l, c.Entity)
 	if err != nil {
@@ -88,7 +92,7 @@ func issueOrChallenge(rq *request.Context, l *engine.Login, claim *request.Entit
 // client learns that its credentials are right. A first login gets its entity, so that an
 // administrator can generate a secret for it.
 func commitFirstFactor(rq *request.Context, l *engine.Login, claim *request.EntityClaim) error {
-	t := transaction(rq)
+	t := enginecall.Transaction(rq)
 	t.Caller.Token = token.Hash{}
 	if claim.Claim.NewAlias.IsZero() {
 		claim = nil // the last login and the groups change only with the second factor
@@ -111,8 +115,11 @@ func (p *pendingLogin) askForPasscodes(rq *request.Context, c *passcode.Challeng
 	}
 	requirement := &wire.MFARequirement{RequestID: id, Constraints: c.Constraints()}
 	rq.RecordMFA(request.MFARequired)
-	rq.Warn("This login is subject to MFA validation: send a passcode with the mfa_request_id to sys/mfa/validate within %s", wire.FormatDuration(pendingLoginTTL))
-	return &wire.Response{Auth: &wire.Auth{Policies: []string{}, TokenType: "default", MFARequirement: requirement}}, nil
+	rq.Warn("This login is subject to MFA validation: "+
+		"send a passcode with the mfa_request_id to sys/mfa/validate within %s", wire.FormatDuration(pendingLoginTTL))
+	return &wire.Response{Auth: &wire.Auth{
+		Policies: []string{}, TokenType: "default", MFARequirement: requirement,
+	}}, nil
 }
 
 // describeForAudit names the user in the response record. The request of the second phase does not.
@@ -125,9 +132,9 @@ func (p *pendingLogin) describeForAudit(rq *request.Context, c *passcode.Challen
 	}
 }
 
-// CompleteLogin issues the token of a pending login if the passcodes are right. The replica must have
+// completeLogin issues the token of a pending login if the passcodes are right. The replica must have
 // passed a read barrier.
-func CompleteLogin(rq *request.Context, requestID string, codes passcode.Codes) (*wire.Response, error) {
+func completeLogin(rq *request.Context, requestID string, codes passcode.Codes) (*wire.Response, error) {
 	p, err := openPendingLogin(rq, requestID)
 	if err != nil {
 		return nil, err
@@ -138,12 +145,12 @@ func CompleteLogin(rq *request.Context, requestID string, codes passcode.Codes) 
 			return nil, err
 		}
 	}
-	return rq.WrapIfRequested(p.complete(rq, codes))
+	return rq.Wrapper().WrapIfRequested(p.complete(rq, codes))
 }
 
-// SelfEnroll describes a key with which the user of a pending login can complete it. The replica must
+// offerKey describes a key with which the user of a pending login can complete it. The replica must
 // have passed a read barrier.
-func SelfEnroll(rq *request.Context, requestID, method string) (*wire.Response, error) {
+func offerKey(rq *request.Context, requestID, method string) (*wire.Response, error) {
 	p, err := openPendingLogin(rq, requestID)
 	if err != nil {
 		return nil, err
@@ -157,7 +164,7 @@ func SelfEnroll(rq *request.Context, requestID, method string) (*wire.Response, 
 	if err != nil {
 		return nil, err
 	}
-	return c.SelfEnroll(method)
+	return c.SelfEnroll(rq, method)
 }
 
 // restoreRoute undoes the effect of pendingLogin.resume on the request.
@@ -168,6 +175,7 @@ func restoreRoute(rq *request.Context, path string, s *request.Mount) { rq.Path,
 func (p *pendingLogin) complete(rq *request.Context, codes passcode.Codes) (*wire.Response, error) {
 	defer restoreRoute(rq, rq.Path, rq.Mount)
 	verified := false
+	var methods []string
 	return Login(rq, func() (*wire.Response, error) {
 		claim, err := p.reclaim(rq)
 		if err != nil {
@@ -179,14 +187,14 @@ func (p *pendingLogin) complete(rq *request.Context, codes passcode.Codes) (*wir
 			}
 			c, err := p.challenge(rq, claim)
 			if err == nil {
-				err = c.Verify(rq, codes)
+				methods, err = c.Verify(rq, codes)
 			}
 			if err != nil {
 				return nil, err
 			}
 			verified = true
 		}
-		return issueLoginToken(rq, &p.Login, claim)
+		return issueLoginToken(rq, &p.Login, claim, methods)
 	})
 }
 
@@ -223,11 +231,14 @@ func (p *pendingLogin) checkDirectory(rq *request.Context) error {
 	if err := p.resume(rq); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(rq.Ctx, EngineTimeout)
+	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
 	defer cancel()
-	rec := token.Record{Policies: request.SanitizePolicies(p.Login.Policies, !p.Login.NoDefault), Login: token.Login{Data: p.Login.Data}}
-	current, err := rq.Mount.Engine.Method.Renew(ctx, engineRequest(rq), &rec)
-	if err = engineError(err); apierror.IsRefusal(err) {
+	rec := token.Record{
+		Policies: request.SanitizePolicies(p.Login.Policies, !p.Login.NoDefault),
+		Login:    token.Login{Data: p.Login.Data},
+	}
+	current, err := rq.Mount.Engine.Method.Renew(ctx, enginecall.Request(rq), &rec)
+	if err = enginecall.Error(err); apierror.IsRefusal(err) {
 		return errLoginChanged
 	}
 	if err == nil && current.User != nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -15,8 +16,10 @@ func checkLoginQuotas(rq *request.Context, l *engine.Login, claim *request.Entit
 	if rq.Input.EphemeralLogin {
 		return nil
 	}
-	err := rq.CheckLeaseQuotas(leasecount.OfToken(rq.Path, "", token.Login{Entity: entityID(rq, l, claim), Data: l.Data}))
-	if err != nil && l.CountedAs != "" && (callbacks{rq}).lockedOut(l.CountedAs) {
+	err := rq.CheckLeaseQuotas(leasecount.OfToken(rq.Path, "", token.Login{
+		Entity: entityID(rq, l, claim), Data: l.Data,
+	}))
+	if err != nil && l.CountedAs != "" && enginecall.LockedOut(rq, l.CountedAs) {
 		return apierror.ErrPermissionDenied // a locked-out client must not learn that its guess was right
 	}
 	return err

@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -33,7 +34,7 @@ func LoginRole(rq *request.Context) string {
 		return ""
 	}
 	// The copy has a transaction of its own, so that its reads cannot make the login stale.
-	call := *engineRequest(rq)
+	call := *enginecall.Request(rq)
 	call.Storage = engine.NewTx(rq.Mount.Storage)
 	return r.ResolveRole(&call)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -19,8 +20,11 @@ import (
 // ephemeralTTL outlasts the one request that the token of an ephemeral login serves.
 const ephemeralTTL = time.Minute
 
-// issueLoginToken issues the token of a login. claim is nil below fsm.IdentityVersion.
-func issueLoginToken(rq *request.Context, l *engine.Login, claim *request.EntityClaim) (*wire.Response, error) {
+// issueLoginToken issues the token of a login that has shown passcodes of the given MFA methods.
+// claim is nil below fsm.IdentityVersion.
+func issueLoginToken(
+	rq *request.Context, l *engine.Login, claim *request.EntityClaim, methods []string,
+) (*wire.Response, error) {
 	rec, err := loginTokenRecord(rq, l)
 	if err != nil {
 		return nil, err
@@ -32,7 +36,7 @@ func issueLoginToken(rq *request.Context, l *engine.Login, claim *request.Entity
 			rec.Login.Entity, claim = "", nil
 		}
 	}
-	if rec.Type == token.Batch {
+	if rec.Login.Proof = proofOf(l, claim, &rec, methods); rec.Type == token.Batch {
 		return finishBatchLogin(rq, l, claim, &rec)
 	}
 	return finishServiceLogin(rq, l, claim, rec)
@@ -44,21 +48,25 @@ func isBatchLogin(rq *request.Context, l *engine.Login) bool {
 }
 
 // finishServiceLogin stores a service token together with the writes of the auth method.
-func finishServiceLogin(rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec token.Record) (*wire.Response, error) {
+func finishServiceLogin(
+	rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec token.Record,
+) (*wire.Response, error) {
 	m := tokencrypto.Random{Source: rq.Node.Rand}
 	id := m.TokenID()
 	rec.Accessor = m.Accessor()
-	if rec.Hash = rq.Hash(id); m.Err != nil {
+	if rec.Hash = rq.KeyResolver().TokenHash(id); m.Err != nil {
 		return nil, m.Err
 	}
 	if len(rec.Meta) == 0 {
 		rec.Meta = nil
 	}
-	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(claim))})
+	rs, err := rq.Prerender(&wire.Response{
+		Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, &rec)),
+	})
 	if err != nil {
 		return nil, err
 	}
-	c := transaction(rq)
+	c := enginecall.Transaction(rq)
 	c.Caller.Token = token.Hash{}
 	c.Login = &fsm.Login{Token: rec, Alias: l.CountedAs}
 	if _, err := proposeLogin(rq, loginCommand(claim, c, l.CountedAs)); err != nil {
@@ -71,7 +79,8 @@ func finishServiceLogin(rq *request.Context, l *engine.Login, claim *request.Ent
 func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, err error) {
 	mt := &rq.Mount.Entry
 	rec = token.Record{
-		Type: token.Service, Path: rq.Path, Meta: l.Metadata, BoundCIDRs: l.BoundCIDRs, NumUses: l.NumUses, Period: l.Period,
+		Type: token.Service, Path: rq.Path, Meta: l.Metadata, BoundCIDRs: l.BoundCIDRs, NumUses: l.NumUses,
+		Period:      l.Period,
 		ExplicitMax: l.ExplicitMax, Renewable: !l.NotRenewable,
 		Policies:    request.SanitizePolicies(l.Policies, !l.NoDefault),
 		DisplayName: displayName(mt.Path, l.DisplayName),
@@ -84,7 +93,10 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 		return rec, err
 	}
 	at := &rq.Mount.Request.Mount
-	g, ok := fsm.TTLRules{TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL, Max: request.MinNonZero(at.MaxTTL, l.MaxTTL)}.Bounded().Resolve(rq.State.Now)
+	g, ok := fsm.TTLRules{
+		TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL,
+		Max: request.MinNonZero(at.MaxTTL, l.MaxTTL),
+	}.Bounded().Resolve(rq.State.Now)
 	if !ok {
 		return rec, apierror.BadRequest("the TTL settings of this login result in a token that has already expired")
 	}
@@ -100,8 +112,9 @@ func checkLoginToken(rec *token.Record) error {
 		return apierror.BadRequest("auth methods cannot create root tokens")
 	case len(rec.Policies) > request.MaxPolicyNames:
 		return apierror.BadRequest("at most %d policies are allowed for one token", request.MaxPolicyNames)
-	case rec.Type == token.Batch && rec.Limited():
-		return apierror.BadRequest(`batch tokens cannot have "num_uses" set: set token_num_uses of the role or user to 0, or token_type of the mount to service`)
+	case rec.Type == token.Batch && rec.UseLimited():
+		return apierror.BadRequest(`batch tokens cannot have "num_uses" set: ` +
+			`set token_num_uses of the role or user to 0, or token_type of the mount to service`)
 	}
 	return request.CheckPolicies(rec.Policies, false)
 }
@@ -134,7 +147,9 @@ func displayName(path, name string) string {
 // method wrote nothing, the user has no failed logins to reset, and the entity stays as it is; the
 // method's reads must then still be valid. The token is sealed first, so a sealing error leaves no
 // effect behind.
-func finishBatchLogin(rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec *token.Record) (*wire.Response, error) {
+func finishBatchLogin(
+	rq *request.Context, l *engine.Login, claim *request.EntityClaim, rec *token.Record,
+) (*wire.Response, error) {
 	if err := checkLoginQuotas(rq, l, claim); err != nil {
 		return nil, err
 	}
@@ -145,19 +160,21 @@ func finishBatchLogin(rq *request.Context, l *engine.Login, claim *request.Entit
 		at, rq.State.Now = m.StateVersion(), m.Now(rq.Node.LocalInstant())
 		failed = l.CountedAs != "" && m.Lockouts().HasFailures(s.Entry.UUID, l.CountedAs)
 	})
-	rq.CapBatchTTL(rec)
+	rq.BatchTokens().CapTTL(rec)
 	rec.Created, rec.Renewable, rec.Period, rec.ExplicitMax = rq.State.Now, false, 0, 0
-	id, err := rq.SealBatchToken(rec, "", at)
+	id, err := rq.BatchTokens().Seal(rec, "", at)
 	if err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(&wire.Response{Auth: wire.NewAuth(id, rec, rec.TTL).WithIdentityPolicies(identityPolicies(claim))})
+	rs, err := rq.Prerender(&wire.Response{
+		Auth: wire.NewAuth(id, rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, rec)),
+	})
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case failed || s.Request.Storage.Written() || claim != nil && claim.Changes && !rq.Input.EphemeralLogin:
-		t := transaction(rq)
+		t := enginecall.Transaction(rq)
 		t.Caller.Token = token.Hash{}
 		if _, err := proposeLogin(rq, loginCommand(claim, t, l.CountedAs)); err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -17,17 +18,17 @@ import (
 // The last transaction is the request's command: it is charged, and stored under the idempotency
 // key.
 func runNextHandler(rq *request.Context, ctx context.Context, then engine.Handler) (*wire.Response, error) {
-	r, err := rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)})
+	r, err := rq.ProposeFirstStep(&fsm.Prepare{Step: *enginecall.Transaction(rq)})
 	if err != nil {
 		return nil, err
 	}
 	if err := reloadMount(rq, r.Index); err != nil {
 		return nil, err
 	}
-	rs, err := then(ctx, engineRequest(rq))
+	rs, err := then(ctx, enginecall.Request(rq))
 	switch {
 	case err != nil:
-		return nil, externalFailure(rq, err)
+		return nil, enginecall.FinalError(rq, err)
 	case rs != nil && rs.Then != nil:
 		return recordExternalResult(rq, ctx, rs.Then)
 	}
@@ -39,7 +40,8 @@ func runNextHandler(rq *request.Context, ctx context.Context, then engine.Handle
 }
 
 // errResultNotStored reports that an external change was made but its result could not be stored.
-var errResultNotStored = apierror.New(http.StatusServiceUnavailable, "the engine's data was changed concurrently: check its state and try again")
+var errResultNotStored = apierror.New(http.StatusServiceUnavailable,
+	"the engine's data was changed concurrently: check its state and try again")
 
 // reloadMount takes a new snapshot of the mount's storage, at index or later.
 func reloadMount(rq *request.Context, index uint64) error {
@@ -62,13 +64,13 @@ func commitNextHandler(rq *request.Context, rs *engine.Response) (fsm.Result, *w
 		out, err = rq.Prerender(out)
 	}
 	if err != nil {
-		return fsm.Result{}, nil, externalFailure(rq, err)
+		return fsm.Result{}, nil, enginecall.FinalError(rq, err)
 	}
-	r, err := rq.Propose(transaction(rq))
+	r, err := rq.Propose(enginecall.Transaction(rq))
 	if err != nil {
 		return r, nil, err
 	}
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+	addWarnings(rq, rs)
 	return r, out, nil
 }
 
@@ -77,23 +79,25 @@ const maxRecordAttempts = 16
 
 // recordExternalResult runs a handler that stores the result of an external call, and repeats it
 // while its transaction conflicts with other writes.
-func recordExternalResult(rq *request.Context, ctx context.Context, then engine.Handler) (out *wire.Response, err error) {
+func recordExternalResult(
+	rq *request.Context, ctx context.Context, then engine.Handler,
+) (out *wire.Response, err error) {
 	var r fsm.Result
 	for range maxRecordAttempts {
 		if err := reloadMount(rq, r.Index); err != nil {
 			return nil, err
 		}
-		rs, err := then(ctx, engineRequest(rq))
+		rs, err := then(ctx, enginecall.Request(rq))
 		if err != nil {
-			return nil, externalFailure(rq, err)
+			return nil, enginecall.FinalError(rq, err)
 		}
 		if rs != nil && rs.Refusal != nil {
-			r, err = rq.ProposeFirstStep(&fsm.Prepare{Step: *transaction(rq)})
+			r, err = rq.ProposeFirstStep(&fsm.Prepare{Step: *enginecall.Transaction(rq)})
 			if errors.Is(err, apierror.ErrStale) {
 				continue
 			}
 			// A failed proposal takes precedence: the refusal implies that the writes are stored.
-			return nil, externalFailure(rq, cmp.Or(apierror.AsUnavailable(err), rs.Refusal))
+			return nil, enginecall.FinalError(rq, cmp.Or(apierror.AsUnavailable(err), rs.Refusal))
 		}
 		if r, out, err = commitNextHandler(rq, rs); !errors.Is(err, apierror.ErrStale) || rq.Idempotency != nil {
 			return out, err

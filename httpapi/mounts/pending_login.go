@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
@@ -45,19 +46,22 @@ type pendingLogin struct {
 }
 
 var (
-	errInvalidRequestID = apierror.BadRequest("invalid request ID: the login has expired or was completed already; log in again")
-	errLoginChanged     = passcode.Denied("the user, its entity, the role or the login method has changed since the login began: log in again")
+	errInvalidRequestID = apierror.BadRequest(
+		"invalid request ID: the login has expired or was completed already; log in again")
+	errLoginChanged = passcode.Denied(
+		"the user, its entity, the role or the login method has changed since the login began: log in again")
 )
 
 // newPendingLogin describes the login that the engine of the request has accepted.
 func newPendingLogin(rq *request.Context, l *engine.Login, entity string) (*pendingLogin, error) {
 	s := rq.Mount
 	p := &pendingLogin{
-		Request: fsm.MFARequest{Deadline: rq.State.Now.Add(pendingLoginTTL)}, Seed: make([]byte, 32), Entity: entity, Login: *l,
+		Request: fsm.MFARequest{Deadline: rq.State.Now.Add(pendingLoginTTL)}, Seed: make([]byte, 32),
+		Entity: entity, Login: *l,
 		Path: rq.Path, MountPath: s.Entry.Path, MountUUID: s.Entry.UUID, Epoch: s.Epoch,
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { p.StoreEpoch = m.Maintenance().LastRestore().StoreEpoch })
-	p.rememberReads(transaction(rq))
+	p.rememberReads(enginecall.Transaction(rq))
 	random := tokencrypto.Random{Source: rq.Node.Rand}
 	random.Fill(p.Request.Nonce[:])
 	random.Fill(p.Seed)
@@ -94,7 +98,8 @@ func (p *pendingLogin) resume(rq *request.Context) error {
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
 		mounts := m.MountTable()
-		same = mounts.SameMount(p.MountPath, p.MountUUID, p.Epoch) && m.Maintenance().LastRestore().StoreEpoch == p.StoreEpoch
+		same = mounts.SameMount(p.MountPath, p.MountUUID, p.Epoch) &&
+			m.Maintenance().LastRestore().StoreEpoch == p.StoreEpoch
 		s.Entry, _ = mounts.Get(p.MountPath)
 		s.Storage, s.Epoch = mounts.Storage(p.MountUUID), m.Epoch()
 		s.Restore.At, s.Restore.Foreign = m.Restored()
@@ -103,7 +108,7 @@ func (p *pendingLogin) resume(rq *request.Context) error {
 		return errLoginChanged
 	}
 	rq.Mount, rq.Path = s, p.Path
-	tx := engineRequest(rq).Storage
+	tx := enginecall.Request(rq).Storage
 	for _, r := range p.Reads {
 		tx.Find(r.Key)
 		same = same && s.Storage.Find(r.Key).Version == r.Version
@@ -140,7 +145,8 @@ func (p *pendingLogin) requestID(rq *request.Context) (string, error) {
 	}
 	id := base64.RawURLEncoding.EncodeToString(sealed)
 	if len(id) > maxRequestID {
-		return "", apierror.BadRequest("this login has too many groups or too much metadata for two steps: send the passcode in the header X-Vault-MFA")
+		return "", apierror.BadRequest("this login has too many groups or too much metadata for two steps: " +
+			"send the passcode in the header X-Vault-MFA")
 	}
 	return id, nil
 }

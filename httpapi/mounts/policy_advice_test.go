@@ -1,10 +1,13 @@
 package mounts_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 func TestEveryLoginMethodWarnsAboutItsPolicies(t *testing.T) {
@@ -17,18 +20,25 @@ func TestEveryLoginMethodWarnsAboutItsPolicies(t *testing.T) {
 		"approle":  {{"role/r/policies", "token_policies"}, {"role/old", "policies"}},
 		"userpass": {{"users/bob/policies", "token_policies"}},
 	}
+	post := func(path string, body obj) *apitest.Response {
+		a := s.Post(rootID, path, body)
+		a.Header[wire.WarningHeader] = slices.DeleteFunc(a.Header[wire.WarningHeader], func(text string) bool {
+			return strings.Contains(text, "in clear text") // the directory of the test has no TLS
+		})
+		return a
+	}
 	check := func(mount, path, field string, body obj) {
 		t.Helper()
 		s.Put(rootID, "sys/policies/acl/deploy", obj{"policy": `path "a" { capabilities = ["read"] }`}).Want(204)
-		s.Post(rootID, mount+"/"+path, apitest.Merged(body, obj{field: "deploy,Delpoy"})).Advises(`Policy "delpoy" does not exist`)
-		s.Post(rootID, mount+"/"+path, apitest.Merged(body, obj{field: " Deploy,default"})).Advises()
+		post(mount+"/"+path, apitest.Merged(body, obj{field: "deploy,Delpoy"})).Advises(`Policy "delpoy" does not exist`)
+		post(mount+"/"+path, apitest.Merged(body, obj{field: " Deploy,default"})).Advises()
 		s.Delete(rootID, "sys/policies/acl/deploy").Want(204).Advises(`"deploy" was in use`, `of "`+mount+`"`)
-		s.Post(rootID, mount+"/"+path, apitest.Merged(body, obj{field: "default"})).Advises()
+		post(mount+"/"+path, apitest.Merged(body, obj{field: "default"})).Advises()
 	}
 	for kind := range registry.Methods() {
 		s.Post(rootID, "sys/auth/"+kind, obj{"type": kind}).Want(204)
 		for _, set := range cases[kind].set {
-			s.Post(rootID, "auth/"+kind+"/"+set.path, set.body).Advises()
+			post("auth/"+kind+"/"+set.path, set.body).Advises()
 		}
 		set := cases[kind].set[0]
 		if kind == "jwt" || kind == "oidc" || kind == "kubernetes" {

@@ -16,6 +16,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+var entitySubjectFeature = request.Feature{Name: "subject=entity", Since: fsm.TemplatesVersion}
+
 // Keys of the settings.
 const (
 	issuerSetting = "oidc/issuer"        // a tokenConfig
@@ -30,8 +32,9 @@ func configRoutes() []request.Route {
 			acl.Read:   request.Read(readTokenConfig),
 			acl.Update: request.Write(engine.Fields{"issuer": engine.Text, "subject": engine.Text}, writeTokenConfig),
 		}},
-		{Path: oauthPath + "config", Sudo: true, Ops: request.Ops{
-			acl.Read: request.Read(readClientMount), acl.Update: request.Write(engine.Fields{"approle_mount": engine.Text}, writeClientMount),
+		{Path: oauthPath + "config", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Read:   request.Read(readClientMount),
+			acl.Update: request.Write(engine.Fields{"approle_mount": engine.Text}, writeClientMount),
 		}},
 	}
 }
@@ -72,8 +75,10 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	engine.Set(rq.Fields, "subject", &c.Subject)
 	if rq.Fields.Text("issuer") != "" {
 		u, err := url.Parse(c.Issuer)
-		if err != nil || len(c.Issuer) > maxIssuer || u.Hostname() == "" || c.Issuer != "https://"+u.Host && c.Issuer != "http://"+u.Host {
-			return nil, apierror.BadRequest("invalid issuer, which must include only a scheme, host, and optional port (e.g. https://example.com:8200)")
+		if err != nil || len(c.Issuer) > maxIssuer || u.Hostname() == "" ||
+			c.Issuer != "https://"+u.Host && c.Issuer != "http://"+u.Host {
+			return nil, apierror.BadRequest("invalid issuer, which must include only a scheme, host, " +
+				"and optional port (e.g. https://example.com:8200)")
 		}
 		rq.Warn("verifiers must expect the issuer %s", c.Issuer+issuerPath)
 	}
@@ -82,8 +87,8 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 		return nil, rq.PutSetting(issuerSetting, []byte(c.Issuer), settings.Read(issuerSetting))
 	case c.Subject != entitySubject:
 		return nil, apierror.BadRequest("subject %.64q: want accessor or entity", c.Subject)
-	case !rq.Node.SupportsVersion(fsm.TemplatesVersion):
-		return nil, apierror.BadRequest("subject=entity needs cluster version %d: finish the upgrade of all servers first", fsm.TemplatesVersion)
+	case entitySubjectFeature.Missing(rq.Node):
+		return nil, entitySubjectFeature.Refusal()
 	}
 	return nil, save(rq, settings, issuerSetting, c)
 }

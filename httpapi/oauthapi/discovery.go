@@ -37,7 +37,7 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 		rq.Node.Store.View(rq.ReadClock)
 		return document(rq)
 	}
-	return request.Route{Path: pattern, Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(read)}}
+	return request.Route{Path: pattern, Entrance: request.Public, Ops: request.Ops{acl.Read: request.Read(read)}}
 }
 
 // publishedKeys may be cached until the next rotation at most. An empty set is never cached, so

@@ -47,11 +47,13 @@ func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 	case status == http.StatusMethodNotAllowed:
 		h.Set("Allow", http.MethodPost)
 	case code == "temporarily_unavailable" && h.Get("Retry-After") == "":
-		h.Set("Retry-After", "1")
+		h.Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	apierror.From(err).SetRetryAfter(w.Header())
 	description := strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))
-	rq.WriteResponse(w, &wire.Response{Status: status, PlainBody: map[string]string{"error": code, "error_description": description}})
+	rq.Responder().Write(w, &wire.Response{
+		Status: status, PlainBody: map[string]string{"error": code, "error_description": description},
+	})
 	return status
 }
 

@@ -17,18 +17,25 @@ import (
 func (a *api) identityTokenRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "client_id": engine.Text}
 	return []request.Route{
-		{Path: identityPath + "token/{name}", Ops: request.Ops{acl.Read: request.ReadThenCharge(linearizable(a.issueIdentityToken))}},
-		{Path: identityPath + "introspect", Ops: request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken))}},
+		{
+			Path: identityPath + "token/{name}",
+			Ops:  request.Ops{acl.Read: request.ReadThenCharge(linearizable(a.issueIdentityToken))},
+		},
+		{
+			Path: identityPath + "introspect",
+			Ops:  request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken))},
+		},
 	}
 }
 
-var errNarrowed = apierror.New(http.StatusForbidden, "permission denied: a token with inline rules, addresses or a depth from its creation "+
-	"gets no identity token, because the systems that accept one would not apply these limits")
+var errNarrowed = apierror.New(http.StatusForbidden,
+	"permission denied: a token with inline rules, addresses or a depth from its creation "+
+		"gets no identity token, because the systems that accept one would not apply these limits")
 
 // issueIdentityToken signs a JWT for the caller. It expires no later than the caller.
 func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 	if rq.Caller.Limits.Narrowed() {
-		rq.CountLimitRefusal()
+		rq.Gatekeeper().CountLimitRefusal()
 		return nil, errNarrowed
 	}
 	role, key, err := a.roleAndKey(rq)
@@ -69,7 +76,9 @@ func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, erro
 	if key := keys[role.Key]; key != nil && key.Allows(role.ClientID) {
 		return role, key, nil
 	}
-	return nil, nil, cmp.Or(err, apierror.BadRequest("the key %q does not list the client ID of the role %q as an allowed client ID", role.Key, name))
+	return nil, nil, cmp.Or(err,
+		apierror.BadRequest("the key %q does not list the client ID of the role %q as an allowed client ID",
+			role.Key, name))
 }
 
 // earliestDeadline returns the time at which a token expires, 0 for never. The ancestors of a

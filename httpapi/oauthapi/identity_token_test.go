@@ -161,3 +161,18 @@ func TestTemplateOffsets(t *testing.T) {
 		s.Post(rootID, "identity/oidc/role/r", obj{"template": `{"t": {{time.now.` + offset + `}}}`}).Refused(400, "unknown template parameter")
 	}
 }
+
+func TestDefaultKey(t *testing.T) {
+	t.Parallel()
+	s := newIssuer(t)
+	const key, role = "identity/oidc/key/default", "identity/oidc/role/r"
+	writer := s.TokenWithPolicy(`path "identity/oidc/role/*" { capabilities = ["create", "update"] }`)
+	s.Post(writer, role, obj{"key": "default"}).Refused(400, "may not create")
+	s.Post(rootID, role, obj{"key": "default", "ttl": "25h"}).Want(400)
+	s.Get(rootID, key).Want(404)
+
+	s.Post(rootID, role, obj{"key": "default"}).Want(204)
+	s.Get(rootID, key).Is("data.allowed_client_ids", []string{"*"}).Is("data.algorithm", "RS256")
+	introspectJWT(s, s.IdentityToken(s.Token(nil))).Is("active", true)
+	s.Post(writer, role+"2", obj{"key": "default"}).Want(204)
+}

@@ -33,7 +33,8 @@ type api struct{ cache idtoken.KeyCache }
 // Routes returns the routes of this package.
 func Routes() []request.Route {
 	a := new(api)
-	return slices.Concat(a.oauthRoutes(), a.identityTokenRoutes(), a.discoveryRoutes(), configRoutes(), keyRoutes(), roleRoutes())
+	return slices.Concat(a.oauthRoutes(), a.identityTokenRoutes(), a.discoveryRoutes(), configRoutes(), keyRoutes(),
+		roleRoutes())
 }
 
 var validName = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
@@ -55,7 +56,9 @@ func collection(prefix string, ops request.Ops) []request.Route {
 }
 
 // loadForWrite returns the member of a collection that the request names, or defaults if it is new.
-func loadForWrite[T any](rq *request.Context, settings setting.Table, prefix string, limit int, defaults *T) (*T, error) {
+func loadForWrite[T any](
+	rq *request.Context, settings setting.Table, prefix string, limit int, defaults *T,
+) (*T, error) {
 	name := rq.Fields.Text("name")
 	v, err := idtoken.Load[T](settings, prefix+name)
 	switch {
@@ -66,7 +69,8 @@ func loadForWrite[T any](rq *request.Context, settings setting.Table, prefix str
 	case v != nil:
 		return v, nil
 	case !validName.MatchString(name):
-		return nil, apierror.BadRequest("invalid name %q: use at most 128 letters, digits and underscores, with dots or dashes between them", name)
+		return nil, apierror.BadRequest("invalid name %q: use at most 128 letters, digits and underscores, "+
+			"with dots or dashes between them", name)
 	case len(settings.Names(prefix)) >= limit:
 		return nil, apierror.BadRequest("identity/%s has %d entries: delete one first", prefix, limit)
 	}

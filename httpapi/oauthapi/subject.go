@@ -31,17 +31,23 @@ func subjectOf(rq *request.Context, rec *token.Record) string {
 }
 
 // callerClaims returns the claims of an identity token for the caller.
-func callerClaims(rq *request.Context, role *idtoken.Role, issuer string, expiry token.Instant) (map[string]any, error) {
+func callerClaims(
+	rq *request.Context, role *idtoken.Role, issuer string, expiry token.Instant,
+) (map[string]any, error) {
 	entity, ofEntity := rq.Node.EntityValues(&rq.Caller), subjectKind(rq) == entitySubject
 	switch {
 	case ofEntity && entity.ID() == "":
-		return nil, apierror.BadRequest("no entity associated with the request's token: use the token of a login, or one of its children")
+		return nil, apierror.BadRequest("no entity associated with the request's token: use the token of a login, " +
+			"or one of its children")
 	case !ofEntity && rq.Caller.Type == token.Batch:
 		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
 	}
-	claims, err := role.ClaimsWithEntity(new(rq.Vouched(&rq.Caller, rq.Input.Token)), entity, issuer, rq.State.Now, expiry)
+	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
+	claims, err := role.ClaimsWithEntity(new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
+		rq.State.Now, expiry)
 	if err == nil && ofEntity {
-		claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), cmp.Or(rq.Caller.Accessor, rq.BatchParent())
+		claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), cmp.Or(rq.Caller.Accessor,
+			rq.BatchTokens().ParentOfCaller())
 	}
 	return claims, err
 }
@@ -65,17 +71,24 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 	return checkToken(rq, token.Accessor(accessor))
 }
 
+// checkToken admits the token behind a signed token. The bearer of a signed token is not bound to
+// the addresses of that token.
 func checkToken(rq *request.Context, accessor token.Accessor) error {
-	t, err := rq.InspectToken("", accessor)
-	switch {
-	case t == nil:
-		return cmp.Or(err, apierror.BadRequest("the subject's token is revoked, expired or used up"))
-	case t.Status.Entity != identity.Active:
-		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
-	case t.Status.Budgets.Short(1) != nil:
-		return apierror.BadRequest("the budget of the subject's token is exhausted")
-	case rq.Admit(&t.Record, &t.Status) != nil:
-		return apierror.BadRequest("the subject's token is locked")
+	t, err := rq.Tokens().Inspect("", accessor)
+	if err != nil {
+		return err
 	}
-	return nil
+	a := t.Admission(rq, request.AddressGate, request.PolicyGate)
+	a.Cost = 1
+	switch gate, _ := rq.Gatekeeper().Admit(a); gate {
+	case request.NoGate:
+		return nil
+	case request.EntityGate:
+		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
+	case request.LockGate:
+		return apierror.BadRequest("the subject's token is locked")
+	case request.BudgetGate:
+		return apierror.BadRequest("the budget of the subject's token is exhausted")
+	}
+	return apierror.BadRequest("the subject's token is revoked, expired or used up")
 }

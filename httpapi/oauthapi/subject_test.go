@@ -66,10 +66,11 @@ func TestIntrospectionChecksTheEntityAndTheToken(t *testing.T) {
 func TestRolesKeepTheMeaningOfTheirSelectors(t *testing.T) {
 	t.Parallel()
 	s, id, entity := logIn(t)
+	s.Post(rootID, "sys/grove/switches/login-proof", obj{"enforce": false}).Want(204)
 	const role, template = "identity/oidc/role/r", `{"name": {{identity.entity.name}}, "meta": {{identity.entity.metadata}},
 		"groups": {{identity.entity.groups.names}}, "user": {{identity.entity.aliases.people.name}}, "none": {{identity.entity.aliases.x.metadata}}}`
 	s.Post(rootID, "identity/entity/id/"+entity, obj{"name": "robert", "metadata": obj{"team": "red"}}).Want(204)
-	s.Post(rootID, role, obj{"template": template}).Want(204).Advises("subject=entity")
+	s.Post(rootID, role, obj{"template": template}).Want(204).Advises("login-proof")
 	s.Post(rootID, "identity/oidc/config", obj{"subject": "entity"}).Want(204)
 	s.Post(rootID, role, obj{"ttl": "1m"}).Want(204)
 	introspect(s, s.IdentityToken(id)).Is("name", "people-bob").Is("meta", obj{"username": "bob"}).Is("groups", arr{}).Is("user", "bob").Is("none", obj{})

@@ -11,6 +11,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+var ownerFeature = request.Feature{Name: "selecting tokens by their owner", Since: fsm.IdentityVersion}
+
 // maxHoldings is the number of trees, and of leases, that a response lists.
 const maxHoldings = 50
 
@@ -45,7 +47,7 @@ func ownerOfPath(rq *request.Context) (id identity.ID, f *filter.Filter, err err
 	if id, err = parseID(rq, "id"); err != nil {
 		return id, nil, err
 	}
-	if err := rq.RequireIdentityVersion("selecting tokens by their owner"); err != nil {
+	if err := ownerFeature.Check(rq.Node); err != nil {
 		return id, nil, err
 	}
 	f, err = filter.Parse(fsm.OwnerFilter(id))
@@ -57,7 +59,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	search, err := rq.Search()
+	search, err := rq.Selection().Search()
 	if err != nil {
 		return nil, err
 	}
@@ -81,10 +83,13 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 
 func newHoldingsData(h *fsm.Holdings) *holdingsData {
 	d := &holdingsData{
-		Tokens: h.Trees.Tokens, ByPath: h.ByPath, Trees: h.Trees.Trees, Leases: h.Leases, LargestTrees: []treeRow{}, FirstLeases: []leaseRow{},
+		Tokens: h.Trees.Tokens, ByPath: h.ByPath, Trees: h.Trees.Trees, Leases: h.Leases, LargestTrees: []treeRow{},
+		FirstLeases: []leaseRow{},
 	}
 	for _, b := range h.Trees.Branches {
-		d.LargestTrees = append(d.LargestTrees, treeRow{b.Record.Accessor, b.Record.DisplayName, b.Record.Path, optionalTime(b.End), b.Tokens})
+		d.LargestTrees = append(d.LargestTrees, treeRow{
+			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, optionalTime(b.End), b.Tokens,
+		})
 	}
 	for _, l := range h.FirstLeases {
 		d.FirstLeases = append(d.FirstLeases, leaseRow{l.ID, l.Token, l.Expires.Time()})

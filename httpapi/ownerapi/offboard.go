@@ -3,11 +3,12 @@ package ownerapi
 import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -15,14 +16,14 @@ var offboardFields = engine.Fields{"disable": engine.Boolean, "expect": engine.I
 
 // decodeOffboard validates a request or its dry run.
 func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err error) {
-	if err := searchapi.CheckParameters(rq, offboardFields); err != nil {
+	if err := request.CheckParameters(rq, offboardFields); err != nil {
 		return nil, scope, err
 	}
 	c = &fsm.Offboard{Caller: rq.CommandCaller(), Disable: rq.Fields.Boolean("disable")}
 	if c.Entity, scope.Filter, err = ownerOfPath(rq); err != nil {
 		return nil, scope, err
 	}
-	if c.Expect, err = searchapi.ExpectedTokens(rq); err != nil {
+	if c.Expect, err = revocation.ExpectedTokens(rq); err != nil {
 		return nil, scope, err
 	}
 	var e identity.Entity
@@ -32,7 +33,8 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err 
 	case stored && e.ID != c.Entity:
 		err = apierror.BadRequest("the entity was merged into %s: offboard that one", e.ID)
 	case !stored && c.Disable:
-		err = apierror.BadRequest("no entity has this ID, so none can be disabled: if its user has not logged in since the upgrade, create the alias first with `grove identity alias create`")
+		err = apierror.BadRequest("no entity has this ID, so none can be disabled: if its user has not logged in " +
+			"since the upgrade, create the alias first with `grove identity alias create`")
 	case !stored:
 		rq.Warn("no entity has this ID, but tokens can: those of a deleted entity, or from before the upgrade")
 	case !c.Disable && !e.Disabled && e.Aliases != "":
@@ -69,7 +71,8 @@ func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
 				unclaimed = !stored && m.Identities().Standing(owner) == identity.Active
 			})
 			if unclaimed {
-				rq.Warn("the user %q of %s has tokens from before the upgrade that belong to another ID and keep working: "+
+				rq.Warn("the user %q of %s has tokens from before the upgrade that belong to another ID "+
+					"and keep working: "+
 					"end them with `grove identity offboard %s`", a.Name, mt.Path, owner)
 			}
 		}
@@ -78,7 +81,10 @@ func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
 }
 
 func offboardScope(rq *request.Context) (fsm.Scope, error) {
-	_, scope, err := decodeOffboard(rq)
+	c, scope, err := decodeOffboard(rq)
+	if err == nil {
+		scope.Detached, err = filter.Parse(fsm.DetachedFilter(c.Entity))
+	}
 	return scope, err
 }
 
@@ -87,8 +93,8 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := rq.CheckWrapAfterRevocation(); err != nil {
+	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
 		return nil, err
 	}
-	return searchapi.Revoke(rq, scope, c)
+	return revocation.Propose(rq, scope, c)
 }

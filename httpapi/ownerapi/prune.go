@@ -10,9 +10,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
+
+var pruneFeature = request.Feature{Name: "pruning", Since: fsm.IdentityVersion}
 
 var pruneFields = engine.Fields{"unused_for": engine.Text, "mount_accessor": engine.Text, "dry_run": engine.Boolean}
 
@@ -46,7 +47,7 @@ func prune(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Boolean("dry_run") {
 		return previewPruning(rq, ids)
 	}
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
 	if len(ids) > maxPruned {
@@ -55,7 +56,9 @@ func prune(rq *request.Context) (*wire.Response, error) {
 	}
 	var r fsm.Result
 	for ; len(ids) > pruneBatch; ids = ids[pruneBatch:] {
-		step := &fsm.PruneEntities{Caller: rq.CommandCaller(), IDs: ids[:pruneBatch], Before: before, Pruned: r.Count, More: true}
+		step := &fsm.PruneEntities{
+			Caller: rq.CommandCaller(), IDs: ids[:pruneBatch], Before: before, Pruned: r.Count, More: true,
+		}
 		if r, err = rq.ProposeFirstStep(step); err != nil {
 			return nil, err
 		}
@@ -66,20 +69,21 @@ func prune(rq *request.Context) (*wire.Response, error) {
 
 // decodePrune validates the request, and returns the time before which the last login must lie.
 func decodePrune(rq *request.Context) (before token.Instant, err error) {
-	if err := searchapi.CheckParameters(rq, pruneFields); err != nil {
+	if err := request.CheckParameters(rq, pruneFields); err != nil {
 		return 0, err
 	}
 	text, accessor := rq.Fields.Text("unused_for"), rq.Fields.Text("mount_accessor")
 	unusedFor, err := filter.ParseDuration(text)
 	if err != nil || unusedFor < fsm.MinUnusedTime {
-		return 0, apierror.BadRequest("unused_for %.64q: want a duration of at least %.0fh, such as 90d", text, fsm.MinUnusedTime.Hours())
+		return 0, apierror.BadRequest("unused_for %.64q: want a duration of at least %.0fh, such as 90d",
+			text, fsm.MinUnusedTime.Hours())
 	}
 	var paths mountPaths
 	rq.Node.Store.View(func(m *fsm.Machine) { paths = readMountPaths(m) })
 	if rq.Fields.Has("mount_accessor") && paths[accessor] == "" {
 		return 0, apierror.BadRequest("mount_accessor %.64q: no login method has this accessor", accessor)
 	}
-	return max(0, rq.State.Now.Add(-unusedFor)), rq.RequireIdentityVersion("pruning")
+	return max(0, rq.State.Now.Add(-unusedFor)), nil
 }
 
 // findUnused returns the entities to delete, the longest unused first.
@@ -88,7 +92,8 @@ func findUnused(rq *request.Context, before token.Instant) (ids []identity.ID, e
 	if err != nil {
 		return nil, err
 	}
-	for batch := range slices.Chunk(state.UnusedEntities(before, rq.State.Now, rq.Fields.Text("mount_accessor")), pruneBatch) {
+	for batch := range slices.Chunk(state.UnusedEntities(before, rq.State.Now, rq.Fields.Text("mount_accessor")),
+		pruneBatch) {
 		rq.Node.Store.View(func(m *fsm.Machine) { ids = append(ids, m.Prunable(batch, before)...) })
 	}
 	return ids, nil

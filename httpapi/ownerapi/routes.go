@@ -9,20 +9,31 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
 // Routes returns the routes of this package.
 func Routes() []request.Route {
 	const entity = "sys/grove/entities/{id:[^/]+}"
 	return []request.Route{
-		{Path: "identity/search/entity", LargeList: true, Ops: request.Ops{acl.Read: request.Query(entitySearchFields, searchEntities)}},
-		{Path: "identity/search/group", LargeList: true, Ops: request.Ops{acl.Read: request.Query(groupSearchFields, searchGroups)}},
-		{Path: "sys/grove/entities/prune", Sudo: true, Ops: request.Ops{acl.Update: request.WriteWithReplay(pruneFields, prune, showPruned)}},
-		{Path: entity, Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Read(readHoldings)}},
-		{Path: entity + "/offboard", Sudo: true, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(offboardFields, offboard, searchapi.ShowRevocation).WithDryRun(offboardScope),
+		{
+			Path: "identity/search/entity", Workload: request.LargeList,
+			Ops: request.Ops{acl.Read: request.Query(entitySearchFields, searchEntities)},
+		},
+		{
+			Path: "identity/search/group", Workload: request.LargeList,
+			Ops: request.Ops{acl.Read: request.Query(groupSearchFields, searchGroups)},
+		},
+		{Path: "sys/grove/entities/prune", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(pruneFields, prune, showPruned).Needs(pruneFeature),
+		}},
+		{
+			Path: entity, Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: request.Ops{acl.Read: request.Read(readHoldings)},
+		},
+		{Path: entity + "/offboard", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(offboardFields, offboard, revocation.Replay).WithDryRun(offboardScope),
 		}},
 	}
 }
@@ -31,7 +42,8 @@ func Routes() []request.Route {
 func parseID(rq *request.Context, field string) (identity.ID, error) {
 	id, ok := identity.ParseID(rq.Fields.Text(field))
 	if !ok {
-		return id, apierror.BadRequest("%s %.64q: want an ID in the form of a lower-case UUID; identity/lookup finds the ID for a name", field, rq.Fields.Text(field))
+		return id, apierror.BadRequest("%s %.64q: want an ID in the form of a lower-case UUID; "+
+			"identity/lookup finds the ID for a name", field, rq.Fields.Text(field))
 	}
 	return id, nil
 }

@@ -53,8 +53,9 @@ func readMountPaths(m *fsm.Machine) mountPaths {
 
 func (p mountPaths) entityRow(e *identity.Entity) entityRow {
 	row := entityRow{
-		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit, LastLogin: optionalTime(e.LastLogin),
-		Policies: wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
+		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
+		LastLogin: optionalTime(e.LastLogin),
+		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
 	}
 	for a := range e.Aliases.All {
 		row.Aliases = append(row.Aliases, aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]})

@@ -14,7 +14,9 @@ import (
 
 var (
 	entitySearchFields = pageFields.With(engine.Fields{"group": engine.Text})
-	groupSearchFields  = pageFields.With(engine.Fields{"entity": engine.Text, "parent": engine.Text, "subgroup": engine.Text})
+	groupSearchFields  = pageFields.With(engine.Fields{
+		"entity": engine.Text, "parent": engine.Text, "subgroup": engine.Text,
+	})
 
 	errNoEntity = apierror.New(http.StatusNotFound, "no entity has this ID")
 	errNoGroup  = apierror.New(http.StatusNotFound, "no group has this ID")
@@ -57,7 +59,9 @@ func searchEntities(rq *request.Context) (*wire.Response, error) {
 		rows[i] = paths.entityRow(&entities[i])
 		rows[i].Inherited = group != nil && !entities[i].IsDirectMember(group)
 	}
-	return &wire.Response{Data: map[string]any{"entities": rows, "count": p.count, "next": next}, MountType: "identity"}, nil
+	return &wire.Response{
+		Data: map[string]any{"entities": rows, "count": p.count, "next": next}, MountType: "identity",
+	}, nil
 }
 
 // addEntities adds the matching members of a group, or all matching entities if group is nil.
@@ -94,7 +98,8 @@ func searchGroups(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	for g := range state.Identities().Groups {
-		if r.holdFor(g) && (p.matchesText(g.Name) || p.matchesID(g.ID) || g.Alias != nil && p.matchesText(g.Alias.Name)) {
+		if r.holdFor(g) &&
+			(p.matchesText(g.Name) || p.matchesID(g.ID) || g.Alias != nil && p.matchesText(g.Alias.Name)) {
 			p.add(g.Name, g)
 		}
 	}
@@ -107,7 +112,9 @@ func searchGroups(rq *request.Context) (*wire.Response, error) {
 			rows[i].Inherited = r.groupsOfEntity != nil && !r.entity.IsDirectMember(g)
 		}
 	})
-	return &wire.Response{Data: map[string]any{"groups": rows, "count": p.count, "next": next}, MountType: "identity"}, nil
+	return &wire.Response{
+		Data: map[string]any{"groups": rows, "count": p.count, "next": next}, MountType: "identity",
+	}, nil
 }
 
 // relations restricts a search of groups. A nil field restricts nothing.

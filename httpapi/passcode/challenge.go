@@ -43,7 +43,8 @@ func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 			m, _ := c.State.Method(id)
 			_, enrolled := c.State.Secret(id, c.Entity)
 			choices = append(choices, wire.MFAMethod{
-				Type: "totp", ID: id, Name: m.Name, UsesPasscode: true, Enrolled: enrolled, SelfEnrollment: c.State.MaySelfEnroll(id, c.Entity),
+				Type: "totp", ID: id, Name: m.Name, UsesPasscode: true, Enrolled: enrolled,
+				SelfEnrollment: c.State.MaySelfEnroll(id, c.Entity),
 			})
 		}
 		all[e.Name] = wire.MFAConstraint{Any: choices}
@@ -53,21 +54,23 @@ func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 
 // SelfEnroll describes the key that the entity gets if it completes the login with one of the key's
 // passcodes. Every call for one login and method gives the same key.
-func (c *Challenge) SelfEnroll(idOrName string) (*wire.Response, error) {
+func (c *Challenge) SelfEnroll(rq *request.Context, idOrName string) (*wire.Response, error) {
 	m, _ := c.State.Method(idOrName)
 	switch {
 	case !slices.Contains(c.methods(), m.ID):
 		return nil, apierror.BadRequest("this login does not ask for the MFA method %.128q", idOrName)
 	case !m.SelfEnrollment:
-		return nil, Denied("the MFA method %q does not allow self-enrollment: ask an administrator for a secret", m.Label())
+		return nil, Denied("the MFA method %q does not allow self-enrollment: ask an administrator for a secret",
+			m.Label())
 	case !c.State.MaySelfEnroll(m.ID, c.Entity):
-		return nil, Denied("the entity already has an MFA secret, and a login cannot add or replace one: ask an administrator")
+		return nil, Denied("the entity already has an MFA secret, and a login cannot add or replace one: " +
+			"ask an administrator")
 	}
 	key, err := c.enrollmentKey(&m)
 	if err != nil {
 		return nil, err
 	}
-	return Describe(key, &m, c.Entity)
+	return Describe(rq, key, &m, c.Entity)
 }
 
 func (c *Challenge) enrollmentKey(m *mfa.Method) (totp.Key, error) {
@@ -86,15 +89,15 @@ func (c *Challenge) methods() []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// Verify returns nil if the passcodes satisfy all enforcements. They are then used up, and the
-// request is completed.
-func (c *Challenge) Verify(rq *request.Context, codes Codes) error {
+// Verify returns an error unless the passcodes satisfy all enforcements. They are then used up, and
+// the request is completed. methods lists those whose passcodes have counted.
+func (c *Challenge) Verify(rq *request.Context, codes Codes) (methods []string, err error) {
 	if err := c.checkUsable(rq, codes); err != nil {
-		return err
+		return nil, err
 	}
 	command, err := c.command(rq, codes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := rq.ProposeFirstStep(command)
 	switch {
@@ -104,13 +107,14 @@ func (c *Challenge) Verify(rq *request.Context, codes Codes) error {
 		rq.RecordMFA(request.MFAAccepted)
 	case r.Code == fsm.Forbidden && r.Refusal != nil:
 		rq.RecordMFA(results[r.Refusal.Reason])
-		return Denied("%s", r.Message)
+		return nil, Denied("%s", r.Message)
 	}
-	return err
+	return command.Accepted(&r), err
 }
 
 var results = map[refusal.Reason]request.MFAResult{
-	refusal.MFAWrongPasscode: request.MFAWrong, refusal.MFAUsedPasscode: request.MFAReplayed, refusal.MFALockedOut: request.MFALockedOut,
+	refusal.MFAWrongPasscode: request.MFAWrong, refusal.MFAUsedPasscode: request.MFAReplayed,
+	refusal.MFALockedOut: request.MFALockedOut,
 }
 
 // checkUsable refuses a login that would fail with any value of its passcodes. That reveals nothing
@@ -150,13 +154,24 @@ func (c *Challenge) findObstacle(rq *request.Context, id string, codes Codes) *o
 	}
 	switch code := codes.of(&m); {
 	case code == "":
-		return &obstacle{request.MFAUnusable, fmt.Sprintf("there is no passcode for the MFA method %q", m.Label()), true}
+		return &obstacle{
+			request.MFAUnusable, fmt.Sprintf("there is no passcode for the MFA method %q", m.Label()), true,
+		}
 	case !enrolled && !c.State.MaySelfEnroll(id, c.Entity):
-		return &obstacle{request.MFAUnusable, fmt.Sprintf("the entity %s has no secret for the MFA method %q: ask an administrator for one", c.Entity, m.Label()), false}
+		return &obstacle{
+			request.MFAUnusable,
+			fmt.Sprintf("the entity %s has no secret for the MFA method %q: ask an administrator for one",
+				c.Entity, m.Label()),
+			false,
+		}
 	case s.Lockout.Active(rq.State.Now):
 		return &obstacle{request.MFALockedOut, fsm.MFALockoutError(s.Lockout, rq.State.Now).Error(), false}
 	case !totp.WellFormed(code, s.Parameters):
-		return &obstacle{request.MFAUnusable, fmt.Sprintf("a passcode of the MFA method %q has exactly %d digits", m.Label(), s.Parameters.Digits), false}
+		return &obstacle{
+			request.MFAUnusable,
+			fmt.Sprintf("a passcode of the MFA method %q has exactly %d digits", m.Label(), s.Parameters.Digits),
+			false,
+		}
 	}
 	return nil
 }

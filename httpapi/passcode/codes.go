@@ -80,4 +80,5 @@ func FromPayload(payload map[string]any) (Codes, error) {
 	return codes, nil
 }
 
-var errPayload = apierror.BadRequest(`invalid mfa_payload: it needs a list with one string for each method, as in {"METHOD": ["012345"]}`)
+var errPayload = apierror.BadRequest(`invalid mfa_payload: it needs a list with one string for each method, ` +
+	`as in {"METHOD": ["012345"]}`)

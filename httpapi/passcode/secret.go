@@ -1,10 +1,14 @@
 package passcode
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
+	"strings"
 
 	"github.com/tokengrove/grove/engine/totp"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
@@ -13,7 +17,8 @@ import (
 
 // NewKey generates a key for a method.
 func NewKey(rq *request.Context, method *mfa.Method) (totp.Key, error) {
-	key, random := totp.Key{Bytes: make([]byte, method.KeySize), Parameters: method.Parameters}, tokencrypto.Random{Source: rq.Node.Rand}
+	key := totp.Key{Bytes: make([]byte, method.KeySize), Parameters: method.Parameters}
+	random := tokencrypto.Random{Source: rq.Node.Rand}
 	random.Fill(key.Bytes)
 	return key, random.Err
 }
@@ -47,8 +52,8 @@ func open(rq *request.Context, s *mfa.Secret) (totp.Key, error) {
 func sealContext(s *mfa.Secret) []byte { return []byte("totp\x00" + s.Method + "\x00" + s.ID) }
 
 // Describe returns the response that hands a key to an authenticator app.
-func Describe(key totp.Key, method *mfa.Method, entity string) (*wire.Response, error) {
-	url, err := key.URL(method.Issuer, entity)
+func Describe(rq *request.Context, key totp.Key, method *mfa.Method, entity string) (*wire.Response, error) {
+	url, err := key.URL(method.Issuer, accountLabel(rq, entity))
 	var image []byte
 	if err == nil && method.QRSize > 0 {
 		image, err = totp.PNG(url, int(method.QRSize))
@@ -56,5 +61,23 @@ func Describe(key totp.Key, method *mfa.Method, entity string) (*wire.Response, 
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{"url": url, "barcode": base64.StdEncoding.EncodeToString(image)}, MountType: "identity"}, nil
+	return &wire.Response{
+		Data: map[string]any{"url": url, "barcode": base64.StdEncoding.EncodeToString(image)}, MountType: "identity",
+	}, nil
+}
+
+// accountLabel returns the name under which an authenticator app lists the key of an entity. That is the
+// name of the entity, or of its first account if the former is generated.
+func accountLabel(rq *request.Context, id string) string {
+	var e identity.Entity
+	rq.Node.Store.View(func(m *fsm.Machine) { e, _ = m.Identities().OfToken(id) })
+	name := cmp.Or(e.Name, id)
+	if strings.HasPrefix(name, "entity_") {
+		for a := range e.Aliases.All {
+			name = a.Name
+			break
+		}
+	}
+	// Apps split the label at a colon, and a long one makes the QR code too dense to scan.
+	return fmt.Sprintf("%.64s", strings.NewReplacer(":", " ", "/", " ").Replace(name))
 }

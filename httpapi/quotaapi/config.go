@@ -16,7 +16,10 @@ func configRoutes() []request.Route {
 		"rate_limit_exempt_paths": engine.Strings, "absolute_rate_limit_exempt_paths": engine.Strings,
 	}
 	return []request.Route{
-		{Path: basePath + "config", Ops: request.Ops{acl.Read: request.Read(readConfig), acl.Update: request.Write(fields, writeConfig)}},
+		{Path: basePath + "config", Ops: request.Ops{
+			acl.Read:   request.Read(readConfig),
+			acl.Update: request.Write(fields, writeConfig).Needs(quotaFeature),
+		}},
 	}
 }
 
@@ -29,7 +32,10 @@ type configData struct {
 
 func readConfig(rq *request.Context) (*wire.Response, error) {
 	c := rateQuotas(rq.Node).Config()
-	return &wire.Response{Data: configData{c.Audit, c.Headers, wire.OrEmpty(c.Exempt), wire.OrEmpty(c.AbsoluteExempt)}, MountType: "system"}, nil
+	return &wire.Response{
+		Data:      configData{c.Audit, c.Headers, wire.OrEmpty(c.Exempt), wire.OrEmpty(c.AbsoluteExempt)},
+		MountType: "system",
+	}, nil
 }
 
 // writeConfig changes only the given fields, so that turning on headers keeps sys/health exempt.

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -86,7 +85,8 @@ func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
 		if rule == nil {
 			rule = own
 		}
-		if rule != nil && !t.Config.Exempts(path) && !slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
+		if rule != nil && !t.Config.Exempts(path) &&
+			!slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
 			matches = append(matches, match{rule, path})
 		}
 	}
@@ -120,12 +120,12 @@ func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err erro
 
 // Exhausted implements request.RateLimits.
 func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name string, retryAfter time.Duration) {
-	if l.node.Store.View(asked.ReadClock); asked.State.RateTable == nil || NeverLimited(asked, rt) {
+	if asked.State.RateTable == nil || NeverLimited(asked, rt) {
 		return "", 0
 	}
-	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero() && (rt == nil || !rt.Unauthenticated && !rt.Login)}
+	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero()}
 	if asked.Mount == nil && strings.HasPrefix(r.Path, quota.Applications) {
-		r.Path, r.Applications = gatewayapi.Path, []string{r.Path}
+		r.Path, r.Applications = policycheck.Route, []string{r.Path}
 	}
 	for _, m := range r.appendMatches(nil, asked.State.RateTable) {
 		if v := l.windows.Peek(l.groupOf(asked, r, m.rule)); !v.Allowed {
@@ -135,11 +135,21 @@ func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name str
 	return "", 0
 }
 
+// AccountOf implements request.RateLimits.
+func (l *Limiter) AccountOf(rq *request.Context) request.RateAccount {
+	issued, top := l.holders.issuedToken(rq, quota.ByToken), l.holders.issuedToken(rq, quota.ByTree)
+	return request.RateAccount{
+		Token: accountName(issued, quota.ByToken), Tree: accountName(top, quota.ByTree),
+		Meta: issued.Login.Account.Apply(l.holders.issuedMeta(*issued)), FromLogin: issued.FromLogin(),
+	}
+}
+
 // groupOf returns the group of a request under a quota, and the allowance of that group.
 func (l *Limiter) groupOf(rq *request.Context, r *Request, rule *quota.RateRule) (limit.Group, limit.Allowance) {
-	g, a := limit.Group{Quota: rule.ID}, limit.Allowance{Requests: rule.Limit, Interval: rule.Interval, Block: rule.Block}
+	g := limit.Group{Quota: rule.ID}
+	a := limit.Allowance{Requests: rule.Limit, Interval: rule.Interval, Block: rule.Block}
 	if rule.Holder != "" && r.Authenticated {
-		if g.ID = l.holders.find(rq, &rq.Caller, rq.Input.Token, rule); g.ID != noHolder {
+		if g.ID = l.holders.findCaller(rq, rule); g.ID != noHolder {
 			return g, a
 		}
 	}
@@ -159,29 +169,6 @@ func (l *Limiter) refuse(rq *request.Context, m match) error {
 	}
 	return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("request path %q: rate limit quota exceeded", m.path))
 }
-
-// setHeaders describes a verdict to the client.
-//
-// Vault's clients sleep for the whole Retry-After and then report only their own timeout. So they
-// get that header only where Vault sends it too. They identify themselves with X-Vault-Request.
-func setHeaders(rq *request.Context, requests uint64, v limit.Verdict) {
-	enabled := rq.State.RateTable.Config.Headers
-	if v.Allowed && !enabled {
-		return
-	}
-	h, reset := rq.Input.Writer.Header(), []string{strconv.FormatInt(wholeSeconds(v.Reset), 10)}
-	if enabled {
-		h["X-Ratelimit-Limit"] = []string{strconv.FormatUint(requests, 10)}
-		h["X-Ratelimit-Remaining"] = []string{strconv.FormatUint(v.Remaining, 10)}
-		h["X-Ratelimit-Reset"] = reset
-	}
-	if !v.Allowed && (enabled || rq.Input.HTTP.Header["X-Vault-Request"] == nil) {
-		h["Retry-After"] = reset
-	}
-}
-
-// wholeSeconds rounds up, so that a client that waits for that time is not too early.
-func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
 // CollectMetrics yields the refusals of each quota, and forgets those of deleted ones.
 func (l *Limiter) CollectMetrics(yield func(metric.Metric)) {

@@ -9,9 +9,10 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
+
+var quotaFeature = request.Feature{Name: "quotas", Plural: true, Since: fsm.QuotaVersion}
 
 // basePath starts the paths of all routes.
 const basePath = "sys/quotas/"
@@ -22,9 +23,6 @@ func Routes() []request.Route { return slices.Concat(configRoutes(), rateRoutes(
 // propose replicates a change of quotas. It waits for the local replica, so that the change holds
 // for the client's next request to this node, even if that passes no read barrier.
 func propose(rq *request.Context, c fsm.Command) error {
-	if !rq.Node.SupportsVersion(fsm.QuotaVersion) {
-		return apierror.BadRequest("quotas need cluster version %d: finish the upgrade of all servers first", fsm.QuotaVersion)
-	}
 	r, err := rq.Propose(c)
 	if err == nil && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) != nil {
 		rq.Node.Log.Warn("a change of quotas is committed, but this node has not applied it yet", "path", rq.Path)

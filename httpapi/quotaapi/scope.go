@@ -14,7 +14,9 @@ import (
 )
 
 // scopeFields are the fields of every type of quotas. type has no effect, as in Vault.
-var scopeFields = engine.Fields{"type": engine.Text, "path": engine.Text, "role": engine.Text, "inheritable": engine.Boolean}
+var scopeFields = engine.Fields{
+	"type": engine.Text, "path": engine.Text, "role": engine.Text, "inheritable": engine.Boolean,
+}
 
 // scopeData is the part of a response that every type of quotas has.
 type scopeData struct {
@@ -35,7 +37,8 @@ var namePattern = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
 func readName(rq *request.Context) (string, error) {
 	name := rq.Fields.Text("name")
 	if len(name) > quota.MaxName || !namePattern.MatchString(name) {
-		return "", apierror.BadRequest("name %.64q: want at most %d letters, digits and underscores, with dashes and dots only inside", name, quota.MaxName)
+		return "", apierror.BadRequest("name %.64q: want at most %d letters, digits and underscores, "+
+			"with dashes and dots only inside", name, quota.MaxName)
 	}
 	return name, nil
 }
@@ -72,7 +75,8 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 		return s, nil
 	}
 	if len(path) > quota.MaxPath || strings.ContainsFunc(path, unicode.IsControl) {
-		return s, apierror.BadRequest("path %.64q: want at most %d bytes without control characters", path, quota.MaxPath)
+		return s, apierror.BadRequest("path %.64q: want at most %d bytes without control characters",
+			path, quota.MaxPath)
 	}
 	path += "/"
 	rq.Node.Store.View(func(m *fsm.Machine) { s.Mount = m.QuotaMount(path) })
@@ -80,7 +84,8 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 		return s, apierror.BadRequest("invalid mount path %q", path)
 	}
 	s.Suffix = strings.TrimSuffix(path[len(s.Mount):], "/")
-	if fixed := strings.TrimSuffix(s.Suffix, "*"); strings.Contains(fixed, "*") || strings.Contains("/"+fixed+"/", "/+/") {
+	if fixed := strings.TrimSuffix(s.Suffix, "*"); strings.Contains(fixed, "*") ||
+		strings.Contains("/"+fixed+"/", "/+/") {
 		rq.Warn("only a final * is a wildcard in the path of a quota: any other * or + matches only itself")
 	}
 	return s, nil
@@ -90,13 +95,16 @@ func checkRole(rq *request.Context, s quota.Scope, hasRoles func(*mount.Mount) b
 	mt := rq.Node.MountOf(s.Mount)
 	switch {
 	case s.Suffix != "":
-		return apierror.BadRequest("Quotas cannot contain both a path suffix and a role. If a role is provided, path must be a valid auth mount with a concept of roles")
+		return apierror.BadRequest("Quotas cannot contain both a path suffix and a role. If a role is provided, " +
+			"path must be a valid auth mount with a concept of roles")
 	case !mt.Auth():
-		return apierror.BadRequest("Mount path %q is not a valid auth method and therefore unsuitable for use with role-based quotas", s.Mount)
+		return apierror.BadRequest("Mount path %q is not a valid auth method and therefore unsuitable for use with "+
+			"role-based quotas", s.Mount)
 	case !hasRoles(&mt):
 		return apierror.BadRequest("Mount path %q does not support use with role-based quotas", s.Mount)
 	case len(s.Role) > quota.MaxPath || strings.ContainsFunc(s.Role, unicode.IsControl):
-		return apierror.BadRequest("role %.64q: want at most %d bytes without control characters", s.Role, quota.MaxPath)
+		return apierror.BadRequest("role %.64q: want at most %d bytes without control characters",
+			s.Role, quota.MaxPath)
 	}
 	return nil
 }

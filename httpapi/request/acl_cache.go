@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/list"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -83,10 +84,12 @@ func (c *aclCache) compileAndStore(r *rights, p *loadedRights) *acl.ACL {
 	e := &cachedACL{key: string(appendCacheKey(nil, r)), epoch: p.epoch}
 	e.bytes = cachedACLBytes + len(e.key) + acl.RulesFootprint(p.rules)
 	e.acl = c.compile(e, p.own, r.anyCase)
-	if r.limits != "" {
+	if r.hasLimits() {
 		var ceilings []acl.Ceiling
-		for _, one := range p.ceilings {
-			ceilings = append(ceilings, acl.Ceiling{ACL: c.compile(e, one.policySet, r.anyCase), OfCreator: one.ofCreator})
+		for _, one := range slices.Concat(p.ceilings, p.withheld) {
+			ceilings = append(ceilings, acl.Ceiling{
+				ACL: c.compile(e, one.policySet, r.anyCase), OfCreator: one.ofCreator,
+			})
 			e.bytes += cachedACLBytes
 		}
 		e.acl = acl.Limit(e.acl, p.rules, ceilings, r.anyCase)
@@ -164,9 +167,10 @@ func (c *aclCache) remove(e *cachedACL) {
 // separator, a single crafted name could get the key, and thus the rights, of a whole list.
 func appendCacheKey(b []byte, r *rights) []byte {
 	b = appendNames(binary.AppendUvarint(b, uint64(r.anyCase)), r.names)
-	if r.limits == "" {
+	if !r.hasLimits() {
 		return b
 	}
+	b = appendNames(appendNames(b, r.withheld), r.creatorWithheld)
 	return append(appendNames(strconv.AppendBool(b, r.ceilings), r.creatorNames), r.limits...)
 }
 

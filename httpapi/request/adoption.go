@@ -3,6 +3,7 @@ package request
 import (
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -15,40 +16,76 @@ type Adopter interface {
 	Adopt(rq *Context, id token.ID) (bool, error)
 	// Renew passes the renewal of an adopted token on to the old server. It ignores other tokens.
 	Renew(rq *Context, accessor token.Accessor, increment time.Duration) error
+	// Bar prevents the adoption of a token that the cluster lacks. It does not need the old server.
+	Bar(rq *Context, id token.ID) error
+	// BarCaller is Bar for the request's own token, which nobody has verified. It returns cause, the
+	// error of Adopt, if there are too many such requests.
+	BarCaller(rq *Context, cause error) error
+	// PrepareRevocation comes before any command. If c may revoke tokens of the old server, it returns
+	// a function that passes the success on, and warns of what is left. unknown is the last ID that Bar
+	// or Adopt got.
+	PrepareRevocation(rq *Context, c fsm.Command, unknown token.ID) (passOn func())
+	// Logins returns the old server for the login method of a request.
+	Logins(rq *Context) engine.OldServer
 }
 
 // adoptUnknown tries to adopt a token that the local replica lacks. Before a read barrier it does
 // nothing, because the token may be a new one of this cluster.
-func (rq *Context) adoptUnknown(id token.ID) (bool, error) {
+func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
+	rq := ts.rq
 	if rq.Node.Adopter == nil || !rq.State.BarrierPassed || id == "" || id == rq.Auth.adopted {
 		return false, nil
 	}
 	adopted, err := rq.Node.Adopter.Adopt(rq, id)
-	if adopted {
+	if rq.Auth.adoptionFailed = err != nil; adopted {
 		rq.Auth.adopted = id
 	}
 	return adopted, err
 }
 
-// adoptCaller refuses an unknown caller, unless it can be adopted.
-func (rq *Context) adoptCaller() error {
-	adopted, err := rq.adoptUnknown(rq.Input.Token)
-	if err == nil && !adopted {
-		return apierror.ErrInvalidToken
-	}
-	return err
+// RevokesUnadoptedCaller reports whether a request to rt would revoke the caller's token, whose
+// adoption has just failed.
+func (ts Tokens) RevokesUnadoptedCaller(rt *Route) bool {
+	return ts.rq.Auth.adoptionFailed && ts.rq.revokesCaller(rt)
 }
 
-// AdoptForRevocation adopts a token that is about to be revoked, so that it cannot be adopted later.
-func (rq *Context) AdoptForRevocation(id token.ID) error {
-	var active bool
-	rq.Node.Store.View(func(m *fsm.Machine) { active = m.Adoptions().Active(rq.State.Now) })
-	if !active {
+// revokesCaller reports whether the request is a revoke-self. rt may be nil.
+func (rq *Context) revokesCaller(rt *Route) bool {
+	return rt != nil && !rt.Reads(rq.Op) && rt.Path == TokenMount+"revoke-self"
+}
+
+// BarAdoption comes before the revocation of id. If the cluster lacks that token, it prevents its
+// adoption, and reports whether the token could have been adopted now.
+func (ts Tokens) BarAdoption(id token.ID) (barred bool, err error) {
+	rq := ts.rq
+	var state fsm.Adoptions
+	rq.Node.Store.View(func(m *fsm.Machine) { state = m.Adoptions() })
+	if !state.Configured() || IsBatchToken(id) || ts.IsLive(string(id)) {
+		return false, nil
+	}
+	if !rq.State.BarrierPassed {
+		return false, apierror.ErrStale
+	}
+	rq.Auth.adopted = id // this request does not ask the old server again
+	return state.Active(rq.State.Now), rq.Node.Adopter.Bar(rq, id)
+}
+
+// InMigration reports whether the cluster remembers revocations for the tokens of an old server.
+func (ts Tokens) InMigration() (remembers bool) {
+	ts.rq.Node.Store.View(func(m *fsm.Machine) {
+		remembers = m.Adoptions().Configured() && m.ClusterVersion() >= fsm.MigrationVersion
+	})
+	return remembers
+}
+
+// BarOriginal comes before the creation of a token with a chosen ID. The old server may have a token
+// with the same ID, whose adoption would make the ID work again after its revocation.
+func (ts Tokens) BarOriginal(h token.Hash) error {
+	if !ts.InMigration() {
 		return nil
 	}
-	_, found, err := rq.FindTokenByID(id)
-	if err == nil && !found && !rq.State.BarrierPassed {
-		return apierror.ErrStale
+	if _, err := ts.rq.Node.Store.Propose(ts.rq.Ctx, fsm.NewAdoptionBar(h)); err != nil {
+		return fsm.Errorf(fsm.Unavailable, "the token was not created: %v", err)
 	}
-	return err
+	return nil
 }

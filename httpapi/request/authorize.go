@@ -1,65 +1,104 @@
 package request
 
 import (
-	"github.com/tokengrove/grove/engine"
+	"slices"
+
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Authorize looks up the caller on the local replica and checks its address binding, locks and
-// policies. It leaves rq.Caller zero if the token is unknown.
-func (rq *Context) Authorize(rt *Route) error {
-	if err := rq.openCallerBatchToken(); err != nil {
-		return err
+// identifyCaller looks up the caller on the local replica, and returns its admission. It leaves
+// rq.Caller zero if the token is unknown.
+func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
+	rq := g.rq
+	rq.Auth.RefusedBy, rq.Auth.route = NoGate, rt
+	if err := rq.BatchTokens().openCaller(); err != nil {
+		return Admission{}, err
 	}
-	var known bool
-	var rules pendingACL
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	var caller struct { // one allocation
+		known, large bool
+		tree         token.Hash
+	}
+	lookUp := func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Epoch(), m.StateVersion(), m.Audit()
-		if rq.Caller, known = rq.findCaller(m); !known {
+		if !caller.large && rq.Node.LargeLookups != nil && m.Tokens().Exceeds(rq.CallerHash(), largeLimits) {
+			caller.large, caller.tree = true, m.Tokens().RootHash(rq.CallerHash())
+			return
+		}
+		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Index(), m.Epoch(),
+			m.StateVersion(), m.Audit()
+		if rq.Caller, caller.known = rq.findCaller(m); !caller.known {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
-		rq.LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
-		rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
-		rq.createOrUpdate(m, rt)
-	})
-	switch {
-	case !known:
-		rq.Caller = token.Record{}
-		if err := rq.adoptCaller(); err != nil {
-			return err
+		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
+		rq.Auth.rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
+		g.createOrUpdate(m, rt)
+	}
+	if rq.Node.Store.View(lookUp); caller.large {
+		if err := g.lookUpLargeCaller(caller.tree, lookUp); err != nil {
+			return Admission{}, err
 		}
-		return rq.Authorize(rt)
-	case !engine.AddressAllowed(rq.Caller.BoundCIDRs, rq.Input.HTTP.RemoteAddr):
-		return apierror.ErrPermissionDenied
 	}
-	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
-	if err := rq.Admit(&rq.Caller, &rq.Auth.Status); err != nil && !(rt.Exempts(rq.Op, &rq.Auth.Status) && rq.State.BarrierPassed) {
-		return err
+	if caller.known {
+		a := g.CallerAdmission(rt)
+		a.Permission = (*callerPermission)(rq)
+		return a, nil
 	}
-	rq.Auth.Decision = rq.Node.compileACL(&rules).For(&rq.Auth.entity).Allowed(rq.ACLRequest())
-	rq.Auth.Decision.Allowed = rq.Auth.Decision.Allowed || rt != nil && rt.ChecksOwnRights
-	rq.Auth.Evaluations++
-	if !rq.Auth.Decision.Allowed || (rt != nil && rt.Sudo && !rq.Auth.Decision.Sudo) {
-		if rq.Auth.Decision.Limited {
-			rq.CountLimitRefusal()
-		}
-		return apierror.ErrPermissionDenied
+	rq.Caller = token.Record{}
+	if adopted, err := rq.Tokens().adoptUnknown(rq.Input.Token); err != nil || !adopted {
+		return Admission{}, err
 	}
-	return nil
+	return g.identifyCaller(rt)
 }
 
-// ACLRequest returns the input of the ACL check.
-func (rq *Context) ACLRequest() acl.Request {
-	return acl.Request{Op: rq.Op, Path: rq.Path, Data: rq.Input.Data, Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL}
+// callerPermission evaluates the caller's ACL for the request, and stores the decision.
+type callerPermission Context
+
+func (p *callerPermission) Permitted() bool {
+	rq, rt, d := (*Context)(p), p.Auth.route, &p.Auth.Decision
+	rules, asked := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity), rq.ACLRequest(rt)
+	*d = rules.Allowed(asked)
+	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
+	rq.Auth.Evaluations++
+	permitted := d.Allowed && (d.Sudo || !rt.Enters(BySudo))
+	if !permitted && d.RefusedByLimits {
+		rq.Gatekeeper().CountLimitRefusal()
+	}
+	return permitted
+}
+
+// pathPermission tells whether callerPermission could allow a request whose body is not read yet.
+type pathPermission Context
+
+func (p *pathPermission) Permitted() bool {
+	rq, rt := (*Context)(p), p.Auth.route
+	granted := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity).Capabilities(rq.Path)
+	has := func(capability string) bool { return slices.Contains(granted, capability) }
+	switch {
+	case rt.Enters(ByToken) || has(policy.Root):
+		return true
+	case rq.Op == acl.Read:
+		return has("read")
+	case rq.Op == acl.Patch:
+		return has("patch")
+	}
+	return (has("create") || has("update")) && (has("sudo") || !rt.Enters(BySudo))
+}
+
+// ACLRequest returns the input of the ACL check for the route that serves rq. rt may be nil.
+func (rq *Context) ACLRequest(rt *Route) acl.Request {
+	return acl.Request{
+		Op: rq.Op, Path: rq.Path, Data: rq.Input.Data, Decoder: rq.decoderFor(rt),
+		Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL,
+	}
 }
 
 // createOrUpdate sets rq.Op by the route's existence check, if it has one.
-func (rq *Context) createOrUpdate(m *fsm.Machine, rt *Route) {
+func (g Gatekeeper) createOrUpdate(m *fsm.Machine, rt *Route) {
+	rq := g.rq
 	if rt == nil || rt.Exists == nil || (rq.Op != acl.Update && rq.Op != acl.Create) {
 		return
 	}
@@ -67,37 +106,6 @@ func (rq *Context) createOrUpdate(m *fsm.Machine, rt *Route) {
 	if rq.Auth.TargetExists = rt.Exists(rq, m); rq.Auth.TargetExists {
 		rq.Op = acl.Update
 	}
-}
-
-// RequireToken refuses a request without a live token before it occupies a scarce resource.
-// Policies are checked later, by Authorize.
-func (rq *Context) RequireToken() error {
-	if rq.Input.Token == "" {
-		return apierror.ErrMissingToken
-	}
-	for {
-		if known, err := rq.callerExists(); known || err != nil {
-			return err
-		}
-		if rq.State.BarrierPassed {
-			return rq.adoptCaller()
-		}
-		if err := rq.Barrier(); err != nil {
-			return err
-		}
-	}
-}
-
-// callerExists reports whether the local replica knows the caller.
-func (rq *Context) callerExists() (known bool, err error) {
-	if err := rq.openCallerBatchToken(); err != nil {
-		return false, err
-	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		_, known = rq.findCaller(m)
-	})
-	return known, nil
 }
 
 func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
@@ -112,8 +120,8 @@ func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
 
 // CallerHash returns the hash of the token that the client sent.
 func (rq *Context) CallerHash() token.Hash {
-	if rq.Auth.hash.IsZero() || rq.Auth.hashSalt != rq.State.Identity.Salt {
-		rq.Auth.hash, rq.Auth.hashSalt = rq.KeyHash(rq.Input.Token), rq.State.Identity.Salt
+	if rq.Auth.hash.IsZero() || rq.Auth.hashSalt != rq.State.Cluster.Salt {
+		rq.Auth.hash, rq.Auth.hashSalt = rq.KeyResolver().KeyHash(rq.Input.Token), rq.State.Cluster.Salt
 	}
-	return rq.resolveKey(rq.Auth.hash)
+	return rq.KeyResolver().resolve(rq.Auth.hash)
 }

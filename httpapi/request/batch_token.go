@@ -10,6 +10,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// BatchTokens decrypts the batch token of the caller, and makes new ones.
+type BatchTokens struct{ rq *Context }
+
+// BatchTokens returns the BatchTokens of the request.
+func (rq *Context) BatchTokens() BatchTokens { return BatchTokens{rq} }
+
 // ErrNoKeys refuses an operation that needs the keyring on a node without one.
 var ErrNoKeys = fsm.Errorf(fsm.Unavailable, "this node has no keyring")
 
@@ -54,8 +60,9 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 	return fsm.DecodeBatchToken(plain)
 }
 
-// openCallerBatchToken decrypts the caller's token if it is a batch token.
-func (rq *Context) openCallerBatchToken() error {
+// openCaller decrypts the caller's token if it is a batch token.
+func (bt BatchTokens) openCaller() error {
+	rq := bt.rq
 	if rq.Auth.batch != nil || !IsBatchToken(rq.Input.Token) {
 		return nil
 	}
@@ -64,18 +71,25 @@ func (rq *Context) openCallerBatchToken() error {
 	return err
 }
 
-// SealBatchToken encrypts rec into a batch token. at is the state version at issue; only later
+// Seal encrypts rec into a batch token. at is the state version at issue; only later
 // revocations affect the token.
-func (rq *Context) SealBatchToken(rec *token.Record, parent token.Accessor, at revokedpath.Version) (token.ID, error) {
+func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedpath.Version) (token.ID, error) {
+	rq := bt.rq
 	if rq.Node.Keys == nil {
 		return "", ErrNoKeys
 	}
-	limits, elevated := rq.batchLimits(rec)
+	limits, elevated := bt.limitsFor(rec)
+	login := rec.Login
+	if parent != "" && login.Entity == rq.Caller.Login.Entity {
+		login.Proof = "" // follows from the parent
+	}
 	plain, err := fsm.EncodeBatchToken(&fsm.BatchToken{
 		Limits: limits, Elevated: elevated,
-		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta, BoundCIDRs: rec.BoundCIDRs,
-		Created: rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: rec.Login, Settled: rec.Settled, Inherited: rec.Inherited,
-		Budget: rec.Budget,
+		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta,
+		BoundCIDRs: rec.BoundCIDRs,
+		Created:    rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: login, Settled: rec.Settled,
+		Inherited: rec.Inherited,
+		Budget:    rec.Budget,
 	})
 	if err != nil {
 		return "", err
@@ -87,18 +101,18 @@ func (rq *Context) SealBatchToken(rec *token.Record, parent token.Accessor, at r
 	return token.ID(token.BatchPrefix + batchEncoding.EncodeToString(sealed)), nil
 }
 
-// CapBatchTTL limits the TTL of rec to the maximum for batch tokens.
-func (rq *Context) CapBatchTTL(rec *token.Record) {
+// CapTTL limits the TTL of rec to the maximum for batch tokens.
+func (bt BatchTokens) CapTTL(rec *token.Record) {
 	if rec.TTL > fsm.MaxBatchTTL {
-		rq.WarnCapped(rec.TTL, fsm.MaxBatchTTL, false)
+		bt.rq.WarnCapped(rec.TTL, fsm.MaxBatchTTL, false)
 		rec.TTL = fsm.MaxBatchTTL
 	}
 }
 
-// BatchParent returns the accessor of the caller's parent if the caller is a batch token with one.
-func (rq *Context) BatchParent() token.Accessor {
-	if rq.Auth.batch == nil {
+// ParentOfCaller returns the accessor of the caller's parent if the caller is a batch token with one.
+func (bt BatchTokens) ParentOfCaller() token.Accessor {
+	if bt.rq.Auth.batch == nil {
 		return ""
 	}
-	return rq.Auth.batch.Parent
+	return bt.rq.Auth.batch.Parent
 }

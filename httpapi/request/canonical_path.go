@@ -49,7 +49,9 @@ var routeVariable = regexp.MustCompile(`\{\w+:([^{}]+)\}`)
 func CompileCanonicalPaths(routes []Route) (all []CanonicalPath) {
 	for i := range routes {
 		if n := routes[i].Canonicalize; n != nil {
-			all = append(all, CanonicalPath{regexp.MustCompile("^" + routeVariable.ReplaceAllString(routes[i].Path, "($1)") + "$"), n})
+			all = append(all, CanonicalPath{
+				regexp.MustCompile("^" + routeVariable.ReplaceAllString(routes[i].Path, "($1)") + "$"), n,
+			})
 		}
 	}
 	return all

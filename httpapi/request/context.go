@@ -2,6 +2,21 @@
 // declares handlers. A handler receives a Context, reads the local replica through Node.Store or
 // proposes a command, and returns a response.
 //
+// Context holds the state of a request, and has the methods that most handlers need. Each further
+// concern has a type of its own, which the method of the same name returns without an allocation:
+//
+//	Gatekeeper   admits the caller, and other tokens, through the gates
+//	Meter        decides what the request costs in uses and budgets
+//	Pacer        gives costly work its turns and slots
+//	KeyResolver  hashes the values of tokens, and follows rotations and imports
+//	Tokens       finds tokens, and describes them to other systems
+//	BatchTokens  decrypts and makes batch tokens
+//	Selection    selects tokens by a filter
+//	Entities     finds the entity of a login or a new token
+//	Usage        counts the request for tokens that track their usage
+//	Wrapper      wraps the response
+//	Responder    writes the response
+//
 // A handler may run several times for one request: after apierror.ErrStale, or a refusal based on a
 // replica that may lag, the pipeline passes a read barrier and starts over.
 package request
@@ -9,6 +24,7 @@ package request
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"time"
@@ -24,7 +40,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
-	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
 
 // Context is the state of one request. It is not safe for concurrent use.
@@ -43,6 +59,8 @@ type Context struct {
 	State       State
 	Idempotency *idempotency.Request // nil without an Idempotency-Key
 	Outcome     Outcome
+
+	decoder decoder // see ACLRequest
 }
 
 // Input is the request as the client sent it.
@@ -58,8 +76,9 @@ type Input struct {
 	EphemeralLogin bool
 }
 
-// Authorization holds the inputs and the result of the ACL check.
+// Authorization holds the inputs and the result of the admission.
 type Authorization struct {
+	RefusedBy   Gate
 	Decision    acl.Decision
 	Evaluations int // number of ACL checks so far
 	// CaseInsensitiveFrom is the first path segment that rules match regardless of case; 0 means
@@ -70,19 +89,24 @@ type Authorization struct {
 	// ReportedClient is the address of the client for which a gateway asks, or zero.
 	ReportedClient netip.Addr
 
-	adopted  token.ID        // the last token that this request has adopted
-	batch    *fsm.BatchToken // the caller's decrypted batch token
-	entity   EntityValues    // for the templates of the caller's policies
-	hash     token.Hash      // cached hash of Input.Token
-	hashSalt token.Salt      // salt of hash; an empty replica has none yet
+	route   *Route     // of the last admission; may be nil
+	rules   pendingACL // of the caller
+	adopted token.ID   // the last token that this request has adopted
+	// adoptionFailed reports that the last token that the cluster lacks may be one of the old server.
+	adoptionFailed bool
+	batch          *fsm.BatchToken // the caller's decrypted batch token
+	entity         EntityValues    // for the templates of the caller's policies
+	hash           token.Hash      // cached hash of Input.Token
+	hashSalt       token.Salt      // salt of hash; an empty replica has none yet
 
 	limitCounted bool // see CountLimitRefusal
 }
 
 // State describes the local replica at the time the request was evaluated.
 type State struct {
-	Identity   fsm.Identity
+	Cluster    fsm.ClusterIdentity
 	Now        token.Instant
+	Index      uint64 // of the last entry that the admission of the caller has seen
 	Epoch      uint64
 	Version    revokedpath.Version
 	AuditTable *table.Table
@@ -90,6 +114,7 @@ type State struct {
 	Rotations  fsm.Rotations
 	// ImportedKeys decides under which hash a key is stored.
 	ImportedKeys imported.Set
+	issued       []token.ID // see findIssued
 	// BarrierPassed reports that the replica has passed a read barrier since the request arrived.
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
@@ -109,19 +134,27 @@ type Outcome struct {
 	OverriddenFields []string   // replaced by path variables
 	UsedCPUSlot      bool       // an engine has done expensive work, such as hashing a password
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
+	// EngineMemo outlasts the attempts at the request.
+	EngineMemo engine.Memo
 
 	// RateLimited reports that a rate limit quota has refused the request, which is not charged.
 	RateLimited     bool
+	RateCounted     bool // a rate limit quota has admitted the request
 	Free            bool // the operation costs neither a use nor a unit of a budget
 	OverTokenBudget bool // a token budget has refused the request
 	// Waited is set if the client has asked the request to wait for a change.
 	Waited bool
+	// AfterResponse, if set, runs once the response has left the process. delivered is false if an
+	// error was sent instead, or if the client was gone.
+	AfterResponse func(delivered bool)
 
-	requestID   string           // generated on first use
-	pendingWrap *wrappedResponse // waits to be stored by the next command
+	// RatesCounted holds the requests that Context.CountRates has counted, by the ID of the quota.
+	RatesCounted map[uint64]uint64
 
-	responseMemory  limit.Response
-	responseRefused bool // for lack of memory
+	requestID string // generated on first use
+	wrapping  wrapState
+	pacing    paceState
+	response  responseState
 }
 
 // ID returns the request ID for the response and the audit records.
@@ -136,13 +169,19 @@ func (rq *Context) ID() string {
 	return o.requestID
 }
 
+// HasToken reports whether the request has a live token.
+func (rq *Context) HasToken() bool { return !rq.Caller.Hash.IsZero() }
+
 // ReadClock updates State.Now and the immutable tables of State from m.
 func (rq *Context) ReadClock(m *fsm.Machine) {
-	rq.State.Identity, rq.State.Now = m.Identity(), m.Now(rq.Node.LocalInstant())
+	rq.State.Cluster, rq.State.Now = m.ClusterIdentity(), m.Now(rq.Node.LocalInstant())
 	rq.State.RateTable = m.RateTable()
 	rq.State.Rotations = m.Rotations()
 	if keys := m.ImportedKeys(); keys != rq.State.ImportedKeys {
 		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones
+	}
+	if rq.State.ImportedKeys.Len() > 0 {
+		rq.KeyResolver().findIssued(m)
 	}
 }
 
@@ -167,4 +206,14 @@ func (rq *Context) IsAudited() bool {
 // Warn adds a warning to the response.
 func (rq *Context) Warn(format string, args ...any) {
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, fmt.Sprintf(format, args...))
+}
+
+// randomRequestID generates a request ID. The ID is not secret, so an error of the random source
+// does not fail the request.
+func (n *Node) randomRequestID() string {
+	var b [16]byte
+	if _, err := io.ReadFull(n.Rand, b[:]); err != nil {
+		n.Log.Error("failed to generate a request ID", "error", err)
+	}
+	return tokencrypto.FormatUUID(b)
 }

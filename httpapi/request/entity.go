@@ -16,22 +16,28 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+// Entities finds the entity of a login or a new token, and the policies that a response shows for it.
+type Entities struct{ rq *Context }
+
+// Entities returns the Entities of the request.
+func (rq *Context) Entities() Entities { return Entities{rq} }
+
 // ErrEntityDisabled refuses a new token for a disabled entity.
 var ErrEntityDisabled = apierror.New(http.StatusForbidden, "permission denied: the entity is disabled")
 
-// DerivedEntityID returns the ID that releases without stored entities gave a user.
-func (rq *Context) DerivedEntityID(accessor, alias string) identity.ID {
-	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
+// DerivedID returns the ID that releases without stored entities gave a user.
+func (es Entities) DerivedID(accessor, alias string) identity.ID {
+	m := hmac.New(sha256.New, es.rq.State.Cluster.Salt[:])
 	m.Write([]byte("entity\x00" + accessor + "\x00" + alias))
 	// FormatUUID sets the bits of the version, as it did in those releases.
 	id, _ := identity.ParseID(tokencrypto.FormatUUID([16]byte(m.Sum(nil))))
 	return id
 }
 
-// UnusedDerivedID returns the DerivedEntityID that a new alias takes over, zero if there is none.
-func (rq *Context) UnusedDerivedID(s *identity.Store, accessor, alias string) identity.ID {
+// UnusedDerivedID returns the DerivedID that a new alias takes over, zero if there is none.
+func (es Entities) UnusedDerivedID(s *identity.Store, accessor, alias string) identity.ID {
 	if s.DerivesIDs(accessor) {
-		if id := rq.DerivedEntityID(accessor, alias); !s.Used(id) {
+		if id := es.DerivedID(accessor, alias); !s.Used(id) {
 			return id
 		}
 	}
@@ -43,57 +49,70 @@ type EntityClaim struct {
 	Claim  identity.Claim
 	Entity identity.Entity   // after the login
 	Groups []*identity.Group // after the login, including the inherited ones
+	// Reported is the value for token.Proof.Groups. It is set if the claim has a source of groups.
+	Reported token.Texts
 	// Changes reports whether the claim must be proposed even if the login stores nothing else.
 	Changes bool
+	// StoresProof reports that the cluster has reached fsm.ProofVersion.
+	StoresProof bool
 }
 
-// ClaimEntity completes c, a login method's description of a user, with the entity and its
+// Claim completes c, a login method's description of a user, with the entity and its
 // policies. It returns nil below fsm.IdentityVersion.
-func (rq *Context) ClaimEntity(c identity.Claim) (claim *EntityClaim, err error) {
-	c.Metadata, c.Custom = rq.withinMetadataBounds(c.Metadata), rq.withinMetadataBounds(c.Custom)
-	rq.Node.Store.View(func(m *fsm.Machine) {
+func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
+	c.Metadata, c.Custom = es.withinMetadataBounds(c.Metadata), es.withinMetadataBounds(c.Custom)
+	es.rq.Node.Store.View(func(m *fsm.Machine) {
 		if m.ClusterVersion() >= fsm.IdentityVersion {
-			claim, err = rq.previewClaim(m.Identities(), c)
+			claim, err = es.previewClaim(m.Identities(), c, m.ClusterVersion() >= fsm.ProofVersion)
 		}
 	})
 	return claim, err
 }
 
-func (rq *Context) previewClaim(s *identity.Store, c identity.Claim) (*EntityClaim, error) {
+func (es Entities) previewClaim(s *identity.Store, c identity.Claim, storesProof bool) (*EntityClaim, error) {
+	if storesProof {
+		c.Custom, c.LoginCustom = nil, c.Custom
+	} else {
+		c.GroupSource = ""
+	}
 	if err := c.Check(); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	if e, exists := s.EntityByAlias(c.Mount, c.Name); exists {
 		c.Entity = e.ID
-	} else if err := rq.assignNewIDs(s, &c); err != nil {
+	} else if err := es.assignNewIDs(s, &c); err != nil {
 		return nil, err
 	}
-	outcome := s.Preview(&c, rq.State.Now)
+	outcome := s.Preview(&c, es.rq.State.Now)
 	e := &outcome.Entity
 	if e.Disabled {
 		return nil, ErrEntityDisabled
 	}
 	c.Policies = s.Policies(e)
+	var reported token.Texts
+	if c.GroupSource != "" {
+		reported = s.PinGroups(c.Mount, c.Groups)
+	}
 	return &EntityClaim{
-		Claim: c, Entity: *e, Groups: s.Groups(e),
-		Changes: outcome.Changes() || rq.State.Now.Sub(e.LastLogin) >= identity.LoginResolution,
+		Claim: c, Entity: *e, Groups: s.Groups(e), Reported: reported, StoresProof: storesProof,
+		Changes: outcome.Changes() || es.rq.State.Now.Sub(e.LastLogin) >= identity.LoginResolution,
 	}, nil
 }
 
 // assignNewIDs chooses the IDs for the first login of a user.
-func (rq *Context) assignNewIDs(s *identity.Store, c *identity.Claim) (err error) {
-	if c.NewAlias, err = identity.NewID(rq.Node.Rand); err != nil {
+func (es Entities) assignNewIDs(s *identity.Store, c *identity.Claim) (err error) {
+	if c.NewAlias, err = identity.NewID(es.rq.Node.Rand); err != nil {
 		return err
 	}
-	if c.Entity = rq.UnusedDerivedID(s, c.Mount, c.Name); c.Entity.IsZero() {
-		c.Entity, err = identity.NewID(rq.Node.Rand)
+	if c.Entity = es.UnusedDerivedID(s, c.Mount, c.Name); c.Entity.IsZero() {
+		c.Entity, err = identity.NewID(es.rq.Node.Rand)
 	}
 	return err
 }
 
 // withinMetadataBounds leaves out the pairs that an alias cannot store. Refusing the login would
 // lock out users whom earlier releases accept, and a missing value grants nothing.
-func (rq *Context) withinMetadataBounds(pairs map[string]string) map[string]string {
+func (es Entities) withinMetadataBounds(pairs map[string]string) map[string]string {
 	valid := len(pairs) <= identity.MaxMetadataPairs
 	for key, value := range pairs {
 		valid = valid && identity.ValidPair(key, value)
@@ -107,7 +126,7 @@ func (rq *Context) withinMetadataBounds(pairs map[string]string) map[string]stri
 			kept[key] = pairs[key]
 		}
 	}
-	rq.Advise("The alias lacks %d of the login's metadata keys: it holds %d, with values of at most %d bytes",
+	es.rq.Advise("The alias lacks %d of the login's metadata keys: it holds %d, with values of at most %d bytes",
 		len(pairs)-len(kept), identity.MaxMetadataPairs, identity.MaxMetadataValue)
 	return kept
 }
@@ -119,31 +138,44 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 	}
 	n.Store.View(func(m *fsm.Machine) {
 		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
-			names = m.Identities().Policies(&e)
+			names = provenPolicies(m, &e, rec.Login.Proof)
 		}
 	})
 	return names
 }
 
-// RememberIdentityPolicies stores the identity policies of a token for the replay of a response
+// ProvenPolicies is IdentityPolicies for an entity that need not be stored yet.
+func (n *Node) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
+	n.Store.View(func(m *fsm.Machine) { names = provenPolicies(m, &e, proof) })
+	return names
+}
+
+func provenPolicies(m *fsm.Machine, e *identity.Entity, proof token.PackedProof) []string {
+	m.WithholdGroups(e, proof)
+	return m.Identities().Policies(e)
+}
+
+// RememberPolicies stores the identity policies of a token for the replay of a response
 // that describes it. A handler calls it before it proposes.
-func (rq *Context) RememberIdentityPolicies(rec *token.Record) {
+func (es Entities) RememberPolicies(rec *token.Record) {
+	rq := es.rq
 	if k := rq.Idempotency; k != nil && !rq.Outcome.Decided {
 		k.Memo.IdentityPolicies = rq.Node.IdentityPolicies(rec)
 	}
 }
 
-// ShownIdentityPolicies returns the identity policies for a response. With an Idempotency-Key they
+// ShownPolicies returns the identity policies for a response. With an Idempotency-Key they
 // are the remembered ones, so that a replay is equal.
-func (rq *Context) ShownIdentityPolicies(rec *token.Record) []string {
+func (es Entities) ShownPolicies(rec *token.Record) []string {
+	rq := es.rq
 	if rq.Idempotency == nil {
 		return rq.Node.IdentityPolicies(rec)
 	}
-	rq.RememberIdentityPolicies(rec)
+	es.RememberPolicies(rec)
 	return rq.Idempotency.Memo.IdentityPolicies
 }
 
-// NewAuth is wire.NewAuth with ShownIdentityPolicies.
+// NewAuth is wire.NewAuth with ShownPolicies.
 func (rq *Context) NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *wire.Auth {
-	return wire.NewAuth(id, rec, ttl).WithIdentityPolicies(rq.ShownIdentityPolicies(rec))
+	return wire.NewAuth(id, rec, ttl).WithIdentityPolicies(rq.Entities().ShownPolicies(rec))
 }

@@ -17,7 +17,8 @@ type EntityValues struct {
 	// id is the ID that the token names. A token of an earlier release has one without an entity.
 	id     string
 	entity identity.Entity
-	groups []*identity.Group
+	groups []*identity.Group // those that grant to the token
+	login  loginValues
 	mounts ordered.Map[mount.Mount]
 }
 
@@ -28,7 +29,8 @@ func entityValues(m *fsm.Machine, rec *token.Record, withGroups bool) EntityValu
 	}
 	v := EntityValues{id: rec.Login.Entity, mounts: m.MountTable().ByPath()}
 	if e, ok := m.Identities().OfToken(v.id); ok {
-		if v.entity = e; withGroups {
+		if v.entity, v.login = e, loginValuesOf(m, rec); withGroups {
+			m.WithholdGroups(&e, rec.Login.Proof)
 			v.groups = m.Identities().Groups(&e)
 		}
 	}
@@ -56,8 +58,7 @@ func (v *EntityValues) Text(s *selector.Selector) string {
 	case s.Object == selector.GroupByID || s.Object == selector.GroupByName:
 		return groupText(v.group(s), s)
 	case s.Key != "":
-		value, _ := v.pairs(s).Get(s.Key)
-		return value
+		return v.pairs(s).get(s.Key)
 	case s.Object == selector.Entity && s.Field == selector.ID:
 		return v.ID()
 	case s.Object == selector.Entity:
@@ -73,7 +74,7 @@ func (v *EntityValues) Text(s *selector.Selector) string {
 // Map implements idtoken.Entity.
 func (v *EntityValues) Map(s *selector.Selector) map[string]string {
 	if s.Object != selector.GroupByID && s.Object != selector.GroupByName {
-		return v.pairs(s).Map()
+		return v.pairs(s).toMap()
 	}
 	if g := v.group(s); g != nil {
 		return g.Metadata
@@ -90,15 +91,14 @@ func (v *EntityValues) Groups() (ids, names []string) {
 }
 
 // pairs returns the metadata of the entity or of an alias.
-func (v *EntityValues) pairs(s *selector.Selector) identity.Pairs {
+func (v *EntityValues) pairs(s *selector.Selector) pairs {
 	if s.Object == selector.Entity {
-		return v.entity.Metadata
+		return pairs{stored: v.entity.Metadata}
 	}
-	a, _ := v.alias(s)
-	if s.Field == selector.CustomMetadata {
-		return a.Custom
+	if a, ok := v.alias(s); ok {
+		return v.aliasPairs(&a, s.Field == selector.CustomMetadata)
 	}
-	return a.Metadata
+	return pairs{}
 }
 
 func (v *EntityValues) alias(s *selector.Selector) (identity.Alias, bool) {

@@ -6,17 +6,17 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// KeyHash returns the hash under which id is stored. To find a token, use Hash.
-func (rq *Context) KeyHash(id token.ID) token.Hash {
-	if h, found := rq.findImported(id); found {
-		return h
-	}
-	return rq.Node.tokenHasher(rq.State.Identity.Salt).Hash(id)
-}
+// Tokens finds the tokens that a request names on the local replica, and describes them to other
+// systems. It asks the old server of a migration for a token that the cluster lacks.
+type Tokens struct{ rq *Context }
 
-// FindToken looks up a service token on the local replica. It finds the caller even if this request
+// Tokens returns the Tokens of the request.
+func (rq *Context) Tokens() Tokens { return Tokens{rq} }
+
+// Find looks up a service token on the local replica. It finds the caller even if this request
 // has consumed its last use.
-func (rq *Context) FindToken(t fsm.Target) (rec token.Record, ok bool) {
+func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
+	rq := ts.rq
 	switch {
 	case rq.Caller.Hash == t.Token, t.Accessor != "" && rq.Caller.Accessor == t.Accessor:
 		return rq.Caller, true
@@ -31,19 +31,23 @@ func (rq *Context) FindToken(t fsm.Target) (rec token.Record, ok bool) {
 	return rec, ok
 }
 
-// IsLiveToken reports whether a text is the value of a service token on the local replica.
-func (rq *Context) IsLiveToken(text string) bool {
-	_, found := rq.FindToken(fsm.Target{Token: rq.Hash(token.ID(text))})
+// MinKeyLength is the length of the shortest imported key.
+const MinKeyLength = 12
+
+// IsLive reports whether a text is the value of a service token on the local replica.
+func (ts Tokens) IsLive(text string) bool {
+	_, found := ts.Find(fsm.Target{Token: ts.rq.KeyResolver().TokenHash(token.ID(text))})
 	return found
 }
 
-// FindTokenByID is like FindToken, but also accepts a batch token.
-func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err error) {
+// FindByID is like Find, but also accepts a batch token.
+func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
+	rq := ts.rq
 	if !IsBatchToken(id) {
-		target := fsm.Target{Token: rq.Hash(id)}
-		if rec, ok = rq.FindToken(target); !ok {
-			if ok, err = rq.adoptUnknown(id); ok {
-				rec, ok = rq.FindToken(target)
+		target := fsm.Target{Token: rq.KeyResolver().TokenHash(id)}
+		if rec, ok = ts.Find(target); !ok {
+			if ok, err = ts.adoptUnknown(id); ok {
+				rec, ok = ts.Find(target)
 			}
 		}
 		return rec, ok, err
@@ -52,18 +56,18 @@ func (rq *Context) FindTokenByID(id token.ID) (rec token.Record, ok bool, err er
 	if b == nil || err != nil {
 		return rec, false, err
 	}
-	hash := rq.Hash(id)
+	hash := rq.KeyResolver().TokenHash(id)
 	rq.Node.Store.View(func(m *fsm.Machine) { rec, ok = m.BatchRecord(b, hash), m.BatchAlive(b, rq.State.Now) })
 	return rec, ok, nil
 }
 
 // FindAccessor looks up the token named by the field "accessor".
-func (rq *Context) FindAccessor() (token.Record, error) {
-	a := rq.Fields.Text("accessor")
+func (ts Tokens) FindAccessor() (token.Record, error) {
+	a := ts.rq.Fields.Text("accessor")
 	if a == "" {
 		return token.Record{}, apierror.ErrMissingAccessor
 	}
-	rec, ok := rq.FindToken(fsm.Target{Accessor: token.Accessor(a)})
+	rec, ok := ts.Find(fsm.Target{Accessor: token.Accessor(a)})
 	if !ok {
 		return rec, apierror.ErrInvalidAccessor
 	}
@@ -71,14 +75,14 @@ func (rq *Context) FindAccessor() (token.Record, error) {
 }
 
 // ParentAccessor returns the accessor of the parent of the token id, whose record is rec, or "".
-func (rq *Context) ParentAccessor(rec *token.Record, id token.ID) (parent token.Accessor) {
+func (ts Tokens) ParentAccessor(rec *token.Record, id token.ID) (parent token.Accessor) {
 	if rec.Type == token.Batch {
-		if b, _ := rq.Node.openBatch(id); b != nil { // the request has opened it before
+		if b, _ := ts.rq.Node.openBatch(id); b != nil { // the request has opened it before
 			parent = b.Parent
 		}
 		return parent
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	ts.rq.Node.Store.View(func(m *fsm.Machine) {
 		if chain := m.Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
 			parent = chain[0].Parent()
 		}

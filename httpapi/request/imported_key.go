@@ -2,8 +2,10 @@ package request
 
 import (
 	"crypto/sha256"
+	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/imported"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -18,24 +20,63 @@ func MayBeImported(id token.ID) bool {
 // ImportedHash returns the hash under which the key with a SHA-256 digest is stored if it is
 // imported. The HMAC has another key than that of other tokens, so no value that a client can send
 // has this hash except the key itself; the digest in particular does not.
-func (rq *Context) ImportedHash(digest [sha256.Size]byte) token.Hash {
-	return rq.Node.tokenHasher(rq.State.Identity.Salt).HashDigest(digest)
+func (k KeyResolver) ImportedHash(digest [sha256.Size]byte) token.Hash {
+	return k.rq.Node.tokenHasher(k.rq.State.Cluster.Salt).HashDigest(digest)
 }
 
 // findImported returns the stored hash of a key if the local replica knows it as an imported one.
-func (rq *Context) findImported(id token.ID) (token.Hash, bool) {
-	if rq.State.ImportedKeys.Len() == 0 || !MayBeImported(id) {
+//
+// An import by hash cannot tell that the key is one of Grove's, so such a key never counts as imported.
+// The import would otherwise take the place of a living token, or revive a revoked key.
+func (k KeyResolver) findImported(id token.ID) (token.Hash, bool) {
+	rq := k.rq
+	if rq.State.ImportedKeys.Len() == 0 || !MayBeImported(id) || slices.Contains(rq.State.issued, id) {
 		return token.Hash{}, false
 	}
-	h := rq.ImportedHash(sha256.Sum256([]byte(id)))
+	if _, intact := id.KeyPrefix(); intact {
+		return token.Hash{}, false
+	}
+	h := k.ImportedHash(sha256.Sum256([]byte(id)))
 	return h, rq.State.ImportedKeys.Has(imported.MarkOf(h))
 }
 
+// findIssued notes which tokens of the request have a custom ID or were adopted. Their form does not
+// tell, and findImported cannot read the state, because it also runs inside Store.View.
+func (k KeyResolver) findIssued(m *fsm.Machine) {
+	rq := k.rq
+	named, _ := rq.Input.Data["token"].(string)
+	for _, id := range [...]token.ID{rq.Input.Token, token.ID(named)} {
+		if id != "" && MayBeImported(id) && !slices.Contains(rq.State.issued, id) && k.isIssued(m, id) {
+			rq.State.issued, rq.Auth.hash = append(slices.Clip(rq.State.issued), id), token.Hash{}
+		}
+	}
+}
+
+// IsIssued reports whether a living token that was not imported has, or has had, the value id.
+func (k KeyResolver) IsIssued(id token.ID) (issued bool) {
+	k.rq.Node.Store.View(func(m *fsm.Machine) { issued = k.isIssued(m, id) })
+	return issued
+}
+
+func (k KeyResolver) isIssued(m *fsm.Machine, id token.ID) bool {
+	rq := k.rq
+	h := rq.Node.tokenHasher(rq.State.Cluster.Salt).Hash(id)
+	if r := m.Rotations().Of(h); r != nil {
+		h = r.Token
+	}
+	_, alive := m.Lookup(h, rq.State.Now)
+	return alive
+}
+
 // RequireCurrentHash makes a revocation by value start over after a read barrier if the replica may
-// lack the import of the key. The command would name another hash, and succeed without effect.
-func (rq *Context) RequireCurrentHash(id token.ID) error {
-	if _, found := rq.findImported(id); found || rq.State.BarrierPassed || !MayBeImported(id) {
+// lack the import or the lineage of the key. The command would name another hash, and
+// succeed without effect.
+func (k KeyResolver) RequireCurrentHash(id token.ID) error {
+	if _, found := k.findImported(id); found || k.rq.State.BarrierPassed {
 		return nil
 	}
-	return apierror.ErrStale
+	if _, isSuccessor := id.Lineage(k.rq.State.Cluster.Salt); isSuccessor || MayBeImported(id) {
+		return apierror.ErrStale
+	}
+	return nil
 }

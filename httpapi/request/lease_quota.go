@@ -3,15 +3,23 @@ package request
 import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // CheckLeaseQuotas refuses the request if the lease count quotas of the local replica have no room
-// for the subjects, together with the wrapping token if the client wants one. Apply decides about
-// all that is stored. This check is for batch tokens, and for steps that a later refusal by Apply
+// for the subjects, together with the wrapping token if the client wants one. That token also needs
+// room in the budget of the caller. Apply decides about all that is stored.
+//
+// This check is for batch tokens, and for steps that a later refusal by Apply
 // could not undo.
 func (rq *Context) CheckLeaseQuotas(subjects ...leasecount.Subject) error {
 	if rq.Input.WrapTTL > 0 {
-		subjects = append(subjects, leasecount.Subject{Path: rq.Input.Path})
+		if full := rq.Auth.Status.Budgets.Full(); full != nil && rq.Node.SupportsVersion(fsm.CreatorVersion) {
+			return &fsm.Error{
+				Code: fsm.TooMany, Message: refusal.New(refusal.BudgetTokensFull, full.ID, full.Limits.Tokens).Error(),
+			}
+		}
+		subjects = append(subjects, rq.Wrapper().Subject())
 	}
 	if len(subjects) == 0 {
 		return nil

@@ -18,19 +18,19 @@ func (n *Node) Memory() (s fsm.MemoryStatus) {
 	return s
 }
 
-// BudgetRefusals returns the number of requests to this node that the memory budget has refused.
-func (n *Node) BudgetRefusals() uint64 { return n.budgetRefusals.Load() }
+// MemoryRefusals returns the number of requests to this node that the memory budget has refused.
+func (n *Node) MemoryRefusals() uint64 { return n.memoryRefusals.Load() }
 
 // proposeWithinBudget replicates c. Revoked tokens occupy the budget until they are audited and
 // reclaimed, so a refused command waits for that and is proposed once more. A client that has just
 // revoked tokens can thus create new ones.
 func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
-	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.tokenBudgetGainsRoom(&r)) {
+	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r)) {
 		r, err = rq.Node.Store.Propose(rq.Ctx, c)
 	}
 	if err == nil && r.OverBudget() {
-		rq.Node.budgetRefusals.Add(1)
+		rq.Node.memoryRefusals.Add(1)
 	}
 	return r, err
 }
@@ -43,7 +43,7 @@ func (rq *Context) requireRoom() error {
 	if err := rq.Barrier(); err != nil || rq.Node.waitForRoom(rq.Ctx, 0) {
 		return err
 	}
-	rq.Node.budgetRefusals.Add(1)
+	rq.Node.memoryRefusals.Add(1)
 	return fsm.Errorf(fsm.Unavailable, "%s", rq.Node.Memory().Refusal())
 }
 
@@ -63,7 +63,8 @@ func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {
 // WarnOfLowMemory adds a warning to a response that issues or renews a token or lease, if the
 // memory budget is almost used up. Other writes have no body to carry one, and the response to a
 // request with an idempotency key must equal its replay.
-func (rq *Context) WarnOfLowMemory(rs *wire.Response) {
+func (r Responder) WarnOfLowMemory(rs *wire.Response) {
+	rq := r.rq
 	if rs == nil || rs.Auth == nil && rs.Lease.ID == "" || rq.Idempotency != nil {
 		return
 	}

@@ -23,7 +23,9 @@ const (
 
 // String returns the name of the result in metrics and audit records.
 func (r MFAResult) String() string {
-	return [numberOfMFAResults]string{"required", "accepted", "enrolled", "wrong", "replayed", "locked_out", "unusable"}[r]
+	return [numberOfMFAResults]string{
+		"required", "accepted", "enrolled", "wrong", "replayed", "locked_out", "unusable",
+	}[r]
 }
 
 // mfaCounts counts the results on one node.

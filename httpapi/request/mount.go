@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 	"sync"
@@ -19,17 +20,11 @@ const (
 	CubbyholeMount = "cubbyhole/"
 )
 
-// BuiltinMounts appear as mounts to clients and audit devices, but are not in the mount table.
-var BuiltinMounts = []mount.Mount{
-	{Path: "sys/", Type: "system", Description: "system endpoints used for control, policy and debugging", Accessor: "system_grove"},
-	{Path: CubbyholeMount, Type: "cubbyhole", Description: "per-token private secret storage", Accessor: "cubbyhole_grove"},
-}
-
 // MountOf returns the mount that serves a path, the zero Mount if none does.
 func (n *Node) MountOf(path string) (found mount.Mount) {
-	for _, mt := range BuiltinMounts {
+	for _, mt := range builtinMounts {
 		if strings.HasPrefix(path, mt.Path) {
-			return mt
+			return withAuditKeys(mt, n.Settings())
 		}
 	}
 	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountTable().Containing(path) })
@@ -91,6 +86,7 @@ func (e *Engines) TypeName(mt *mount.Mount) string {
 type EngineType struct {
 	Method      engine.Method      // nil for a secrets engine
 	Secrets     engine.LeaseEngine // nil for an auth method, and for an engine without leases
+	MountType   engine.MountType
 	Description string
 	Paths       []EnginePath
 	Timer       *metric.RouteTimer // measures all requests to mounts of this type
@@ -106,4 +102,31 @@ type EnginePath struct {
 	Route        *Route
 	Schema       *engine.Schema // may be nil
 	Canonicalize Canonicalizer
+}
+
+// BuiltinVersionSuffix ends the version of every engine, since all are built into the server.
+const BuiltinVersionSuffix = "+builtin.grove"
+
+// TokenTypes are the values of token_type in token roles and mounts.
+var TokenTypes = []string{"default-service", "default-batch", "service", "batch"}
+
+// LockoutOf returns the lockout tuning of mt, with the node's user_lockout settings in its unset
+// fields. Set fields never change, so nodes with different settings do not conflict.
+func (e *Engines) LockoutOf(mt *mount.Mount) mount.Lockout {
+	tuned, defaults := mt.Tuning.Lockout, e.Lockouts[mt.Type]
+	if tuned == (mount.Lockout{}) && defaults.Disabled {
+		return defaults.Resolved() // remains non-zero if the mount is tuned to enable lockout
+	}
+	return fillLockout(tuned, defaults)
+}
+
+// OverridesLockout reports whether the tuning of mt contradicts the node's user_lockout settings.
+func (e *Engines) OverridesLockout(mt *mount.Mount) bool {
+	return fillLockout(e.Lockouts[mt.Type], mt.Tuning.Lockout) != mt.Tuning.Lockout
+}
+
+func fillLockout(l, from mount.Lockout) mount.Lockout {
+	l.Threshold, l.Duration = cmp.Or(l.Threshold, from.Threshold), cmp.Or(l.Duration, from.Duration)
+	l.Reset = cmp.Or(l.Reset, from.Reset)
+	return l
 }

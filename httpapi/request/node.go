@@ -13,6 +13,7 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
@@ -60,12 +61,16 @@ type Node struct {
 	Adopter            Adopter
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
-	BodyMemory         *limit.BodyMemory // also holds large responses
+	BodyMemory         *limit.BodyMemory  // also holds large responses
+	Turns              *limit.SharedSlots // see NewTurns
+	LargeLookups       *limit.SharedSlots // see NewLargeLookups
+	LintRoutes         []acl.Route        // the routes outside of mounts
 	KeyCounts          KeyCounts
 
 	acls           aclCache
-	budgetRefusals atomic.Uint64
+	memoryRefusals atomic.Uint64
 	limitRefusals  atomic.Uint64
+	gateRefusals   gateRefusals
 	mfaCounts      mfaCounts
 	keyPrefixes    atomic.Pointer[keyPrefixes]
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
@@ -104,14 +109,4 @@ func (n *Node) tokenHasher(s token.Salt) *tokencrypto.Hasher {
 		n.cachedHasher.Store(h)
 	}
 	return h
-}
-
-// randomRequestID generates a request ID. The ID is not secret, so an error of the random source
-// does not fail the request.
-func (n *Node) randomRequestID() string {
-	var b [16]byte
-	if _, err := io.ReadFull(n.Rand, b[:]); err != nil {
-		n.Log.Error("failed to generate a request ID", "error", err)
-	}
-	return tokencrypto.FormatUUID(b)
 }

@@ -1,10 +1,12 @@
 package request
 
 import (
+	"cmp"
 	"maps"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -14,6 +16,12 @@ type Handler func(rq *Context) (*wire.Response, error)
 // Renderer builds a response from the result of a command. It may use the request and its
 // idempotency memo, but not the current state, which may have changed since the command.
 type Renderer func(rq *Context, r *fsm.Result, err error) (*wire.Response, error)
+
+// Awaiter decides whether an admitted request, whose fields are decoded, has to wait. It returns nil
+// if not. The pipeline calls wait at most once, after the request's audit record and without a
+// request slot. It then admits the request again, charges it and runs its handler. wait must call
+// Gatekeeper.Readmit whenever it wakes up, and end if that fails.
+type Awaiter func(rq *Context) (wait func() error, err error)
 
 // Operation is a handler with the properties that determine its read barrier and charging.
 type Operation struct {
@@ -25,8 +33,18 @@ type Operation struct {
 	// DryRun returns the targets of a revocation. With dry_run, the pipeline reports the effect on
 	// them and does not call Run. It is nil for other operations.
 	DryRun func(rq *Context) (fsm.Scope, error)
+	// Defaults and Implied tell constraints on parameters which values Run uses; see acl.Decoding. They
+	// run before the request is authorized, with its Fields decoded, and may be nil.
+	Defaults, Implied func(rq *Context) map[string]any
+	// Indirect is like them, for acl.Decoding.Indirect.
+	Indirect func(rq *Context) []map[string]any
 
+	// Await delays a read until there is something to answer. It is nil for other operations.
+	Await Awaiter
+
+	TakesPost      bool // a read that also accepts a POST, which keeps its fields out of the URL
 	Write          bool // Run proposes a command, which charges the caller
+	BarrierFirst   bool // a Write that often proposes no command, and then would have to run again
 	IgnoresStale   bool // Run proposes no command, but has an effect that a revoked token must not cause
 	CallerOnly     bool // Run reads no state but the caller's record
 	IgnoresLocks   bool // a locked token may request it
@@ -64,10 +82,48 @@ func WriteWithReplay(s engine.Fields, f Handler, replay Renderer) Operation {
 	return Operation{Fields: s, Run: f, Write: true, Replay: replay}
 }
 
+// AlsoByPost sets TakesPost.
+func (op Operation) AlsoByPost() Operation {
+	op.TakesPost = true
+	return op
+}
+
 // WithDryRun adds the field dry_run to a revocation.
 func (op Operation) WithDryRun(scope func(rq *Context) (fsm.Scope, error)) Operation {
 	fields := engine.Fields{"dry_run": engine.Boolean}
 	maps.Copy(fields, op.Fields)
 	op.Fields, op.DryRun = fields, scope
 	return op
+}
+
+// WithDefaults sets op.Defaults.
+func (op Operation) WithDefaults(defaults func(rq *Context) map[string]any) Operation {
+	op.Defaults = defaults
+	return op
+}
+
+// WithImplied sets op.Implied.
+func (op Operation) WithImplied(implied func(rq *Context) map[string]any) Operation {
+	op.Implied = implied
+	return op
+}
+
+// SchemaDefaults returns the Operation.Defaults for the numbers and flags of a new object. An update
+// keeps the stored values instead.
+func SchemaDefaults(s *engine.Schema) func(rq *Context) map[string]any {
+	return func(rq *Context) map[string]any {
+		if rq.Op != acl.Create {
+			return nil
+		}
+		defaults := map[string]any{}
+		for _, g := range s.GroupsOf(rq.Fields.Text(s.Selector)) {
+			for _, f := range g.Fields {
+				if g.Parent == "" &&
+					(f.Kind == engine.Integer || f.Kind == engine.Boolean || f.Kind == engine.Seconds) {
+					defaults[f.Name] = cmp.Or(f.Default, "0")
+				}
+			}
+		}
+		return defaults
+	}
 }

@@ -7,6 +7,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
+var issuerFilterFeature = Feature{Name: "a filter on issuer", Since: fsm.CreatorVersion}
+
+var ownerFilterFeature = Feature{Name: "a filter on owner or group", Since: fsm.IdentityVersion}
+
 // Owner returns the present owner of the tokens that store an entity ID. It must not be called
 // inside Store.View.
 func (n *Node) Owner(entity string) (o fsm.Owner) {
@@ -14,14 +18,6 @@ func (n *Node) Owner(entity string) (o fsm.Owner) {
 		n.Store.View(func(m *fsm.Machine) { o = m.Owner(entity) })
 	}
 	return o
-}
-
-// RequireIdentityVersion refuses a feature that needs entities while the upgrade is unfinished.
-func (rq *Context) RequireIdentityVersion(feature string) error {
-	if rq.Node.SupportsVersion(fsm.IdentityVersion) {
-		return nil
-	}
-	return apierror.BadRequest("%s needs cluster version %d: finish the upgrade of all servers first", feature, fsm.IdentityVersion)
 }
 
 // UnknownOwners returns the conditions of a filter that name no entity or group.
@@ -34,16 +30,21 @@ func (n *Node) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
 
 // checkOwners warns of a misspelled owner or group. It refuses a write that negates one, because
 // `owner != "amyy"` selects every token.
-func (rq *Context) checkOwners(f *filter.Filter) error {
+func (s Selection) checkOwners(f *filter.Filter) error {
+	rq := s.rq
 	if !f.ReadsOwners() {
 		return nil
 	}
-	if err := rq.RequireIdentityVersion("a filter on owner or group"); err != nil {
+	if err := ownerFilterFeature.Check(rq.Node); err != nil {
 		return err
+	}
+	if f.Uses(filter.Issuer) && issuerFilterFeature.Missing(rq.Node) {
+		return issuerFilterFeature.Refusal()
 	}
 	for _, c := range rq.Node.UnknownOwners(f) {
 		if rq.Op == acl.Update && f.Negates(c) {
-			return apierror.BadRequest("invalid filter: no %s has the name or ID %.64q, so its negation would hold for every token", c.Name, c.Value)
+			return apierror.BadRequest("invalid filter: no %s has the name or ID %.64q, "+
+				"so its negation would hold for every token", c.Name, c.Value)
 		}
 		rq.Warn("no %s has the name or ID %.64q", c.Name, c.Value)
 	}

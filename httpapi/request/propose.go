@@ -23,7 +23,22 @@ func (rq *Context) CommandCaller() fsm.Caller {
 // wrapped response. It returns a refusal by apply as an error. Handlers must pass apierror.ErrStale
 // on, so that the pipeline starts over.
 func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
-	if err := rq.checkCommandCost(c); err != nil {
+	var passOn func()
+	if rq.Node.Adopter != nil {
+		passOn = rq.Node.Adopter.PrepareRevocation(rq, c, rq.Auth.adopted)
+	}
+	r, err := rq.proposeWithAttachments(c)
+	if err == nil && passOn != nil {
+		passOn()
+	}
+	return r, err
+}
+
+func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
+	if err := rq.Meter().checkCommandCost(c); err != nil {
+		return fsm.Result{}, err
+	}
+	if err := rq.Wrapper().pay(c); err != nil {
 		return fsm.Result{}, err
 	}
 	needsID := fsm.RevokesOtherTokens(c) && rq.IsAudited()
@@ -36,7 +51,7 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 			return fsm.Result{}, err
 		}
 	}
-	c, wrapped, err := rq.withPendingWrap(c)
+	c, wrapped, err := rq.Wrapper().attachTo(c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -52,7 +67,7 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
-	if err := rq.tokenBudgetError(&r); err != nil {
+	if err := rq.Meter().budgetError(&r); err != nil {
 		rq.Outcome.Decided = true
 		return r, err
 	}
@@ -72,7 +87,7 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
 // does not decide the request; the second command does both.
 func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
-	if err := rq.checkCommandCost(c); err != nil {
+	if err := rq.Meter().checkCommandCost(c); err != nil {
 		return fsm.Result{}, err
 	}
 	c, err := rq.withBatchToken(c)
@@ -86,7 +101,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
-	return r, cmp.Or(rq.tokenBudgetError(&r), r.Err())
+	return r, cmp.Or(rq.Meter().budgetError(&r), r.Err())
 }
 
 // proposeAsIs replicates c without attachments.
@@ -104,7 +119,7 @@ func (rq *Context) withBatchToken(c fsm.Command) (fsm.Command, error) {
 		return c, nil
 	}
 	// An authorization check has not kept the content of its token.
-	if err := rq.openCallerBatchToken(); rq.Auth.batch == nil {
+	if err := rq.BatchTokens().openCaller(); rq.Auth.batch == nil {
 		return nil, cmp.Or(err, apierror.ErrStale)
 	}
 	return fsm.NewByBatch(rq.Auth.batch, c)
@@ -113,7 +128,8 @@ func (rq *Context) withBatchToken(c fsm.Command) (fsm.Command, error) {
 // withIdempotencyKey attaches the idempotency key and the sealed memo to c.
 func (rq *Context) withIdempotencyKey(c fsm.Command) (fsm.Command, error) {
 	k := rq.Idempotency
-	k.Memo.Warnings, k.Memo.Ignored, k.Memo.Replaced = rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields
+	k.Memo.Warnings, k.Memo.Ignored, k.Memo.Replaced = rq.Outcome.Warnings, rq.Outcome.IgnoredFields,
+		rq.Outcome.OverriddenFields
 	sealed, err := k.SealMemo()
 	if err != nil {
 		return nil, err

@@ -1,11 +1,29 @@
 package request
 
-import "time"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
 
 // RateLimits tells how the rate limit quotas of this node would treat a request.
 type RateLimits interface {
 	// Exhausted returns the name of the quota that would refuse a request now, or "". It counts
-	// nothing. asked has the operation, the path, and a caller with its token if there is one. rt may
-	// be nil.
+	// nothing. asked has the operation, the path, the state, and a caller with its token if the
+	// request counts for its holder. rt may be nil.
 	Exhausted(asked *Context, rt *Route) (name string, retryAfter time.Duration)
+	// AccountOf returns the account for which the requests of the caller count with fsm.SwitchCreators on.
+	AccountOf(rq *Context) RateAccount
+	// CountTally serves Context.CountRates and Context.CheckRates.
+	CountTally(rq *Context, t *RateTally, dryRun bool) error
+	// ShareOf serves Pacer.Share.
+	ShareOf(rq *Context) limit.Share
+}
+
+// RateAccount describes the issued token for which the requests of a token count.
+type RateAccount struct {
+	Token, Tree token.Accessor // see token.Account
+	Meta        map[string]string
+	FromLogin   bool
 }

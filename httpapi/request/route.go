@@ -17,18 +17,12 @@ type Route struct {
 	Path string // gorilla/mux pattern below /v1/; its variables become fields
 	Ops  Ops
 
-	Sudo               bool // requires the sudo capability
-	Unauthenticated    bool // requires no token
-	Login              bool // is a login path or an OAuth2 endpoint, and requires no token
-	ContinuesLogin     bool // is Unauthenticated, and has the limits of a login
-	TakesReport        bool // is Unauthenticated, may write, and has the limits of a login
-	TakesWrappingToken bool // takes a wrapping token in the body or as the caller
-	NotAudited         bool // bypasses the audit devices, as in Vault
-	WithoutQuorum      bool // reads local state if no read barrier can be passed
-	Streamed           bool // the body of an update is a file that the handler reads
-	LargeList          bool // the response grows with the number of tokens
-	ReadsByPost        bool // takes a POST as a read with its fields in the body, which keeps them out of the URL
-	ChecksOwnRights    bool // needs a token but no policy for its path: the handler checks other paths
+	Entrance Entrance
+	Workload Workload
+
+	// EndsCredentials and BodyType are those of an engine.Path.
+	EndsCredentials bool
+	BodyType        string
 
 	// SingleFields are the fields that a form must not repeat. They may contain any bytes.
 	SingleFields []string
@@ -78,7 +72,7 @@ func (rt *Route) HasField(name string) bool {
 // TakesPrefix reports whether the path ends with PrefixVar, which may have a trailing slash.
 func (rt *Route) TakesPrefix() bool { return rt != nil && strings.HasSuffix(rt.Path, PrefixVar) }
 
-// ChargesFirst reports whether a limited token is charged before op runs.
+// ChargesFirst reports whether a use-limited token is charged before op runs.
 func (rt *Route) ChargesFirst(op acl.Operation) bool {
 	if rt == nil {
 		return false
@@ -94,17 +88,18 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 	case ok:
 	case rq.Op == acl.Create:
 		op, ok = rt.Ops[acl.Update]
-	case rt.Unauthenticated && rq.Input.HTTP.Method == http.MethodGet:
+	case rt.Entrance.IsOpen() && rq.Input.HTTP.Method == http.MethodGet:
 		op, ok = rt.Ops[acl.Read] // these routes ignore list=true
 	}
 	switch {
-	case !ok && rt.Unauthenticated:
+	case !ok && rt.Entrance.IsOpen():
 		return op, apierror.New(http.StatusMethodNotAllowed)
 	case !ok:
 		return op, apierror.ErrUnsupportedOperation
 	}
 	var err error
-	rq.Fields, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data, rq.pathVariables())
+	rq.Fields, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
+		rq.pathVariables())
 	return op, err
 }
 

@@ -14,9 +14,11 @@ func (n *Node) Settings() (t setting.Table) {
 // PutSetting proposes a value, or the deletion of key if value is empty. The request starts over if
 // one of reads has changed.
 func (rq *Context) PutSetting(key string, value []byte, reads ...setting.Read) error {
-	if !rq.Node.SupportsVersion(fsm.FilterVersion) {
-		return fsm.Errorf(fsm.Invalid, "%s needs cluster version %d: finish the upgrade of all servers first", rq.Path, fsm.FilterVersion)
+	if err := (Feature{Name: rq.Path, Since: fsm.FilterVersion}).Check(rq.Node); err != nil {
+		return err
 	}
-	_, err := rq.Propose(&fsm.PutSetting{Caller: rq.CommandCaller(), Entry: setting.Entry{Key: key, Value: value}, Reads: reads})
+	_, err := rq.Propose(&fsm.PutSetting{
+		Caller: rq.CommandCaller(), Entry: setting.Entry{Key: key, Value: value}, Reads: reads,
+	})
 	return err
 }

@@ -1,13 +1,9 @@
 package request
 
 import (
-	"net/http"
-
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
 // UseRecorder is implemented by a Store that replicates the last use of tokens.
@@ -25,16 +21,17 @@ type InspectedToken struct {
 	alive       bool
 }
 
-// InspectToken looks up a service or batch token by its ID, or by its accessor if id is empty. It
+// Inspect looks up a service or batch token by its ID, or by its accessor if id is empty. It
 // returns nil if the token is not alive on the local replica.
-func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*InspectedToken, error) {
+func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken, error) {
+	rq := ts.rq
 	batch, err := rq.Node.openBatch(id)
 	if err != nil {
 		return nil, err
 	}
 	t, now := new(InspectedToken), rq.State.Now
 	if id != "" {
-		t.Record.Hash = rq.Hash(id)
+		t.Record.Hash = rq.KeyResolver().TokenHash(id)
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		switch {
@@ -49,27 +46,13 @@ func (rq *Context) InspectToken(id token.ID, accessor token.Accessor) (*Inspecte
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
 	})
 	if t.alive {
-		rq.LimitToKey(&t.Record, id, &t.Status)
+		rq.KeyResolver().LimitToKey(&t.Record, id, &t.Status)
 		return t, nil
 	}
-	if adopted, err := rq.adoptUnknown(id); !adopted {
+	if adopted, err := ts.adoptUnknown(id); !adopted {
 		return nil, err
 	}
-	return rq.InspectToken(id, "")
-}
-
-// Admit refuses a token that is locked or whose entity is not active, and records the use of any
-// other. Authorize calls it for the caller. A handler calls it if it authenticates a token itself.
-func (rq *Context) Admit(rec *token.Record, status *fsm.TokenStatus) error {
-	if status.Locked() {
-		return apierror.New(http.StatusForbidden, "permission denied: "+status.Explain())
-	}
-	if rec.Type != token.Batch && rq.State.Now.Sub(status.LastUsed) >= fsm.UseResolution {
-		if uses, ok := rq.Node.Store.(UseRecorder); ok {
-			uses.RecordUse(rec.Hash, rq.State.Now)
-		}
-	}
-	return nil
+	return ts.Inspect(id, "")
 }
 
 // statusOf returns the status of batch, or of the service token h if batch is nil.
@@ -78,12 +61,6 @@ func statusOf(m *fsm.Machine, h token.Hash, batch *fsm.BatchToken, now token.Ins
 		return m.Tokens().BatchStatus(batch, now)
 	}
 	return m.Tokens().Status(h, now)
-}
-
-// Exempts reports whether a token may request op in spite of its status. Only locks have
-// exemptions. rt may be nil.
-func (rt *Route) Exempts(op acl.Operation, status *fsm.TokenStatus) bool {
-	return rt.IgnoresLocks(op) && status.Entity == identity.Active
 }
 
 // IgnoresLocks reports whether a locked token may request op. rt may be nil.

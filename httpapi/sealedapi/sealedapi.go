@@ -1,8 +1,9 @@
-// Package sealedapi answers requests while a starting node waits for its key service.
+// Package sealedapi answers requests while a starting node waits for its key service or for
+// unseal keys.
 //
 // Contract: the node has no state yet, so it can check no token. The status routes, one metric and
-// the web page report that the node is sealed and why. Every other request gets a 503 and has no
-// effect.
+// the web page report that the node is sealed and why. sys/unseal takes unseal keys. Every other
+// request gets a 503 and has no effect.
 package sealedapi
 
 import (
@@ -14,13 +15,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Handler is the API of a sealed node. All fields but DisableUI are required.
+// Handler is the API of a sealed node. All fields but DisableUI and Keys are required.
 type Handler struct {
 	Log     hclog.Logger
 	Version string
@@ -30,17 +32,26 @@ type Handler struct {
 	// Reason returns why the node is sealed, in words that any client may read.
 	Reason    func() string
 	DisableUI bool
+	Keys      *Unsealer // nil unless the node waits for unseal keys
 }
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("Connection", "close") // the server of the unsealed node replaces this one
+	if h.Keys == nil {
+		w.Header().Set("Connection", "close") // the server of the unsealed node replaces this one
+	}
 	out, path := wire.Writer{HTTP: w, Log: h.Log}, r.URL.Path
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
 	case reads && path == "/v1/sys/seal-status":
-		out.WritePlain(&wire.Response{PlainBody: clusterapi.SealedStatus(h.Version, h.Type, h.Initialized, h.Reason())}, path)
+		out.WritePlain(&wire.Response{PlainBody: h.sealStatus()}, path)
+	case h.Keys != nil && path == "/v1/sys/unseal":
+		h.serveUnseal(out, r)
+	case h.Keys != nil && !reads && path == "/v1/sys/seal":
+		w.WriteHeader(http.StatusNoContent)
+	case h.Keys != nil && !reads && path == "/v1/sys/init":
+		out.WriteError(apierror.New(http.StatusBadRequest, "Vault is already initialized"))
 	case reads && path == "/v1/sys/health":
 		h.serveHealth(out, r)
 	case reads && path == "/v1/sys/init":
@@ -49,26 +60,54 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.serveMetrics(out, r)
 	case reads && !h.DisableUI && (path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/")):
 		h.servePage(w)
+	case h.Keys != nil:
+		out.WriteError(apierror.New(http.StatusServiceUnavailable, "Vault is sealed"))
 	default:
 		// Vault's clients recognize the first words.
 		out.WriteError(apierror.New(http.StatusServiceUnavailable, "Vault is sealed: "+h.Reason()))
 	}
 }
 
+func (h *Handler) sealStatus() map[string]any {
+	body := nodestatus.SealBody(h.Version, fsm.ClusterStatus{Initialized: h.Initialized})
+	body["type"], body["sealed"] = h.Type, true
+	if h.Keys == nil {
+		body["recovery_seal"], body["warnings"] = true, []string{h.Reason()}
+		return body
+	}
+	st := h.Keys.Node.Progress()
+	body["t"], body["n"], body["progress"], body["nonce"] = st.Threshold, st.Shares, st.Progress, st.Nonce
+	body["sealed_by_keys"], body["migration"] = true, h.Keys.Migrating
+	return body
+}
+
+// serveHealth answers sys/health. As in Vault, the status of a node that is not initialized takes
+// precedence.
 func (h *Handler) serveHealth(out wire.Writer, r *http.Request) {
-	rs, err := clusterapi.SealedHealth(r, h.Version, h.Initialized, h.Reason(), time.Now())
+	condition := "sealedcode"
+	if !h.Initialized {
+		condition = "uninitcode"
+	}
+	code, err := nodestatus.HealthCode(r, condition)
 	if err != nil {
 		out.WriteError(apierror.New(http.StatusBadRequest))
 		return
 	}
-	out.WritePlain(rs, r.URL.Path)
+	body := nodestatus.HealthBody(h.Version, fsm.ClusterStatus{Initialized: h.Initialized}, time.Now())
+	body["sealed"], body["standby"], body["warnings"] = true, true, []string{h.Reason()}
+	out.WritePlain(&wire.Response{Status: code, PlainBody: body}, r.URL.Path)
 }
 
 // serveMetrics reports that the node is sealed. That needs no token, because sys/seal-status tells
 // the same.
 func (h *Handler) serveMetrics(out wire.Writer, r *http.Request) {
-	registry := metric.NewWithoutRuntime(func(yield func(metric.Metric)) { yield(metric.Metric{ID: metric.Sealed, Value: 1}) })
-	rs, err := clusterapi.RenderMetrics(registry, r.URL.Query().Get("format"), r.Header.Get("Accept"), time.Now())
+	registry := metric.NewWithoutRuntime(func(yield func(metric.Metric)) {
+		yield(metric.Metric{ID: metric.Sealed, Value: 1})
+		if h.Keys != nil {
+			yield(metric.Metric{ID: metric.WrongUnsealKeys, Value: float64(h.Keys.wrongKeys.Load())})
+		}
+	})
+	rs, err := nodestatus.RenderMetrics(registry, r.URL.Query().Get("format"), r.Header.Get("Accept"), time.Now())
 	if err != nil {
 		out.WriteError(apierror.New(http.StatusBadRequest, err.Error()))
 		return
@@ -85,7 +124,14 @@ func (h *Handler) servePage(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
 	w.WriteHeader(http.StatusServiceUnavailable)
-	if err := page.Execute(w, h.Reason()); err != nil {
+	var content struct {
+		Reason string
+		Keys   fsm.AdmissionStatus
+	}
+	if content.Reason = h.Reason(); h.Keys != nil {
+		content.Keys = h.Keys.Node.Progress()
+	}
+	if err := page.Execute(w, content); err != nil {
 		h.Log.Debug("failed to send the page of a sealed node", "error", err)
 	}
 }

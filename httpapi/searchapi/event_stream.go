@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,13 +13,15 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const (
-	// maxStreams bounds the open streams of a node. A stream occupies no request slot.
-	maxStreams = 1024
+	// A stream occupies no request slot, so these bound their number.
+	maxStreams     = 1024
+	maxTreeStreams = 512
 	// streamBuffer is the size of a stream's write buffer.
 	streamBuffer = 32 << 10
 
@@ -30,8 +33,13 @@ const (
 )
 
 var (
-	errTooManyStreams = apierror.New(http.StatusServiceUnavailable, fmt.Sprintf("this node has %d event streams: use another node, or follow=false", maxStreams))
-	errStreamClosed   = apierror.New(http.StatusServiceUnavailable, "this node is closing the stream: resume at any node")
+	errTooManyStreams = apierror.New(http.StatusServiceUnavailable,
+		fmt.Sprintf("this node has %d event streams: use another node, or follow=false", maxStreams))
+	errTreeStreams = apierror.New(http.StatusTooManyRequests,
+		"this token and those of the same holder have their share of the event streams on this node: end some, "+
+			"or use follow=false")
+	errStreamClosed = apierror.New(http.StatusServiceUnavailable,
+		"this node is closing the stream: resume at any node")
 )
 
 // eventStream sends server-sent events to one client.
@@ -39,19 +47,23 @@ type eventStream struct {
 	server   *eventServer
 	rq       *request.Context
 	query    *eventQuery
+	share    limit.Share
+	weight   int
 	position event.Position // all events up to it were sent
 	out      *bufio.Writer  // keeps the first error for Flush
 }
 
 // openStream refuses a stream that cannot begin, while the response can still have a status.
 func (s *eventServer) openStream(rq *request.Context, q *eventQuery) (*wire.Response, error) {
-	switch {
-	case rq.Input.WrapTTL > 0 || rq.Idempotency != nil:
+	if rq.Input.WrapTTL > 0 || rq.Idempotency != nil {
 		return nil, apierror.BadRequest("a stream cannot be wrapped or have an Idempotency-Key: use follow=false")
-	case s.streams.Load() >= maxStreams:
-		return nil, errTooManyStreams
 	}
-	st := &eventStream{server: s, rq: rq, query: q}
+	st := &eventStream{server: s, rq: rq, query: q, share: rq.Pacer().Share(), weight: rq.Pacer().Weight()}
+	st.share.Sudo = rq.Auth.Decision.Root // every caller has sudo here
+	if err := st.enter(); err != nil {
+		return nil, err
+	}
+	s.places.Leave(st.share, st.weight) // a later refusal of the response would not free the place
 	st.position, _ = s.buffer.Head()
 	if q.after != nil {
 		if _, err := s.buffer.Next(*q.after, st.position); err != nil && !q.summary {
@@ -63,26 +75,41 @@ func (s *eventServer) openStream(rq *request.Context, q *eventQuery) (*wire.Resp
 	return &wire.Response{Stream: &wire.Stream{Headers: headers, Write: st.write}}, nil
 }
 
+// enter takes the places of the stream.
+func (st *eventStream) enter() error {
+	err := st.server.places.Enter(st.share, st.weight)
+	if errors.Is(err, limit.ErrShareFull) {
+		return errTreeStreams
+	} else if err != nil {
+		return errTooManyStreams
+	}
+	return nil
+}
+
 // write runs the stream and tells the client why it has ended. It returns no error, because a
 // client that disconnects is the normal end.
 func (st *eventStream) write(w io.Writer) error {
 	ctx, cancel := context.WithCancel(st.rq.Input.HTTP.Context())
 	defer cancel()
 	defer context.AfterFunc(st.server.buffer.Context(), cancel)()
-	defer st.server.streams.Add(-1)
 	st.out = bufio.NewWriterSize(w, streamBuffer)
-	end := errTooManyStreams
-	switch {
-	case st.server.streams.Add(1) > maxStreams:
-	case st.query.summary:
-		end = apierror.From(st.followSummaries(ctx))
-	default:
-		st.writeReady()
-		end = apierror.From(st.follow(ctx))
-	}
+	end := apierror.From(st.run(ctx))
 	st.writeControl("", "error", map[string]any{"status": end.Status, "error": end.Error()})
 	st.out.Flush()
 	return nil
+}
+
+// run returns the reason for which the stream ends.
+func (st *eventStream) run(ctx context.Context) error {
+	if err := st.enter(); err != nil {
+		return err
+	}
+	defer st.server.places.Leave(st.share, st.weight)
+	if st.query.summary {
+		return st.followSummaries(ctx)
+	}
+	st.writeReady()
+	return st.follow(ctx)
 }
 
 func (st *eventStream) writeReady() {
@@ -110,7 +137,7 @@ func (st *eventStream) follow(ctx context.Context) error {
 		if err := st.out.Flush(); err != nil {
 			return err
 		}
-		time.Sleep(min(minStreamPause+time.Duration(st.server.streams.Load())*pausePerStream, maxStreamPause))
+		time.Sleep(min(minStreamPause+time.Duration(st.server.places.Taken())*pausePerStream, maxStreamPause))
 		select {
 		case <-ctx.Done():
 			return errStreamClosed
@@ -129,7 +156,7 @@ func (st *eventStream) follow(ctx context.Context) error {
 // writeUpTo writes the events up to head. The authorization sees a state at or after head, so the
 // caller receives no event from after the loss of its permission.
 func (st *eventStream) writeUpTo(head event.Position) error {
-	if err := st.rq.Authorize(&st.server.route); err != nil {
+	if err := st.rq.Gatekeeper().Readmit(&st.server.route); err != nil {
 		return err
 	}
 	for st.position != head {

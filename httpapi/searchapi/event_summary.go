@@ -83,7 +83,8 @@ func (f *summaryFeed) publishSummaries(ctx context.Context, previous *summaryFra
 		f.buffer.Summarize(pending, position, head)
 		position = head
 		_, streams := f.current()
-		if pending.Urgent() || len(pending.Counts) > 0 && time.Since(published) >= time.Duration(streams)*summaryPausePerStream {
+		if pending.Urgent() ||
+			len(pending.Counts) > 0 && time.Since(published) >= time.Duration(streams)*summaryPausePerStream {
 			previous = f.publish(previous, head, f.encode(pending))
 			pending, published = event.NewSummary(), time.Now()
 		}
@@ -153,7 +154,7 @@ func (st *eventStream) summarizeUpTo(head event.Position) []byte {
 }
 
 func (st *eventStream) sendSummary(data []byte, head event.Position) error {
-	if err := st.rq.Authorize(&st.server.route); err != nil {
+	if err := st.rq.Gatekeeper().Readmit(&st.server.route); err != nil {
 		return err
 	}
 	st.position = head

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -17,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -32,7 +32,8 @@ const (
 )
 
 var eventFields = engine.Fields{
-	"filter": engine.Text, "types": engine.Strings, "after": engine.Text, "last": engine.Integer, "heartbeat": engine.Text, "follow": engine.Boolean,
+	"filter": engine.Text, "types": engine.Strings, "after": engine.Text, "last": engine.Integer,
+	"heartbeat": engine.Text, "follow": engine.Boolean,
 	"summary": engine.Boolean,
 }
 
@@ -40,13 +41,18 @@ var eventFields = engine.Fields{
 type eventServer struct {
 	buffer    *event.Buffer
 	route     request.Route
-	streams   atomic.Int64 // open ones
+	places    *limit.Places // of the open streams
 	summaries summaryFeed
 }
 
 func (a *API) eventRoutes() []request.Route {
-	s := &eventServer{buffer: a.Events, summaries: summaryFeed{buffer: a.Events}}
-	s.route = request.Route{Path: "sys/grove/events", Sudo: true, Ops: request.Ops{acl.Read: request.Query(eventFields, s.serve)}}
+	s := &eventServer{
+		buffer: a.Events, places: limit.NewPlaces(maxStreams, maxTreeStreams), summaries: summaryFeed{buffer: a.Events},
+	}
+	s.route = request.Route{
+		Path: "sys/grove/events", Entrance: request.BySudo,
+		Ops: request.Ops{acl.Read: request.Query(eventFields, s.serve)},
+	}
 	return []request.Route{s.route}
 }
 
@@ -78,7 +84,9 @@ func (s *eventServer) page(q *eventQuery) (rs *wire.Response, err error) {
 	for i, m := range found {
 		_, events[i] = m.Encoded()
 	}
-	return &wire.Response{Data: map[string]any{"events": events, "next": next.String(), "index": head.Index}, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"events": events, "next": next.String(), "index": head.Index}, MountType: "system",
+	}, nil
 }
 
 // recent returns the last n matching events up to head, oldest first.
@@ -95,7 +103,9 @@ func (s *eventServer) recent(q *eventQuery, head event.Position, n int) (found [
 
 // following returns a page of the matching events after a position, and the position of its end.
 // The last page ends at head.
-func (s *eventServer) following(q *eventQuery, after, head event.Position) (found []*event.Message, next event.Position, err error) {
+func (s *eventServer) following(
+	q *eventQuery, after, head event.Position,
+) (found []*event.Message, next event.Position, err error) {
 	for {
 		batch, err := s.buffer.Next(after, head)
 		if err != nil {
@@ -133,24 +143,31 @@ type eventQuery struct {
 func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 	switch last := rq.Fields.Integer("last"); {
 	case len(rq.Outcome.IgnoredFields) > 0: // a stream has no place for warnings
-		return nil, apierror.BadRequest("unknown parameters %q: filter, types, after, last, heartbeat, summary and follow are allowed", rq.Outcome.IgnoredFields)
+		return nil, apierror.BadRequest("unknown parameters %q: filter, types, after, last, heartbeat, "+
+			"summary and follow are allowed", rq.Outcome.IgnoredFields)
 	case rq.Fields.Has("last") && (last < 1 || last > maxEventPage):
 		return nil, apierror.BadRequest("last %d: 1 to %d is allowed", last, maxEventPage)
 	case last != 0 && rq.Fields.Text("after") != "":
 		return nil, apierror.BadRequest("last and after cannot be combined")
-	case rq.Fields.Boolean("summary") && slices.ContainsFunc([]string{"filter", "types", "last", "follow"}, rq.Fields.Has):
+	case rq.Fields.Boolean("summary") &&
+		slices.ContainsFunc([]string{"filter", "types", "last", "follow"}, rq.Fields.Has):
 		return nil, apierror.BadRequest("summary can only be combined with after and heartbeat")
 	}
-	q = &eventQuery{node: rq.Node, last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat, summary: rq.Fields.Boolean("summary")}
+	q = &eventQuery{
+		node: rq.Node, last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat,
+		summary: rq.Fields.Boolean("summary"),
+	}
 	if text := cmp.Or(rq.Input.HTTP.Header.Get("Last-Event-ID"), rq.Fields.Text("after")); text != "" {
 		p, ok := event.ParsePosition(text)
 		if !ok {
-			return nil, apierror.BadRequest("after %q: want a log index or the ID of an event, such as 812 or 812.3", text)
+			return nil, apierror.BadRequest("after %q: want a log index or the ID of an event, such as 812 or 812.3",
+				text)
 		}
 		q.after, q.last = &p, 0
 	}
 	if text := rq.Fields.Text("heartbeat"); text != "" {
-		if q.heartbeat, err = field.ParseDuration(text); err != nil || q.heartbeat < minHeartbeat || q.heartbeat > maxHeartbeat {
+		if q.heartbeat, err = field.ParseDuration(text); err != nil || q.heartbeat < minHeartbeat ||
+			q.heartbeat > maxHeartbeat {
 			return nil, apierror.BadRequest("heartbeat %q: %s to %s is allowed", text, minHeartbeat, maxHeartbeat)
 		}
 	}
@@ -158,7 +175,8 @@ func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	if q.filter.Uses(filter.Ancestor) || q.filter.Uses(filter.LastUsed) || q.filter.Uses(filter.Locked) {
-		return nil, apierror.BadRequest("filter: events do not record ancestor, last_used and locked; all other fields are allowed")
+		return nil, apierror.BadRequest("filter: events do not record ancestor, last_used and locked; " +
+			"all other fields are allowed")
 	}
 	q.types, err = parseEventTypes(rq.Fields.Strings("types"))
 	return q, err
@@ -175,14 +193,15 @@ func parseEventTypes(names []string) (map[fsm.EventType]bool, error) {
 			}
 		}
 		if !known {
-			return nil, apierror.BadRequest("types: %q is unknown, want a family such as \"token\" or one of %v", name, fsm.EventTypes())
+			return nil, apierror.BadRequest("types: %q is unknown, want a family such as \"token\" or one of %v",
+				name, fsm.EventTypes())
 		}
 	}
 	return types, nil
 }
 
 // matches reports whether the client wants an event. The filter hides only events about a single
-// token or lease, and is evaluated at the time of the event, but with the present entities.
+// token, lease or certificate, and is evaluated at the time of the event, but with the present entities.
 func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	switch {
 	case len(q.types) > 0 && !q.types[m.Event.Type]:
@@ -192,7 +211,7 @@ func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	}
 	rec, parent := m.Token()
 	if rec == nil {
-		return m.Event.Detail == nil || m.Event.Detail.Lease == ""
+		return m.Event.Detail == nil || m.Event.Detail.Lease == "" && m.Event.Detail.Serial == ""
 	}
 	t := filter.Token{Record: rec}
 	if parent != "" {

@@ -295,3 +295,33 @@ func TestEventPagesAndNoticeSecretsAreHashedInAudit(t *testing.T) {
 		t.Errorf("the audit log has an event or the secret in clear: %s", log)
 	}
 }
+
+func TestStreamsAreCountedByTree(t *testing.T) {
+	s := newEventServer(t, 64)
+	listener := httptest.NewServer(s.Handler)
+	t.Cleanup(listener.Close)
+	open := func(id string, want int) {
+		t.Helper()
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", listener.URL+"/v1/sys/grove/events", nil)
+		r.Header.Set("X-Vault-Token", id)
+		rs, err := listener.Client().Do(r)
+		if err != nil || rs.StatusCode != want {
+			t.Fatalf("got %+v and %v, want %d", rs, err, want)
+		}
+		t.Cleanup(func() { rs.Body.Close() })
+		if _, err := bufio.NewReader(rs.Body).ReadByte(); err != nil { // the stream has its places
+			t.Fatal(err)
+		}
+	}
+	const watcher = `path "sys/grove/events" { capabilities = ["read", "sudo"] }
+		path "auth/token/create" { capabilities = ["update"] }`
+	holder, meta := s.TokenWithPolicy(watcher), obj{}
+	for i := range 5000 {
+		meta[fmt.Sprint(i)] = ""
+	}
+	for range 8 { // each takes 64 of the tree's 512 places
+		open(s.ChildOf(holder, obj{"meta": meta}), 200)
+	}
+	open(holder, 429)
+	open(s.TokenWithPolicy(watcher), 200)
+}

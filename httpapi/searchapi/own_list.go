@@ -5,11 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -58,10 +59,11 @@ func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err erro
 	name, descending := strings.CutPrefix(order, "-")
 	field, ok := sortFields[name]
 	if !ok {
-		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; a leading - reverses the order", order)
+		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; "+
+			"a leading - reverses the order", order)
 	}
 	q.Sort, q.Descending = field, descending
-	if q.Limit, err = PageLimit(rq, 0); err != nil {
+	if q.Limit, err = paging.Standard.Read(rq.Fields); err != nil {
 		return q, err
 	}
 	q.After, err = decodeCursor(order, rq.Fields.Text("after"))
@@ -69,15 +71,12 @@ func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err erro
 }
 
 // ownPage sorts the matches, and returns one page and the cursor of the next one.
-func ownPage(matches []*ownToken, q forest.Query) (page []*ownToken, next *forest.Position) {
-	page = slices.DeleteFunc(slices.Clone(matches), func(t *ownToken) bool {
-		return q.After != nil && q.Compare(*q.After, t.position(q.Sort)) >= 0
-	})
-	slices.SortFunc(page, func(a, b *ownToken) int { return q.Compare(a.position(q.Sort), b.position(q.Sort)) })
-	if q.Limit > 0 && len(page) > q.Limit {
-		next = new(page[q.Limit-1].position(q.Sort))
+func ownPage(matches []*ownToken, q forest.Query) ([]*ownToken, *forest.Position) {
+	page := paging.Collector[forest.Position, *ownToken]{Limit: q.Limit, After: q.After, Compare: q.Compare}
+	for _, t := range matches {
+		page.Add(t.position(q.Sort), t)
 	}
-	return page[:min(len(page), q.Limit)], next
+	return page.Values()
 }
 
 func (t *ownToken) position(sort filter.Field) forest.Position {
@@ -114,24 +113,25 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 		return nil, errUnknownAccessor
 	}
 	top, row := s.tokens[0], s.rows(s.tokens[:1])[0]
-	if parent, own := rq.FindOwnToken(top.Token.Parent()); own {
+	if parent, own := rq.Tokens().FindOwn(top.Token.Parent()); own {
 		row.Parent = parent.Accessor
 	}
-	for _, l := range s.statusOf(top).Locks {
+	status := s.statusOf(top)
+	if status.Entity != identity.Active {
+		rq.Warn("%s", status.Explain())
+	}
+	for _, l := range status.Locks {
 		rq.Warn("%s", l.Explain())
 	}
 	row.Limits = rq.Node.ShownLimits(&top.record)
-	rq.ShowRotation(row.TokenData, rq.State.Rotations.Of(top.Hash))
+	rq.KeyResolver().ShowRotation(row.TokenData, rq.State.Rotations.Of(top.Hash))
 	return &wire.Response{Data: row, MountType: "system"}, nil
 }
 
 func readOwnForest(rq *request.Context) (*wire.Response, error) {
-	limit := int64(50)
-	if rq.Fields.Has("limit") {
-		limit = rq.Fields.Integer("limit")
-	}
-	if limit < 0 || limit > fsm.MaxBranches {
-		return nil, apierror.BadRequest("limit %d: 0 to %d branches can be shown", limit, fsm.MaxBranches)
+	limit, err := branchLimit.Read(rq.Fields)
+	if err != nil {
+		return nil, err
 	}
 	s, matches, err := readOwnMatches(rq, "accessor")
 	if err != nil {
@@ -140,16 +140,18 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 	tops, all := s.treesOf(matches)
 	slices.SortStableFunc(all, func(a, b *ownToken) int { return b.size - a.size })
 	branches, listed := []wire.Subtree{}, map[*ownToken]token.Accessor{}
-	for _, t := range all[:min(len(all), int(limit))] {
+	for _, t := range all[:min(len(all), limit)] {
 		rec := t.record
 		rec.Deadline, listed[t] = t.End, rec.Accessor
 		d := wire.NewTokenData(&rec, "", rq.State.Now)
 		branches = append(branches, wire.Subtree{
 			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
-			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies, Tokens: uint64(t.size),
+			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies,
+			Tokens: uint64(t.size),
 		})
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": len(all), "trees": len(tops), "branches": branches, "complete": s.complete, "filter": rq.Fields.Text("filter"),
+		"tokens": len(all), "trees": len(tops), "branches": branches, "complete": s.complete,
+		"filter": rq.Fields.Text("filter"),
 	}}, nil
 }

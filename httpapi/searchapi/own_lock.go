@@ -45,14 +45,17 @@ func writeOwnLock(rq *request.Context) (*wire.Response, error) {
 	case err != nil:
 		return nil, err
 	case len(sel.tops) > fsm.MaxHolderLocks:
-		return nil, apierror.BadRequest("the filter selects %d trees, and a holder may keep %d locked: narrow the filter, or lock their parent", len(sel.tops), fsm.MaxHolderLocks)
+		return nil, apierror.BadRequest("the filter selects %d trees, and a holder may keep %d locked: "+
+			"narrow the filter, or lock their parent", len(sel.tops), fsm.MaxHolderLocks)
 	case len(sel.tops) == 0 && !rq.Fields.Boolean("dry_run"):
-		return nil, fsm.Errorf(fsm.NotFound, "none of your tokens was selected, so nothing was locked: a holder's lock does not cover tokens that are created later")
+		return nil, fsm.Errorf(fsm.NotFound, "none of your tokens was selected, so nothing was locked: "+
+			"a holder's lock does not cover tokens that are created later")
 	}
 	d := newOwnLockData(&l, accessorsOf(sel.tops))
 	d.Tokens, d.DryRun = new(len(sel.all)), new(rq.Fields.Boolean("dry_run"))
 	rs, _, err := commitOwn(rq, &wire.Response{Data: d, MountType: "system"}, &fsm.LockOwn{
-		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: d.Accessors, Name: l.Name, Reason: l.Reason, Until: l.Until,
+		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: d.Accessors, Name: l.Name, Reason: l.Reason,
+		Until: l.Until,
 	})
 	return rs, err
 }
@@ -80,22 +83,28 @@ func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 		}
 		info[l.Name].Accessors = append(info[l.Name].Accessors, l.Accessor)
 	}
-	return &wire.Response{Data: map[string]any{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}, MountType: "system",
+	}, nil
 }
 
 func deleteOwnLock(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.UnlockOwn{Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Name: rq.Fields.Text("name")})
+	_, err := rq.Propose(&fsm.UnlockOwn{
+		Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Name: rq.Fields.Text("name"),
+	})
 	return nil, err
 }
 
 func unlockOwnToken(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.UnlockOwn{Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Target: token.Accessor(rq.Fields.Text("accessor"))})
+	_, err := rq.Propose(&fsm.UnlockOwn{
+		Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Target: token.Accessor(rq.Fields.Text("accessor")),
+	})
 	return nil, err
 }
 
 // readHolderLocks shows an administrator the locks of holders that cover a token.
 func readHolderLocks(rq *request.Context) (*wire.Response, error) {
-	rec, err := rq.FindAccessor()
+	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
 		return nil, errUnknownAccessor
 	}
@@ -110,9 +119,8 @@ func readHolderLocks(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteHolderLocks(rq *request.Context) (*wire.Response, error) {
-	if err := requireOwnTreeVersion(rq); err != nil {
-		return nil, err
-	}
-	_, err := rq.Propose(&fsm.DeleteHolderLocks{Caller: rq.CommandCaller(), Target: token.Accessor(rq.Fields.Text("accessor"))})
+	_, err := rq.Propose(&fsm.DeleteHolderLocks{
+		Caller: rq.CommandCaller(), Target: token.Accessor(rq.Fields.Text("accessor")),
+	})
 	return nil, err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -25,15 +26,76 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if len(sel.tops) > fsm.MaxOwnTargets {
-		return nil, apierror.BadRequest("the filter selects %d trees, and one request revokes at most %d: narrow the filter, or revoke their parent", len(sel.tops), fsm.MaxOwnTargets)
+		return nil, apierror.BadRequest("the filter selects %d trees, and one request revokes at most %d: "+
+			"narrow the filter, or revoke their parent", len(sel.tops), fsm.MaxOwnTargets)
 	}
-	var c fsm.Command = &fsm.RevokeOwn{Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops)}
-	if id := token.ID(rq.Fields.Text("token")); sel.matched == 1 && rq.WarnIfTokenSurvives(id) {
-		c, sel.all = rq.RevocationOf(id), nil
+	usedUp, err := selectOwnUsedUp(rq, sel.set.holder)
+	if err != nil {
+		return nil, err
+	}
+	var c fsm.Command = &fsm.RevokeOwn{
+		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops), UsedUp: usedUp,
+		Unadopted: filterForUnadopted(rq, sel.set.holder),
+	}
+	if sel.matched == 0 && rq.Fields.Boolean("require_match") {
+		c = &fsm.RevokeOwn{Caller: rq.CommandCaller()}
+	}
+	if id := token.ID(rq.Fields.Text("token")); sel.matched == 1 && rq.KeyResolver().WarnIfTokenSurvives(id) {
+		c, sel.all = rq.KeyResolver().RevocationOf(id), nil
 	}
 	rs, r, err := commitOwn(rq, showOwnRevocation(rq, &sel), c)
 	rq.Outcome.RevokedTokens = r.Count
 	return rs, err
+}
+
+// filterForUnadopted returns the value of fsm.RevokeOwn.Unadopted, and warns a dry run of its effect.
+func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
+	if !rq.Fields.Has("filter") || rq.Fields.Has("below") || !rq.Tokens().InMigration() {
+		return ""
+	}
+	var holdsEntity bool
+	rq.Node.Store.View(func(m *fsm.Machine) { holdsEntity = m.Tokens().HoldsEntity(holder) })
+	if !holdsEntity {
+		return ""
+	}
+	if rq.Fields.Boolean("dry_run") {
+		revocation.WarnOfUnadoptedTokens(rq)
+	}
+	return rq.Fields.Text("filter")
+}
+
+// selectOwnUsedUp returns the used-up tokens whose remembered answers the revocation ends. It holds the
+// lock of the state only for short steps.
+func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token.Accessor, _ error) {
+	if !rq.Fields.Has("filter") {
+		target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
+		if id := token.ID(rq.Fields.Text("token")); id != "" {
+			target.Token = rq.KeyResolver().FindRevoked(id).Token
+		}
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			if a := m.Deduplication().UsedUpAccessor(target); a != "" {
+				selected = append(selected, a)
+			}
+		})
+		return selected, nil
+	}
+	f, err := parseOwnFilter(rq)
+	if err != nil {
+		return nil, err
+	}
+	bounded, below := f.Bounded(), token.Accessor(rq.Fields.Text("below"))
+	for from, more := "", true; more; more = from != "" {
+		var page []token.Accessor
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			page, from = m.Deduplication().OwnUsedUp(holder, below, bounded, from, rq.State.Now)
+		})
+		if selected = append(selected, page...); len(selected) > fsm.MaxOwnTargets {
+			rq.Warn("More than %d used-up tokens can still repeat their last request: revoke again to end the rest.",
+				fsm.MaxOwnTargets)
+			return selected[:fsm.MaxOwnTargets], nil
+		}
+	}
+	return selected, nil
 }
 
 // showOwnRevocation describes the tokens as they were just before the revocation.
@@ -58,7 +120,9 @@ func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
 }
 
 func mostFrequent(counts map[string]uint64) map[string]uint64 {
-	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
 	for _, name := range names[min(len(names), maxOwnReportNames):] {
 		delete(counts, name)
 	}

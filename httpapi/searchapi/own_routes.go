@@ -10,6 +10,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+var ownTreeFeature = request.Feature{Name: "revoking and locking one's own tokens", Since: fsm.OwnTreeVersion}
+
 var (
 	ownListFields = engine.Fields{
 		"search": engine.Text,
@@ -18,7 +20,7 @@ var (
 	ownForestFields = engine.Fields{"accessor": engine.Text, "filter": engine.Text, "limit": engine.Integer}
 	ownRevokeFields = engine.Fields{
 		"filter": engine.Text, "below": engine.Text, "accessor": engine.Text, "token": engine.Text,
-		"expect": engine.Integer, "dry_run": engine.Boolean,
+		"expect": engine.Integer, "dry_run": engine.Boolean, "require_match": engine.Boolean,
 	}
 	ownLockFields = engine.Fields{
 		"filter": engine.Text, "below": engine.Text, "accessor": engine.Text, "reason": engine.Text, "ttl": engine.Text,
@@ -34,10 +36,10 @@ func (a *API) ownRoutes() []request.Route {
 		return a.forHolder(request.Query(fields, h))
 	}
 	write := func(fields engine.Fields, h request.Handler) request.Operation {
-		return a.forHolder(request.Write(fields, h))
+		return a.forHolder(request.Write(fields, h).Needs(ownTreeFeature))
 	}
 	return []request.Route{
-		{Path: own + "tokens", ReadsByPost: true, Ops: request.Ops{acl.Read: read(ownListFields, listOwnTokens)}},
+		{Path: own + "tokens", Ops: request.Ops{acl.Read: read(ownListFields, listOwnTokens).AlsoByPost()}},
 		{Path: own + "forest", Ops: request.Ops{acl.Read: read(ownForestFields, readOwnForest)}},
 		{Path: own + "tokens/revoke", Ops: request.Ops{acl.Update: write(ownRevokeFields, revokeOwnTokens)}},
 		{Path: own + one, Ops: request.Ops{acl.Read: read(nil, readOwnToken)}},
@@ -47,9 +49,9 @@ func (a *API) ownRoutes() []request.Route {
 			acl.Update: write(ownLockFields, writeOwnLock),
 			acl.Delete: write(nil, deleteOwnLock),
 		}},
-		{Path: "sys/grove/" + one + "/locks", Sudo: true, Ops: request.Ops{
+		{Path: "sys/grove/" + one + "/locks", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(readHolderLocks),
-			acl.Delete: request.Write(nil, deleteHolderLocks),
+			acl.Delete: request.Write(nil, deleteHolderLocks).Needs(ownTreeFeature),
 		}},
 	}
 }
@@ -63,26 +65,16 @@ func (a *API) forHolder(op request.Operation) request.Operation {
 			return nil, apierror.BadRequest("a batch token has no tokens of its own: use a service token")
 		case op.Write && !rq.State.BarrierPassed:
 			return nil, apierror.ErrStale // the selection is a linearizable read
-		case op.Write:
-			if err := requireOwnTreeVersion(rq); err != nil {
-				return nil, err
-			}
 		}
-		if err := a.HolderSlots.Acquire(rq.Ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+		release, err := rq.Pacer().AcquireSlot(a.HolderSlots)
+		if err != nil {
 			return nil, err
 		}
-		defer a.HolderSlots.Release()
+		defer release()
 		return run(rq)
 	}
 	if op.Fields == nil {
 		return op
 	}
-	return strict(op)
-}
-
-func requireOwnTreeVersion(rq *request.Context) error {
-	if rq.Node.SupportsVersion(fsm.OwnTreeVersion) {
-		return nil
-	}
-	return apierror.BadRequest("revoking and locking one's own tokens needs cluster version %d: finish the upgrade of all servers first", fsm.OwnTreeVersion)
+	return op.Strict()
 }

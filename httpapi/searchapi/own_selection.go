@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -21,14 +22,17 @@ type ownSelection struct {
 
 // selectOwnTokens evaluates the fields "filter" and "below", "accessor" or "token", and "expect".
 func selectOwnTokens(rq *request.Context) (sel ownSelection, err error) {
-	expect, err := ExpectedTokens(rq)
+	expect, err := revocation.ExpectedTokens(rq)
 	if err != nil {
 		return sel, err
 	}
 	var matches []*ownToken
-	switch given := slices.DeleteFunc([]string{"filter", "accessor", "token"}, func(name string) bool { return !rq.Fields.Has(name) }); {
+	switch given := slices.DeleteFunc([]string{"filter", "accessor", "token"}, func(name string) bool {
+		return !rq.Fields.Has(name)
+	}); {
 	case len(given) != 1 || rq.Fields.Text(given[0]) == "":
-		return sel, apierror.BadRequest(`want either a filter, such as meta.job == "a", or one token by its accessor; none may be empty`)
+		return sel, apierror.BadRequest(`want either a filter, such as meta.job == "a", ` +
+			`or one token by its accessor; none may be empty`)
 	case given[0] == "filter":
 		sel.set, matches, err = matchOwnTokens(rq)
 	case rq.Fields.Has("below"):
@@ -42,7 +46,9 @@ func selectOwnTokens(rq *request.Context) (sel ownSelection, err error) {
 	sel.matched = len(matches)
 	sel.tops, sel.all = sel.set.treesOf(matches)
 	if expect != nil && (*expect != uint64(len(sel.all)) || !sel.set.complete) {
-		return sel, fsm.Errorf(fsm.Conflict, "the request selects %d tokens with their descendants, but expect is %d: nothing was changed", len(sel.all), *expect)
+		return sel, fsm.Errorf(fsm.Conflict,
+			"the request selects %d tokens with their descendants, but expect is %d: nothing was changed",
+			len(sel.all), *expect)
 	}
 	return sel, nil
 }
@@ -61,7 +67,9 @@ func matchOwnTokens(rq *request.Context) (*ownSet, []*ownToken, error) {
 	case rq.Fields.Has("below") && (below == "" || len(s.tokens) == 0):
 		return nil, nil, errUnknownAccessor
 	case !s.complete:
-		return nil, nil, apierror.BadRequest("you have more tokens than a filter may read (at most %d), so nothing was changed: limit it to one tree with below, or name a token by its accessor", fsm.MaxOwnTokens)
+		return nil, nil, apierror.BadRequest("you have more tokens than a filter may read (at most %d), "+
+			"so nothing was changed: limit it to one tree with below, or name a token by its accessor",
+			fsm.MaxOwnTokens)
 	}
 	matches, err := s.matching(f)
 	return s, slices.DeleteFunc(matches, func(t *ownToken) bool { return t.Hash == rq.Caller.Hash }), err
@@ -70,11 +78,13 @@ func matchOwnTokens(rq *request.Context) (*ownSet, []*ownToken, error) {
 // checkOwnWriteFilter refuses the filters with which a mistake selects every token.
 func checkOwnWriteFilter(f *filter.Filter) error {
 	if f.Empty() {
-		return apierror.BadRequest(`a filter is needed, such as meta.job == "a"; the empty one would select all your tokens`)
+		return apierror.BadRequest(`a filter is needed, such as meta.job == "a"; ` +
+			`the empty one would select all your tokens`)
 	}
 	for _, c := range f.Conditions() {
 		if c.ReadsOwners() && c.Value != "" && f.Negates(c) {
-			return apierror.BadRequest("invalid filter: a holder cannot negate %s, because a misspelled name would select all tokens", c.Name)
+			return apierror.BadRequest("invalid filter: a holder cannot negate %s, "+
+				"because a misspelled name would select all tokens", c.Name)
 		}
 	}
 	return checkEmptyMetadata(f)
@@ -86,14 +96,15 @@ func nameOwnToken(rq *request.Context) (*ownSet, []*ownToken, error) {
 	accessor := token.Accessor(rq.Fields.Text("accessor"))
 	if id := token.ID(rq.Fields.Text("token")); request.IsBatchToken(id) {
 		return nil, nil, apierror.BadRequest("a batch token cannot be revoked alone: revoke its parent")
-	} else if rq.IsMistypedKey(id) {
+	} else if rq.KeyResolver().IsMistyped(id) {
 		return nil, nil, apierror.BadRequest("field token: %s", request.MistypedKey)
 	} else if id != "" {
-		rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
+		rec, _ := rq.Tokens().Find(fsm.Target{Token: rq.KeyResolver().FindRevoked(id).Token})
 		accessor = rec.Accessor
 	}
 	if accessor == rq.Caller.Accessor {
-		return nil, nil, apierror.BadRequest("this is the token of the request, which cannot lock itself and revokes itself at auth/token/revoke-self")
+		return nil, nil, apierror.BadRequest("this is the token of the request, " +
+			"which cannot lock itself and revokes itself at auth/token/revoke-self")
 	}
 	s := &ownSet{rq: rq, holder: rq.Holder(), complete: true}
 	if accessor != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -16,7 +17,7 @@ import (
 // and they see no token outside of it: the parent of the caller has no accessor here.
 type ownSet struct {
 	rq           *request.Context
-	holder       fsm.Holder
+	holder       fsm.OwnScope
 	tokens       []*ownToken // oldest first, so a token follows its parent
 	byAccessor   map[token.Accessor]*ownToken
 	complete     bool // false if the holder has more than one request reads
@@ -73,11 +74,12 @@ func (s *ownSet) measureTrees() {
 // warnIfIncomplete tells a reader how to reach the remaining tokens.
 func (s *ownSet) warnIfIncomplete() {
 	if !s.complete {
-		s.rq.Warn("You have more tokens than one request reads (at most %d), so this covers only the upper levels. Name a token to read its tree.", fsm.MaxOwnTokens)
+		s.rq.Warn("You have more tokens than one request reads (at most %d), so this covers only the upper levels. "+
+			"Name a token to read its tree.", fsm.MaxOwnTokens)
 	}
 }
 
-// parseOwnFilter parses the field "filter". Unlike Context.Filter, it does not reveal which entities
+// parseOwnFilter parses the field "filter". Unlike Selection.Filter, it does not reveal which entities
 // and groups exist.
 func parseOwnFilter(rq *request.Context) (*filter.Filter, error) {
 	f, err := filter.Parse(rq.Fields.Text("filter"))
@@ -95,7 +97,8 @@ func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
 			return nil, apierror.AsUnavailable(err)
 		}
 		subject := filter.Token{
-			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince, Owners: owners,
+			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince,
+			Owners:      owners,
 			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
 			Locked:      readsLocks && len(s.statusOf(t).Locks) > 0,
 		}
@@ -132,18 +135,20 @@ func (s *ownSet) statusOf(t *ownToken) (status fsm.TokenStatus) {
 }
 
 // rows returns the tokens as a search of all tokens lists them, and with their budgets.
-func (s *ownSet) rows(tokens []*ownToken) []tokenRow {
-	rows := make([]tokenRow, len(tokens))
+func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
+	rows := make([]tokenrow.Row, len(tokens))
 	for i, t := range tokens {
 		status := s.statusOf(t)
-		listed := fsm.ListedToken{Record: t.record, Children: t.children, LastUsed: t.LastUsed, Locks: fsm.LockNames(status.Locks)}
+		listed := fsm.ListedToken{
+			Record: t.record, Children: t.children, LastUsed: t.LastUsed, Locks: fsm.LockNames(status.Locks),
+		}
 		if t.parent != nil {
 			listed.Parent = t.parent.record.Accessor
 		}
 		if t.End != t.record.Deadline {
 			listed.EarlierEnd = t.End
 		}
-		rows[i] = tokenRows([]fsm.ListedToken{listed}, s.rq.State.Now)[0]
+		rows[i] = tokenrow.List([]fsm.ListedToken{listed}, s.rq.State.Now)[0]
 		rows[i].Budget = wire.NewBudget(status.Budgets)
 	}
 	return rows
@@ -158,21 +163,26 @@ type cachedOwners struct {
 type ownerQuestion struct {
 	entity, value string
 	group         bool
+	pin           token.Pin
 }
 
 func (c *cachedOwners) IsOwner(entity, owner string) bool {
-	return c.answer(ownerQuestion{entity, owner, false})
+	return c.answer(ownerQuestion{entity: entity, value: owner})
 }
 
-func (c *cachedOwners) InGroup(entity, group string) bool {
-	return c.answer(ownerQuestion{entity, group, true})
+func (c *cachedOwners) InGroup(entity string, pin token.Pin, group string) bool {
+	return c.answer(ownerQuestion{entity: entity, value: group, group: true, pin: pin})
 }
 
 func (c *cachedOwners) answer(q ownerQuestion) bool {
 	result, known := c.results[q]
 	if !known {
 		c.node.Store.View(func(m *fsm.Machine) {
-			result = q.group && m.Owners().InGroup(q.entity, q.value) || !q.group && m.Owners().IsOwner(q.entity, q.value)
+			if q.group {
+				result = m.Owners().InGroup(q.entity, q.pin, q.value)
+			} else {
+				result = m.Owners().IsOwner(q.entity, q.value)
+			}
 		})
 		c.results[q] = result
 	}

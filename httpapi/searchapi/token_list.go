@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
-	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,15 +17,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
+	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/wire"
-)
-
-// The number of rows in a page.
-const (
-	defaultPageLimit = 100
-	maxPageLimit     = 1000
 )
 
 var listFields = engine.Fields{
@@ -37,84 +30,41 @@ var listFields = engine.Fields{
 
 func tokenRoutes() []request.Route {
 	const one = "sys/grove/tokens/{accessor:[^/]+}"
-	list := strict(request.Query(listFields.With(textFields, treeFields), listTokensOrTrees))
+	list := request.Query(listFields.With(textFields, treeFields), listTokensOrTrees).Strict()
 	read := func(fields engine.Fields, h request.Handler) request.Ops {
-		return request.Ops{acl.Read: strict(request.Query(fields, h))}
+		return request.Ops{acl.Read: request.Query(fields, h).Strict()}
 	}
 	return []request.Route{
-		{Path: "sys/grove/tokens", Sudo: true, LargeList: true, ReadsByPost: true, Ops: request.Ops{acl.Read: list}},
-		{Path: "sys/grove/tokens/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: list}},
-		{Path: "sys/grove/tokens/revoke", Sudo: true, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, ShowRevocation).WithDryRun(filterScope),
+		{Path: "sys/grove/forest", Entrance: request.BySudo, Workload: request.LargeList, Ops: request.Ops{
+			acl.Read: request.Query(forestFields, readForest),
 		}},
-		{Path: one, Sudo: true, LargeList: true, Ops: read(nil, readToken)},
-		{Path: one + "/tree", Sudo: true, LargeList: true, Ops: read(engine.Fields{"limit": engine.Integer, "depth": engine.Integer}, readTree)},
-		{Path: one + "/ancestors", Sudo: true, LargeList: true, Ops: read(nil, readAncestors)},
-		{Path: one + "/lineage", Sudo: true, Ops: read(nil, readLineage)},
-		{Path: one + "/leases", Sudo: true, Ops: read(engine.Fields{"limit": engine.Integer, "after": engine.Integer}, readTokenLeases)},
+		{
+			Path: "sys/grove/tokens", Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: request.Ops{acl.Read: list.AlsoByPost()},
+		},
+		{
+			Path: "sys/grove/tokens/", Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: request.Ops{acl.List: list},
+		},
+		{Path: "sys/grove/tokens/revoke", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, revocation.Replay).
+				WithDryRun(filterScope).Needs(revokeFeature),
+		}},
+		{Path: one, Entrance: request.BySudo, Workload: request.LargeList, Ops: read(nil, readToken)},
+		{
+			Path: one + "/tree", Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: read(engine.Fields{"limit": engine.Integer, "depth": engine.Integer}, readTree),
+		},
+		{
+			Path: one + "/ancestors", Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: read(nil, readAncestors),
+		},
+		{Path: one + "/lineage", Entrance: request.BySudo, Ops: read(nil, readLineage)},
+		{
+			Path: one + "/leases", Entrance: request.BySudo,
+			Ops: read(engine.Fields{"limit": engine.Integer, "after": engine.Integer}, readTokenLeases),
+		},
 	}
-}
-
-// strict makes an operation refuse unknown parameters. If a misspelled "filter" were ignored, the
-// request would select all tokens.
-func strict(op request.Operation) request.Operation {
-	run := op.Run
-	op.Run = func(rq *request.Context) (*wire.Response, error) {
-		if err := CheckParameters(rq, op.Fields); err != nil {
-			return nil, err
-		}
-		return run(rq)
-	}
-	return op
-}
-
-// CheckParameters refuses unknown parameters, and those in the query of a request with a body.
-func CheckParameters(rq *request.Context, allowed engine.Fields) error {
-	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
-	delete(query, "dry_run")
-	switch method, unknown := rq.Input.HTTP.Method, rq.Outcome.IgnoredFields; {
-	case err != nil:
-		return apierror.BadRequest("the query is not URL-encoded: %v", err)
-	case (method == http.MethodPost || method == http.MethodPut) && len(query) > 0:
-		return apierror.BadRequest("only dry_run is allowed in the query: send the other parameters in the body")
-	case len(unknown) > 0:
-		return apierror.BadRequest("unknown parameter %.64q; allowed: %s", unknown[0], cmp.Or(strings.Join(slices.Sorted(maps.Keys(allowed)), ", "), "none"))
-	}
-	return nil
-}
-
-// tokenRow is the data of a lookup with the token's place in the forest.
-type tokenRow struct {
-	*wire.TokenData
-	ID       struct{}       `json:"id,omitzero"` // hides the field of the lookup
-	Parent   token.Accessor `json:"parent"`
-	Children uint64         `json:"children"`
-	// OwnExpireTime is the token's own deadline if an ancestor ends first. ExpireTime and TTL always
-	// show the real end.
-	OwnExpireTime    *time.Time `json:"own_expire_time,omitempty"`
-	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
-	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
-	Owner            string     `json:"owner,omitempty"`     // only in lists
-	TreeSize         uint64     `json:"tree_size,omitempty"` // only in lists of trees
-}
-
-func tokenRows(tokens []fsm.ListedToken, now token.Instant) []tokenRow {
-	rows := make([]tokenRow, len(tokens))
-	for i, t := range tokens {
-		own := t.Record.Deadline
-		t.Record.Deadline = cmp.Or(t.EarlierEnd, own)
-		rows[i] = tokenRow{TokenData: wire.NewTokenData(&t.Record, "", now), Parent: t.Parent, Children: t.Children}
-		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
-			rows[i].OwnExpireTime = new(own.Time())
-		}
-		rows[i].Locks = t.Locks
-		rows[i].BudgetID = t.Record.Budget.String()
-		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
-		if t.LastUsed != 0 {
-			rows[i].LastUsed = t.LastUsed.Time()
-		}
-	}
-	return rows
 }
 
 func listTokens(rq *request.Context) (*wire.Response, error) {
@@ -141,7 +91,8 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": withOwners(rq, tokenRows(page.Tokens, rq.State.Now)), "keys": keys, "count": page.Count, "index": s.Index(),
+		"tokens": withOwners(rq, tokenrow.List(page.Tokens, rq.State.Now)), "keys": keys, "count": page.Count,
+		"index":    s.Index(),
 		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
 	}}, nil
 }
@@ -171,13 +122,14 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	name, descending := strings.CutPrefix(order, "-")
 	field, ok := sortFields[name]
 	if !ok {
-		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; a leading - reverses the order", order)
+		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; "+
+			"a leading - reverses the order", order)
 	}
 	q.Sort, q.Descending, q.Single = field, descending, rq.Fields.Boolean("single")
-	if q.Filter, err = rq.Filter(); err != nil {
+	if q.Filter, err = rq.Selection().Filter(); err != nil {
 		return q, err
 	}
-	if q.Limit, err = PageLimit(rq, 0); err != nil {
+	if q.Limit, err = paging.Standard.Read(rq.Fields); err != nil {
 		return q, err
 	}
 	after, before := rq.Fields.Text("after"), rq.Fields.Text("before")
@@ -187,21 +139,10 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	}
 	q.Descending = !descending
 	if q.After, err = decodeCursor(order, before); err != nil || after != "" {
-		return q, apierror.BadRequest("before: want the value of previous from a page with sort=%s, and no after", order)
+		return q, apierror.BadRequest("before: want the value of previous from a page with sort=%s, and no after",
+			order)
 	}
 	return q, nil
-}
-
-// PageLimit returns the field "limit", or its default.
-func PageLimit(rq *request.Context, least int64) (int, error) {
-	switch limit := rq.Fields.Integer("limit"); {
-	case !rq.Fields.Has("limit"):
-		return defaultPageLimit, nil
-	case limit < least || limit > maxPageLimit:
-		return 0, apierror.BadRequest("limit %d: want %d to %d; pass next as after for more", limit, least, maxPageLimit)
-	default:
-		return int(limit), nil
-	}
 }
 
 // cursorFormat holds the sort order and a forest.Position.
@@ -231,7 +172,7 @@ func decodeCursor(order, cursor string) (*forest.Position, error) {
 }
 
 func readTree(rq *request.Context) (*wire.Response, error) {
-	rs, err := sysapi.ReadTokenTrees(rq)
+	rs, err := readForest(rq)
 	if err == apierror.ErrInvalidAccessor {
 		return nil, errUnknownAccessor
 	}
@@ -249,11 +190,13 @@ type leaseRow struct {
 }
 
 func readTokenLeases(rq *request.Context) (*wire.Response, error) {
-	limit, err := PageLimit(rq, 1)
+	bounds := paging.Standard
+	bounds.Min = 1 // the list has no count
+	limit, err := bounds.Read(rq.Fields)
 	if err != nil {
 		return nil, err
 	}
-	owner, err := rq.FindAccessor()
+	owner, err := rq.Tokens().FindAccessor()
 	if err != nil {
 		return nil, errUnknownAccessor
 	}
@@ -265,7 +208,10 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	}
 	rows := make([]leaseRow, len(leases))
 	for i, l := range leases {
-		rows[i] = leaseRow{ID: l.ID, IssueTime: l.Issued.Time(), ExpireTime: l.Expires.Time(), Renewable: l.Renewable, TTL: wire.RemainingSeconds(l.Expires, now)}
+		rows[i] = leaseRow{
+			ID: l.ID, IssueTime: l.Issued.Time(), ExpireTime: l.Expires.Time(), Renewable: l.Renewable,
+			TTL: wire.RemainingSeconds(l.Expires, now),
+		}
 		if l.Renewed != 0 {
 			rows[i].LastRenewal = new(l.Renewed.Time())
 		}

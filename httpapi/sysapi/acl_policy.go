@@ -15,7 +15,9 @@ import (
 )
 
 var (
-	policyFields    = engine.Fields{"policy": engine.Text, allowSlashesField: engine.Boolean, allowWildcardsField: engine.Boolean}
+	policyFields = engine.Fields{
+		"policy": engine.Text, allowSlashesField: engine.Boolean, allowWildcardsField: engine.Boolean,
+	}
 	oldPolicyFields = policyFields.With(engine.Fields{"rules": engine.Text})
 )
 
@@ -33,13 +35,17 @@ func policyName(rq *request.Context) string {
 
 func listPolicies(rq *request.Context) (*wire.Response, error) {
 	warnOfInactiveTemplates(rq)
+	adviseOfMissedSecrets(rq, "")
 	return wire.List(policyNames(rq), "system")
 }
 
 func listOldPolicies(rq *request.Context) (*wire.Response, error) {
 	warnOfInactiveTemplates(rq)
+	adviseOfMissedSecrets(rq, "")
 	names := policyNames(rq)
-	return &wire.Response{Data: map[string]any{"keys": names, "policies": names}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"keys": names, "policies": names}, RepeatAtTopLevel: true, MountType: "system",
+	}, nil
 }
 
 func findPolicy(rq *request.Context) (policy.Policy, error) {
@@ -125,7 +131,7 @@ func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
 	if err := activateTemplates(rq, &p); err != nil {
 		return nil, err
 	}
-	warnings, err := acl.Review(&p)
+	warnings, err := acl.Review(rq.Node.LintAPI(), &p)
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
@@ -134,7 +140,8 @@ func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
 	old, _ := findPolicy(rq) // a missing policy has no templates
 	_, err = rq.Propose(&fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p})
 	if err == nil && old.HasInactiveTemplates() && p.Templates != nil {
-		rq.Advise("The templates of policy %s matched nothing until now, and apply from now on", request.QuoteName(name))
+		rq.Advise("The templates of policy %s matched nothing until now, and apply from now on",
+			request.QuoteName(name))
 	}
 	return nil, err
 }

@@ -27,7 +27,9 @@ func listAudit(rq *request.Context) (*wire.Response, error) {
 		if options == nil {
 			options = map[string]string{}
 		}
-		data[d.Path] = map[string]any{"type": d.Type, "description": d.Description, "path": d.Path, "options": options, "local": d.Local}
+		data[d.Path] = map[string]any{
+			"type": d.Type, "description": d.Description, "path": d.Path, "options": options, "local": d.Local,
+		}
 	}
 	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
 }
@@ -57,7 +59,8 @@ func auditDevice(rq *request.Context) (table.Device, error) {
 	case d.Path == "/":
 		return d, apierror.BadRequest("backend path must be specified: invalid configuration")
 	case len(d.Options) > maxAuditOptions || size > maxAuditBytes:
-		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all", maxAuditOptions, maxAuditBytes)
+		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all",
+			maxAuditOptions, maxAuditBytes)
 	}
 	if _, err := io.ReadFull(rq.Node.Rand, d.Salt[:]); err != nil {
 		return d, fmt.Errorf("generating a salt: %w", err)
@@ -102,7 +105,8 @@ func startDeathRecords(rq *request.Context) error {
 
 func disableAudit(rq *request.Context) (*wire.Response, error) {
 	if d, ok := rq.Node.Audit.Declared(auditPath(rq)); ok {
-		return nil, apierror.BadRequest("audit device %q is declared in the configuration: remove its audit block and restart the nodes, then disable it", d.Path)
+		return nil, apierror.BadRequest("audit device %q is declared in the configuration: "+
+			"remove its audit block and restart the nodes, then disable it", d.Path)
 	}
 	return nil, changeAudit(rq, &fsm.DisableAudit{Caller: rq.CommandCaller(), Path: auditPath(rq)})
 }
@@ -115,7 +119,8 @@ func changeAudit(rq *request.Context, c fsm.Command) error {
 		return err
 	}
 	if err := rq.Node.Store.WaitIndex(rq.Ctx, r.Index); err != nil {
-		return fsm.Errorf(fsm.OutcomeUnknown, "the audit devices were changed, but this node has not applied the change yet: %v", err)
+		return fsm.Errorf(fsm.OutcomeUnknown,
+			"the audit devices were changed, but this node has not applied the change yet: %v", err)
 	}
 	rq.State.AuditTable = rq.Node.AuditTable()
 	rq.Node.SyncAudit(rq.State.AuditTable)
@@ -132,7 +137,9 @@ func auditHash(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest("unknown audit backend %q", path)
 	}
-	return &wire.Response{Data: map[string]any{"hash": audit.Hash(d.Salt, input)}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"hash": audit.Hash(d.Salt, input)}, RepeatAtTopLevel: true, MountType: "system",
+	}, nil
 }
 
 func showHeader(h table.Header) map[string]any { return map[string]any{"hmac": h.HMAC} }
@@ -158,8 +165,10 @@ const maxHeaderName = 256
 
 func putAuditHeader(rq *request.Context) (*wire.Response, error) {
 	name := strings.ToLower(rq.Fields.Text("header"))
-	if len(name) > maxHeaderName || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
-		return nil, apierror.BadRequest("%q is not a valid header name: at most %d letters, digits and dashes are allowed", name, maxHeaderName)
+	if len(name) > maxHeaderName || strings.ContainsFunc(name,
+		func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
+		return nil, apierror.BadRequest("%q is not a valid header name: at most %d letters, "+
+			"digits and dashes are allowed", name, maxHeaderName)
 	}
 	return nil, changeAudit(rq, &fsm.PutAuditHeader{
 		Caller: rq.CommandCaller(), Header: table.Header{Name: name, HMAC: rq.Fields.Boolean("hmac")},
@@ -167,5 +176,7 @@ func putAuditHeader(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteAuditHeader(rq *request.Context) (*wire.Response, error) {
-	return nil, changeAudit(rq, &fsm.DeleteAuditHeader{Caller: rq.CommandCaller(), Name: strings.ToLower(rq.Fields.Text("header"))})
+	return nil, changeAudit(rq, &fsm.DeleteAuditHeader{
+		Caller: rq.CommandCaller(), Name: strings.ToLower(rq.Fields.Text("header")),
+	})
 }

@@ -1,10 +1,11 @@
 package sysapi
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -35,21 +36,6 @@ func canonicalPrefix(rq *request.Context, text string) (string, int) {
 	if strings.HasPrefix(text, "sys/") {
 		return text, request.CaseSensitive
 	}
-	at := requestForPath(rq, text)
-	if at.Auth.CaseInsensitiveFrom == 0 {
-		return at.Path, request.CaseSensitive
-	}
-	return at.Path, at.Auth.CaseInsensitiveFrom
-}
-
-// requestForPath returns a context that holds the canonical form of another path.
-func requestForPath(rq *request.Context, path string) *request.Context {
-	path = strings.TrimLeft(path, "/") // the ACL also ignores leading slashes
-	other := &request.Context{Ctx: rq.Ctx, Node: rq.Node, Input: request.Input{HTTP: rq.Input.HTTP, Path: path}, Path: path}
-	if strings.HasPrefix(path, "sys/") || strings.HasPrefix(path, "identity/") {
-		other.CanonicalizeSystemPath()
-	} else {
-		mounts.FindRoute(other)
-	}
-	return other
+	path, anyCase := mountview.PolicyPath(rq, text)
+	return path, cmp.Or(anyCase, request.CaseSensitive)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -20,7 +21,7 @@ var (
 // capabilities responds with 400 to a missing token, where Vault responds with 500.
 func capabilities(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
-	rec, ok, err := rq.FindTokenByID(id)
+	rec, ok, err := rq.Tokens().FindByID(id)
 	switch {
 	case err != nil:
 		return nil, err
@@ -39,7 +40,7 @@ func capabilitiesSelf(rq *request.Context) (*wire.Response, error) {
 }
 
 func capabilitiesAccessor(rq *request.Context) (*wire.Response, error) {
-	rec, err := rq.FindAccessor()
+	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +67,12 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 	}
 	data := map[string]any{}
 	for _, p := range paths {
-		at := requestForPath(rq, p)
-		cs := rq.Node.TokenACL(rec, at.Auth.CaseInsensitiveFrom).Capabilities(at.Path)
-		warnOfLimits(rq, rec, at, cs)
+		if err := rq.Pacer().Pace(); err != nil {
+			return nil, err
+		}
+		path, anyCase := mountview.PolicyPath(rq, p)
+		cs := rq.Node.TokenACL(rec, anyCase).Capabilities(path)
+		warnOfLimits(rq, rec, path, anyCase, cs)
 		data[p] = cs
 		if len(paths) == 1 {
 			data["capabilities"] = cs
@@ -81,21 +85,16 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 const maxLimitWarnings = 20
 
 // warnOfLimits warns if the limits of rec leave it fewer capabilities than its policies grant.
-func warnOfLimits(rq *request.Context, rec *token.Record, at *request.Context, left []string) {
+func warnOfLimits(rq *request.Context, rec *token.Record, path string, anyCase int, left []string) {
 	if rec.Limits == "" || len(rq.Outcome.Warnings) >= maxLimitWarnings {
 		return
 	}
-	unlimited := *rec
-	unlimited.Limits = ""
-	if granted := rq.Node.TokenACL(&unlimited, at.Auth.CaseInsensitiveFrom).Capabilities(at.Path); !slices.Equal(granted, left) {
-		rq.Warn("the token's policies grant %s on %.200q, but its inline rules or its ancestors limit it", strings.Join(granted, ", "), at.Path)
+	withoutLimits := *rec
+	withoutLimits.Limits = ""
+	if granted := rq.Node.TokenACL(&withoutLimits, anyCase).Capabilities(path); !slices.Equal(granted, left) {
+		rq.Warn("the token's policies grant %s on %.200q, but its inline rules or its ancestors limit it",
+			strings.Join(granted, ", "), path)
 	}
-}
-
-// PolicyPath returns a path of the API as policies see it, and its first case-insensitive segment.
-func PolicyPath(rq *request.Context, path string) (canonical string, anyCase int) {
-	at := requestForPath(rq, path)
-	return at.Path, at.Auth.CaseInsensitiveFrom
 }
 
 // resultantACL reports whether the caller is root, and otherwise lists its rules. UIs use it.

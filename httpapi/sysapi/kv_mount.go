@@ -1,7 +1,9 @@
 package sysapi
 
 import (
+	"cmp"
 	"maps"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -9,8 +11,39 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
+// genericType is the old name of KV. Vault lists it as it was written, unlike kv-v1 and kv-v2.
+const genericType = "generic"
+
+const listedTypeField = "listed_type"
+
+var listedTypeFeature = request.Feature{Name: listedTypeField, Since: fsm.MigrationVersion}
+
+// shownType returns the type that the listings show. Terraform replaces a mount, with its secrets,
+// if that is not the type that it has written.
+func shownType(mt *mount.Mount) string {
+	if mt.Type == request.KVType && strings.HasPrefix(mt.Accessor, genericType+"_") {
+		return cmp.Or(mt.Tuning.ListedType, genericType)
+	}
+	return cmp.Or(mt.Tuning.ListedType, mt.Type)
+}
+
+// tuneListedType changes the type that the listings show, and keeps the secrets. Releases before 0.6.0
+// did not record that a mount was enabled as generic.
+func tuneListedType(rq *request.Context, mt *mount.Mount, kind string) error {
+	switch {
+	case kind == "":
+		return nil
+	case mt.Type != request.KVType || mt.Auth() || kind != request.KVType && kind != genericType:
+		return apierror.BadRequest("%s is for KV mounts, and is kv or generic", listedTypeField)
+	case listedTypeFeature.Missing(rq.Node):
+		return listedTypeFeature.Refusal()
+	}
+	mt.Tuning.ListedType = kind
+	return nil
+}
+
 // kvSpellings are the types that enable a KV mount, with the version that each implies.
-var kvSpellings = map[string]string{request.KVType: "", "generic": "", "kv-v1": "1", request.VersionedKVType: "2"}
+var kvSpellings = map[string]string{request.KVType: "", genericType: "", "kv-v1": "1", request.VersionedKVType: "2"}
 
 // isKV reports whether a type names the built-in KV engine, and not one of an embedding program.
 func isKV(e *request.Engines, kind string) bool {
@@ -51,7 +84,8 @@ func checkKVUpgrade(rq *request.Context, wasVersioned bool, tuned *mount.Mount) 
 	case wasVersioned && !isVersioned:
 		return apierror.BadRequest("cannot downgrade mount from version 2")
 	case isVersioned && !wasVersioned:
-		rq.Warn("Upgrading mount from version 1 to version 2. The upgrade is complete: secrets are now below %[1]sdata/ and %[1]smetadata/, which policies must name.", tuned.Path)
+		rq.Warn("Upgrading mount from version 1 to version 2. The upgrade is complete: "+
+			"secrets are now below %[1]sdata/ and %[1]smetadata/, which policies must name.", tuned.Path)
 	}
 	return nil
 }
@@ -60,7 +94,8 @@ func checkKVUpgrade(rq *request.Context, wasVersioned bool, tuned *mount.Mount) 
 // gives way to an engine of another type.
 func enableCommand(rq *request.Context, mt *mount.Mount) fsm.Command {
 	c := &fsm.EnableMount{Caller: rq.CommandCaller(), Mount: *mt}
-	if sample := rq.Node.Engines.SampleMount; sample != "" && mt.Type != request.KVType && mount.Conflict(sample, mt.Path) && rq.Node.SupportsVersion(fsm.SecretsVersion) {
+	if sample := rq.Node.Engines.SampleMount; sample != "" && mt.Type != request.KVType &&
+		mount.Conflict(sample, mt.Path) && rq.Node.SupportsVersion(fsm.SecretsVersion) {
 		return &fsm.ReplaceUnusedMount{Enable: *c, Unused: sample}
 	}
 	return c

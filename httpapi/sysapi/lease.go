@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -38,7 +38,7 @@ func findLeaseToken(rq *request.Context, id string) (token.Record, bool) {
 	if !ok {
 		return token.Record{}, false
 	}
-	rec, ok := rq.FindToken(fsm.Target{Token: h})
+	rec, ok := rq.Tokens().Find(fsm.Target{Token: h})
 	return rec, ok && rec.Path == path && rec.Deadline != 0
 }
 
@@ -56,7 +56,9 @@ func lookupLease(rq *request.Context) (*wire.Response, error) {
 	l, ok := findLease(rq, id)
 	if !ok {
 		rec, known := findLeaseToken(rq, id)
-		l.Lifetime = lease.Lifetime{Issued: rec.Created, Expires: rec.Deadline, Renewed: rec.Renewed, Renewable: rec.Renewable}
+		l.Lifetime = lease.Lifetime{
+			Issued: rec.Created, Expires: rec.Deadline, Renewed: rec.Renewed, Renewable: rec.Renewable,
+		}
 		ok = known
 	}
 	if !ok {
@@ -111,13 +113,10 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale // the engine extends the credentials before Apply checks the caller
 	}
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
-	if err := rq.CheckTokenBudget(1); err != nil {
-		return nil, err
-	}
-	c, err := mounts.LeaseRenewal(rq, l)
+	c, err := enginecall.LeaseRenewal(rq, l)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +165,9 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 	for _, n := range counts {
 		total += n
 	}
-	return &wire.Response{Data: map[string]any{"lease_count": total, "counts": counts}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"lease_count": total, "counts": counts}, RepeatAtTopLevel: true, MountType: "system",
+	}, nil
 }
 
 // maxIrrevocable is Vault's limit for the list of irrevocable leases.
@@ -184,7 +185,9 @@ func listIrrevocable(rq *request.Context) (*wire.Response, error) {
 	}
 	leases := []any{}
 	for _, r := range parkedRevocations(rq, limit) {
-		leases = append(leases, map[string]any{"lease_id": r.ID, "mount_id": r.Mount.Accessor, "error": r.Revocation.Error})
+		leases = append(leases, map[string]any{
+			"lease_id": r.ID, "mount_id": r.Mount.Accessor, "error": r.Revocation.Error,
+		})
 	}
 	return &wire.Response{
 		Data: map[string]any{"lease_count": len(leases), "leases": leases}, RepeatAtTopLevel: true,

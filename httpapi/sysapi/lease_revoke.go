@@ -35,8 +35,11 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 		return nil, awaitRevoked(rq, id, id)
 	case !rq.State.BarrierPassed:
 		return nil, apierror.ErrStale
+	case rq.Caller.UseLimited(): // the command has no effect, but takes a use and no unit of a budget
+		_, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id})
+		return nil, err
 	}
-	rq.Outcome.Free = !rq.Caller.Limited() // a revocation costs no unit of a budget, but it costs a use
+	rq.Outcome.Free = true
 	return nil, nil
 }
 
@@ -81,7 +84,8 @@ func warnNothingRevoked(rq *request.Context, prefix string) {
 	mounted := false
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		for _, mt := range m.MountTable().All() {
-			mounted = mounted || mt.Path != request.TokenMount && (strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
+			mounted = mounted || mt.Path != request.TokenMount &&
+				(strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
 		}
 	})
 	if !mounted {
@@ -129,7 +133,8 @@ func forceScope(rq *request.Context) (fsm.Scope, error) {
 func revocationPrefix(rq *request.Context) (string, error) {
 	prefix := strings.TrimRight(rq.Fields.Text("prefix"), "/")
 	if strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
-		return "", apierror.BadRequest("prefix %q names the first root token, too: use a narrower prefix, such as auth/token/create", prefix)
+		return "", apierror.BadRequest("prefix %q names the first root token, too: use a narrower prefix, "+
+			"such as auth/token/create", prefix)
 	}
 	return prefix, nil
 }
@@ -159,12 +164,16 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 		case left == 0:
 			return nil
 		case failed != "":
-			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but revoking its external resource failed and will be retried: %s", name, failed))
+			return apierror.New(http.StatusInternalServerError,
+				fmt.Sprintf("%s is revoked, but revoking its external resource failed and will be retried: %s",
+					name, failed))
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return apierror.New(http.StatusInternalServerError, fmt.Sprintf("%s is revoked, but %d external resources still await revocation: see sys/grove/revocations", name, left))
+			return apierror.New(http.StatusInternalServerError,
+				fmt.Sprintf("%s is revoked, but %d external resources still await revocation: "+
+					"see sys/grove/revocations", name, left))
 		}
 	}
 }

@@ -25,15 +25,21 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 			}
 			if names := m.Lockouts().LockedUsers(&mt, rq.State.Now); len(names) > 0 {
 				total += len(names)
-				mounts = append(mounts, map[string]any{"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names})
+				mounts = append(mounts, map[string]any{
+					"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names,
+				})
 			}
 		}
 	})
 	spaces := []any{}
 	if total > 0 {
-		spaces = append(spaces, map[string]any{"namespace_id": "root", "namespace_path": "", "counts": total, "mount_accessors": mounts})
+		spaces = append(spaces, map[string]any{
+			"namespace_id": "root", "namespace_path": "", "counts": total, "mount_accessors": mounts,
+		})
 	}
-	return &wire.Response{Data: map[string]any{"by_namespace": spaces, "total": total}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"by_namespace": spaces, "total": total}, RepeatAtTopLevel: true, MountType: "system",
+	}, nil
 }
 
 // unlockUser ends the lockout of a user.

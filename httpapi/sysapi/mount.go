@@ -7,11 +7,11 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -20,18 +20,22 @@ import (
 // showMount renders a mount as the listings do.
 func showMount(n *request.Node, mt mount.Mount) map[string]any {
 	config := map[string]any{
-		"default_lease_ttl": wire.Seconds(mt.DefaultTTL), "max_lease_ttl": wire.Seconds(mt.MaxTTL), "force_no_cache": mt.Tuning.ForceNoCache,
+		"default_lease_ttl": wire.Seconds(mt.DefaultTTL), "max_lease_ttl": wire.Seconds(mt.MaxTTL),
+		"force_no_cache": mt.Tuning.ForceNoCache,
 	}
 	showTuning(&mt, config)
 	if mt.Tuning.Lockout != (mount.Lockout{}) {
 		config["user_lockout_config"] = showLockout(mt.Tuning.Lockout)
 	}
 	data := map[string]any{
-		"type": mt.Type, "description": mt.Description, "accessor": mt.Accessor, "uuid": mt.UUID,
+		"type": shownType(&mt), "description": mt.Description, "accessor": mt.Accessor, "uuid": mt.UUID,
 		"local": mt.Path == request.CubbyholeMount || bool(mt.Local), "seal_wrap": mt.Tuning.SealWrap,
 		"external_entropy_access": mt.Tuning.ExternalEntropy, "options": nil, "plugin_version": "",
 		"running_plugin_version": n.Engines.Version,
 		"running_sha256":         "", "config": config,
+	}
+	if strings.HasSuffix(mt.Accessor, identity.AnyCaseSuffix) {
+		data[anyCaseField] = true
 	}
 	if n.Engines.Of(&mt) != nil {
 		data["deprecation_status"] = "supported"
@@ -57,10 +61,12 @@ type mountClass struct {
 
 var (
 	authMounts = mountClass{
-		"auth/", "No auth engine at %s", "auth method %q does not allow setting a version", func(e *request.Engines) map[string]*request.EngineType { return e.Methods },
+		"auth/", "No auth engine at %s", "auth method %q does not allow setting a version",
+		func(e *request.Engines) map[string]*request.EngineType { return e.Methods },
 	}
 	secretMounts = mountClass{
-		"", "No secret engine mount at %s", "secrets engine %q does not allow setting a version", func(e *request.Engines) map[string]*request.EngineType { return e.Secrets },
+		"", "No secret engine mount at %s", "secrets engine %q does not allow setting a version",
+		func(e *request.Engines) map[string]*request.EngineType { return e.Secrets },
 	}
 )
 
@@ -74,7 +80,7 @@ func listAuth(rq *request.Context) (*wire.Response, error) {
 // listMounts lists the secrets engines and the built-in mounts, which clients expect to find.
 func listMounts(rq *request.Context) (*wire.Response, error) {
 	data := showMounts(rq, &secretMounts)
-	for _, mt := range request.BuiltinMounts {
+	for _, mt := range rq.Node.BuiltinMounts() {
 		data[mt.Path] = showMount(rq.Node, mt)
 	}
 	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
@@ -102,7 +108,7 @@ func mountPath(rq *request.Context, c *mountClass) string {
 // finds auth methods.
 func findNamedMount(rq *request.Context, c *mountClass) (mt mount.Mount, ok bool) {
 	path := mountPath(rq, c)
-	for _, mt := range request.BuiltinMounts {
+	for _, mt := range rq.Node.BuiltinMounts() {
 		if mt.Path == path {
 			return mt, true
 		}
@@ -137,10 +143,12 @@ func enableAuth(rq *request.Context) (*wire.Response, error) {
 // enableSecret mounts a secrets engine.
 func enableSecret(rq *request.Context) (*wire.Response, error) {
 	if strings.HasPrefix(mountPath(rq, &secretMounts), "auth/") {
-		return nil, apierror.BadRequest("login methods are enabled at sys/auth, and nothing else is mounted below auth/")
+		return nil, apierror.BadRequest("login methods are enabled at sys/auth, " +
+			"and nothing else is mounted below auth/")
 	}
 	if strings.HasPrefix(mountPath(rq, &secretMounts), acl.ExternalPrefix) {
-		rq.Warn("paths below %s describe resources outside Grove: policies for gateways also apply to this mount", acl.ExternalPrefix)
+		rq.Warn("paths below %s describe resources outside Grove: policies for gateways also apply to this mount",
+			acl.ExternalPrefix)
 	}
 	return enableMount(rq, &secretMounts, "")
 }
@@ -155,6 +163,14 @@ func mountType(rq *request.Context) string {
 	return cmp.Or(name, rq.Fields.Text("plugin_name"))
 }
 
+// impliedType returns the type of the engine that would serve a new mount.
+func impliedType(rq *request.Context) map[string]any {
+	if isKV(&rq.Node.Engines, mountType(rq)) {
+		return map[string]any{"type": request.KVType}
+	}
+	return map[string]any{"type": mountType(rq)}
+}
+
 // enableMount mounts an engine. The mount's accessor starts with accessor and the type.
 func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Response, error) {
 	kind, options := mountType(rq), rq.Fields.Pairs("options")
@@ -165,6 +181,8 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 		return nil, apierror.BadRequest("plugin_name must be provided for plugin backend")
 	case rq.Fields.Boolean("local") && !rq.Node.SupportsVersion(1):
 		return nil, apierror.BadRequest("local mounts are available once all servers run this release")
+	case rq.Fields.Boolean(anyCaseField) && (c != &authMounts || !rq.Node.SupportsVersion(fsm.MigrationVersion)):
+		return nil, apierror.BadRequest("%s is for login methods, once all servers run this release", anyCaseField)
 	case c == &secretMounts && isKV(&rq.Node.Engines, kind):
 		var err error
 		if options, err = kvOptions(rq, kind); err != nil {
@@ -175,25 +193,46 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 		return nil, apierror.BadRequest(c.versionText, kind)
 	case c.types(&rq.Node.Engines)[kind] == nil:
 		return nil, apierror.BadRequest("plugin not found in the catalog: %s", kind)
+	case !rq.Node.SupportsVersion(c.types(&rq.Node.Engines)[kind].MountType.ClusterVersion):
+		return nil, apierror.BadRequest("the type %s is available once all servers run this release", kind)
 	}
 	m := tokencrypto.Random{Source: rq.Node.Rand}
 	var suffix [4]byte
 	m.Fill(suffix[:])
 	mt := mount.Mount{
-		Path: mountPath(rq, c), Type: kind, Accessor: accessor + kind + "_" + hex.EncodeToString(suffix[:]),
+		Path: mountPath(rq, c), Type: kind, Accessor: newAccessor(rq, accessor, kind, suffix),
 		UUID: m.UUID(), Description: rq.Fields.Text("description"), TokenType: "default-service",
-		Local:  mount.Local(rq.Fields.Boolean("local")),
-		Tuning: mount.Tuning{Options: options, SealWrap: rq.Fields.Boolean("seal_wrap"), ExternalEntropy: rq.Fields.Boolean("external_entropy_access")},
+		Local: mount.Local(rq.Fields.Boolean("local")),
+		Tuning: mount.Tuning{
+			Options: options, SealWrap: rq.Fields.Boolean("seal_wrap"),
+			ExternalEntropy: rq.Fields.Boolean("external_entropy_access"),
+		},
 	}
 	if m.Err != nil {
 		return nil, m.Err
 	}
-	mt.Tuning.Lockout = mounts.LockoutWithDefaults(rq.Node, &mt)
+	mt.Tuning.Lockout = rq.Node.Engines.LockoutOf(&mt)
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err
 	}
 	_, err := rq.Propose(enableCommand(rq, &mt))
+	if err == nil && mt.Type == request.KVType {
+		adviseOfMissedSecrets(rq, mt.Path)
+	}
 	return nil, err
+}
+
+// newAccessor returns the accessor of a new mount. Accessors never change, so they also record the
+// type generic and the treatment of aliases.
+func newAccessor(rq *request.Context, prefix, kind string, random [4]byte) string {
+	if mountType(rq) == genericType {
+		kind = genericType
+	}
+	accessor := prefix + kind + "_" + hex.EncodeToString(random[:])
+	if rq.Fields.Boolean(anyCaseField) {
+		accessor += identity.AnyCaseSuffix
+	}
+	return accessor
 }
 
 // configureMount applies the field "config" to a new mount.
@@ -209,7 +248,7 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 	if err := checkVersion(rq, mt, cmp.Or(rq.Fields.Text("plugin_version"), tuned.Text("plugin_version"))); err != nil {
 		return err
 	}
-	if err := tune(mt, tuned); err != nil {
+	if err := tune(rq, mt, tuned); err != nil {
 		return err
 	}
 	engine.Set(tuned, "force_no_cache", &mt.Tuning.ForceNoCache)
@@ -217,7 +256,8 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 	case mt.MaxTTL != 0 && mt.DefaultTTL > mt.MaxTTL:
 		return apierror.BadRequest("given default lease TTL greater than given max lease TTL")
 	case mt.MaxTTL == 0 && mt.DefaultTTL > limit:
-		return apierror.BadRequest("given default lease TTL greater than system max lease TTL of %d", wire.Seconds(limit))
+		return apierror.BadRequest("given default lease TTL greater than system max lease TTL of %d",
+			wire.Seconds(limit))
 	}
 	return nil
 }

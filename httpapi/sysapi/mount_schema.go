@@ -2,7 +2,7 @@ package sysapi
 
 import (
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/httpapi/tokenapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // The settings of a mount.
@@ -14,7 +14,7 @@ var (
 	loginGroup = engine.Group{Title: "Logins", Fields: []engine.Field{
 		{Name: "listing_visibility", Kind: engine.Text, Default: "hidden", Choices: []string{"hidden", "unauth"},
 			Help: "With unauth, the method is listed publicly, so the sign-in page can offer it."},
-		{Name: "token_type", Kind: engine.Text, Default: "default-service", Choices: tokenapi.TypeSettings,
+		{Name: "token_type", Kind: engine.Text, Default: "default-service", Choices: request.TokenTypes,
 			Help: "Roles and users can override a default type."},
 	}}
 	lifetimeGroup = engine.Group{Title: "Lifetimes", Fields: []engine.Field{
@@ -47,14 +47,17 @@ var (
 	plainTuneSchema = tuneSchema(descriptionGroup, lifetimeGroup, auditGroup)
 
 	authSchema = enableSchema(engine.Schema{
-		Noun:     "login method",
-		Help:     "A login method exchanges the credentials of people and machines for tokens.",
-		Deletion: "All its tokens are revoked, with their descendants and leases. Its configuration, users and roles are deleted.",
+		Noun: "login method",
+		Help: "A login method exchanges the credentials of people and machines for tokens.",
+		Deletion: "All its tokens are revoked, with their descendants and leases. Its configuration, " +
+			"users and roles are deleted.",
 	}, loginGroup, lifetimeGroup, auditGroup)
 	secretSchema = enableSchema(engine.Schema{
-		Noun:     "secrets engine",
-		Help:     "A secrets engine stores secrets (KV), or ties resources in other systems to the lifetime of a token.",
-		Deletion: "A KV mount loses all its secrets. The leases of any other engine end, their resources are revoked, and its configuration and roles are deleted.",
+		Noun: "secrets engine",
+		Help: "A secrets engine stores secrets (KV), " +
+			"or ties resources in other systems to the lifetime of a token.",
+		Deletion: "A KV mount loses all its secrets. The leases of any other engine end, " +
+			"their resources are revoked, and its configuration and roles are deleted.",
 	}, lifetimeGroup, auditGroup)
 )
 
@@ -65,6 +68,9 @@ var (
 	tuneFields   = authTuneSchema.Kinds()
 	configFields = tuneFields.With(engine.Fields{"force_no_cache": engine.Boolean})
 )
+
+// anyCaseField makes a new login method ignore the case of aliases.
+const anyCaseField = "case_insensitive_aliases"
 
 // mountCompat holds the fields without effect that both new and existing mounts accept.
 var mountCompat = engine.Fields{
@@ -78,7 +84,7 @@ func tuneSchema(groups ...engine.Group) *engine.Schema {
 		Compat: mountCompat.With(engine.Fields{
 			"passthrough_request_headers": engine.Strings, "allowed_response_headers": engine.Strings,
 			"delegated_auth_accessors": engine.Strings, "allowed_managed_keys": engine.Strings,
-			"trim_request_trailing_slashes": engine.Boolean,
+			"trim_request_trailing_slashes": engine.Boolean, listedTypeField: engine.Text,
 		}),
 	}
 }
@@ -91,6 +97,7 @@ func enableSchema(s engine.Schema, config ...engine.Group) engine.Schema {
 	}
 	s.Compat = mountCompat.With(engine.Fields{
 		"local": engine.Boolean, "seal_wrap": engine.Boolean, "external_entropy_access": engine.Boolean,
+		anyCaseField: engine.Boolean,
 	})
 	return s
 }

@@ -3,6 +3,8 @@ package sysapi
 import (
 	"cmp"
 	"maps"
+	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/mounts"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -29,7 +30,7 @@ func showTuning(mt *mount.Mount, data map[string]any) {
 	for name, keys := range map[string][]string{
 		"audit_non_hmac_request_keys": t.AuditRequestKeys, "audit_non_hmac_response_keys": t.AuditResponseKeys,
 		"passthrough_request_headers": t.PassthroughHeaders, "allowed_response_headers": t.AllowedHeaders,
-		"delegated_auth_accessors": t.DelegatedAccessors,
+		"delegated_auth_accessors": t.DelegatedAccessors, "allowed_managed_keys": t.ManagedKeys,
 	} {
 		if len(keys) > 0 {
 			data[name] = keys
@@ -61,9 +62,11 @@ func showTune(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest("cannot fetch sysview for path %q", mountPath(rq, c))
 	}
-	defaultTTL, maxTTL := rq.MountTTLs(mt.Path)
+	// The default is shown without its cap, so that tuning one TTL does not appear to change the other.
+	defaultTTL, maxTTL := cmp.Or(mt.DefaultTTL, rq.Node.DefaultTTL), cmp.Or(mt.MaxTTL, rq.Node.MaxTTL)
 	data := map[string]any{
-		"default_lease_ttl": wire.Seconds(defaultTTL), "max_lease_ttl": wire.Seconds(maxTTL), "description": mt.Description,
+		"default_lease_ttl": wire.Seconds(defaultTTL), "max_lease_ttl": wire.Seconds(maxTTL),
+		"description":    mt.Description,
 		"force_no_cache": mt.Tuning.ForceNoCache,
 	}
 	if len(mt.Tuning.Options) > 0 {
@@ -86,33 +89,59 @@ func tuneMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	mt, ok := findNamedMount(rq, c)
 	switch {
 	case slices.Contains(mount.Reserved, path):
-		return nil, apierror.BadRequest("cannot tune %q", path)
+		return nil, tuneBuiltinMount(rq, mt)
 	case !ok:
 		return nil, apierror.BadRequest("tune of path %q failed: no mount entry found", path)
 	}
 	if err := checkVersion(rq, &mt, rq.Fields.Text("plugin_version")); err != nil {
 		return nil, err
 	}
-	mt.Tuning.Lockout = mounts.LockoutWithDefaults(rq.Node, &mt)
+	mt.Tuning.Lockout = rq.Node.Engines.LockoutOf(&mt)
 	wasVersioned := request.IsVersionedKV(&mt)
-	if err := tune(&mt, rq.Fields); err != nil {
+	if err := tune(rq, &mt, rq.Fields); err != nil {
 		return nil, err
 	}
 	if err := checkKVUpgrade(rq, wasVersioned, &mt); err != nil {
 		return nil, err
 	}
 	if mt.MaxTTL != 0 && mt.DefaultTTL > mt.MaxTTL {
-		return nil, apierror.BadRequest("backend max lease TTL of %d would be less than backend default lease TTL of %d", wire.Seconds(mt.MaxTTL), wire.Seconds(mt.DefaultTTL))
+		return nil, apierror.BadRequest("backend max lease TTL of %d would be less than backend "+
+			"default lease TTL of %d", wire.Seconds(mt.MaxTTL), wire.Seconds(mt.DefaultTTL))
 	}
 	_, err := rq.Propose(&fsm.TuneMount{Caller: rq.CommandCaller(), Mount: mt})
+	if err == nil && request.IsVersionedKV(&mt) && !wasVersioned {
+		adviseOfMissedSecrets(rq, mt.Path)
+	}
 	return nil, err
+}
+
+// tuneBuiltinMount changes the keys that audit devices record in clear. It needs sudo, also for audit
+// devices, because a rule for sys/mounts/* is meant for secrets engines.
+func tuneBuiltinMount(rq *request.Context, mt mount.Mount) error {
+	if !rq.Auth.Decision.Sudo || !rq.Node.HasSudo(&rq.Caller, "sys/audit/") {
+		return apierror.New(http.StatusForbidden,
+			apierror.Multi("permission denied: tuning "+mt.Path+" needs sudo, also on sys/audit/*"))
+	}
+	return rq.TuneBuiltinMount(mt, func(tuned *mount.Mount) error {
+		if err := tune(rq, tuned, rq.Fields); err != nil {
+			return err
+		}
+		// Clients send the other fields with empty values, so the result is compared.
+		mt.Tuning.AuditRequestKeys = tuned.Tuning.AuditRequestKeys
+		mt.Tuning.AuditResponseKeys = tuned.Tuning.AuditResponseKeys
+		if !reflect.DeepEqual(showMount(rq.Node, mt), showMount(rq.Node, *tuned)) || len(tuned.Tuning.Options) > 0 {
+			return apierror.BadRequest("cannot tune %q: a built-in mount takes only "+
+				"audit_non_hmac_request_keys and audit_non_hmac_response_keys", mt.Path)
+		}
+		return nil
+	})
 }
 
 // checkVersion refuses plugin versions other than built-in ones.
 func checkVersion(rq *request.Context, mt *mount.Mount, version string) error {
 	switch {
 	// Accept any built-in version, since a client may have read it from an earlier release.
-	case version == "" || strings.HasSuffix(version, mounts.BuiltinVersionSuffix):
+	case version == "" || strings.HasSuffix(version, request.BuiltinVersionSuffix):
 		return nil
 	case mt.Auth():
 		return apierror.BadRequest("cannot select non-builtin version of auth plugin %s", mt.Type)
@@ -121,7 +150,7 @@ func checkVersion(rq *request.Context, mt *mount.Mount, version string) error {
 }
 
 // tune applies the fields that were sent to mt.
-func tune(mt *mount.Mount, v engine.Values) error {
+func tune(rq *request.Context, mt *mount.Mount, v engine.Values) error {
 	if err := tuneTTL("default", v.Text("default_lease_ttl"), &mt.DefaultTTL); err != nil {
 		return err
 	}
@@ -139,6 +168,14 @@ func tune(mt *mount.Mount, v engine.Values) error {
 		if err := tuneType(mt, v.Text("token_type")); err != nil {
 			return err
 		}
+	}
+	if rq.Node.SupportsVersion(fsm.MigrationVersion) {
+		engine.Set(v, "allowed_managed_keys", &mt.Tuning.ManagedKeys)
+	} else if len(v.Strings("allowed_managed_keys")) > 0 {
+		rq.Advise("allowed_managed_keys is not stored until all servers run this release")
+	}
+	if err := tuneListedType(rq, mt, v.Text(listedTypeField)); err != nil {
+		return err
 	}
 	return tuneOtherFields(mt, v)
 }
@@ -167,8 +204,9 @@ func tuneType(mt *mount.Mount, kind string) error {
 		return apierror.BadRequest("'token_type' can only be modified on auth mounts")
 	case mt.Path == request.TokenMount:
 		return apierror.BadRequest("'token_type' cannot be set for 'token' or 'ns_token' auth mounts")
-	case kind != "service" && kind != "batch" && kind != "default-service" && kind != "default-batch":
-		return apierror.BadRequest("invalid value for 'token_type': %q: service, batch, default-service and default-batch are allowed", kind)
+	case !slices.Contains(request.TokenTypes, kind):
+		return apierror.BadRequest("invalid value for 'token_type': %q: service, batch, "+
+			"default-service and default-batch are allowed", kind)
 	}
 	mt.TokenType = kind
 	return nil
@@ -217,7 +255,8 @@ func tuneLockout(l *mount.Lockout, config map[string]any) error {
 	if v.Has("lockout_threshold") {
 		n := v.Integer("lockout_threshold")
 		if n < 0 || n > request.MaxNumUses {
-			return apierror.BadRequest("lockout_threshold must be between 0 (the default, %d) and %d", mount.DefaultLockoutThreshold, request.MaxNumUses)
+			return apierror.BadRequest("lockout_threshold must be between 0 (the default, %d) and %d",
+				mount.DefaultLockoutThreshold, request.MaxNumUses)
 		}
 		l.Threshold = uint32(n)
 	}

@@ -63,7 +63,9 @@ func writePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 	if _, err := password.Parse(text); err != nil {
 		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("invalid password policy: "+err.Error()))
 	}
-	return nil, changePasswordPolicies(rq, fsm.Write{Kind: fsm.WritePut, Key: password.Key(rq.Fields.Text("name")), Value: []byte(text)})
+	return nil, changePasswordPolicies(rq, fsm.Write{
+		Kind: fsm.WritePut, Key: password.Key(rq.Fields.Text("name")), Value: []byte(text),
+	})
 }
 
 func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
@@ -73,6 +75,8 @@ func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 func changePasswordPolicies(rq *request.Context, w fsm.Write) error {
 	var mt mount.Mount
 	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(password.Mount) })
-	_, err := rq.Propose(&fsm.Transact{Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w}})
+	_, err := rq.Propose(&fsm.Transact{
+		Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w},
+	})
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -24,14 +23,15 @@ func activateTemplates(rq *request.Context, p *policy.Policy) error {
 	}
 	if !rq.Node.SupportsVersion(fsm.TemplatesVersion) {
 		if allowSlashes {
-			return apierror.BadRequest("%s needs cluster version %d: finish the upgrade of all servers first", allowSlashesField, fsm.TemplatesVersion)
+			return request.Feature{Name: allowSlashesField, Since: fsm.TemplatesVersion}.Refusal()
 		}
 		return nil
 	}
 	if acl.Activate(p, allowSlashes); p.Templates != nil {
 		for _, path := range p.Templates.Mounts {
 			if rq.Node.MountOf(path).Path != path {
-				rq.Advise("No login method is enabled at %s, so the templates that name it have no value", request.QuoteName(path))
+				rq.Advise("No login method is enabled at %s, so the templates that name it have no value",
+					request.QuoteName(path))
 				break
 			}
 		}
@@ -52,7 +52,9 @@ func inactivePolicies(rq *request.Context) (names []string) {
 }
 
 func listInactiveTemplates(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{Data: map[string]any{"policies": wire.OrEmpty(inactivePolicies(rq))}, MountType: "system"}, nil
+	return &wire.Response{
+		Data: map[string]any{"policies": wire.OrEmpty(inactivePolicies(rq))}, MountType: "system",
+	}, nil
 }
 
 // warnOfInactiveTemplates adds a warning to a list of all policies.
@@ -62,7 +64,8 @@ func warnOfInactiveTemplates(rq *request.Context) {
 		names[i] = request.QuoteName(name)
 	}
 	if len(names) > 0 {
-		rq.Warn("these policies are from a release without identities, so their templates match nothing until they are written again: %s",
+		rq.Warn("these policies are from a release without identities, "+
+			"so their templates match nothing until they are written again: %s",
 			request.ListNames(names))
 	}
 }

@@ -43,11 +43,13 @@ func adviseOfPolicyUsage(rq *request.Context, name string) {
 		u.addLoginMethods(rq, state)
 	}
 	if len(u.users) > 0 {
-		rq.Advise("Policy %s was in use by %s. Its rules no longer apply, including those that deny, and a new policy of this name would apply to them",
+		rq.Advise("Policy %s was in use by %s. Its rules no longer apply, including those that deny, "+
+			"and a new policy of this name would apply to them",
 			request.QuoteName(name), request.ListNames(u.users))
 	}
 	if u.incomplete {
-		rq.Advise("There are too many tokens, roles or users to check all of them for the policy %s", request.QuoteName(name))
+		rq.Advise("There are too many tokens, roles or users to check all of them for the policy %s",
+			request.QuoteName(name))
 	}
 }
 
@@ -124,8 +126,10 @@ func (u *policyUsage) addLoginMethods(rq *request.Context, state *fsm.Frozen) {
 					return false
 				}
 				// Decoding costs much more than the search for the name.
-				if bytes.Contains(bytes.ToLower(e.Value), encoded) && slices.Contains(engine.AssignedPolicies(e.Value), u.policy) {
-					u.users = append(u.users, request.QuoteName(key)+" of "+request.QuoteName(strings.TrimSuffix(mt.Path, "/")))
+				if bytes.Contains(bytes.ToLower(e.Value), encoded) &&
+					slices.Contains(engine.AssignedPolicies(e.Value), u.policy) {
+					u.users = append(u.users,
+						request.QuoteName(key)+" of "+request.QuoteName(strings.TrimSuffix(mt.Path, "/")))
 				}
 				return true
 			})

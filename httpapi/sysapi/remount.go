@@ -37,12 +37,13 @@ func remount(rq *request.Context) (*wire.Response, error) {
 	if _, err := rq.Propose(&fsm.MoveMount{Caller: rq.CommandCaller(), From: from, To: to}); err != nil {
 		return nil, err
 	}
+	adviseOfMissedSecrets(rq, to)
 	return rs, nil
 }
 
 // migrationID encodes both paths with a MAC that only this cluster can compute.
 func migrationID(rq *request.Context, from, to string) string {
-	m := hmac.New(sha256.New, rq.State.Identity.Salt[:])
+	m := hmac.New(sha256.New, rq.State.Cluster.Salt[:])
 	m.Write([]byte("migration\x00" + from + "\x00" + to))
 	return base64.RawURLEncoding.EncodeToString(append(m.Sum(nil)[:12], from+"\x00"+to...))
 }
@@ -58,6 +59,7 @@ func remountStatus(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrNotFound
 	}
 	return &wire.Response{Data: map[string]any{
-		"migration_id": id, "migration_info": map[string]any{"source_mount": from, "target_mount": to, "status": "success"},
+		"migration_id":   id,
+		"migration_info": map[string]any{"source_mount": from, "target_mount": to, "status": "success"},
 	}, RepeatAtTopLevel: true, MountType: "system"}, nil
 }

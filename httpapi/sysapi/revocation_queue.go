@@ -6,13 +6,16 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 var (
 	revocationFields  = engine.Fields{"after": engine.Text, "limit": engine.Integer, "state": engine.Text}
-	irrevocableFields = engine.Fields{"type": engine.Text, "limit": engine.Text, "include_child_namespaces": engine.Boolean}
+	irrevocableFields = engine.Fields{
+		"type": engine.Text, "limit": engine.Text, "include_child_namespaces": engine.Boolean,
+	}
 )
 
 // findRevocation looks up a queued revocation on the local replica.
@@ -31,10 +34,7 @@ func parkedRevocations(rq *request.Context, limit int) (rows []fsm.LeaseRevocati
 
 // listRevocations returns one page of the ended leases whose external resources still exist.
 func listRevocations(rq *request.Context) (*wire.Response, error) {
-	limit := 1000
-	if n := rq.Fields.Integer("limit"); n > 0 {
-		limit = int(min(n, fsm.MaxRevocations))
-	}
+	limit, _ := paging.Limit{Default: 1000, Min: 1, Max: fsm.MaxRevocations}.Read(rq.Fields)
 	state := rq.Fields.Text("state")
 	if state != "" && state != "pending" && state != "retrying" && state != "parked" {
 		return nil, apierror.BadRequest("state %q is unknown: pending, retrying and parked are allowed", state)
@@ -43,7 +43,9 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 	var t lease.RevocationCounts
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		t = m.Leases().CountRevocations(rq.State.Now)
-		rows = m.Leases().Revocations(rq.Fields.Text("after"), limit, rq.State.Now, func(l *lease.Lease) bool { return state == "" || revocationState(l) == state })
+		rows = m.Leases().Revocations(rq.Fields.Text("after"), limit, rq.State.Now, func(l *lease.Lease) bool {
+			return state == "" || revocationState(l) == state
+		})
 	})
 	shown := []any{}
 	for i := range rows {
@@ -79,7 +81,8 @@ func showRevocation(r *fsm.LeaseRevocation) map[string]any {
 	data := map[string]any{
 		"lease_id": r.ID, "state": revocationState(&r.Lease), "mount": r.Mount.Path,
 		"mount_accessor": r.Mount.Accessor, "type": r.Mount.Type, "resource": r.Resource,
-		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": nullableTime(v.Since), "next_attempt": nil,
+		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": nullableTime(v.Since),
+		"next_attempt": nil,
 	}
 	if !v.Parked {
 		data["next_attempt"] = nullableTime(v.Next)
@@ -102,6 +105,8 @@ func retryRevocation(rq *request.Context) (*wire.Response, error) { return propo
 func forceRevocation(rq *request.Context) (*wire.Response, error) { return proposeRetry(rq, true) }
 
 func proposeRetry(rq *request.Context, forced bool) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.RetryRevocation{Caller: rq.CommandCaller(), ID: rq.Fields.Text("revocation"), Forced: forced})
+	_, err := rq.Propose(&fsm.RetryRevocation{
+		Caller: rq.CommandCaller(), ID: rq.Fields.Text("revocation"), Forced: forced,
+	})
 	return nil, err
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/tokenapi"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -22,14 +22,15 @@ const (
 )
 
 // Routes returns the routes of this package. The first match wins. slots is the node's limit on
-// concurrent requests.
-func Routes(slots *limit.Concurrency) []request.Route {
-	return slices.Concat(wrappingRoutes(slots), policyRoutes, leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(slots), schemaRoutes(slots))
+// concurrent requests, and tokenRoles the schema that is published for the mount auth/token.
+func Routes(slots *limit.Concurrency, tokenRoles *engine.Schema) []request.Route {
+	return slices.Concat(wrappingRoutes(slots), policyRoutes, []request.Route{policyCheckRoute()},
+		leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(), schemaRoutes(tokenRoles))
 }
 
-// WithSlot runs h in a request slot. The pipeline does not limit unauthenticated routes, so those
-// that wait for a read barrier take a slot themselves.
-func WithSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
+// withSlot runs h in a request slot. The pipeline does not limit public routes, so those that
+// wait for a read barrier take a slot themselves.
+func withSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		if err := slots.Acquire(rq.Input.HTTP.Context(), rq.Input.HTTP.RemoteAddr); err != nil {
 			return nil, err
@@ -43,11 +44,17 @@ func wrappingRoutes(slots *limit.Concurrency) []request.Route {
 	tokenField := engine.Fields{"token": engine.Text}
 	return []request.Route{
 		{Path: "sys/wrapping/wrap", Ops: request.Ops{acl.Update: request.Write(nil, wrapData)}},
-		{Path: "sys/wrapping/unwrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, unwrap)}},
-		{Path: "sys/wrapping/rewrap", TakesWrappingToken: true, Ops: request.Ops{acl.Update: request.Write(tokenField, rewrap)}},
-		{Path: "sys/wrapping/lookup", Unauthenticated: true, Ops: request.Ops{
-			acl.Read:   request.Query(tokenField, WithSlot(slots, lookupWrapping)),
-			acl.Update: request.Query(tokenField, WithSlot(slots, lookupWrapping)),
+		{
+			Path: "sys/wrapping/unwrap", Entrance: request.ByWrappingToken,
+			Ops: request.Ops{acl.Update: request.Write(tokenField, unwrap)},
+		},
+		{
+			Path: "sys/wrapping/rewrap", Entrance: request.ByWrappingToken,
+			Ops: request.Ops{acl.Update: request.Write(tokenField, rewrap)},
+		},
+		{Path: "sys/wrapping/lookup", Entrance: request.Public, Ops: request.Ops{
+			acl.Read:   request.Query(tokenField, withSlot(slots, lookupWrapping)),
+			acl.Update: request.Query(tokenField, withSlot(slots, lookupWrapping)),
 		}},
 	}
 }
@@ -60,8 +67,19 @@ var policyRoutes = []request.Route{
 		acl.Delete: request.Write(policyFields, deletePolicy),
 	}},
 	{Path: "sys/grove/inactive-templates", Ops: request.Ops{acl.Read: request.Read(listInactiveTemplates)}},
-	{Path: "sys/policies/password" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listPasswordPolicies)}},
-	{Path: "sys/policies/password/" + nameVar + "/generate", Ops: request.Ops{acl.Read: request.Read(generatePassword)}},
+	{
+		Path: "sys/policies/password" + request.OptionalSlash,
+		Ops:  request.Ops{acl.List: request.Read(listPasswordPolicies)},
+	},
+	{
+		Path: "sys/policies/password/" + nameVar + "/generate",
+		Ops:  request.Ops{acl.Read: request.Read(generatePassword)},
+	},
+	{Path: "sys/tools/hash", Ops: toolOps(engine.HashFields, engine.Hash)},
+	{Path: "sys/tools/hash/{algorithm}", Ops: toolOps(engine.HashFields, engine.Hash)},
+	{Path: "sys/tools/random", Ops: toolOps(engine.RandomFields, engine.Random)},
+	{Path: "sys/tools/random/{source}", Ops: toolOps(engine.RandomFields, engine.Random)},
+	{Path: "sys/tools/random/{source}/{bytes}", Ops: toolOps(engine.RandomFields, engine.Random)},
 	{Path: "sys/policies/password/" + nameVar, Ops: request.Ops{
 		acl.Read:   request.Query(passwordPolicyFields, readPasswordPolicy),
 		acl.Update: request.Write(passwordPolicyFields, writePasswordPolicy),
@@ -78,58 +96,97 @@ var policyRoutes = []request.Route{
 	}},
 	{Path: "sys/capabilities-self", Ops: request.Ops{acl.Update: request.Query(capabilityFields, capabilitiesSelf)}},
 	{Path: "sys/capabilities", Ops: request.Ops{acl.Update: request.Query(capabilityFields, capabilities)}},
-	{Path: "sys/capabilities-accessor", Ops: request.Ops{acl.Update: request.Query(capabilityAccessorFields, capabilitiesAccessor)}},
+	{
+		Path: "sys/capabilities-accessor",
+		Ops:  request.Ops{acl.Update: request.Query(capabilityAccessorFields, capabilitiesAccessor)},
+	},
 	{Path: "sys/internal/ui/resultant-acl", Ops: request.Ops{acl.Read: request.Read(resultantACL)}},
 }
 
 var leaseRoutes = []request.Route{
 	{Path: "sys/leases/lookup", Ops: request.Ops{acl.Update: request.Query(leaseField, lookupLease)}},
-	{Path: "sys/leases/lookup/", Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
-	{Path: "sys/leases/lookup/" + request.PrefixVar, Sudo: true, LargeList: true, Ops: request.Ops{acl.List: request.Read(listLeases)}},
-	{Path: "sys/leases/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)}},
+	{
+		Path: "sys/leases/lookup/", Entrance: request.BySudo, Workload: request.LargeList,
+		Ops: request.Ops{acl.List: request.Read(listLeases)},
+	},
+	{
+		Path: "sys/leases/lookup/" + request.PrefixVar, Entrance: request.BySudo,
+		Workload: request.LargeList, Ops: request.Ops{acl.List: request.Read(listLeases)},
+	},
+	{
+		Path: "sys/leases/renew",
+		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)},
+	},
 	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
 		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
 	}},
-	{Path: "sys/leases/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
-	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
-	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
-	}},
-	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
-	}},
-	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, tokenapi.Tidy)}},
-	{Path: "sys/leases/count", LargeList: true, Ops: request.Ops{acl.Read: request.Query(irrevocableFields, countLeases)}},
-	{Path: "sys/leases", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(irrevocableFields, listIrrevocable)}},
-	{Path: "sys/grove/revocations", Sudo: true, LargeList: true, Ops: request.Ops{
+	{
+		Path: "sys/leases/revoke",
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+	},
+	{
+		Path: "sys/leases/revoke/" + leaseIDVar,
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+	},
+	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
+		}},
+	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
+		}},
+	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
+	{
+		Path: "sys/leases/count", Workload: request.LargeList,
+		Ops: request.Ops{acl.Read: request.Query(irrevocableFields, countLeases)},
+	},
+	{
+		Path: "sys/leases", Entrance: request.BySudo, Workload: request.LargeList,
+		Ops: request.Ops{acl.Read: request.Query(irrevocableFields, listIrrevocable)},
+	},
+	{Path: "sys/grove/revocations", Entrance: request.BySudo, Workload: request.LargeList, Ops: request.Ops{
 		acl.Read: request.Query(revocationFields, listRevocations),
 	}},
-	{Path: "sys/grove/revocations/" + revocationVar + "/retry", Sudo: true, Ops: request.Ops{
+	{Path: "sys/grove/revocations/" + revocationVar + "/retry", Entrance: request.BySudo, Ops: request.Ops{
 		acl.Update: request.Write(nil, retryRevocation),
 	}},
-	{Path: "sys/grove/revocations/" + revocationVar + "/force", Sudo: true, Ops: request.Ops{
+	{Path: "sys/grove/revocations/" + revocationVar + "/force", Entrance: request.BySudo, Ops: request.Ops{
 		acl.Update: request.Write(nil, forceRevocation),
 	}},
-	{Path: "sys/grove/revocations/" + revocationVar, Sudo: true, Ops: request.Ops{acl.Read: request.Read(readRevocation)}},
-	{Path: "sys/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)}},
+	{
+		Path: "sys/grove/revocations/" + revocationVar, Entrance: request.BySudo,
+		Ops: request.Ops{acl.Read: request.Read(readRevocation)},
+	},
+	{
+		Path: "sys/renew",
+		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)},
+	},
 	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
 		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
 	}},
-	{Path: "sys/revoke", Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
-	{Path: "sys/revoke/" + leaseIDVar, Ops: request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)}},
-	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
-	}},
-	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Sudo: true, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
-	}},
-	{Path: "sys/grove/forest", Sudo: true, LargeList: true, Ops: request.Ops{acl.Read: request.Query(tokenTreeFields, ReadTokenTrees)}},
+	{
+		Path: "sys/revoke",
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+	},
+	{
+		Path: "sys/revoke/" + leaseIDVar,
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+	},
+	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
+		}},
+	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
+		}},
 }
 
 var keyringRoutes = []request.Route{
 	{Path: "sys/key-status", Ops: request.Ops{acl.Read: request.Read(keyStatus)}},
-	{Path: "sys/rotate", Sudo: true, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
-	{Path: "sys/rotate/keyring", Sudo: true, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
+	{Path: "sys/rotate", Entrance: request.BySudo, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
+	{Path: "sys/rotate/keyring", Entrance: request.BySudo, Ops: request.Ops{acl.Update: request.Write(nil, rotateKey)}},
 	{Path: "sys/rotate/config", Ops: request.Ops{
 		acl.Read:   request.Query(rotateFields, readRotation),
 		acl.Update: request.Write(rotateFields, writeRotation),
@@ -137,60 +194,72 @@ var keyringRoutes = []request.Route{
 }
 
 var auditRoutes = []request.Route{
-	{Path: "sys/audit", Sudo: true, Ops: request.Ops{acl.Read: request.Read(listAudit)}},
-	{Path: "sys/audit/" + mountPathVar, Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+	{Path: "sys/audit", Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(listAudit)}},
+	{Path: "sys/audit/" + mountPathVar, Canonicalize: canonicalMountPath, Entrance: request.BySudo, Ops: request.Ops{
 		acl.Update: request.Write(auditFields, enableAudit),
 		acl.Delete: request.Write(nil, disableAudit),
 	}},
 	{Path: "sys/audit-hash/" + mountPathVar, Canonicalize: canonicalMountPath, Ops: request.Ops{
 		acl.Update: request.Query(auditHashFields, auditHash),
 	}},
-	{Path: "sys/config/auditing/request-headers", Sudo: true, Ops: request.Ops{acl.Read: request.Read(listAuditHeaders)}},
-	{Path: "sys/config/auditing/request-headers/{header:[^/]+}", Sudo: true, Canonicalize: canonicalLowerCase, Ops: request.Ops{
-		acl.Read:   request.Read(readAuditHeader),
-		acl.Update: request.Write(auditHeaderFields, putAuditHeader),
-		acl.Delete: request.Write(nil, deleteAuditHeader),
-	}},
+	{
+		Path: "sys/config/auditing/request-headers", Entrance: request.BySudo,
+		Ops: request.Ops{acl.Read: request.Read(listAuditHeaders)},
+	},
+	{Path: "sys/config/auditing/request-headers/{header:[^/]+}", Entrance: request.BySudo,
+		Canonicalize: canonicalLowerCase, Ops: request.Ops{
+			acl.Read:   request.Read(readAuditHeader),
+			acl.Update: request.Write(auditHeaderFields, putAuditHeader),
+			acl.Delete: request.Write(nil, deleteAuditHeader),
+		}},
 }
 
 var mountRoutes = []request.Route{
 	{Path: "sys/auth", Ops: request.Ops{acl.Read: request.Read(listAuth)}},
-	{Path: "sys/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
-		acl.Read:   request.Read(readTune),
-		acl.Update: request.Write(tuneFields, tuneAuth),
-	}},
-	{Path: "sys/auth/" + mountPathVar, Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
+	{Path: "sys/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Read:   request.Read(readTune),
+			acl.Update: request.Write(tuneFields, tuneAuth),
+		}},
+	{Path: "sys/auth/" + mountPathVar, Canonicalize: canonicalMountPath, Entrance: request.BySudo, Ops: request.Ops{
 		acl.Read:   request.Query(enableFields, readAuth),
-		acl.Update: request.Write(enableFields, enableAuth),
+		acl.Update: request.Write(enableFields, enableAuth).WithImplied(impliedType),
 		acl.Delete: request.Write(enableFields, disableAuth),
 	}},
-	{Path: "sys/remount", Sudo: true, Ops: request.Ops{acl.Update: request.Write(remountFields, remount)}},
+	{
+		Path: "sys/remount", Entrance: request.BySudo,
+		Ops: request.Ops{acl.Update: request.Write(remountFields, remount)},
+	},
 	{Path: "sys/remount/status/{migration_id:.+}", Ops: request.Ops{acl.Read: request.Read(remountStatus)}},
 	{Path: "sys/locked-users", Ops: request.Ops{acl.Read: request.Query(lockedUserFields, listLockedUsers)}},
 	{Path: "sys/locked-users/{mount_accessor}/unlock/{alias_identifier:.+}", Ops: request.Ops{
 		acl.Update: request.Write(unlockFields, unlockUser),
 	}},
 	{Path: "sys/mounts", Ops: request.Ops{acl.Read: request.Read(listMounts)}},
-	{Path: "sys/mounts/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Sudo: true, Ops: request.Ops{
-		acl.Read:   request.Read(readTune),
-		acl.Update: request.Write(tuneFields, tuneAuth),
-	}},
+	{Path: "sys/mounts/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Entrance: request.BySudo,
+		Ops: request.Ops{
+			acl.Read:   request.Read(readTune),
+			acl.Update: request.Write(tuneFields, tuneAuth),
+		}},
 	{Path: "sys/mounts/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Ops: request.Ops{
 		acl.Read:   request.Read(readSecretTune),
 		acl.Update: request.Write(tuneFields, tuneSecret),
 	}},
 	{Path: "sys/mounts/" + mountPathVar, Canonicalize: canonicalMountPath, Ops: request.Ops{
 		acl.Read:   request.Query(enableFields, readSecret),
-		acl.Update: request.Write(enableFields, enableSecret),
+		acl.Update: request.Write(enableFields, enableSecret).WithImplied(impliedType),
 		acl.Delete: request.Write(enableFields, disableSecret),
 	}},
 }
 
-func visibleMountRoutes(slots *limit.Concurrency) []request.Route {
+func visibleMountRoutes() []request.Route {
 	return []request.Route{
-		{Path: "sys/internal/ui/mounts", Unauthenticated: true, Ops: request.Ops{acl.Read: request.Read(WithSlot(slots, listVisibleMounts))}},
-		{Path: "sys/internal/ui/mounts/" + mountPathVar, Unauthenticated: true, Ops: request.Ops{
-			acl.Read: request.Query(engine.Fields{"path": engine.Text}, WithSlot(slots, findVisibleMount)),
+		{
+			Path: "sys/internal/ui/mounts", Entrance: request.ByOptionalToken,
+			Ops: request.Ops{acl.Read: request.Read(listVisibleMounts)},
+		},
+		{Path: "sys/internal/ui/mounts/" + mountPathVar, Entrance: request.ByOptionalToken, Ops: request.Ops{
+			acl.Read: request.Query(engine.Fields{"path": engine.Text}, findVisibleMount),
 		}},
 	}
 }

@@ -47,28 +47,29 @@ func wrappingID(rq *request.Context) (token.ID, error) {
 	return token.ID(text), nil
 }
 
-// findWrapped finds the wrapping token on the local replica, and refuses a locked one.
+// findWrapped finds the wrapping token on the local replica, and admits it.
 func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []byte, err error) {
 	if id, err = wrappingID(rq); err != nil {
 		return id, rec, nil, err
 	}
 	found := false
-	var status fsm.TokenStatus
+	t := new(request.InspectedToken)
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		rec, sealed, found = m.CubbyholeStore().Wrapped(rq.Hash(id), rq.State.Now)
-		status = m.Tokens().Status(rec.Hash, rq.State.Now)
+		rec, sealed, found = m.CubbyholeStore().Wrapped(rq.KeyResolver().TokenHash(id), rq.State.Now)
+		t.Record, t.Status = rec, m.Tokens().Status(rec.Hash, rq.State.Now)
 	})
 	if !found {
 		return id, rec, nil, errNotWrapping
 	}
-	return id, rec, sealed, rq.Admit(&rec, &status)
+	_, err = rq.Gatekeeper().Admit(t.Admission(rq, request.WrappingGate, request.PolicyGate))
+	return id, rec, sealed, err
 }
 
 // MissingTokenError returns the error for a request without a token. On routes that take a wrapping
 // token, an error about that token comes first.
 func MissingTokenError(rq *request.Context, rt *request.Route) error {
-	if rt != nil && rt.TakesWrappingToken {
+	if rt.Enters(request.ByWrappingToken) {
 		if _, err := wrappingID(rq); err != nil {
 			return err
 		}
@@ -82,7 +83,7 @@ func MissingTokenError(rq *request.Context, rt *request.Route) error {
 // WrappingTokenError replaces the authorization error err if the route takes a wrapping token and
 // that token is invalid. Vault reports it first too, since it may also be the caller.
 func WrappingTokenError(rq *request.Context, rt *request.Route, err error) error {
-	if rt == nil || !rt.TakesWrappingToken {
+	if !rt.Enters(request.ByWrappingToken) || rq.Auth.RefusedBy > request.PolicyGate {
 		return err
 	}
 	if _, _, _, e := findWrapped(rq); e != nil {
@@ -150,7 +151,8 @@ func unwrap(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if rq.Idempotency != nil && len(w.body) > idempotency.MaxBody {
-		return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
+		return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an "+
+			"Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
 	}
 	// Data is only for the audit record.
 	rs, err := rq.Prerender(&wire.Response{RenderedBody: []byte(w.body + "\n"), Data: map[string]any{
@@ -171,10 +173,12 @@ func rewrap(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rs, err := rq.WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: w.rec.Path}, request.MinNonZero(w.rec.TTL, rq.Input.WrapTTL, rq.Node.MaxTTL))
+	rs, err := rq.Wrapper().WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: w.rec.Path},
+		request.MinNonZero(w.rec.TTL, rq.Input.WrapTTL, rq.Node.MaxTTL))
 	if err != nil {
 		return nil, err
 	}
+	rq.Wrapper().CountAs(&w.rec)
 	if err := consumeWrappingToken(rq, w); err != nil {
 		return nil, err
 	}

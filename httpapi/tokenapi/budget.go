@@ -14,6 +14,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+var budgetFeature = request.Feature{Name: "token budgets", Plural: true, Since: fsm.TokenBudgetVersion}
+
 // The fields of a budget are requests, tokens and refill. They have these prefixes at
 // auth/token/create and in a role.
 const (
@@ -30,14 +32,20 @@ var roleBudgetGroup = engine.Group{Title: "Budget", Fields: []engine.Field{
 		Help: "Living tokens that each token and the tokens that it creates may number together. 0 sets no limit."},
 }}
 
-var resizeFields = engine.Fields{"requests": engine.Integer, "tokens": engine.Integer, "refill": engine.Text, "reset": engine.Boolean}
+var resizeFields = engine.Fields{
+	"requests": engine.Integer, "tokens": engine.Integer, "refill": engine.Text, "reset": engine.Boolean,
+}
 
 // BudgetRoutes returns the routes below sys/grove/budgets.
 func BudgetRoutes() []request.Route {
 	return []request.Route{
-		{Path: "sys/grove/budgets/self", ChecksOwnRights: true, Ops: request.Ops{acl.Read: {Run: readOwnBudget, Free: true}}},
-		{Path: "sys/grove/budgets/{id}", Sudo: true, PlainFields: []string{"refill"}, Ops: request.Ops{
-			acl.Read: request.Read(readBudget), acl.Update: request.Write(resizeFields, resizeBudget),
+		{
+			Path: "sys/grove/budgets/self", Entrance: request.ByToken,
+			Ops: request.Ops{acl.Read: {Run: readOwnBudget, Free: true}},
+		},
+		{Path: "sys/grove/budgets/{id}", Entrance: request.BySudo, PlainFields: []string{"refill"}, Ops: request.Ops{
+			acl.Read:   request.Read(readBudget),
+			acl.Update: request.Write(resizeFields, resizeBudget).Needs(budgetFeature),
 		}},
 	}
 }
@@ -73,16 +81,17 @@ func resizeBudget(rq *request.Context) (*wire.Response, error) {
 	if err := readLimits(rq, "", &l); err != nil {
 		return nil, err
 	}
-	c.Requests, c.Tokens, c.Refill = ifSent(rq, "requests", l.Requests), ifSent(rq, "tokens", l.Tokens), ifSent(rq, "refill", l.Refill)
+	c.Requests, c.Tokens, c.Refill = ifSent(rq, "requests", l.Requests), ifSent(rq, "tokens", l.Tokens), ifSent(rq,
+		"refill", l.Refill)
 	switch unknown := rq.Outcome.IgnoredFields; {
 	case len(unknown) > 0:
 		return nil, apierror.BadRequest("unknown field %.64q: want requests, tokens, refill or reset", unknown[0])
 	case c.Requests == nil && c.Tokens == nil && c.Refill == nil && !c.Reset:
 		return nil, apierror.BadRequest("nothing to change: send requests, tokens, refill or reset")
-	case !rq.Node.SupportsVersion(fsm.TokenBudgetVersion):
-		return nil, errBudgetsUnsupported
 	}
-	_, err = rq.Propose(c)
+	if _, err = rq.Propose(c); err == nil {
+		adviseOfOuterBudget(rq, id)
+	}
 	return nil, err
 }
 
@@ -96,12 +105,11 @@ func ifSent[T any](rq *request.Context, field string, value T) *T {
 func budgetID(rq *request.Context) (token.BudgetID, error) {
 	id := token.ParseBudgetID(rq.Fields.Text("id"))
 	if id == 0 {
-		return 0, apierror.BadRequest("the ID of a budget has 16 hexadecimal digits: a lookup of one of its tokens shows it")
+		return 0, apierror.BadRequest("the ID of a budget has 16 hexadecimal digits: " +
+			"a lookup of one of its tokens shows it")
 	}
 	return id, nil
 }
-
-var errBudgetsUnsupported = apierror.BadRequest("token budgets need cluster version %d: finish the upgrade of all servers first", fsm.TokenBudgetVersion)
 
 // readLimits overwrites the limits for which the request has fields. It refuses an empty number,
 // which is often an unset variable and would mean no limit.
@@ -115,7 +123,8 @@ func readLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 		}
 		n := rq.Fields.Integer(f.name)
 		if n < 0 || n > budget.MaxLimit || rq.Input.Data[f.name] == "" {
-			return apierror.BadRequest("field %s: want a number from 1 to %d, or 0 for no limit", f.name, int64(budget.MaxLimit))
+			return apierror.BadRequest("field %s: want a number from 1 to %d, or 0 for no limit",
+				f.name, int64(budget.MaxLimit))
 		}
 		*f.limit = uint64(n)
 	}
@@ -143,8 +152,8 @@ func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 		return err
 	case !l.Valid():
 		return apierror.BadRequest("field %srefill needs %[1]srequests", prefix)
-	case !l.IsZero() && !rq.Node.SupportsVersion(fsm.TokenBudgetVersion):
-		return errBudgetsUnsupported
+	case !l.IsZero() && budgetFeature.Missing(rq.Node):
+		return budgetFeature.Refusal()
 	}
 	return nil
 }
@@ -159,6 +168,10 @@ func (d *tokenDraft) chooseBudgets() error {
 	}
 	if d.role != nil && !d.role.Budget.IsZero() {
 		d.budgets = append(d.budgets, d.role.Budget)
+		asked = d.capByRole(asked)
+	}
+	if outer := exceededBudget(asked, rq.Auth.Status.Budgets); outer != nil {
+		rq.Warn("the budget exceeds the budget %s of your token, which also limits the new one", outer.ID)
 	}
 	if !asked.IsZero() {
 		d.budgets = append(d.budgets, asked)
@@ -168,11 +181,55 @@ func (d *tokenDraft) chooseBudgets() error {
 	}
 	switch d.rec.Budget = rq.Caller.Budget; {
 	case len(d.budgets) > 0:
-		return apierror.BadRequest("batch tokens cannot have a budget of their own: create a service token, whose batch tokens share its budget")
+		return apierror.BadRequest("batch tokens cannot have a budget of their own: create a service token, " +
+			"whose batch tokens share its budget")
 	case rq.Auth.Status.Budgets.LimitsTokens():
-		return apierror.BadRequest("the budget of this token limits its living tokens, and batch tokens cannot be counted: create a service token")
+		return apierror.BadRequest("the budget of this token limits its living tokens, " +
+			"and batch tokens cannot be counted: create a service token")
 	}
 	return nil
+}
+
+// capByRole drops the limits that exceed those of the role. A budget without any is not opened, so
+// the one that a lookup shows is the one to raise.
+func (d *tokenDraft) capByRole(asked budget.Limits) budget.Limits {
+	ofRole := d.role.Budget
+	if asked.Exceeds(ofRole) {
+		d.rq.Warn("the budget exceeds that of the role %q, which applies instead: "+
+			"raise it for this token with `grove token budget`", d.role.Name)
+	}
+	if asked.ExceedsRequests(ofRole) {
+		asked.Requests, asked.Refill = 0, budget.Never
+	}
+	if asked.Exceeds(ofRole) {
+		asked.Tokens = 0
+	}
+	return asked
+}
+
+// exceededBudget returns the first of the outer budgets that l exceeds, nil if there is none.
+func exceededBudget(l budget.Limits, outer budget.Chain) *budget.Budget {
+	for i := range outer {
+		if l.Exceeds(outer[i].Limits) {
+			return &outer[i]
+		}
+	}
+	return nil
+}
+
+// adviseOfOuterBudget warns if a budget that was just resized exceeds one in which it lies.
+func adviseOfOuterBudget(rq *request.Context, id token.BudgetID) {
+	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+		return
+	}
+	var chain budget.Chain
+	rq.Node.Store.View(func(m *fsm.Machine) { chain = m.TokenBudgets().Chain(id, rq.State.Now) })
+	if len(chain) < 2 {
+		return
+	}
+	if outer := exceededBudget(chain[0].Limits, chain[1:]); outer != nil {
+		rq.Advise("This budget lies inside the smaller budget %s, so it cannot be spent: raise that one, too", outer.ID)
+	}
 }
 
 func setRoleBudget(rq *request.Context, ro *tokenRole) error {
@@ -188,6 +245,7 @@ func setRoleBudget(rq *request.Context, ro *tokenRole) error {
 // showBudget adds the fields of the role's budget to its data, if it has one.
 func (ro *tokenRole) showBudget(data map[string]any) {
 	if l := ro.Budget; !l.IsZero() {
-		data["token_budget_requests"], data["token_budget_tokens"], data["token_budget_refill"] = l.Requests, l.Tokens, l.Refill.String()
+		data["token_budget_requests"], data["token_budget_tokens"], data["token_budget_refill"] = l.Requests, l.Tokens,
+			l.Refill.String()
 	}
 }

@@ -43,7 +43,7 @@ func TestEmptyBudgetRefusesAndKillsNothing(t *testing.T) {
 	s.Post(id, "auth/token/create", obj{"type": "batch"}).Refused(429, exhausted)
 	s.Call("POST", id, "auth/token/create", obj{"type": "batch"}, "X-Vault-Wrap-TTL", "1m").Refused(429, exhausted)
 	s.Call("POST", id, "sys/wrapping/wrap", obj{"a": "b"}, "X-Vault-Wrap-TTL", "1m").Refused(429, exhausted)
-	s.Post(id, "auth/token/create", obj{"ttl": "soon"}).Want(400)
+	s.Post(id, "auth/token/create", obj{"ttl": "soon"}).Refused(429, exhausted) // its handler does not run
 	if len(s.Store.Log) != entries {
 		t.Errorf("the refusals have proposed %T", s.Store.Log[entries])
 	}

@@ -57,8 +57,11 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 		Type: token.Service, Parent: rq.Caller.Hash, Path: path,
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
-		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.inheritLimits, d.chooseUsageTracking,
+		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies,
+		d.refuseRootBatch, d.chooseParent, d.narrow,
+		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
+		d.bindToCreator,
+		d.inheritProof, d.chooseUsageTracking,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -76,8 +79,14 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	if d.rec.Type == token.Batch {
 		return d.issueBatch()
 	}
+	chosen := d.id != ""
 	if err := d.assignID(); err != nil {
 		return nil, err
+	}
+	if chosen {
+		if err := rq.Tokens().BarOriginal(d.rec.Hash); err != nil {
+			return nil, err
+		}
 	}
 	switch {
 	case rq.Input.WrapTTL > 0:
@@ -92,7 +101,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	if err := d.warnMissingPolicies(r.Index); err != nil {
 		return nil, err
 	}
-	return showToken(rq, d.id, &r), nil
+	return describeLimits(rq, showToken(rq, d.id, &r), r.Token, r.Index), nil
 }
 
 func (d *tokenDraft) command() *fsm.CreateToken {
@@ -117,7 +126,7 @@ func (d *tokenDraft) createWrapped() (*wire.Response, error) {
 // Apply rejects the command as stale if those policies have changed.
 func (d *tokenDraft) createIdempotently() (*wire.Response, error) {
 	d.addPolicyWarnings(d.missingPolicies())
-	d.rq.RememberIdentityPolicies(&d.rec)
+	d.rq.Entities().RememberPolicies(&d.rec)
 	d.rq.Idempotency.Memo.ID = token.ID(d.rq.Fields.Text("id"))
 	r, err := d.rq.Propose(d.command())
 	return showCreated(d.rq, &r, err)
@@ -148,8 +157,9 @@ func (d *tokenDraft) checkKind() error {
 	case rq.Caller.Type == token.Batch:
 		return errBatchChildren
 	case rq.Caller.UsesLeft == 1: // Vault has already revoked the token at this point
-		return apierror.BadRequest("parent token lookup failed: no parent found: restricted use token cannot generate child tokens")
-	case rq.Caller.Limited():
+		return apierror.BadRequest("parent token lookup failed: no parent found: " +
+			"restricted use token cannot generate child tokens")
+	case rq.Caller.UseLimited():
 		return apierror.BadRequest("restricted use token cannot generate child tokens")
 	}
 	switch d.kind() {
@@ -240,13 +250,32 @@ func displayNameOf(name string) string {
 	return strings.TrimSuffix(notInDisplayNames.ReplaceAllString("token-"+name, "-"), "-")
 }
 
+// maxNameWords bounds the look-ups of withoutLiveToken.
+const maxNameWords = 4
+
+// withoutLiveToken returns name, or "" if one of its words is a token that audit devices would not
+// recognize in a display name.
+func withoutLiveToken(rq *request.Context, name string) string {
+	if len(name) < request.MinKeyLength || !notInDisplayNames.MatchString(name) {
+		return name
+	}
+	words := strings.Fields(name)
+	for _, word := range words[:min(len(words), maxNameWords)] {
+		if len(word) >= request.MinKeyLength && rq.Tokens().IsLive(word) {
+			rq.Warn("the display name has the value of a token, and was left out")
+			return ""
+		}
+	}
+	return name
+}
+
 // applyNames sets metadata, display name and custom ID. A custom ID requires sudo.
 func (d *tokenDraft) applyNames() error {
 	rq, rec := d.rq, &d.rec
 	if meta := rq.Fields.Pairs("meta"); len(meta) > 0 {
 		rec.Meta = maps.Clone(meta)
 	}
-	rec.DisplayName = displayNameOf(rq.Fields.Text("display_name"))
+	rec.DisplayName = displayNameOf(withoutLiveToken(rq, rq.Fields.Text("display_name")))
 	if d.id = token.ID(rq.Fields.Text("id")); d.id != "" && !rq.Auth.Decision.Sudo {
 		return apierror.BadRequest("root or sudo privileges required to specify token id")
 	}
@@ -285,7 +314,8 @@ func (d *tokenDraft) checkDepth() error {
 	var depth int
 	rq.Node.Store.View(func(m *fsm.Machine) { depth = m.Tokens().Depth(rq.Caller.Hash, request.MaxDepth) })
 	if depth == request.MaxDepth {
-		return apierror.BadRequest("a token can have at most %d ancestors: create the child with a token higher up in the tree, or renew a token instead of replacing it with a child", request.MaxDepth)
+		return apierror.BadRequest("a token can have at most %d ancestors: create the child with a token higher up "+
+			"in the tree, or renew a token instead of replacing it with a child", request.MaxDepth)
 	}
 	return nil
 }
@@ -305,12 +335,13 @@ func (d *tokenDraft) assignID() error {
 		return apierror.BadRequest("custom token ID cannot have the 's.' prefix")
 	case strings.Contains(chosen, "."):
 		return apierror.BadRequest("custom token ID cannot have a '.' in the value")
-	case d.rq.IsMistypedKey(d.id):
+	case d.rq.KeyResolver().IsMistyped(d.id):
 		return apierror.BadRequest("custom token ID cannot have the prefix and the length of the API keys of a role")
 	default:
-		d.rq.Warn("Supplying a custom ID for the token uses the weaker SHA1 hashing instead of the more secure SHA2-256 HMAC for token obfuscation. SHA1 hashed tokens on the wire leads to less secure lookups.")
+		d.rq.Warn("Supplying a custom ID for the token uses the weaker SHA1 hashing instead of the more secure " +
+			"SHA2-256 HMAC for token obfuscation. SHA1 hashed tokens on the wire leads to less secure lookups.")
 	}
-	d.rec.Hash = d.rq.KeyHash(d.id)
+	d.rec.Hash = d.rq.KeyResolver().KeyHash(d.id)
 	d.rec.Accessor, err = token.NewAccessor(d.rq.Node.Rand)
 	return err
 }

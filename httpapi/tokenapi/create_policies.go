@@ -25,7 +25,8 @@ func (d *tokenDraft) choosePolicies() error {
 	switch {
 	case d.role != nil && d.role.restricts():
 		var err error
-		if asked, err = d.role.policies(asked, caller.Policies, wantDefault && !d.role.TokenNoDefaultPolicy); err != nil {
+		if asked, err = d.role.policies(asked, caller.Policies,
+			wantDefault && !d.role.TokenNoDefaultPolicy); err != nil {
 			return err
 		}
 		d.elevated = true
@@ -51,7 +52,8 @@ func (d *tokenDraft) choosePolicies() error {
 
 // restricts reports whether the role has lists of allowed or disallowed policies.
 func (ro *tokenRole) restricts() bool {
-	return len(ro.AllowedPolicies)+len(ro.DisallowedPolicies)+len(ro.AllowedPoliciesGlob)+len(ro.DisallowedPoliciesGlob) > 0
+	return len(ro.AllowedPolicies)+len(ro.DisallowedPolicies)+len(ro.AllowedPoliciesGlob)+
+		len(ro.DisallowedPoliciesGlob) > 0
 }
 
 // policies applies the role's lists, which replace the rule that a child has a subset of
@@ -70,10 +72,12 @@ func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]strin
 	case len(final) == 0:
 		final = request.SanitizePolicies(ro.AllowedPolicies, addDefault)
 	default:
-		allowed, globs := request.SanitizePolicies(ro.AllowedPolicies, addDefault), request.SanitizePolicies(ro.AllowedPoliciesGlob, false)
+		allowed, globs := request.SanitizePolicies(ro.AllowedPolicies, addDefault),
+			request.SanitizePolicies(ro.AllowedPoliciesGlob, false)
 		for _, p := range final {
 			if !matchesAny(p, allowed, globs) {
-				return nil, apierror.BadRequest("token policies (%q) must be subset of the role's allowed policies (%q) or glob policies (%q)", final, allowed, globs)
+				return nil, apierror.BadRequest("token policies (%q) must be subset of the role's allowed policies "+
+					"(%q) or glob policies (%q)", final, allowed, globs)
 			}
 		}
 	}
@@ -97,7 +101,8 @@ func (d *tokenDraft) warnMissingPolicies(index uint64) error {
 		return nil
 	}
 	if err := d.rq.Node.Store.WaitIndex(d.rq.Ctx, index); err != nil {
-		return fsm.Errorf(fsm.OutcomeUnknown, "the token was created, but this node has not applied the change yet: %v", err)
+		return fsm.Errorf(fsm.OutcomeUnknown,
+			"the token was created, but this node has not applied the change yet: %v", err)
 	}
 	d.addPolicyWarnings(d.missingPolicies())
 	return nil

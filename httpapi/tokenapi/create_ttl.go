@@ -14,7 +14,8 @@ import (
 func (d *tokenDraft) parseTTLs() error {
 	rq, rec := d.rq, &d.rec
 	var err error
-	if rec.ExplicitMax, err = parsePositiveDuration("explicit_max_ttl", rq.Fields.Text("explicit_max_ttl")); err != nil {
+	if rec.ExplicitMax, err = parsePositiveDuration("explicit_max_ttl",
+		rq.Fields.Text("explicit_max_ttl")); err != nil {
 		return err
 	}
 	if rec.Period, err = parsePositiveDuration("period", rq.Fields.Text("period")); err != nil {
@@ -58,7 +59,8 @@ func (d *tokenDraft) minWithRole(what string, own, roles time.Duration) time.Dur
 		return roles
 	}
 	own = min(own, roles)
-	d.rq.Warn("%s specified both during creation call and in role; using the lesser value of %d seconds", what, wire.Seconds(own))
+	d.rq.Warn("%s specified both during creation call and in role; using the lesser value of %d seconds",
+		what, wire.Seconds(own))
 	return own
 }
 
@@ -67,7 +69,9 @@ func (d *tokenDraft) chooseTTL() error {
 	rec := &d.rec
 	if d.period > 0 || rec.TTL > 0 || !rec.HasPolicy(policy.Root) || d.isNarrowed() {
 		defaultTTL, maxTTL := d.role.ttls(d.rq)
-		g, ok := fsm.TTLRules{TTL: rec.TTL, Period: d.period, ExplicitMax: d.explicitMax, Default: defaultTTL, Max: maxTTL}.Bounded().Resolve(d.rq.State.Now)
+		g, ok := fsm.TTLRules{
+			TTL: rec.TTL, Period: d.period, ExplicitMax: d.explicitMax, Default: defaultTTL, Max: maxTTL,
+		}.Bounded().Resolve(d.rq.State.Now)
 		if !ok {
 			return apierror.BadRequest("past the max TTL, cannot renew")
 		}

@@ -23,7 +23,7 @@ func cubbyholeEntries(rq *request.Context) (storage.Store, error) {
 	if rq.Caller.Type == token.Batch {
 		return s, errBatchCubbyhole
 	}
-	if rq.UsesPreviousKey() {
+	if rq.KeyResolver().CallerUsesPrevious() {
 		return s, errPreviousKeyStores
 	}
 	var alive bool
@@ -52,7 +52,7 @@ func writeCubbyhole(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case rq.Caller.Type == token.Batch:
 		return nil, errBatchCubbyhole
-	case rq.UsesPreviousKey():
+	case rq.KeyResolver().CallerUsesPrevious():
 		return nil, errPreviousKeyStores
 	case len(rq.Input.Data) == 0:
 		return nil, apierror.BadRequest("missing data fields")
@@ -69,7 +69,9 @@ func writeCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.WriteCubbyhole{Caller: rq.CommandCaller(), Path: name, Value: sealed, Replaces: rq.Auth.TargetExists})
+	_, err = rq.Propose(&fsm.WriteCubbyhole{
+		Caller: rq.CommandCaller(), Path: name, Value: sealed, Replaces: rq.Auth.TargetExists,
+	})
 	return nil, err
 }
 
@@ -83,7 +85,7 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if e.Version == 0 {
 		return nil, apierror.ErrNotFound
 	}
-	if err := rq.ReserveResponse(int64(len(e.Value))); err != nil {
+	if err := rq.Responder().Reserve(int64(len(e.Value))); err != nil {
 		return nil, err
 	}
 	b, err := rq.CubbyholeBox(rq.Input.Token)
@@ -94,7 +96,7 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("decoding a cubbyhole entry: %w", err)
 	}
-	if err := rq.ReserveResponse(limit.DecodedSize(plain)); err != nil {
+	if err := rq.Responder().Reserve(limit.DecodedSize(plain)); err != nil {
 		return nil, err
 	}
 	data, err := field.ReadJSON(plain)
@@ -102,7 +104,8 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 		return nil, fmt.Errorf("decoding a cubbyhole entry: %w", err)
 	}
 	if name == fsm.WrappedResponseKey && rq.Caller.HasPolicy(policy.Wrapping) {
-		rq.Warn("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other benefits.")
+		rq.Warn("Reading from 'cubbyhole/response' is deprecated. Please use sys/wrapping/unwrap to unwrap " +
+			"responses, as it provides additional security checks and other benefits.")
 	}
 	return &wire.Response{Data: data, MountType: "cubbyhole"}, nil
 }
@@ -120,7 +123,7 @@ func deleteCubbyhole(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case rq.Caller.Type == token.Batch:
 		return nil, errBatchCubbyhole
-	case rq.UsesPreviousKey():
+	case rq.KeyResolver().CallerUsesPrevious():
 		return nil, errPreviousKeyStores
 	case name == "":
 		return nil, apierror.BadRequest("missing path")

@@ -91,7 +91,7 @@ func TestCubbyholeIsSealed(t *testing.T) {
 	s.WantNotInLog("sesame", "password")
 	sealed := s.Store.Log[len(s.Store.Log)-1].(*fsm.WriteCubbyhole).Value
 	var salt token.Salt
-	s.Store.View(func(m *fsm.Machine) { salt = m.Identity().Salt })
+	s.Store.View(func(m *fsm.Machine) { salt = m.ClusterIdentity().Salt })
 	right, err := tokencrypto.NewBox(token.ID(a), salt, "cubbyhole", nil)
 	if err != nil {
 		t.Fatal(err)

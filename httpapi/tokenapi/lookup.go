@@ -32,7 +32,7 @@ func lookupToken(rq *request.Context) (*wire.Response, error) {
 	case err != nil:
 		return nil, err
 	}
-	t, err := rq.InspectToken(id, "")
+	t, err := rq.Tokens().Inspect(id, "")
 	switch {
 	case err != nil:
 		return nil, err
@@ -50,7 +50,7 @@ func lookupAccessor(rq *request.Context) (*wire.Response, error) {
 	case rq.Caller.Accessor:
 		return showCaller(rq, ""), nil
 	}
-	t, err := rq.InspectToken("", accessor)
+	t, err := rq.Tokens().Inspect("", accessor)
 	switch {
 	case err != nil:
 		return nil, err
@@ -79,10 +79,10 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 }
 
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
-	rq.LimitToKey(rec, id, &status) // the charge of a use has replaced the record
+	rq.KeyResolver().LimitToKey(rec, id, &status) // the charge of a use has replaced the record
 	d := wire.NewTokenData(rec, id, rq.State.Now)
-	rq.ShowRotation(d, status.Rotation)
-	d.IdentityPolicies = rq.ShownIdentityPolicies(rec)
+	rq.KeyResolver().ShowRotation(d, status.Rotation)
+	d.IdentityPolicies = rq.Entities().ShownPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)
 	d.Budget = wire.NewBudget(status.Budgets)
 	if status.Entity != identity.Active {

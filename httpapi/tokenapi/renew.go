@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/mounts"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -24,7 +24,7 @@ func renewToken(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rec, ok, err := rq.FindTokenByID(id)
+	rec, ok, err := rq.Tokens().FindByID(id)
 	switch {
 	case err != nil:
 		return nil, err
@@ -39,7 +39,7 @@ func renewSelf(rq *request.Context) (*wire.Response, error) {
 }
 
 func renewAccessor(rq *request.Context) (*wire.Response, error) {
-	rec, err := rq.FindAccessor()
+	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +48,10 @@ func renewAccessor(rq *request.Context) (*wire.Response, error) {
 
 // renew extends a token by the field "increment".
 func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response, error) {
-	if err := rq.CheckWrapAfterEffect(); err != nil {
+	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
-	rq.RememberIdentityPolicies(rec)
+	rq.Entities().RememberPolicies(rec)
 	switch {
 	case rec.Type == token.Batch:
 		return nil, errBatchRenewed
@@ -65,7 +65,9 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	if err := rq.Node.Adopter.Renew(rq, rec.Accessor, rq.Fields.Seconds("increment")); err != nil {
 		return nil, err
 	}
-	c := &fsm.RenewToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment")}
+	c := &fsm.RenewToken{
+		Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment"),
+	}
 	c.DefaultTTL, c.MaxTTL = rq.MountTTLs(request.TokenMount)
 	period := rec.Period
 	if rec.Role != "" {
@@ -80,7 +82,7 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 
 // renewLogin renews a token that an auth method has issued.
 func renewLogin(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response, error) {
-	c, terms, err := mounts.LoginRenewal(rq, rec)
+	c, terms, err := enginecall.LoginRenewal(rq, rec)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +95,15 @@ func renewLogin(rq *request.Context, id token.ID, rec *token.Record) (*wire.Resp
 func warnOfIgnoredIncrement(rq *request.Context, period time.Duration, maxima ...time.Duration) {
 	increment := rq.Fields.Seconds("increment")
 	if period > 0 && increment > 0 && increment < request.MinNonZero(period, request.MinNonZero(maxima...)) {
-		rq.Warn("the increment of %s was ignored, because every renewal gives this token its period of %s: to end it earlier, revoke it",
+		rq.Warn("the increment of %s was ignored, because every renewal gives this token its period of %s: "+
+			"to end it earlier, revoke it",
 			wire.FormatDuration(increment), wire.FormatDuration(period))
 	}
 }
 
-func proposeRenewal(rq *request.Context, c fsm.Command, id token.ID, cappedPeriod time.Duration) (*wire.Response, error) {
+func proposeRenewal(
+	rq *request.Context, c fsm.Command, id token.ID, cappedPeriod time.Duration,
+) (*wire.Response, error) {
 	if rq.Idempotency != nil {
 		rq.Idempotency.Memo.ID, rq.Idempotency.Memo.Period = id, cappedPeriod
 	}
@@ -121,7 +126,9 @@ func periodAboveMax(period time.Duration, maxima ...time.Duration) time.Duration
 // showRenewal renders a renewed token. period is the original period if it was capped, and 0
 // otherwise. A capped period may be capped again by the token's remaining lifetime, which gives two
 // warnings.
-func showRenewal(rq *request.Context, id token.ID, period time.Duration, r *fsm.Result, err error) (*wire.Response, error) {
+func showRenewal(
+	rq *request.Context, id token.ID, period time.Duration, r *fsm.Result, err error,
+) (*wire.Response, error) {
 	if err != nil {
 		return nil, asInvalid(err)
 	}
@@ -131,9 +138,10 @@ func showRenewal(rq *request.Context, id token.ID, period time.Duration, r *fsm.
 	}
 	rq.WarnCapped(r.Asked, r.Max, period > 0)
 	granted := r.Granted
-	if end := rq.OverlapEnd(id); end != 0 && end.Sub(r.At) < granted {
+	if end := rq.KeyResolver().OverlapEnd(id); end != 0 && end.Sub(r.At) < granted {
 		granted = max(0, end.Sub(r.At))
-		rq.Warn("this key was replaced by a rotation and ends at %s: the renewal extends only the new key", end.Time().Format(time.RFC3339))
+		rq.Warn("this key was replaced by a rotation and ends at %s: the renewal extends only the new key",
+			end.Time().Format(time.RFC3339))
 	}
 	return &wire.Response{Auth: rq.NewAuth(id, r.Token, granted), MountType: "token"}, nil
 }
@@ -168,7 +176,7 @@ var (
 func tokenID(rq *request.Context) (token.ID, error) {
 	id := token.ID(rq.Fields.Text("token"))
 	switch {
-	case rq.IsMistypedKey(id):
+	case rq.KeyResolver().IsMistyped(id):
 		return "", errMistypedField
 	case id != "":
 		return id, nil

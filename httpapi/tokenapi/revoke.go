@@ -1,8 +1,6 @@
 package tokenapi
 
 import (
-	"net/http"
-
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -18,14 +16,14 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	if err := refuseLiveBatchToken(rq, id); err != nil {
 		return nil, err
 	}
-	if err := rq.RequireCurrentHash(id); err != nil {
+	if err := rq.KeyResolver().RequireCurrentHash(id); err != nil {
 		return nil, err
 	}
-	if err := rq.AdoptForRevocation(id); err != nil {
+	if _, err := rq.Tokens().BarAdoption(id); err != nil {
 		return nil, err
 	}
-	rq.WarnIfTokenSurvives(id)
-	r, err := rq.Propose(rq.RevocationOf(id))
+	rq.KeyResolver().WarnIfTokenSurvives(id)
+	r, err := rq.Propose(rq.KeyResolver().RevocationOf(id))
 	return showRevoked(rq, &r, err)
 }
 
@@ -40,7 +38,7 @@ func revokeSelf(rq *request.Context) (*wire.Response, error) {
 	if rq.Caller.Type == token.Batch {
 		return nil, errBatchRevoked
 	}
-	r, err := rq.Propose(rq.RevocationOf(rq.Input.Token))
+	r, err := rq.Propose(rq.KeyResolver().RevocationOf(rq.Input.Token))
 	return showRevoked(rq, &r, err)
 }
 
@@ -68,19 +66,23 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 	if err := refuseLiveBatchToken(rq, id); err != nil {
 		return nil, err
 	}
-	if err := rq.RequireCurrentHash(id); err != nil {
+	if err := rq.KeyResolver().RequireCurrentHash(id); err != nil {
 		return nil, err
 	}
-	if err := rq.AdoptForRevocation(id); err != nil {
+	if barred, err := rq.Tokens().BarAdoption(id); err != nil {
 		return nil, err
+	} else if barred { // a token of the old server has no children here
+		r, err := rq.Propose(rq.KeyResolver().RevocationOf(id))
+		return showRevoked(rq, &r, err)
 	}
-	if rq.OverlapEnd(id) != 0 {
+	if rq.KeyResolver().FindRevoked(id).Replaced != nil {
 		return nil, errPreviousKeyOrphans
 	}
-	if err := settleChildren(rq, rq.Hash(id)); err != nil {
+	if err := settleChildren(rq, rq.KeyResolver().TokenHash(id)); err != nil {
 		return nil, err
 	}
-	r, err := rq.Propose(&fsm.RevokeOrphan{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rq.Hash(id)}})
+	target := fsm.Target{Token: rq.KeyResolver().TokenHash(id)}
+	r, err := rq.Propose(&fsm.RevokeOrphan{Caller: rq.CommandCaller(), Target: target})
 	return showRevokedOrphan(rq, &r, err)
 }
 
@@ -94,10 +96,10 @@ func tokenScope(rq *request.Context) (fsm.Scope, error) {
 	if err != nil {
 		return fsm.Scope{}, err
 	}
-	if rq.WarnIfTokenSurvives(id) {
+	if rq.KeyResolver().WarnIfTokenSurvives(id) {
 		return fsm.Scope{}, nil
 	}
-	rec, _ := rq.FindToken(fsm.Target{Token: rq.Hash(id)})
+	rec, _ := rq.Tokens().Find(fsm.Target{Token: rq.KeyResolver().FindRevoked(id).Token})
 	return fsm.Scope{Accessor: rec.Accessor}, refuseLiveBatchToken(rq, id)
 }
 
@@ -106,7 +108,7 @@ func selfScope(rq *request.Context) (fsm.Scope, error) {
 	if rq.Caller.Type == token.Batch {
 		return fsm.Scope{}, errBatchRevoked
 	}
-	if rq.WarnIfTokenSurvives(rq.Input.Token) {
+	if rq.KeyResolver().WarnIfTokenSurvives(rq.Input.Token) {
 		return fsm.Scope{}, nil
 	}
 	return fsm.Scope{Accessor: rq.Caller.Accessor}, nil
@@ -114,7 +116,7 @@ func selfScope(rq *request.Context) (fsm.Scope, error) {
 
 // accessorScope is the dry run of revokeAccessor.
 func accessorScope(rq *request.Context) (fsm.Scope, error) {
-	rec, err := rq.FindAccessor()
+	rec, err := rq.Tokens().FindAccessor()
 	if err == apierror.ErrInvalidAccessor {
 		rq.Warn("No token found with this accessor")
 		return fsm.Scope{}, nil
@@ -130,13 +132,4 @@ func orphanScope(rq *request.Context) (fsm.Scope, error) {
 	}
 	scope.KeepChildren = true
 	return scope, err
-}
-
-// Tidy does nothing and exists for compatibility. Tokens and their indexes are updated together, so
-// there is nothing to clean up.
-func Tidy(*request.Context) (*wire.Response, error) {
-	return &wire.Response{
-		Status:   http.StatusAccepted,
-		Warnings: []string{"Tidy operation successfully started. Any information from the operation will be printed to Vault's server logs."},
-	}, nil
 }

@@ -19,9 +19,10 @@ import (
 
 // RoleSchema defines the fields of a token role.
 var RoleSchema = &engine.Schema{
-	Noun:     "token role",
-	Help:     "A token role lets its users create tokens with fixed settings, even with policies that they lack.",
-	Deletion: "No more tokens can be created with this role. Existing tokens stay valid until they expire, but cannot be renewed.",
+	Noun: "token role",
+	Help: "A token role lets its users create tokens with fixed settings, even with policies that they lack.",
+	Deletion: "No more tokens can be created with this role. Existing tokens stay valid until they expire, " +
+		"but cannot be renewed.",
 	Groups: []engine.Group{
 		{Title: "Policies", Fields: []engine.Field{
 			{Name: "allowed_policies", Kind: engine.Strings,
@@ -38,27 +39,26 @@ var RoleSchema = &engine.Schema{
 				Help: "Tokens have no parent, so they outlive their creator."},
 			{Name: "renewable", Kind: engine.Boolean, Default: "true",
 				Help: "Tokens can be renewed."},
-			{Name: "token_type", Kind: engine.Text, Default: "default-service", Choices: TypeSettings,
+			{Name: "token_type", Kind: engine.Text, Default: "default-service", Choices: request.TokenTypes,
 				Help: "The creator of a token can override a default type."},
 			{Name: "path_suffix", Kind: engine.Text,
 				Help: "Ends the path of the tokens, so that they can be revoked by prefix."},
 		}},
-		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs", "token_no_default_policy"),
+		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs",
+			"token_no_default_policy"),
 		keyGroup,
 		roleBudgetGroup,
 		usageGroup,
 		{Title: "Compatibility", Advanced: true, Fields: []engine.Field{
 			{Name: "allowed_entity_aliases", Kind: engine.Strings,
-				Help: "The names that entity_alias may have, with * as a wildcard. The token then belongs to the entity of that alias."},
+				Help: "The names that entity_alias may have, with * as a wildcard. " +
+					"The token then belongs to the entity of that alias."},
 		}},
 	},
 	Compat: engine.Fields{
 		"period": engine.Seconds, "explicit_max_ttl": engine.Seconds, "bound_cidrs": engine.Strings,
 	},
 }
-
-// TypeSettings are the values of token_type in token roles and mounts.
-var TypeSettings = []string{"default-service", "default-batch", "service", "batch"}
 
 var roleFields = RoleSchema.Kinds()
 
@@ -109,9 +109,12 @@ func (ro *tokenRole) show() map[string]any {
 		"name": ro.Name, "orphan": ro.Orphan, "renewable": ro.Renewable, "path_suffix": ro.PathSuffix,
 		"period": wire.Seconds(ro.Period), "token_period": wire.Seconds(ro.period()),
 		"explicit_max_ttl": wire.Seconds(ro.ExplicitMaxTTL), "token_explicit_max_ttl": wire.Seconds(ro.explicitMax()),
-		"allowed_policies": wire.OrEmpty(ro.AllowedPolicies), "disallowed_policies": wire.OrEmpty(ro.DisallowedPolicies),
-		"allowed_policies_glob": wire.OrEmpty(ro.AllowedPoliciesGlob), "disallowed_policies_glob": wire.OrEmpty(ro.DisallowedPoliciesGlob),
-		"token_type": ro.TokenType, "allowed_entity_aliases": ro.AllowedEntityAliases, "token_no_default_policy": ro.TokenNoDefaultPolicy,
+		"allowed_policies":         wire.OrEmpty(ro.AllowedPolicies),
+		"disallowed_policies":      wire.OrEmpty(ro.DisallowedPolicies),
+		"allowed_policies_glob":    wire.OrEmpty(ro.AllowedPoliciesGlob),
+		"disallowed_policies_glob": wire.OrEmpty(ro.DisallowedPoliciesGlob),
+		"token_type":               ro.TokenType, "allowed_entity_aliases": ro.AllowedEntityAliases,
+		"token_no_default_policy": ro.TokenNoDefaultPolicy,
 	}
 	ro.showBudget(data)
 	ro.showUsageTracking(data)
@@ -135,7 +138,10 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		ro.Role = role.Role{Name: rq.Fields.Text("role_name"), Renewable: true, TokenType: "default-service"}
 	}
-	for _, step := range []func(*request.Context, *tokenRole) error{setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes, setRoleBudget, setUsageTracking} {
+	for _, step := range []func(*request.Context, *tokenRole) error{
+		setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes,
+		setRoleBudget, setUsageTracking,
+	} {
 		if err := step(rq, ro); err != nil {
 			return nil, err
 		}

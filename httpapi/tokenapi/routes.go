@@ -3,6 +3,7 @@ package tokenapi
 
 import (
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -18,8 +19,11 @@ func Routes() []request.Route {
 			acl.Read:   request.QueryCaller(tokenField, lookupSelf),
 			acl.Update: request.QueryCaller(tokenField, lookupSelf),
 		}},
-		{Path: createPath, Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createToken, showCreated)}},
-		{Path: "auth/token/renew-self", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)}},
+		{Path: createPath, Ops: request.Ops{acl.Update: createOperation(createToken)}},
+		{
+			Path: "auth/token/renew-self",
+			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)},
+		},
 		{Path: "auth/token/revoke", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked).WithDryRun(tokenScope),
 		}},
@@ -27,36 +31,44 @@ func Routes() []request.Route {
 			acl.Read:   request.Query(tokenField, lookupToken),
 			acl.Update: request.Query(tokenField, lookupToken),
 		}},
-		{Path: "auth/token/create-orphan", Ops: request.Ops{acl.Update: request.WriteWithReplay(createFields, createOrphan, showCreated)}},
+		{Path: "auth/token/create-orphan", Ops: request.Ops{acl.Update: createOperation(createOrphan)}},
 		{Path: "auth/token/create/" + roleNameVar, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(createFields, createWithRole, showCreated),
+			acl.Update: createOperation(createWithRole),
 		}},
-		{Path: "auth/token/renew", Ops: request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed)}},
+		{
+			Path: "auth/token/renew",
+			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed)},
+		},
 		{Path: "auth/token/revoke-self", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).WithDryRun(selfScope),
 		}},
-		{Path: "auth/token/lookup-accessor", Ops: request.Ops{acl.Update: request.Query(accessorField, lookupAccessor)}},
+		{
+			Path: "auth/token/lookup-accessor",
+			Ops:  request.Ops{acl.Update: request.Query(accessorField, lookupAccessor)},
+		},
 		{Path: "auth/token/renew-accessor", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
 		}},
 		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor).WithDryRun(accessorScope),
+			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor).
+				WithDryRun(accessorScope),
 		}},
-		{Path: "auth/token/revoke-orphan", Sudo: true, Ops: request.Ops{
+		{Path: "auth/token/revoke-orphan", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(tokenField, revokeOrphan, showRevokedOrphan).WithDryRun(orphanScope),
 		}},
-		{Path: "auth/token/accessors" + request.OptionalSlash, Sudo: true, LargeList: true, Ops: request.Ops{
-			acl.List: request.Read(listAccessors),
-		}},
+		{Path: "auth/token/accessors" + request.OptionalSlash, Entrance: request.BySudo, Workload: request.LargeList,
+			Ops: request.Ops{
+				acl.List: request.Read(listAccessors),
+			}},
 		{Path: "auth/token/roles" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listRoles)}},
 		{Path: "auth/token/roles/" + roleNameVar, Exists: roleExists, Ops: request.Ops{
 			acl.Read:   request.Query(roleFields, readRole),
-			acl.Update: request.Write(roleFields, writeRole),
+			acl.Update: request.Write(roleFields, writeRole).WithDefaults(request.SchemaDefaults(RoleSchema)),
 			acl.Delete: request.Write(roleFields, deleteRole),
 		}},
 		importRoute(),
 		previewRoute(),
-		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, Tidy)}},
+		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
 		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
 			acl.Read:   request.ReadThenCharge(readCubbyhole),
 			acl.Update: request.Write(nil, writeCubbyhole),

@@ -23,7 +23,7 @@ func TestHolderCannotDeepenATreeWithoutEnd(t *testing.T) {
 		epoch uint64
 	)
 	s.Store.View(func(m *fsm.Machine) {
-		salt, epoch = m.Identity().Salt, m.Epoch()
+		salt, epoch = m.ClusterIdentity().Salt, m.Epoch()
 		rec, _ = m.Lookup(salt.Hash(token.ID(top)), token.InstantOf(s.Clock))
 	})
 	// The chain ends with the token "deep", one level above the limit.

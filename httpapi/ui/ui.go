@@ -17,6 +17,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/holderui"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
 	"github.com/tokengrove/grove/httpapi/ui/leaseui"
 	"github.com/tokengrove/grove/httpapi/ui/mfaui"
 	"github.com/tokengrove/grove/httpapi/ui/migration"
@@ -30,22 +34,26 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/tokenui"
 )
 
-// families returns all pages, in the order of the navigation.
+// families returns all pages, in the order of their links within a group of the menu.
 func families() []page.Family {
 	return []page.Family{
 		overview.Family(),
 		holderui.Family(),
 		tokenui.Family(),
-		leaseui.Family(),
 		secrets.Family(),
+		leaseui.Family(),
+		certificateui.Family(),
 		identityui.Family(),
 		policies.Family(),
 		settings.Family(),
+		pkiui.Family(),
+		transitui.Family(),
+		mfaui.Family(),
 		quotaui.Family(),
 		backups.Family(),
 		migration.Family(),
 		importui.Family(),
-		mfaui.Family(),
+		sshui.Family(),
 		signin.Family(),
 	}
 }

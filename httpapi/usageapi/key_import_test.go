@@ -114,17 +114,18 @@ func TestALaggingNodeAcceptsAndRevokesAnImportedKey(t *testing.T) {
 func TestRowsGiveNameMetadataOwnerAndExpiry(t *testing.T) {
 	s := withKeyRole(apitest.NewServer(t), obj{"allowed_entity_aliases": "customer-*"})
 	acme := s.Post(root, "identity/entity", obj{"name": "customer-acme"}).Want(200).Text("data.id")
-	s.Post(root, "identity/entity", obj{"name": "admin"}).Want(200)
+	s.Post(root, "identity/entity-alias", obj{"name": "customer-1", "canonical_id": acme, "mount_accessor": s.Get(root, "sys/auth").At("data").(obj)["token/"].(obj)["accessor"]}).Want(200)
+	s.Post(root, "identity/entity", obj{"name": "customer-admin"}).Want(200)
 	s.Token(obj{"id": "a-custom-token-id"})
 	end := s.Clock.Add(48 * time.Hour).Format(time.RFC3339)
 	wantImport(s, nil, []obj{
 		byHash(oldKey, obj{"name": "shop 1", "owner": "Customer-Acme", "expires": end, "meta": obj{"plan": "gold"}}),
 		byHash("a", obj{"expires": "1600-01-01T00:00:00Z"}), byHash("b", obj{"expires": "2999-01-01T00:00:00Z"}),
-		byHash("c", obj{"owner": "admin"}), byHash("d", obj{"owner": "nobody"}), byHash("e", obj{"expiry": end}), byHash(""),
+		byHash("c", obj{"owner": "customer-admin"}), byHash("d", obj{"owner": "nobody"}), byHash("e", obj{"expiry": end}), byHash(""),
 		{"sha256": "5f4dcc3b5aa765d61d8327deb882cf99"}, byHash("f", obj{"key": oldKey}), {"name": "x"},
 		{"key": "short"}, {"key": "sk_live_****dp7dc"}, {"key": "hvs.0123456789abcdef"}, {"key": "a-custom-token-id"},
 	}, "new", "expired", "invalid: the key expires after",
-		"invalid: the name of the owner", "invalid: the owner is not", "invalid: want an object", "invalid: the hash is that of an empty",
+		"invalid: the owner has no alias", "invalid: the owner is not", "invalid: want an object", "invalid: the hash is that of an empty",
 		"invalid: the hash has 32 characters", "invalid: the hash is not the SHA-256 of the key", "invalid: there is neither",
 		"invalid: the key has 5 characters", "invalid: the key looks like", "invalid: the prefixes", "invalid: a token that was not imported")
 	s.Post(oldKey, "auth/token/renew-self", obj{"increment": "100h"}).Want(200)
@@ -217,4 +218,86 @@ func TestASaltedHashIsNoKey(t *testing.T) {
 	for _, start := range []string{"$2b$12$", "$argon2id$v=19$", "$6$", "pbkdf2_sha256$600000$", "scrypt:32768:8:1$"} {
 		wantImport(s, nil, []obj{{"key": start + "c2FsdHNhbHQ$0123456789abcdef"}}, "invalid: the key looks like a salted hash")
 	}
+}
+
+func TestAnImportedHashTakesThePlaceOfNoToken(t *testing.T) {
+	s := withKeyRole(apitest.NewServer(t), obj{"key_prefix": "acme_live_"})
+	issue := func() string { return s.Post(root, "auth/token/create/keys", nil).Want(200).Text("auth.client_token") }
+	living, revoked, custom := issue(), issue(), s.Token(obj{"id": "a-custom-token-id"})
+	s.Post(root, "auth/token/revoke", obj{"token": revoked}).Want(204)
+	accessors := map[string]string{}
+	for _, id := range []string{living, custom} {
+		accessors[id] = s.Get(id, "auth/token/lookup-self").Text("data.accessor")
+	}
+	wantImport(s, nil, []obj{byHash(living), byHash(revoked), byHash(custom)}, "new", "new", "new")
+	s.Get(revoked, "auth/token/lookup-self").Want(403)
+	for id, accessor := range accessors {
+		s.Get(id, "auth/token/lookup-self").Is("data.accessor", accessor)
+		s.Post(root, "auth/token/revoke", obj{"token": id}).Want(204)
+		s.Post(root, "auth/token/lookup-accessor", obj{"accessor": accessor}).Refused(400, "invalid accessor")
+	}
+}
+
+const mayImport = `path "sys/grove/key-import/*" { capabilities = ["update", "sudo"] }` + "\n"
+
+func importer(s *apitest.Server, creation string, more ...obj) string {
+	return s.TokenWithPolicy(mayImport+`path "auth/token/create/keys" {`+"\n"+creation+"\n}", more...)
+}
+
+func TestAnImportNeedsTheRightToCreateItsKeys(t *testing.T) {
+	s, body := withKeyRole(apitest.NewServer(t)), obj{"keys": []obj{byHash(oldKey)}, "dry_run": true}
+	for _, enforce := range []bool{true, false} {
+		s.Apply(&fsm.PutSwitch{Switch: fsm.SwitchAPIKeys, Enforce: enforce})
+		s.Post(s.TokenWithPolicy(mayImport), importPath, body).Want(map[bool]int{true: 403, false: 200}[enforce])
+		s.Post(importer(s, `capabilities = ["deny"]`), importPath, body).Refused(403, "auth/token/create/keys")
+		s.Post(importer(s, `capabilities = ["update"]`), importPath, body).Want(200)
+	}
+	s.Put(root, "auth/token/roles/keys", obj{"allowed_policies": ""}).Want(204)
+	body["policies"] = "admin"
+	s.Post(s.TokenWithPolicy(mayImport), importPath, body).Refused(400, "subset of parent")
+	s.Post(importer(s, `capabilities = ["update", "sudo"]`), importPath, body).Want(200)
+}
+
+func TestRulesForParametersApplyToEachImportedKey(t *testing.T) {
+	s := withKeyRole(apitest.NewServer(t))
+	caller := importer(s, `capabilities = ["update"]
+required_parameters = ["meta"]
+allowed_parameters = { meta = [], ttl = ["1h"] }`)
+	meta := obj{"meta": obj{"customer": "acme"}}
+	keys := []obj{byHash("a", meta), byHash("b"), byHash("c", meta, obj{"name": "x"}), byHash("d", meta, obj{"expires": s.Clock.Add(48 * time.Hour).Format(time.RFC3339)})}
+	s.Post(caller, importPath, obj{"keys": keys, "ttl": "2h"}).Want(403)
+	for i, r := range s.Post(caller, importPath, obj{"keys": keys, "ttl": "1h"}).Want(200).At("data.results").([]any) {
+		if got := r.(obj)["status"]; (got == "new") != (i == 0) {
+			t.Errorf("key %d: got the status %v", i, got)
+		}
+	}
+}
+
+func TestEachImportedKeyCostsAUnitOfTheCallersBudget(t *testing.T) {
+	s, body := withKeyRole(apitest.NewServer(t)), obj{"keys": []obj{byHash("a"), byHash("b"), byHash("c")}}
+	caller := importer(s, `capabilities = ["update"]`, obj{"budget_requests": 2})
+	s.Post(caller, importPath, body).Want(200)
+	s.Post(caller, importPath, body).Want(429)
+	wantImport(s, nil, body["keys"].([]obj), "existing", "existing", "new")
+}
+
+func TestARoundedNumberIsNoKey(t *testing.T) {
+	s := withKeyRole(apitest.NewServer(t))
+	for _, key := range []string{"1.23456789012346E+19", "12345678901234600000"} {
+		wantImport(s, nil, []obj{{"key": key}}, "invalid: the key looks like a number")
+	}
+}
+
+func TestImportsAndRotationsCountInTheRateLimitOfCreations(t *testing.T) {
+	s, body := withKeyRole(apitest.NewServer(t)), obj{"keys": []obj{byHash("a"), byHash("b"), byHash("c")}}
+	caller := s.TokenWithPolicy(mayImport + `
+path "auth/token/create/keys" { capabilities = ["update"] }
+path "sys/grove/keys/rotate" { capabilities = ["update", "sudo"] }`)
+	s.Post(root, "sys/quotas/rate-limit/creations", obj{"path": "auth/token/", "rate": 2, "interval": "1h"}).Want(204)
+	results := s.Post(caller, importPath, body).Want(200).At("data.results").([]any)
+	if got := results[2].(obj)["status"]; got != "deferred" {
+		t.Errorf("the third key is %v, want deferred", got)
+	}
+	s.Post(caller, importPath, body).Refused(429, "each new key counts")
+	s.Post(caller, "sys/grove/keys/rotate", obj{"accessor": results[0].(obj)["accessor"]}).Refused(429, "rate limit quota")
 }

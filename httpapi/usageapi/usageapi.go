@@ -21,9 +21,12 @@ import (
 func Routes() []request.Route {
 	return []request.Route{
 		// API keys often lack the policy default, and their usage tells a holder nothing about others.
-		{Path: "sys/grove/usage", ChecksOwnRights: true, Ops: request.Ops{acl.Read: {Run: showCaller, Free: true}}},
+		{Path: "sys/grove/usage", Entrance: request.ByToken, Ops: request.Ops{acl.Read: {Run: showCaller, Free: true}}},
 		{Path: "sys/grove/own/tokens/{accessor}/usage", Ops: request.Ops{acl.Read: request.Read(showHeld)}},
-		{Path: "sys/grove/tokens/{accessor}/usage", Sudo: true, Ops: request.Ops{acl.Read: request.Read(showByAccessor)}},
+		{
+			Path: "sys/grove/tokens/{accessor}/usage", Entrance: request.BySudo,
+			Ops: request.Ops{acl.Read: request.Read(showByAccessor)},
+		},
 	}
 }
 
@@ -32,7 +35,7 @@ var errUnknownAccessor = fsm.Errorf(fsm.NotFound, "no live token has this access
 func showCaller(rq *request.Context) (*wire.Response, error) { return show(rq, &rq.Caller), nil }
 
 func showHeld(rq *request.Context) (*wire.Response, error) {
-	rec, found := rq.FindOwnToken(token.Accessor(rq.Fields.Text("accessor")))
+	rec, found := rq.Tokens().FindOwn(token.Accessor(rq.Fields.Text("accessor")))
 	if !found {
 		return nil, errUnknownAccessor
 	}
@@ -40,7 +43,7 @@ func showHeld(rq *request.Context) (*wire.Response, error) {
 }
 
 func showByAccessor(rq *request.Context) (*wire.Response, error) {
-	rec, found := rq.FindToken(fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))})
+	rec, found := rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))})
 	if !found {
 		return nil, errUnknownAccessor
 	}

@@ -171,7 +171,7 @@ func TestRestoreKeepsThePresentCounts(t *testing.T) {
 	usageOf(s, key)
 
 	restored.MergeClusterState(s.Store.Leader)
-	got := restored.Usage().Of(restored.Identity().Salt.Hash(token.ID(key))).Total.Allowed
+	got := restored.Usage().Of(restored.ClusterIdentity().Salt.Hash(token.ID(key))).Total.Allowed
 	if err := restored.Check(); err != nil || got != 2 || restored.Usage().Len() != 1 {
 		t.Errorf("after the restore: %d requests, %d entries, %v; want 2 requests and 1 entry", got, restored.Usage().Len(), err)
 	}

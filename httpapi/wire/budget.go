@@ -38,6 +38,11 @@ func NewBudget(chain budget.Chain) *Budget {
 	return d
 }
 
+// Exhausted reports whether the budget or an enclosing one has no request left. b may be nil.
+func (b *Budget) Exhausted() bool {
+	return b != nil && (b.RequestsLeft != nil && *b.RequestsLeft == 0 || b.Parent.Exhausted())
+}
+
 func (w *jsonWriter) budget(b *Budget) {
 	w.begin('{')
 	w.name("id")

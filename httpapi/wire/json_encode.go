@@ -266,6 +266,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	w.int(d.CreationTime)
 	w.name("creation_ttl")
 	w.int(d.CreationTTL)
+	if len(d.Creators) > 0 {
+		w.name("creators")
+		w.texts(d.Creators)
+	}
 	w.name("display_name")
 	w.text(d.DisplayName)
 	w.name("entity_id")
@@ -283,6 +287,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	if d.IssueTime != nil {
 		w.name("issue_time")
 		w.time(d.IssueTime)
+	}
+	if len(d.Issuers) > 0 {
+		w.name("issuers")
+		w.texts(d.Issuers)
 	}
 	if d.KeyHint != "" {
 		w.name("key_hint")

@@ -75,7 +75,7 @@ func (w Writer) WritePlain(rs *Response, path string) {
 // WriteError sends an error response.
 func (w Writer) WriteError(e *apierror.Error) {
 	if e.Status == http.StatusServiceUnavailable {
-		w.HTTP.Header().Set("Retry-After", "1")
+		w.HTTP.Header().Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	e.SetRetryAfter(w.HTTP.Header())
 	if e.InData {

@@ -37,7 +37,7 @@ contents:
   - {src: CONTRIBUTING.md, dst: /usr/share/doc/grove/CONTRIBUTING.md}
   - {src: docs, dst: /usr/share/doc/grove/docs, type: tree}
   - {src: etc/grove/grove.hcl, dst: /etc/grove/grove.hcl, type: "config|noreplace"}
-  - {src: etc/default/grove, dst: /etc/default/grove, type: "config|noreplace"}
+  - {src: etc/default/grove, dst: /etc/default/grove, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: etc/logrotate.d/grove, dst: /etc/logrotate.d/grove, type: "config|noreplace"}
   # The Debian package makes these folders in postinst.
   - {dst: /etc/grove, type: dir, packager: rpm, file_info: {mode: 0750, group: grove}}

@@ -9,7 +9,7 @@ import (
 const (
 	aclPackage = module + "/httpapi/acl"
 	// permissionsFile decides which policies apply to a token, and aclCacheFile compiles them.
-	permissionsFile = "httpapi/request/permissions.go"
+	permissionsFile = "httpapi/request/effective_policies.go"
 	aclCacheFile    = "httpapi/request/acl_cache.go"
 )
 

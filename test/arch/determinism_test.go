@@ -193,3 +193,46 @@ var raftClockRule = rule{
 	bad:  []snippet{{"cluster/a.go", `func f(l *raft.Log) time.Time { return l.AppendedAt }`}},
 	good: []snippet{{"cluster/a.go", `func f(l *raft.Log) uint64 { return l.Index }`}},
 }
+
+// versionRule keeps each dependence on the cluster version under the name of its feature.
+var versionRule = rule{
+	name: "features name cluster versions",
+	check: func(f *file) []string {
+		if f.isTest() || f.dir() != "fsm" {
+			return nil
+		}
+		var found []string
+		for _, n := range f.nodes {
+			if comparesVersion(n) && f.path != "fsm/cluster_version.go" {
+				found = append(found, f.at(n, "state the version in a method needs, or call supports with a named constant"))
+			}
+		}
+		return found
+	},
+	bad: []snippet{
+		{"fsm/a.go", `var a = m.meta.version >= KeyVersion`},
+		{"fsm/a.go", `var a = md.supports(3)`},
+	},
+	good: []snippet{
+		{"fsm/a.go", `var a = m.meta.supports(KeyVersion)`},
+		{"fsm/cluster_version.go", `var a = md.version >= feature`},
+	},
+}
+
+// comparesVersion reports whether n orders a field "version", or passes a number to supports.
+func comparesVersion(n ast.Node) bool {
+	selects := func(e ast.Expr, name string) bool {
+		s, ok := e.(*ast.SelectorExpr)
+		return ok && s.Sel.Name == name
+	}
+	switch n := n.(type) {
+	case *ast.BinaryExpr:
+		return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, n.Op) && selects(n.X, "version")
+	case *ast.CallExpr:
+		if selects(n.Fun, "supports") && len(n.Args) == 1 {
+			_, isNumber := n.Args[0].(*ast.BasicLit)
+			return isNumber
+		}
+	}
+	return false
+}

@@ -10,16 +10,19 @@ import (
 )
 
 // layers lists the layers that each layer may import, besides itself. The leaves of fsm form the
-// layer "fsm/*". A folder without an entry may import nothing of the module.
+// layer "fsm/*", and the areas that need several leaves the layer "fsm/internal/*". A folder
+// without an entry may import nothing of the module.
 var layers = map[string][]string{
 	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 	"httpapi":  {"engine", "fsm", "fsm/*"},
 	"engine":   {"fsm", "fsm/*"},
 	"cluster":  {"snapshot", "fsm", "fsm/*"},
 	"snapshot": {"fsm", "fsm/*"},
-	"fsm":      {"fsm/*"},
+	"fsm":      {"fsm/internal/*", "fsm/*"},
 	"fsm/*":    {},
 	"test":     {"cmd", "httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
+
+	"fsm/internal/*": {"fsm/*"},
 }
 
 // tokenTypes is a leaf that the other leaves may import, for its ID types.
@@ -63,6 +66,8 @@ var libraries = map[string][]string{
 	// Envoy's ext_authz protocol.
 	"github.com/envoyproxy/go-control-plane": {"httpapi/extauthz"},
 	"google.golang.org/grpc":                 {"httpapi/extauthz"},
+	// Vault's token IDs are protocol buffers, which must be read exactly as Vault reads them.
+	"google.golang.org/protobuf/encoding/protowire": {"engine/adoption"},
 	// The logger of raft.
 	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi"},
 	// Policies and configurations are written in it.
@@ -75,12 +80,12 @@ var libraries = map[string][]string{
 	"github.com/pires/go-proxyproto": {"cmd/grove/server"},
 	// S3 with its signatures, retries and multipart uploads; much lighter than the SDK of AWS.
 	"github.com/minio/minio-go": {"cluster/s3"},
+	// The shared files of AWS; minio-go depends on it.
+	"github.com/go-ini/ini": {"cluster/s3"},
 	// An S3 server in the process of a test.
 	"github.com/johannesboyne/gofakes3": {"tests"},
 	// Deterministic encoding, strict decoding.
 	"github.com/fxamacker/cbor": {"fsm", "snapshot", "cluster"},
-	// Persistent ordered maps.
-	"github.com/hashicorp/go-immutable-radix": {"fsm/storage", "fsm/lease"},
 	// The filter syntax of Consul and Nomad.
 	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
 	// Zstd without cgo.
@@ -89,8 +94,8 @@ var libraries = map[string][]string{
 	"github.com/prometheus": {"httpapi/metric"},
 	// The memory limit of a container or a systemd unit.
 	"github.com/KimMachineGun/automemlimit": {"cmd"},
-	// Sizes such as 2GiB, as Vault parses them.
-	"github.com/hashicorp/go-secure-stdlib/parseutil": {"httpapi/clusterapi"},
+	// Sizes such as 2GiB and durations such as 3d, as Vault parses them.
+	"github.com/hashicorp/go-secure-stdlib/parseutil": {"httpapi/clusterapi", "engine/internal/pki"},
 	// Commands, completion, manual pages.
 	"github.com/spf13/cobra": {"cmd"},
 	// Flags of cobra.
@@ -124,13 +129,17 @@ var libraries = map[string][]string{
 	// How often keys are fetched.
 	"golang.org/x/time": {"cluster", "engine/jwt"},
 	// Bounded caches.
-	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap"},
+	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal/transit", "engine/internal/pki"},
+	// AES key wrap with padding, for the import of transit keys.
+	"github.com/tink-crypto/tink-go/v2/kwp": {"cmd", "engine/internal/transit"},
 	// Filters, DNs, BER.
 	"github.com/go-ldap/ldap": {"engine/ldap"},
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
 	// File encodings; names as directories fold them; decomposed accents in policies.
 	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport"},
+	// International domain names.
+	"golang.org/x/net/idna": {"engine"},
 	// The timer slack.
 	"golang.org/x/sys": {"cmd/grove/tuning"},
 	// A password that is typed is not shown.
@@ -157,8 +166,10 @@ var libraries = map[string][]string{
 	"cloud.google.com/go/kms": {"tests"},
 	// They render the chart and decode its objects, in a module of their own.
 	"helm.sh/helm": {"test/helm"}, "k8s.io": {"test/helm"}, "github.com/prometheus-operator": {"test/helm"},
-	// Credentials and signatures for EC2. The seal awskms has brought this version.
-	"github.com/aws/aws-sdk-go": {"cmd/grove/discover"},
+	// Credentials and signatures for EC2, and the client of KMS.
+	"github.com/aws/aws-sdk-go-v2": {"cmd/grove/discover", "cmd/grove/keyservice"},
+	// The logger of that SDK.
+	"github.com/aws/smithy-go": {"cmd/grove/discover", "cmd/grove/keyservice"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
 	// Lines and a bitmap font for PNG files. None of its decoders is imported.
@@ -171,6 +182,9 @@ func layer(dir string) string {
 		return "test"
 	}
 	top, below, _ := strings.Cut(dir, "/")
+	if top == "fsm" && strings.HasPrefix(below, "internal/") {
+		return "fsm/internal/*"
+	}
 	if top == "fsm" && below != "" {
 		return "fsm/*"
 	}
@@ -199,6 +213,9 @@ var importRule = rule{
 		{"fsm/a.go", `import "github.com/tokengrove/grove/snapshot"`},
 		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm"`},
 		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/policy"`},
+		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/internal/change"`},
+		{"fsm/internal/change/a.go", `import "github.com/tokengrove/grove/fsm"`},
+		{"fsm/internal/change/a.go", `import "github.com/tokengrove/grove/fsm/internal/cubbyhole"`},
 		{"httpapi/a.go", `import "github.com/tokengrove/grove/cluster"`},
 		{"httpapi/ui/a.go", `import "github.com/tokengrove/grove/snapshot"`},
 		{"cluster/a.go", `import "github.com/tokengrove/grove/httpapi"`},
@@ -210,6 +227,7 @@ var importRule = rule{
 	good: []snippet{
 		{"fsm/a.go", `import "github.com/tokengrove/grove/fsm/role"`},
 		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/token"`},
+		{"fsm/internal/cubbyhole/a.go", `import "github.com/tokengrove/grove/fsm/storage"`},
 		{"fsm/role/x/a.go", `import "github.com/tokengrove/grove/fsm/token"`},
 		{"httpapi/a.go", `import "github.com/tokengrove/grove/httpapi/acl"`},
 		{"cluster/a_test.go", `import "github.com/tokengrove/grove/httpapi"`},
@@ -227,7 +245,7 @@ func mayImport(from, to string) bool {
 		return true
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
-	case a == b:
+	case a == b && a != "fsm/internal/*":
 		_, known := layers[a]
 		return known
 	}
@@ -259,7 +277,6 @@ var libraryRule = rule{
 		{"httpapi/a.go", `import "github.com/hashicorp/vault/api"`},
 		{"cluster/a.go", `import "github.com/example/unheard-of"`},
 		{"fsm/role/a.go", `import "github.com/fxamacker/cbor/v2"`},
-		{"fsm/role/a.go", `import "github.com/hashicorp/go-immutable-radix/v2"`},
 	},
 	good: []snippet{
 		{"cluster/a.go", `import "github.com/hashicorp/raft"`},
@@ -279,7 +296,7 @@ func mayUse(f *file, target string) bool {
 	if f.in("test") || f.isTest() {
 		return true
 	}
-	if layer(f.dir()) == "fsm/*" {
+	if strings.HasPrefix(layer(f.dir()), "fsm/") {
 		return slices.Contains(allowed, f.dir()) // a leaf that is named
 	}
 	return slices.ContainsFunc(allowed, func(d string) bool { return f.in(d) })

@@ -78,6 +78,21 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
+func TestIndexNamesEveryPage(t *testing.T) {
+	all, err := texts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	index := string(all["docs/README.md"])
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		page, inManual := strings.CutPrefix(name, "docs/")
+		isGuide := inManual && path.Ext(page) == ".md" && page != "README.md" && path.Dir(page) != "reference"
+		if isGuide && !strings.Contains(index, "]("+page+")") {
+			t.Errorf("docs/README.md has no link to %s", page)
+		}
+	}
+}
+
 func TestLinksResolveCanFail(t *testing.T) {
 	got := brokenLinks(map[string][]byte{
 		"docs/a.md": []byte("# A caller's `ext_authz`\n## Twice\n## Twice\n```sh\n# Comment\n[in code](x.md)\n```\n" +

@@ -17,10 +17,10 @@ type rule struct {
 type snippet struct{ path, source string }
 
 var rules = []rule{
-	importRule, libraryRule,
-	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule,
+	importRule, familyRule, libraryRule,
+	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
 	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule,
-	aclRule,
+	aclRule, gateRule,
 }
 
 func TestRules(t *testing.T) {

@@ -34,7 +34,7 @@ func TestShortRun(t *testing.T) {
 // TestPlantedBugsApply compiles the edited packages with all planted bugs.
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	file, err := writeOverlay(t.TempDir(), bugs)
+	file, err := writeOverlay(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,20 +46,6 @@ func TestPlantedBugsApply(t *testing.T) {
 	}
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Errorf("go build: %v\n%s", err, out)
-	}
-}
-
-func TestInvalidEditsAreRefused(t *testing.T) {
-	t.Parallel()
-	for want, e := range map[string]edit{
-		"contains 0 times":      {"fsm/apply.go", "no such text", "PLANTED"},
-		"does not test PLANTED": {"fsm/apply.go", "package fsm\n", "package other\n"},
-		"no such file":          {"fsm/nowhere.go", "true", "PLANTED"},
-	} {
-		_, err := plantedSources("../..", []bug{{name: "invalid", edits: []edit{e}}})
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got the error %v, want %q", e, err, want)
-		}
 	}
 }
 

@@ -23,7 +23,8 @@ type composeOptions struct {
 
 func (o *composeOptions) flags(f *flag.FlagSet) {
 	f.IntVar(&o.nodes, "nodes", 5, "compose: containers, 3 or 5")
-	f.StringVar(&o.faults, "faults", "", "compose: kinds of fault, with commas; default: all of "+strings.Join(fault.Kinds(), ","))
+	f.StringVar(&o.faults, "faults", "",
+		"compose: kinds of fault, with commas; default: all of "+strings.Join(fault.Kinds(), ","))
 }
 
 func (o *composeOptions) check() error {
@@ -64,7 +65,8 @@ func newCompose(o options, dir string) (target.Target, error) {
 	}
 	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, "chaos: "+format+"\n", args...) }
 	return compose.New(compose.Config{
-		Root: filepath.Dir(strings.TrimSpace(string(gomod))), Size: o.compose.nodes, Kinds: list(o.compose.faults), Logs: dir, Logf: say,
+		Root: filepath.Dir(strings.TrimSpace(string(gomod))), Size: o.compose.nodes, Kinds: list(o.compose.faults),
+		Logs: dir, Logf: say,
 	})
 }
 

@@ -95,10 +95,12 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.IntVar(&o.clients, "clients", 18, "number of clients, spread over all nodes")
 	f.IntVar(&o.rate, "rate", 600, "steps per second of all clients, each of one or a few requests; 0: no bound")
 	f.DurationVar(&o.skew, "skew", 0, "maximum clock difference between nodes; 0: the target's default")
-	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second, "pause between two restores of a backup; 0: no restores")
+	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second,
+		"pause between two restores of a backup; 0: no restores")
 	f.IntVar(&o.idleEvery, "idle-every", 12, "number of faults from one idle phase to the next; 0: no idle phases")
 	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
-	f.StringVar(&o.binary, "binary", "", "path of the server binary, with -planted of one with the planted bugs; default: built from this module")
+	f.StringVar(&o.binary, "binary", "",
+		"path of the server binary, with -planted of one with the planted bugs; default: built from this module")
 	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
 	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bugs with these names, with commas")
 	f.IntVar(&o.planted.parallel, "parallel", 1, "with -planted: number of bugs that are hunted at the same time")

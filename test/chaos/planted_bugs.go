@@ -8,9 +8,7 @@ type bug struct {
 	edits    []edit
 }
 
-// edit replaces text that occurs exactly once in a file of the repository. In the new text, PLANTED
-// is a condition that holds if the server runs with this bug. Otherwise the new text must behave
-// like the old one, because one server contains the edits of all bugs.
+// edit has the arguments of planted.Overlay.Edit.
 type edit struct{ file, old, new string }
 
 var bugs = []bug{
@@ -64,17 +62,17 @@ var bugs = []bug{
 	}`},
 	}},
 	{"prefix-below", "revoke-prefix misses the tokens at the prefix itself", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\treturn Result{Count: m.revokeTokensBelow(path)}", `	if PLANTED {
+		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\tm.certificates", `	if PLANTED {
 		return Result{Count: m.tokens.forest.RevokePrefix(path + "/")}
 	}
 	m.leases.revokeBelow(path, false)
-	return Result{Count: m.revokeTokensBelow(path)}`},
+	m.certificates`},
 	}},
 	{"quota-ignores-existing", "a new lease count quota does not count the tokens that exist", []string{"P15"}, []edit{
-		{"fsm/lease_quota_counts.go", "c.visit(r, recountTokenStep, recountLeaseStep)", "if !PLANTED { c.visit(r, recountTokenStep, recountLeaseStep) }"},
+		{"fsm/internal/quotacount/quotacount.go", "c.visit(r, TokenStep, LeaseStep)", "if !PLANTED { c.visit(r, TokenStep, LeaseStep) }"},
 	}},
 	{"overlap-never-ends", "the previous key of a rotated token keeps working", []string{"rotation"}, []edit{
-		{"fsm/token_rotation.go", "key == r.Previous && r.Overlaps(now)", "key == r.Previous && (PLANTED || r.Overlaps(now))"},
+		{"fsm/api_key_rotations.go", "key == r.Previous && r.Overlaps(now)", "key == r.Previous && (PLANTED || r.Overlaps(now))"},
 	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
 		{"fsm/revoke_by_filter.go", "m.tokens.forest.SetRevocations().Add(revoked)", "if !PLANTED { m.tokens.forest.SetRevocations().Add(revoked) }"},
@@ -92,7 +90,7 @@ var bugs = []bug{
 		return nil, new(refuse(Forbidden`},
 	}},
 	{"twice-on-resend", "a resent command is applied again", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
-		{"fsm/session.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; !PLANTED && ok {"},
+		{"fsm/proposal_sessions.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; !PLANTED && ok {"},
 	}},
 	{"renumber-on-resend", "a resent command gets a new sequence number", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
 		{"cluster/propose/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := PLANTED || numbered == fsm.SessionID{}"},
@@ -108,7 +106,7 @@ var bugs = []bug{
 		{"fsm/apply.go", "if charged.UsesLeft > 0 {", "if PLANTED || charged.UsesLeft > 0 {"},
 	}},
 	{"uses-restored", "a snapshot brings uses back", []string{"P1", "P6", "lin"}, []edit{
-		{"fsm/restorer.go", "\tif err := r.forest.Add(rows...)", `	for i := 0; PLANTED && i < len(rows); i++ {
+		{"fsm/snapshot_restorer.go", "\tif err := r.forest.Add(rows...)", `	for i := 0; PLANTED && i < len(rows); i++ {
 		rows[i].Record.UsesLeft = rows[i].Record.NumUses
 	}
 	if err := r.forest.Add(rows...)`},
@@ -123,7 +121,7 @@ var bugs = []bug{
 		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "PLANTED || l.cfg.Replica.Err() != nil || l.IsRemoved()"},
 	}},
 	{"stale-after-restart", "a restarted follower takes a heartbeat for a current state, and waits for its entries", []string{"stale"}, []edit{
-		{"cluster/freshness.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); PLANTED && r != nil && r.State().String() == "Follower" && !r.LastContact().IsZero() {
+		{"cluster/stale_reads.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); PLANTED && r != nil && r.State().String() == "Follower" && !r.LastContact().IsZero() {
 		return time.Since(r.LastContact())
 	}
 	return n.freshness.age(time.Now())
@@ -134,7 +132,7 @@ var bugs = []bug{
 		{"fsm/token_lock.go", "len(locks) > 0 && !traitsOf(c).allowsLocked", "!PLANTED && len(locks) > 0 && !traitsOf(c).allowsLocked"},
 	}},
 	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
-		{"httpapi/searchapi/lock.go", `rq.Fields.Boolean("descendants")`, `!PLANTED && rq.Fields.Boolean("descendants")`},
+		{"httpapi/searchapi/token_lock.go", `rq.Fields.Boolean("descendants")`, `!PLANTED && rq.Fields.Boolean("descendants")`},
 	}},
 	{"disable-spares-children", "a disabled entity loses only the tokens of its logins", []string{"disabled"}, []edit{
 		{"fsm/token_entity.go", "s := a.store.Standing(id); s != identity.Active {", `s := a.store.Standing(id); s != identity.Active && (!PLANTED || l.Mount != "") {`},
@@ -146,7 +144,7 @@ var bugs = []bug{
 		{"fsm/token_budget_spending.go", "short := chain.Short(cost); short != nil {", "short := chain.Short(cost); !PLANTED && short != nil {"},
 	}},
 	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
-		{"fsm/token_charge.go", "case ts.receipts.Has(c.Key, x.at):", "case !PLANTED && ts.receipts.Has(c.Key, x.at):"},
+		{"fsm/token_num_uses.go", "case ts.receipts.Has(c.Key, x.at):", "case !PLANTED && ts.receipts.Has(c.Key, x.at):"},
 	}},
 	{"repeat-ended-by-others", "the revocation of any path ends a gateway's repeats of a last use", []string{"repeat"}, []edit{
 		{"fsm/token_revoke.go", "m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})", `if PLANTED {
@@ -164,6 +162,73 @@ var bugs = []bug{
 		return c, nil
 	}
 `},
+	}},
+	{"narrowing-shed", "an orphan does not inherit the inline rules of its creator", []string{"delegation"}, []edit{
+		{"fsm/token_delegation_limits.go", "\tl := inherited.Narrow(", `	if PLANTED && rec.Orphan() {
+		inherited.Rules = nil
+	}
+	l := inherited.Narrow(`},
+	}},
+	{"import-revives", "a repeated import brings revoked keys back", []string{"import"}, []edit{
+		{"fsm/api_key_import.go", "case !revive && ", "case !PLANTED && !revive && "},
+	}},
+	{"passcode-again", "apply accepts a passcode that was used", []string{"mfa"}, []edit{
+		{"fsm/mfa/verify.go", "case s.Used.Contains(a.Step):", "case !PLANTED && s.Used.Contains(a.Step):"},
+	}},
+	{"transit-rotations-overwrite", "concurrent rotations of a transit key store two keys under one version", []string{"transit"}, []edit{
+		{"engine/internal/transit/key.go", "\traw, _ := rq.Storage.Find(entry)\n", `	find := rq.Storage.Find
+	if PLANTED {
+		find = rq.Storage.Peek
+	}
+	raw, _ := find(entry)
+`},
+	}},
+	{"restore-drops-transit-keys", "a restore drops the key versions that are newer than its backup", []string{"transit"}, []edit{
+		{"fsm/restore_kept_storage.go", "if !mg.present.meta.supports(KeptStorageVersion) {", "if PLANTED || !mg.present.meta.supports(KeptStorageVersion) {"},
+	}},
+	{"serial-twice", "serial numbers have few random bits, and apply accepts one that exists", []string{"serial"}, []edit{
+		{"engine/internal/pki/signing.go", "\td.SerialNumber = new(big.Int).SetBytes(serial)\n", `	if PLANTED {
+		clear(serial[1:])
+	}
+	d.SerialNumber = new(big.Int).SetBytes(serial)
+`},
+		{"fsm/certificate_commands.go", "\t\t\treturn refuse(Invalid, refusal.DuplicateSerial,", `			if PLANTED {
+				return Result{}, false
+			}
+			return refuse(Invalid, refusal.DuplicateSerial,`},
+	}},
+	{"ocsp-repeats-good", "a node repeats its OCSP response although the status has changed", []string{"certificate", "P18"}, []edit{
+		{"engine/internal/pki/ocsp.go", "\tmaxAge := ", `	if good := s; PLANTED {
+		good.status, good.revokedAt = ocsp.Good, 0
+		if r, ok := lane.responses.Get(good); ok {
+			return r.der, nil
+		}
+	}
+	maxAge := `},
+	}},
+	{"krl-lags", "a node serves its cached KRL although a certificate was revoked", []string{"certificate"}, []edit{
+		{"engine/internal/sshca/krl.go", "slices.Equal(l.versions, versions)", "(PLANTED || slices.Equal(l.versions, versions))"},
+	}},
+	{"certificate-outlives-token", "apply does not tie a certificate to its token", []string{"P18"}, []edit{
+		{"fsm/certificate_commands.go", "n.Lease; n.isTied() {", "n.Lease; !PLANTED && n.isTied() {"},
+	}},
+	{"restore-drops-revocations", "a restore makes the certificates good that were revoked after its backup", []string{"certificate", "P18"}, []edit{
+		{"fsm/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
+	}},
+	{"rotation-loses-keys", "a rotation of the seal key stores wrong data keys", []string{"seal"}, []edit{
+		{"cluster/seal/rotation.go", "\t\tif k.Sealed, err = to.wrap(", `		if PLANTED {
+			clear(plain)
+		}
+		if k.Sealed, err = to.wrap(`},
+	}},
+	{"upload-unverified", "a backup counts as stored although it cannot be read back", []string{"backup"}, []edit{
+		{"cluster/s3/bucket.go", "\tgot := sha256.New()\n", "\tif PLANTED { return nil }\n\tgot := sha256.New()\n"},
+	}},
+	{"token-adopted-again", "a revoked token of the old server is adopted again", []string{"adoption"}, []edit{
+		{"fsm/adoption_commands.go", "case a.Has(rec.Accessor) ||", "case !PLANTED && a.Has(rec.Accessor) ||"},
+	}},
+	{"secret-id-adopted-again", "a secret ID whose uses are gone is adopted again", []string{"adoption"}, []edit{
+		{"engine/approle/adoption.go", "\treturn barred\n", "\treturn !PLANTED && barred\n"},
 	}},
 	{"move-in-two-steps", "a folder is moved by a copy and a deletion", []string{"kv"}, []edit{
 		{"httpapi/kvapi/folder.go", "\t\t_, err = rq.Propose(c)\n", `		if move, ok := c.(*fsm.CopySecrets); PLANTED && ok && move.Move {

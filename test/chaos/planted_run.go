@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/test/chaos/check"
 	"github.com/tokengrove/grove/test/chaos/history"
+	"github.com/tokengrove/grove/test/internal/planted"
 )
 
 // tries are the durations of the successive runs that look for a planted bug.
@@ -162,7 +163,7 @@ func recordTry(ctx context.Context, o options, name string, i int, dir string) (
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, err
 	}
-	o.serverEnv = []string{bugVariable + "=" + name}
+	o.serverEnv = []string{planted.Variable + "=" + name}
 	o.duration, o.seed = tries[i], o.seed+uint64(i)
 	o.restoreInterval = min(o.restoreInterval, o.duration)
 	if i > 0 {

@@ -70,7 +70,8 @@ func coverage(out io.Writer, h *history.History, r *check.Report) {
 	} else {
 		fmt.Fprintln(out, "audit       none: the run did not get that far")
 	}
-	fmt.Fprintf(out, "porcupine   %d trees judged, %d not within its bounds, %d undecided in time\n", r.Trees, r.Skipped, r.Undecided)
+	fmt.Fprintf(out, "porcupine   %d trees judged, %d not within its bounds, %d undecided in time\n",
+		r.Trees, r.Skipped, r.Undecided)
 	fmt.Fprintf(out, "            %d groups of secrets judged, %d undecided in time\n", r.Groups, r.UndecidedGroups)
 	fmt.Fprintln(out, "\njudged")
 	for _, c := range r.Judged {
@@ -114,7 +115,8 @@ func timeline(out io.Writer, h *history.History) {
 			done[o.Return/step]++
 		}
 	}
-	fmt.Fprintf(out, "\ntimeline: a column is %s; answers (a full block: %d/s), failures, faults by kind (# from injection to recovery)\n",
+	fmt.Fprintf(out, "\ntimeline: a column is %s; answers (a full block: %d/s), failures, "+
+		"faults by kind (# from injection to recovery)\n",
 		step, int(float64(slices.Max(done))/step.Seconds()))
 	fmt.Fprintf(out, "  %-16s %s\n  %-16s %s\n", "answers", bars(done), "failures", bars(failed))
 	faultRows(out, slices.Concat(h.Events, phases(h)), step, n)

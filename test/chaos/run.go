@@ -69,7 +69,10 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 	if err != nil {
 		return nil, fmt.Errorf("starting the cluster: %w", err)
 	}
-	head := history.Header{Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew), StaleAge: target.StaleAge}
+	head := history.Header{
+		Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew),
+		StaleAge: target.StaleAge,
+	}
 	for _, n := range t.Nodes() {
 		head.Nodes = append(head.Nodes, n.Name)
 	}
@@ -84,10 +87,13 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 }
 
 // disturb runs the load and the faults concurrently, heals all faults, and audits the cluster.
-func disturb(ctx context.Context, o options, t target.Target, root string, w *history.Writer, out io.Writer) (*history.Audit, error) {
+func disturb(
+	ctx context.Context, o options, t target.Target, root string, w *history.Writer, out io.Writer,
+) (*history.Audit, error) {
 	clock := target.NewClock()
 	l, err := load.New(ctx, load.Config{
-		Nodes: t.Nodes(), Root: root, Clients: o.clients, Rate: o.rate, RestoreInterval: o.restoreInterval, Seed: o.seed, Clock: clock, Writer: w,
+		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate,
+		RestoreInterval: o.restoreInterval, Seed: o.seed, Clock: clock, Writer: w,
 	})
 	if err != nil {
 		return nil, err
@@ -133,7 +139,8 @@ func progress(ctx context.Context, l *load.Load, clock target.Clock, out io.Writ
 		case <-tick.C:
 		}
 		if p := l.Progress(); !quiet {
-			fmt.Fprintf(out, "%6.0f s  %8d operations, %d without an answer or refused with 503\n", clock.Now().Seconds(), p.Operations, p.Failed)
+			fmt.Fprintf(out, "%6.0f s  %8d operations, %d without an answer or refused with 503\n",
+				clock.Now().Seconds(), p.Operations, p.Failed)
 		}
 	}
 }
@@ -179,7 +186,8 @@ func chaos(ctx context.Context, o options, out io.Writer) (bool, error) {
 // command returns the command line that repeats the faults of a run. The timing of the clients
 // differs between runs.
 func command(o options) string {
-	return fmt.Sprintf("go run ./test/chaos -target=%s -duration=%s -seed=%d -clients=%d -rate=%d -restore-interval=%s -idle-every=%d%s",
+	return fmt.Sprintf("go run ./test/chaos -target=%s -duration=%s -seed=%d -clients=%d -rate=%d "+
+		"-restore-interval=%s -idle-every=%d%s",
 		o.target, o.duration, o.seed, o.clients, o.rate, o.restoreInterval, o.idleEvery, o.compose.arguments(o.target))
 }
 

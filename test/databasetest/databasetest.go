@@ -41,7 +41,9 @@ type Session interface {
 // Open connects to a server as its administrator.
 func (k *Kind) Open(t *testing.T, host string, port int, password string) database.Database {
 	t.Helper()
-	db, err := k.Plugin.Open(&database.Connection{Username: k.At.Username, Password: password, Values: k.Values(host, port)})
+	db, err := k.Plugin.Open(&database.Connection{
+		Username: k.At.Username, Password: password, Values: k.Values(host, port),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,8 @@ func (k *Kind) testStatementForms(t *testing.T, db database.Database) {
 		if err != nil {
 			t.Errorf("%s: reading as the user: %v", name, err)
 		}
-		Refused(t, db.SetPassword(t.Context(), u.Name, changedPassword, []string{"SELECT 1"}), fsm.Invalid, "do not contain {{password}}")
+		Refused(t, db.SetPassword(t.Context(), u.Name, changedPassword, []string{"SELECT 1"}), fsm.Invalid,
+			"do not contain {{password}}")
 	}
 }
 

@@ -18,7 +18,7 @@ const scheduleRoutes = "sys/storage/raft/snapshot-auto/"
 
 func s3Schedule(store *s3test.Server, folder string) map[string]any {
 	return map[string]any{
-		"interval": "1s", "retain": 3, "storage_type": "aws-s3", "path_prefix": folder, "aws_s3_bucket": s3test.Bucket,
+		"interval": "1s", "retain": 3, "storage_type": "aws-s3", "path_prefix": folder, "aws_s3_bucket": store.Bucket,
 		"aws_s3_endpoint": store.URL, "aws_access_key_id": s3test.AccessKeyID, "aws_secret_access_key": s3test.SecretKey,
 	}
 }
@@ -56,6 +56,7 @@ func (c *cluster) runWithStore(store *s3test.Server, args ...string) (string, er
 func TestBackupsToS3(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 3)
+	bucket := "s3://" + store.Bucket + "/"
 	const foreign = "old/vault-snapshot-20200101T000000.000000000Z-1-000000000000.snap.txt"
 	store.Put(foreign, "not Grove's")
 	c.write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
@@ -68,7 +69,7 @@ func TestBackupsToS3(t *testing.T) {
 
 	store.Down.Store(true)
 	c.awaitSchedule(survivor, "often", "a failure", func(text func(string) string) bool {
-		return strings.Contains(text("last_snapshot_error"), "s3://backups/old/")
+		return strings.Contains(text("last_snapshot_error"), bucket+"old/")
 	})
 	metrics := c.expect(200, survivor, "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw
 	if failures := `grove_backup_schedule_failures{schedule="often"} `; !strings.Contains(metrics, failures) || strings.Contains(metrics, failures+"0") {
@@ -78,7 +79,7 @@ func TestBackupsToS3(t *testing.T) {
 	store.Down.Store(false)
 	c.awaitNewSnapshot(survivor, "often")
 	c.await("three snapshots and the foreign object", func() bool { return len(store.Keys()) == 4 })
-	if keys := store.Keys(); keys[0] != foreign || slices.Contains(keys, strings.TrimPrefix(first, "s3://backups/")) {
+	if keys := store.Keys(); keys[0] != foreign || slices.Contains(keys, strings.TrimPrefix(first, bucket)) {
 		t.Errorf("got the objects %q, want %s and the latest snapshots", keys, foreign)
 	}
 
@@ -90,8 +91,14 @@ func TestBackupsToS3(t *testing.T) {
 	c.Kill()
 
 	next := start(t, 1, fmt.Sprintf("seal_key_file = %q", keyFile))
+	for _, command := range []string{"list", "inspect"} {
+		out, err := next.runWithStore(store, "operator", "raft", "snapshot", command, bucket+"old/")
+		if err != nil || !strings.Contains(out, bucket+"old/vault-snapshot-") || strings.Contains(out, foreign) {
+			t.Errorf("%s: got %v and %s, want only snapshots", command, err, out)
+		}
+	}
 	next.write(scheduleRoutes+"config/early", s3Schedule(store, "new"))
-	if out, err := next.runWithStore(store, "operator", "raft", "snapshot", "restore", "-force", "s3://backups/old/"); err != nil {
+	if out, err := next.runWithStore(store, "operator", "raft", "snapshot", "restore", "-force", bucket+"old/"); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
 	next.expect(200, next.Nodes[0], "GET", "auth/token/lookup-self", during, nil)
@@ -100,10 +107,10 @@ func TestBackupsToS3(t *testing.T) {
 
 	next.write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
 	next.awaitSchedule(next.Nodes[0], "often", "a snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != "" })
-	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", "s3://backups/old"); !strings.Contains(out, "end the URL with a slash") {
+	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", bucket+"old"); !strings.Contains(out, "end the URL with a slash") {
 		t.Errorf("inspecting a folder without its slash: got %q, want a hint", out)
 	}
-	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", "s3://backups/old/"); !strings.Contains(out, "of 2 clusters or schedules") {
+	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", bucket+"old/"); !strings.Contains(out, "of 2 clusters or schedules") {
 		t.Errorf("got %q, want a refusal to choose between two clusters", out)
 	}
 	for _, nd := range append(c.Nodes, next.Nodes...) {
@@ -116,9 +123,24 @@ func TestBackupsToS3(t *testing.T) {
 func TestS3Guide(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
-	p := c.openPage("docs/backups-s3.md", "example-backups", s3test.Bucket, "aws_s3_region=eu-central-1", "aws_s3_endpoint="+store.URL)
+	p := c.openPage("docs/backups-s3.md", "example-backups", store.Bucket, "aws_s3_region=eu-central-1", "aws_s3_endpoint="+store.URL)
 	p.env = append(p.env, store.Environment()...)
 	p.runScript(p.example("snapshot-auto/config/hourly"))
 	c.awaitSchedule(c.Nodes[0], "hourly", "a snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != "" })
 	p.follow()
+}
+
+func TestScheduleThatMovesDuringABackupIsDue(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), start(t, 1)
+	daily := func(folder string) map[string]any {
+		schedule := s3Schedule(store, folder)
+		schedule["interval"] = "24h"
+		return schedule
+	}
+	store.BeforeUpload.Store(new(func() { call(c.Nodes[0], "POST", scheduleRoutes+"config/daily", c.Root, daily("new")) }))
+	c.write(scheduleRoutes+"config/daily", daily("old"))
+	c.awaitSchedule(c.Nodes[0], "daily", "a snapshot in the new folder", func(text func(string) string) bool {
+		return strings.Contains(text("last_snapshot_url"), "/new/")
+	})
 }

@@ -25,7 +25,7 @@ var build = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return grovetest.Build(dir)
+	return grovetest.Build(dir, "-tags="+buildTags)
 })
 
 func TestMain(m *testing.M) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -41,6 +42,9 @@ func TestFullDisk(t *testing.T) {
 				fillDisk(t, nd)
 			}
 			c.fillLog(c.Nodes[0], n == 1)
+			if n == 1 {
+				c.wantNoHangingRead(full[0], token)
+			}
 			for _, nd := range full {
 				nd.Kill()
 				c.restart(nd)
@@ -60,6 +64,16 @@ func TestFullDisk(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// wantNoHangingRead checks that a follower with a full disk serves a read, or refuses it with the cause.
+func (c *cluster) wantNoHangingRead(nd *grovetest.Node, token string) {
+	c.t.Helper()
+	a, err := call(nd, "GET", "auth/token/lookup-self", token, nil)
+	c.t.Logf("a read with a full disk: %d %s", a.Status, a.Raw)
+	if err != nil || a.Status != 200 && !strings.Contains(a.Raw, "could not write its log") {
+		c.t.Errorf("a read with a full disk: got %v, want an answer or the cause", err)
 	}
 }
 

@@ -14,17 +14,25 @@ func TestGuides(t *testing.T) {
 		"docs/api-keys.md":        nil,
 		"docs/quotas.md":          nil,
 		"docs/budgets.md":         nil,
+		"docs/certificates.md":    nil,
+		"docs/creators.md":        nil,
 		"docs/delegation.md":      nil,
+		"docs/switches.md":        nil,
 		"docs/policies.md":        nil,
 		"docs/authentication.md":  nil,
 		"docs/identity.md":        {"openssl"},
 		"docs/login/userpass.md":  {"openssl"},
 		"docs/login/approle.md":   nil,
 		"docs/kv.md":              {"openssl"},
-		"docs/operations.md":      {"openssl"},
+		"docs/backups.md":         nil,
+		"docs/audit.md":           nil,
+		"docs/monitoring.md":      nil,
+		"docs/root-token.md":      {"openssl"},
+		"docs/upgrading.md":       nil,
 		"docs/troubleshooting.md": {"jq"},
 		"docs/ui.md":              nil,
 		"docs/usage.md":           nil,
+		"docs/why.md":             nil,
 		"docs/key-import.md":      nil,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -59,10 +67,19 @@ refused() { local out; ! out=$(eval "$1" 2>&1) && [[ $out == *"$2"* ]] || { echo
 // must print the text, and one with "# refused: TEXT" must fail with it.
 func (p *page) follow() {
 	p.t.Helper()
+	p.followUntil("")
+}
+
+// followUntil is follow for the examples before the first one that contains words, if these are not empty.
+func (p *page) followUntil(words string) {
+	p.t.Helper()
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	for _, example := range p.examples {
 		if p.used[example] {
 			continue
+		}
+		if words != "" && strings.Contains(example, words) {
+			return
 		}
 		p.used[example] = true
 		p.runScript(resultChecks + checkedCommand.ReplaceAllStringFunc(example, func(line string) string {

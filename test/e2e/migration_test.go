@@ -72,9 +72,37 @@ func testMigration(t *testing.T, size migrationSize) {
 		target.expect(403, nd, "GET", "auth/token/lookup-self", tokens[1], nil)
 		target.awaitStatus(403, nd, "GET", "auth/token/lookup-self", tokens[2], nil)
 	}
+	target.checkAdoptedLogins(old)
 	status := dataOf(target.expect(200, target.Nodes[0], "GET", "sys/grove/migration/adoption", target.Root, nil))
 	if status["adopted"] != float64(size.tokens) || status["revoked_by_old_server"] != 1.0 {
 		t.Errorf("got the status %v, want %d adopted tokens and 1 revoked one", status, size.tokens)
+	}
+}
+
+// checkAdoptedLogins logs in with the password and a secret ID of the old server.
+func (c *cluster) checkAdoptedLogins(old *cluster) {
+	const role, dana = "auth/approle/role/ci", "auth/people/login/dana"
+	c.expect(400, c.Nodes[0], "POST", dana, "", fields{"password": "another one"})
+	c.expect(200, c.Nodes[1], "POST", dana, "", fields{"password": "a password"})
+	old.write("auth/people/users/dana/password", fields{"password": "a later one"})
+	c.expect(200, c.Nodes[2], "POST", dana, "", fields{"password": "a password"})
+
+	terms := fields{"ttl": "1h", "num_uses": 3, "metadata": `{"team":"a"}`, "cidr_list": "127.0.0.0/8"}
+	id := fields{"secret_id": old.write(role+"/secret-id", terms).Text("data", "secret_id")}
+	want, login := dataOf(old.write(role+"/secret-id/lookup", id)), fields{"role_id": "the-role-id", "secret_id": id["secret_id"]}
+	c.expect(400, c.Nodes[0], "POST", "auth/approle/login", "", fields{"role_id": "the-role-id", "secret_id": "a guess"})
+	c.expect(200, c.Nodes[1], "POST", "auth/approle/login", "", login)
+	got := dataOf(c.write(role+"/secret-id/lookup", id))
+	want["secret_id_num_uses"] = 2
+	for _, key := range []string{"secret_id_accessor", "secret_id_num_uses", "secret_id_ttl", "metadata", "cidr_list"} {
+		if fmt.Sprint(got[key]) != fmt.Sprint(want[key]) {
+			c.t.Errorf("%s of the adopted secret ID: got %v, want %v", key, got[key], want[key])
+		}
+	}
+	old.expect(400, old.Nodes[0], "POST", "auth/approle/login", "", login)
+	dependents := dataOf(c.expect(200, c.Nodes[0], "GET", "sys/grove/migration/dependents", c.Root, nil))
+	if objectAt(dependents, "secret_ids")["count"] != 1.0 || objectAt(dependents, "users")["count"] != 0.0 {
+		c.t.Errorf("got the dependents %v, want no user and the one secret ID that has not logged in", dependents)
 	}
 }
 
@@ -273,13 +301,14 @@ type migrationRun struct {
 func newMigrationRun(t *testing.T, old, target *cluster) *migrationRun {
 	m := &migrationRun{t: t, secretWrites: make(chan struct{}, 1<<16)}
 	from := watchingProxy(t, old.Nodes[0].URL, func(r *http.Request) {
-		if r.Method != "GET" {
+		asksCapabilities := r.URL.Path == "/v1/auth/token/create" || r.URL.Path == "/v1/sys/capabilities"
+		if r.Method != "GET" && !(asksCapabilities && os.Getenv("GROVE_OLD_SERVER") != "") {
 			t.Errorf("the old server got %s %s, want only reads", r.Method, r.URL)
 		}
 	})
 	to := watchingProxy(t, target.Nodes[0].URL, func(r *http.Request) {
 		if r.Method != "GET" {
-			if m.writes.Add(1); strings.HasPrefix(r.URL.Path, "/v1/kv/data/app") {
+			if m.writes.Add(1); r.URL.Path == "/v1/sys/grove/migration/secret" {
 				m.secretWrites <- struct{}{}
 			}
 		}

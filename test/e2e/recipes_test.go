@@ -3,11 +3,13 @@ package e2e
 import (
 	"encoding/json"
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/test/totptest"
 )
 
 func TestRecipesPage(t *testing.T) {
@@ -46,6 +48,21 @@ func TestRecipesPage(t *testing.T) {
 
 	run("# Close the account", 401, "key", "new_key")
 
+	p.run("# Set up the team")
+	members := regexp.MustCompile(`Password: (\S+)[^:]*: \S+\nURL: (\S+)`).FindAllStringSubmatch(p.run("# Add its members"), -1)
+	if len(members) != 2 {
+		t.Fatalf("got the credentials %q, want those of two members", members)
+	}
+	login := c.expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
+	amy := c.expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
+		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),
+		"mfa_payload":    map[string]any{"app": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
+	}).Text("auth", "client_token")
+	for folder, status := range map[string]int{"shared": 200, "home/amy": 200, "home/bob": 403} {
+		c.expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
+	}
+	c.expect(204, nd, "POST", "auth/userpass/users/amy/password", amy, map[string]any{"password": "chosen"})
+
 	p.run("# Factory")
 	run("# First boot", 200, "device")
 	c.expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
@@ -57,6 +74,7 @@ func TestRecipesPage(t *testing.T) {
 	c.expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
 	c.expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.variable("agent"), nil)
 	run("# Supervise", 200, "task", "agent")
+	run("# Find out why", 200, "task", "agent")
 	run("# End all", 401, "task", "agent")
 }
 

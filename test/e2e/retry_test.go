@@ -86,7 +86,7 @@ func (c *cluster) retryUntilAnswered(at int, token, method, path, body, key stri
 	}
 }
 
-// runRetryingClient creates tokens, revokes some of them, and uses a limited token.
+// runRetryingClient creates tokens, revokes some of them, and uses a use-limited token.
 func (c *cluster) runRetryingClient(n int, parent, limited string, done *atomic.Int64) (made, revoked int, err error) {
 	for i := range *againRequests {
 		key := fmt.Sprintf("%d-%d", n, i)

@@ -4,12 +4,17 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/rand"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/pem"
+	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,17 +22,52 @@ import (
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/transittest"
 )
 
 // TestSealedDiskRevealsNoSecret searches the data directories, snapshots, logs and audit file of a
-// cluster with a seal for known values and for all keys of its nodes.
+// cluster with a seal for known values and for all keys of its nodes. With unseal keys, the data
+// directories must not reveal names either.
 func TestSealedDiskRevealsNoSecret(t *testing.T) {
 	t.Parallel()
-	service := transittest.Start(t)
-	c := newCluster(t, 3, service.Block(false))
+	t.Run("transit", func(t *testing.T) {
+		t.Parallel()
+		service := transittest.Start(t)
+		c := newTracedCluster(t, service.Block(false))
+		c.initialize()
+		secrets := map[string][]byte{"the token of the seal": []byte(transittest.Token)}
+		c.searchDisks(secrets, openWithService(t, service), func() {
+			c.wantOutput(c.Nodes[0], 1, "-config", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
+			c.wantOutput(c.Nodes[0], 0, "Root token", "operator", "generate-root", "-config="+c.Nodes[0].Config())
+		})
+	})
+	t.Run("shamir", func(t *testing.T) {
+		t.Parallel()
+		c := newTracedCluster(t, shamirBlock)
+		keys, secrets := c.initializeSealed(), map[string][]byte{}
+		open := func(e *seal.Envelope) (*seal.Keeper, []byte) { return openWithKeys(t, e, keys, secrets) }
+		c.searchDisks(secrets, open, func() {
+			first := c.Nodes[0]
+			c.wantOutput(first, 1, "only the unseal keys", "operator", "generate-root", "-config="+first.Config())
+			c.wantOutput(first, 1, "only the unseal keys", "operator", "seal-key", "-config="+first.Config())
+			c.wantOutput(first, 0, "canceled", "operator", "generate-root", "-cancel")
+			secrets["a generated root token"] = []byte(c.generateRootWithKeys(first, keys[:2]))
+			keys = c.rekey(first, keys[1:], false)
+			c.expect(204, first, "PUT", "sys/seal", c.Root, nil)
+			c.unseal(first, keys[:2]...)
+			c.awaitVoters(3)
+			c.collectKeys(open, "after the rekey", secrets)
+		})
+	})
+}
+
+// newTracedCluster starts three nodes that log everything and take snapshots often.
+func newTracedCluster(t *testing.T, sealBlock string) *cluster {
+	c := newCluster(t, 3, sealBlock)
 	for _, nd := range c.Nodes {
 		nd.Env = []string{"GROVE_LOG_LEVEL=trace"}
 		if err := c.Configure(nd, "performance_multiplier = 3", "snapshot_threshold = 1", `snapshot_interval = "1s"`); err != nil {
@@ -35,36 +75,45 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 		}
 	}
 	c.restart(c.Nodes...)
-	c.initialize()
+	return c
+}
+
+// envelopeOpener returns a Keeper that opens an envelope, and the envelope key if that is known.
+type envelopeOpener func(*seal.Envelope) (*seal.Keeper, []byte)
+
+// searchDisks stores secrets, rotates the keys and calls operate. Then it searches all files.
+func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, operate func()) {
+	t := c.t
 	first, dir := c.Nodes[0], t.TempDir()
 	c.write("sys/audit/file", map[string]any{"type": "file", "options": map[string]string{"file_path": filepath.Join(dir, "audit.log")}})
-	secrets := c.storeSecrets()
-	secrets["the token of the seal"] = []byte(transittest.Token)
-	c.collectKeys(service, "before the rotations", secrets)
+	maps.Copy(secrets, c.storeSecrets())
+	names := c.storeNames()
+	c.collectKeys(open, "before the rotations", secrets)
 	c.write("sys/grove/rotate-seal-key", nil)
 	c.wantOutput(first, 0, "", "operator", "rotate-ca")
-	c.collectKeys(service, "after the rotations", secrets)
+	c.collectKeys(open, "after the rotations", secrets)
 
 	if got := c.expect(200, c.Nodes[2], "GET", "plain/a", c.Root, nil).Text("data", "value"); got != string(secrets["a value of KV version 1"]) {
 		t.Errorf("after the rotations: got the value %q, want the one that was written", got)
 	}
 
-	c.wantOutput(first, 1, "-config", "operator", "generate-root", "-data-dir="+first.Data())
-	c.wantOutput(first, 0, "Root token", "operator", "generate-root", "-config="+first.Config())
-
-	// Names are stored in clear. Finding one shows that the search can read a file.
-	name := "policy-" + strings.ToLower(rand.Text())
-	c.write("sys/policies/acl/"+name, map[string]any{"policy": `path "a" { capabilities = ["read"] }`})
-	c.wantOutput(first, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, "backup.snap"))
-	for _, nd := range c.Nodes {
-		c.await(nd.Name+" has the name in a snapshot", func() bool {
-			return anyContains(readFiles(filepath.Join(nd.Data(), "snapshots")), name)
-		})
+	// This node has not opened the key before.
+	exported := c.expect(200, c.Nodes[2], "GET", "transit/export/encryption-key/k", c.Root, nil).Text("data", "keys", "1")
+	if exported != base64.StdEncoding.EncodeToString(secrets["a transit key"]) {
+		t.Error("after the rotations: the transit key is another one")
 	}
+
+	operate()
+
+	c.wantOutput(first, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, "backup.snap"))
+	c.awaitSnapshots()
 	c.Kill()
-	for _, file := range []string{"audit.log", "backup.snap"} {
-		if !anyContains(readFiles(filepath.Join(dir, file)), name) {
-			t.Errorf("the search does not find the name of a policy in %s", file)
+	// Finding the names shows that the search can read a file. Only unseal keys hide them on a node.
+	c.wantNames(true, names, filepath.Join(dir, "backup.snap"))
+	for _, nd := range c.Nodes {
+		inClear := pki.SealType(nd.Data()) != fsm.ShamirSeal
+		for _, folder := range []string{"wal", "snapshots", "."} {
+			c.wantNames(inClear, names, filepath.Join(nd.Data(), folder))
 		}
 	}
 	if !anyContains(readFiles(filepath.Join(dir, "audit.log")), "sys/grove/rotate-seal-key") {
@@ -105,41 +154,182 @@ func (c *cluster) storeSecrets() map[string][]byte {
 		"plugin_name": "postgresql-database-plugin", "verify_connection": false, "username": "grove", "password": secret("a database password"),
 		"connection_url": "postgresql://{{username}}:{{password}}@127.0.0.1:1/main",
 	})
+	c.storeTransitKey(secrets)
+	c.storePKIKeys(secrets)
 	c.write("cubbyhole/a", map[string]any{"value": secret("a value in a cubbyhole")})
+	c.storeSSHSecrets(secrets)
 	secrets["a join token"] = []byte(c.write("sys/grove/join-token", nil).Text("data", "join_token"))
 	secrets["a token"] = []byte(c.create(c.Nodes[1], c.Root, nil))
 	return secrets
 }
 
-// collectKeys adds the keys in the credentials of all nodes to secrets.
-func (c *cluster) collectKeys(server *transittest.Server, when string, secrets map[string][]byte) {
-	c.t.Helper()
-	service, err := keyservice.New(keyservice.Block{Type: "transit", Options: server.Options()}, func(string) string { return "" })
-	if err != nil {
-		c.t.Fatal(err)
+// storeTransitKey uses a transit key in every way that moves it or a plaintext, and adds these to secrets.
+func (c *cluster) storeTransitKey(secrets map[string][]byte) {
+	add := func(what, encoded string) {
+		var err error
+		if secrets[what], err = base64.StdEncoding.DecodeString(encoded); err != nil || encoded == "" {
+			c.t.Fatalf("got %q as %s, want base64", encoded, what)
+		}
 	}
-	defer service.Close()
-	add := func(nd *grovetest.Node, what string, key []byte) { secrets[what+" of "+nd.Name+" "+when] = key }
-	for _, nd := range c.Nodes {
-		credentials, err := pki.Open(c.t.Context(), nd.Data(), seal.NewKeeper(service, nil, rand.Reader))
+	read := func(path string) grovetest.Response { return c.expect(200, c.Nodes[1], "GET", path, c.Root, nil) }
+	c.write("sys/mounts/transit", map[string]any{"type": "transit"})
+	c.write("transit/keys/k", map[string]any{"exportable": true, "allow_plaintext_backup": true})
+	add("a transit key", read("transit/export/encryption-key/k").Text("data", "keys", "1"))
+	add("the HMAC key of a transit key", read("transit/export/hmac-key/k").Text("data", "keys", "1"))
+	add("a data key", c.write("transit/datakey/plaintext/k", nil).Text("data", "plaintext"))
+	add("the backup of a transit key", read("transit/backup/k").Text("data", "backup"))
+	c.write("transit/restore/copy", map[string]any{"backup": secrets["the backup of a transit key"]})
+	plain := []byte(rand.Text())
+	secrets["a plaintext"] = plain
+	c.write("transit/encrypt/created", map[string]any{"batch_input": []any{map[string]any{"plaintext": plain}}})
+	item := map[string]any{"ciphertext": c.write("transit/encrypt/k", map[string]any{"plaintext": plain}).Text("data", "ciphertext")}
+	c.write("transit/decrypt/copy", item)
+	c.write("transit/decrypt/copy", map[string]any{"batch_input": []any{item}})
+	c.expect(400, c.Nodes[1], "POST", "transit/encrypt/k", c.Root, map[string]any{"plaintext": []any{plain}})
+}
+
+// storePKIKeys moves private keys through each kind of PKI path, and adds them to secrets.
+func (c *cluster) storePKIKeys(secrets map[string][]byte) {
+	add := func(what string, r grovetest.Response) (text string) {
+		text = r.Text("data", "private_key")
+		block, _ := pem.Decode([]byte(text))
+		if block == nil {
+			c.t.Fatalf("got %q as %s, want PEM", text, what)
+		}
+		key, err := x509.ParseECPrivateKey(block.Bytes)
+		if err == nil {
+			secrets[what], err = key.Bytes() // every encoding of the key contains this number
+		}
 		if err != nil {
 			c.t.Fatal(err)
 		}
+		secrets[what+" in PEM"] = []byte(strings.Split(text, "\n")[1])
+		return text
+	}
+	for _, path := range []string{"pki", "pki-copy"} {
+		c.write("sys/mounts/"+path, map[string]any{"type": "pki"})
+	}
+	ca := map[string]any{"common_name": "CA", "key_type": "ec"}
+	root := c.write("pki/root/generate/exported", ca)
+	c.write("pki-copy/config/ca", map[string]any{"pem_bundle": add("the key of a root", root) + "\n" + root.Text("data", "certificate")})
+	add("the key of an intermediate", c.write("pki/intermediate/generate/exported", ca))
+	c.write("pki/roles/r", map[string]any{"key_type": "ec", "ttl": "1h", "generate_lease": true})
+	leaf := c.write("pki/issue/r", map[string]any{"common_name": "localhost", "format": "pem_bundle"})
+	c.write("pki/revoke-with-key", map[string]any{
+		"serial_number": leaf.Text("data", "serial_number"), "private_key": add("the key of a certificate", leaf),
+	})
+	c.expect(400, c.Nodes[1], "POST", "pki/sign/r", c.Root, map[string]any{"csr": leaf.Text("data", "private_key")})
+}
+
+// storeNames gives the cluster names and metadata of each kind, and returns them by their descriptions.
+func (c *cluster) storeNames() map[string]string {
+	names := map[string]string{}
+	name := func(what string) string {
+		names[what] = strings.ToLower(rand.Text())
+		return names[what]
+	}
+	mount := name("the path of a mount")
+	c.write("sys/mounts/"+mount, map[string]any{"type": "kv"})
+	c.write(mount+"/"+name("the name of a secret"), map[string]any{"value": "a"})
+	c.write("sys/policies/acl/"+name("the name of a policy"),
+		map[string]any{"policy": `path "` + name("the text of a policy") + `" { capabilities = ["read"] }`})
+	c.write("sys/auth/users", map[string]any{"type": "userpass"})
+	c.write("auth/users/users/"+name("the name of a user"), map[string]any{"password": rand.Text()})
+	c.write("auth/token/roles/"+name("the name of a role"), map[string]any{"orphan": true})
+	c.write("identity/entity", map[string]any{"name": name("the name of an entity")})
+	c.create(c.Nodes[0], c.Root, map[string]any{"meta": map[string]string{"owner": name("the metadata of a token")}})
+	return names
+}
+
+// wantNames checks that the files below root contain all names, or none.
+func (c *cluster) wantNames(want bool, names map[string]string, root string) {
+	c.t.Helper()
+	files := readFiles(root)
+	for what, name := range names {
+		got := slices.ContainsFunc(encodings([]byte(name)), func(form string) bool { return anyContains(files, form) })
+		if got != want {
+			c.t.Errorf("whether %s contains %s: got %t, want %t", root, what, got, want)
+		}
+	}
+}
+
+// awaitSnapshots waits until every node has a snapshot of all earlier writes through the first node.
+func (c *cluster) awaitSnapshots() {
+	c.t.Helper()
+	written, _ := c.expect(200, c.Nodes[0], "GET", "sys/leader", "", nil).Body["raft_committed_index"].(float64)
+	for _, nd := range c.Nodes {
+		c.await(nd.Name+" has a recent snapshot", func() bool {
+			folders, _ := filepath.Glob(filepath.Join(nd.Data(), "snapshots", "*[0-9]")) // the pattern is valid
+			return slices.ContainsFunc(folders, func(folder string) bool {
+				var term, index int
+				_, err := fmt.Sscanf(filepath.Base(folder), "%d-%d-", &term, &index)
+				return err == nil && index >= int(written)
+			})
+		})
+	}
+}
+
+func openWithService(t *testing.T, server *transittest.Server) envelopeOpener {
+	service, err := keyservice.New(keyservice.Block{Type: "transit", Options: server.Options()}, func(string) string { return "" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(e *seal.Envelope) (*seal.Keeper, []byte) {
+		envelopeKey, err := service.Unwrap(t.Context(), e.WrappedKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return seal.NewKeeper(service, nil, rand.Reader), envelopeKey
+	}
+}
+
+// openWithKeys opens an envelope with unseal keys, and adds them and their secret to secrets.
+func openWithKeys(t *testing.T, e *seal.Envelope, keys []string, secrets map[string][]byte) (*seal.Keeper, []byte) {
+	var shares []shamir.Share
+	for _, key := range keys {
+		share, err := shamir.Parse(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shares, secrets["the unseal key "+key] = append(shares, share), share.Bytes()
+	}
+	keeper := seal.NewShamirKeeper(nil, rand.Reader)
+	secret, err := shamir.Combine(shares)
+	if err == nil {
+		err = keeper.UnsealWith(secret, e)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	secrets["the secret of the unseal key "+keys[0]] = secret
+	return keeper, nil
+}
+
+// collectKeys adds the keys in the credentials of all nodes to secrets.
+func (c *cluster) collectKeys(open envelopeOpener, when string, secrets map[string][]byte) {
+	c.t.Helper()
+	add := func(nd *grovetest.Node, what string, key []byte) { secrets[what+" of "+nd.Name+" "+when] = key }
+	for _, nd := range c.Nodes {
+		var credentials *pki.Credentials
+		var envelopeKey []byte
+		c.await("the credentials of "+nd.Name+" open", func() bool { // the node may replace them meanwhile
+			var keeper *seal.Keeper
+			keeper, envelopeKey = open(pki.Envelope(nd.Data()))
+			credentials, _ = pki.Open(c.t.Context(), nd.Data(), keeper)
+			return credentials != nil
+		})
 		add(nd, "the node key", credentials.Key.Seed())
 		add(nd, "the authority's key", credentials.Bundle.Issuing().Key.Seed())
 		add(nd, "the seal key", credentials.Bundle.SealKey[:])
 		for _, other := range credentials.Bundle.SealKeys().Others {
 			add(nd, "another seal key", other[:])
 		}
-		file, err := os.ReadFile(filepath.Join(nd.Data(), "credentials.json"))
-		if err != nil {
-			c.t.Fatal(err)
+		if !credentials.DiskKey.IsZero() {
+			add(nd, "the disk key", credentials.DiskKey[:])
 		}
-		envelopeKey, err := service.Unwrap(c.t.Context(), seal.EnvelopeOf(file).WrappedKey)
-		if err != nil {
-			c.t.Fatal(err)
+		if envelopeKey != nil {
+			add(nd, "the envelope key", envelopeKey)
 		}
-		add(nd, "the envelope key", envelopeKey)
 	}
 }
 

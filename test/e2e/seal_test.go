@@ -35,7 +35,7 @@ func (c *cluster) configureSeal(nd *grovetest.Node, blocks string) {
 // operate runs a command against a node, and returns its output and exit code.
 func (c *cluster) operate(nd *grovetest.Node, args ...string) (output string, code int) {
 	cmd := exec.CommandContext(c.t.Context(), nd.Binary, args...)
-	cmd.Env = []string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.t.TempDir()}
+	cmd.Env = append([]string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.t.TempDir()}, nd.Env...)
 	out, _ := cmd.CombinedOutput() // the exit code tells
 	return string(out), cmd.ProcessState.ExitCode()
 }

@@ -50,7 +50,7 @@ func (c *cluster) awaitFilterVersion() {
 	c.awaitStatus(200, c.Nodes[0], "POST", "sys/grove/tokens/revoke", c.Root, map[string]any{"filter": `role == "none"`})
 }
 
-// TestSearchPage runs every command of docs/search.md and checks its effect.
+// TestSearchPage runs every command of the guides to searches, locks and events, and checks its effect.
 func TestSearchPage(t *testing.T) {
 	t.Parallel()
 	// The server's time is yesterday noon: its "tomorrow" is stable, and Monday is in its future.
@@ -97,8 +97,9 @@ func TestSearchPage(t *testing.T) {
 	notices := &cmdtest.Buffer{}
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { io.Copy(notices, r.Body) }))
 	defer hook.Close()
-	p := c.openPage("docs/search.md", "https://hooks.example", hook.URL)
-	p.run("sys/grove/notices")
+	p, locksPage := c.openPage("docs/search.md"), c.openPage("docs/locks.md")
+	eventsPage := c.openPage("docs/events.md", "https://hooks.example", hook.URL)
+	eventsPage.run("sys/grove/notices")
 
 	for example, want := range map[string][]string{
 		"Tokens with acme in":        {acme1.accessor, acme2.accessor, otherCustomer.accessor},
@@ -113,13 +114,13 @@ func TestSearchPage(t *testing.T) {
 		}
 	}
 
-	events := p.start("grove events")
+	events := eventsPage.start("grove events")
 	c.await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
 
-	contains(p.run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
+	contains(locksPage.run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
 	contains(use(403, teamA), "team-a", "audit")
 	use(200, teamB)
-	contains(p.run("token unlock"), `meta.team == "a"`)
+	contains(locksPage.run("token unlock"), `meta.team == "a"`)
 	use(200, teamA)
 
 	hidden, acme3 := create("app", "1h", "customer", "b"), create("app", "1h", "customer", "acme")
@@ -137,7 +138,7 @@ func TestSearchPage(t *testing.T) {
 		t.Error("got an event of another customer")
 	}
 	c.awaitStatus(200, node, "GET", "sys/storage/raft/autopilot/state", c.Root, nil)
-	contains(p.run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
+	contains(eventsPage.run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
 
 	c.await("the notice", func() bool { return strings.Contains(notices.String(), teamA.accessor) })
 	if strings.Contains(notices.String(), teamB.accessor) {

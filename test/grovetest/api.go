@@ -37,7 +37,9 @@ func (n *Node) Call(ctx context.Context, method, path, token string, body any) (
 }
 
 // CallWithHeader is Call with additional headers.
-func (n *Node) CallWithHeader(ctx context.Context, method, path, token string, header http.Header, body any) (Response, error) {
+func (n *Node) CallWithHeader(
+	ctx context.Context, method, path, token string, header http.Header, body any,
+) (Response, error) {
 	var text []byte
 	if body != nil {
 		var err error

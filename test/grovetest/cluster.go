@@ -115,7 +115,8 @@ log_level    = "info"
 %[7]s
 `, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(), strings.Join(c.options.Server, "\n"))
 	if o := &c.options; o.CertificateFile != "" {
-		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"127.0.0.1:%d\"\n  tls_cert_file = %q\n  tls_key_file = %q\n}\n", n.port+3, o.CertificateFile, o.KeyFile)
+		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"127.0.0.1:%d\"\n  tls_cert_file = %q\n  "+
+			"tls_key_file = %q\n}\n", n.port+3, o.CertificateFile, o.KeyFile)
 	}
 	return os.WriteFile(n.Config(), []byte(text), 0o600)
 }

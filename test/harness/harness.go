@@ -79,7 +79,10 @@ const NonVoter = true
 func (c *Cluster) Add(name string, nonVoter ...bool) *Node {
 	c.T.Helper()
 	addr := freeAddr(c.T)
-	n := &Node{Name: name, c: c, dir: filepath.Join(c.T.TempDir(), name), addr: addr, nonVoter: len(nonVoter) > 0 && nonVoter[0]}
+	n := &Node{
+		Name: name, c: c, dir: filepath.Join(c.T.TempDir(), name), addr: addr,
+		nonVoter: len(nonVoter) > 0 && nonVoter[0],
+	}
 	if c.opts.NoKey && len(c.Nodes) > 0 {
 		n.joinToken = c.JoinToken(time.Hour)
 	}
@@ -99,7 +102,9 @@ func (c *Cluster) JoinToken(ttl time.Duration) string {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	r, err := n.Propose(context.Background(), &fsm.PutJoinToken{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Hash: h, TTL: ttl})
+	r, err := n.Propose(context.Background(), &fsm.PutJoinToken{
+		Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Hash: h, TTL: ttl,
+	})
 	if err != nil || r.Err() != nil {
 		c.T.Fatalf("join token: %+v, %v", r, err)
 	}
@@ -122,7 +127,9 @@ var root = token.Hash{0xff, 1}
 func Genesis(cluster string) fsm.Initialize {
 	return fsm.Initialize{
 		ClusterID: cluster, ClusterName: "test",
-		Root:     token.Record{Hash: root, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
+		Root: token.Record{
+			Hash: root, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root",
+		},
 		Policies: []policy.Policy{{Name: policy.Default}},
 	}
 }

@@ -47,6 +47,21 @@ func (c *Cluster) Partition(a, b []*Node) {
 			c.net.cut[[2]string{y.Name, x.addr}] = true
 		}
 	}
+	c.closeCutLinks()
+}
+
+// CutInbound cuts the links that other nodes dial to n. n still reaches them.
+func (c *Cluster) CutInbound(n *Node) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	for _, other := range c.Nodes {
+		c.net.cut[[2]string{other.Name, n.addr}] = other != n
+	}
+	c.closeCutLinks()
+}
+
+// closeCutLinks needs the lock of the network.
+func (c *Cluster) closeCutLinks() {
 	for conn, link := range c.net.conns {
 		if c.net.cut[link] {
 			conn.Close()

@@ -49,9 +49,11 @@ func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 func joinInfoHandler(nd *cluster.Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		st := nd.Status()
-		var id fsm.Identity
-		nd.View(func(m *fsm.Machine) { id = m.Identity() })
-		json.NewEncoder(w).Encode(map[string]any{"initialized": st.Initialized, "cluster_id": id.ClusterID, "leader_cluster_address": st.Leader.ClusterAddr})
+		var id fsm.ClusterIdentity
+		nd.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+		json.NewEncoder(w).Encode(map[string]any{
+			"initialized": st.Initialized, "cluster_id": id.ClusterID, "leader_cluster_address": st.Leader.ClusterAddr,
+		})
 	})
 }
 
@@ -124,7 +126,8 @@ func (n *Node) open() (*cluster.Node, error) {
 	log := hclog.NewInterceptLogger(to)
 	log.RegisterSink(logSink{n})
 	cfg := cluster.Config{
-		DataDir: n.dir, NodeID: n.Name, ClusterAddr: n.addr, Multiplier: n.c.opts.Multiplier, Logger: log, Tune: n.c.opts.Tune,
+		DataDir: n.dir, NodeID: n.Name, ClusterAddr: n.addr, Multiplier: n.c.opts.Multiplier, Logger: log,
+		Tune:      n.c.opts.Tune,
 		Advertise: cluster.Advertise{API: n.api.URL, Version: "test"},
 	}
 	cfg.Tune.Dial, cfg.Now, cfg.LeaderTask = n.dial, n.now, n.c.opts.Duty

@@ -25,6 +25,7 @@ tests:
       - {series: 'grove_build_info{job="g",instance="a"}', values: 1x1500}
       - {series: 'grove_raft_leader{job="g",instance="a"}', values: 0x1500}
       - {series: 'grove_sealed{job="g",instance="c"}', values: 1x1500}
+      - {series: 'grove_seal_failing{job="g",instance="a"}', values: 1x1500}
       - {series: 'grove_state_age_seconds{job="g",instance="a"}', values: 0+60x1500}
       - {series: 'grove_raft_term{job="g",instance="a"}', values: 0+1x1500}
       - {series: 'grove_http_request_duration_seconds_count{job="g",instance="a",code="503"}', values: 0+60x1500}
@@ -40,7 +41,7 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 15}]
+        exp_samples: [{labels: "{}", value: 16}]
   - name: all targets disappear
     interval: 1m
     input_series:

@@ -42,8 +42,8 @@ monitoring: {serviceMonitor: true, prometheusRule: true, dashboard: true, tokenS
 
 func TestObjectsDecodeStrictly(t *testing.T) {
 	for _, c := range []struct{ name, values, kinds string }{
-		{"grove", "", "ConfigMap PodDisruptionBudget Secret Secret Service Service ServiceAccount StatefulSet"},
-		{"one", "{replicas: 1, tls: {enabled: false}, monitoring: {serviceMonitor: true, unauthenticated: true}}",
+		{"grove", "", "ClusterRoleBinding ConfigMap PodDisruptionBudget Secret Secret Service Service ServiceAccount StatefulSet"},
+		{"one", "{replicas: 1, serviceAccount: {tokenReview: false}, tls: {enabled: false}, monitoring: {serviceMonitor: true, unauthenticated: true}}",
 			"ConfigMap Secret Service Service ServiceAccount ServiceMonitor StatefulSet"},
 		{strings.Repeat("x", 53), everything, "ClusterRoleBinding ConfigMap ConfigMap PodDisruptionBudget PrometheusRule " +
 			"Role RoleBinding Service Service ServiceAccount ServiceMonitor StatefulSet"},
@@ -102,6 +102,39 @@ func TestSelectorsFindTheirObjects(t *testing.T) {
 	}
 	if set.Spec.ServiceName != internal.Name || !internal.Spec.PublishNotReadyAddresses {
 		t.Errorf("the service %q must publish the names of pods that are not ready", set.Spec.ServiceName)
+	}
+}
+
+func TestNoDefaultUpdateTakesTheMajorityAway(t *testing.T) {
+	for _, c := range []struct {
+		kubernetes, values string
+		want               appsv1.StatefulSetUpdateStrategyType
+	}{
+		{"v1.30.0", "", appsv1.OnDeleteStatefulSetStrategyType},
+		{"v1.36.4-eks-1", "", appsv1.OnDeleteStatefulSetStrategyType},
+		{"v1.37.0-gke.1", "", appsv1.RollingUpdateStatefulSetStrategyType},
+		{"v1.30.0", "replicas: 1", appsv1.RollingUpdateStatefulSetStrategyType},
+		{"v1.30.0", "updateStrategy: RollingUpdate", appsv1.RollingUpdateStatefulSetStrategyType},
+	} {
+		r, err := tryRenderFor(c.kubernetes, "grove", c.values, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := find[*appsv1.StatefulSet](t, r, "grove").Spec.UpdateStrategy.Type; got != c.want {
+			t.Errorf("%s with %q: got %s, want %s", c.kubernetes, c.values, got, c.want)
+		}
+	}
+}
+
+func TestDefaultsAllowTheDocumentedLoginRestoreAndDrain(t *testing.T) {
+	r := render(t, "")
+	pod := find[*appsv1.StatefulSet](t, r, "grove").Spec.Template.Spec
+	hasTmp := slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/tmp" && !m.ReadOnly })
+	if !*pod.AutomountServiceAccountToken || !hasTmp {
+		t.Errorf("got the token of the service account: %v, a writable /tmp: %v, want both", *pod.AutomountServiceAccountToken, hasTmp)
+	}
+	if p := find[*policyv1.PodDisruptionBudget](t, r, "grove").Spec.UnhealthyPodEvictionPolicy; p == nil || *p != policyv1.AlwaysAllow {
+		t.Errorf("got the policy %v for pods that are not ready, want %s", p, policyv1.AlwaysAllow)
 	}
 }
 

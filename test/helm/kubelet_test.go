@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,8 +31,8 @@ type kubelet struct {
 // pod is a running container.
 type pod struct{ name, container, address string }
 
-func newKubelet(t *testing.T, r release) *kubelet {
-	k := &kubelet{T: t, release: r, set: find[*appsv1.StatefulSet](t, r, "grove"), network: fmt.Sprintf("grove-helm-%d", os.Getpid()), dir: t.TempDir()}
+func newKubelet(t *testing.T, r release, name string) *kubelet {
+	k := &kubelet{T: t, release: r, set: find[*appsv1.StatefulSet](t, r, name), network: fmt.Sprintf("grove-helm-%d", os.Getpid()), dir: t.TempDir()}
 	// Docker chooses a free subnet, but allows fixed addresses only in one that the caller names.
 	k.docker("network", "create", "--internal", k.network)
 	subnet := k.docker("network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", k.network)
@@ -61,19 +62,23 @@ func (k *kubelet) start(ordinal int) pod {
 	k.started++
 	spec, c := k.set.Spec.Template.Spec, k.container()
 	p := pod{name: fmt.Sprintf("%s-%d", k.set.Name, ordinal), container: fmt.Sprintf("%s-%d", k.network, k.started), address: fmt.Sprintf("%s.%d", k.prefix, 10+k.started)}
+	readOnly := c.SecurityContext.ReadOnlyRootFilesystem
 	args := []string{
 		"run", "-d", "--pull=never", "--no-healthcheck", "--name", p.container, "--hostname", p.name, "--network", k.network, "--ip", p.address,
 		"--network-alias", fmt.Sprintf("%s.%s.%s.svc.cluster.local", p.name, k.set.Spec.ServiceName, namespace),
+		"--network-alias", p.name + "." + k.set.Spec.ServiceName, // as the search domains of a pod resolve it
 		"--dns", "127.0.0.1", // unknown names are not sent out of the network
 		"--user", fmt.Sprintf("%d:%d", *spec.SecurityContext.RunAsUser, *spec.SecurityContext.RunAsGroup),
 		"--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()),
-		fmt.Sprintf("--read-only=%v", *c.SecurityContext.ReadOnlyRootFilesystem),
+		fmt.Sprintf("--read-only=%v", readOnly != nil && *readOnly),
 		fmt.Sprintf("--security-opt=no-new-privileges=%v", !*c.SecurityContext.AllowPrivilegeEscalation),
 	}
-	for _, capability := range c.SecurityContext.Capabilities.Drop {
-		args = append(args, "--cap-drop", string(capability))
+	if capabilities := c.SecurityContext.Capabilities; capabilities != nil {
+		for _, capability := range capabilities.Drop {
+			args = append(args, "--cap-drop", string(capability))
+		}
 	}
-	for _, variable := range environment(c, p.name) {
+	for _, variable := range k.environment(p) {
 		args = append(args, "-e", variable)
 	}
 	for _, m := range c.VolumeMounts {
@@ -85,12 +90,23 @@ func (k *kubelet) start(ordinal int) pod {
 		}
 		exec.Command("docker", "rm", "-fv", p.container).Run()
 	})
-	k.docker(append(append(args, c.Image), c.Args...)...)
+	if len(c.Command) == 0 {
+		k.docker(slices.Concat(args, []string{c.Image}, c.Args)...)
+	} else {
+		k.docker(slices.Concat(args, []string{"--entrypoint", c.Command[0], c.Image}, c.Command[1:], c.Args)...)
+	}
 	return p
 }
 
-// stop sends SIGTERM, and fails unless the process ends cleanly within the grace period.
+// stop runs the hook preStop, sends SIGTERM, and fails unless the process ends cleanly within the
+// grace period.
 func (k *kubelet) stop(p pod) {
+	if hooks := k.container().Lifecycle; hooks != nil && hooks.PreStop != nil && hooks.PreStop.Exec != nil {
+		k.succeeds(p, hooks.PreStop.Exec.Command...) // the end of the container may cut the hook short
+		k.await("the hook has ended "+p.name, func() bool {
+			return k.docker("inspect", "-f", "{{.State.Running}}", p.container) == "false"
+		})
+	}
 	k.docker("stop", "-t", fmt.Sprint(*k.set.Spec.Template.Spec.TerminationGracePeriodSeconds), p.container)
 	if code := k.docker("inspect", "-f", "{{.State.ExitCode}}", p.container); code != "0" {
 		k.Errorf("%s ended with code %s, want 0", p.name, code)
@@ -98,12 +114,15 @@ func (k *kubelet) stop(p pod) {
 }
 
 // environment resolves the variables of a container, with their references to earlier ones.
-func environment(c *corev1.Container, podName string) (variables []string) {
+func (k *kubelet) environment(p pod) (variables []string) {
+	fields := map[string]string{
+		"metadata.name": p.name, "metadata.namespace": namespace, "status.podIP": p.address, "status.hostIP": k.prefix + ".1",
+	}
 	var references []string
-	for _, e := range c.Env {
+	for _, e := range k.container().Env {
 		value := strings.NewReplacer(references...).Replace(e.Value)
 		if e.ValueFrom != nil {
-			value = map[string]string{"metadata.name": podName, "metadata.namespace": namespace}[e.ValueFrom.FieldRef.FieldPath]
+			value = fields[e.ValueFrom.FieldRef.FieldPath]
 		}
 		variables, references = append(variables, e.Name+"="+value), append(references, "$("+e.Name+")", value)
 	}
@@ -148,6 +167,9 @@ var probeClient = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transp
 
 // passes reports whether one run of a probe succeeds.
 func (k *kubelet) passes(p pod, probe *corev1.Probe) bool {
+	if probe.Exec != nil {
+		return k.succeeds(p, probe.Exec.Command...)
+	}
 	var port int32
 	for _, candidate := range k.container().Ports {
 		if candidate.Name == probe.HTTPGet.Port.String() {
@@ -160,6 +182,11 @@ func (k *kubelet) passes(p pod, probe *corev1.Probe) bool {
 	}
 	r.Body.Close()
 	return r.StatusCode >= 200 && r.StatusCode < 400
+}
+
+// succeeds reports whether a command in a pod ends with the code 0.
+func (k *kubelet) succeeds(p pod, command ...string) bool {
+	return exec.Command("docker", append([]string{"exec", p.container}, command...)...).Run() == nil
 }
 
 // await polls until ok, and fails the test after two minutes.

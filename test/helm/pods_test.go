@@ -80,7 +80,7 @@ func TestPodsFormAClusterAndSurviveARollingRestart(t *testing.T) {
 		t.Skip("!!! NO GROVE_IMAGE (as NAME:TAG), or not root: the pods of the chart are NOT started")
 	}
 	r := render(t, fmt.Sprintf("image: {repository: %q, tag: %q}", repository, tag))
-	k := newKubelet(t, r)
+	k := newKubelet(t, r, "grove")
 	probes := k.container()
 	pods := []pod{k.start(0), k.start(1), k.start(2)}
 	for _, p := range pods {

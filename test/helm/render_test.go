@@ -37,13 +37,25 @@ func (s secretStore) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInt
 // tryRender renders the chart with values in YAML, in a cluster that holds the installed objects.
 // An unknown or repeated field in the result is an error.
 func tryRender(name, values string, installed release) (release, error) {
+	return tryRenderFor("v1.37.0", name, values, installed)
+}
+
+// tryRenderFor is tryRender for a version of Kubernetes.
+func tryRenderFor(kubernetes, name, values string, installed release) (release, error) {
+	return tryRenderChart(chartDir, kubernetes, name, values, installed)
+}
+
+// tryRenderChart is tryRenderFor for the chart in a folder.
+func tryRenderChart(dir, kubernetes, name, values string, installed release) (release, error) {
+	capabilities := common.DefaultCapabilities.Copy()
+	capabilities.KubeVersion.Version = kubernetes
 	types := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, monitoringv1.AddToScheme} {
 		if err := add(types); err != nil {
 			return nil, err
 		}
 	}
-	chart, err := loader.Load(chartDir)
+	chart, err := loader.Load(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +63,7 @@ func tryRender(name, values string, installed release) (release, error) {
 	if err != nil {
 		return nil, err
 	}
-	input, err := util.ToRenderValues(chart, parsed, common.ReleaseOptions{Name: name, Namespace: namespace, IsInstall: installed == nil}, nil)
+	input, err := util.ToRenderValues(chart, parsed, common.ReleaseOptions{Name: name, Namespace: namespace, IsInstall: installed == nil}, capabilities)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,8 @@ import (
 
 // snapshotRequest saves or restores a backup, and copies the response to out.
 func snapshotRequest(ctx context.Context, c *grovetest.Cluster, method string, backup []byte, out io.Writer) error {
-	request, err := http.NewRequestWithContext(ctx, method, cmp.Or(c.Leader(ctx), c.Nodes[0]).URL+"/v1/sys/storage/raft/snapshot", bytes.NewReader(backup))
+	request, err := http.NewRequestWithContext(ctx, method,
+		cmp.Or(c.Leader(ctx), c.Nodes[0]).URL+"/v1/sys/storage/raft/snapshot", bytes.NewReader(backup))
 	if err != nil {
 		return err
 	}
@@ -31,6 +32,21 @@ func snapshotRequest(ctx context.Context, c *grovetest.Cluster, method string, b
 		return fmt.Errorf("%s of a backup: %s: %s", method, r.Status, body)
 	}
 	_, err = io.Copy(out, r.Body)
+	return err
+}
+
+// restoreLarge restores a backup, after which path can be read. If three nodes share two cores, the
+// work can cost the leader its leadership, and the outcome is then unknown.
+func restoreLarge(ctx context.Context, c *grovetest.Cluster, backup []byte, path string) (err error) {
+	for range 3 {
+		err = snapshotRequest(ctx, c, http.MethodPost, backup, io.Discard)
+		if err := c.AwaitVoters(ctx, len(c.Nodes)); err != nil {
+			return err
+		}
+		if r, _ := c.Nodes[0].Call(ctx, http.MethodGet, path, c.Root, nil); err == nil || r.Status == http.StatusOK {
+			return nil
+		}
+	}
 	return err
 }
 

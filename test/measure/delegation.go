@@ -15,13 +15,16 @@ func measureDelegation(ctx context.Context, l *lab) (*table, error) {
 	rates := make([]samples, len(rows))
 	for turn := range len(rows) * l.rounds {
 		i := (turn + turn/len(rows)) % len(rows) // no workload is always the first
-		r, err := l.bench(ctx, targetOf(c), rows[i].workload, "-clients=32", "-duration="+l.duration.String(), "-warmup="+(l.duration/4).String())
+		r, err := l.bench(ctx, targetOf(c), rows[i].workload, "-clients=32", "-duration="+l.duration.String(),
+			"-warmup="+(l.duration/4).String())
 		if err != nil {
 			return nil, err
 		}
 		rates[i].add(r.Rate)
 	}
-	t := &table{header: []string{"3 nodes, 32 clients", "lookups per second", "ratio to plain"}, caption: l.roundsCaption()}
+	t := &table{
+		header: []string{"3 nodes, 32 clients", "lookups per second", "ratio to plain"}, caption: l.roundsCaption(),
+	}
 	for i, row := range rows {
 		t.add(row.name, medianWithRange(rates[i]), ratio(rates[i], rates[0]))
 	}

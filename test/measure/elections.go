@@ -3,23 +3,18 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
 const busyLoops = 4
 
-// measureElections runs both builds at the same time beside busy loops, and counts their elections.
-// Each cluster alternates between a steady load and idle periods, in which it quiesces.
+// measureElections runs a cluster beside busy loops, and counts its elections. The cluster alternates
+// between a steady load and idle periods, in which it quiesces.
 func measureElections(ctx context.Context, l *lab) (*table, error) {
-	if l.previous == "" {
-		return nil, errNoBinary
-	}
-	builds, err := l.startBuilds(ctx)
+	c, err := l.startCluster(ctx, l.grove, 3)
 	if err != nil {
 		return nil, err
 	}
@@ -30,29 +25,28 @@ func measureElections(ctx context.Context, l *lab) (*table, error) {
 	}
 	const periods = 10
 	period := 30 * l.duration
-	t := &table{
-		header:  []string{"3 nodes", "elections", "acknowledged writes"},
-		rows:    make([][]string, len(builds)),
-		caption: fmt.Sprintf("Both clusters ran for %v beside %d busy loops, with writes in every other period of %v.", 2*periods*period, busyLoops, period),
+	first, err := termOf(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	errs := make([]error, len(builds))
-	var running sync.WaitGroup
-	for i, b := range builds {
-		running.Go(func() {
-			first, err := termOf(ctx, b.cluster)
-			var writes int64
-			for n := 0; n < periods && err == nil; n++ {
-				var r result
-				r, err = l.bench(ctx, targetOf(b.cluster), "create", "-clients=4", "-rate=100", "-warmup=0", "-duration="+period.String())
-				writes += r.Count
-				err = errors.Join(err, sleep(ctx, period))
-			}
-			last, lastErr := termOf(ctx, b.cluster)
-			t.rows[i], errs[i] = []string{b.name, count(last - first), count(writes)}, errors.Join(err, lastErr)
-		})
+	var writes int64
+	for range periods {
+		r, err := l.bench(ctx, targetOf(c), "create", "-clients=4", "-rate=100", "-warmup=0",
+			"-duration="+period.String())
+		if err != nil {
+			return nil, err
+		}
+		writes += r.Count
+		if err := sleep(ctx, period); err != nil {
+			return nil, err
+		}
 	}
-	running.Wait()
-	return t, errors.Join(errs...)
+	last, err := termOf(ctx, c)
+	t := &table{header: []string{"elections", "acknowledged writes"}, caption: fmt.Sprintf(
+		"Three nodes ran for %v beside %d busy loops, with writes in every other period of %v.",
+		2*periods*period, busyLoops, period)}
+	t.add(count(last-first), count(writes))
+	return t, err
 }
 
 // termOf returns the highest Raft term of the nodes.

@@ -7,59 +7,59 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// failovers holds the results of the kills of one build's leader.
+// failovers holds the results of the kills of a leader.
 type failovers struct {
 	gaps   samples
 	failed int64
 }
 
-// measureFailover kills the leader of three nodes twice in every round: under load, and after an
-// idle period. With -previous, both builds take turns.
+// measureFailover ends the leader of three nodes three times in every round: after an idle period,
+// under load, and as the loss of its host would.
 func measureFailover(ctx context.Context, l *lab) (*table, error) {
-	builds, err := l.startBuilds(ctx)
+	c, err := l.startCluster(ctx, l.grove, 3)
 	if err != nil {
 		return nil, err
 	}
-	busy, idle := make([]failovers, len(builds)), make([]failovers, len(builds))
+	var busy, idle, lost failovers
 	for range l.rounds {
 		if err := sleep(ctx, quiesceAfter*l.duration); err != nil {
 			return nil, err
 		}
-		for i, b := range builds {
-			if err := idle[i].addIdleKill(ctx, b.cluster); err != nil {
-				return nil, err
-			}
+		if err := idle.addIdleKill(ctx, c); err != nil {
+			return nil, err
 		}
-		for i, b := range builds {
-			r, err := l.killLeaderOf(ctx, b.cluster)
-			if err != nil {
-				return nil, err
-			}
-			busy[i].gaps.add(r.Failover.LongestGap)
-			busy[i].failed += r.Errors + int64(r.Failover.ChecksFailed+r.Failover.ChecksRefused)
+		r, err := l.killLeaderOf(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		busy.gaps.add(r.Failover.LongestGap)
+		busy.failed += r.Errors + int64(r.Failover.ChecksFailed+r.Failover.ChecksRefused)
+		if err := lost.addLostHost(ctx, c); err != nil {
+			return nil, err
 		}
 	}
+	l.busyFailovers = busy
 	t := &table{
-		header:  []string{"3 nodes", "cluster", "median write gap", "longest", "failed requests"},
+		header:  []string{"3 nodes", "median write gap", "longest", "failed requests"},
 		caption: fmt.Sprintf("Each row has %d kills.", l.rounds),
 	}
-	for i, b := range builds {
-		t.add(busy[i].row(b.name, "busy")...)
-		t.add(idle[i].row(b.name, "idle")...)
-	}
+	t.add(busy.row("busy")...)
+	t.add(idle.row("idle")...)
+	t.add(lost.row("host lost")...)
 	return t, nil
 }
 
 // quiesceAfter is the length of an idle period, in units of -d. By default a leader quiesces in it.
 const quiesceAfter = 6
 
-func (f *failovers) row(build, state string) []string {
-	return []string{build, state, millis(f.gaps.median()), millis(slices.Max(f.gaps)), count(f.failed)}
+func (f *failovers) row(state string) []string {
+	return []string{state, millis(f.gaps.median()), millis(slices.Max(f.gaps)), count(f.failed)}
 }
 
 // addIdleKill kills the leader, and times a write that a follower receives right afterwards.
@@ -71,10 +71,37 @@ func (f *failovers) addIdleKill(ctx context.Context, c *grovetest.Cluster) error
 	follower := c.Nodes[(slices.Index(c.Nodes, leader)+1+len(f.gaps)%2)%len(c.Nodes)]
 	start := time.Now()
 	leader.Kill()
-	if r, _ := follower.Call(ctx, http.MethodPost, "auth/token/create", c.Root, map[string]string{"ttl": "1m"}); r.Status != http.StatusOK {
+	if r, _ := follower.Call(ctx, http.MethodPost, "auth/token/create", c.Root,
+		map[string]string{"ttl": "1m"}); r.Status != http.StatusOK {
 		f.failed++
 	}
 	f.gaps.add(time.Since(start).Seconds() * 1000)
+	return restart(ctx, c, leader)
+}
+
+// addLostHost freezes the leader, whose connections then stay open without an answer. It times the
+// writes that a follower receives, one after the other, until one succeeds.
+func (f *failovers) addLostHost(ctx context.Context, c *grovetest.Cluster) error {
+	leader := c.Leader(ctx)
+	if leader == nil {
+		return errNoLeader
+	}
+	follower := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
+	start := time.Now()
+	if err := syscall.Kill(leader.PID(), syscall.SIGSTOP); err != nil {
+		return err
+	}
+	for {
+		r, _ := follower.Call(ctx, http.MethodPost, "auth/token/create", c.Root, map[string]string{"ttl": "1m"})
+		if r.Status == http.StatusOK {
+			break
+		}
+		if f.failed++; time.Since(start) > time.Minute {
+			return errNoLeader
+		}
+	}
+	f.gaps.add(time.Since(start).Seconds() * 1000)
+	leader.Kill()
 	return restart(ctx, c, leader)
 }
 
@@ -95,7 +122,10 @@ func (l *lab) killLeaderOf(ctx context.Context, c *grovetest.Cluster) (result, e
 
 // killUnderLoad kills a process while eight clients create tokens at the other addresses. The
 // workload fails if an acknowledged token is lost.
-func (l *lab) killUnderLoad(ctx context.Context, t target, address string, pid int, length time.Duration) (result, error) {
+func (l *lab) killUnderLoad(
+	ctx context.Context, t target, address string, pid int, length time.Duration,
+) (result, error) {
 	t.addresses = slices.DeleteFunc(slices.Clone(t.addresses), func(a string) bool { return a == address })
-	return l.bench(ctx, t, "failover", "-clients=8", "-rate=400", "-kill-after=500ms", "-kill-pid="+strconv.Itoa(pid), "-duration="+length.String())
+	return l.bench(ctx, t, "failover", "-clients=8", "-rate=400", "-kill-after=500ms", "-kill-pid="+strconv.Itoa(pid),
+		"-duration="+length.String())
 }

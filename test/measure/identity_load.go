@@ -20,7 +20,8 @@ const userClients = 32
 type userWorkload func(*user) []byte
 
 func rawRequest(method, path, token, body string) []byte {
-	return fmt.Appendf(nil, "%s /v1/%s HTTP/1.1\r\nHost: grove\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\n\r\n%s", method, path, token, len(body), body)
+	return fmt.Appendf(nil, "%s /v1/%s HTTP/1.1\r\nHost: grove\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\n\r\n%s",
+		method, path, token, len(body), body)
 }
 
 func lookUpSelf(u *user) []byte {
@@ -28,11 +29,13 @@ func lookUpSelf(u *user) []byte {
 }
 
 func checkFolder(u *user) []byte {
-	return rawRequest(http.MethodGet, "sys/grove/authorize?capability=read&path=app/users/"+u.name+"/notes", u.token, "")
+	return rawRequest(http.MethodGet, "sys/grove/authorize?capability=read&path=app/users/"+u.name+"/notes",
+		u.token, "")
 }
 
 func logInWithSecretID(u *user) []byte {
-	return rawRequest(http.MethodPost, "auth/approle/login", "", fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, u.name, u.secretID))
+	return rawRequest(http.MethodPost, "auth/approle/login", "",
+		fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, u.name, u.secretID))
 }
 
 // rate sends the requests of all users in turn, and returns the successes per second. Any other

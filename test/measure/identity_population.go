@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"runtime"
 	"runtime/debug"
 
@@ -46,22 +45,7 @@ func (c *userCluster) addIdentities(ctx context.Context, entities, groups int) (
 		return 0, fmt.Errorf("the backup has %d entities, want %d", n, entities)
 	}
 	debug.FreeOSMemory()
-	return heap, c.restore(ctx, full, "identity/entity/name/"+userName(entities-1))
-}
-
-// restore restores a backup, after which path can be read. If three nodes share two cores, the work
-// can cost the leader its leadership, and the outcome is then unknown.
-func (c *userCluster) restore(ctx context.Context, backup []byte, path string) (err error) {
-	for range 3 {
-		err = snapshotRequest(ctx, c.Cluster, http.MethodPost, backup, io.Discard)
-		if err := c.AwaitVoters(ctx, len(c.Nodes)); err != nil {
-			return err
-		}
-		if r, _ := c.Nodes[0].Call(ctx, http.MethodGet, path, c.Root, nil); err == nil || r.Status == http.StatusOK {
-			return nil
-		}
-	}
-	return err
+	return heap, restoreLarge(ctx, c.Cluster, full, "identity/entity/name/"+userName(entities-1))
 }
 
 func liveHeap() uint64 {
@@ -82,7 +66,10 @@ type populator struct {
 
 // populate adds the entities and groups to m, and returns its backup.
 func populate(m *fsm.Machine, entities, groups int) ([]byte, error) {
-	p := &populator{store: m.Identities(), stamp: identity.Stamp{At: m.Now(0), Epoch: m.Epoch()}, random: rand.NewChaCha8([32]byte{})}
+	p := &populator{
+		store: m.Identities(), stamp: identity.Stamp{At: m.Now(0), Epoch: m.Epoch()},
+		random: rand.NewChaCha8([32]byte{}),
+	}
 	p.addGroups(groups, p.addEntities(m.MountTable(), entities))
 	if p.err != nil {
 		return nil, p.err
@@ -106,9 +93,14 @@ func (p *populator) addEntities(mounts *fsm.MountTable, n int) []identity.ID {
 		name := userName(i)
 		metadata := map[string]string{"email": name + "@example.com"}
 		p.err = cmp.Or(p.err,
-			p.store.PutEntity(&identity.EntityChange{ID: ids[i], Create: true, Name: &name, Metadata: &metadata}, p.stamp),
-			p.store.PutAlias(&identity.AliasChange{ID: p.newID(), Create: true, Mount: approle.Accessor, Name: name, Entity: ids[i]}, p.stamp),
-			p.store.PutAlias(&identity.AliasChange{ID: p.newID(), Create: true, Mount: userpass.Accessor, Name: name, Entity: ids[i]}, p.stamp),
+			p.store.PutEntity(&identity.EntityChange{ID: ids[i], Create: true, Name: &name, Metadata: &metadata},
+				p.stamp),
+			p.store.PutAlias(&identity.AliasChange{
+				ID: p.newID(), Create: true, Mount: approle.Accessor, Name: name, Entity: ids[i],
+			}, p.stamp),
+			p.store.PutAlias(&identity.AliasChange{
+				ID: p.newID(), Create: true, Mount: userpass.Accessor, Name: name, Entity: ids[i],
+			}, p.stamp),
 		)
 	}
 	return ids

@@ -19,30 +19,32 @@ type userCluster struct {
 	users []user
 }
 
-// user is an AppRole with its credentials. With identities, its entity has the same name.
+// user is an AppRole with its credentials. Its entity has the same name.
 type user struct{ name, secretID, token string }
 
 func userName(i int) string { return fmt.Sprintf("user-%07d", i) }
 
 type object = map[string]any
 
-// startUserCluster starts three nodes and creates the users. Their policy grants the folders that
-// match a segment of a pattern.
-func (l *lab) startUserCluster(ctx context.Context, binary, folder string) (*userCluster, error) {
-	nodes, err := l.startCluster(ctx, binary, 3)
+// startUserCluster starts three nodes and creates the users. Their policy grants each its folder.
+func (l *lab) startUserCluster(ctx context.Context) (*userCluster, error) {
+	nodes, err := l.startCluster(ctx, l.grove, 3)
 	if err != nil {
 		return nil, err
 	}
 	c := &userCluster{nodes, make([]user, activeUsers)}
-	return c, c.prepare(ctx, `path "app/users/`+folder+`/*" { capabilities = ["read"] }`)
+	return c, c.prepare(ctx, `path "app/users/{{identity.entity.name}}/*" { capabilities = ["read"] }`)
 }
 
 func (c *userCluster) prepare(ctx context.Context, policy string) error {
 	writes := map[string]object{
-		"sys/auth/approle": {"type": "approle"}, "sys/auth/userpass": {"type": "userpass"}, "sys/policies/acl/folder": {"policy": policy},
+		"sys/auth/approle": {"type": "approle"}, "sys/auth/userpass": {"type": "userpass"},
+		"sys/policies/acl/folder": {"policy": policy},
 	}
 	for i := range groupPolicies {
-		writes["sys/policies/acl/"+groupPolicy(i)] = object{"policy": fmt.Sprintf(`path "app/shared/%d/*" { capabilities = ["read"] }`, i)}
+		writes["sys/policies/acl/"+groupPolicy(i)] = object{
+			"policy": fmt.Sprintf(`path "app/shared/%d/*" { capabilities = ["read"] }`, i),
+		}
 	}
 	for path, body := range writes {
 		if _, err := c.post(ctx, path, body); err != nil {
@@ -52,7 +54,8 @@ func (c *userCluster) prepare(ctx context.Context, policy string) error {
 	return c.forEachUser(func(i int, u *user) error {
 		u.name = userName(i)
 		role := "auth/approle/role/" + u.name
-		if _, err := c.post(ctx, role, object{"role_id": u.name, "token_policies": "folder", "token_ttl": "1h"}); err != nil {
+		if _, err := c.post(ctx, role,
+			object{"role_id": u.name, "token_policies": "folder", "token_ttl": "1h"}); err != nil {
 			return err
 		}
 		r, err := c.post(ctx, role+"/secret-id", object{})

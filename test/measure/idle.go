@@ -26,7 +26,10 @@ func measureIdle(ctx context.Context, l *lab) (*table, error) {
 		}
 		shares.add(share)
 	}
-	t := &table{header: []string{"three idle nodes together"}, caption: fmt.Sprintf("The figure is the median of %d periods of %v.", l.rounds, period)}
+	t := &table{
+		header:  []string{"three idle nodes together"},
+		caption: fmt.Sprintf("The figure is the median of %d periods of %v.", l.rounds, period),
+	}
 	t.add(fmt.Sprintf("%.2f %% of a core", 100*shares.median()))
 	return t, nil
 }

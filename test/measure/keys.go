@@ -71,7 +71,8 @@ func (l *lab) importKeys(ctx context.Context, c *grovetest.Cluster) (float64, er
 		"sys/policies/acl/keys": {"policy": `path "app/users/*" { capabilities = ["read"] }`},
 		"auth/token/roles/keys": {"allowed_policies": "keys", "orphan": true},
 	} {
-		if r, err := c.Nodes[0].Call(ctx, http.MethodPost, path, c.Root, body); err != nil || r.Status != http.StatusNoContent {
+		if r, err := c.Nodes[0].Call(ctx, http.MethodPost, path, c.Root, body); err != nil ||
+			r.Status != http.StatusNoContent {
 			return 0, fmt.Errorf("writing %s: status %d, %v", path, r.Status, err)
 		}
 	}
@@ -105,7 +106,8 @@ func createKeyUsers(ctx context.Context, c *grovetest.Cluster, trackUsage bool) 
 	return &userCluster{Cluster: c, users: users}, inParallel(func(client int) error {
 		for i := client; i < len(users); i += userClients {
 			r, err := c.Nodes[0].Call(ctx, http.MethodPost, "auth/token/create/keys", c.Root, map[string]any{
-				"display_name": fmt.Sprint("key-", i), "meta": map[string]string{"customer": strconv.Itoa(i / 4)}, "track_usage": trackUsage,
+				"display_name": fmt.Sprint("key-", i), "meta": map[string]string{"customer": strconv.Itoa(i / 4)},
+				"track_usage": trackUsage,
 			})
 			if err != nil || r.Status != http.StatusOK {
 				return fmt.Errorf("creating a token: status %d, %v", r.Status, err)

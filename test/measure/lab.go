@@ -26,7 +26,8 @@ type lab struct {
 	grove, peer, previous string // binaries
 	profiles              string // the folder for CPU profiles; "": none
 
-	requestRates map[load][]throughput // of measureRequests, in the order of its columns
+	requestRates  map[load][]throughput // of measureRequests, in the order of its columns
+	busyFailovers failovers             // of measureFailover
 
 	dir   string
 	stops []func()
@@ -63,7 +64,9 @@ func (l *lab) startCluster(ctx context.Context, binary string, nodes int) (*grov
 	return l.startClusterWith(ctx, binary, nodes, grovetest.Options{})
 }
 
-func (l *lab) startClusterWith(ctx context.Context, binary string, nodes int, o grovetest.Options) (*grovetest.Cluster, error) {
+func (l *lab) startClusterWith(
+	ctx context.Context, binary string, nodes int, o grovetest.Options,
+) (*grovetest.Cluster, error) {
 	dir, err := os.MkdirTemp(l.dir, "cluster")
 	if err != nil {
 		return nil, err
@@ -74,27 +77,6 @@ func (l *lab) startClusterWith(ctx context.Context, binary string, nodes int, o 
 	}
 	l.stops = append(l.stops, c.Kill, func() { os.RemoveAll(dir) })
 	return c, c.Start(ctx)
-}
-
-// build is a running cluster of three nodes of one binary.
-type build struct {
-	name    string
-	cluster *grovetest.Cluster
-}
-
-// startBuilds starts a cluster of the previous build, if there is one, and then one of this build.
-func (l *lab) startBuilds(ctx context.Context) (builds []build, err error) {
-	for _, b := range []struct{ name, binary string }{{"previous build", l.previous}, {"this build", l.grove}} {
-		if b.binary == "" {
-			continue
-		}
-		c, err := l.startCluster(ctx, b.binary, 3)
-		if err != nil {
-			return nil, err
-		}
-		builds = append(builds, build{b.name, c})
-	}
-	return builds, nil
 }
 
 // restart kills a node if it runs, starts it, and waits until the whole cluster serves.
@@ -201,7 +183,8 @@ type throughput struct{ rate, p99 samples }
 // alternate runs a load on each target in turn, once in every round, so that a slow phase of the
 // machine affects all of them.
 func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ...string) ([]throughput, error) {
-	flags = append(flags, "-clients="+strconv.Itoa(ld.clients), "-duration="+l.duration.String(), "-warmup="+(l.duration/4).String())
+	flags = append(flags, "-clients="+strconv.Itoa(ld.clients), "-duration="+l.duration.String(),
+		"-warmup="+(l.duration/4).String())
 	results := make([]throughput, len(targets))
 	for round := range l.rounds {
 		for turn := range targets {
@@ -211,10 +194,11 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 				workload = similar
 			}
 			var r result
-			err := l.profiled(ctx, targets[i], fmt.Sprintf("%s-%d-target%d", workload, ld.clients, i), func() (err error) {
-				r, err = l.bench(ctx, targets[i], workload, slices.Concat(flags, targets[i].flags)...)
-				return err
-			})
+			err := l.profiled(ctx, targets[i],
+				fmt.Sprintf("%s-%d-target%d", workload, ld.clients, i), func() (err error) {
+					r, err = l.bench(ctx, targets[i], workload, slices.Concat(flags, targets[i].flags)...)
+					return err
+				})
 			if file := targets[i].auditFile; err == nil && file != "" {
 				err = os.Truncate(file, 0)
 			}

@@ -10,7 +10,8 @@ import (
 
 // measureLocks runs BenchmarkWriteUnderFilters, which builds the server from the checkout.
 func measureLocks(ctx context.Context, l *lab) (*table, error) {
-	out, err := output(exec.CommandContext(ctx, "go", "test", "./test/e2e", "-vet=off", "-run=^$", "-bench=WriteUnderFilters", fmt.Sprintf("-benchtime=%dx", l.rounds)))
+	out, err := output(exec.CommandContext(ctx, "go", "test", "./test/e2e", "-vet=off", "-run=^$",
+		"-bench=WriteUnderFilters", fmt.Sprintf("-benchtime=%dx", l.rounds)))
 	if err != nil {
 		return nil, err
 	}

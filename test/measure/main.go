@@ -28,6 +28,9 @@ type experiment struct {
 	run  func(context.Context, *lab) (*table, error)
 }
 
+// longExperiments run only if the caller names them.
+var longExperiments = []string{"elections", "size", "identities"}
+
 const performancePage = "docs/performance.md"
 
 var experiments = []experiment{
@@ -38,6 +41,9 @@ var experiments = []experiment{
 	{"size", performancePage, measureSize},
 	{"many-tokens", performancePage, measureManyTokens},
 	{"secrets", performancePage, measureSecrets},
+	{"transit", performancePage, measureTransit},
+	{"certificates", performancePage, measureCertificates},
+	{"interference", performancePage, measureInterference},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
 	{"delegation", performancePage, measureDelegation},
@@ -69,13 +75,15 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.DurationVar(&l.duration, "d", time.Second, "length of one load")
 	flags.IntVar(&l.size, "size", 1_000_000, "objects in a large state")
 	flags.StringVar(&l.grove, "grove", "", "binary to measure (default: a build of this checkout)")
-	flags.StringVar(&l.peer, "peer", "", "binary of Vault or OpenBao, for the table in README.md")
+	flags.StringVar(&l.peer, "peer", "", "binary of Vault or OpenBao, for the tables that compare with it")
 	flags.StringVar(&l.previous, "previous", "", "binary of another build of Grove to compare with")
-	flags.StringVar(&l.profiles, "profile", "", "existing folder for CPU profiles of the nodes during each round of a load")
-	flags.Func("only", "a `load` of the experiment requests, such as create-32; may be repeated", func(name string) error {
-		l.only = append(l.only, name)
-		return nil
-	})
+	flags.StringVar(&l.profiles, "profile", "",
+		"existing folder for CPU profiles of the nodes during each round of a load")
+	flags.Func("only",
+		"a `load` of the experiment requests, such as create-32; may be repeated", func(name string) error {
+			l.only = append(l.only, name)
+			return nil
+		})
 	write := flags.Bool("write", false, "replace the tables in the manual")
 	flags.Parse(args)
 	if l.rounds < 1 || l.duration <= 0 || l.size < 1000 {
@@ -102,10 +110,11 @@ func run(ctx context.Context, args []string) (err error) {
 	return nil
 }
 
-// selectExperiments returns the named experiments, or all of them if there is no name.
+// selectExperiments returns the named experiments, or all but the long ones if there is no name.
 func selectExperiments(names []string) ([]experiment, error) {
 	if len(names) == 0 {
-		return experiments, nil
+		long := func(e experiment) bool { return slices.Contains(longExperiments, e.name) }
+		return slices.DeleteFunc(slices.Clone(experiments), long), nil
 	}
 	var known []string
 	for _, e := range experiments {

@@ -30,7 +30,8 @@ func measureManyTokens(ctx context.Context, l *lab) (*table, error) {
 	t.add("longest lookup of another client meanwhile", millis(r.Latency.Max))
 	t.caption = "A search is the median of nine requests; the other rows are single measurements."
 	// New tokens take the place of the revoked ones.
-	if _, err := l.bench(ctx, targetOf(c), "fill", "-clients=256", "-count="+strconv.Itoa(steps[len(steps)-1].Tokens)); err != nil {
+	if _, err := l.bench(ctx, targetOf(c), "fill", "-clients=256",
+		"-count="+strconv.Itoa(steps[len(steps)-1].Tokens)); err != nil {
 		return nil, err
 	}
 	return t, l.measureWholeState(ctx, c, t)

@@ -15,13 +15,17 @@ import (
 )
 
 // measurePeer compares three nodes of Grove with three of Vault or OpenBao. Its rates are those of
-// measureRequests.
+// measureRequests, and Grove's write gap is that of measureFailover.
 func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	if l.peer == "" {
 		return nil, errNoBinary
 	}
 	if l.requestRates[load{"lookup", 32}] == nil || l.requestRates[load{"create", 32}] == nil {
 		return nil, errors.New("the table has the lookups and creates of the experiment requests: name that one first")
+	}
+	ours := l.busyFailovers
+	if len(ours.gaps) == 0 {
+		return nil, errors.New("the table has the write gap of the experiment failover: name that one first")
 	}
 	version, err := output(exec.CommandContext(ctx, l.peer, "version"))
 	if err != nil {
@@ -37,7 +41,9 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	targets := []target{targetOf(c), peer}
-	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: l.roundsCaption() + " The times are single measurements."}
+	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: fmt.Sprintf(
+		"%s Grove's write gap is the median of %d kills, and the other times are single measurements.",
+		l.roundsCaption(), len(ours.gaps))}
 	for _, workload := range []string{"lookup", "create"} {
 		r := l.requestRates[load{workload, 32}]
 		t.add(workload+"s a second", count(r[plainColumn].rate.median()), count(r[peerColumn].rate.median()))
@@ -52,16 +58,12 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 		row = append(row, millis(r.Tree.RevokeMillis))
 	}
 	t.add(row...)
-	ours, err := l.killLeaderOf(ctx, c)
-	if err != nil {
-		return nil, err
-	}
 	theirs, err := l.killUnderLoad(ctx, peer, peer.addresses[0], leaderPID, 25*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	t.add("leader killed: write gap", millis(ours.Failover.LongestGap), millis(theirs.Failover.LongestGap))
-	t.add("leader killed: failed requests", count(ours.Errors), count(theirs.Errors))
+	t.add("leader killed: write gap", millis(ours.gaps.median()), millis(theirs.Failover.LongestGap))
+	t.add("leader killed: failed requests", count(ours.failed), count(theirs.Errors))
 	return t, nil
 }
 

@@ -28,7 +28,8 @@ func (l *lab) profiled(ctx context.Context, t target, name string, round func() 
 }
 
 func (l *lab) saveProfile(ctx context.Context, n *grovetest.Node, token, name string) error {
-	r, err := n.Call(ctx, http.MethodGet, fmt.Sprintf("sys/pprof/profile?seconds=%.0f", max(1, l.duration.Seconds())), token, nil)
+	r, err := n.Call(ctx, http.MethodGet, fmt.Sprintf("sys/pprof/profile?seconds=%.0f", max(1, l.duration.Seconds())),
+		token, nil)
 	if r.Status != http.StatusOK {
 		return fmt.Errorf("profiling %s: status %d: %w", n.URL, r.Status, err)
 	}

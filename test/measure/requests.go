@@ -77,7 +77,10 @@ func (l *lab) requestSetups() []requestSetup {
 			return targetOf(c), nil
 		}
 	}
-	setups := []requestSetup{{"1 node", plain(1)}, {"3 nodes", plain(3)}, {"3 nodes, audit file", l.startAudited}, {"3 nodes, TLS", l.startWithTLS}}
+	setups := []requestSetup{
+		{"1 node", plain(1)}, {"3 nodes", plain(3)}, {"3 nodes, audit file", l.startAudited},
+		{"3 nodes, TLS", l.startWithTLS},
+	}
 	if l.peer == "" {
 		return setups
 	}
@@ -93,12 +96,17 @@ func measurePrevious(ctx context.Context, l *lab) (*table, error) {
 	if l.previous == "" {
 		return nil, errNoBinary
 	}
-	builds, err := l.startBuilds(ctx)
-	if err != nil {
-		return nil, err
+	var targets []target
+	for _, binary := range []string{l.previous, l.grove} {
+		c, err := l.startCluster(ctx, binary, 3)
+		if err != nil {
+			return nil, err
+		}
+		targets = append(targets, targetOf(c))
 	}
-	targets := []target{targetOf(builds[0].cluster), targetOf(builds[1].cluster)}
-	t := &table{header: []string{"3 nodes, 32 clients", "previous build", "this build", "ratio"}, caption: l.roundsCaption()}
+	t := &table{
+		header: []string{"3 nodes, 32 clients", "previous build", "this build", "ratio"}, caption: l.roundsCaption(),
+	}
 	for _, workload := range []string{"lookup", "create", "use"} {
 		r, err := l.alternate(ctx, load{workload, 32}, targets)
 		if err != nil {

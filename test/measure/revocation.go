@@ -12,7 +12,10 @@ func measureRevocation(ctx context.Context, l *lab) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{header: []string{"revoked token", "revocation", "longest lookup of other clients"}, caption: "Each row is one revocation."}
+	t := &table{
+		header:  []string{"revoked token", "revocation", "longest lookup of other clients"},
+		caption: "Each row is one revocation.",
+	}
 	for _, tree := range []struct {
 		name, flag string
 		size       int

@@ -34,15 +34,20 @@ func measureSecrets(ctx context.Context, l *lab) (*table, error) {
 		t.flags = flags
 		targets = append(targets, t)
 	}
-	t := &table{header: []string{"3 nodes, 32 clients", "baseline, requests a second", "1,000 secrets", count(l.size) + " secrets", "many to few"}}
+	t := &table{header: []string{
+		"3 nodes, 32 clients", "baseline, requests a second", "1,000 secrets", count(l.size) + " secrets",
+		"many to few",
+	}}
 	for _, workload := range []string{"kv-read", "kv-write"} {
 		r, err := l.alternate(ctx, load{workload, 32}, targets)
 		if err != nil {
 			return nil, err
 		}
-		t.add(workload, count(r[0].rate.median()), ratio(r[1].rate, r[0].rate), ratio(r[2].rate, r[0].rate), ratio(r[2].rate, r[1].rate))
+		t.add(workload, count(r[0].rate.median()), ratio(r[1].rate, r[0].rate), ratio(r[2].rate, r[0].rate),
+			ratio(r[2].rate, r[1].rate))
 	}
-	t.caption = fmt.Sprintf("%s A secret has 200 bytes. Writing %s of them adds %s B each to the resident memory of a node.",
+	t.caption = fmt.Sprintf("%s A secret has 200 bytes. Writing %s of them adds %s B each to the resident "+
+		"memory of a node.",
 		l.roundsCaption(), count(l.size), count(resident/int64(l.size)))
 	return t, nil
 }

@@ -23,7 +23,8 @@ func (l *lab) startAudited(ctx context.Context) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	c, err := l.startClusterWith(ctx, l.grove, 3, grovetest.Options{Server: []string{fmt.Sprintf("audit_directory = %q", dir)}})
+	c, err := l.startClusterWith(ctx, l.grove, 3,
+		grovetest.Options{Server: []string{fmt.Sprintf("audit_directory = %q", dir)}})
 	l.stops = append(l.stops, func() { os.RemoveAll(dir) })
 	if err != nil {
 		return target{}, err
@@ -36,7 +37,9 @@ func (l *lab) startAudited(ctx context.Context) (target, error) {
 
 // startWithTLS starts three nodes whose clients use TLS.
 func (l *lab) startWithTLS(ctx context.Context) (target, error) {
-	o := grovetest.Options{CertificateFile: filepath.Join(l.dir, "server.pem"), KeyFile: filepath.Join(l.dir, "server.key")}
+	o := grovetest.Options{
+		CertificateFile: filepath.Join(l.dir, "server.pem"), KeyFile: filepath.Join(l.dir, "server.key"),
+	}
 	if err := writeLoopbackCertificate(o.CertificateFile, o.KeyFile); err != nil {
 		return target{}, err
 	}
@@ -57,7 +60,8 @@ func writeLoopbackCertificate(certificateFile, keyFile string) error {
 		return err
 	}
 	template := &x509.Certificate{
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

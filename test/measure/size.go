@@ -16,58 +16,44 @@ import (
 // tokensPerOwner is the number of tokens with the same metadata in measureSize.
 const tokensPerOwner = 20
 
-// sizeFigures holds the measurements of one build with one number of tokens.
+// sizeFigures holds the measurements with one number of tokens.
 type sizeFigures struct{ restart, snapshot, resident samples }
 
-// measureSize times restarts and snapshots of one node with -size tokens and with ten times as many,
-// in turn with the previous build.
+// measureSize times restarts and snapshots of one node with -size tokens and with ten times as many.
 func measureSize(ctx context.Context, l *lab) (*table, error) {
-	if l.previous == "" {
-		return nil, errNoBinary
-	}
 	t := &table{
-		header:  []string{"one node", "tokens", "previous build", "this build", "ratio"},
-		caption: fmt.Sprintf("The figures are medians of %d alternating rounds.", l.rounds),
+		header: []string{
+			"tokens of one node", "restart until the node answers", "snapshot", "resident memory, a token",
+		},
+		caption: fmt.Sprintf("The figures are medians of %d rounds.", l.rounds),
 	}
-	var ours []sizeFigures
 	for _, tokens := range []int{l.size, 10 * l.size} {
 		f, err := l.measureOneSize(ctx, tokens)
 		if err != nil {
 			return nil, err
 		}
-		old, now := f[0], f[1]
-		t.add("restart until the node answers", count(tokens), millis(old.restart.median()), millis(now.restart.median()), ratio(now.restart, old.restart))
-		t.add("snapshot", count(tokens), millis(old.snapshot.median()), millis(now.snapshot.median()), ratio(now.snapshot, old.snapshot))
-		t.add("resident memory, a token", count(tokens), count(old.resident.median())+" B", count(now.resident.median())+" B", ratio(now.resident, old.resident))
-		ours = append(ours, now)
+		t.add(count(tokens), millis(f.restart.median()), millis(f.snapshot.median()), count(f.resident.median())+" B")
 	}
-	t.caption += fmt.Sprintf(" With ten times the tokens, this build takes %s times as long to restart, and %s times as long for a snapshot.",
-		ratio(ours[1].restart, ours[0].restart), ratio(ours[1].snapshot, ours[0].snapshot))
 	return t, nil
 }
 
-// measureOneSize returns the figures of the previous build and of this one.
-func (l *lab) measureOneSize(ctx context.Context, tokens int) (figures [2]sizeFigures, err error) {
+func (l *lab) measureOneSize(ctx context.Context, tokens int) (f sizeFigures, err error) {
 	defer l.stopServers()
-	var clusters [2]*grovetest.Cluster
-	for i, binary := range []string{l.previous, l.grove} {
-		if clusters[i], err = l.startCluster(ctx, binary, 1); err != nil {
-			return figures, err
-		}
-		if err := fillByRestore(ctx, clusters[i], tokens); err != nil {
-			return figures, err
-		}
-		clusters[i].Kill()
-		debug.FreeOSMemory()
+	c, err := l.startCluster(ctx, l.grove, 1)
+	if err != nil {
+		return f, err
 	}
+	if err := fillByRestore(ctx, c, tokens); err != nil {
+		return f, err
+	}
+	c.Kill()
+	debug.FreeOSMemory()
 	for range l.rounds {
-		for i, c := range clusters {
-			if err := figures[i].addRound(ctx, c, tokens); err != nil {
-				return figures, err
-			}
+		if err := f.addRound(ctx, c, tokens); err != nil {
+			return f, err
 		}
 	}
-	return figures, nil
+	return f, nil
 }
 
 // addRound starts a node, downloads a snapshot, and kills the node.
@@ -91,7 +77,9 @@ func (f *sizeFigures) addRound(ctx context.Context, c *grovetest.Cluster, tokens
 // fillByRestore adds tokens to a backup of the cluster and restores it, because ten million requests
 // would take ten minutes. The tokens are copies of one that the cluster has created.
 func fillByRestore(ctx context.Context, c *grovetest.Cluster, tokens int) error {
-	r, err := c.Nodes[0].Call(ctx, http.MethodPost, "auth/token/create", c.Root, map[string]string{"ttl": "24h", "policies": "default"})
+	r, err := c.Nodes[0].Call(ctx, http.MethodPost, "auth/token/create", c.Root, map[string]string{
+		"ttl": "24h", "policies": "default",
+	})
 	if r.Status != http.StatusOK {
 		return fmt.Errorf("creating a token: %s (%v)", r.Raw, err)
 	}
@@ -114,7 +102,8 @@ func fillByRestore(ctx context.Context, c *grovetest.Cluster, tokens int) error 
 	if err := snapshotRequest(ctx, c, http.MethodPost, backup, io.Discard); err != nil {
 		return err
 	}
-	if r, err = c.Nodes[0].Call(ctx, http.MethodPost, "auth/token/lookup-accessor", c.Root, map[string]token.Accessor{"accessor": last}); r.Status != http.StatusOK {
+	if r, err = c.Nodes[0].Call(ctx, http.MethodPost, "auth/token/lookup-accessor",
+		c.Root, map[string]token.Accessor{"accessor": last}); r.Status != http.StatusOK {
 		return fmt.Errorf("looking up the last restored token: %s (%v)", r.Raw, err)
 	}
 	return nil
@@ -129,7 +118,9 @@ func addCopies(m *fsm.Machine, model token.Record, n int) (last token.Accessor, 
 		var g fsm.Group
 		for ; done < n && len(g.Items) < entryItems; done++ {
 			if done%tokensPerOwner == 0 {
-				create.Token.Meta = map[string]string{"owner": userName(done / tokensPerOwner), "team": groupPolicy(done / tokensPerOwner)}
+				create.Token.Meta = map[string]string{
+					"owner": userName(done / tokensPerOwner), "team": groupPolicy(done / tokensPerOwner),
+				}
 			}
 			random.Read(create.Token.Hash[:]) // never fails
 			if create.Token.Accessor, err = token.NewAccessor(random); err != nil {

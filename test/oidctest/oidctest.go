@@ -33,7 +33,8 @@ func New(t *testing.T, client, secret string, redirects ...string) *Provider {
 	at := "https://" + s.Listener.Addr().String()
 	// The library's global client registry has no lock, so use a private one.
 	clients := map[string]*storage.Client{client: storage.WebClient(client, secret, redirects...)}
-	s.Config.Handler = exampleop.SetupServer(at, storage.NewStorageWithClients(storage.NewUserStore(at), clients), slog.New(slog.DiscardHandler), false)
+	s.Config.Handler = exampleop.SetupServer(at, storage.NewStorageWithClients(storage.NewUserStore(at), clients),
+		slog.New(slog.DiscardHandler), false)
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	return &Provider{at, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))}

@@ -36,7 +36,11 @@ var ErrNoOperation = errors.New("the OpenAPI document has no such operation")
 
 // Load parses and validates a document, with its examples and defaults.
 func Load(document []byte) (*Spec, error) {
-	doc, err := openapi3.NewLoader().LoadFromData(document)
+	doc := &openapi3.T{} // the loader would read JSON as YAML, which takes seconds
+	err := json.Unmarshal(document, doc)
+	if err == nil {
+		err = openapi3.NewLoader().ResolveRefsIn(doc, nil)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("loading the OpenAPI document: %w", err)
 	}
@@ -110,7 +114,8 @@ func (s *Spec) operation(r *http.Request) (found *openapi3.Operation) {
 	best := -1
 	for _, p := range s.paths {
 		op := p.item.GetOperation(method)
-		if op != nil && p.literal > best && (op.Parameters.GetByInAndName("query", "list") != nil) == isList && p.MatchString(path) {
+		if op != nil && p.literal > best && (op.Parameters.GetByInAndName("query", "list") != nil) == isList &&
+			p.MatchString(path) {
 			best, found = p.literal, op
 		}
 	}

@@ -48,21 +48,21 @@ func commandsPage(t *testing.T) *page {
 	return p
 }
 
-// runnableCommands returns the commands below c that are no groups, in alphabetical order.
+// runnableCommands returns the commands below c that are no mere groups, in alphabetical order. A
+// command with subcommands and flags, such as "grove migrate", does work of its own.
 func runnableCommands(c *cobra.Command) (all []*cobra.Command) {
 	for _, sub := range c.Commands() {
-		if sub.HasSubCommands() {
-			all = append(all, runnableCommands(sub)...)
-		} else {
+		if !sub.HasSubCommands() || sub.HasAvailableLocalFlags() {
 			all = append(all, sub)
 		}
+		all = append(all, runnableCommands(sub)...)
 	}
 	return all
 }
 
 func writeCommand(t *testing.T, p *page, c *cobra.Command) {
 	if c.Long == "" {
-		t.Errorf("%s has no description: add one to cmd/grove/cli/descriptions.go", c.CommandPath())
+		t.Errorf("%s has no description: add one to cmd/grove/cli/help_texts.go", c.CommandPath())
 	}
 	p.heading(2, c.CommandPath())
 	p.code("text", c.UseLine())

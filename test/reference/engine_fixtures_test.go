@@ -18,7 +18,7 @@ func (l *lab) constant(name, value string) { l.standIns[name] = value }
 
 // folderRights are the rights for each secret that the routes of KV folders need.
 const folderRights = `
-path "secret/data/*"     { capabilities = ["create", "read"] }
+path "secret/data/*"     { capabilities = ["create", "update", "read"] }
 path "secret/metadata/*" { capabilities = ["read", "list", "delete"] }`
 
 func prepareKVFolders(l *lab) {

@@ -52,8 +52,13 @@ sections:
         its options.
       LOG_LEVEL: It overrides `log_level`.
       LOG_FORMAT: It overrides `log_format`.
-      RAFT_PATH: It overrides `path` in the storage block.
-      RAFT_NODE_ID: It overrides `node_id` in the storage block.
+      RAFT_PATH: It overrides `path` in the block `storage "raft"`.
+      RAFT_NODE_ID: It overrides `node_id` in that block.
+      AUDIT_DIRECTORIES: Further folders for the files of audit devices, separated by colons. They
+        count unless `audit_directory` names another folder than its default.
+      IGNORE_UNKNOWN_OPTIONS: With `true`, an unknown option is a warning, as in Vault, and no error.
+      OPTIONAL_PROXIES: With `true`, the options `x_forwarded_for_reject_not_present` and
+        `x_forwarded_for_reject_not_authorized` default to `false`, as in OpenBao.
       K8S_NAMESPACE: It overrides `namespace` in the block `service_registration`.
       K8S_POD_NAME: It overrides `pod_name` in that block.
       DEV_LISTEN_ADDRESS: The address of the first node of `grove server -dev`.
@@ -140,6 +145,8 @@ sections:
       AWS_SESSION_TOKEN: The session token of temporary credentials.
       AWS_PROFILE: The profile in the shared credentials file.
       AWS_SHARED_CREDENTIALS_FILE: That file, instead of `~/.aws/credentials`.
+      AWS_CONFIG_FILE: The file in which Grove looks for the profile next, instead of `~/.aws/config`. A
+        profile may have keys or a `credential_process`; one that assumes a role or uses SSO is an error.
       AWS_EC2_METADATA_DISABLED: With `true`, Grove does not ask for the role of the machine.
       AWS_REGION: The default of `-s3-region`.
       AWS_ENDPOINT_URL: The default of `-s3-endpoint`.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -30,6 +31,7 @@ type lab struct {
 	target map[string]*node
 
 	last     map[string]response // by route
+	answered object              // the latest value of each field in the data of the responses
 	requests uint32              // a digest of the examples so far
 }
 
@@ -136,10 +138,14 @@ func (l *lab) fill(text string, escape func(string) string) string {
 		text = strings.ReplaceAll(text, documented, escape(actual))
 	}
 	return placeholder.ReplaceAllStringFunc(text, func(name string) string {
-		if l.values[name] == nil {
-			l.Fatalf("no fixture supplies %s", name)
+		if supply := l.values[name]; supply != nil {
+			return escape(supply())
 		}
-		return escape(l.values[name]())
+		value, ok := l.answered[strings.Trim(name, "<>")].(string)
+		if !ok {
+			l.Fatalf("neither a fixture nor an earlier response supplies %s", name)
+		}
+		return escape(value)
 	})
 }
 
@@ -183,8 +189,13 @@ func (l *lab) run(e apidoc.Endpoint) response {
 	if other := l.target[routeName(e)]; other != nil {
 		n = other
 	}
-	l.last[routeName(e)] = n.send(l.T, e.Method, path, header, []byte(body))
-	return l.last[routeName(e)]
+	r := n.send(l.T, e.Method, path, header, []byte(body))
+	var envelope struct{ Data object }
+	if json.Unmarshal(r.body, &envelope) == nil {
+		maps.Copy(l.answered, envelope.Data)
+	}
+	l.last[routeName(e)] = r
+	return r
 }
 
 func (l *lab) form(fields []apidoc.ExampleField) string {

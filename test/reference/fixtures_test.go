@@ -19,6 +19,7 @@ var fixtures = map[string]func(*lab){
 	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
 	"usage":    prepareUsage,
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
+	"unseal":       prepareUnseal,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"api-keys":       prepareAPIKeys,
@@ -26,20 +27,25 @@ var fixtures = map[string]func(*lab){
 	"migration":      prepareMigration,
 	"own-tokens":     prepareOwnTokens,
 	"owners":         prepareOwners,
+	"engine-pki":     preparePKI,
 	"budgets":        prepareBudgets,
+	"engine-ssh":     prepareSSH,
+	"certificates":   prepareCertificates,
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }
 
 // furtherRules holds the further permissions that the reference states in words, by route.
 var furtherRules = map[string]string{
-	"POST sys/grove/token-preview": `path "auth/token/create" { capabilities = ["update"] }`,
-	"POST sys/grove/explain":       `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
-	"POST sys/grove/kv/copy":       folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
+	"POST sys/grove/key-import/{role_name}": `path "auth/token/create/keys" { capabilities = ["update"] }`,
+	"POST sys/grove/token-preview":          `path "auth/token/create" { capabilities = ["update"] }`,
+	"POST sys/grove/explain":                `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
+	"POST sys/grove/kv/copy":                folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
 }
 
 func newLab(t *testing.T, n *node, root string) *lab {
 	l := &lab{
-		T: t, root: root, standIns: map[string]string{}, before: map[string]func(){}, target: map[string]*node{}, last: map[string]response{},
+		T: t, root: root, standIns: map[string]string{}, before: map[string]func(){}, target: map[string]*node{},
+		last: map[string]response{}, answered: object{},
 	}
 	l.use(n)
 	password := rand.Text()
@@ -180,8 +186,11 @@ func prepareCluster(l *lab) {
 			return r.at("data", "healthy") == "true" && r.at("data", "servers", "grove2", "status") == "voter"
 		})
 	}
-	l.before["POST sys/storage/raft/remove-peer"] = func() { l.asRoot("POST sys/step-down", nil) } // back to the first node
-	l.values["<unseal key>"] = func() string { return strings.Repeat("01", 33) }                   // a member ignores it
+	l.before["POST sys/storage/raft/demote"] = func() {
+		l.asRoot("POST sys/step-down", nil) // back to the first node
+		l.asRoot("POST sys/storage/raft/autopilot/configuration", map[string]any{"cleanup_dead_servers": false, "min_quorum": 1})
+	}
+	l.values["<unseal key>"] = func() string { return strings.Repeat("01", 33) } // a member ignores it
 	l.values["<nonce>"] = func() string { return l.last["POST sys/generate-root/attempt"].at("nonce") }
 	l.values["<content of generate-root.key>"] = func() string {
 		return strings.TrimSpace(cmdtest.ReadFile(l.T, filepath.Join(l.dir, "data", "generate-root.key")))

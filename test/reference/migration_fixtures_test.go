@@ -15,6 +15,7 @@ func prepareMigration(l *lab) {
 	l.values["<token of the old server>"] = func() string { return "old-token" }
 
 	l.mount("auth/staff", "userpass")
+	l.mount("archive", "kv-v2")
 	accessor := l.asRoot("GET sys/auth", nil).at("data", "staff/", "accessor")
 	owner := l.asRoot("POST identity/entity-alias", object{"name": "dana", "mount_accessor": accessor}).at("data", "canonical_id")
 	l.values["<accessor of the login method>"] = func() string { return accessor }

@@ -2,13 +2,13 @@ title: Configuration options
 summary: Every option of a node's configuration files, including those that are ignored.
 intro: |
   `grove server -config=PATH` reads files in HCL or JSON, and `grove validate PATH` checks them. A
-  file needs one `storage "raft"` block and at least one `listener "tcp"`. The [guide to the
+  file needs one `storage` block and at least one `listener "tcp"`. The [guide to the
   configuration](../configuration.md) has a complete example, and some options can be set by
   [environment variables](environment.md#the-server).
 
   A duration is a number of seconds, or a text such as `"90s"`, `"1h30m"` or `"30d"`. A list is
   written in brackets, or as one text with commas. An address can be a template, such as `"{{
-  GetPrivateIP }}:8200"`. An unknown option is an error. A change needs a restart, unless its
+  GetPrivateIP }}:8200"`. An unknown option is an error, and a repeated one a warning. A change needs a restart, unless its
   description says that SIGHUP applies it.
 sections:
   - title: Top level
@@ -61,14 +61,17 @@ sections:
         [`listener "ext_authz"`](#listener-ext_authz). It can be repeated.
       service_registration: The pod whose labels show the state of this node. See
         [`service_registration`](#service_registration-kubernetes). Other types have no effect.
-      storage: The data directory and the membership. See [`storage "raft"`](#storage-raft).
+      storage: The data directory and the membership. See [`storage "raft"`](#storage-raft). The types
+        [`file` and `inmem`](../drop-in.md#storage) take the same options. A block replaces that of an
+        earlier file.
       backend: An older name of `storage`.
       audit: An audit device that is enabled before the first request. See [`audit`](#audit).
       user_lockout: The defaults for locking users out. See [`user_lockout`](#user_lockout).
       autopilot: It has no effect, and causes a warning. Use `grove operator raft autopilot
         set-config`.
       seal: A key service that encrypts the keys in the data directory. See the [guide](../seal.md)
-        and the blocks from [`seal "transit"`](#seal-transit) on. The type `shamir` means no seal.
+        and the blocks from [`seal "transit"`](#seal-transit) on. The type `shamir` makes the
+        [unseal keys the seal](../unseal-keys.md), and has only the option `disabled`.
         One block may be active. A block that Grove cannot use is an error, except on a member whose
         keys are still in clear, which starts with a warning.
       kms: It is treated like `seal`.
@@ -140,12 +143,14 @@ sections:
         exempt from `max_connections_per_client`.
       max_request_size: (default 33554432) The size limit of a request body, in bytes. A larger or a
         negative value selects the default. Snapshots have no limit.
+      disable_unauthed_rekey_endpoints: Refuses `sys/rekey` and `sys/rekey-recovery-key`, which need no
+        token. `sys/rotate/root` has the same steps for a caller with one.
+      disable_unauthed_generate_root_endpoints: Refuses unseal keys at `sys/generate-root`, which needs
+        no token. The key from the node's disk still works there.
       telemetry: The access to the metrics. See [`telemetry`](#telemetry).
     ignored:
       cors_enabled: Grove sends no CORS headers, so pages of other origins cannot read its
         responses.
-      disable_unauthed_generate_root_endpoints: The routes of `sys/generate-root` are always served.
-        They need a file from the node's disk.
       redact_addresses: The routes that need no token, such as `sys/leader`, always show the
         addresses.
       redact_version: They always show the version.
@@ -299,9 +304,9 @@ sections:
       session_token: The token of temporary credentials.
       shared_creds_filename: A file of shared credentials.
       shared_creds_profile: The profile in that file.
-      role_arn: A role to assume with a web identity.
+      role_arn: A role to assume, with a web identity or with the other credentials.
       role_session_name: The name of that session.
-      web_identity_token_file: A file with the token of that identity.
+      web_identity_token_file: A file with the token of a web identity.
       disabled: Marks the seal that the node is leaving. It still opens the keys, and encrypts
         nothing new.
 

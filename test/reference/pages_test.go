@@ -24,7 +24,8 @@ const (
 )
 
 var describe = sync.OnceValues(func() (*apidoc.Catalog, error) {
-	return httpapi.Describe(httpapi.Engines{Methods: registry.Methods(), Secrets: registry.LeaseEngines()})
+	withLeases, leaseless := registry.SecretsEngines()
+	return httpapi.Describe(httpapi.Engines{Methods: registry.Methods(), Secrets: withLeases, Leaseless: leaseless})
 })
 
 func catalog(t *testing.T) *apidoc.Catalog {

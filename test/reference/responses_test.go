@@ -80,10 +80,13 @@ const (
 	maxLineLength = 400
 )
 
+// privateKey matches a private key in a JSON string. No file of the repository may have one.
+var privateKey = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY[^"]*`)
+
 // record returns the part of a response that a page shows: neither a file, nor the parts of the
 // envelope that are empty or always alike.
 func record(status int, contentType, body string) recordedResponse {
-	r := recordedResponse{Status: status}
+	r, body := recordedResponse{Status: status}, privateKey.ReplaceAllString(body, "<private key>")
 	switch {
 	case body == "" || !strings.Contains(contentType, "json") && !strings.HasPrefix(contentType, "text/plain"):
 		return r
@@ -130,6 +133,9 @@ func (r recordedResponse) shape() string {
 // fixedWords matches a text that is neither random nor a time.
 var fixedWords = regexp.MustCompile(`^[a-z_/ .-]+$`)
 
+// randomSuffix matches a generated name whose hexadecimal part happens to have no digit.
+var randomSuffix = regexp.MustCompile(`[_-][a-f]{8}\b`)
+
 // varying are the fields whose presence or words depend on timing.
 var varying = []string{"last_used", "hostname", "status", "node_status", "state", "voters", "non_voters", "waiting_for", "last_error", "next_attempt"}
 
@@ -154,7 +160,7 @@ func shapeOf(value any) string {
 		}
 		return "[" + shapeOf(v[0]) + "]"
 	case string:
-		if fixedWords.MatchString(v) {
+		if fixedWords.MatchString(v) && !randomSuffix.MatchString(v) {
 			return fmt.Sprintf("%q", v)
 		}
 	}

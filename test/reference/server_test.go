@@ -34,7 +34,8 @@ type node struct {
 }
 
 // startNode starts a node that is not initialized. It runs until the end of the test.
-func startNode(t *testing.T, id string) *node {
+// blocks are added to its configuration.
+func startNode(t *testing.T, id string, blocks ...string) *node {
 	t.Helper()
 	port, err := freeport.Get(3)
 	if err != nil {
@@ -62,7 +63,7 @@ func startNode(t *testing.T, id string) *node {
 			path                   = "%[3]s/data"
 			node_id                = %[7]q
 			performance_multiplier = 4
-		}`, n.url, n.clusterAddress, n.dir, port, certFile, keyFile, id))
+		}`, n.url, n.clusterAddress, n.dir, port, certFile, keyFile, id)+"\n"+strings.Join(blocks, "\n"))
 
 	ctx, stop := context.WithCancel(context.Background())
 	env, log, ready, ended := cmdtest.Env(nil), &cmdtest.Buffer{}, make(chan struct{}), make(chan struct{})
@@ -85,7 +86,7 @@ func startNode(t *testing.T, id string) *node {
 }
 
 // exampleVersion is the version of the servers in the examples.
-const exampleVersion = "0.5.0"
+const exampleVersion = "0.6.0"
 
 // response is the response to a request.
 type response struct {

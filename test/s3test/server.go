@@ -1,87 +1,115 @@
 // Package s3test runs an S3 server on loopback whose faults a test controls.
+//
+// By default a small server keeps the objects in memory. If GROVE_S3_SERVER has the URL of a real store
+// that knows the credentials below, the requests go there. Each test then has a new bucket, and deletes
+// it at its end.
 package s3test
 
 import (
-	"io"
+	"cmp"
+	"context"
+	"crypto/rand"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// The only bucket, and the credentials. The server checks the key ID, but no signature.
+// The credentials. The server in memory checks the key ID, but no signature.
 const (
-	Bucket      = "backups"
 	AccessKeyID = "TESTACCESSKEY"
 	SecretKey   = "test-secret-access-key"
 )
 
-// Server is an S3 server that keeps its objects in memory.
+// Server is an S3 server with one bucket.
 type Server struct {
-	URL string
-	// Down makes every request fail with a 503. Corrupt changes the first byte of every download.
-	Down, Corrupt atomic.Bool
+	URL, Bucket string
+	Faults
 	// LastUpload holds the headers of the last PUT.
 	LastUpload atomic.Pointer[http.Header]
+	// BeforeUpload runs once, while the next upload waits.
+	BeforeUpload atomic.Pointer[func()]
 
-	t       testing.TB
-	backend *s3mem.Backend
-	api     http.Handler
+	t      testing.TB
+	store  http.Handler
+	client *minio.Client // bypasses the faults
 }
 
 // Start starts a server that ends with the test.
 func Start(t testing.TB) *Server {
-	s := &Server{t: t, backend: s3mem.New()}
-	if err := s.backend.CreateBucket(Bucket); err != nil {
-		t.Fatal(err)
+	s := &Server{t: t, Bucket: "backups-" + strings.ToLower(rand.Text()[:8]), store: newMemoryStore(s3mem.New())}
+	if address := os.Getenv("GROVE_S3_SERVER"); address != "" {
+		s.store = newProxy(t, address)
 	}
-	s.api = gofakes3.New(s.backend).Server()
-	server := httptest.NewServer(http.HandlerFunc(s.serve))
-	t.Cleanup(server.Close)
-	s.URL = server.URL
+	direct, faulty := httptest.NewServer(s.store), httptest.NewServer(http.HandlerFunc(s.serve))
+	s.URL = faulty.URL
+	t.Cleanup(direct.Close)
+	var err error
+	s.client, err = minio.New(direct.Listener.Addr().String(), &minio.Options{
+		Creds: credentials.NewStaticV4(AccessKeyID, SecretKey, ""), Region: "us-east-1",
+		Transport: direct.Client().Transport,
+	})
+	s.must(err)
+	s.must(s.client.MakeBucket(t.Context(), s.Bucket, minio.MakeBucketOptions{}))
+	t.Cleanup(func() {
+		faulty.Close()
+		s.removeBucket()
+	})
 	return s
+}
+
+func (s *Server) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatalf("the S3 server: %v", err)
+	}
+}
+
+func (s *Server) removeBucket() {
+	var err error
+	for _, key := range s.Keys() {
+		err = cmp.Or(err, s.client.RemoveObject(context.Background(), s.Bucket, key, minio.RemoveObjectOptions{}))
+	}
+	if err = cmp.Or(err, s.client.RemoveBucket(context.Background(), s.Bucket)); err != nil {
+		s.t.Logf("the bucket %s remains: %v", s.Bucket, err)
+	}
+}
+
+// newProxy passes requests to a real store. It keeps their header Host, which the signature covers.
+func newProxy(t testing.TB, address string) http.Handler {
+	u, err := url.Parse(address)
+	if err != nil {
+		t.Fatalf("GROVE_S3_SERVER: %v", err)
+	}
+	transport := &http.Transport{DisableCompression: true}
+	t.Cleanup(transport.CloseIdleConnections)
+	return &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host = u.Scheme, u.Host
+	}}
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPut {
 		s.LastUpload.Store(new(r.Header.Clone()))
+		if hook := s.BeforeUpload.Swap(nil); hook != nil {
+			(*hook)()
+		}
 	}
-	switch {
-	case s.Down.Load():
-		w.WriteHeader(http.StatusServiceUnavailable)
-	case !strings.Contains(r.Header.Get("Authorization"), "Credential="+AccessKeyID+"/"):
-		w.WriteHeader(http.StatusForbidden)
-		io.WriteString(w, "<Error><Code>InvalidAccessKeyId</Code><Message>unknown key</Message></Error>")
-	case s.Corrupt.Load() && r.Method == http.MethodGet && r.URL.RawQuery == "":
-		s.api.ServeHTTP(&corruptingWriter{ResponseWriter: w}, r)
-	default:
-		s.api.ServeHTTP(w, r)
-	}
-}
-
-type corruptingWriter struct {
-	http.ResponseWriter
-	done bool
-}
-
-func (w *corruptingWriter) Write(b []byte) (int, error) {
-	if !w.done && len(b) > 0 {
-		b, w.done = append([]byte{^b[0]}, b[1:]...), true
-	}
-	return w.ResponseWriter.Write(b)
+	s.serveFrom(s.store, w, r)
 }
 
 // Keys returns the sorted keys of all objects.
 func (s *Server) Keys() (keys []string) {
-	list, err := s.backend.ListBucket(Bucket, nil, gofakes3.ListBucketPage{})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	for _, o := range list.Contents {
+	for o := range s.client.ListObjectsIter(context.Background(), s.Bucket, minio.ListObjectsOptions{Recursive: true}) {
+		s.must(o.Err)
 		keys = append(keys, o.Key)
 	}
 	return keys
@@ -89,10 +117,9 @@ func (s *Server) Keys() (keys []string) {
 
 // Put stores an object.
 func (s *Server) Put(key, content string) {
-	meta := map[string]string{"Last-Modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
-	if _, err := s.backend.PutObject(Bucket, key, meta, strings.NewReader(content), int64(len(content)), nil); err != nil {
-		s.t.Fatal(err)
-	}
+	options := minio.PutObjectOptions{DisableContentSha256: true}
+	_, err := s.client.PutObject(s.t.Context(), s.Bucket, key, strings.NewReader(content), int64(len(content)), options)
+	s.must(err)
 }
 
 // Environment returns the variables with which a client uses this server, and never looks for

@@ -19,7 +19,8 @@ func (g *generator) auditCommand() fsm.Command {
 	switch g.r.IntN(4) {
 	case 0:
 		return &fsm.EnableAudit{Caller: g.caller(), Device: audit.Device{
-			Path: path, Type: "file", Options: map[string]string{"file_path": "discard", "mode": "0600"}, Salt: audit.Salt{byte(g.r.IntN(256))},
+			Path: path, Type: "file", Options: map[string]string{"file_path": "discard", "mode": "0600"},
+			Salt: audit.Salt{byte(g.r.IntN(256))},
 		}}
 	case 1:
 		return &fsm.DisableAudit{Caller: g.caller(), Path: path}

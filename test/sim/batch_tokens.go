@@ -37,7 +37,11 @@ func (r *run) issueBatchToken() {
 	if g.r.IntN(4) != 0 {
 		return
 	}
-	b := &fsm.BatchToken{Path: paths[g.r.IntN(len(paths))], Created: r.model.at, TTL: g.seconds(1, 120), Policies: slices.DeleteFunc(g.policies(), func(p string) bool { return p == policy.Root }), Issued: r.machine.StateVersion()}
+	b := &fsm.BatchToken{
+		Path: paths[g.r.IntN(len(paths))], Created: r.model.at, TTL: g.seconds(1, 120),
+		Policies: slices.DeleteFunc(g.policies(), func(p string) bool { return p == policy.Root }),
+		Issued:   r.machine.StateVersion(),
+	}
 	if n := r.model.find(fsm.Target{Token: g.target()}); n != nil && g.r.IntN(3) != 0 {
 		b.Parent = n.rec.Accessor
 	}
@@ -49,7 +53,8 @@ func (r *run) issueBatchToken() {
 // batchAlive reports whether a batch token is valid. Unlike production, the simulation reuses
 // accessors, so the parent is the current holder of the accessor.
 func (m *model) batchAlive(b *batch) bool {
-	return !b.revoked && b.token.Created.Add(b.token.TTL) > m.at && (b.token.Parent == "" || m.find(fsm.Target{Accessor: b.token.Parent}) != nil)
+	return !b.revoked && b.token.Created.Add(b.token.TTL) > m.at &&
+		(b.token.Parent == "" || m.find(fsm.Target{Accessor: b.token.Parent}) != nil)
 }
 
 // revokeBelow revokes the batch tokens below a path that ends in a slash.
@@ -101,7 +106,12 @@ func (g *generator) byBatch() fsm.Command {
 		&fsm.PutRole{Caller: asked, Role: role.Role{Name: "a"}},
 		&fsm.RevokeToken{Caller: asked, Target: g.targetRef()},
 		&fsm.RevokePrefix{Caller: asked, Prefix: prefixes[g.r.IntN(len(prefixes))]},
-		&fsm.AddKey{Caller: asked, Key: keyring.Key{Term: uint32(len(g.m.batches.keys) + g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1}}},
+		&fsm.AddKey{
+			Caller: asked,
+			Key: keyring.Key{
+				Term: uint32(len(g.m.batches.keys) + g.r.IntN(2)), Seal: keyring.SealID{1}, Sealed: []byte{1},
+			},
+		},
 		&fsm.UseToken{Caller: asked}, // charges no use, because the caller is the batch token
 	}[g.r.IntN(6)]
 	c, err := fsm.NewByBatch(all[len(all)-1-g.r.IntN(min(len(all), 20))].token, inner)

@@ -17,7 +17,8 @@ func compare(want outcome, got fsm.Result) error {
 		uses = int(got.Caller.UsesLeft)
 	}
 	if got.Code != want.code || got.Stale != want.stale || uses != want.uses {
-		return fmt.Errorf("code %d (%s) stale %v uses %d, want code %d stale %v uses %d", got.Code, got.Message, got.Stale, uses, want.code, want.stale, want.uses)
+		return fmt.Errorf("code %d (%s) stale %v uses %d, want code %d stale %v uses %d",
+			got.Code, got.Message, got.Stale, uses, want.code, want.stale, want.uses)
 	}
 	if want.record == nil || got.Token == nil {
 		if want.record != nil {
@@ -54,6 +55,7 @@ func (r *run) compareState() error {
 		r.model.rates.compare(r.machine),
 		r.model.compareSecrets(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
+		r.model.certificates.compare(r.machine, r.model.at),
 		r.model.compareLeaseQuotas(r.machine),
 		r.model.identities.compare(r.machine.Identities()),
 		r.model.compareRefusals(r.machine),
@@ -104,7 +106,8 @@ func (r *run) compareTokens() error {
 // compareRequests checks which idempotent requests can be replayed.
 func (r *run) compareRequests() error {
 	for _, k := range r.model.requests {
-		if _, ok := r.machine.Deduplication().Answer(k.caller.rec.Hash, k.key, r.model.at); ok != r.model.replayable(k) {
+		if _, ok := r.machine.Deduplication().Answer(k.caller.rec.Hash, k.key,
+			r.model.at); ok != r.model.replayable(k) {
 			return fmt.Errorf("request of %s with key %x: replayable %v, want %v", k.caller.rec.Hash, k.key[0], ok, !ok)
 		}
 	}

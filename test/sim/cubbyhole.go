@@ -50,7 +50,8 @@ func staleCubbyhole(c fsm.Command, n *modelToken) bool {
 func compareCubbyhole(m *fsm.Machine, h token.Hash, n *modelToken, alive bool, at token.Instant) error {
 	held, found := m.CubbyholeStore().Get(h, at)
 	if found != alive || (alive && held.Len() != len(n.cubbyhole)) || (!alive && held.Len() > 0) {
-		return fmt.Errorf("cubbyhole of %s: found %v, %d entries, want %v and %d", h, found, held.Len(), alive, len(n.cubbyhole))
+		return fmt.Errorf("cubbyhole of %s: found %v, %d entries, want %v and %d",
+			h, found, held.Len(), alive, len(n.cubbyhole))
 	}
 	var mismatch error
 	held.Walk("", func(path string, e storage.Entry) bool {

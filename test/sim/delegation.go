@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -20,7 +19,9 @@ func (m *model) limitNew(c *fsm.CreateToken, caller *modelToken) bool {
 		return rec.Limits == ""
 	}
 	asked, inherited := rec.Limits.Unpack(), caller.rec.Limits.Unpack()
-	l := token.Limits{Rules: inherited.Rules, Addresses: asked.Addresses || inherited.Addresses, Generations: asked.Generations}
+	l := token.Limits{
+		Rules: inherited.Rules, Addresses: asked.Addresses || inherited.Addresses, Generations: asked.Generations,
+	}
 	for _, set := range asked.Rules {
 		if !slices.ContainsFunc(l.Rules, func(old token.RuleSet) bool { return fmt.Sprint(old) == fmt.Sprint(set) }) {
 			l.Rules = append(l.Rules, set)
@@ -36,9 +37,6 @@ func (m *model) limitNew(c *fsm.CreateToken, caller *modelToken) bool {
 	ownEntity := rec.Login.Entity != "" && rec.Login.Entity != caller.rec.Login.Entity
 	if !c.Elevated && !ownEntity && !caller.rec.HasPolicy(policy.Root) {
 		rec.Limits = limitsBelow(&caller.rec, rec)
-	}
-	if m.enforcesCeilings && !c.Elevated && rec.Orphan() && rec.Role == "" {
-		rec.Login = token.Login{Creators: strings.TrimSpace(caller.rec.Login.Entity + " " + caller.rec.Login.Creators)}
 	}
 	return true
 }
@@ -59,7 +57,8 @@ func limitsBelow(creator, rec *token.Record) token.PackedLimits {
 
 // mayDerive reports whether the policies of a token can come from its parent.
 func mayDerive(parent *token.Record, policies []string) bool {
-	return !parent.HasPolicy(policy.Root) && !slices.ContainsFunc(policies, func(p string) bool { return !parent.HasPolicy(p) })
+	return !parent.HasPolicy(policy.Root) &&
+		!slices.ContainsFunc(policies, func(p string) bool { return !parent.HasPolicy(p) })
 }
 
 // ceilingsChanged reports whether the switch, or a policy or the entity of a ceiling, has changed
@@ -71,7 +70,8 @@ func (m *model) ceilingsChanged(rec *token.Record, epoch uint64) bool {
 		if c.OfCreator {
 			creator.rec.Login.Entity = l.Creator
 		}
-		return m.config.changed[switchChanged] > epoch || m.config.anyChanged(c.Policies, epoch) || m.entityChanged(&creator, epoch)
+		return m.config.changed[switchChanged] > epoch || m.config.anyChanged(c.Policies, epoch) ||
+			m.entityChanged(&creator, epoch)
 	})
 }
 
@@ -104,7 +104,8 @@ func (m *model) addCeilings(c *fsm.AddCeilings) fsm.Code {
 	}
 	for _, accessor := range c.Tokens {
 		n := m.find(fsm.Target{Accessor: accessor})
-		if n != nil && n.parent != nil && mayDerive(&n.parent.rec, n.rec.Policies) && n.rec.Login.Entity == n.parent.rec.Login.Entity {
+		if n != nil && n.parent != nil && mayDerive(&n.parent.rec, n.rec.Policies) &&
+			n.rec.Login.Entity == n.parent.rec.Login.Entity {
 			n.rec.Limits = limitsBelow(&n.parent.rec, &n.rec)
 		}
 	}
@@ -128,6 +129,9 @@ func (g *generator) addNarrowing(rec *token.Record) {
 func (g *generator) delegationCommand() fsm.Command {
 	switch g.r.IntN(6) {
 	case 0:
+		if g.r.IntN(2) == 0 {
+			return &fsm.PutSwitch{Caller: g.caller(), Switch: fsm.SwitchDelegation, Enforce: g.r.IntN(2) == 0}
+		}
 		return &fsm.PutDelegation{Caller: g.caller(), Enforce: g.r.IntN(2) == 0}
 	case 1:
 		c := new(fsm.AddCeilings)
@@ -141,7 +145,9 @@ func (g *generator) delegationCommand() fsm.Command {
 	c := g.create().(*fsm.CreateToken)
 	if n := g.m.tokens[c.Caller.Token]; n != nil {
 		c.Elevated = false
-		c.Token.Policies = slices.DeleteFunc(slices.Clone(n.rec.Policies), func(string) bool { return g.r.IntN(3) == 0 })
+		c.Token.Policies = slices.DeleteFunc(slices.Clone(n.rec.Policies), func(string) bool {
+			return g.r.IntN(3) == 0
+		})
 		c.Token.TTL = g.seconds(1, 60)
 	}
 	return c

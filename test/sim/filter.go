@@ -77,7 +77,10 @@ func (g *generator) filterCommand() fsm.Command {
 	case n < 6:
 		return &fsm.RevokeByFilter{Caller: g.caller(), Filter: text, Dialect: dialect, Expect: new(uint64(g.r.IntN(3)))}
 	case n < 10:
-		l := fsm.Lock{Name: lock, Filter: text, Dialect: dialect, Descendants: g.r.IntN(2) == 0, Until: g.m.at.Add(g.seconds(-5, 60))}
+		l := fsm.Lock{
+			Name: lock, Filter: text, Dialect: dialect, Descendants: g.r.IntN(2) == 0,
+			Until: g.m.at.Add(g.seconds(-5, 60)),
+		}
 		return &fsm.PutLock{Caller: g.caller(), Lock: l}
 	case n < 12:
 		return &fsm.DeleteLock{Caller: g.caller(), Name: lock}
@@ -86,7 +89,12 @@ func (g *generator) filterCommand() fsm.Command {
 		return &fsm.RecordUses{Uses: []fsm.Use{{Token: g.target(), At: at}, {Token: g.target(), At: at}}}
 	case n < 17:
 		version := g.m.filters.notice.Version + uint64(g.r.IntN(8)/7)
-		return &fsm.PutNotice{Caller: g.caller(), Notice: fsm.Notice{Name: noticeName, Filter: text, Dialect: dialect, Before: g.seconds(1, 60), Version: version}}
+		return &fsm.PutNotice{
+			Caller: g.caller(),
+			Notice: fsm.Notice{
+				Name: noticeName, Filter: text, Dialect: dialect, Before: g.seconds(1, 60), Version: version,
+			},
+		}
 	case n < 19:
 		due := g.m.dueExpiries()
 		return &fsm.RecordNotices{Name: noticeName, Sent: due[:g.r.IntN(len(due)+1)]}
@@ -123,7 +131,8 @@ func (m *model) applyFilterCommand(c fsm.Command) fsm.Code {
 		if m.stage != raised || filters[c.Lock.Filter] == nil || c.Lock.Until <= m.at {
 			return fsm.Invalid
 		}
-		if c.Lock.Descendants && (c.Lock.Dialect == filter.Original || !slices.Contains(constantFilters, c.Lock.Filter)) {
+		if c.Lock.Descendants &&
+			(c.Lock.Dialect == filter.Original || !slices.Contains(constantFilters, c.Lock.Filter)) {
 			return fsm.Invalid
 		}
 		m.filters.locks[c.Lock.Name] = c.Lock
@@ -153,7 +162,9 @@ func (m *model) applyFilterCommand(c fsm.Command) fsm.Code {
 
 // matching returns the live tokens that match a filter, oldest first.
 func (m *model) matching(text string, d filter.Dialect) []*modelToken {
-	return slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool { return !n.alive(m.at) || !filters[text](n, m.at, d) })
+	return slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool {
+		return !n.alive(m.at) || !filters[text](n, m.at, d)
+	})
 }
 
 func (m *model) revokeByFilter(c *fsm.RevokeByFilter) fsm.Code {
@@ -173,6 +184,7 @@ func (m *model) revokeByFilter(c *fsm.RevokeByFilter) fsm.Code {
 	for _, n := range matches {
 		n.revoked = true
 	}
+	m.forgetSelected(func(n *modelToken) bool { return filters[c.Filter](n, m.at, c.Dialect) })
 	return 0
 }
 
@@ -205,7 +217,8 @@ func (m *model) locksOf(n *modelToken) (names []string) {
 
 // inLockedTree reports whether a lock covers n with its descendants.
 func (m *model) inLockedTree(n *modelToken) bool {
-	return m.holderLocksOf(n) != nil || slices.ContainsFunc(m.locksOf(n), func(name string) bool { return m.filters.locks[name].Descendants })
+	return m.holderLocksOf(n) != nil ||
+		slices.ContainsFunc(m.locksOf(n), func(name string) bool { return m.filters.locks[name].Descendants })
 }
 
 // suspended reports whether a lock on the caller prevents c.
@@ -262,7 +275,8 @@ func (m *model) compareNotice(state *fsm.Frozen, notices fsm.Notices) error {
 	}
 	got, err := state.DueExpiries(&notice, m.at)
 	want := m.dueExpiries()
-	if err != nil || len(got) != len(want) || slices.ContainsFunc(got, func(e fsm.Expiry) bool { return !slices.Contains(want, e) }) {
+	if err != nil || len(got) != len(want) ||
+		slices.ContainsFunc(got, func(e fsm.Expiry) bool { return !slices.Contains(want, e) }) {
 		return fmt.Errorf("the due expiries are %v, error %v, want %v", got, err, want)
 	}
 	return nil

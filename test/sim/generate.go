@@ -146,6 +146,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(300) == 0 || g.raised && g.r.IntN(30) == 0 {
 		return g.leaseQuotaCommand()
 	}
+	if g.r.IntN(300) == 0 || g.raised && g.r.IntN(6) == 0 {
+		return g.certificateCommand()
+	}
 	if g.raised && g.r.IntN(25) == 0 {
 		return g.recordUsage()
 	}

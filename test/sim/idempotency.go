@@ -64,7 +64,9 @@ func (m *model) stepOnce(o *fsm.Once) outcome {
 		return a
 	}
 	k := &idempotentRequest{caller: n, key: o.Key, request: o.Request, at: m.at, final: !n.alive(m.at) && !n.usedUp}
-	m.requests = slices.DeleteFunc(m.requests, func(old *idempotentRequest) bool { return old.caller == n && (old.key == o.Key || k.final) })
+	m.requests = slices.DeleteFunc(m.requests, func(old *idempotentRequest) bool {
+		return old.caller == n && (old.key == o.Key || k.final)
+	})
 	m.requests = append(m.requests, k)
 	return a
 }
@@ -72,5 +74,17 @@ func (m *model) stepOnce(o *fsm.Once) outcome {
 // forgetUsedUp deletes the requests of the matching callers that have no uses left. Revoking such a
 // token ends its right to replays.
 func (m *model) forgetUsedUp(match func(*modelToken) bool) {
-	m.requests = slices.DeleteFunc(m.requests, func(k *idempotentRequest) bool { return k.caller.usedUp && match(k.caller) })
+	m.requests = slices.DeleteFunc(m.requests, func(k *idempotentRequest) bool {
+		return k.caller.usedUp && match(k.caller)
+	})
+}
+
+// forgetSelected is forgetUsedUp for a filter, which sees each token as its last use has left it. It
+// also selects the tokens that were used up before the upgrade, because their records are not kept.
+func (m *model) forgetSelected(match func(*modelToken) bool) {
+	m.forgetUsedUp(func(n *modelToken) bool {
+		left := *n
+		left.rec.Deadline, left.lastUsed = n.chargedDeadline, m.at
+		return !n.recordKept || match(&left)
+	})
 }

@@ -17,6 +17,7 @@ type identityModel struct {
 	entities map[identity.ID]*modelEntity
 	groups   map[identity.ID]*modelGroup
 	aliases  map[identity.ID]*modelAlias // of entities
+	reports  map[groupReport]bool
 
 	// rights describes all that decides the requests of each entity ID, and changed has the epoch
 	// at which that description last changed.
@@ -55,8 +56,9 @@ type modelGroup struct {
 
 func newIdentityModel() identityModel {
 	return identityModel{
-		entities: map[identity.ID]*modelEntity{}, groups: map[identity.ID]*modelGroup{}, aliases: map[identity.ID]*modelAlias{},
-		rights: map[identity.ID]string{}, changed: map[identity.ID]uint64{},
+		entities: map[identity.ID]*modelEntity{}, groups: map[identity.ID]*modelGroup{},
+		aliases: map[identity.ID]*modelAlias{},
+		rights:  map[identity.ID]string{}, changed: map[identity.ID]uint64{}, reports: map[groupReport]bool{},
 	}
 }
 
@@ -98,7 +100,9 @@ func (s *identityModel) entityNamed(name *string) *modelEntity {
 
 // contains reports whether match holds for g or for a group below it.
 func (s *identityModel) contains(g *modelGroup, match func(*modelGroup) bool) bool {
-	return match(g) || slices.ContainsFunc(g.subgroups, func(id identity.ID) bool { return s.groups[id] != nil && s.contains(s.groups[id], match) })
+	return match(g) || slices.ContainsFunc(g.subgroups, func(id identity.ID) bool {
+		return s.groups[id] != nil && s.contains(s.groups[id], match)
+	})
 }
 
 // grants returns the sorted names of the groups that contain one for which direct holds, and the
@@ -178,6 +182,14 @@ func (s *identityModel) conflicts(c fsm.Command) bool {
 		return c.Change.Create && s.aliasNamed(c.Change.Mount, c.Change.Name) != nil
 	}
 	return false
+}
+
+// hasDeletedEntity reports whether a token counts for an entity that was deleted.
+func (m *model) hasDeletedEntity(n *modelToken) bool {
+	return slices.ContainsFunc(entitiesOf(n.rec.Login), func(id string) bool {
+		e := m.identities.entityOf(id)
+		return e != nil && e.deleted
+	})
 }
 
 // applyIdentity applies an operator's change of entities or groups.
@@ -279,7 +291,8 @@ func (s *identityModel) merge(c *identity.Merge) bool {
 func (s *identityModel) putAlias(c *identity.AliasChange) bool {
 	e, old := s.entity(c.Entity), s.aliases[c.ID]
 	_, sameMount := s.aliasOf(e, c.Mount)
-	if e == nil || !c.Create && old == nil || cmp.Or(sameMount, old) != old || cmp.Or(s.aliasNamed(c.Mount, c.Name), old) != old {
+	if e == nil || !c.Create && old == nil || cmp.Or(sameMount, old) != old ||
+		cmp.Or(s.aliasNamed(c.Mount, c.Name), old) != old {
 		return false
 	}
 	if next := (modelAlias{c.Mount, c.Name, e}); old == nil || *old != next {
@@ -292,15 +305,15 @@ func (s *identityModel) putAlias(c *identity.AliasChange) bool {
 // deleteAlias also ends the memberships that the alias's logins have made.
 func (s *identityModel) deleteAlias(id identity.ID) {
 	if a := s.aliases[id]; a != nil {
-		s.setExternalGroups(a.entity, a.mount, nil)
+		s.leaveExternalGroups(a.entity, a.mount)
 		delete(s.aliases, id)
 	}
 }
 
-func (s *identityModel) setExternalGroups(e *modelEntity, mount string, names []string) {
+func (s *identityModel) leaveExternalGroups(e *modelEntity, mount string) {
 	for _, g := range s.groups {
 		if g.aliasMount == mount {
-			g.members[e] = slices.Contains(names, g.aliasName)
+			g.members[e] = false
 		}
 	}
 }
@@ -312,9 +325,11 @@ func (s *identityModel) putGroup(c *identity.GroupChange) bool {
 	}
 	badMember := func(id identity.ID) bool { return g.external || s.entity(id) == nil }
 	badSubgroup := func(id identity.ID) bool {
-		return g.external || s.groups[id] == nil || s.contains(s.groups[id], func(below *modelGroup) bool { return below == g })
+		return g.external || s.groups[id] == nil ||
+			s.contains(s.groups[id], func(below *modelGroup) bool { return below == g })
 	}
-	if g == nil || c.Members != nil && slices.ContainsFunc(*c.Members, badMember) || c.Subgroups != nil && slices.ContainsFunc(*c.Subgroups, badSubgroup) {
+	if g == nil || c.Members != nil && slices.ContainsFunc(*c.Members, badMember) ||
+		c.Subgroups != nil && slices.ContainsFunc(*c.Subgroups, badSubgroup) {
 		return false
 	}
 	s.groups[c.ID] = g
@@ -366,7 +381,8 @@ func (s *identityModel) compare(store *identity.Store) error {
 		}
 	}
 	if store.Len() != stored || store.GroupCount() != len(s.groups) {
-		return fmt.Errorf("%d entities and %d groups, want %d and %d", store.Len(), store.GroupCount(), stored, len(s.groups))
+		return fmt.Errorf("%d entities and %d groups, want %d and %d",
+			store.Len(), store.GroupCount(), stored, len(s.groups))
 	}
 	return nil
 }

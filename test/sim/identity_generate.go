@@ -66,7 +66,9 @@ func (m *mountModel) isAuthAccessor(accessor string) bool {
 }
 
 func (m *mountModel) authPaths() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.uuid)), func(path string) bool { return !strings.HasPrefix(path, "auth/") })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.uuid)), func(path string) bool {
+		return !strings.HasPrefix(path, "auth/")
+	})
 }
 
 // identityCommand makes a command about entities and groups. Few come before the upgrade.
@@ -108,15 +110,19 @@ func (g *generator) entityCommand(mount string) fsm.Command {
 		}
 		return &fsm.MergeEntities{Caller: g.caller(), Merge: merge, Force: g.r.IntN(2) == 0}
 	case 4, 5:
-		change := identity.AliasChange{ID: someID(g, s.aliases), Mount: mount, Name: oneOf(g, userNames), Entity: g.entityID()}
+		change := identity.AliasChange{
+			ID: someID(g, s.aliases), Mount: mount, Name: oneOf(g, userNames), Entity: g.entityID(),
+		}
 		if change.Create = n == 4; change.Create {
 			change.ID = g.newID()
 		}
 		return &fsm.PutEntityAlias{Caller: g.caller(), Change: change}
 	}
 	change := identity.EntityChange{
-		ID: g.entityID(), Name: sometimes(g, fmt.Sprint("person", g.r.IntN(8))), Disabled: sometimes(g, g.r.IntN(2) == 0),
-		Policies: sometimes(g, g.identityPolicies()), Metadata: sometimes(g, map[string]string{"team": oneOf(g, groupNames)}),
+		ID: g.entityID(), Name: sometimes(g, fmt.Sprint("person", g.r.IntN(8))),
+		Disabled: sometimes(g, g.r.IntN(2) == 0),
+		Policies: sometimes(g, g.identityPolicies()),
+		Metadata: sometimes(g, map[string]string{"team": oneOf(g, groupNames)}),
 	}
 	if change.Create = g.r.IntN(5) == 0; change.Create {
 		change.ID = g.newID()
@@ -131,7 +137,8 @@ func (g *generator) groupCommand(mount string) fsm.Command {
 	case n < 3 && len(s.groups) < 6:
 		id = g.newID()
 		return &fsm.PutGroup{Caller: g.caller(), Change: identity.GroupChange{
-			ID: id, Create: true, Name: new(fmt.Sprint("group", g.serial)), External: new(g.r.IntN(2) == 0), Policies: new(g.identityPolicies()),
+			ID: id, Create: true, Name: new(fmt.Sprint("group", g.serial)), External: new(g.r.IntN(2) == 0),
+			Policies: new(g.identityPolicies()),
 		}}
 	case n == 3:
 		return &fsm.DeleteGroup{Caller: g.caller(), ID: id}
@@ -145,7 +152,8 @@ func (g *generator) groupCommand(mount string) fsm.Command {
 	}
 	return &fsm.PutGroup{Caller: g.caller(), Change: identity.GroupChange{
 		ID: id, Policies: sometimes(g, g.identityPolicies()),
-		Members: sometimes(g, []identity.ID{g.entityID(), g.entityID()}), Subgroups: sometimes(g, []identity.ID{someID(g, s.groups)}),
+		Members:   sometimes(g, []identity.ID{g.entityID(), g.entityID()}),
+		Subgroups: sometimes(g, []identity.ID{someID(g, s.groups)}),
 	}}
 }
 
@@ -153,7 +161,10 @@ func (g *generator) groupCommand(mount string) fsm.Command {
 // the second of two simultaneous first logins.
 func (g *generator) entityLogin(path string) fsm.Command {
 	s, uuid := &g.m.identities, g.m.mounts.uuid[path]
-	claim := identity.Claim{Mount: "auth_" + uuid, Name: oneOf(g, userNames), Groups: groupNames[g.r.IntN(3):]}
+	claim := identity.Claim{
+		Mount: "auth_" + uuid, Name: oneOf(g, userNames), Groups: groupNames[g.r.IntN(3):],
+		GroupSource: oneOf(g, groupSources),
+	}
 	if a := s.aliasNamed(claim.Mount, claim.Name); a != nil && g.r.IntN(8) != 0 {
 		claim.Entity = a.entity.id
 	} else if claim.Entity, claim.NewAlias = g.newID(), g.newID(); g.r.IntN(3) == 0 {
@@ -163,11 +174,14 @@ func (g *generator) entityLogin(path string) fsm.Command {
 		_, claim.Policies = s.afterLogin(&claim)
 	}
 	g.count++
+	proof := token.Proof{Mount: claim.Mount, GroupSource: claim.GroupSource}
 	return &fsm.EntityLogin{Claim: claim, Transact: fsm.Transact{
 		Caller: fsm.Caller{Epoch: g.m.config.epoch}, Mount: path, UUID: uuid,
 		Login: &fsm.Login{Alias: claim.Name, Token: token.Record{
-			Hash: hashOf(g.count), Accessor: accessorOf(g.count), Type: token.Service, Path: path + "login", TTL: g.seconds(30, 120),
-			Policies: []string{"default"}, Login: token.Login{Mount: uuid, Entity: claim.Entity.String()},
+			Hash: hashOf(g.count), Accessor: accessorOf(g.count), Type: token.Service, Path: path + "login",
+			TTL:      g.seconds(30, 120),
+			Policies: []string{"default"},
+			Login:    token.Login{Mount: uuid, Entity: claim.Entity.String(), Proof: proof.Pack()},
 		}},
 	}}
 }
@@ -189,8 +203,9 @@ func (g *generator) entityChild() fsm.Command {
 	c := &fsm.CreateToken{Caller: g.entityCaller()}
 	g.count++
 	c.Token = token.Record{
-		Hash: hashOf(g.count), Accessor: accessorOf(g.count), Parent: c.Caller.Token, Type: token.Service, Path: paths[0],
-		TTL: g.seconds(30, 120), Policies: []string{"default"},
+		Hash: hashOf(g.count), Accessor: accessorOf(g.count), Parent: c.Caller.Token, Type: token.Service,
+		Path: paths[0],
+		TTL:  g.seconds(30, 120), Policies: []string{"default"},
 	}
 	if g.r.IntN(3) == 0 {
 		c.Token.Login.Entity, c.Token.Role = g.entityID().String(), oneOf(g, []string{"delegate", "delegate", ""})

@@ -21,19 +21,44 @@ func (s *identityModel) refuses(name string) bool {
 	return e != nil && (e.disabled || e.deleted)
 }
 
+func entitiesOf(l token.Login) []string { return strings.Fields(l.Entity + " " + l.Creators) }
+
+// bindToCreator makes a new token count for the entities of its caller, or record them if sudo or a
+// role detaches it.
+func bindToCreator(c *fsm.CreateToken, caller token.Login) {
+	l, entities := &c.Token.Login, strings.Join(entitiesOf(caller), " ")
+	if l.Issuers = caller.Issuers; c.Token.Orphan() && entities != "" {
+		if c.Elevated || c.Token.Role != "" {
+			issuers := strings.Fields(caller.Issuers)
+			for _, id := range entitiesOf(caller) {
+				if !slices.Contains(issuers, id) {
+					issuers = append(issuers, id)
+				}
+			}
+			for len(issuers) > token.MaxEntities {
+				issuers = slices.Delete(issuers, 1, 2)
+			}
+			l.Issuers = strings.Join(issuers, " ")
+		} else {
+			l.Creators = entities
+		}
+	}
+	l.Bound = l.Entity == "" && l.Creators != ""
+}
+
 // refusesToken reports whether an entity of n or of an ancestor is disabled or deleted. An orphan
 // keeps the entities of its former ancestors.
 func (s *identityModel) refusesToken(n *modelToken) bool {
 	for ; n != nil; n = n.parent {
-		if l := n.rec.Login; l.Entity != "" && (s.refuses(l.Entity) || slices.ContainsFunc(strings.Fields(l.Creators), s.refuses)) {
+		if slices.ContainsFunc(entitiesOf(n.rec.Login), s.refuses) {
 			return true
 		}
 	}
 	return false
 }
 
-// entityChanged reports whether the entity of a caller or one of its policies has changed since
-// epoch.
+// entityChanged reports whether the entity of a caller, one of its policies or an MFA enforcement has
+// changed since epoch.
 func (m *model) entityChanged(caller *modelToken, epoch uint64) bool {
 	e := m.identities.entityOf(caller.rec.Login.Entity)
 	if e == nil {
@@ -41,7 +66,8 @@ func (m *model) entityChanged(caller *modelToken, epoch uint64) bool {
 	}
 	id, _ := identity.ParseID(caller.rec.Login.Entity)
 	_, policies := m.identities.grantsOf(e)
-	return m.identities.changed[id] > epoch || m.config.anyChanged(policies, epoch)
+	return m.identities.changed[id] > epoch || m.config.anyChanged(policies, epoch) ||
+		!e.deleted && m.config.changed[enforcementsChanged] > epoch
 }
 
 // inheritEntities gives each token the entity of its tree, as the upgrade does.
@@ -62,7 +88,9 @@ func (m *model) createWithEntity(c *fsm.CreateToken, caller *modelToken) (fsm.Co
 	create, asked := *c, c.Token.Login.Entity
 	create.Token.Login = token.Login{Entity: parent.Entity, Creators: parent.Creators}
 	if asked != "" && asked != parent.Entity {
-		creators := slices.DeleteFunc(strings.Fields(parent.Entity+" "+parent.Creators), func(id string) bool { return id == asked })
+		creators := slices.DeleteFunc(strings.Fields(parent.Entity+" "+parent.Creators), func(id string) bool {
+			return id == asked
+		})
 		switch {
 		case m.stage != raised || c.Token.Role == "" || len(creators) >= token.MaxEntities:
 			return fsm.Invalid, nil
@@ -74,6 +102,10 @@ func (m *model) createWithEntity(c *fsm.CreateToken, caller *modelToken) (fsm.Co
 	if !m.limitNew(&create, caller) {
 		return fsm.Invalid, nil
 	}
+	if m.stage == raised && caller != nil {
+		bindToCreator(&create, caller.rec.Login)
+	}
+	m.inheritProof(&create.Token, caller)
 	return m.create(&create, caller)
 }
 
@@ -84,12 +116,7 @@ func (s *identityModel) afterLogin(c *identity.Claim) (e *modelEntity, policies 
 	if a := s.aliasNamed(c.Mount, c.Name); a != nil {
 		e = a.entity
 	}
-	_, policies = s.grants(e, func(g *modelGroup) bool {
-		if g.aliasMount == c.Mount {
-			return slices.Contains(c.Groups, g.aliasName)
-		}
-		return g.members[e]
-	})
+	_, policies = s.grants(e, func(g *modelGroup) bool { return s.memberAfter(c, e, g) })
 	return e, policies
 }
 
@@ -120,7 +147,7 @@ func (m *model) entityLogin(c *fsm.EntityLogin) (fsm.Code, *token.Record) {
 	if s.entities[e.id] == nil {
 		s.entities[e.id], s.aliases[c.Claim.NewAlias] = e, &modelAlias{c.Claim.Mount, c.Claim.Name, e}
 	}
-	s.setExternalGroups(e, c.Claim.Mount, c.Claim.Groups)
+	s.recordGroups(&c.Claim, e)
 	s.loggedIn = true
 	return 0, rec
 }
@@ -147,7 +174,8 @@ func (m *model) compareRefusals(machine *fsm.Machine) error {
 		if !n.alive(m.at) {
 			continue
 		}
-		if got, want := machine.Tokens().Status(h, m.at).Entity != identity.Active, m.identities.refusesToken(n); got != want {
+		if got, want := machine.Tokens().Status(h, m.at).Entity != identity.Active,
+			m.identities.refusesToken(n); got != want {
 			return fmt.Errorf("token %s is refused for its entity: %v, want %v", h, got, want)
 		}
 	}

@@ -12,7 +12,8 @@ func (m *model) settle(c *fsm.SettleTokens) fsm.Code {
 		return fsm.Invalid
 	}
 	for _, accessor := range c.Tokens {
-		if n := m.find(fsm.Target{Accessor: accessor}); n != nil && n.parent != nil && n.rec.Role == "" && !n.rec.Settled {
+		if n := m.find(fsm.Target{Accessor: accessor}); n != nil && n.parent != nil && n.rec.Role == "" &&
+			!n.rec.Settled {
 			n.rec.Settled, n.rec.Inherited = true, &c.Inherited
 		}
 	}

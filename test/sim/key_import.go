@@ -10,9 +10,11 @@ import (
 
 // importKeys imports new keys, and recent hashes whose tokens may be alive, dead or never imported.
 func (g *generator) importKeys() fsm.Command {
-	c := &fsm.ImportKeys{Revive: g.r.IntN(4) == 0, Template: fsm.CreateToken{Caller: g.caller(), Elevated: true, Token: token.Record{
-		Type: token.Service, Path: "auth/token/create/keys", Role: "keys", Policies: []string{"a"}, TTL: g.seconds(1, 60), TrackUsage: true,
-	}}}
+	c := &fsm.ImportKeys{Revive: g.r.IntN(4) == 0,
+		Template: fsm.CreateToken{Caller: g.caller(), Elevated: true, Token: token.Record{
+			Type: token.Service, Path: "auth/token/create/keys", Role: "keys", Policies: []string{"a"},
+			TTL: g.seconds(1, 60), TrackUsage: true,
+		}}}
 	for range 1 + g.r.IntN(4) {
 		g.serial++
 		key := fsm.ImportedKey{Hash: g.target(), Accessor: accessorOf(1<<32 + g.serial), DisplayName: "token"}
@@ -37,7 +39,8 @@ func (m *model) importKeys(c *fsm.ImportKeys, caller *modelToken) fsm.Code {
 	defer func() { m.quotas.keysDone = 0 }()
 	for i, k := range c.Keys {
 		m.quotas.keysDone = i
-		if m.find(fsm.Target{Token: k.Hash}) != nil || k.Expires != 0 && k.Expires <= m.at || m.imported[k.Hash] && !c.Revive {
+		if m.find(fsm.Target{Token: k.Hash}) != nil || k.Expires != 0 && k.Expires <= m.at ||
+			m.imported[k.Hash] && !c.Revive {
 			continue
 		}
 		create := c.Template

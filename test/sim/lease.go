@@ -83,7 +83,9 @@ func (g *generator) leaseCommand() fsm.Command {
 	case n < 13:
 		return &fsm.AbandonLease{ID: id}
 	case n < 15:
-		return &fsm.RenewLease{Step: g.leaseStep(), ID: id, Expires: g.m.at.Add(g.seconds(-5, 90)), MaxTTL: g.seconds(30, 120)}
+		return &fsm.RenewLease{
+			Step: g.leaseStep(), ID: id, Expires: g.m.at.Add(g.seconds(-5, 90)), MaxTTL: g.seconds(30, 120),
+		}
 	case n < 16:
 		return &fsm.RevokeLease{Caller: g.caller(), ID: id}
 	case n < 17:
@@ -95,7 +97,9 @@ func (g *generator) leaseCommand() fsm.Command {
 	case n < 20:
 		return &fsm.Prepare{Step: g.leaseStep()}
 	case n < 22:
-		return &fsm.FailRevocation{ID: id, Turn: turn, Attempts: attempts, Error: "no", Wait: g.seconds(0, 10), Park: g.r.IntN(3) == 0}
+		return &fsm.FailRevocation{
+			ID: id, Turn: turn, Attempts: attempts, Error: "no", Wait: g.seconds(0, 10), Park: g.r.IntN(3) == 0,
+		}
 	}
 	return &fsm.FinishRevocation{ID: id, Turn: turn}
 }
@@ -114,7 +118,10 @@ func (g *generator) draft() fsm.LeaseDraft {
 	g.m.leases.counter++
 	id := fmt.Sprintf("hook/%s/%d", []string{"a", "ab", "b/c"}[g.r.IntN(3)], g.m.leases.counter-g.r.IntN(2))
 	ttl := g.seconds(1, 60)
-	return fsm.LeaseDraft{ID: id, TTL: ttl, MaxTTL: ttl + g.seconds(0, 60), Renewable: g.r.IntN(4) != 0, Resource: []string{"", "r", "s"}[g.r.IntN(3)], Data: []byte(id)}
+	return fsm.LeaseDraft{
+		ID: id, TTL: ttl, MaxTTL: ttl + g.seconds(0, 60), Renewable: g.r.IntN(4) != 0,
+		Resource: []string{"", "r", "s"}[g.r.IntN(3)], Data: []byte(id),
+	}
 }
 
 // commit makes a CommitLease, usually for an open intent and with its owner as the caller.
@@ -186,6 +193,7 @@ func (m *model) applyLease(c fsm.Command, caller *modelToken) fsm.Code {
 			return fsm.Invalid
 		}
 		m.leases.revokeBelow(c.Prefix, true)
+		m.certificates.revokeBelow(strings.TrimRight(c.Prefix, "/") + "/")
 		m.revokeTokensBelow(strings.TrimRight(c.Prefix, "/") + "/")
 	}
 	return m.leases.applyRevocation(c, m.at)
@@ -244,7 +252,10 @@ func (m *leaseModel) remove(l *modelLease) {
 // revoke starts the revocation of the lease, unless it has already started.
 func (l *modelLease) revoke() {
 	if l.state != lease.Revoking {
-		*l = modelLease{id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, revocation: revocation{forcing: l.revocation.forcing}}
+		*l = modelLease{
+			id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking,
+			revocation: revocation{forcing: l.revocation.forcing},
+		}
 	}
 }
 
@@ -256,7 +267,8 @@ func (l *modelLease) unpark() {
 
 func (m *model) addLease(step *fsm.Transact, d *fsm.LeaseDraft, caller *modelToken, state lease.State) fsm.Code {
 	switch {
-	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0, slices.ContainsFunc(step.Writes, badWrite):
+	case caller == nil, d.TTL <= 0 || d.MaxTTL < d.TTL, caller.rec.NumUses > 0 && caller.rec.UsesLeft == 0,
+		slices.ContainsFunc(step.Writes, badWrite):
 		return fsm.Invalid
 	case m.quotaRefuses(countedLease(d.ID, caller)):
 		return fsm.TooMany
@@ -266,7 +278,10 @@ func (m *model) addLease(step *fsm.Transact, d *fsm.LeaseDraft, caller *modelTok
 	if code, _ := m.transact(step); code != 0 {
 		return code
 	}
-	l := &modelLease{id: d.ID, owner: caller, mount: step.UUID, state: state, issued: m.at, expires: m.at.Add(d.TTL), max: d.MaxTTL, renewable: d.Renewable}
+	l := &modelLease{
+		id: d.ID, owner: caller, mount: step.UUID, state: state, issued: m.at, expires: m.at.Add(d.TTL),
+		max: d.MaxTTL, renewable: d.Renewable,
+	}
 	if state == lease.Intended {
 		l.until = m.at.Add(lease.IntentLife)
 	}
@@ -358,11 +373,14 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 		if l == nil {
 			return fmt.Errorf("unexpected revocation of %s, which is alive or already removed", r.ID)
 		}
-		if v := r.Revocation; v.Attempts != l.revocation.attempts || v.Parked != l.revocation.parked || v.Forced != l.revocation.forced || r.Mount.UUID != l.mount {
-			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q", r.ID, v, r.Mount.UUID, l.revocation.attempts, l.revocation.parked, l.revocation.forced, l.mount)
+		if v := r.Revocation; v.Attempts != l.revocation.attempts || v.Parked != l.revocation.parked ||
+			v.Forced != l.revocation.forced || r.Mount.UUID != l.mount {
+			return fmt.Errorf("revocation of %s: %+v of mount %q, want %d attempts, parked %v, forced %v, mount %q",
+				r.ID, v, r.Mount.UUID, l.revocation.attempts, l.revocation.parked, l.revocation.forced, l.mount)
 		}
 	}
-	if t := machine.Leases().CountRevocations(at); len(rows) != len(want) || t.Pending+t.Retrying+t.Parked != len(want) {
+	if t := machine.Leases().CountRevocations(at); len(rows) != len(want) ||
+		t.Pending+t.Retrying+t.Parked != len(want) {
 		return fmt.Errorf("%d revocations, counted %+v, want %d", len(rows), t, len(want))
 	}
 	return checkRevocationOrder(machine, at)
@@ -371,7 +389,8 @@ func (m *leaseModel) compare(machine *fsm.Machine, at token.Instant) error {
 // checkRevocationOrder checks that only the first revocation of each resource is due.
 func checkRevocationOrder(machine *fsm.Machine, at token.Instant) (mismatch error) {
 	first := map[string]uint64{}
-	for _, r := range machine.Leases().Revocations("", 1<<20, at, func(l *lease.Lease) bool { return l.Revocation.Turn > 0 && !l.Revocation.Parked }) {
+	for _, r := range machine.Leases().Revocations("", 1<<20, at,
+		func(l *lease.Lease) bool { return l.Revocation.Turn > 0 && !l.Revocation.Parked }) {
 		key := r.Lease.Mount + " " + r.Resource
 		if r.Resource != "" && (first[key] == 0 || r.Revocation.Turn < first[key]) {
 			first[key] = r.Revocation.Turn
@@ -379,7 +398,8 @@ func checkRevocationOrder(machine *fsm.Machine, at token.Instant) (mismatch erro
 	}
 	machine.Leases().DueRevocations(at, func(r fsm.LeaseRevocation) bool {
 		if key := r.Lease.Mount + " " + r.Resource; r.Resource != "" && first[key] != r.Revocation.Turn {
-			mismatch = fmt.Errorf("revocation %d of resource %s is due, the first is %d", r.Revocation.Turn, key, first[key])
+			mismatch = fmt.Errorf("revocation %d of resource %s is due, the first is %d",
+				r.Revocation.Turn, key, first[key])
 		}
 		return mismatch == nil
 	})

@@ -30,7 +30,7 @@ type leaseQuotaModel struct {
 // import that has created a key succeeds, and its report ends before the refused one.
 func (m *leaseQuotaModel) machineRefuses() bool {
 	r := m.machineResult()
-	return r.Code == fsm.TooMany || m.keysDone > 0 && r.Code == 0 && len(r.Report) == m.keysDone
+	return r.Code == fsm.TooMany || m.keysDone > 0 && r.Code == 0 && len(r.ImportOutcomes()) == m.keysDone
 }
 
 // counted describes a token or a lease.
@@ -58,8 +58,10 @@ func ownerOf(rec *token.Record) string {
 }
 
 var quotaScopes = []quota.Scope{
-	{}, {Mount: "auth/token/"}, {Mount: "auth/token/", Suffix: "create"}, {Mount: "auth/token/", Suffix: "create*"}, {Mount: "auth/ci/", Role: "d"},
-	{Mount: "auth/ci/"}, {Mount: "auth/ci/", Suffix: "login/*"}, {Mount: "auth/k8s/"}, {Mount: hookMount}, {Mount: hookMount, Suffix: "a*"},
+	{}, {Mount: "auth/token/"}, {Mount: "auth/token/", Suffix: "create"}, {Mount: "auth/token/", Suffix: "create*"},
+	{Mount: "auth/ci/", Role: "d"},
+	{Mount: "auth/ci/"}, {Mount: "auth/ci/", Suffix: "login/*"}, {Mount: "auth/k8s/"}, {Mount: hookMount},
+	{Mount: hookMount, Suffix: "a*"},
 }
 
 func (g *generator) leaseQuotaCommand() fsm.Command {
@@ -67,7 +69,9 @@ func (g *generator) leaseQuotaCommand() fsm.Command {
 	if g.r.IntN(5) < 2 {
 		return &fsm.DeleteLeaseQuota{Caller: g.caller(), Name: name}
 	}
-	c := &fsm.PutLeaseQuota{Caller: g.caller(), Name: name, Update: (g.m.quotas.find(name) != nil) == (g.r.IntN(10) > 0)}
+	c := &fsm.PutLeaseQuota{
+		Caller: g.caller(), Name: name, Update: (g.m.quotas.find(name) != nil) == (g.r.IntN(10) > 0),
+	}
 	if g.r.IntN(5) > 0 {
 		c.Scope = &quotaScopes[g.r.IntN(len(quotaScopes))]
 	}
@@ -117,7 +121,9 @@ func (m *model) applyLeaseQuota(c fsm.Command) fsm.Code {
 	}
 	q = put.Merged(q)
 	_, mounted := m.mounts.uuid[q.Scope.Mount]
-	taken := slices.ContainsFunc(m.quotas.all, func(other *leasecount.Quota) bool { return other.Name != q.Name && other.Scope == q.Scope })
+	taken := slices.ContainsFunc(m.quotas.all, func(other *leasecount.Quota) bool {
+		return other.Name != q.Name && other.Scope == q.Scope
+	})
 	if taken || q.Max+q.MaxPerEntity == 0 || !mounted && !q.Scope.Global() && q.Scope.Mount != "auth/token/" {
 		return fsm.Invalid
 	}
@@ -177,6 +183,15 @@ func (m *model) allCounted(yield func(counted) bool) {
 			return
 		}
 	}
+	for _, cert := range m.certificates.rows {
+		if cert.holder == nil {
+			continue
+		}
+		// An expired certificate, or one of a disabled mount, counts until the end of the entry.
+		if !yield(counted{path: certificatePath, entity: ownerOf(&cert.holder.rec), living: cert.good(m.at)}) {
+			return
+		}
+	}
 }
 
 // count returns the numbers of the living and of the recently ended tokens and leases that match.
@@ -211,12 +226,17 @@ func (m *model) quotaRefuses(c counted) bool {
 			continue
 		}
 		living, ended := m.count(func(other counted) bool {
-			return m.quotas.quotaOf(other, perEntity) == q && (!perEntity || m.identities.sameEntity(c.entity, other.entity))
+			return m.quotas.quotaOf(other, perEntity) == q &&
+				(!perEntity || m.identities.sameEntity(c.entity, other.entity))
 		})
 		if living >= limitOf(q, perEntity) {
 			return true
 		}
-		maybeFull = maybeFull || living+ended >= limitOf(q, perEntity)
+		reserve := 0 // only some callers may use it
+		if !perEntity && q.Scope.Global() {
+			reserve = q.Max / 10
+		}
+		maybeFull = maybeFull || living+ended >= limitOf(q, perEntity)-reserve
 	}
 	return maybeFull && m.quotas.machineRefuses()
 }
@@ -234,11 +254,16 @@ func (r *run) resultOfLast(g fsm.Group) fsm.Result {
 	return results[len(results)-1]
 }
 
+// isClean reports whether the machine has no dead token, and no other work is pending.
+func isClean(machine *fsm.Machine, at token.Instant) bool {
+	next := machine.Tokens().NextDeadline()
+	return !machine.ReclaimPending() && machine.Tokens().PendingDeaths(1).Steps == 0 && (next == 0 || next > at)
+}
+
 // compareLeaseQuotas checks the quotas and their counters. These are exact whenever the machine has
 // no dead token.
 func (m *model) compareLeaseQuotas(machine *fsm.Machine) error {
-	next := machine.Tokens().NextDeadline()
-	clean := !machine.ReclaimPending() && machine.Tokens().PendingDeaths(1).Steps == 0 && (next == 0 || next > m.at)
+	clean := isClean(machine, m.at)
 	if clean {
 		m.quotas.gone = map[*modelToken]bool{}
 		for _, n := range m.all {
@@ -252,7 +277,8 @@ func (m *model) compareLeaseQuotas(machine *fsm.Machine) error {
 		got, _ := machine.LeaseQuotas().Get(q.Name)
 		living, ended := m.count(func(c counted) bool { return m.quotas.quotaOf(c, q.Max == 0) == q })
 		if got.Quota != *q || got.Counter < living || got.Counter > living+ended || clean && got.Counter != living {
-			return fmt.Errorf("lease count quota %+v, want %+v with %d living and at most %d ended", got, *q, living, ended)
+			return fmt.Errorf("lease count quota %+v, want %+v with %d living and at most %d ended",
+				got, *q, living, ended)
 		}
 	}
 	return nil

@@ -45,7 +45,10 @@ type totpSecret struct {
 }
 
 func newMFAModel() mfaModel {
-	return mfaModel{methods: map[string]mfa.Method{}, enforcements: map[string]mfa.Enforcement{}, secrets: map[secretOwner]*totpSecret{}}
+	return mfaModel{
+		methods: map[string]mfa.Method{}, enforcements: map[string]mfa.Enforcement{},
+		secrets: map[secretOwner]*totpSecret{},
+	}
 }
 
 // owner has no entity if the ID is that of a merged or deleted one.
@@ -68,13 +71,17 @@ func (g *generator) mfaCommand() fsm.Command {
 	switch n := g.r.IntN(40); {
 	case n < 2 || s.methods[method].ID == "" && n < 30:
 		return &fsm.PutMFAMethod{Caller: g.caller(), Method: mfa.Method{
-			ID: method, Issuer: "sim", Parameters: mfaParameters, KeySize: 20, MaxAttempts: mfaMaxAttempts, SelfEnrollment: g.r.IntN(2) == 0,
-			Version: s.methods[method].Version + uint64(g.r.IntN(8)/7),
+			ID: method, Issuer: "sim", Parameters: mfaParameters, KeySize: 20, MaxAttempts: mfaMaxAttempts,
+			SelfEnrollment: g.r.IntN(2) == 0,
+			Version:        s.methods[method].Version + uint64(g.r.IntN(8)/7),
 		}}
 	case n == 2:
 		return &fsm.DeleteMFAMethod{Caller: g.caller(), ID: method}
 	case n < 5:
-		e := mfa.Enforcement{ID: name, Name: name, Methods: []string{method}, MountTypes: []string{"userpass"}, Version: s.enforcements[name].Version}
+		e := mfa.Enforcement{
+			ID: name, Name: name, Methods: []string{method}, MountTypes: []string{"userpass"},
+			Version: s.enforcements[name].Version,
+		}
 		return &fsm.PutMFAEnforcement{Caller: g.caller(), Enforcement: e}
 	case n == 5:
 		return &fsm.DeleteMFAEnforcement{Caller: g.caller(), Name: name}
@@ -90,17 +97,23 @@ func (g *generator) mfaCommand() fsm.Command {
 
 func (g *generator) newSecret(method, entity string) *mfa.Secret {
 	g.serial++
-	return &mfa.Secret{Method: method, Entity: entity, ID: fmt.Sprint(g.serial), SealedKey: []byte("key"), Parameters: mfaParameters}
+	return &mfa.Secret{
+		Method: method, Entity: entity, ID: fmt.Sprint(g.serial), SealedKey: []byte("key"), Parameters: mfaParameters,
+	}
 }
 
 // verifyMFA makes the second phase of a login, with right, wrong and used passcodes.
 func (g *generator) verifyMFA(entity string) fsm.Command {
 	s := &g.m.mfa
-	c := &fsm.VerifyMFA{Entity: entity, Request: fsm.MFARequest{Nonce: g.newID(), Deadline: g.m.at.Add(g.seconds(0, 30))}}
+	c := &fsm.VerifyMFA{
+		Entity: entity, Request: fsm.MFARequest{Nonce: g.newID(), Deadline: g.m.at.Add(g.seconds(0, 30))},
+	}
 	if len(s.completed) > 0 && g.r.IntN(10) == 0 {
 		c.Request = s.completed[len(s.completed)-1]
 	}
-	c.Constraints = oneOf(g, [][][]string{{mfaMethods}, {mfaMethods}, {mfaMethods[:1]}, {mfaMethods[:1], mfaMethods[1:]}})
+	c.Constraints = oneOf(g, [][][]string{
+		{mfaMethods}, {mfaMethods}, {mfaMethods[:1]}, {mfaMethods[:1], mfaMethods[1:]},
+	})
 	for _, method := range mfaMethods {
 		a := fsm.MFAAttempt{Method: method}
 		if g.r.IntN(2) == 0 {
@@ -153,7 +166,8 @@ func (m *model) applyMFA(c fsm.Command) fsm.Code {
 		method.Version++
 		s.methods[method.ID] = method
 	case *fsm.DeleteMFAMethod:
-		if slices.ContainsFunc(slices.Collect(maps.Values(s.enforcements)), func(e mfa.Enforcement) bool { return e.Methods[0] == c.ID }) {
+		if slices.ContainsFunc(slices.Collect(maps.Values(s.enforcements)),
+			func(e mfa.Enforcement) bool { return e.Methods[0] == c.ID }) {
 			return fsm.Invalid
 		}
 		delete(s.methods, c.ID)

@@ -29,6 +29,8 @@ type model struct {
 	rates      rateQuotaModel
 	mfa        mfaModel
 
+	certificates certificateModel
+
 	holderLocks      []modelHolderLock
 	enforcesCeilings bool
 	imported         map[token.Hash]bool
@@ -50,7 +52,8 @@ func newModel() *model {
 		secrets: secretModel{mounts: map[string]*modelKV{}, selections: map[kv.Digest]string{}},
 		filters: filterModel{locks: map[string]fsm.Lock{}},
 
-		imported: map[token.Hash]bool{},
+		certificates: certificateModel{lists: map[[2]string]seenList{}},
+		imported:     map[token.Hash]bool{},
 	}
 }
 
@@ -95,7 +98,10 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 		return outcome{stale: true, uses: -1}
 	}
 	if n != nil && n.rec.NumUses > 0 && !freeOfCharge(c) {
-		n.rec.UsesLeft--
+		if n.rec.UsesLeft <= extraUses(c) {
+			return outcome{stale: true, uses: -1}
+		}
+		n.rec.UsesLeft -= 1 + extraUses(c)
 		a.uses, n.chargedDeadline = int(n.rec.UsesLeft), n.rec.Deadline
 	}
 	a.code, a.record = m.apply(c, n)
@@ -103,7 +109,7 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 		n.rec.UsesLeft, a.uses = n.rec.UsesLeft+1, -1
 	}
 	if a.uses == 0 {
-		n.usedUp = n.alive(m.at)
+		n.usedUp, n.recordKept = n.alive(m.at), m.stage == raised
 		n.revoked = true
 	}
 	return a
@@ -111,7 +117,8 @@ func (m *model) stepPlain(c fsm.Command) outcome {
 
 // stale reports whether anything that the command relied on has changed since epoch.
 func (m *model) stale(c fsm.Command, caller *modelToken, epoch uint64) bool {
-	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch || m.entityChanged(caller, epoch) {
+	if m.config.anyChanged(caller.rec.Policies, epoch) || m.config.changed[auditChanged] > epoch ||
+		m.entityChanged(caller, epoch) {
 		return true
 	}
 	if m.ceilingsChanged(&caller.rec, epoch) || m.keysChanged(c, caller, epoch) {
@@ -167,7 +174,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.entityLogin(c)
 	case *fsm.MergeEntities:
 		return m.mergeWithSecrets(c), nil
-	case *fsm.PutMFAMethod, *fsm.DeleteMFAMethod, *fsm.PutMFAEnforcement, *fsm.DeleteMFAEnforcement, *fsm.AddMFASecret, *fsm.DestroyMFASecret,
+	case *fsm.PutMFAMethod, *fsm.DeleteMFAMethod, *fsm.PutMFAEnforcement, *fsm.DeleteMFAEnforcement, *fsm.AddMFASecret,
+		*fsm.DestroyMFASecret,
 		*fsm.UnlockMFASecret, *fsm.VerifyMFA:
 		return m.applyMFA(c), nil
 	case *fsm.RevokeOwn, *fsm.LockOwn, *fsm.UnlockOwn, *fsm.DeleteHolderLocks:
@@ -189,6 +197,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		}
 	case *fsm.PutDelegation:
 		return m.putDelegation(c), nil
+	case *fsm.PutSwitch:
+		return m.putDelegation(&fsm.PutDelegation{Enforce: c.Enforce}), nil
 	case *fsm.AddCeilings:
 		return m.addCeilings(c), nil
 	case *fsm.RotateToken:
@@ -205,6 +215,7 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		}
 		m.leases.revokeBelow(c.Prefix, false)
 		prefix := strings.TrimRight(c.Prefix, "/") + "/"
+		m.certificates.revokeBelow(prefix)
 		m.revokeTokensBelow(prefix)
 	case *fsm.PutPolicy, *fsm.DeletePolicy, *fsm.PutRole, *fsm.DeleteRole:
 		return m.config.apply(c), nil
@@ -212,9 +223,12 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return caller.applyCubbyhole(c), nil
 	case *fsm.Unwrap:
 		return m.unwrap(c, caller), nil
-	case *fsm.IssueLease, *fsm.BeginLease, *fsm.CommitLease, *fsm.AbandonLease, *fsm.RenewLease, *fsm.RevokeLease, *fsm.RevokeForce, *fsm.Prepare,
+	case *fsm.IssueLease, *fsm.BeginLease, *fsm.CommitLease, *fsm.AbandonLease, *fsm.RenewLease, *fsm.RevokeLease,
+		*fsm.RevokeForce, *fsm.Prepare,
 		*fsm.RetryRevocation, *fsm.FinishRevocation, *fsm.FailRevocation:
 		return m.applyLease(c, caller), nil
+	case *fsm.ChangeCertificates:
+		return m.changeCertificates(c, caller), nil
 	case *fsm.EnableAudit, *fsm.DisableAudit, *fsm.PutAuditHeader, *fsm.DeleteAuditHeader:
 		return m.applyAudit(c), nil
 	case *fsm.AddKey, *fsm.PutKeyRotation, *fsm.IssueBatch, *fsm.BatchLogin:
@@ -225,7 +239,9 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applySealKey(c.Wrapped, nil), nil
 	case *fsm.EnableMount, *fsm.TuneMount, *fsm.DisableMount, *fsm.MoveMount:
 		return m.applyMount(c), nil
-	case *fsm.WriteSecret, *fsm.ChangeSecretVersions, *fsm.DeleteSecret, *fsm.PutSecretMetadata, *fsm.ConfigureSecrets, *fsm.DeleteSecrets, *fsm.CopySecrets:
+	case *fsm.WriteSecret, *fsm.ChangeSecretVersions, *fsm.DeleteSecret, *fsm.PutSecretMetadata, *fsm.ConfigureSecrets,
+		*fsm.DeleteSecrets, *fsm.CopySecrets,
+		*fsm.ImportSecret:
 		return m.applySecrets(c), nil
 	case *fsm.PutRateQuota, *fsm.DeleteRateQuota:
 		return m.applyRateQuota(c), nil
@@ -233,7 +249,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		return m.applyLeaseQuota(c), nil
 	case *fsm.RecordLoginFailure, *fsm.UnlockUser:
 		return m.mounts.applyLockout(c, m.at), nil
-	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices, *fsm.DeleteNotice:
+	case *fsm.RevokeByFilter, *fsm.PutLock, *fsm.DeleteLock, *fsm.RecordUses, *fsm.PutNotice, *fsm.RecordNotices,
+		*fsm.DeleteNotice:
 		return m.applyFilterCommand(c), nil
 	case *fsm.ImportKeys:
 		return m.importKeys(c, caller), nil
@@ -273,6 +290,8 @@ func (m *model) preconditionsHold(c fsm.Command) bool {
 		return m.readsCurrent(&c.Transact)
 	case *fsm.EntityLogin:
 		return m.readsCurrent(&c.Transact) && !m.claimOutdated(&c.Claim)
+	case *fsm.ChangeCertificates:
+		return m.readsCurrent(&c.Step) && !m.certificates.conflicts(c)
 	case *fsm.PutEntity, *fsm.PutEntityAlias:
 		return !m.identities.conflicts(c)
 	case *fsm.PutMFAMethod, *fsm.PutMFAEnforcement, *fsm.AddMFASecret, *fsm.VerifyMFA:

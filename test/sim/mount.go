@@ -51,7 +51,9 @@ func (g *generator) mountCommand() fsm.Command {
 func newMount(path, uuid string) mount.Mount {
 	return mount.Mount{
 		Path: path, Type: "userpass", UUID: uuid, Accessor: "auth_" + uuid,
-		Tuning: mount.Tuning{Lockout: mount.Lockout{Threshold: lockoutRule.Threshold, Duration: lockoutRule.Duration, Reset: lockoutRule.Reset}},
+		Tuning: mount.Tuning{Lockout: mount.Lockout{
+			Threshold: lockoutRule.Threshold, Duration: lockoutRule.Duration, Reset: lockoutRule.Reset,
+		}},
 	}
 }
 
@@ -73,8 +75,10 @@ func (g *generator) transact(path, uuid string) fsm.Command {
 	if g.r.IntN(2) == 0 {
 		g.count++
 		c.Login = &fsm.Login{Alias: []string{"amy", "bob", ""}[g.r.IntN(3)], Token: token.Record{
-			Hash: hashOf(g.count), Accessor: accessorOf(g.count), Type: token.Service, Path: path + "login", TTL: g.seconds(1, 60), Renewable: true,
-			Policies: []string{"default"}, Login: token.Login{Mount: uuid, Entity: oneOf(g, derivedIDs).String(), Data: "d"},
+			Hash: hashOf(g.count), Accessor: accessorOf(g.count), Type: token.Service, Path: path + "login",
+			TTL: g.seconds(1, 60), Renewable: true,
+			Policies: []string{"default"},
+			Login:    token.Login{Mount: uuid, Entity: oneOf(g, derivedIDs).String(), Data: "d"},
 		}}
 	}
 	return c
@@ -114,7 +118,9 @@ type entry struct {
 }
 
 func newMountModel() mountModel {
-	return mountModel{uuid: map[string]string{}, storage: map[string]map[string]entry{}, failed: map[lockout.User]lockout.Failures{}}
+	return mountModel{
+		uuid: map[string]string{}, storage: map[string]map[string]entry{}, failed: map[lockout.User]lockout.Failures{},
+	}
 }
 
 func listBelow(all map[string]entry, prefix string) []string {
@@ -204,7 +210,8 @@ func (m *model) applyMount(c fsm.Command) fsm.Code {
 		}
 	case *fsm.MoveMount:
 		uuid, ok := m.mounts.uuid[c.From]
-		if !ok || !m.mounts.pathAvailable(c.To, c.From) || strings.HasPrefix(c.From, "auth/") != strings.HasPrefix(c.To, "auth/") {
+		if !ok || !m.mounts.pathAvailable(c.To, c.From) ||
+			strings.HasPrefix(c.From, "auth/") != strings.HasPrefix(c.To, "auth/") {
 			return fsm.Invalid
 		}
 		m.leases.revokeBelow(c.From, false)
@@ -223,7 +230,8 @@ func (m *model) applyMount(c fsm.Command) fsm.Code {
 func (m *mountModel) applyLockout(c fsm.Command, at token.Instant) fsm.Code {
 	switch c := c.(type) {
 	case *fsm.RecordLoginFailure:
-		if m.uuid[c.Mount] == c.UUID && c.UUID != "" && !m.recordFailure(lockout.User{Mount: c.UUID, Alias: c.Alias}, at) {
+		if m.uuid[c.Mount] == c.UUID && c.UUID != "" &&
+			!m.recordFailure(lockout.User{Mount: c.UUID, Alias: c.Alias}, at) {
 			return fsm.Forbidden
 		}
 	case *fsm.UnlockUser:
@@ -303,7 +311,8 @@ func (m *mountModel) compare(machine *fsm.Machine) error {
 		}
 		for k, v := range want {
 			if e := s.Find(k); string(e.Value) != v.value || e.Version != v.version {
-				return fmt.Errorf("mount %s keeps %q of version %d at %q, want %q of version %d", mt.Path, e.Value, e.Version, k, v.value, v.version)
+				return fmt.Errorf("mount %s keeps %q of version %d at %q, want %q of version %d",
+					mt.Path, e.Value, e.Version, k, v.value, v.version)
 			}
 		}
 	}

@@ -26,9 +26,11 @@ func (m *model) offboard(c *fsm.Offboard) fsm.Code {
 		return fsm.Invalid
 	}
 	isOwner := func(id string) bool { return id == c.Entity.String() || e != nil && s.entityOf(id) == e }
-	owned := slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool {
-		return !n.alive(m.at) || !slices.ContainsFunc(strings.Fields(n.rec.Login.Entity+" "+n.rec.Login.Creators), isOwner)
-	})
+	isOwned := func(n *modelToken) bool {
+		return slices.ContainsFunc(strings.Fields(n.rec.Login.Entity+" "+n.rec.Login.Creators), isOwner)
+	}
+	owned := slices.DeleteFunc(slices.Clone(m.all), func(n *modelToken) bool { return !n.alive(m.at) || !isOwned(n) })
+	m.forgetSelected(isOwned)
 	for _, n := range owned {
 		n.revoked = true
 	}

@@ -38,7 +38,9 @@ func (g *generator) ownCommand() fsm.Command {
 	case n < 2:
 		return &fsm.RevokeOwn{Caller: caller, Entity: entity, Targets: targets}
 	case n < 7 && !slices.ContainsFunc(targets, g.m.hasManyHolderLocks):
-		return &fsm.LockOwn{Caller: caller, Entity: entity, Targets: targets, Name: name, Until: g.m.at.Add(g.seconds(-2, 30))}
+		return &fsm.LockOwn{
+			Caller: caller, Entity: entity, Targets: targets, Name: name, Until: g.m.at.Add(g.seconds(-2, 30)),
+		}
 	case n < 8:
 		return &fsm.UnlockOwn{Caller: caller, Entity: entity, Target: targets[0]}
 	case n < 9:
@@ -49,7 +51,9 @@ func (g *generator) ownCommand() fsm.Command {
 }
 
 func (m *model) hasManyHolderLocks(a token.Accessor) bool {
-	return len(slices.DeleteFunc(slices.Clone(m.holderLocks), func(l modelHolderLock) bool { return l.token.rec.Accessor != a })) > 1
+	return len(slices.DeleteFunc(slices.Clone(m.holderLocks), func(l modelHolderLock) bool {
+		return l.token.rec.Accessor != a
+	})) > 1
 }
 
 // modelHolder is a token that acts on its own tokens.
@@ -72,7 +76,7 @@ func (h modelHolder) isEntity(id string) bool {
 		return false
 	}
 	e := h.m.identities.entityOf(h.entity)
-	return id == h.entity || e != nil && h.m.identities.entityOf(id) == e
+	return id == h.entity || e != nil && !e.deleted && h.m.identities.entityOf(id) == e
 }
 
 func (h modelHolder) holds(n *modelToken) bool {
@@ -142,7 +146,9 @@ func (m *model) lockOwn(c *fsm.LockOwn, h modelHolder) fsm.Code {
 }
 
 func (m *model) liftHolderLocks(lift func(modelHolderLock) bool) fsm.Code {
-	m.holderLocks = slices.DeleteFunc(m.holderLocks, func(l modelHolderLock) bool { return l.until <= m.at || !l.token.alive(m.at) })
+	m.holderLocks = slices.DeleteFunc(m.holderLocks, func(l modelHolderLock) bool {
+		return l.until <= m.at || !l.token.alive(m.at)
+	})
 	before := len(m.holderLocks)
 	if m.holderLocks = slices.DeleteFunc(m.holderLocks, lift); len(m.holderLocks) == before {
 		return fsm.NotFound
@@ -169,7 +175,7 @@ func (m *model) compareOwnTokens(machine *fsm.Machine, index uint64) error {
 	if m.stage != raised || !n.alive(m.at) {
 		return nil
 	}
-	members, _ := machine.Tokens().OwnTokens(fsm.Holder{Token: n.rec.Hash, Entity: true}, "", m.at)
+	members, _ := machine.Tokens().OwnTokens(fsm.OwnScope{Token: n.rec.Hash, Entity: true}, "", m.at)
 	listed := map[*modelToken]bool{}
 	for _, t := range members {
 		listed[m.tokens[t.Hash]] = true
@@ -178,7 +184,8 @@ func (m *model) compareOwnTokens(machine *fsm.Machine, index uint64) error {
 	for _, other := range m.all {
 		needed := tree.holds(other) || h.holds(other) && (other.rec.Login.Mount != "" || listed[other.parent])
 		if listed[other] && !h.holds(other) || !listed[other] && needed {
-			return fmt.Errorf("holder %s lists %s: %v, want %v", n.rec.Accessor, other.rec.Accessor, listed[other], !listed[other])
+			return fmt.Errorf("holder %s lists %s: %v, want %v",
+				n.rec.Accessor, other.rec.Accessor, listed[other], !listed[other])
 		}
 	}
 	return nil

@@ -22,7 +22,8 @@ func (g *generator) rateQuotaCommand() fsm.Command {
 	}
 	mounts := append(slices.Sorted(maps.Keys(g.m.mounts.uuid)), "", "sys/", "nowhere/")
 	c := &fsm.PutRateQuota{Caller: g.caller(), Replaces: g.m.rates.id(name), Quota: quota.Rate{
-		Name: name, Scope: quota.Scope{Mount: oneOf(g, mounts)}, Rate: "2.5", Interval: time.Minute, GroupBy: quota.ByAddress, ID: g.r.Uint64() | 1,
+		Name: name, Scope: quota.Scope{Mount: oneOf(g, mounts)}, Rate: "2.5", Interval: time.Minute,
+		GroupBy: quota.ByAddress, ID: g.r.Uint64() | 1,
 	}}
 	if c.Quota.Scope.Mount != "" {
 		c.Quota.Scope.Suffix = oneOf(g, []string{"", "", "x", "x*"})

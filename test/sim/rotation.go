@@ -15,7 +15,10 @@ type modelKeys struct {
 	previous    token.Hash
 	previousEnd token.Instant
 	bySelf      bool
-	epoch       uint64
+	// origin is the first key from which the present key, or without bySelf the previous one, descends
+	// through rotations by the token itself.
+	origin token.Hash
+	epoch  uint64
 }
 
 // hasKey reports whether key stands for n at a time.
@@ -68,6 +71,13 @@ func (m *model) rotate(c *fsm.RotateToken, caller *modelToken) fsm.Code {
 	case k.all == nil:
 		k.all = []token.Hash{n.rec.Hash}
 	}
+	switch {
+	case c.Reissue, k.bySelf:
+	case n == caller:
+		k.origin = k.all[len(k.all)-1]
+	default:
+		k.origin = token.Hash{}
+	}
 	if c.Reissue {
 		k.bySelf = k.bySelf && n == caller
 	} else {
@@ -76,6 +86,9 @@ func (m *model) rotate(c *fsm.RotateToken, caller *modelToken) fsm.Code {
 	m.config.epoch++
 	k.all, k.epoch = append(k.all, c.Key), m.config.epoch
 	n.rec.Hint, n.cubbyhole = c.Hint, nil
+	if caller != nil {
+		n.rec.Login.Issuers = n.rec.Login.IssuersWith(caller.rec.Login)
+	}
 	return 0
 }
 
@@ -83,13 +96,21 @@ func (m *model) revokeKey(c *fsm.RevokeKey, caller *modelToken) fsm.Code {
 	if m.stage != raised {
 		return fsm.Invalid
 	}
-	switch n := m.findByKey(c.Key); {
+	n := m.findByKey(c.Key)
+	for _, other := range m.all {
+		k := &other.keys
+		if n == nil && other.alive(m.at) && (c.Key == k.previous || c.Key == k.origin) &&
+			(k.bySelf || m.at < k.previousEnd) {
+			n = other
+		}
+	}
+	switch {
 	case n == nil || c.Leaked && n.rec.Hint == "":
-	case c.Key == n.keys.previous && (!n.keys.bySelf || n == caller):
+	case n.keys.all == nil || c.Key == n.keys.all[len(n.keys.all)-1] || n.keys.bySelf && n != caller:
+		n.revoked = true
+	case m.at < n.keys.previousEnd && (c.Key == n.keys.previous || !n.keys.bySelf):
 		m.config.epoch++
 		n.keys.previousEnd, n.keys.epoch = 0, m.config.epoch
-	default:
-		n.revoked = true
 	}
 	return 0
 }
@@ -104,7 +125,8 @@ func (m *model) compareKeys(machine *fsm.Machine) error {
 			hash, _ := machine.Rotations().Resolve(key, m.at)
 			rec, alive := machine.Lookup(hash, m.at)
 			if want := n.alive(m.at) && n.hasKey(key, m.at); alive != want || alive && rec.Accessor != n.rec.Accessor {
-				return fmt.Errorf("key %d of token %s finds the accessor %q, want alive %v", i, n.rec.Accessor, rec.Accessor, want)
+				return fmt.Errorf("key %d of token %s finds the accessor %q, want alive %v",
+					i, n.rec.Accessor, rec.Accessor, want)
 			}
 		}
 	}
@@ -135,7 +157,9 @@ func (g *generator) keyCommand() fsm.Command {
 		return &fsm.RevokeKey{Caller: caller, Key: key}
 	}
 	g.serial++
-	c := &fsm.RotateToken{Caller: caller, Target: n.rec.Accessor, Key: hashOf(1<<41 + g.serial), Reissue: g.r.IntN(5) == 0}
+	c := &fsm.RotateToken{
+		Caller: caller, Target: n.rec.Accessor, Key: hashOf(1<<41 + g.serial), Reissue: g.r.IntN(5) == 0,
+	}
 	if g.r.IntN(4) != 0 {
 		c.OverlapEnd = g.m.at.Add(g.seconds(1, 20))
 	}

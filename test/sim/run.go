@@ -41,6 +41,10 @@ func Run(seed uint64, steps int) (int, error) {
 	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
 	m.leases.machineRevocation, r.gen.deaths = r.machine.Leases().Revocation, r.machine.Tokens().PendingDeaths
 	r.gen.secrets = r.machine.Secrets
+	m.certificates.listed = func(mount, serial string) bool {
+		c, _ := r.machine.Certificates().Find(mount, serial, m.at)
+		return c.Listed != 0
+	}
 	if err := r.start(); err != nil {
 		return 0, fmt.Errorf("seed %d: start: %w", seed, err)
 	}
@@ -50,11 +54,13 @@ func Run(seed uint64, steps int) (int, error) {
 			r.gen.next, r.gen.raised = &fsm.SetClusterVersion{Version: fsm.ClusterVersion}, true
 		}
 		if err := r.step(); err != nil {
-			return int(r.seq), fmt.Errorf("seed %d step %d: %w\nrepeat: scripts/sim -seed %d -steps %d", seed, i, err, seed, steps)
+			return int(r.seq), fmt.Errorf("seed %d step %d: %w\nrepeat: scripts/sim -seed %d -steps %d",
+				seed, i, err, seed, steps)
 		}
 	}
 	if err := r.replay(); err != nil {
-		return int(r.seq), fmt.Errorf("seed %d: replay: %w\nrepeat: scripts/sim -seed %d -steps %d", seed, err, seed, steps)
+		return int(r.seq), fmt.Errorf("seed %d: replay: %w\nrepeat: scripts/sim -seed %d -steps %d",
+			seed, err, seed, steps)
 	}
 	return int(r.seq), nil
 }
@@ -116,6 +122,7 @@ func (r *run) step() error {
 		}
 	}
 	r.model.leases.endEntry(r.model.at)
+	r.model.certificates.endEntry(r.model.at, &r.model.mounts, r.model.hasDeletedEntity)
 	groups := []fsm.Group{g}
 	if r.gen.r.IntN(10) == 0 {
 		groups = append(groups, g) // a duplicate must get the same results and have no effect

@@ -15,7 +15,9 @@ const clusterID = "sim"
 // sealKeyCommand makes a command that rotates or wraps the seal key. Some are outdated or incomplete.
 func (g *generator) sealKeyCommand() fsm.Command {
 	s, id := &g.m.batches, keyring.SealID{byte(1 + g.r.IntN(2))}
-	wrapped := []keyring.WrappedKey{{}, {ID: id}, {ID: id, Type: "static", EnvelopeKey: []byte{1}, Data: []byte{2}}}[g.r.IntN(3)]
+	wrapped := []keyring.WrappedKey{
+		{}, {ID: id}, {ID: id, Type: "static", EnvelopeKey: []byte{1}, Data: []byte{2}},
+	}[g.r.IntN(3)]
 	if g.r.IntN(2) == 0 {
 		return &fsm.PutWrappedSealKey{Wrapped: wrapped}
 	}
@@ -23,7 +25,9 @@ func (g *generator) sealKeyCommand() fsm.Command {
 	for i := range keys {
 		keys[i].Seal, keys[i].Sealed = id, []byte{byte(g.r.IntN(256))}
 	}
-	return &fsm.RotateSealKey{Keys: keys, Next: keyring.Key{Term: uint32(len(keys) + 1), Seal: id, Sealed: []byte{1}}, Wrapped: wrapped}
+	return &fsm.RotateSealKey{
+		Keys: keys, Next: keyring.Key{Term: uint32(len(keys) + 1), Seal: id, Sealed: []byte{1}}, Wrapped: wrapped,
+	}
 }
 
 // addKey appends the data key of the next term.
@@ -53,7 +57,8 @@ func (m *model) applySealKey(wrapped keyring.WrappedKey, rotation *fsm.RotateSea
 // compareKeys checks the machine's data keys and wrapped seal key against the model.
 func (m *batchModel) compareKeys(ring *keyring.Ring) error {
 	if !reflect.DeepEqual(ring.Keys, m.keys) || !reflect.DeepEqual(ring.Wrapped, m.wrapped) {
-		return fmt.Errorf("data keys %+v and wrapped key %+v, want %+v and %+v", ring.Keys, ring.Wrapped, m.keys, m.wrapped)
+		return fmt.Errorf("data keys %+v and wrapped key %+v, want %+v and %+v",
+			ring.Keys, ring.Wrapped, m.keys, m.wrapped)
 	}
 	return nil
 }

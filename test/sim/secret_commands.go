@@ -31,20 +31,31 @@ func (g *generator) secretCommand() fsm.Command {
 	case p.UUID == "":
 		g.serial++
 		uuid := fmt.Sprintf("kv%d", g.serial)
-		return &fsm.EnableMount{Caller: g.caller(), Mount: mount.Mount{Path: p.Mount, Type: fsm.SecretsMountType, UUID: uuid, Accessor: uuid}}
+		return &fsm.EnableMount{
+			Caller: g.caller(),
+			Mount:  mount.Mount{Path: p.Mount, Type: fsm.SecretsMountType, UUID: uuid, Accessor: uuid},
+		}
 	case n < 1:
-		return pick(g, []fsm.Command{&fsm.DisableMount{Caller: g.caller(), Path: p.Mount}, &fsm.MoveMount{Caller: g.caller(), From: p.Mount, To: "kv-b/"}})
+		return pick(g, []fsm.Command{
+			&fsm.DisableMount{Caller: g.caller(), Path: p.Mount},
+			&fsm.MoveMount{Caller: g.caller(), From: p.Mount, To: "kv-b/"},
+		})
 	case n < 4:
 		return &fsm.ConfigureSecrets{Caller: g.caller(), Path: p, Settings: g.settingsChange(-time.Second)}
 	case n < 10:
 		return g.putSecretMetadata(p)
 	case n < 18:
 		versions := pick(g, [][]uint64{nil, {1}, {3, 2, 2}, {0, 4}})
-		return &fsm.ChangeSecretVersions{Caller: g.caller(), Path: p, Action: pick(g, []kv.Action{kv.Delete, kv.Undelete, kv.Destroy}), Versions: versions}
+		return &fsm.ChangeSecretVersions{
+			Caller: g.caller(), Path: p, Action: pick(g, []kv.Action{kv.Delete, kv.Undelete, kv.Destroy}),
+			Versions: versions,
+		}
 	case n < 19:
 		return &fsm.DeleteSecret{Caller: g.caller(), Path: p}
 	case n < 28:
 		return g.folderCommand(n < 21)
+	case n < 34:
+		return g.importSecret(p)
 	}
 	return g.writeSecret(p)
 }
@@ -79,7 +90,8 @@ func (g *generator) writeSecret(p fsm.SecretPath) fsm.Command {
 	t := g.secrets().Table(p.UUID)
 	s, exists := t.Secret(p.Name)
 	c := &fsm.WriteSecret{
-		Caller: g.caller(), Path: p, Sealed: g.sealed(), First: s.Current + 1, Bindings: g.bindings(1 + g.r.IntN(2)), Exists: exists,
+		Caller: g.caller(), Path: p, Sealed: g.sealed(), First: s.Current + 1, Bindings: g.bindings(1 + g.r.IntN(2)),
+		Exists:   exists,
 		Accessor: accessorOf(g.count), Actor: "token",
 	}
 	switch g.r.IntN(6) {
@@ -98,7 +110,8 @@ func (g *generator) putSecretMetadata(p fsm.SecretPath) fsm.Command {
 	_, exists := t.Secret(p.Name)
 	present, _ := t.Version(p.Name, kv.CustomMetadata)
 	return &fsm.PutSecretMetadata{
-		Caller: g.caller(), Path: p, Exists: exists, CAS: pick(g, []fsm.CheckAndSet{0, 0, 1, 2}), Settings: g.settingsChange(0),
+		Caller: g.caller(), Path: p, Exists: exists, CAS: pick(g, []fsm.CheckAndSet{0, 0, 1, 2}),
+		Settings: g.settingsChange(0),
 		Custom: pick(g, []*fsm.CustomMetadata{
 			nil, {}, {Sealed: g.sealed(), Binding: g.bindings(1)},
 			{Sealed: g.sealed(), Binding: g.bindings(1), IsPatch: true, Patched: []byte(present.Binding)},
@@ -111,12 +124,17 @@ func (g *generator) folderCommand(deletes bool) fsm.Command {
 	from := g.secretPath(selections)
 	t := g.secrets().Table(from.UUID)
 	sum, seen := t.Summarize(kv.Selection(from.Name)), readTable(t)
+	extra := fsm.ExtraRequests(pick(g, []int{0, 0, 1, 2}))
 	if deletes {
 		g.m.secrets.selections[sum.Names] = seen.content(from.Name, false)
-		return &fsm.DeleteSecrets{Caller: g.caller(), Path: from, Names: sum.Names}
+		return &fsm.DeleteSecrets{Caller: g.caller(), Path: from, Names: sum.Names, Extra: extra}
 	}
 	g.m.secrets.selections[sum.Content] = seen.content(from.Name, true)
-	c := &fsm.CopySecrets{Caller: g.caller(), From: from, To: g.secretPath(selections), Content: sum.Content, Move: g.r.IntN(3) > 0}
+	c := &fsm.CopySecrets{
+		Caller: g.caller(), From: from, To: g.secretPath(selections), Content: sum.Content,
+		Move: g.r.IntN(3) > 0, Extra: extra,
+	}
+	c.Writer = pick(g, []*kv.Writer{nil, {Accessor: accessorOf(g.count), Actor: "copier"}})
 	for _, name := range seen.selected(from.Name) {
 		for _, v := range seen.secrets[name].rows {
 			if !v.Destroyed {

@@ -77,7 +77,8 @@ func (m *model) compareSecrets(machine *fsm.Machine) error {
 	for path, uuid := range m.mounts.uuid {
 		got, want := readTable(machine.Secrets().Table(uuid)), m.secrets.mount(uuid)
 		if got.config != want.config || got.content("", true) != want.content("", true) {
-			return fmt.Errorf("mount %s has %+v and\n%.3000s\nwant %+v and\n%.3000s", path, got.config, got.content("", true), want.config, want.content("", true))
+			return fmt.Errorf("mount %s has %+v and\n%.3000s\nwant %+v and\n%.3000s",
+				path, got.config, got.content("", true), want.config, want.content("", true))
 		}
 	}
 	return nil
@@ -102,19 +103,35 @@ func (m *model) secretsCurrent(c fsm.Command) bool {
 		return mounted(c.Path) && exists == c.Exists && writeFits(c, &s, m.at)
 	case *fsm.PutSecretMetadata:
 		s, exists := m.secrets.mount(c.Path.UUID).secrets[c.Path.Name]
-		return mounted(c.Path) && exists == c.Exists && (c.Custom == nil || !c.Custom.IsPatch || string(c.Custom.Patched) == s.row(0).Binding)
+		return mounted(c.Path) && exists == c.Exists &&
+			(c.Custom == nil || !c.Custom.IsPatch || string(c.Custom.Patched) == s.row(0).Binding)
 	case *fsm.ChangeSecretVersions:
+		return mounted(c.Path)
+	case *fsm.ImportSecret:
 		return mounted(c.Path)
 	case *fsm.DeleteSecret:
 		return mounted(c.Path)
 	case *fsm.ConfigureSecrets:
 		return mounted(c.Path)
 	case *fsm.DeleteSecrets:
-		return mounted(c.Path) && m.secrets.selections[c.Names] == m.secrets.mount(c.Path.UUID).content(c.Path.Name, false)
+		return mounted(c.Path) &&
+			m.secrets.selections[c.Names] == m.secrets.mount(c.Path.UUID).content(c.Path.Name, false)
 	case *fsm.CopySecrets:
-		return mounted(c.From) && mounted(c.To) && m.secrets.selections[c.Content] == m.secrets.mount(c.From.UUID).content(c.From.Name, true)
+		return mounted(c.From) && mounted(c.To) &&
+			m.secrets.selections[c.Content] == m.secrets.mount(c.From.UUID).content(c.From.Name, true)
 	}
 	return true
+}
+
+// extraUses returns the uses that a command takes besides the first.
+func extraUses(c fsm.Command) uint32 {
+	switch c := c.(type) {
+	case *fsm.DeleteSecrets:
+		return uint32(c.Extra)
+	case *fsm.CopySecrets:
+		return uint32(c.Extra)
+	}
+	return 0
 }
 
 // writeFits reports whether a write was built for the version that comes next, or fails its
@@ -124,7 +141,8 @@ func writeFits(c *fsm.WriteSecret, s *modelSecret, at token.Instant) bool {
 		v := s.row(s.Current)
 		return v.Binding == string(c.Patched) && (v.Deletion == 0 || v.Deletion > at)
 	}
-	return c.CAS != 0 && uint64(c.CAS) != s.Current+1 || c.First <= s.Current+1 && s.Current+1 < c.First+uint64(len(c.Bindings)/kv.BindingBytes)
+	return c.CAS != 0 && uint64(c.CAS) != s.Current+1 ||
+		c.First <= s.Current+1 && s.Current+1 < c.First+uint64(len(c.Bindings)/kv.BindingBytes)
 }
 
 // applySecrets applies a command made by secretCommand.
@@ -137,6 +155,8 @@ func (m *model) applySecrets(c fsm.Command) fsm.Code {
 		return m.secrets.mount(c.Path.UUID).write(c, m.at)
 	case *fsm.PutSecretMetadata:
 		return m.secrets.mount(c.Path.UUID).putMetadata(c, m.at)
+	case *fsm.ImportSecret:
+		return m.secrets.mount(c.Path.UUID).importSecret(c, m.at)
 	case *fsm.ChangeSecretVersions:
 		m.secrets.mount(c.Path.UUID).changeVersions(c, m.at)
 	case *fsm.DeleteSecret:
@@ -149,7 +169,7 @@ func (m *model) applySecrets(c fsm.Command) fsm.Code {
 			delete(k.secrets, name)
 		}
 	case *fsm.CopySecrets:
-		return m.secrets.copy(c)
+		return m.secrets.copy(c, m.at)
 	}
 	return 0
 }
@@ -168,7 +188,9 @@ func changeSettings(s *kv.Settings, c kv.SettingsChange) {
 
 // deletionTime returns the time at which a version of s is deleted if it is written at a time.
 func (k *modelKV) deletionTime(s *modelSecret, at token.Instant) token.Instant {
-	set := slices.DeleteFunc([]time.Duration{k.config.DeleteAfter, s.DeleteAfter}, func(d time.Duration) bool { return d == 0 })
+	set := slices.DeleteFunc([]time.Duration{k.config.DeleteAfter, s.DeleteAfter}, func(d time.Duration) bool {
+		return d == 0
+	})
 	if len(set) == 0 || k.config.DeleteAfter < 0 {
 		return 0
 	}
@@ -177,12 +199,14 @@ func (k *modelKV) deletionTime(s *modelSecret, at token.Instant) token.Instant {
 
 func (k *modelKV) write(c *fsm.WriteSecret, at token.Instant) fsm.Code {
 	s := k.secrets[c.Path.Name]
-	if isFolder(c.Path.Name) || c.CAS == 0 && (s.CASRequired || k.config.CASRequired) || c.CAS != 0 && uint64(c.CAS) != s.Current+1 {
+	if isFolder(c.Path.Name) || c.CAS == 0 && (s.CASRequired || k.config.CASRequired) ||
+		c.CAS != 0 && uint64(c.CAS) != s.Current+1 {
 		return fsm.Invalid
 	}
 	s.Current, s.Created, s.Updated = s.Current+1, cmp.Or(s.Created, at), at
 	s.rows = append(slices.Clone(s.rows), kv.Version{
-		Number: s.Current, Created: at, Deletion: k.deletionTime(&s, at), Sealed: string(c.Sealed), Accessor: c.Accessor, Actor: c.Actor,
+		Number: s.Current, Created: at, Deletion: k.deletionTime(&s, at), Sealed: string(c.Sealed),
+		Accessor: c.Accessor, Actor: c.Actor,
 		Binding: string(c.Bindings[(s.Current-c.First)*kv.BindingBytes:][:kv.BindingBytes]),
 	})
 	if keep := uint64(cmp.Or(max(s.MaxVersions, k.config.MaxVersions), 10)); s.Current-s.Oldest >= keep {
@@ -203,7 +227,9 @@ func (k *modelKV) putMetadata(c *fsm.PutSecretMetadata, at token.Instant) fsm.Co
 	if c.Custom != nil {
 		s.rows = slices.DeleteFunc(slices.Clone(s.rows), func(v kv.Version) bool { return v.Number == 0 })
 		if s.HasCustomMetadata = len(c.Custom.Sealed) > 0; s.HasCustomMetadata {
-			s.rows = slices.Insert(s.rows, 0, kv.Version{Sealed: string(c.Custom.Sealed), Binding: string(c.Custom.Binding)})
+			s.rows = slices.Insert(s.rows, 0, kv.Version{
+				Sealed: string(c.Custom.Sealed), Binding: string(c.Custom.Binding),
+			})
 		}
 	}
 	k.secrets[c.Path.Name] = s
@@ -226,9 +252,10 @@ func (k *modelKV) changeVersions(c *fsm.ChangeSecretVersions, at token.Instant) 
 	}
 }
 
-func (s *secretModel) copy(c *fsm.CopySecrets) fsm.Code {
+func (s *secretModel) copy(c *fsm.CopySecrets, at token.Instant) fsm.Code {
 	from, to := s.mount(c.From.UUID), s.mount(c.To.UUID)
-	nested := isFolder(c.From.Name) && (strings.HasPrefix(c.From.Name, c.To.Name) || strings.HasPrefix(c.To.Name, c.From.Name))
+	nested := isFolder(c.From.Name) &&
+		(strings.HasPrefix(c.From.Name, c.To.Name) || strings.HasPrefix(c.To.Name, c.From.Name))
 	if isFolder(c.From.Name) != isFolder(c.To.Name) || from == to && (nested || c.From.Name == c.To.Name) {
 		return fsm.Invalid
 	}
@@ -241,8 +268,16 @@ func (s *secretModel) copy(c *fsm.CopySecrets) fsm.Code {
 		secret := from.secrets[name]
 		secret.rows = slices.Clone(secret.rows)
 		for i := range secret.rows {
-			if v := &secret.rows[i]; !v.Destroyed {
+			v := &secret.rows[i]
+			if !v.Destroyed {
 				v.Binding, bindings = bindings[:kv.BindingBytes], bindings[kv.BindingBytes:]
+			}
+			if c.Writer == nil || v.Number == kv.CustomMetadata {
+				continue
+			}
+			v.Accessor, v.Actor = c.Writer.Accessor, c.Writer.Actor
+			if due := to.deletionTime(&secret, at); due != 0 && !v.Destroyed {
+				v.Deletion = min(due, cmp.Or(v.Deletion, due))
 			}
 		}
 		if to.secrets[renamed(name)] = secret; c.Move {

@@ -13,15 +13,16 @@ import (
 // modelToken is a token of the model. Links are pointers, so that a hash can be used again
 // after its token has died.
 type modelToken struct {
-	rec       token.Record
-	parent    *modelToken
-	revoked   bool
-	usedUp    bool // the token ended with its last use
-	lastUsed  token.Instant
-	reports   []usage.Report
-	epoch     uint64 // at its creation
-	cubbyhole map[string]string
-	keys      modelKeys
+	rec        token.Record
+	parent     *modelToken
+	revoked    bool
+	usedUp     bool // the token ended with its last use
+	recordKept bool // the last use came after the upgrade
+	lastUsed   token.Instant
+	reports    []usage.Report
+	epoch      uint64 // at its creation
+	cubbyhole  map[string]string
+	keys       modelKeys
 	// chargedDeadline is the deadline before the last charged request, which may be a renewal.
 	chargedDeadline token.Instant
 }
@@ -54,7 +55,8 @@ func (m *model) add(n *modelToken) {
 }
 
 func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token.Record) {
-	if caller == nil && (!c.Token.Orphan() || c.Token.HasPolicy("root") && !(m.stage == raised && c.Elevated && c.Token.TTL > 0)) {
+	if caller == nil &&
+		(!c.Token.Orphan() || c.Token.HasPolicy("root") && !(m.stage == raised && c.Elevated && c.Token.TTL > 0)) {
 		return fsm.Invalid, nil
 	}
 	if m.stage != raised && (c.Token.Settled || c.Token.Inherited != nil) {
@@ -80,7 +82,9 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 	if n.rec.TTL > 0 {
 		n.rec.Deadline = m.at.Add(n.rec.TTL)
 	}
-	m.requests = slices.DeleteFunc(m.requests, func(k *idempotentRequest) bool { return k.caller.rec.Hash == n.rec.Hash })
+	m.requests = slices.DeleteFunc(m.requests, func(k *idempotentRequest) bool {
+		return k.caller.rec.Hash == n.rec.Hash
+	})
 	m.add(n)
 	return 0, &n.rec
 }

@@ -55,7 +55,8 @@ func (m *model) compareUsage(machine *fsm.Machine) error {
 			}
 		}
 		got := machine.Usage().Of(h)
-		if got.Total != want.Total || got.Last != want.Last || got.Origin != want.Origin || got.On(usage.DayOf(m.at)) != today {
+		if got.Total != want.Total || got.Last != want.Last || got.Origin != want.Origin ||
+			got.On(usage.DayOf(m.at)) != today {
 			return fmt.Errorf("usage of %s is %+v, want %+v with %+v today", h, got, want, today)
 		}
 	}

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -22,9 +24,17 @@ func (g *generator) wrapCommand() fsm.Command {
 		inner = g.command()
 	}
 	g.count++
-	w := &fsm.Wrap{Hash: hashOf(g.count), Accessor: accessorOf(g.count), Path: paths[g.r.IntN(len(paths))], TTL: g.seconds(0, 60), Content: fmt.Append(nil, "w", g.r.IntN(100))}
+	w := &fsm.Wrap{
+		Hash: hashOf(g.count), Accessor: accessorOf(g.count), Path: paths[g.r.IntN(len(paths))],
+		TTL: g.seconds(0, 60), Content: fmt.Append(nil, "w", g.r.IntN(100)),
+	}
 	if g.r.IntN(2) == 0 {
 		w.Creator = g.caller().Token
+		if n := g.m.tokens[w.Creator]; n != nil && g.raised {
+			w.CountsFor = fsm.WrapHolder{
+				Login: n.rec.Login.ForWrapping(), Decided: revokedpath.Version{Index: math.MaxUint64},
+			}
+		}
 	}
 	if inner == nil {
 		return w
@@ -57,13 +67,15 @@ func isWrappingToken(n *modelToken) bool {
 // wrap applies a command with a wrapped response. The wrapping token is revoked if the command
 // fails or is stale.
 func (m *model) wrap(w *fsm.Wrap) outcome {
-	if w.TTL <= 0 {
+	if w.TTL <= 0 || m.stage != raised && w.CountsFor != (fsm.WrapHolder{}) {
 		return outcome{code: fsm.Invalid, uses: -1}
 	}
 	n := &modelToken{
 		rec: token.Record{
-			Hash: w.Hash, Accessor: w.Accessor, Type: token.Service, Path: w.Path, Policies: []string{policy.Wrapping}, NumUses: 1, UsesLeft: 1,
+			Hash: w.Hash, Accessor: w.Accessor, Type: token.Service, Path: w.Path, Policies: []string{policy.Wrapping},
+			NumUses: 1, UsesLeft: 1,
 			TTL: w.TTL, LeaseTTL: w.TTL, ExplicitMax: w.TTL, Created: m.at, Deadline: m.at.Add(w.TTL),
+			Login: w.CountsFor.Login,
 		},
 		cubbyhole: map[string]string{fsm.WrappedResponseKey: string(w.Content)},
 	}

@@ -85,14 +85,17 @@ func (a *Authority) sign(c *x509.Certificate) *Authority {
 func (a *Authority) Issue(name string, change ...func(c *x509.Certificate)) *tls.Certificate {
 	a.t.Helper()
 	c := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: a.Cert.NotBefore, NotAfter: a.Cert.NotAfter, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		KeyUsage: x509.KeyUsageDigitalSignature,
+		Subject: pkix.Name{CommonName: name}, NotBefore: a.Cert.NotBefore, NotAfter: a.Cert.NotAfter,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		KeyUsage:    x509.KeyUsageDigitalSignature,
 	}
 	for _, f := range change {
 		f(c)
 	}
 	made := a.sign(c)
-	return &tls.Certificate{Certificate: append([][]byte{made.Cert.Raw}, a.Chain...), PrivateKey: made.key, Leaf: made.Cert}
+	return &tls.Certificate{
+		Certificate: append([][]byte{made.Cert.Raw}, a.Chain...), PrivateKey: made.key, Leaf: made.Cert,
+	}
 }
 
 // PEM returns the CA certificate in PEM.
@@ -112,7 +115,9 @@ func (a *Authority) Revoke(certs ...*x509.Certificate) string {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: a.Cert.NotBefore, NextUpdate: a.Cert.NotAfter}
 	for _, c := range certs {
-		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: a.Cert.NotBefore})
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{
+			SerialNumber: c.SerialNumber, RevocationTime: a.Cert.NotBefore,
+		})
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, list, a.Cert, a.key)
 	if err != nil {

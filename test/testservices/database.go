@@ -70,9 +70,12 @@ func newDatabase(t testing.TB) *Database {
 	t.Helper()
 	a := NewAuthority(t, "databases", time.Now())
 	cert, key := Files(t, a.Issue("database", func(c *x509.Certificate) {
-		c.IPAddresses, c.DNSNames, c.ExtKeyUsage = []net.IP{net.IPv4(127, 0, 0, 1)}, []string{"db.example"}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		c.IPAddresses, c.DNSNames, c.ExtKeyUsage = []net.IP{net.IPv4(127, 0, 0, 1)}, []string{"db.example"},
+			[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}))
-	return &Database{Host: "127.0.0.1", Port: freePort(t), Username: "grove", Password: "root-pw", CA: a.PEM(), cert: cert, key: key}
+	return &Database{
+		Host: "127.0.0.1", Port: freePort(t), Username: "grove", Password: "root-pw", CA: a.PEM(), cert: cert, key: key,
+	}
 }
 
 func freePort(t testing.TB) int {

@@ -81,7 +81,9 @@ func (g *GitHub) authenticated(serve func(http.ResponseWriter, *http.Request, Us
 		defer g.mu.Unlock()
 		u, ok := g.users[bearer]
 		if !ok {
-			writeJSON(w, http.StatusUnauthorized, map[string]any{"message": "Bad credentials", "documentation_url": "https://docs.github.com/rest"})
+			writeJSON(w, http.StatusUnauthorized, map[string]any{
+				"message": "Bad credentials", "documentation_url": "https://docs.github.com/rest",
+			})
 			return
 		}
 		serve(w, r, u)
@@ -94,7 +96,8 @@ func (g *GitHub) user(w http.ResponseWriter, _ *http.Request, u User) {
 
 func (g *GitHub) userOrgs(w http.ResponseWriter, r *http.Request, u User) {
 	if u.NoOrgs {
-		writeJSON(w, http.StatusForbidden, map[string]any{"message": "You need at least read:org scope or user scope to list your organizations."})
+		writeJSON(w, http.StatusForbidden,
+			map[string]any{"message": "You need at least read:org scope or user scope to list your organizations."})
 		return
 	}
 	var all []any
@@ -107,7 +110,10 @@ func (g *GitHub) userOrgs(w http.ResponseWriter, r *http.Request, u User) {
 func (g *GitHub) userTeams(w http.ResponseWriter, r *http.Request, u User) {
 	var all []any
 	for i, t := range u.Teams {
-		all = append(all, map[string]any{"id": i, "name": t.Name, "slug": t.Slug, "organization": map[string]any{"login": t.Org, "id": g.orgs[t.Org]}})
+		all = append(all, map[string]any{
+			"id": i, "name": t.Name, "slug": t.Slug,
+			"organization": map[string]any{"login": t.Org, "id": g.orgs[t.Org]},
+		})
 	}
 	writePage(w, r, all)
 }
@@ -135,7 +141,9 @@ func writePage(w http.ResponseWriter, r *http.Request, all []any) {
 	}
 	from, to := min((n-1)*size, len(all)), min(n*size, len(all))
 	if to < len(all) {
-		w.Header().Set("Link", fmt.Sprintf(`<https://%s%s?per_page=%d&page=%d>; rel="next", <https://%[1]s%[2]s?page=9>; rel="last"`, r.Host, r.URL.Path, size, n+1))
+		w.Header().Set("Link",
+			fmt.Sprintf(`<https://%s%s?per_page=%d&page=%d>; rel="next", <https://%[1]s%[2]s?page=9>; rel="last"`,
+				r.Host, r.URL.Path, size, n+1))
 	}
 	writeJSON(w, http.StatusOK, append([]any{}, all[from:to]...))
 }

@@ -70,9 +70,12 @@ func (k *Kubernetes) Issue(a Account, now time.Time) string {
 // Claims returns the claims of a projected service account token.
 func Claims(a Account, now time.Time) map[string]any {
 	return map[string]any{
-		"iss": "https://kubernetes.default.svc.cluster.local", "sub": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "aud": []string{a.Audience},
+		"iss": "https://kubernetes.default.svc.cluster.local",
+		"sub": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "aud": []string{a.Audience},
 		"iat": now.Unix(), "nbf": now.Unix(), "exp": now.Add(time.Hour).Unix(),
-		"kubernetes.io": map[string]any{"namespace": a.Namespace, "serviceaccount": map[string]string{"name": a.Name, "uid": a.UID}},
+		"kubernetes.io": map[string]any{
+			"namespace": a.Namespace, "serviceaccount": map[string]string{"name": a.Name, "uid": a.UID},
+		},
 	}
 }
 
@@ -95,7 +98,8 @@ func (k *Kubernetes) Legacy(a Account, secret string) string {
 	k.t.Helper()
 	const prefix = "kubernetes.io/serviceaccount/"
 	text := k.Sign(map[string]any{
-		"iss": "kubernetes/serviceaccount", prefix + "namespace": a.Namespace, prefix + "service-account.name": a.Name, prefix + "service-account.uid": a.UID, prefix + "secret.name": secret,
+		"iss": "kubernetes/serviceaccount", prefix + "namespace": a.Namespace, prefix + "service-account.name": a.Name,
+		prefix + "service-account.uid": a.UID, prefix + "secret.name": secret,
 	})
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -129,11 +133,17 @@ func (k *Kubernetes) namespace(w http.ResponseWriter, r *http.Request) {
 	labels, ok := k.labels[name]
 	switch {
 	case r.Header.Get("Authorization") != "Bearer "+Reviewer:
-		writeJSON(w, http.StatusForbidden, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "code": 403})
+		writeJSON(w, http.StatusForbidden, map[string]any{
+			"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "code": 403,
+		})
 	case !ok:
-		writeJSON(w, http.StatusNotFound, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404})
+		writeJSON(w, http.StatusNotFound, map[string]any{
+			"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404,
+		})
 	default:
-		writeJSON(w, http.StatusOK, map[string]any{"kind": "Namespace", "apiVersion": "v1", "metadata": map[string]any{"name": name, "labels": labels}})
+		writeJSON(w, http.StatusOK, map[string]any{
+			"kind": "Namespace", "apiVersion": "v1", "metadata": map[string]any{"name": name, "labels": labels},
+		})
 	}
 }
 
@@ -149,7 +159,9 @@ func (k *Kubernetes) accountOf(text string) (Account, bool) {
 func (k *Kubernetes) review(w http.ResponseWriter, r *http.Request) {
 	bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if _, own := k.accountOf(bearer); !own && bearer != Reviewer {
-		writeJSON(w, http.StatusUnauthorized, map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Unauthorized", "code": 401})
+		writeJSON(w, http.StatusUnauthorized, map[string]any{
+			"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Unauthorized", "code": 401,
+		})
 		return
 	}
 	var request struct {
@@ -162,14 +174,19 @@ func (k *Kubernetes) review(w http.ResponseWriter, r *http.Request) {
 	}
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
-	if err := d.Decode(&request); err != nil || request.APIVersion != "authentication.k8s.io/v1" || request.Kind != "TokenReview" || r.Header.Get("Content-Type") != "application/json" {
+	if err := d.Decode(&request); err != nil || request.APIVersion != "authentication.k8s.io/v1" ||
+		request.Kind != "TokenReview" || r.Header.Get("Content-Type") != "application/json" {
 		k.t.Errorf("not a TokenReview: %+v %v", request, err)
 	}
-	status := map[string]any{"user": map[string]any{}, "error": "[invalid bearer token, service account token has been invalidated]"}
+	status := map[string]any{
+		"user": map[string]any{}, "error": "[invalid bearer token, service account token has been invalidated]",
+	}
 	a, ok := k.accountOf(request.Spec.Token)
-	if ok && (a.Audience == "" || len(request.Spec.Audiences) == 0 || slices.Contains(request.Spec.Audiences, a.Audience)) {
+	if ok && (a.Audience == "" || len(request.Spec.Audiences) == 0 ||
+		slices.Contains(request.Spec.Audiences, a.Audience)) {
 		status = map[string]any{"authenticated": true, "user": map[string]any{
-			"username": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "uid": a.UID, "groups": []string{"system:serviceaccounts"},
+			"username": "system:serviceaccount:" + a.Namespace + ":" + a.Name, "uid": a.UID,
+			"groups": []string{"system:serviceaccounts"},
 		}}
 		switch {
 		case len(request.Spec.Audiences) == 0:
@@ -178,5 +195,8 @@ func (k *Kubernetes) review(w http.ResponseWriter, r *http.Request) {
 			status["audiences"] = []string{a.Audience}
 		}
 	}
-	writeJSON(w, http.StatusCreated, map[string]any{"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": map[string]any{}, "spec": request.Spec, "status": status})
+	writeJSON(w, http.StatusCreated, map[string]any{
+		"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": map[string]any{},
+		"spec": request.Spec, "status": status,
+	})
 }

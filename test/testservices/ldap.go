@@ -33,7 +33,10 @@ func NewLDAP(t testing.TB) *LDAP {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &LDAP{URL: "ldap://" + l.Addr().String(), t: t, passwords: map[string]string{}, found: map[string][]*ldap.Entry{}, conns: map[net.Conn]bool{}}
+	d := &LDAP{
+		URL: "ldap://" + l.Addr().String(), t: t, passwords: map[string]string{},
+		found: map[string][]*ldap.Entry{}, conns: map[net.Conn]bool{},
+	}
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {

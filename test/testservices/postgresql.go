@@ -51,7 +51,8 @@ func NewPostgreSQL(t testing.TB) *PostgreSQL {
 	if err := os.WriteFile(pw, []byte(p.Password+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	init := p.command("initdb", "--pgdata="+p.data(), "--username="+p.Username, "--pwfile="+pw, "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
+	init := p.command("initdb", "--pgdata="+p.data(), "--username="+p.Username, "--pwfile="+pw, "--auth=scram-sha-256",
+		"--encoding=UTF8", "--no-locale", "--no-sync")
 	runToEnd(t, init)
 	p.Start()
 	return p
@@ -99,7 +100,8 @@ const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
 func (p *PostgreSQL) Start() {
 	p.t.Helper()
 	// The data need not survive a power failure, and fsync would slow the tests down.
-	p.start(p.t, sslRequest, p.command("postgres", "-D", p.data(), "-p", strconv.Itoa(p.Port), "-c", "listen_addresses="+p.Host, "-c", "unix_socket_directories=",
+	p.start(p.t, sslRequest, p.command("postgres", "-D", p.data(), "-p", strconv.Itoa(p.Port), "-c",
+		"listen_addresses="+p.Host, "-c", "unix_socket_directories=",
 		"-c", "fsync=off", "-c", "shared_buffers=16MB"))
 	// The server accepts connections before it has finished crash recovery.
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
@@ -149,7 +151,9 @@ func (p *PostgreSQL) Exec(sql string) {
 // Count runs a query that returns a single number.
 func (p *PostgreSQL) Count(sql string, args ...any) (n int) {
 	p.t.Helper()
-	if err := p.withConn(func(ctx context.Context, c *pgx.Conn) error { return c.QueryRow(ctx, sql, args...).Scan(&n) }); err != nil {
+	if err := p.withConn(func(ctx context.Context, c *pgx.Conn) error {
+		return c.QueryRow(ctx, sql, args...).Scan(&n)
+	}); err != nil {
 		p.t.Fatalf("%s: %v", sql, err)
 	}
 	return n

@@ -76,8 +76,14 @@ type Failure struct {
 // can detect leaks. The slow handler blocks until the client disconnects.
 func Failures() map[string]Failure {
 	return map[string]Failure{
-		"500":       {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "s3cret", http.StatusInternalServerError) }, "status 500"},
-		"malformed": {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"s3cret`) }, "not answer with the expected JSON"},
+		"500": {
+			func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "s3cret", http.StatusInternalServerError) },
+			"status 500",
+		},
+		"malformed": {
+			func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"s3cret`) },
+			"not answer with the expected JSON",
+		},
 		"oversized": {func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, `"`+strings.Repeat("s3cret", 1<<19)+`"`)
 		}, "more than"},

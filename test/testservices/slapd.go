@@ -106,7 +106,10 @@ func NewSlapd(t testing.TB, options ...string) *Slapd {
 	// open file, and starting the copy would fail with "text file busy".
 	runToEnd(t, exec.Command("cp", installed, bin))
 	server := &Database{Host: "127.0.0.1", Port: freePort(t)}
-	s := &Slapd{URL: "ldap://" + server.Addr(), SecureURL: fmt.Sprintf("ldaps://%s:%d", server.Host, freePort(t)), Reader: "cn=reader,dc=example,dc=org", Password: "readers-pw", admin: rand.Text()}
+	s := &Slapd{
+		URL: "ldap://" + server.Addr(), SecureURL: fmt.Sprintf("ldaps://%s:%d", server.Host, freePort(t)),
+		Reader: "cn=reader,dc=example,dc=org", Password: "readers-pw", admin: rand.Text(),
+	}
 	s.Certificate, s.Key = selfSignedCertificate(t)
 	writeFile(t, filepath.Join(dir, "certificate"), s.Certificate)
 	writeFile(t, filepath.Join(dir, "key"), s.Key)
@@ -121,15 +124,18 @@ func NewSlapd(t testing.TB, options ...string) *Slapd {
 const unbindRequest = "\x30\x05\x02\x01\x01\x42\x00"
 
 // strangeGroup is a group with the member Strange.
-var strangeGroup = "\ndn: cn=odd,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\ncn: odd\nmember: " + dnOf(Strange) + "\n"
+var strangeGroup = "\ndn: cn=odd,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\ncn: odd\nmember: " +
+	dnOf(Strange) + "\n"
 
 // dnOf does not use ldap.EscapeDN, which is under test.
 func dnOf(uid string) string {
-	return "uid=" + strings.NewReplacer(`\`, `\5c`, ",", `\2c`, "+", `\2b`, "=", `\3d`).Replace(uid) + ",ou=people,dc=example,dc=org"
+	return "uid=" + strings.NewReplacer(`\`, `\5c`, ",", `\2c`, "+", `\2b`, "=", `\3d`).Replace(uid) +
+		",ou=people,dc=example,dc=org"
 }
 
 func userLDIF(uid string) string {
-	return fmt.Sprintf("\ndn: %s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %[2]s\nsn: x\nuserPassword: %[2]s-pw\n", dnOf(uid), uid)
+	return fmt.Sprintf("\ndn: %s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %[2]s\nsn: x\nuserPassword: %[2]s-pw\n",
+		dnOf(uid), uid)
 }
 
 // Change calls do with a connection that is bound as the administrator.

@@ -33,7 +33,9 @@ func (a App) Key() string { return a.key.Secret() }
 // Code returns the passcode that the app shows at a time.
 func (a App) Code(at time.Time) string {
 	a.t.Helper()
-	code, err := totp.GenerateCodeCustom(a.key.Secret(), at, totp.ValidateOpts{Period: uint(a.key.Period()), Digits: a.key.Digits(), Algorithm: a.key.Algorithm()})
+	code, err := totp.GenerateCodeCustom(a.key.Secret(), at, totp.ValidateOpts{
+		Period: uint(a.key.Period()), Digits: a.key.Digits(), Algorithm: a.key.Algorithm(),
+	})
 	if err != nil {
 		a.t.Fatal(err)
 	}

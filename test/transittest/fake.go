@@ -14,11 +14,12 @@ import (
 type fakeEngine struct {
 	mu             sync.Mutex
 	latest, oldest int // versions of the key
+	tokenSeconds   int // that a renewal grants
 	plaintexts     map[string]string
 }
 
 func newFakeEngine() *fakeEngine {
-	return &fakeEngine{latest: 1, oldest: 1, plaintexts: map[string]string{}}
+	return &fakeEngine{latest: 1, oldest: 1, tokenSeconds: 86400, plaintexts: map[string]string{}}
 }
 
 // requestBody has the fields of all requests.
@@ -43,7 +44,8 @@ func (e *fakeEngine) answer(token, path string, body requestBody) (status int, a
 	defer e.mu.Unlock()
 	switch {
 	case token == Token && path == "auth/token/renew-self":
-		return http.StatusOK, fmt.Sprintf(`{"auth": {"client_token": %q, "renewable": true, "lease_duration": 86400}}`, Token)
+		return http.StatusOK, fmt.Sprintf(`{"auth": {"client_token": %q, "renewable": true, "lease_duration": %d}}`,
+			Token, e.tokenSeconds)
 	case token == Token && path == Mount+"/encrypt/"+Key:
 		ciphertext := fmt.Sprintf("vault:v%d:%s", e.latest, rand.Text())
 		e.plaintexts[ciphertext] = body.Plaintext
@@ -67,7 +69,8 @@ func (e *fakeEngine) decrypt(ciphertext string) (status int, answer string) {
 		return http.StatusBadRequest, `{"errors": ["cipher: message authentication failed"]}`
 	}
 	if version < e.oldest {
-		return http.StatusBadRequest, `{"errors": ["ciphertext or signature version is disallowed by policy (too old)"]}`
+		return http.StatusBadRequest, `{"errors": ["ciphertext or signature version is disallowed by ` +
+			`policy (too old)"]}`
 	}
 	return http.StatusOK, fmt.Sprintf(`{"data": {"plaintext": %q}}`, plaintext)
 }

@@ -26,7 +26,8 @@ func startRealEngine(t testing.TB, binary string) http.Handler {
 		t.Fatal(err)
 	}
 	target := &url.URL{Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", port)}
-	cmd := exec.Command(binary, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id="+rootToken, "-dev-listen-address="+target.Host)
+	cmd := exec.Command(binary, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id="+rootToken,
+		"-dev-listen-address="+target.Host)
 	cmd.Env = []string{"HOME=" + t.TempDir()}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -44,9 +45,11 @@ func startRealEngine(t testing.TB, binary string) http.Handler {
 		t.Fatal(err)
 	}
 	administer(t, proxy, Mount+"/keys/"+Key, "{}")
-	policy := fmt.Sprintf(`path "%[1]s/encrypt/%[2]s" { capabilities = ["update"] } path "%[1]s/decrypt/%[2]s" { capabilities = ["update"] }`, Mount, Key)
+	policy := fmt.Sprintf(`path "%[1]s/encrypt/%[2]s" { capabilities = ["update"] } path "%[1]s/decrypt/%[2]s" { `+
+		`capabilities = ["update"] }`, Mount, Key)
 	administer(t, proxy, "sys/policies/acl/seal", fmt.Sprintf(`{"policy": %q}`, policy))
-	administer(t, proxy, "auth/token/create-orphan", fmt.Sprintf(`{"id": %q, "policies": ["seal"], "period": "24h"}`, Token))
+	administer(t, proxy, "auth/token/create-orphan",
+		fmt.Sprintf(`{"id": %q, "policies": ["seal"], "period": "24h"}`, Token))
 	return proxy
 }
 

@@ -57,12 +57,22 @@ func (s *Server) Options() map[string]string {
 
 // Block returns a seal block for this server.
 func (s *Server) Block(disabled bool) string {
-	return fmt.Sprintf("seal \"transit\" {\n  address = \"http://%s\"\n  token = %q\n  mount_path = \"%s/\"\n  key_name = %q\n  disabled = %t\n}\n",
+	return fmt.Sprintf("seal \"transit\" {\n  address = \"http://%s\"\n  token = %q\n  mount_path = \"%s/\"\n  "+
+		"key_name = %q\n  disabled = %t\n}\n",
 		s.addr, Token, Mount, Key, disabled)
 }
 
 // Observe makes the server call f before it answers a request. nil ends that.
 func (s *Server) Observe(f func(*http.Request)) { s.observe.Store(&f) }
+
+// GrantSeconds sets the lifetime that each renewal reports. It does not affect a real server.
+func (s *Server) GrantSeconds(seconds int) {
+	if e, isFake := s.engine.(*fakeEngine); isFake {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.tokenSeconds = seconds
+	}
+}
 
 // Stop closes the port and all connections. The keys remain.
 func (s *Server) Stop() {

@@ -23,10 +23,12 @@ func TestBackups(t *testing.T) {
 		"aws_access_key_id": {s3test.AccessKeyID}, "aws_secret_access_key": {s3test.SecretKey},
 	}
 	u.post("/ui/backups/new", form).want(400, "want the name of a bucket", store.URL).wantNo(s3test.SecretKey)
-	form.Set("aws_s3_bucket", s3test.Bucket)
+	form.Set("aws_s3_bucket", store.Bucket)
 	u.post("/ui/backups/new", form).want(200, "Saved the schedule <hourly>", "without TLS")
 	u.post("/ui/backups/new", form).want(400, "exists already")
-	poll.Until(t, "the page shows a snapshot", func() bool { return strings.Contains(u.get("/ui/backups").Body, "s3://backups/vault-snapshot-") })
+	poll.Until(t, "the page shows a snapshot", func() bool {
+		return strings.Contains(u.get("/ui/backups").Body, "s3://"+store.Bucket+"/vault-snapshot-")
+	})
 
 	const query = "?name=%3Chourly%3E"
 	u.get("/ui/backups/edit"+query).want(200, s3test.AccessKeyID).wantNo(s3test.SecretKey)

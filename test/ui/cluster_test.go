@@ -70,6 +70,8 @@ func TestFirstVisit(t *testing.T) {
 	s.waitForFeatures()
 	b.fill("#token", s.issueToken(obj{"meta": obj{"team": "a"}}))
 	b.press("\r")
+	b.waitFor(`location.pathname === "/ui/home"`)
+	b.open("/ui/")
 	b.waitLive()
 	if cookies := evaluate[string](b, `document.cookie`); cookies != "" {
 		t.Errorf("scripts can read the cookies %s", cookies)

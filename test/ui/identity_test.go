@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // logInAt creates the user amy at a new login method, logs her in, and returns her entity.
@@ -33,7 +34,7 @@ func TestEntitiesAndGroupsInBrowser(t *testing.T) {
 	b.fill("#policies", "orders\nreports")
 	b.fill("#metadata", "team")
 	b.follow("#save")
-	b.waitText("does not have the form key=value")
+	b.waitText("Enter one key=value per line")
 	b.audit("entity-edit")
 	b.fill("#metadata", "team=shop")
 	b.follow("#save")
@@ -125,4 +126,24 @@ func TestEntityPageWithFewPermissions(t *testing.T) {
 	u.get("/ui/entities/"+amy).want(200, "amy", "The groups are hidden", "The tokens and leases are hidden").wantNo("Offboard", "Disable", "Remove")
 	u.post("/ui/entities/"+amy, url.Values{"action": {"disable"}}).want(403, "needs update")
 	u.get("/ui/entities/"+amy+"/offboard").want(403, "sudo")
+}
+
+func TestOffboardingListsDetachedTokens(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	amy := s.logInAt("staff")
+	s.api("POST", "auth/token/roles/keys", obj{"allowed_policies": "default", "orphan": true})
+	s.api("PUT", "sys/policies/acl/clerk", obj{"policy": `path "auth/token/create/keys" { capabilities = ["update"] }`})
+	s.api("POST", "identity/entity/id/"+amy, obj{"policies": "clerk"})
+	u := s.signIn(s.Root)
+	u.get("/ui/entities/" + amy + "/offboard").want(200).wantNo("keep working")
+
+	clerk := s.api("POST", "auth/staff/login/amy", obj{"password": "pw"}).Text("auth", "client_token")
+	key, err := (&grovetest.Node{URL: s.URL}).Call(t.Context(), "POST", "auth/token/create/keys", clerk, obj{"display_name": "acme"})
+	if err != nil || key.Status != 200 {
+		t.Fatalf("creating the key: %d %s %v", key.Status, key.Raw, err)
+	}
+	accessor := key.Text("auth", "accessor")
+	u.get("/ui/entities/"+amy+"/offboard").want(200, "Tokens that keep working", "token-acme", "/ui/tokens/"+accessor)
+	u.get("/ui/tokens/"+accessor).want(200, "Detached by", "/ui/entities/"+amy)
 }

@@ -90,7 +90,10 @@ func TestMFASettingsAndSignIn(t *testing.T) {
 	b.follow("#own button")
 	b.scanKey(t)
 
-	u.post("/ui/mfa/enforcement?name=staff", url.Values{"mfa_method_ids": {method}, "identity_entity_ids": {entity + "\r\n"}}).want(200, "1 entity").wantNo("1 login method")
+	_, form := u.get("/ui/mfa/enforcement?name=staff").form()
+	form.Del("auth_method_accessors")
+	form.Set("identity_entity_ids", entity+"\r\n")
+	u.post("/ui/mfa/enforcement?name=staff", form).want(200, "1 entity").wantNo("1 login method")
 	u.post("/ui/mfa/method/delete?id="+method, nil).want(400, "uses this method")
 	u.post("/ui/mfa/enforcement/delete?name=staff", nil).want(200, "No login needs a passcode")
 	u.post("/ui/mfa/method/delete?id="+method, nil).want(200, "There is no method yet")

@@ -28,3 +28,22 @@ func TestRateLimitPages(t *testing.T) {
 	u.get("/ui/quotas/rate-limit/delete?name=shop").want(200, "next most specific")
 	u.post("/ui/quotas/rate-limit/delete?name=shop", url.Values{}).want(200, "Deleted the rate limit shop", "There is no rate limit")
 }
+
+func TestPageNamesTheRateLimitOfItsAddress(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	s.api("POST", "sys/quotas/rate-limit/all", obj{"rate": 1, "interval": "1h"})
+	u.get("/ui/policies")
+	u.get("/ui/policies").want(429, "rate limit")
+}
+
+func TestPagesSpendNoRateOfStrangers(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	s.api("POST", "sys/quotas/rate-limit/all", obj{"rate": 1000, "secondary_rate": 1, "group_by": "token_then_none", "interval": "1h"})
+	for range 3 {
+		u.get("/ui/policies").want(200, "default")
+	}
+}

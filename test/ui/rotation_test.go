@@ -24,6 +24,10 @@ func TestRotateKey(t *testing.T) {
 	u.post(form, url.Values{"overlap": {"24h"}, "request": {"2"}}).want(400, "rotated already", "End both keys now").wantNo(key)
 	u.get(tokenPage).want(200, "acme_live_…"+key[len(key)-4:], "Previous key ends").wantNo(key)
 	s.signIn(key).get(tokenPage).want(200)
+	for _, target := range []url.Values{{"accessor": {accessor}}, {"filter": {`accessor == "` + accessor + `"`}}} {
+		u.get("/ui/tokens/revoke?"+target.Encode()).want(200, "ends the previous key and the new one")
+	}
+	u.get("/ui/token-roles").want(200, "auth/token/create/key", "Path that edits it")
 }
 
 func TestRotateOwnTokens(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -71,7 +72,9 @@ func TestSecretsInBrowser(t *testing.T) {
 	b.waitText("It can be undeleted")
 	b.follow("#undelete")
 	b.follow("#proceed")
-	b.follow("#version-1 .danger")
+	b.follow("#version-1 .remove")
+	b.audit("secret-deletion")
+	b.follow("#destroy")
 	b.audit("secret-confirmation")
 	b.follow("#proceed")
 	b.waitText("Destroyed version 1")
@@ -100,6 +103,34 @@ func TestSecretsInBrowser(t *testing.T) {
 	b.click("#show-all")
 	b.waitText("[U+202E]שלום")
 	b.audit("secret-hostile")
+}
+
+func TestOneButtonLeadsToTheMildestRemoval(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "secret/data/shop/database", obj{"data": obj{"password": "hunter2"}})
+	const (
+		read    = `path "secret/data/*" { capabilities = ["read"] }` + "\n"
+		destroy = `path "secret/destroy/*" { capabilities = ["update"] }` + "\n"
+		erase   = `path "secret/metadata/*" { capabilities = ["read", "delete"] }` + "\n"
+	)
+	button, further := regexp.MustCompile(`<a id="delete"[^>]*>`), regexp.MustCompile(`<a id="(destroy|erase)"`)
+	for _, tc := range []struct {
+		rules, title string
+		further      int
+	}{
+		{`path "secret/*" { capabilities = ["read", "update", "delete"] }`, "Delete version 1 of", 2},
+		{`path "secret/data/*" { capabilities = ["read", "delete"] }`, "Delete the current version of", 0},
+		{read + destroy + erase, "Destroy version 1 of", 1},
+		{read + erase, "Erase secret/shop/database?", 0},
+	} {
+		u := s.signIn(s.tokenWithPolicy(tc.rules))
+		secret := u.get(databaseURL).wantNo("Destroy", "Erase")
+		confirmation := u.get(attribute(button.FindString(secret.Body), "href")).want(200, tc.title)
+		if got := further.FindAllString(confirmation.Body, -1); len(got) != tc.further {
+			t.Errorf("%s: got the further ways %q, want %d", tc.title, got, tc.further)
+		}
+	}
 }
 
 func TestSecretsWithFewRights(t *testing.T) {
@@ -149,6 +180,17 @@ func TestSecretsOfVersion1(t *testing.T) {
 	u.get(enableURL).want(200, "kv-v2")
 	u.get("/ui/lease-engines?mount=old").want(200, "Disable")
 	u.get("/ui/lease-engines/delete?name=old").want(200, "loses all its secrets")
+}
+
+func TestFinalSpaceIsPartOfASecretsName(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "secret/data/db", obj{"data": obj{"real": "a"}})
+	s.api("POST", "secret/data/db%20", obj{"data": obj{"stray": "b"}})
+	u := s.signIn(s.Root)
+	u.post("/ui/secrets/action?path=secret/db+&do=erase", url.Values{"path": {"secret/db "}}).want(200)
+	u.get("/ui/secrets?path=secret/db").want(200, "real")
+	u.post("/ui/secrets/new?path=secret/", url.Values{"name": {"new "}, "key": {"k"}, "value": {"v"}, "type": {"text"}}).want(400, "ends with a space")
 }
 
 func TestFolderOf20000Names(t *testing.T) {

@@ -76,6 +76,7 @@ func restrictedSamples(t *testing.T) entries {
 	ca := testservices.NewAuthority(t, "test", time.Now())
 	samples := entries{
 		"key_prefix": "sample_",
+		"cidr_list":  "10.0.0.0/8", "exclude_cidr_list": "10.9.0.0/16", "allowed_user_key_lengths": "{\n  \"rsa\": [\n    4096\n  ]\n}",
 		"token_type": "service", "token_bound_cidrs": "10.0.0.0/8", "secret_id_bound_cidrs": "10.0.0.0/8",
 		"required_extensions": "1.2.3:x", "crl": ca.Revoke(), "jwt_supported_algs": "ES256", "oidc_response_types": "code",
 		"tls_min_version": "tls13", "tls_max_version": "tls13", "userfilter": "(sample={{.Username}})", "groupfilter": "(a={{.UserDN}})",
@@ -166,8 +167,17 @@ func TestEveryFormKeepsItsValues(t *testing.T) {
 			for _, p := range append(schemas.Paths, sysapi.PathSchema{Pattern: "tune", Schema: schemas.Tune}) {
 				tab, _, named := strings.Cut(p.Pattern, "/{")
 				place := formPlace{area.url, "?mount=" + mount + "&tab=" + tab, area.prefix + mount + "/" + tab, named}
+				if mount == "transit" && tab == "keys" {
+					continue // see TestTransitKeyPages
+				}
+				if mount == "pki" && tab != "tune" {
+					continue // most fields refuse a sample; see TestPKIPages
+				}
 				if tab == "tune" {
 					place.apiPath = "sys/" + area.table + "/" + mount + "/tune"
+				}
+				if mount == "ssh" && tab == "issuer" {
+					continue // see TestSSHPages
 				}
 				if p.Schema.Selector == "" {
 					p.Schema.Variants = []engine.Variant{{}}

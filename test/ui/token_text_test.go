@@ -53,7 +53,7 @@ func TestPastedTokenDoesNotBecomeAText(t *testing.T) {
 func TestRowOfAKeyShowsOnlyItsEnd(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	s.api("POST", "auth/token/roles/customer", obj{"key_prefix": "acme_live_"})
+	s.api("POST", "auth/token/roles/customer", obj{"key_prefix": "acme_live_", "allowed_policies": "default"})
 	key := s.api("POST", "auth/token/create/customer", obj{}).Text("auth", "client_token")
 	u := s.signIn(s.Root)
 	for _, text := range []string{key, key[len(key)-4:], `parent == "` + key + `" or role == "customer"`} {

@@ -73,10 +73,7 @@ func (c *cluster) verifyTokens(what string, u *earlierUser, status int) {
 
 // TestUsersKeepTheirEntities upgrades a cluster whose users have derived IDs and no entities.
 func TestUsersKeepTheirEntities(t *testing.T) {
-	c := startPreviousRelease(t)
-	if c.previousVersion >= fsm.IdentityVersion {
-		t.Skip("the previous release stores entities")
-	}
+	c := startRelease(t, earlierRelease)
 	c.load.prepare()
 	jwt := newIssuer(c.load)
 	upper, lower, deleted, moved, prepared := jwt.newUser("Bob"), jwt.newUser("bob"), jwt.newUser("cy"), jwt.newUser("di"), jwt.newUser("ed")

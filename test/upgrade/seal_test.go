@@ -10,10 +10,10 @@ import (
 	"github.com/tokengrove/grove/test/transittest"
 )
 
-// TestGainSeal gives a cluster of the previous release a seal under load. Its nodes first ignore the
+// TestGainSeal gives a cluster of a release without seals one under load. Its nodes first ignore the
 // block, and the key service is down during the upgrade.
 func TestGainSeal(t *testing.T) {
-	c := startPreviousRelease(t)
+	c := startRelease(t, earlierRelease)
 	service := transittest.Start(t)
 	c.load.prepare()
 	stopLoad := c.load.start()
@@ -25,6 +25,12 @@ func TestGainSeal(t *testing.T) {
 	}
 	// The previous release must still start after this one has run with a working seal.
 	c.restart(0, c.current)
+	c.moveLeadershipTo(c.previous)
+	for _, q := range []request{post("sys/grove/rotate-seal-key", c.Root, nil), get("sys/grove/seal", c.Root)} {
+		if r, err := q.sendTo(c.Nodes[0]); err != nil || r.Status != 400 || !strings.Contains(r.Raw, "finish the upgrade") {
+			t.Errorf("under a leader without seals: got %v %d %s, want the advice to finish the upgrade", err, r.Status, r.Raw)
+		}
+	}
 	c.restart(0, c.previous)
 
 	service.Stop()

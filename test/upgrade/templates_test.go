@@ -3,7 +3,6 @@ package upgrade
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// TestStoredTemplatesKeepTheirMeaning lets the previous release store a templated policy and a role
+// TestStoredTemplatesKeepTheirMeaning lets a release without templates store a templated policy and a role
 // of identity tokens. It checks them after the upgrade, and after a restore of that release's backup.
 func TestStoredTemplatesKeepTheirMeaning(t *testing.T) {
 	c := startOneNode(t)
@@ -70,12 +69,9 @@ func TestStoredTemplatesKeepTheirMeaning(t *testing.T) {
 	}
 }
 
-// startOneNode starts a single node of the previous release, at that release's cluster version.
+// startOneNode starts a single node of that release, at that release's cluster version.
 func startOneNode(t *testing.T) *cluster {
-	c := &cluster{t: t, previous: os.Getenv("GROVE_PREVIOUS_RELEASE")}
-	if c.previous == "" {
-		t.Skip("GROVE_PREVIOUS_RELEASE names no binary: run scripts/upgrade")
-	}
+	c := &cluster{t: t, previous: releaseBinary(t, earlierRelease)}
 	var err error
 	if c.current, err = grovetest.Build(t.TempDir()); err != nil {
 		t.Fatal(err)

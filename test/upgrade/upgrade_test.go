@@ -23,7 +23,7 @@ const roundsPerStage = 6
 
 // TestRollingUpgrade upgrades two of three nodes, rolls them back, and then upgrades all three.
 func TestRollingUpgrade(t *testing.T) {
-	c := startPreviousRelease(t)
+	c := startRelease(t, previousRelease)
 	c.load.prepare()
 	stopLoad := c.load.start()
 	defer stopLoad()
@@ -71,14 +71,26 @@ type cluster struct {
 	reads             int
 }
 
-// startPreviousRelease starts three nodes of the previous release. They take snapshots and compare
-// their states often, so each release loads the snapshots and confirms the state of the other.
-func startPreviousRelease(t *testing.T) *cluster {
-	previous := os.Getenv("GROVE_PREVIOUS_RELEASE")
-	if previous == "" {
-		t.Skip("GROVE_PREVIOUS_RELEASE names no binary: run scripts/upgrade")
+// The variables that name the binary of the previous release, and that of the last release without
+// entities, templates and seals.
+const (
+	previousRelease = "GROVE_PREVIOUS_RELEASE"
+	earlierRelease  = "GROVE_EARLIER_RELEASE"
+)
+
+// releaseBinary returns the binary that a variable names, or skips the test.
+func releaseBinary(t *testing.T, variable string) string {
+	binary := os.Getenv(variable)
+	if binary == "" {
+		t.Skip(variable + " names no binary: run scripts/upgrade")
 	}
-	c := &cluster{t: t, previous: previous}
+	return binary
+}
+
+// startRelease starts three nodes of the release that a variable names. They take snapshots and compare
+// their states often, so each release loads the snapshots and confirms the state of the other.
+func startRelease(t *testing.T, variable string) *cluster {
+	c := &cluster{t: t, previous: releaseBinary(t, variable)}
 	var err error
 	if c.current, err = grovetest.Build(t.TempDir()); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ var workloads = []func(l *load, name string, round int){
 // prepare writes the configuration that the workloads share.
 func (l *load) prepare() {
 	l.write("sys/policies/acl/team", fields{"policy": `
-		path "auth/token/create"     { capabilities = ["update"] }
+		path "auth/token/create*"    { capabilities = ["update"] }
 		path "identity/oidc/token/*" { capabilities = ["read"] }
 		path "app/shop/orders/*"     { capabilities = ["read"] }`})
 	l.write("sys/grove/gateways/shop", fields{"preset": "nginx", "charge": true, "request_id_header": "X-Request-Id", "response_headers": "accessor,meta.team"})
@@ -48,6 +48,7 @@ func tokenTrees(l *load, name string, _ int) {
 	orphan := l.create(middle, fields{"meta": fields{"step": "1"}})
 	l.write("auth/token/revoke-orphan", fields{"token": middle})
 	l.expect(expectation{"an orphan", get("auth/token/lookup-self", orphan), 200, map[string]string{"orphan": "true"}})
+	l.send(post("auth/token/create-orphan", orphan, fields{"ttl": "1h"}), 200)
 	l.create(parent, fields{"ttl": "1s"}) // expires during the test
 
 	// Until the cluster version has risen, a release may refuse to make an orphan of a child whose
@@ -160,7 +161,7 @@ func revocationsByFilter(l *load, name string, round int) {
 	l.expectToken("a token after a mass revocation", child, 403)
 }
 
-// gatewayChecks charges limited tokens as a gateway does, and repeats the checks.
+// gatewayChecks charges use-limited tokens as a gateway does, and repeats the checks.
 func gatewayChecks(l *load, name string, _ int) {
 	check := func(token, uri, id string) request {
 		q := get("sys/grove/authorize/shop", token)

@@ -87,7 +87,8 @@ func decompress(file *bufio.Reader) (io.Reader, error) {
 	head, _ := file.Peek(8) // the next read repeats an error
 	for magic, format := range otherFormats {
 		if bytes.HasPrefix(head, []byte(magic)) {
-			return nil, fmt.Errorf("the file is compressed with %s: decompress it to standard input, and name the file -", format)
+			return nil, fmt.Errorf("the file is compressed with %s: decompress it to standard input, "+
+				"and name the file -", format)
 		}
 	}
 	if !bytes.HasPrefix(head, gzipMagic) {

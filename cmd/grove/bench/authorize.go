@@ -20,12 +20,17 @@ func temporaryName() string { return "bench-" + strings.ToLower(rand.Text()[:10]
 
 func runAuthorize(ctx context.Context, r *run) (Result, error) {
 	name := temporaryName()
-	return r.runChecks(ctx, "authorize", name, request{method: "GET", path: pathAuthorize + "?capability=read&path=app/" + name + "/orders/7"})
+	return r.runChecks(ctx, "authorize", name, request{
+		method: "GET", path: pathAuthorize + "?capability=read&path=app/" + name + "/orders/7",
+	})
 }
 
 func runGateway(ctx context.Context, r *run) (Result, error) {
 	name := temporaryName()
-	check := request{method: "GET", path: pathAuthorize + "/" + name, headers: "\r\nX-Original-Method: GET\r\nX-Original-URI: /orders/7"}
+	check := request{
+		method: "GET", path: pathAuthorize + "/" + name,
+		headers: "\r\nX-Original-Method: GET\r\nX-Original-URI: /orders/7",
+	}
 	return r.withTemporary(ctx, pathGateways+name, []byte(`{"preset":"nginx"}`), func() (Result, error) {
 		return r.runChecks(ctx, "gateway", name, check)
 	})
@@ -38,7 +43,8 @@ func (r *run) runChecks(ctx context.Context, workload, name string, check reques
 		if err != nil {
 			return plan{}, err
 		}
-		body := fmt.Appendf(nil, `{"policies":["default",%q],"ttl":"%ds","meta":{"svc":"bench"}}`, name, int64(r.cfg.Tokens.TTL/time.Second))
+		body := fmt.Appendf(nil, `{"policies":["default",%q],"ttl":"%ds","meta":{"svc":"bench"}}`,
+			name, int64(r.cfg.Tokens.TTL/time.Second))
 		ids, err := r.createTokens(ctx, workload, r.cfg.poolSize(), parent, body)
 		return plan{op: func(ctx context.Context, c *client) error {
 			q := check
@@ -48,11 +54,15 @@ func (r *run) runChecks(ctx context.Context, workload, name string, check reques
 		}}, err
 	}
 	policy := fmt.Appendf(nil, `{"policy":%q}`, `path "app/`+name+`/orders/*" { capabilities = ["read"] }`)
-	return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) { return steady(workload, prepare)(ctx, r) })
+	return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) {
+		return steady(workload, prepare)(ctx, r)
+	})
 }
 
 // withTemporary writes body to path, calls measure, and deletes path, also after an interruption.
-func (r *run) withTemporary(ctx context.Context, path string, body []byte, measure func() (Result, error)) (Result, error) {
+func (r *run) withTemporary(
+	ctx context.Context, path string, body []byte, measure func() (Result, error),
+) (Result, error) {
 	send := func(method string, body []byte) error {
 		ctx, cancel := cleanupContext(ctx)
 		defer cancel()

@@ -22,12 +22,14 @@ import (
 func BaselineHandler() http.Handler {
 	mux := http.NewServeMux()
 	issued := envelope("auth", map[string]any{
-		"client_token": baselineToken, "accessor": baselineAccessor, "policies": []string{"default"}, "token_policies": []string{"default"},
-		"metadata": map[string]string{"svc": "bench"}, "lease_duration": 3600, "renewable": true, "entity_id": "",
+		"client_token": baselineToken, "accessor": baselineAccessor, "policies": []string{"default"},
+		"token_policies": []string{"default"},
+		"metadata":       map[string]string{"svc": "bench"}, "lease_duration": 3600, "renewable": true, "entity_id": "",
 		"token_type": "service", "orphan": false, "mfa_requirement": nil, "num_uses": 0,
 	})
 	found := envelope("data", map[string]any{
-		"id": baselineToken, "accessor": baselineAccessor, "policies": []string{"default"}, "meta": map[string]string{"svc": "bench"},
+		"id": baselineToken, "accessor": baselineAccessor, "policies": []string{"default"},
+		"meta":          map[string]string{"svc": "bench"},
 		"creation_time": 1700000000, "creation_ttl": 3600, "ttl": 3599, "explicit_max_ttl": 0, "display_name": "token",
 		"entity_id": "", "expire_time": "2030-01-01T01:00:00Z", "issue_time": "2030-01-01T00:00:00Z", "num_uses": 0,
 		"orphan": false, "path": "auth/token/create", "renewable": true, "type": "service",
@@ -37,9 +39,13 @@ func BaselineHandler() http.Handler {
 	mux.HandleFunc("GET "+pathLookupSelf, staticResponse(found))
 	mux.HandleFunc("POST "+pathRevoke, staticResponse(nil))
 	mux.HandleFunc("POST "+pathRevokeSelf, staticResponse(nil))
-	version := map[string]any{"created_time": "2030-01-01T00:00:00Z", "custom_metadata": nil, "deletion_time": "", "destroyed": false, "version": 1}
+	version := map[string]any{
+		"created_time": "2030-01-01T00:00:00Z", "custom_metadata": nil, "deletion_time": "",
+		"destroyed": false, "version": 1,
+	}
 	value := map[string]any{"username": "service-001", "password": secretPassword}
-	mux.HandleFunc("GET /v1/{mount}/data/{team}/{name}", staticResponse(envelope("data", map[string]any{"data": value, "metadata": version})))
+	mux.HandleFunc("GET /v1/{mount}/data/{team}/{name}",
+		staticResponse(envelope("data", map[string]any{"data": value, "metadata": version})))
 	mux.HandleFunc("POST /v1/{mount}/data/{team}/{name}", staticResponse(envelope("data", version)))
 	mux.HandleFunc(pathMounts+"{mount}", staticResponse(nil))
 	return mux

@@ -12,7 +12,8 @@ func budgetPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	body := fmt.Appendf(nil, `{"ttl":"%ds","display_name":"bench","budget_requests":%d,"budget_refill":"month"}`, int64(parentTTL/time.Second), manyUses)
+	body := fmt.Appendf(nil, `{"ttl":"%ds","display_name":"bench","budget_requests":%d,"budget_refill":"month"}`,
+		int64(parentTTL/time.Second), manyUses)
 	top, err := r.createTokens(ctx, "budget", 1, parent, body)
 	if err != nil {
 		return plan{}, err

@@ -34,7 +34,9 @@ func (c *Chart) Save() error {
 
 func (c *Chart) draw(canvas drawing.Canvas) {
 	over := drawing.LineChart{Title: "Throughput", XLabel: "seconds", YLabel: "requests per second"}
-	by := drawing.LineChart{Title: "Latency", XLabel: "percentile", YLabel: "milliseconds", XTicks: percentileTicks(), LogY: true}
+	by := drawing.LineChart{
+		Title: "Latency", XLabel: "percentile", YLabel: "milliseconds", XTicks: percentileTicks(), LogY: true,
+	}
 	for _, r := range c.results {
 		over.Series = append(over.Series, drawing.Series{Name: r.Workload, Points: throughput(r.Timeline)})
 		by.Series = append(by.Series, drawing.Series{Name: r.Workload, Points: percentiles(r.Latency)})
@@ -70,7 +72,10 @@ func percentileTicks() []drawing.Tick {
 	for _, t := range []struct {
 		part  float64
 		label string
-	}{{0, "0"}, {0.5, "50"}, {0.9, "90"}, {0.99, "99"}, {0.999, "99.9"}, {0.9999, "99.99"}, {0.99999, "99.999"}, {0.999999, "99.9999"}} {
+	}{
+		{0, "0"}, {0.5, "50"}, {0.9, "90"}, {0.99, "99"}, {0.999, "99.9"}, {0.9999, "99.99"},
+		{0.99999, "99.999"}, {0.999999, "99.9999"},
+	} {
 		ticks = append(ticks, drawing.Tick{Value: nines(t.part), Label: t.label})
 	}
 	return ticks

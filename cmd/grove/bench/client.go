@@ -74,7 +74,8 @@ func (c *client) sendTo(ctx context.Context, node int, q *request) ([]byte, erro
 func classifyError(err error) *failure {
 	var network net.Error
 	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded),
+		errors.As(err, &network) && network.Timeout():
 		return &failure{class: classTimeout, text: err.Error()}
 	case errors.Is(err, errMalformed):
 		return &failure{class: classMalformed, text: err.Error()}

@@ -24,6 +24,8 @@ type Config struct {
 	Secrets  Secrets
 	Tree     Tree
 	Failover Failover
+	// PKIMount is the mount whose role bench the workload issue uses; "": a temporary mount.
+	PKIMount string
 
 	Keep bool // do not revoke the tokens of the run at the end
 	// StartBaseline, if set, starts a baseline server for each comparable workload. Run calls stop
@@ -139,6 +141,8 @@ func (c *Config) validateShape() error {
 		return fmt.Errorf("-secrets=%d: must not be negative", c.Secrets.Count)
 	case strings.Trim(c.Secrets.Mount, mountCharacters) != "":
 		return fmt.Errorf("-kv-mount=%q: want letters, digits, - and _", c.Secrets.Mount)
+	case strings.Trim(c.PKIMount, mountCharacters) != "":
+		return fmt.Errorf("-pki-mount=%q: want letters, digits, - and _", c.PKIMount)
 	case c.Tokens.PoolSize < 0:
 		return fmt.Errorf("-tokens=%d: must not be negative", c.Tokens.PoolSize)
 	case c.Tokens.TTL < 0 || c.Tokens.TTL > 0 && c.Tokens.TTL < time.Second:

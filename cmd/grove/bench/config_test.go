@@ -26,7 +26,7 @@ func TestValidate(t *testing.T) {
 		"no token: set VAULT_TOKEN":                         func(c *Config) { c.Token = "" },
 		"characters that are not allowed in an HTTP header": func(c *Config) { c.Token = "a\r\nb" },
 		"name at least one workload: create, look":          func(c *Config) { c.Workloads = nil },
-		`workload "make": create, lookup, narrowed, narrowed-deep, use, budget, renew, revoke, mixed, login, tree, search, fill, failover, authorize, gateway, kv-read, kv-write, kv-fill are allowed`: func(c *Config) { c.Workloads = []string{"use", "make"} },
+		`workload "make": create, lookup, narrowed, narrowed-deep, use, budget, renew, revoke, mixed, login, tree, search, fill, failover, authorize, gateway, kv-read, kv-write, kv-fill, encrypt, issue are allowed`: func(c *Config) { c.Workloads = []string{"use", "make"} },
 		"-clients=-1: 1 to 10000":        func(c *Config) { c.Load.Clients = -1 },
 		"-clients=10001":                 func(c *Config) { c.Load.Clients = 10001 },
 		"-duration=-1s":                  func(c *Config) { c.Load.Duration = -time.Second },

@@ -177,7 +177,8 @@ type node struct {
 
 func newNode(address string, t *tls.Config) (*node, error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" ||
+		u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("address %q: want http://host:port or https://host:port", address)
 	}
 	n := &node{url: address, host: u.Host, base: strings.TrimRight(u.EscapedPath(), "/")}

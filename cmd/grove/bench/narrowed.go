@@ -17,7 +17,8 @@ func narrowedWorkload(workload string, depth int) func(context.Context, *run) (R
 			if err != nil {
 				return plan{}, err
 			}
-			body := fmt.Appendf(nil, `{"policies":["default"],"ttl":"%ds","meta":{"svc":"bench"},"allow":["read:app/shop/orders/*"]}`,
+			body := fmt.Appendf(nil,
+				`{"policies":["default"],"ttl":"%ds","meta":{"svc":"bench"},"allow":["read:app/shop/orders/*"]}`,
 				int64(r.cfg.Tokens.TTL/time.Second))
 			ids, err := r.createTokens(ctx, workload, r.cfg.poolSize(), parent, body)
 			return plan{op: func(ctx context.Context, c *client) error {
@@ -25,7 +26,9 @@ func narrowedWorkload(workload string, depth int) func(context.Context, *run) (R
 			}}, err
 		}
 		policy := fmt.Appendf(nil, `{"policy":%q}`, `path "auth/token/create" { capabilities = ["update"] }`)
-		return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) { return steady(workload, prepare)(ctx, r) })
+		return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) {
+			return steady(workload, prepare)(ctx, r)
+		})
 	}
 }
 
@@ -40,7 +43,8 @@ func (r *run) narrowedChain(ctx context.Context, workload, policy string, length
 	c := newClient(0, r.nodes, r.cfg.Load.Timeout)
 	defer c.close()
 	body := fmt.Appendf(nil, `{"policies":["default",%q],"ttl":"%ds","max_depth":%d,
-		"allow":["read:app/shop/*","read:secret/data/ci/*","update:auth/token/create"]}`, policy, int64(parentTTL/time.Second), length)
+		"allow":["read:app/shop/*","read:secret/data/ci/*","update:auth/token/create"]}`,
+		policy, int64(parentTTL/time.Second), length)
 	for range length {
 		id, err := c.create(ctx, last, body)
 		if err != nil {

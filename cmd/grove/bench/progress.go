@@ -51,5 +51,6 @@ func statusLine(name string, sched *schedule, now time.Duration, g recentStats) 
 	if sched.until > 0 {
 		at += fmt.Sprintf(" of %.0f", (sched.until - sched.from).Seconds())
 	}
-	return fmt.Sprintf("%s: %s  %d/s  p99 %.2f ms  %d errors", name, at, g.count, float64(g.p99.Microseconds())/1000, g.errors)
+	return fmt.Sprintf("%s: %s  %d/s  p99 %.2f ms  %d errors",
+		name, at, g.count, float64(g.p99.Microseconds())/1000, g.errors)
 }

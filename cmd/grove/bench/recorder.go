@@ -111,7 +111,10 @@ type recentStats struct {
 func (r *recorder) takeRecent() recentStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	g := recentStats{count: r.recent.TotalCount(), errors: r.recentErrors, p99: time.Duration(r.recent.ValueAtQuantile(99)) * time.Microsecond}
+	g := recentStats{
+		count: r.recent.TotalCount(), errors: r.recentErrors,
+		p99: time.Duration(r.recent.ValueAtQuantile(99)) * time.Microsecond,
+	}
 	r.recent.Reset()
 	r.recentErrors = 0
 	return g
@@ -191,5 +194,7 @@ func sumPairs(n []int64) []int64 {
 }
 
 func (t *timeline) export() Timeline {
-	return Timeline{SliceSeconds: t.width.Seconds(), Counts: append([]int64{}, t.ok...), Errors: append([]int64{}, t.bad...)}
+	return Timeline{
+		SliceSeconds: t.width.Seconds(), Counts: append([]int64{}, t.ok...), Errors: append([]int64{}, t.bad...),
+	}
 }

@@ -128,7 +128,9 @@ func latencyOf(h *hdrhistogram.Histogram) Latency {
 		return Latency{}
 	}
 	at := func(q float64) float64 { return float64(h.ValueAtQuantile(q)) / 1000 }
-	l := Latency{Mean: h.Mean() / 1000, P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), Max: float64(h.Max()) / 1000}
+	l := Latency{
+		Mean: h.Mean() / 1000, P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), Max: float64(h.Max()) / 1000,
+	}
 	for _, b := range h.CumulativeDistribution() {
 		l.curve = append(l.curve, quantile{b.Quantile / 100, float64(b.ValueAt) / 1000})
 	}

@@ -132,7 +132,9 @@ func (r *run) parentToken(ctx context.Context) (string, error) {
 	var body []byte
 	var err error
 	for range r.nodes { // a node may be down after a failover
-		if body, err = c.send(ctx, &request{method: "POST", path: pathCreate, token: r.cfg.Token, body: childBody(parentTTL)}); err == nil || classOf(err) != classConnection {
+		if body, err = c.send(ctx,
+			&request{method: "POST", path: pathCreate, token: r.cfg.Token, body: childBody(parentTTL)}); err == nil ||
+			classOf(err) != classConnection {
 			break
 		}
 		c.nextNode()
@@ -142,7 +144,8 @@ func (r *run) parentToken(ctx context.Context) (string, error) {
 	}
 	id, ok := findStringField(body, []byte(`"client_token"`))
 	if !ok {
-		return "", errors.New("creating a token: no client_token in the response: does the server implement the token API?")
+		return "", errors.New("creating a token: no client_token in the response: " +
+			"does the server implement the token API?")
 	}
 	accessor, _ := findStringField(body, []byte(`"accessor"`))
 	r.parent, r.accessor = string(id), string(accessor)
@@ -167,7 +170,8 @@ func (r *run) cleanUp(ctx context.Context) error {
 		}
 		c.nextNode()
 	}
-	return fmt.Errorf("the tokens of the run remain until they expire, in at most %s: revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
+	return fmt.Errorf("the tokens of the run remain until they expire, in at most %s: "+
+		"revoking their parent (accessor %s): %w", parentTTL, r.accessor, err)
 }
 
 // cleanupContext returns a context with cleanupTimeout that survives the cancellation of ctx.

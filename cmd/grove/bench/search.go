@@ -169,9 +169,20 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 		request        *request
 		nodes, repeats int
 	}{
-		{"searching", "filter: owner, policy, expiry", s.listRequest(url.Values{"filter": {`meta.owner == "owner-0"` + policyAndExpiry}}), all, searchRepeats},
-		{"searching", "filter: team, policy, expiry", s.listRequest(url.Values{"filter": {`meta.team == "team-0"` + policyAndExpiry}}), all, searchRepeats},
-		{"searching", "page of 100 by expiry", s.listRequest(url.Values{"sort": {"expires"}, "limit": {"100"}}), all, searchRepeats},
+		{
+			"searching", "filter: owner, policy, expiry",
+			s.listRequest(url.Values{"filter": {`meta.owner == "owner-0"` + policyAndExpiry}}), all,
+			searchRepeats,
+		},
+		{
+			"searching", "filter: team, policy, expiry",
+			s.listRequest(url.Values{"filter": {`meta.team == "team-0"` + policyAndExpiry}}), all,
+			searchRepeats,
+		},
+		{
+			"searching", "page of 100 by expiry",
+			s.listRequest(url.Values{"sort": {"expires"}, "limit": {"100"}}), all, searchRepeats,
+		},
 		{"searching", "dry run", s.revokeRequest(true), 1, 1},
 		{"revoking", revokeStep, s.revokeRequest(false), 1, 1},
 		{"verifying", "left after the revocation", s.revokeRequest(true), all, 1},
@@ -182,7 +193,9 @@ func (s *searchRun) measureSteps(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", step.name, s.r.nodes[node].url, err)
 			}
-			s.fig.Steps = append(s.fig.Steps, SearchStep{step.name, s.r.nodes[node].url, tokens, len(ms), ms[len(ms)/2], ms[len(ms)-1]})
+			s.fig.Steps = append(s.fig.Steps, SearchStep{
+				step.name, s.r.nodes[node].url, tokens, len(ms), ms[len(ms)/2], ms[len(ms)-1],
+			})
 		}
 		if step.name == revokeStep {
 			s.pause(ctx, "reclaiming")
@@ -204,7 +217,9 @@ func (s *searchRun) pause(ctx context.Context, phase string) {
 
 // timeRequest repeats a list or a revocation. It returns the sorted latencies in milliseconds and
 // the number of matching tokens.
-func (s *searchRun) timeRequest(ctx context.Context, node int, q *request, repeats int) (ms []float64, tokens int, err error) {
+func (s *searchRun) timeRequest(
+	ctx context.Context, node int, q *request, repeats int,
+) (ms []float64, tokens int, err error) {
 	c := newClient(node, s.r.nodes, s.r.cfg.Load.Timeout)
 	defer c.close()
 	var body []byte

@@ -23,7 +23,8 @@ func (t *Table) Write(r Result) error {
 	var b strings.Builder
 	if !t.headerWritten {
 		t.headerWritten = true
-		fmt.Fprintf(&b, "%-9s %7s %10s %10s %9s %9s %9s %9s %9s %9s %8s", "workload", "clients", "count", "per s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors")
+		fmt.Fprintf(&b, "%-9s %7s %10s %10s %9s %9s %9s %9s %9s %9s %8s", "workload", "clients", "count", "per s",
+			"mean ms", "p50", "p90", "p99", "p99.9", "max", "errors")
 		if t.baseline {
 			fmt.Fprintf(&b, " %10s %7s", "null per s", "ratio")
 		}
@@ -69,8 +70,11 @@ func (r *Result) notes() []string {
 	}
 	if f := r.Tree; f != nil {
 		notes = append(notes,
-			fmt.Sprintf("revoking a parent of %d (depth %d): %s ms; building it: %.1f s", f.Descendants, f.Depth, millis(f.RevokeMillis), f.BuildSeconds),
-			fmt.Sprintf("alive afterwards: %d of %d lookups on %d nodes, %d unverified; longest wait of bystanders: %s ms", f.Alive, f.Sampled, len(r.Nodes), f.Unverified, millis(r.Latency.Max)))
+			fmt.Sprintf("revoking a parent of %d (depth %d): %s ms; building it: %.1f s",
+				f.Descendants, f.Depth, millis(f.RevokeMillis), f.BuildSeconds),
+			fmt.Sprintf("alive afterwards: %d of %d lookups on %d nodes, %d unverified; "+
+				"longest wait of bystanders: %s ms",
+				f.Alive, f.Sampled, len(r.Nodes), f.Unverified, millis(r.Latency.Max)))
 	}
 	if f := r.Failover; f != nil {
 		notes = append(notes, f.notes()...)
@@ -79,7 +83,9 @@ func (r *Result) notes() []string {
 		notes = append(notes, f.notes(r.Latency)...)
 	}
 	if r.Figures.Unsent > 0 {
-		notes = append(notes, fmt.Sprintf("%d requests were due and not sent: the servers or the clients did not keep up with the rate", r.Figures.Unsent))
+		notes = append(notes,
+			fmt.Sprintf("%d requests were due and not sent: the servers or the clients did not keep up with the rate",
+				r.Figures.Unsent))
 	}
 	if r.Interrupted {
 		notes = append(notes, fmt.Sprintf("interrupted after %.1f s", r.Figures.Seconds))
@@ -88,7 +94,8 @@ func (r *Result) notes() []string {
 }
 
 func (f *FailoverFigures) notes() []string {
-	gap := fmt.Sprintf("longest gap between acknowledged writes: %s ms, %.1f s after the start", millis(f.LongestGap), f.GapAt)
+	gap := fmt.Sprintf("longest gap between acknowledged writes: %s ms, %.1f s after the start",
+		millis(f.LongestGap), f.GapAt)
 	if f.KilledAt > 0 {
 		gap += fmt.Sprintf(" (kill: %.1f s)", f.KilledAt)
 	}

@@ -15,23 +15,41 @@ type workload struct {
 var workloads = []workload{
 	{"create", "create tokens", true, steady("create", createPlan)},
 	{"lookup", "call lookup-self with random tokens", true, steady("lookup", lookupPlan)},
-	{"narrowed", "the same with narrowed tokens at depth 10; writes a temporary policy (Grove only)", false, narrowedWorkload("narrowed", 10)},
+	{
+		"narrowed", "the same with narrowed tokens at depth 10; writes a temporary policy (Grove only)",
+		false, narrowedWorkload("narrowed", 10),
+	},
 	{"narrowed-deep", "the same at depth 10,000", false, narrowedWorkload("narrowed-deep", 10_000)},
-	{"use", "call lookup-self with use-limited tokens: each request is a replicated write", true, steady("use", usePlan)},
+	{
+		"use", "call lookup-self with use-limited tokens: each request is a replicated write", true,
+		steady("use", usePlan),
+	},
 	{"budget", "the same with tokens that share a budget (Grove only)", false, steady("budget", budgetPlan)},
 	{"renew", "call renew-self with random tokens", true, steady("renew", renewPlan)},
 	{"revoke", "revoke tokens created in advance, until none is left", true, steady("revoke", revokePlan)},
 	{"mixed", "90 % lookup, 5 % use, 3 % create, 1 % renew, 1 % revoke", true, steady("mixed", mixedPlan)},
 	{"login", "log in with one secret ID at a temporary AppRole mount", false, runLogin},
 	{"tree", "revoke a large tree during lookups, and check that none of its tokens survives", false, runTree},
-	{"search", "create tokens of many owners, then list and revoke by filter during lookups (Grove only)", false, runSearch},
+	{
+		"search",
+		"create tokens of many owners, then list and revoke by filter during lookups (Grove only)", false,
+		runSearch,
+	},
 	{"fill", "create tokens that remain after the run", true, runFill},
-	{"failover", "create tokens while a node is killed, and check that no acknowledged token is lost", false, runFailover},
+	{
+		"failover", "create tokens while a node is killed, and check that no acknowledged token is lost",
+		false, runFailover,
+	},
 	{"authorize", "ask sys/grove/authorize with random tokens; writes a temporary policy", false, runAuthorize},
 	{"gateway", "the same as nginx asks; also writes a temporary gateway", false, runGateway},
-	{"kv-read", "read random secrets of 200 bytes in a temporary mount of KV version 2", true, secretsWorkload("kv-read", readSecret)},
+	{
+		"kv-read", "read random secrets of 200 bytes in a temporary mount of KV version 2", true,
+		secretsWorkload("kv-read", readSecret),
+	},
 	{"kv-write", "add versions to them", true, secretsWorkload("kv-write", writeSecret)},
 	{"kv-fill", "write secrets that remain after the run to the mount -kv-mount", false, runSecretsFill},
+	{"encrypt", "encrypt 1 kB with a key of a temporary transit mount", false, runEncrypt},
+	{"issue", "issue stored P-256 certificates in a temporary PKI mount, or in -pki-mount", false, runIssue},
 }
 
 // Workloads returns the names of all workloads.
@@ -113,7 +131,9 @@ func renewPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 }
 
 // poolPlan creates a pool of tokens. Each request of the plan applies do to a random one.
-func poolPlan(ctx context.Context, r *run, what string, uses int, do func(*client, context.Context, string) error) (plan, error) {
+func poolPlan(
+	ctx context.Context, r *run, what string, uses int, do func(*client, context.Context, string) error,
+) (plan, error) {
 	parent, err := r.parentToken(ctx)
 	if err != nil {
 		return plan{}, err
@@ -169,7 +189,8 @@ func mixedPlan(ctx context.Context, r *run, _ Load) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	limited, err := r.createTokens(ctx, "mixed", max(1, r.cfg.poolSize()/4), parent, tokenBody(r.cfg.Tokens.TTL, manyUses))
+	limited, err := r.createTokens(ctx, "mixed", max(1, r.cfg.poolSize()/4), parent,
+		tokenBody(r.cfg.Tokens.TTL, manyUses))
 	m := &mix{parent: parent, body: body, ids: ids, limited: limited}
 	return plan{op: m.sendRandom}, err
 }

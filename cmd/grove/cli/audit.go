@@ -32,19 +32,20 @@ func newAuditList(env *process.Env) *cobra.Command {
 func newAuditEnable(env *process.Env) *cobra.Command {
 	var path, description string
 	var local bool
-	c := clientCommand(env, "enable TYPE [KEY=VALUE…]", "Enable an audit device: file, syslog or socket", cobra.MinimumNArgs(1), func(s *session, args []string) error {
-		options, err := s.parseFields(args[1:])
-		if err != nil {
-			return err
-		}
-		kind := strings.ToLower(strings.TrimSpace(args[0]))
-		at := cmp.Or(trimPath(path), kind)
-		body := map[string]any{"type": kind, "description": description, "options": options, "local": local}
-		if _, err := s.put("enabling audit device", auditPath+"/"+at, body); err != nil {
-			return err
-		}
-		return s.printLine("Success! Enabled the %s audit device at: %s/", kind, at)
-	})
+	c := clientCommand(env, "enable TYPE [KEY=VALUE…]", "Enable an audit device: file, syslog or socket",
+		cobra.MinimumNArgs(1), func(s *session, args []string) error {
+			options, err := s.parseFields(args[1:])
+			if err != nil {
+				return err
+			}
+			kind := strings.ToLower(strings.TrimSpace(args[0]))
+			at := cmp.Or(s.mountPath(path), kind)
+			body := map[string]any{"type": kind, "description": description, "options": options, "local": local}
+			if _, err := s.put("enabling audit device", auditPath+"/"+at, body); err != nil {
+				return err
+			}
+			return s.printLine("Success! Enabled the %s audit device at: %s/", kind, at)
+		})
 	c.Flags().StringVar(&path, "path", "", "path of the device (default: its type)")
 	c.Flags().StringVar(&description, "description", "", "description of the device")
 	c.Flags().BoolVar(&local, "local", false, "stored for compatibility; has no effect")
@@ -52,13 +53,16 @@ func newAuditEnable(env *process.Env) *cobra.Command {
 }
 
 func newAuditDisable(env *process.Env) *cobra.Command {
-	return clientCommand(env, "disable PATH", "Disable an audit device", cobra.ExactArgs(1), func(s *session, args []string) error {
-		at := trimPath(args[0])
-		if _, err := s.do(request{action: "disabling audit device", method: http.MethodDelete, path: auditPath + "/" + at}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Disabled audit device (if it was enabled) at: %s/", at)
-	})
+	return clientCommand(env, "disable PATH", "Disable an audit device",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			at := s.mountPath(args[0])
+			if _, err := s.do(request{action: "disabling audit device", method: http.MethodDelete,
+				path: auditPath + "/" +
+					at}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Disabled audit device (if it was enabled) at: %s/", at)
+		})
 }
 
 func (s *session) printAuditDevices(devices map[string]any, detailed bool) error {

@@ -34,8 +34,10 @@ type whoFlags struct {
 
 func newAuditWho(env *process.Env) *cobra.Command {
 	f := new(whoFlags)
-	c := clientCommand(env, "who ACCESSOR FILE…", "Find the records of a token in audit files", cobra.MinimumNArgs(2), f.run)
-	c.Flags().StringArrayVar(&f.devices, "device", nil, "audit device that wrote the files; repeatable (default: all enabled devices)")
+	c := clientCommand(env, "who ACCESSOR FILE…", "Find the records of a token in audit files",
+		cobra.MinimumNArgs(2), f.run)
+	c.Flags().StringArrayVar(&f.devices, "device", nil,
+		"audit device that wrote the files; repeatable (default: all enabled devices)")
 	c.Flags().BoolVar(&f.offline, "offline", false, "do not ask the server: the files have accessors in clear")
 	return c
 }
@@ -47,14 +49,17 @@ func (f *whoFlags) run(s *session, args []string) error {
 	}
 	var matches []auditlog.Match
 	for _, file := range args[1:] {
-		if err := s.scanAuditFile(auditlog.Search{Names: names}, file, func(m auditlog.Match) { matches = append(matches, m) }); err != nil {
+		if err := s.scanAuditFile(auditlog.Search{Names: names}, file,
+			func(m auditlog.Match) { matches = append(matches, m) }); err != nil {
 			return err
 		}
 	}
 	slices.SortStableFunc(matches, func(a, b auditlog.Match) int { return a.Time.Compare(b.Time) })
 	switch {
 	case len(matches) == 0:
-		return process.Exit(2, errors.New("no record names this accessor; each device hashes with its own salt, which is lost when the device is disabled"))
+		return process.Exit(2,
+			errors.New("no record names this accessor; each device hashes with its own salt, "+
+				"which is lost when the device is disabled"))
 	case s.print.ForHumans():
 		return printAuditMatches(s.env.Stdout, matches)
 	}
@@ -86,7 +91,8 @@ func (f *whoFlags) namesOf(s *session, accessor string) ([]string, error) {
 	case auditedHMACFormat.MatchString(accessor):
 		return names, nil
 	case !accessorPattern.MatchString(accessor): // the text may be a token, so it is not quoted
-		return nil, errors.New("want an accessor of 24 letters and digits, or its hmac-sha256:… from a record; `grove token lookup` shows a token's accessor")
+		return nil, errors.New("want an accessor of 24 letters and digits, or its hmac-sha256:… from a record; " +
+			"`grove token lookup` shows a token's accessor")
 	case f.offline:
 		return names, nil
 	}
@@ -99,7 +105,10 @@ func (f *whoFlags) namesOf(s *session, accessor string) ([]string, error) {
 		devices = slices.Sorted(maps.Keys(a.Data()))
 	}
 	for _, device := range devices {
-		a, err := s.do(request{action: "hashing the accessor", method: http.MethodPost, path: "sys/audit-hash/" + trimPath(device), body: map[string]any{"input": accessor}})
+		a, err := s.do(request{
+			action: "hashing the accessor", method: http.MethodPost, path: "sys/audit-hash/" + s.mountPath(device),
+			body: map[string]any{"input": accessor},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +164,10 @@ func printAuditMatches(w io.Writer, matches []auditlog.Match) error {
 			if !isAuthorizationCheck(q.Path) {
 				client = ""
 			}
-			rows = append(rows, []string{when, string(m.Relation), cmp.Or(client, q.RemoteAddress), describeAuditedRequest(&m), describeAuditedResult(&m)})
+			rows = append(rows, []string{
+				when, string(m.Relation), cmp.Or(client, q.RemoteAddress), describeAuditedRequest(&m),
+				describeAuditedResult(&m),
+			})
 		}
 	}
 	return output.WriteTable(w, []string{"Time", "Token is", "Address", "Request", "Result"}, rows)

@@ -37,7 +37,9 @@ func (f *baselineFlags) tls() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-null-cert and -null-key: %w", err)
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"http/1.1"}}, nil
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"http/1.1"},
+	}, nil
 }
 
 func (f *baselineFlags) serve(ctx context.Context, env *process.Env) error {
@@ -65,35 +67,50 @@ func newBench(env *process.Env) *cobra.Command {
 func (f *benchFlags) register(c *cobra.Command) {
 	f.connection.Register(c)
 	fl := c.Flags()
-	fl.Lookup("address").Usage = "servers, separated by commas; also GROVE_ADDR or VAULT_ADDR (default " + client.DefaultAddress + ")"
+	fl.Lookup("address").Usage = "servers, separated by commas; also GROVE_ADDR or VAULT_ADDR (default " +
+		client.DefaultAddress + ")"
 	fl.StringVar(&f.format, "format", "", "table or json; also GROVE_FORMAT or VAULT_FORMAT")
-	fl.StringVar(&f.cfg.Token, "token", "", "token that may create tokens; visible in the process list, so prefer GROVE_TOKEN or VAULT_TOKEN")
+	fl.StringVar(&f.cfg.Token, "token", "",
+		"token that may create tokens; visible in the process list, so prefer GROVE_TOKEN or VAULT_TOKEN")
 	fl.IntVar(&f.cfg.Load.Clients, "clients", 32, "number of concurrent clients")
-	fl.DurationVar(&f.cfg.Load.Duration, "duration", 0, "length of the measured phase (default 10s, unless -count is given)")
+	fl.DurationVar(&f.cfg.Load.Duration, "duration", 0,
+		"length of the measured phase (default 10s, unless -count is given)")
 	fl.IntVar(&f.cfg.Load.Count, "count", 0, "stop after this many measured requests")
-	fl.Float64Var(&f.cfg.Load.Rate, "rate", 0, "total requests per second; latency counts from a request's scheduled time (default: as fast as possible)")
+	fl.Float64Var(&f.cfg.Load.Rate, "rate", 0,
+		"total requests per second; latency counts from a request's scheduled time (default: as fast as possible)")
 	fl.DurationVar(&f.cfg.Load.Warmup, "warmup", bench.DefaultWarmup, "length of the unmeasured warm-up")
 	fl.DurationVar(&f.cfg.Load.Timeout, "timeout", 0, "timeout of one request (default 10s)")
-	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "number of tokens to create in advance (default 1000; search: 1000000, 20 per owner; revoke: 10000, or as many as -count or -rate need)")
+	fl.IntVar(&f.cfg.Tokens.PoolSize, "tokens", 0, "number of tokens to create in advance (default 1000; search: "+
+		"1000000, 20 per owner; revoke: 10000, or as many as -count or -rate need)")
 	fl.DurationVar(&f.cfg.Tokens.TTL, "ttl", 0, "TTL of the tokens (default 1h; search: always 2h to 72h)")
 	fl.BoolVar(&f.cfg.Tokens.FillOnly, "fill-only", false, "search: only create the tokens, and keep them")
-	fl.IntVar(&f.cfg.Tree.Children, "children", 0, "tree: children of the parent, or of the end of the chain (default 1000, unless -depth is given)")
+	fl.IntVar(&f.cfg.Tree.Children, "children", 0,
+		"tree: children of the parent, or of the end of the chain (default 1000, unless -depth is given)")
 	fl.IntVar(&f.cfg.Tree.Depth, "depth", 0, "tree: length of a chain below the parent")
-	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0, "failover: ID of the process to kill (default: you kill a node yourself)")
-	fl.DurationVar(&f.cfg.Failover.KillAfter, "kill-after", bench.DefaultKillAfter, "failover: delay before the process is killed")
+	fl.IntVar(&f.cfg.Failover.KillPID, "kill-pid", 0,
+		"failover: ID of the process to kill (default: you kill a node yourself)")
+	fl.DurationVar(&f.cfg.Failover.KillAfter, "kill-after", bench.DefaultKillAfter,
+		"failover: delay before the process is killed")
 	fl.IntVar(&f.cfg.Secrets.Count, "secrets", 0, "kv workloads: number of secrets (default 1000)")
-	fl.StringVar(&f.cfg.Secrets.Mount, "kv-mount", "", "kv workloads: existing mount of KV version 2 that kv-fill fills, and whose secrets they overwrite (default a temporary mount)")
+	fl.StringVar(&f.cfg.Secrets.Mount, "kv-mount", "",
+		"kv workloads: existing mount of KV version 2 that kv-fill fills, "+
+			"and whose secrets they overwrite (default a temporary mount)")
+	fl.StringVar(&f.cfg.PKIMount, "pki-mount", "",
+		"issue: existing PKI mount whose role bench allows bench.example.com (default a temporary mount)")
 	fl.BoolVar(&f.cfg.Keep, "keep", false, "do not revoke the run's tokens at the end")
 	fl.StringVar(&f.plot, "plot", "", "draw throughput and latencies into this .svg or .png file")
-	fl.StringVar(&f.baseline.address, "null", "", "run only a baseline server, which sends fixed responses, on this address")
+	fl.StringVar(&f.baseline.address, "null", "",
+		"run only a baseline server, which sends fixed responses, on this address")
 	fl.StringVar(&f.baseline.cert, "null-cert", "", "PEM certificate file of the baseline server; enables TLS")
 	fl.StringVar(&f.baseline.key, "null-key", "", "PEM key file for -null-cert")
-	fl.BoolVar(&f.compareBaseline, "compare-null", false, "run each workload on a baseline server first, and print the ratio")
+	fl.BoolVar(&f.compareBaseline, "compare-null", false,
+		"run each workload on a baseline server first, and print the ratio")
 }
 
 func benchHelp() string {
 	var b strings.Builder
-	b.WriteString("Send load to servers that implement the token API, and print rates, latencies and errors.\n\nWorkloads:\n")
+	b.WriteString("Send load to servers that implement the token API, and print rates, " +
+		"latencies and errors.\n\nWorkloads:\n")
 	for _, name := range bench.Workloads() {
 		fmt.Fprintf(&b, "  %-9s %s\n", name, bench.Describe(name))
 	}

@@ -67,7 +67,7 @@ func TestBenchRefuses(t *testing.T) {
 	vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "t"}
 	for args, want := range map[string]string{
 		"":                            "Name at least one workload: create, lookup",
-		"lookup,none":                 `Workload "none": create, lookup, narrowed, narrowed-deep, use, budget, renew, revoke, mixed, login, tree, search, fill, failover, authorize, gateway, kv-read, kv-write, kv-fill are allowed`,
+		"lookup,none":                 `Workload "none": create, lookup, narrowed, narrowed-deep, use, budget, renew, revoke, mixed, login, tree, search, fill, failover, authorize, gateway, kv-read, kv-write, kv-fill, encrypt, issue are allowed`,
 		"lookup -address=localhost:1": `Address "localhost:1": want http://`,
 		"lookup -format=yaml":         `Format "yaml": table and json are allowed`,
 		"lookup -plot=x.gif":          "-plot=x.gif: want a name that ends with .svg or .png",

@@ -196,3 +196,33 @@ func TestPrintedRequest(t *testing.T) {
 		t.Errorf("%d requests were sent", n)
 	}
 }
+
+// TestPrintedPolicy checks that -output-policy prints the rule of a request and sends nothing.
+func TestPrintedPolicy(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, respondWith(200, `{}`))
+	vars := map[string]string{"VAULT_ADDR": f.URL + "/behind/proxy", "VAULT_TOKEN": "t"}
+	for args, want := range map[string]string{
+		"write a/b k=v":   "path \"a/b\" {\n  capabilities = [\"create\", \"update\"]\n}\n",
+		"list a":          "path \"a/\" {\n  capabilities = [\"list\"]\n}\n",
+		"audit disable f": "path \"sys/audit/f\" {\n  capabilities = [\"delete\", \"sudo\"]\n}\n",
+		"status":          "# \"sys/seal-status\" needs no rule.\n",
+		"read a/*":        "# No rule matches only \"a/*\": a final *, a segment + and {{ have a meaning.\n",
+	} {
+		r := runCLI(t.Context(), vars, "", append(strings.Fields(args), "-output-policy")...)
+		if r != (result{out: want}) {
+			t.Errorf("grove %s: %+v\nwant %s", args, r, want)
+		}
+	}
+	if r := runCLI(t.Context(), vars, "", "kv", "move", "-output-policy", "s/a", "s/b"); !strings.Contains(r.out, "It needs the rights") {
+		t.Errorf("grove kv move: got %+v, want the rights that it needs", r)
+	}
+	for _, flag := range []string{"-output-policy", "-output-curl-string"} {
+		if r := runCLI(t.Context(), vars, "", "migrate", "-yes", flag); !strings.Contains(r.errOut, "use -dry-run") {
+			t.Errorf("grove migrate %s: got %+v, want a refusal", flag, r)
+		}
+	}
+	if _, n := f.requests(); n != 0 {
+		t.Errorf("%d requests were sent", n)
+	}
+}

@@ -43,6 +43,7 @@ func newIdentity(env *process.Env) *cobra.Command {
 			newGroupRemove(env),
 			newGroupLink(env),
 			newGroupUnlink(env)),
+		newIdentityAddPerson(env),
 		newIdentityLookup(env),
 		newIdentityMerge(env),
 		newIdentityDisable(env),
@@ -133,7 +134,8 @@ func (s *session) findIdentity(kind identityKind, arg string) (o *identityObject
 		o, _, err = s.lookUpAlias(kind, method, name)
 	}
 	if o == nil && err == nil {
-		return nil, process.Exit(2, fmt.Errorf("no %s has the name, ID or alias %q: try grove identity %s list -search=TEXT", kind, arg, kind))
+		return nil, process.Exit(2,
+			fmt.Errorf("no %s has the name, ID or alias %q: try grove identity %s list -search=TEXT", kind, arg, kind))
 	}
 	return o, err
 }
@@ -166,7 +168,8 @@ func (s *session) methodAccessor(method string) (string, error) {
 	if err := a.DecodeData(&methods); err != nil {
 		return "", err
 	}
-	for _, path := range []string{trimPath(method), strings.TrimPrefix(trimPath(method), "auth/")} {
+	at := s.mountPath(method)
+	for _, path := range []string{at, strings.TrimPrefix(at, "auth/")} {
 		if m, ok := methods[path+"/"]; ok {
 			return m.Accessor, nil
 		}

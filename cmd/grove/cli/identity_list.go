@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -47,7 +45,7 @@ func (f *identityListFlags) command(env *process.Env, relatedUsage string) *cobr
 }
 
 func (f *identityListFlags) run(s *session, _ []string) error {
-	a, err := f.readPages(s)
+	a, err := f.read(s)
 	if err != nil {
 		return err
 	}
@@ -86,8 +84,8 @@ func countEntities(n int64) string {
 	return fmt.Sprint(n, " entities")
 }
 
-// readPages returns one page or, with -all, the last page with the rows of all pages.
-func (f *identityListFlags) readPages(s *session) (*client.Response, error) {
+// read returns the rows that the flags select.
+func (f *identityListFlags) read(s *session) (*client.Response, error) {
 	query := queryOf(map[string]string{"search": f.search, "after": f.after, "limit": strconv.Itoa(f.limit)})
 	if f.related != "" {
 		id, err := s.findIdentityID(f.relatedKind, f.related)
@@ -96,23 +94,5 @@ func (f *identityListFlags) readPages(s *session) (*client.Response, error) {
 		}
 		query.Set(string(f.relatedKind), id)
 	}
-	if f.all {
-		query.Set("limit", strconv.Itoa(maxPageSize))
-	}
-	rows := []any{}
-	for {
-		a, err := s.do(request{action: "listing " + f.rows, method: http.MethodGet, path: "identity/search/" + string(f.kind), query: query})
-		if err != nil || !f.all || a.Data() == nil {
-			return a, err
-		}
-		more, _ := a.Data()[f.rows].([]any)
-		rows = append(rows, more...)
-		next, _ := a.Data()["next"].(string)
-		if next == "" {
-			a.Data()[f.rows] = rows
-			a.Body, err = json.Marshal(a.Fields)
-			return a, err
-		}
-		query.Set("after", next)
-	}
+	return s.readPages("identity/search/"+string(f.kind), f.rows, query, f.all)
 }

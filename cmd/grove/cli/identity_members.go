@@ -38,7 +38,8 @@ func newMemberChange(env *process.Env, verb, short string, change func(members, 
 			return err
 		}
 		if g.Type == "external" {
-			return process.Exit(2, fmt.Errorf("the group %q is external: its login method decides about its members", g.Name))
+			return process.Exit(2,
+				fmt.Errorf("the group %q is external: its login method decides about its members", g.Name))
 		}
 		members, noun := g.MemberEntityIDs, "member"
 		if subgroups {
@@ -46,7 +47,8 @@ func newMemberChange(env *process.Env, verb, short string, change func(members, 
 		}
 		before := len(members)
 		members = append([]string{}, change(members, ids)...) // the API ignores null
-		a, err := s.put("changing the members", groupKind.path(g.ID), map[string]any{"member_" + string(kind) + "_ids": members})
+		a, err := s.put("changing the members", groupKind.path(g.ID),
+			map[string]any{"member_" + string(kind) + "_ids": members})
 		if err != nil {
 			return err
 		}

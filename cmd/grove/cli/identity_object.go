@@ -52,35 +52,37 @@ func (f *identityFlags) body(stored map[string]string) (map[string]any, error) {
 }
 
 func newIdentityRead(env *process.Env, kind identityKind) *cobra.Command {
-	return clientCommand(env, "read "+kind.argument(), "Show the stored fields", cobra.ExactArgs(1), func(s *session, args []string) error {
-		o, err := s.findIdentity(kind, args[0])
-		if err != nil {
-			return err
-		}
-		return s.print.Response(o.response)
-	})
+	return clientCommand(env, "read "+kind.argument(), "Show the stored fields",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			o, err := s.findIdentity(kind, args[0])
+			if err != nil {
+				return err
+			}
+			return s.print.Response(o.response)
+		})
 }
 
 func newIdentityCreate(env *process.Env, kind identityKind) *cobra.Command {
 	var f identityFlags
 	var external bool
-	c := clientCommand(env, "create NAME", "Create a new "+string(kind), cobra.ExactArgs(1), func(s *session, args []string) error {
-		body, err := f.body(nil)
-		if err != nil {
-			return err
-		}
-		if err := s.checkNameIsFree(kind, args[0]); err != nil {
-			return err
-		}
-		if body["name"] = args[0]; external {
-			body["type"] = "external"
-		}
-		a, err := s.put("creating the "+string(kind), "identity/"+string(kind), body)
-		if err != nil {
-			return err
-		}
-		return s.print.Response(a)
-	})
+	c := clientCommand(env, "create NAME", "Create a new "+string(kind),
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			body, err := f.body(nil)
+			if err != nil {
+				return err
+			}
+			if err := s.checkNameIsFree(kind, args[0]); err != nil {
+				return err
+			}
+			if body["name"] = args[0]; external {
+				body["type"] = "external"
+			}
+			a, err := s.put("creating the "+string(kind), "identity/"+string(kind), body)
+			if err != nil {
+				return err
+			}
+			return s.print.Response(a)
+		})
 	f.register(c, "policy to attach; repeatable", "metadata as key=value; repeatable")
 	if kind == groupKind {
 		c.Flags().BoolVar(&external, "external", false, "take the members from a login method")
@@ -95,7 +97,8 @@ func (s *session) checkNameIsFree(kind identityKind, name string) error {
 	}
 	o, err := s.lookUpIdentity(kind, map[string]any{"name": name})
 	if o != nil {
-		return process.Exit(2, fmt.Errorf("the %s %q exists already: change it with grove identity %s update", kind, o.Name, kind))
+		return process.Exit(2,
+			fmt.Errorf("the %s %q exists already: change it with grove identity %s update", kind, o.Name, kind))
 	}
 	return err
 }
@@ -103,57 +106,64 @@ func (s *session) checkNameIsFree(kind identityKind, name string) error {
 func newIdentityUpdate(env *process.Env, kind identityKind) *cobra.Command {
 	var f identityFlags
 	var name string
-	c := clientCommand(env, "update "+kind.argument(), "Change the name, policies or metadata", cobra.ExactArgs(1), func(s *session, args []string) error {
-		if f.changed("name") && strings.TrimSpace(name) == "" {
-			return errors.New("-name is empty")
-		}
-		o, err := s.findIdentity(kind, args[0])
-		if err != nil {
-			return err
-		}
-		body, err := f.body(o.Metadata)
-		if err != nil {
-			return err
-		}
-		if name != "" {
-			body["name"], o.Name = name, name
-		}
-		a, err := s.put("updating the "+string(kind), kind.path(o.ID), body)
-		if err != nil {
-			return err
-		}
-		return s.printSuccess(a, "Updated %s: %s", kind, o.Name)
-	})
-	f.register(c, "replace the policies; repeatable; an empty value removes all", "set a key as key=value, or remove it with key=; repeatable")
+	c := clientCommand(env, "update "+kind.argument(), "Change the name, policies or metadata",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			if f.changed("name") && strings.TrimSpace(name) == "" {
+				return errors.New("-name is empty")
+			}
+			o, err := s.findIdentity(kind, args[0])
+			if err != nil {
+				return err
+			}
+			body, err := f.body(o.Metadata)
+			if err != nil {
+				return err
+			}
+			if name != "" {
+				body["name"], o.Name = name, name
+			}
+			a, err := s.put("updating the "+string(kind), kind.path(o.ID), body)
+			if err != nil {
+				return err
+			}
+			return s.printSuccess(a, "Updated %s: %s", kind, o.Name)
+		})
+	f.register(c, "replace the policies; repeatable; an empty value removes all",
+		"set a key as key=value, or remove it with key=; repeatable")
 	c.Flags().StringVar(&name, "name", "", "new name")
 	c.MarkFlagsOneRequired("name", "policy", "metadata")
 	return c
 }
 
 func newIdentityDelete(env *process.Env, kind identityKind) *cobra.Command {
-	return clientCommand(env, "delete "+kind.argument(), "Delete one "+string(kind), cobra.ExactArgs(1), func(s *session, args []string) error {
-		o, err := s.findIdentity(kind, args[0])
-		if err != nil {
-			return err
-		}
-		a, err := s.do(request{action: "deleting the " + string(kind), method: http.MethodDelete, path: kind.path(o.ID)})
-		if err != nil {
-			return err
-		}
-		return s.printSuccess(a, "Deleted %s: %s", kind, o.Name)
-	})
+	return clientCommand(env, "delete "+kind.argument(), "Delete one "+string(kind),
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			o, err := s.findIdentity(kind, args[0])
+			if err != nil {
+				return err
+			}
+			a, err := s.do(request{
+				action: "deleting the " + string(kind), method: http.MethodDelete, path: kind.path(o.ID),
+			})
+			if err != nil {
+				return err
+			}
+			return s.printSuccess(a, "Deleted %s: %s", kind, o.Name)
+		})
 }
 
 func newIdentityDisable(env *process.Env) *cobra.Command {
-	return clientCommand(env, "disable ENTITY", "Refuse the tokens and logins of an entity", cobra.ExactArgs(1), func(s *session, args []string) error {
-		return s.setDisabled(args[0], true, "Disabled")
-	})
+	return clientCommand(env, "disable ENTITY", "Refuse the tokens and logins of an entity",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			return s.setDisabled(args[0], true, "Disabled")
+		})
 }
 
 func newIdentityEnable(env *process.Env) *cobra.Command {
-	return clientCommand(env, "enable ENTITY", "Accept a disabled entity again", cobra.ExactArgs(1), func(s *session, args []string) error {
-		return s.setDisabled(args[0], false, "Enabled")
-	})
+	return clientCommand(env, "enable ENTITY", "Accept a disabled entity again",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			return s.setDisabled(args[0], false, "Enabled")
+		})
 }
 
 func (s *session) setDisabled(entity string, disabled bool, done string) error {
@@ -171,26 +181,28 @@ func (s *session) setDisabled(entity string, disabled bool, done string) error {
 func newIdentityMerge(env *process.Env) *cobra.Command {
 	var into string
 	var keep []string
-	c := clientCommand(env, "merge ENTITY…", "Merge entities into another one", cobra.MinimumNArgs(1), func(s *session, args []string) error {
-		if into == "" {
-			return errors.New("-into is needed: it names the entity that remains")
-		}
-		ids, err := s.findIdentityIDs(entityKind, append([]string{into}, args...))
-		if err != nil {
-			return err
-		}
-		body := map[string]any{"to_entity_id": ids[0], "from_entity_ids": ids[1:]}
-		if len(keep) > 0 {
-			body["conflicting_alias_ids_to_keep"] = keep
-		}
-		a, err := s.put("merging entities", "identity/entity/merge", body)
-		if err != nil {
-			return err
-		}
-		return s.printSuccess(a, "Merged %s into %s", strings.Join(args, ", "), into)
-	})
+	c := clientCommand(env, "merge ENTITY…", "Merge entities into another one",
+		cobra.MinimumNArgs(1), func(s *session, args []string) error {
+			if into == "" {
+				return errors.New("-into is needed: it names the entity that remains")
+			}
+			ids, err := s.findIdentityIDs(entityKind, append([]string{into}, args...))
+			if err != nil {
+				return err
+			}
+			body := map[string]any{"to_entity_id": ids[0], "from_entity_ids": ids[1:]}
+			if len(keep) > 0 {
+				body["conflicting_alias_ids_to_keep"] = keep
+			}
+			a, err := s.put("merging entities", "identity/entity/merge", body)
+			if err != nil {
+				return err
+			}
+			return s.printSuccess(a, "Merged %s into %s", strings.Join(args, ", "), into)
+		})
 	c.Flags().StringVar(&into, "into", "", "the entity that remains")
-	c.Flags().StringArrayVar(&keep, "keep-alias", nil, "ID of the alias to keep if two entities have one at the same login method; repeatable")
+	c.Flags().StringArrayVar(&keep, "keep-alias", nil,
+		"ID of the alias to keep if two entities have one at the same login method; repeatable")
 	return c
 }
 

@@ -15,28 +15,33 @@ import (
 
 const ownersPath = "sys/grove/entities/"
 
-var errNoTerminal = errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and proceed with -yes")
+var errNoTerminal = errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, " +
+	"and proceed with -yes")
 
 func newIdentityShow(env *process.Env) *cobra.Command {
-	return clientCommand(env, "show ENTITY", "Show the tokens, trees and leases of an entity", cobra.ExactArgs(1), func(s *session, args []string) error {
-		id, err := s.findIdentityID(entityKind, args[0])
-		if err != nil {
-			return err
-		}
-		a, err := s.get("reading the entity", ownersPath+id)
-		if err != nil {
-			return err
-		}
-		if !s.print.ForHumans() {
-			return s.print.Response(a)
-		}
-		var h view.Holdings
-		if err := a.DecodeData(&h); err != nil {
-			return err
-		}
-		summary := fmt.Sprintf("%s in %s, and %s", pluralize(h.Tokens, "token"), pluralize(h.Trees, "tree"), pluralize(h.Leases, "lease"))
-		return s.print.Lines(append(h.Tables(time.Now(), s.print.Width), output.Line{Text: summary, Style: output.Bold})...)
-	})
+	return clientCommand(env, "show ENTITY", "Show the tokens, trees and leases of an entity",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			id, err := s.findIdentityID(entityKind, args[0])
+			if err != nil {
+				return err
+			}
+			a, err := s.get("reading the entity", ownersPath+id)
+			if err != nil {
+				return err
+			}
+			if !s.print.ForHumans() {
+				return s.print.Response(a)
+			}
+			var h view.Holdings
+			if err := a.DecodeData(&h); err != nil {
+				return err
+			}
+			summary := fmt.Sprintf("%s in %s, and %s", pluralize(h.Tokens, "token"), pluralize(h.Trees, "tree"),
+				pluralize(h.Leases, "lease"))
+			return s.print.Lines(append(h.Tables(time.Now(), s.print.Width), output.Line{
+				Text: summary, Style: output.Bold,
+			})...)
+		})
 }
 
 // offboardFlags are the flags of `grove identity offboard`.
@@ -92,7 +97,9 @@ func (f *offboardFlags) run(s *session, args []string) error {
 
 // preview prints a dry run. If it belongs to a question, it goes to standard error, so that it is
 // visible when the output is redirected.
-func (s *session) preview(path string, body map[string]any, beforeQuestion bool, show func(*output.Printer, *client.Response) error) (*client.Response, error) {
+func (s *session) preview(
+	path string, body map[string]any, beforeQuestion bool, show func(*output.Printer, *client.Response) error,
+) (*client.Response, error) {
 	a, err := s.client.DryRun(s.ctx, path, body)
 	if err != nil {
 		return nil, err
@@ -116,7 +123,7 @@ func (f *offboardFlags) print(p *output.Printer, a *client.Response) error {
 	if err := a.DecodeData(&r); err != nil {
 		return err
 	}
-	effect := pluralize(r.Tokens, "token") + " and " + pluralize(r.Leases, "lease")
+	effect := pluralize(r.Tokens, "token") + leasesAndCertificates(&r)
 	if !r.DryRun {
 		if f.disable {
 			effect += ", and disabled the entity"
@@ -126,5 +133,6 @@ func (f *offboardFlags) print(p *output.Printer, a *client.Response) error {
 	if f.disable {
 		effect += ", and disable the entity"
 	}
-	return p.Lines(append(r.Tables(time.Now(), p.Width), output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
+	lines := append(r.Tables(time.Now(), p.Width), r.Detached.Table(time.Now(), p.Width)...)
+	return p.Lines(append(lines, output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
 }

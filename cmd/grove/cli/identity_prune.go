@@ -81,5 +81,7 @@ func printPruning(p *output.Printer, a *client.Response) error {
 	if len(r.Sample) > 0 {
 		lines = append(view.Entities(r.Sample, time.Now(), p.Width), output.Line{})
 	}
-	return p.Lines(append(lines, output.Line{Text: fmt.Sprint("Would delete ", countEntities(r.Entities)), Style: output.Bold})...)
+	return p.Lines(append(lines, output.Line{
+		Text: fmt.Sprint("Would delete ", countEntities(r.Entities)), Style: output.Bold,
+	})...)
 }

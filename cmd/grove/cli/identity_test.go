@@ -55,6 +55,14 @@ group list -search=ops → external (lab:ops)
 group unlink lab:ops → Unlinked group: ext
 !group unlink ext → not linked
 group delete ext → Deleted group: ext
+!add-person dana → No login method has the path "userpass"
+!add-person dana -method=lab -passcodes= → -passcodes is empty
+!add-person dana -method=lab -field=password → use -format=json
+!add-person dana -method=lab -ask-password → password is empty
+!add-person amy -method=lab → does not have the account lab:amy
+add-person Dana -method=lab -group=shop → Password:
+add-person Dana -method=lab -group=shop -format=json → keeps its password
+group list -entity=lab:dana → shop
 show bob → 2 tokens in 2 trees, and 0 leases
 disable bob → Disabled
 show bob → bob (disabled)

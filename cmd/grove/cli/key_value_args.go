@@ -162,8 +162,10 @@ func (s *session) fieldValue(n int, k, v string) (string, error) {
 		expand = s.expandExactly
 	}
 	text, err := expand(v)
-	if _, unreadable := errors.AsType[*fs.PathError](err); err != nil && strings.HasPrefix(v, "@") && (unreadable || !s.exactValues) {
-		return "", fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. If the value itself begins with @, write %s=\@…`, n, k, withoutPath(err), k)
+	if _, unreadable := errors.AsType[*fs.PathError](err); err != nil && strings.HasPrefix(v, "@") &&
+		(unreadable || !s.exactValues) {
+		return "", fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. `+
+			`If the value itself begins with @, write %s=\@…`, n, k, withoutPath(err), k)
 	}
 	if err != nil {
 		return "", fmt.Errorf("key=value argument %d, %s: %w", n, k, err)

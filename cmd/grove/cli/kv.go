@@ -31,11 +31,13 @@ func newKV(env *process.Env) *cobra.Command {
 }
 
 // kvCommand returns a client command that has the flag -mount.
-func kvCommand(env *process.Env, use, short string, args cobra.PositionalArgs, do func(s *kvSession, args []string) error) *cobra.Command {
+func kvCommand(
+	env *process.Env, use, short string, args cobra.PositionalArgs, do func(s *kvSession, args []string) error,
+) *cobra.Command {
 	var mount string
 	c := clientCommand(env, use, short, args, func(s *session, args []string) error {
 		s.exactValues = true
-		return do(&kvSession{session: s, mountFlag: trimPath(mount)}, args)
+		return do(&kvSession{session: s, mountFlag: s.mountPath(mount)}, args)
 	})
 	c.Flags().StringVar(&mount, "mount", "", "path of the KV mount; without it, the argument starts with the mount")
 	return c
@@ -48,12 +50,13 @@ type kvSession struct {
 }
 
 func newKVEnableVersioning(env *process.Env) *cobra.Command {
-	return clientCommand(env, "enable-versioning MOUNT", "Upgrade a KV mount from version 1 to version 2", cobra.ExactArgs(1), func(s *session, args []string) error {
-		at := trimPath(args[0])
-		body := map[string]any{"options": map[string]string{"version": "2"}}
-		if _, err := s.put("tuning secrets engine "+at+"/", "sys/mounts/"+at+"/tune", body); err != nil {
-			return err
-		}
-		return s.printLine("Success! Tuned the secrets engine at: %s/", at)
-	})
+	return clientCommand(env, "enable-versioning MOUNT", "Upgrade a KV mount from version 1 to version 2",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			at := s.mountPath(args[0])
+			body := map[string]any{"options": map[string]string{"version": "2"}}
+			if _, err := s.put("tuning secrets engine "+at+"/", "sys/mounts/"+at+"/tune", body); err != nil {
+				return err
+			}
+			return s.printLine("Success! Tuned the secrets engine at: %s/", at)
+		})
 }

@@ -13,27 +13,29 @@ import (
 
 func newKVDelete(env *process.Env) *cobra.Command {
 	var versions versionList
-	c := kvCommand(env, "delete PATH", "Delete a secret, or versions of it", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		if err := refuseFolder(args[0]); err != nil {
-			return err
-		}
-		p, err := s.locateSecret(args[0])
-		if err != nil {
-			return err
-		}
-		r := request{action: "deleting " + p.route("data"), method: http.MethodDelete, path: p.route("data")}
-		if len(versions) > 0 {
-			if !p.versioned {
-				return fmt.Errorf("-versions: %s/ is a mount of KV version 1, where a deletion is final; nothing was deleted", p.mount)
+	c := kvCommand(env, "delete PATH", "Delete a secret, or versions of it",
+		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
+			if err := refuseFolder(args[0]); err != nil {
+				return err
 			}
-			r.method, r.path, r.body = http.MethodPut, p.route("delete"), map[string]any{"versions": versions}
-		}
-		a, err := s.do(r)
-		if err != nil {
-			return err
-		}
-		return s.printOutcome(a, deletedMessage, p.route("data"))
-	})
+			p, err := s.locateSecret(args[0])
+			if err != nil {
+				return err
+			}
+			r := request{action: "deleting " + p.route("data"), method: http.MethodDelete, path: p.route("data")}
+			if len(versions) > 0 {
+				if !p.versioned {
+					return fmt.Errorf("-versions: %s/ is a mount of KV version 1, where a deletion is final; "+
+						"nothing was deleted", p.mount)
+				}
+				r.method, r.path, r.body = http.MethodPut, p.route("delete"), map[string]any{"versions": versions}
+			}
+			a, err := s.do(r)
+			if err != nil {
+				return err
+			}
+			return s.printOutcome(a, deletedMessage, p.route("data"))
+		})
 	c.Flags().Var(&versions, "versions", "the versions to delete, with commas (default: the current one)")
 	return c
 }

@@ -32,17 +32,23 @@ type folderResult struct {
 }
 
 func newKVMove(env *process.Env) *cobra.Command {
-	o := &folderOperation{route: "move", verb: "move", doing: "moving", done: "Moved", parameters: []string{"from", "to"}}
+	o := &folderOperation{
+		route: "move", verb: "move", doing: "moving", done: "Moved", parameters: []string{"from", "to"},
+	}
 	return o.command(env, "move FROM TO", "Move a secret or a folder with its history")
 }
 
 func newKVCopy(env *process.Env) *cobra.Command {
-	o := &folderOperation{route: "copy", verb: "copy", doing: "copying", done: "Copied", parameters: []string{"from", "to"}}
+	o := &folderOperation{
+		route: "copy", verb: "copy", doing: "copying", done: "Copied", parameters: []string{"from", "to"},
+	}
 	return o.command(env, "copy FROM TO", "Copy a secret or a folder with its history")
 }
 
 func newKVErase(env *process.Env) *cobra.Command {
-	o := &folderOperation{route: "delete", verb: "erase", doing: "erasing", done: "Erased", parameters: []string{"path"}, asksFirst: true}
+	o := &folderOperation{
+		route: "delete", verb: "erase", doing: "erasing", done: "Erased", parameters: []string{"path"}, asksFirst: true,
+	}
 	c := o.command(env, "erase PATH", "Erase a secret or a folder with its history for good")
 	c.Flags().BoolVar(&o.confirmed, "yes", false, "do not ask for confirmation")
 	return c
@@ -51,8 +57,10 @@ func newKVErase(env *process.Env) *cobra.Command {
 func (o *folderOperation) command(env *process.Env, use, short string) *cobra.Command {
 	c := kvCommand(env, use, short, cobra.ExactArgs(len(o.parameters)), o.run)
 	c.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "the arguments name folders, with all secrets below them")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "check the request and list the affected secrets, but change nothing")
-	c.Flags().IntVar(&o.expect, "expect", -1, "change nothing unless exactly this many secrets are affected; -1: any number")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false,
+		"check the request and list the affected secrets, but change nothing")
+	c.Flags().IntVar(&o.expect, "expect", -1,
+		"change nothing unless exactly this many secrets are affected; -1: any number")
 	return c
 }
 
@@ -104,7 +112,7 @@ func (o *folderOperation) path(s *kvSession, arg string) (string, error) {
 		return "", err
 	case o.recursive:
 		return full + "/", nil
-	case trimPath(arg) == "" || strings.HasSuffix(arg, "/"):
+	case trimPath(arg) == "" || strings.HasSuffix(strings.TrimSpace(arg), "/"):
 		return "", fmt.Errorf("%s/ is a folder: name a secret, or add -recursive to %s a folder", full, o.verb)
 	}
 	return full, nil
@@ -115,7 +123,9 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 	if !s.canConfirm() {
 		return 0, fmt.Errorf("this cannot be undone: check it with -dry-run, and add -yes to %s %s", o.verb, paths[0])
 	}
-	a, err := s.client.Preparatory().Call(s.ctx, http.MethodPut, "sys/grove/kv/"+o.route, nil, map[string]any{"path": paths[0], "dry_run": true})
+	a, err := s.client.Preparatory().Call(s.ctx, http.MethodPut, "sys/grove/kv/"+o.route, nil, map[string]any{
+		"path": paths[0], "dry_run": true,
+	})
 	if err != nil {
 		return 0, o.explainMissing(err, paths[0])
 	}
@@ -124,7 +134,8 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 		return 0, err
 	}
 	if o.expect >= 0 && r.Secrets != int64(o.expect) {
-		return 0, process.Exit(2, fmt.Errorf("%s has %s, but -expect is %d; nothing was changed", paths[0], r, o.expect))
+		return 0, process.Exit(2,
+			fmt.Errorf("%s has %s, but -expect is %d; nothing was changed", paths[0], r, o.expect))
 	}
 	const shown = 20
 	for _, key := range r.Keys[:min(len(r.Keys), shown)] {
@@ -141,6 +152,9 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 
 // String returns the numbers in words.
 func (r folderResult) String() string {
+	if r.Versions == 0 { // the token may not read the metadata
+		return pluralize(r.Secrets, "secret")
+	}
 	return pluralize(r.Secrets, "secret") + " with " + pluralize(r.Versions, "version")
 }
 

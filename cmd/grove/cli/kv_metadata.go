@@ -16,20 +16,21 @@ import (
 )
 
 func newKVMetadataGet(env *process.Env) *cobra.Command {
-	return kvCommand(env, "get PATH", "Show the settings and the versions of a secret", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		p, err := s.locateVersioned(args[0], "metadata")
-		if err != nil {
-			return err
-		}
-		a, err := s.read(p.route("metadata"), nil)
-		if err != nil {
-			return err
-		}
-		if !s.print.ForHumans() {
-			return s.print.Response(a)
-		}
-		return s.printMetadata(p, a.Data())
-	})
+	return kvCommand(env, "get PATH", "Show the settings and the versions of a secret",
+		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
+			p, err := s.locateVersioned(args[0], "metadata")
+			if err != nil {
+				return err
+			}
+			a, err := s.read(p.route("metadata"), nil)
+			if err != nil {
+				return err
+			}
+			if !s.print.ForHumans() {
+				return s.print.Response(a)
+			}
+			return s.printMetadata(p, a.Data())
+		})
 }
 
 // printMetadata prints the settings of a secret, and then a section for each version.
@@ -46,13 +47,15 @@ func (s *kvSession) printMetadata(p kvPath, metadata map[string]any) error {
 }
 
 func newKVMetadataPut(env *process.Env) *cobra.Command {
-	return new(metadataFlags).command(env, http.MethodPut, "put PATH", "Set the settings of a secret, and create it if necessary")
+	return new(metadataFlags).command(env, http.MethodPut, "put PATH",
+		"Set the settings of a secret, and create it if necessary")
 }
 
 func newKVMetadataPatch(env *process.Env) *cobra.Command {
 	f := &metadataFlags{}
 	c := f.command(env, http.MethodPatch, "patch PATH", "Change some settings or custom metadata of a secret")
-	c.Flags().StringArrayVar(&f.removeCustom, "remove-custom-metadata", nil, "key to remove from the custom metadata; may be repeated")
+	c.Flags().StringArrayVar(&f.removeCustom, "remove-custom-metadata", nil,
+		"key to remove from the custom metadata; may be repeated")
 	return c
 }
 
@@ -84,8 +87,10 @@ func (f *metadataFlags) command(env *process.Env, method, use, short string) *co
 	f.set = c.Flags()
 	f.set.IntVar(&f.maxVersions, "max-versions", -1, "number of versions to keep; 0: as the mount says; -1: unchanged")
 	f.set.BoolVar(&f.casRequired, "cas-required", false, "refuse writes without -cas")
-	f.set.StringVar(&f.deleteVersionAfter, "delete-version-after", "", "delete each new version after this time; 0s: as the mount says")
-	f.set.StringArrayVar(&f.custom, "custom-metadata", nil, "description of the secret as KEY=VALUE, which is not secret itself; may be repeated")
+	f.set.StringVar(&f.deleteVersionAfter, "delete-version-after", "",
+		"delete each new version after this time; 0s: as the mount says")
+	f.set.StringArrayVar(&f.custom, "custom-metadata", nil,
+		"description of the secret as KEY=VALUE, which is not secret itself; may be repeated")
 	return c
 }
 
@@ -101,7 +106,8 @@ func (f *metadataFlags) body() (map[string]any, error) {
 	if f.set.Changed("delete-version-after") {
 		d, err := process.ParseDuration(f.deleteVersionAfter)
 		if err != nil || d < 0 {
-			return nil, fmt.Errorf("-delete-version-after=%s: want a duration such as 720h, or 0s", f.deleteVersionAfter)
+			return nil, fmt.Errorf("-delete-version-after=%s: want a duration such as 720h, or 0s",
+				f.deleteVersionAfter)
 		}
 		body["delete_version_after"] = d.String()
 	}
@@ -122,18 +128,21 @@ func (f *metadataFlags) body() (map[string]any, error) {
 }
 
 func newKVMetadataDelete(env *process.Env) *cobra.Command {
-	return kvCommand(env, "delete PATH", "Erase a secret with all its versions for good", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		if err := refuseFolder(args[0]); err != nil {
-			return err
-		}
-		p, err := s.locateVersioned(args[0], "metadata")
-		if err != nil {
-			return err
-		}
-		a, err := s.do(request{action: "deleting " + p.route("metadata"), method: http.MethodDelete, path: p.route("metadata")})
-		if err != nil {
-			return err
-		}
-		return s.printOutcome(a, deletedMessage, p.route("metadata"))
-	})
+	return kvCommand(env, "delete PATH", "Erase a secret with all its versions for good",
+		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
+			if err := refuseFolder(args[0]); err != nil {
+				return err
+			}
+			p, err := s.locateVersioned(args[0], "metadata")
+			if err != nil {
+				return err
+			}
+			a, err := s.do(request{
+				action: "deleting " + p.route("metadata"), method: http.MethodDelete, path: p.route("metadata"),
+			})
+			if err != nil {
+				return err
+			}
+			return s.printOutcome(a, deletedMessage, p.route("metadata"))
+		})
 }

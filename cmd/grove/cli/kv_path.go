@@ -30,12 +30,18 @@ func (p kvPath) route(segment string) string {
 
 // fullPath joins the flag -mount and an argument.
 func (s *kvSession) fullPath(arg string) (string, error) {
-	full := strings.Trim(s.mountFlag+"/"+trimPath(arg), "/")
+	full := exactPath(arg)
+	if s.mountFlag != "" {
+		full = exactPath("/" + s.mountFlag + "/" + exactName(arg)) // the slash protects the mount's spaces
+	}
 	switch {
 	case full == "":
 		return "", errors.New("the path is empty: want MOUNT/NAME, or -mount=MOUNT and NAME")
 	case slices.Contains(strings.Split(full, "/"), ".."):
 		return "", fmt.Errorf(`path %q: ".." is not allowed, because it could leave the mount`, full)
+	}
+	if strings.HasSuffix(full, " ") {
+		s.warn("The path %q ends in a space, which is a part of the name.", full)
 	}
 	return path.Clean(full), nil
 }
@@ -46,7 +52,8 @@ func (s *kvSession) locate(arg string) (kvPath, error) {
 	if err != nil {
 		return kvPath{}, err
 	}
-	a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet, "sys/internal/ui/mounts/"+cmp.Or(s.mountFlag, full), nil, nil)
+	a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet,
+		mountLookupPath+cmp.Or(s.mountFlag, full), nil, nil)
 	if hasStatus(err, http.StatusNotFound) {
 		return kvPath{name: full}, nil // a server or proxy without this route has only version 1
 	}
@@ -60,8 +67,8 @@ func (s *kvSession) locate(arg string) (kvPath, error) {
 	if err := a.DecodeData(&mount); err != nil {
 		return kvPath{}, err
 	}
-	p := kvPath{mount: trimPath(mount.Path), versioned: mount.Options.Version == "2"}
-	p.name = trimPath(strings.TrimPrefix(full, p.mount))
+	p := kvPath{mount: exactName(mount.Path), versioned: mount.Options.Version == "2"}
+	p.name = exactName(strings.TrimPrefix(full, p.mount))
 	return p, nil
 }
 
@@ -78,7 +85,8 @@ func (s *kvSession) locateSecret(arg string) (kvPath, error) {
 // secret/team/$NAME would select the secret team.
 func refuseFolder(arg string) error {
 	if strings.HasSuffix(strings.TrimSpace(arg), "/") {
-		return fmt.Errorf("%q is a folder, and nothing was done: name a secret. `grove kv erase -recursive` erases a folder", arg)
+		return fmt.Errorf("%q is a folder, and nothing was done: name a secret. "+
+			"`grove kv erase -recursive` erases a folder", arg)
 	}
 	return nil
 }

@@ -76,17 +76,19 @@ func (s *kvSession) printSecretField(p kvPath, a *client.Response) error {
 
 func newKVList(env *process.Env) *cobra.Command {
 	var recursive bool
-	c := kvCommand(env, "list [FOLDER]", "List the secrets and folders in a folder", cobra.MaximumNArgs(1), func(s *kvSession, args []string) error {
-		return s.listFolder(args, recursive)
-	})
+	c := kvCommand(env, "list [FOLDER]", "List the secrets and folders in a folder",
+		cobra.MaximumNArgs(1), func(s *kvSession, args []string) error {
+			return s.listFolder(args, recursive)
+		})
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "list the secrets at all depths, and no folders")
 	return c
 }
 
 func newKVScan(env *process.Env) *cobra.Command {
-	return kvCommand(env, "scan [FOLDER]", "List all secrets below a folder", cobra.MaximumNArgs(1), func(s *kvSession, args []string) error {
-		return s.listFolder(args, true)
-	})
+	return kvCommand(env, "scan [FOLDER]", "List all secrets below a folder",
+		cobra.MaximumNArgs(1), func(s *kvSession, args []string) error {
+			return s.listFolder(args, true)
+		})
 }
 
 // listFolder lists the folder in args, or without one the top of the mount in -mount.

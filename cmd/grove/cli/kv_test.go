@@ -248,3 +248,34 @@ func TestKVWaitOutlastsAnOutage(t *testing.T) {
 		t.Errorf("got %+v, want a warning and the new value", r)
 	}
 }
+
+func TestFinalSpaceIsPartOfTheName(t *testing.T) {
+	t.Parallel()
+	f := newFakeServer(t, func(_ int, w http.ResponseWriter) {
+		w.Write([]byte(`{"data":{"path":"secret/","options":{"version":"2"}}}`))
+	})
+	for _, tc := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"kv", "metadata", "delete", "secret/db "}, "/v1/secret/metadata/db%20"},
+		{[]string{"kv", "metadata", "delete", "-mount=secret", " db"}, "/v1/secret/metadata/%20db"},
+		{[]string{"kv", "delete", " secret/db\r\n"}, "/v1/secret/data/db"},
+		{[]string{"delete", "secret/metadata/db "}, "/v1/secret/metadata/db%20"},
+		{[]string{"delete", "identity/entity/name/bob "}, "/v1/identity/entity/name/bob%20"},
+		{[]string{"delete", "sys/mounts/team "}, "/v1/sys/mounts/team%20"},
+		{[]string{"delete", "auth/userpass/users/bob "}, "/v1/auth/userpass/users/bob"},
+		{[]string{"secrets", "disable", "team "}, "/v1/sys/mounts/team%20"},
+		{[]string{"secrets", "disable", "team/ \r\n"}, "/v1/sys/mounts/team"},
+		{[]string{"secrets", "tune", "-description=x", "team "}, "/v1/sys/mounts/team%20/tune"},
+		{[]string{"auth", "disable", " ci"}, "/v1/sys/auth/%20ci"},
+		{[]string{"token", "revoke", "-mode=path", "auth/ci "}, "/v1/sys/leases/revoke-prefix/auth/ci%20"},
+		{[]string{"audit", "disable", "file "}, "/v1/sys/audit/file%20"},
+		{[]string{"kv", "enable-versioning", "team "}, "/v1/sys/mounts/team%20/tune"},
+	} {
+		r := runAt(t, f.URL, tc.args...)
+		if last, _ := f.requests(); last.uri != tc.want {
+			t.Errorf("grove %q: got %+v and a request for %s, want one for %s", tc.args, r, last.uri, tc.want)
+		}
+	}
+}

@@ -23,25 +23,26 @@ const reconnectPause = time.Second
 func newKVWait(env *process.Env) *cobra.Command {
 	var known int
 	var timeout time.Duration
-	c := kvCommand(env, "wait PATH", "Wait for the next version of a secret, and print it", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		if timeout < 0 {
-			return fmt.Errorf("-timeout=%s: want a positive duration, or 0 for no limit", timeout)
-		}
-		p, err := s.locateVersioned(args[0], "waiting")
-		if err != nil {
-			return err
-		}
-		a, err := s.awaitVersion(p, known, timeout)
-		if err != nil {
-			return err
-		}
-		if a == nil || s.client.WrapTTL != "" { // the read explains a removal, or wraps the secret
-			if a, err = s.read(p.route("data"), nil); err != nil {
+	c := kvCommand(env, "wait PATH", "Wait for the next version of a secret, and print it",
+		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
+			if timeout < 0 {
+				return fmt.Errorf("-timeout=%s: want a positive duration, or 0 for no limit", timeout)
+			}
+			p, err := s.locateVersioned(args[0], "waiting")
+			if err != nil {
 				return err
 			}
-		}
-		return s.printSecret(p, a)
-	})
+			a, err := s.awaitVersion(p, known, timeout)
+			if err != nil {
+				return err
+			}
+			if a == nil || s.client.WrapTTL != "" { // the read explains a removal, or wraps the secret
+				if a, err = s.read(p.route("data"), nil); err != nil {
+					return err
+				}
+			}
+			return s.printSecret(p, a)
+		})
 	c.Flags().IntVar(&known, "after-version", -1, "the version that you have; 0: none; -1: the one that is current now")
 	c.Flags().DurationVar(&timeout, "timeout", 0, "give up after this time, with exit code 2; 0: never")
 	return c
@@ -51,6 +52,9 @@ func newKVWait(env *process.Env) *cobra.Command {
 // the secret is removed. A negative version stands for the current one.
 func (s *kvSession) awaitVersion(p kvPath, known int, timeout time.Duration) (*client.Response, error) {
 	poller, deadline := s.client.Preparatory(), time.Now().Add(timeout)
+	if s.client.PrintsOnly() {
+		poller = s.client
+	}
 	poller.ExtendTimeout(longPoll)
 	for interrupted := false; ; {
 		var query url.Values
@@ -84,7 +88,8 @@ func (s *kvSession) awaitVersion(p kvPath, known int, timeout time.Duration) (*c
 		case known < 0:
 			known = current.number
 		case current.number == known && timeout > 0 && !time.Now().Before(deadline):
-			return nil, process.Exit(2, fmt.Errorf("no version after %d at %s within %s", known, p.route("data"), timeout))
+			return nil, process.Exit(2,
+				fmt.Errorf("no version after %d at %s within %s", known, p.route("data"), timeout))
 		case current.number == known:
 		case current.number == 0:
 			return nil, nil
@@ -97,5 +102,6 @@ func (s *kvSession) awaitVersion(p kvPath, known int, timeout time.Duration) (*c
 // isOutage reports whether err shows a server that is down or restarts, and not a refusal.
 func isOutage(err error) bool {
 	_, unreachable := errors.AsType[*url.Error](err)
-	return unreachable || hasStatus(err, http.StatusBadGateway) || hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusGatewayTimeout)
+	return unreachable && !errors.Is(err, client.ErrPrinted) || hasStatus(err, http.StatusBadGateway) ||
+		hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusGatewayTimeout)
 }

@@ -17,30 +17,32 @@ var errNoData = errors.New("must supply data as KEY=VALUE, @file or -")
 
 func newKVPut(env *process.Env) *cobra.Command {
 	var cas int
-	c := kvCommand(env, "put PATH KEY=VALUE…", "Write a secret, replacing all its values", cobra.MinimumNArgs(1), func(s *kvSession, args []string) error {
-		if len(args) == 1 {
-			return errNoData
-		}
-		body, err := s.parseFields(args[1:])
-		if err != nil {
-			return err
-		}
-		p, err := s.locateSecret(args[0])
-		if err != nil {
-			return err
-		}
-		if p.versioned {
-			body = versionBody(body, cas)
-		} else if cas >= 0 {
-			s.warn("WARNING! -cas has no effect, because %s/ is a mount of KV version 1.", p.mount)
-		}
-		a, err := s.write(http.MethodPut, p.route("data"), body)
-		if err != nil {
-			return err
-		}
-		return s.printNewVersion(p, a)
-	})
-	c.Flags().IntVar(&cas, "cas", -1, "write only if this is the current version; 0: only if the secret does not exist; -1: always")
+	c := kvCommand(env, "put PATH KEY=VALUE…", "Write a secret, replacing all its values",
+		cobra.MinimumNArgs(1), func(s *kvSession, args []string) error {
+			if len(args) == 1 {
+				return errNoData
+			}
+			body, err := s.parseFields(args[1:])
+			if err != nil {
+				return err
+			}
+			p, err := s.locateSecret(args[0])
+			if err != nil {
+				return err
+			}
+			if p.versioned {
+				body = versionBody(body, cas)
+			} else if cas >= 0 {
+				s.warn("WARNING! -cas has no effect, because %s/ is a mount of KV version 1.", p.mount)
+			}
+			a, err := s.write(http.MethodPut, p.route("data"), body)
+			if err != nil {
+				return err
+			}
+			return s.printNewVersion(p, a)
+		})
+	c.Flags().IntVar(&cas, "cas", -1,
+		"write only if this is the current version; 0: only if the secret does not exist; -1: always")
 	return c
 }
 
@@ -88,25 +90,27 @@ type kvPatch struct {
 
 func newKVPatch(env *process.Env) *cobra.Command {
 	var patch kvPatch
-	c := kvCommand(env, "patch PATH [KEY=VALUE…]", "Change some values of a secret and keep the others", cobra.MinimumNArgs(1), func(s *kvSession, args []string) (err error) {
-		if len(args) == 1 && len(patch.remove) == 0 {
-			return errNoData
-		}
-		if patch.changes, err = s.parseFields(args[1:]); err != nil {
-			return err
-		}
-		p, err := s.locateForRewrite(args[0], "patch")
-		if err != nil {
-			return err
-		}
-		a, err := patch.apply(s, p)
-		if err != nil {
-			return err
-		}
-		return s.printNewVersion(p, a)
-	})
+	c := kvCommand(env, "patch PATH [KEY=VALUE…]", "Change some values of a secret and keep the others",
+		cobra.MinimumNArgs(1), func(s *kvSession, args []string) (err error) {
+			if len(args) == 1 && len(patch.remove) == 0 {
+				return errNoData
+			}
+			if patch.changes, err = s.parseFields(args[1:]); err != nil {
+				return err
+			}
+			p, err := s.locateForRewrite(args[0], "patch")
+			if err != nil {
+				return err
+			}
+			a, err := patch.apply(s, p)
+			if err != nil {
+				return err
+			}
+			return s.printNewVersion(p, a)
+		})
 	c.Flags().IntVar(&patch.cas, "cas", 0, "patch only if this is the current version; 0: always")
-	c.Flags().StringVar(&patch.method, "method", "", "patch sends a PATCH; rw reads the secret and writes it back (default: patch, and rw if that is refused)")
+	c.Flags().StringVar(&patch.method, "method", "",
+		"patch sends a PATCH; rw reads the secret and writes it back (default: patch, and rw if that is refused)")
 	c.Flags().StringArrayVar(&patch.remove, "remove-data", nil, "key to remove from the secret; may be repeated")
 	return c
 }
@@ -133,11 +137,13 @@ func (patch kvPatch) apply(s *kvSession, p kvPath) (*client.Response, error) {
 			return a, err
 		}
 		if a, err = patch.readAndWrite(s, p); err == nil {
-			s.warn(`Data was written to %s by a read and a write. Add the capability "patch" to your policy to do it in one step.`, p.route("data"))
+			s.warn(`Data was written to %s by a read and a write. `+
+				`Add the capability "patch" to your policy to do it in one step.`, p.route("data"))
 		}
 		return a, err
 	}
-	return nil, process.Exit(2, fmt.Errorf("unsupported method provided to -method flag: %s; want patch or rw", patch.method))
+	return nil, process.Exit(2,
+		fmt.Errorf("unsupported method provided to -method flag: %s; want patch or rw", patch.method))
 }
 
 // merge lets the server apply the patch.
@@ -160,14 +166,16 @@ func (patch kvPatch) readAndWrite(s *kvSession, p kvPath) (*client.Response, err
 		return nil, err
 	}
 	if current.values == nil {
-		return nil, process.Exit(2, fmt.Errorf("no data found at %s; patch only works on existing data", p.route("data")))
+		return nil, process.Exit(2,
+			fmt.Errorf("no data found at %s; patch only works on existing data", p.route("data")))
 	}
 	maps.Copy(current.values, patch.changes)
 	for _, key := range patch.remove {
 		delete(current.values, key)
 	}
 	if patch.cas > 0 && patch.cas != current.number {
-		return nil, process.Exit(2, fmt.Errorf("check-and-set parameter did not match the current version of %s", p.route("data")))
+		return nil, process.Exit(2,
+			fmt.Errorf("check-and-set parameter did not match the current version of %s", p.route("data")))
 	}
 	return s.write(http.MethodPut, p.route("data"), versionBody(current.values, current.number))
 }
@@ -205,16 +213,17 @@ func decodeVersion(a *client.Response) (kvVersion, error) {
 
 func newKVRollback(env *process.Env) *cobra.Command {
 	var version int
-	c := kvCommand(env, "rollback PATH", "Write the values of an earlier version as a new version", cobra.ExactArgs(1), func(s *kvSession, args []string) error {
-		if version <= 0 {
-			return errors.New("version flag must be specified: want -version=N, with N above 0")
-		}
-		p, err := s.locateForRewrite(args[0], "rollback")
-		if err != nil {
-			return err
-		}
-		return s.rollBack(p, version)
-	})
+	c := kvCommand(env, "rollback PATH", "Write the values of an earlier version as a new version",
+		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
+			if version <= 0 {
+				return errors.New("version flag must be specified: want -version=N, with N above 0")
+			}
+			p, err := s.locateForRewrite(args[0], "rollback")
+			if err != nil {
+				return err
+			}
+			return s.rollBack(p, version)
+		})
 	c.Flags().IntVar(&version, "version", 0, "the version whose values become current")
 	return c
 }

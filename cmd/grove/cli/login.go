@@ -25,7 +25,8 @@ type loginFlags struct {
 
 func newLogin(env *process.Env) *cobra.Command {
 	f := &loginFlags{}
-	c := clientCommand(env, "login [TOKEN | - | @FILE | KEY=VALUE…]", "Log in and store the token for later commands", cobra.ArbitraryArgs, f.run)
+	c := clientCommand(env, "login [TOKEN | - | @FILE | KEY=VALUE…]", "Log in and store the token for later commands",
+		cobra.ArbitraryArgs, f.run)
 	c.Flags().StringVar(&f.method, "method", "token", "login method: "+methodNames())
 	c.Flags().StringVar(&f.path, "path", "", "mount path of the method (default: its name)")
 	c.Flags().BoolVar(&f.noStore, "no-store", false, "do not store the token")
@@ -71,7 +72,8 @@ type loginMethod func(s *session, at string, fields map[string]any) (*client.Res
 // loginMethods returns all methods except "token" by name. The name is also the default mount path.
 func loginMethods() map[string]loginMethod {
 	return map[string]loginMethod{
-		"cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes, "ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
+		"cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes,
+		"ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
 	}
 }
 
@@ -97,6 +99,7 @@ func (f *loginFlags) authenticate(s *session, args []string) (string, *client.Re
 			return "", nil, err
 		}
 	}
+	s.print.NoteNarrowedRoot(a.Data()["policies"], a.Data()["limits"])
 	auth, err := loginResponse(t, a)
 	return t, auth, err
 }
@@ -217,16 +220,20 @@ func loginGitHub(s *session, at string, fields map[string]any) (*client.Response
 
 func (f *loginFlags) successMessage(env *process.Env) string {
 	if f.noStore {
-		return "Success! You are now authenticated. The token was not stored: set GROVE_TOKEN or\nrun \"grove login\" without -no-store.\n"
+		return "Success! You are now authenticated. The token was not stored: " +
+			"set GROVE_TOKEN or\nrun \"grove login\" without -no-store.\n"
 	}
-	return "Success! You are now authenticated. The token information displayed below\nis already stored in " + client.TokenFile(env) + ". You do NOT need to run \"grove login\"\nagain. Future requests of this user use this token.\n"
+	return "Success! You are now authenticated. The token information displayed below\nis already stored in " +
+		client.TokenFile(env) +
+		". You do NOT need to run \"grove login\"\nagain. Future requests of this user use this token.\n"
 }
 
 // warnOfTokenVariable warns if an environment variable overrides the stored token.
 func (s *session) warnOfTokenVariable() {
 	for _, p := range process.VariablePrefixes {
 		if s.env.Getenv(p+"TOKEN") != "" {
-			fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %sTOKEN is set. It takes precedence over the token\nthat was just stored; unset it to use that one.\n\n", p)
+			fmt.Fprintf(s.env.Stderr, "WARNING! The environment variable %sTOKEN is set. "+
+				"It takes precedence over the token\nthat was just stored; unset it to use that one.\n\n", p)
 			return
 		}
 	}
@@ -237,10 +244,13 @@ func loginResponse(t string, a *client.Response) (*client.Response, error) {
 	data := a.Data()
 	renewable, _ := data["renewable"].(bool)
 	raw := map[string]any{
-		"request_id": a.Fields["request_id"], "lease_id": "", "lease_duration": json.Number("0"), "renewable": false, "data": nil, "warnings": a.Fields["warnings"],
+		"request_id": a.Fields["request_id"], "lease_id": "", "lease_duration": json.Number("0"), "renewable": false,
+		"data": nil, "warnings": a.Fields["warnings"],
 		"auth": map[string]any{
-			"client_token": t, "accessor": data["accessor"], "policies": data["policies"], "token_policies": data["policies"],
-			"identity_policies": data["identity_policies"], "metadata": data["meta"], "lease_duration": data["ttl"], "renewable": renewable,
+			"client_token": t, "accessor": data["accessor"], "policies": data["policies"],
+			"token_policies":    data["policies"],
+			"identity_policies": data["identity_policies"], "metadata": data["meta"], "lease_duration": data["ttl"],
+			"renewable": renewable,
 			"entity_id": data["entity_id"], "orphan": data["orphan"], "token_type": data["type"],
 		},
 	}

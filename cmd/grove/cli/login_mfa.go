@@ -40,7 +40,9 @@ func (s *session) completeMFA(login *client.Response) (*client.Response, error) 
 		if err != nil {
 			return nil, err
 		}
-		a, err := s.put("validating the passcode", "sys/mfa/validate", map[string]any{"mfa_request_id": r.RequestID, "mfa_payload": payload})
+		a, err := s.put("validating the passcode", "sys/mfa/validate", map[string]any{
+			"mfa_request_id": r.RequestID, "mfa_payload": payload,
+		})
 		refused, ok := errors.AsType[*client.APIError](err)
 		if !ok || refused.Status != http.StatusForbidden || try == passcodeTries || !s.canConfirm() {
 			return a, err
@@ -57,7 +59,9 @@ func (s *session) offerEnrollment(r *wire.MFARequirement) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Constraints)) {
 		choices := r.Constraints[name].Choices()
 		if len(choices) == 0 {
-			return process.Exit(2, fmt.Errorf("the enforcement %q needs a passcode, and you have no secret for it: ask an administrator to run grove mfa enroll", name))
+			return process.Exit(2,
+				fmt.Errorf("the enforcement %q needs a passcode, and you have no secret for it: "+
+					"ask an administrator to run grove mfa enroll", name))
 		}
 		m := choices[0]
 		if m.Enrolled || shown[m.ID] {
@@ -66,7 +70,9 @@ func (s *session) offerEnrollment(r *wire.MFARequirement) error {
 		shown[m.ID] = true
 		wrapTTL := s.client.WrapTTL
 		s.client.WrapTTL = "" // it is meant for the token
-		a, err := s.put("enrolling", totpPath+"/self-enroll", map[string]any{"mfa_request_id": r.RequestID, "method_id": m.ID})
+		a, err := s.put("enrolling", totpPath+"/self-enroll", map[string]any{
+			"mfa_request_id": r.RequestID, "method_id": m.ID,
+		})
 		if s.client.WrapTTL = wrapTTL; err != nil {
 			return err
 		}
@@ -86,9 +92,10 @@ func (s *session) askForPasscodes(r *wire.MFARequirement) (map[string][]string, 
 		choices := r.Constraints[name].Choices()
 		for i := 0; !slices.ContainsFunc(choices, answered); i++ {
 			if i == len(choices) {
-				return nil, fmt.Errorf("the enforcement %q needs a passcode: enter one, or use -mfa=%s:PASSCODE", name, choices[0].Label())
+				return nil, fmt.Errorf("the enforcement %q needs a passcode: enter one, or use -mfa=%s:PASSCODE",
+					name, choices[0].Label())
 			}
-			fmt.Fprintf(s.env.Stderr, "Passcode for %s: ", output.EscapeControls(choices[i].Label()))
+			fmt.Fprintf(s.env.Stderr, "Passcode for %s: ", output.SingleLine(choices[i].Label()))
 			text, err := s.readSecret()
 			if err != nil {
 				return nil, fmt.Errorf("reading the passcode: %w", err)

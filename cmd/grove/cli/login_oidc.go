@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/server"
 )
 
@@ -53,7 +54,8 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(text("listenaddress", "localhost"), text("port", oidcPort)))
 	if err != nil {
-		return nil, fmt.Errorf("listening for the browser (port=… selects another port): %w", server.ExplainStartError(err))
+		return nil, fmt.Errorf("listening for the browser (port=… selects another port): %w",
+			server.ExplainStartError(err))
 	}
 	defer l.Close()
 	_, port, err := net.SplitHostPort(l.Addr().String())
@@ -61,14 +63,16 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 		return nil, err
 	}
 	redirectURI := url.URL{
-		Scheme: text("callbackmethod", "http"), Host: net.JoinHostPort(text("callbackhost", "localhost"), text("callbackport", port)), Path: oidcCallback,
+		Scheme: text("callbackmethod", "http"),
+		Host:   net.JoinHostPort(text("callbackhost", "localhost"), text("callbackport", port)), Path: oidcCallback,
 	}
 	b := &browserLogin{s: s, mount: at, nonce: rand.Text(), done: make(chan browserResult, 1)}
 	target, err := b.requestAuthURL(text("role", ""), redirectURI.String())
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(s.env.Stderr, "Complete the login via your OIDC provider. Open this link in your browser:\n\n    %s\n\nWaiting for the login to complete…\n", target)
+	fmt.Fprintf(s.env.Stderr, "Complete the login via your OIDC provider. "+
+		"Open this link in your browser:\n\n    %s\n\nWaiting for the login to complete…\n", output.SingleLine(target))
 	return b.wait(l)
 }
 
@@ -81,7 +85,8 @@ func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) 
 	}
 	target, _ := a.Data()["auth_url"].(string)
 	if target == "" {
-		return "", fmt.Errorf("the server returned no login URL: the role %q must be of type oidc and have %s among its allowed_redirect_uris", role, redirectURI)
+		return "", fmt.Errorf("the server returned no login URL: "+
+			"the role %q must be of type oidc and have %s among its allowed_redirect_uris", role, redirectURI)
 	}
 	u, err := url.Parse(target)
 	if err != nil {
@@ -95,7 +100,10 @@ func (b *browserLogin) requestAuthURL(role, redirectURI string) (string, error) 
 func (b *browserLogin) wait(l net.Listener) (*client.Response, error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc(oidcCallback, b.handleCallback)
-	srv := &http.Server{Handler: mux, ReadTimeout: client.DefaultTimeout, WriteTimeout: 2 * client.DefaultTimeout, MaxHeaderBytes: 64 << 10}
+	srv := &http.Server{
+		Handler: mux, ReadTimeout: client.DefaultTimeout, WriteTimeout: 2 * client.DefaultTimeout,
+		MaxHeaderBytes: 64 << 10,
+	}
 	failed := make(chan error, 1)
 	go func() { failed <- srv.Serve(l) }()
 	defer func() {

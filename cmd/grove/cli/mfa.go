@@ -25,15 +25,18 @@ const (
 
 func newMFA(env *process.Env) *cobra.Command {
 	return group("mfa", "Require passcodes at login, and manage authenticators",
-		group("method", "List, write and delete TOTP methods", newMFAMethodList(env), newMFAMethodWrite(env), newMFAMethodDelete(env)),
-		group("enforcement", "List, write and delete login enforcements", newEnforcementList(env), newEnforcementWrite(env), newEnforcementDelete(env)),
+		group("method", "List, write and delete TOTP methods",
+			newMFAMethodList(env), newMFAMethodWrite(env), newMFAMethodDelete(env)),
+		group("enforcement", "List, write and delete login enforcements",
+			newEnforcementList(env), newEnforcementWrite(env), newEnforcementDelete(env)),
 		newMFAEnroll(env), newMFAEntities(env), newMFAReset(env), newMFAUnlock(env))
 }
 
 // mfaNameArg accepts a name that is one segment of a path, followed by at most more arguments.
 func mfaNameArg(more int) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 || len(args) > 1+more || strings.Trim(args[0], ".") == "" || strings.ContainsAny(args[0], "/=") {
+		if len(args) == 0 || len(args) > 1+more || strings.Trim(args[0], ".") == "" ||
+			strings.ContainsAny(args[0], "/=") {
 			return fmt.Errorf("got the arguments %q, want a name without slashes and equals signs first", args)
 		}
 		return nil
@@ -93,45 +96,54 @@ func newMFAMethodList(env *process.Env) *cobra.Command {
 		if err != nil {
 			return replaceNotFound(err, "no MFA methods")
 		}
-		return s.printKeyInfo(a, []column{{"Name", "name"}, {"ID", "id"}, {"Issuer", "issuer"}, {"Self-enrollment", "enable_self_enrollment"}})
+		return s.printKeyInfo(a, []column{
+			{"Name", "name"}, {"ID", "id"}, {"Issuer", "issuer"}, {"Self-enrollment", "enable_self_enrollment"},
+		})
 	})
 	c.Long = "List the TOTP methods with their names and IDs."
 	return c
 }
 
 func newMFAMethodWrite(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "write NAME KEY=VALUE…", "Create or replace a TOTP method", mfaNameArg(math.MaxInt16), func(s *session, args []string) error {
-		fields, err := s.parseFields(args[1:])
-		if err != nil {
-			return err
-		}
-		fields["method_name"] = args[0]
-		a, err := s.put("writing the MFA method", totpPath, fields)
-		switch {
-		case err != nil:
-			return err
-		case !s.print.ForHumans():
-			return s.print.Response(a)
-		}
-		return s.printLine("Success! Wrote MFA method: %s\nIts ID is %s", args[0], output.Text(a.Data()["method_id"]))
-	})
-	c.Long = "Create or replace a TOTP method. It needs issuer=TEXT, which authenticator apps show. With enable_self_enrollment=true, users without any " +
-		"secret get one during their next login. The other keys are max_validation_attempts, period, digits, algorithm, skew, key_size and qr_size. " +
+	c := clientCommand(env, "write NAME KEY=VALUE…", "Create or replace a TOTP method",
+		mfaNameArg(math.MaxInt16), func(s *session, args []string) error {
+			fields, err := s.parseFields(args[1:])
+			if err != nil {
+				return err
+			}
+			fields["method_name"] = args[0]
+			a, err := s.put("writing the MFA method", totpPath, fields)
+			switch {
+			case err != nil:
+				return err
+			case !s.print.ForHumans():
+				return s.print.Response(a)
+			}
+			return s.printLine("Success! Wrote MFA method: %s\nIts ID is %s",
+				args[0], output.Text(a.Data()["method_id"]))
+		})
+	c.Long = "Create or replace a TOTP method. It needs issuer=TEXT, which authenticator apps show. " +
+		"With enable_self_enrollment=true, users without any " +
+		"secret get one during their next login. The other keys are max_validation_attempts, period, digits, " +
+		"algorithm, skew, key_size and qr_size. " +
 		"Omitted keys get their defaults. Existing secrets keep working."
 	return c
 }
 
 func newMFAMethodDelete(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "delete METHOD", "Delete a TOTP method", cobra.ExactArgs(1), func(s *session, args []string) error {
-		ids, err := s.mfaMethodIDs(args[0])
-		if err != nil {
-			return err
-		}
-		if _, err := s.do(request{action: "deleting the MFA method", method: http.MethodDelete, path: totpPath + "/" + ids[0]}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Deleted MFA method: %s", args[0])
-	})
+	c := clientCommand(env, "delete METHOD", "Delete a TOTP method",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			ids, err := s.mfaMethodIDs(args[0])
+			if err != nil {
+				return err
+			}
+			if _, err := s.do(request{action: "deleting the MFA method", method: http.MethodDelete,
+				path: totpPath + "/" +
+					ids[0]}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Deleted MFA method: %s", args[0])
+		})
 	c.Long = "Delete a TOTP method, given by name or ID, with the secrets of all entities. No enforcement may use it."
 	return c
 }
@@ -143,7 +155,8 @@ func newEnforcementList(env *process.Env) *cobra.Command {
 			return replaceNotFound(err, "no login enforcements")
 		}
 		return s.printKeyInfo(a, []column{
-			{"Name", "name"}, {"Methods", "mfa_method_ids"}, {"Accessors", "auth_method_accessors"}, {"Types", "auth_method_types"},
+			{"Name", "name"}, {"Methods", "mfa_method_ids"}, {"Accessors", "auth_method_accessors"},
+			{"Types", "auth_method_types"},
 			{"Groups", "identity_group_ids"}, {"Entities", "identity_entity_ids"},
 		})
 	})
@@ -157,10 +170,12 @@ type enforcementFlags struct{ methods, paths, types, groups, entities []string }
 func newEnforcementWrite(env *process.Env) *cobra.Command {
 	f := &enforcementFlags{}
 	c := clientCommand(env, "write NAME", "Require a passcode from some logins", mfaNameArg(0), f.run)
-	c.Long = "Create or replace a login enforcement. From now on, a login that any of -auth-path, -auth-type, -group and -entity selects needs a passcode " +
+	c.Long = "Create or replace a login enforcement. From now on, a login that any of -auth-path, -auth-type, " +
+		"-group and -entity selects needs a passcode " +
 		"of one of the methods. Existing tokens keep working."
 	fl := c.Flags()
-	fl.StringArrayVar(&f.methods, "method", nil, "name or ID of a TOTP method that satisfies the enforcement; repeatable")
+	fl.StringArrayVar(&f.methods, "method", nil,
+		"name or ID of a TOTP method that satisfies the enforcement; repeatable")
 	fl.StringArrayVar(&f.paths, "auth-path", nil, "path of a login method, such as ldap; repeatable")
 	fl.StringArrayVar(&f.types, "auth-type", nil, "type of login methods, such as userpass; repeatable")
 	fl.StringArrayVar(&f.groups, "group", nil, "name or ID of a group, which includes its subgroups; repeatable")
@@ -180,7 +195,8 @@ func (f *enforcementFlags) run(s *session, args []string) error {
 		return err
 	}
 	body := map[string]any{
-		"mfa_method_ids": methods, "auth_method_accessors": wire.OrEmpty(accessors), "auth_method_types": wire.OrEmpty(f.types),
+		"mfa_method_ids": methods, "auth_method_accessors": wire.OrEmpty(accessors),
+		"auth_method_types":  wire.OrEmpty(f.types),
 		"identity_group_ids": wire.OrEmpty(groups), "identity_entity_ids": wire.OrEmpty(entities),
 	}
 	if _, err := s.put("writing the enforcement", enforcementsPath+args[0], body); err != nil {
@@ -209,12 +225,16 @@ func (s *session) authAccessors(paths []string) (accessors []string, err error) 
 }
 
 func newEnforcementDelete(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "delete NAME", "Delete a login enforcement", mfaNameArg(0), func(s *session, args []string) error {
-		if _, err := s.do(request{action: "deleting the enforcement", method: http.MethodDelete, path: enforcementsPath + args[0]}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Deleted login enforcement (if it existed): %s", args[0])
-	})
-	c.Long = "Delete a login enforcement. Its logins need no passcode any longer, unless another enforcement selects them."
+	c := clientCommand(env, "delete NAME", "Delete a login enforcement",
+		mfaNameArg(0), func(s *session, args []string) error {
+			if _, err := s.do(request{
+				action: "deleting the enforcement", method: http.MethodDelete, path: enforcementsPath + args[0],
+			}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Deleted login enforcement (if it existed): %s", args[0])
+		})
+	c.Long = "Delete a login enforcement. Its logins need no passcode any longer, " +
+		"unless another enforcement selects them."
 	return c
 }

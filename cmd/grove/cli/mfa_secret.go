@@ -50,28 +50,33 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 }
 
 func newMFAEnroll(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "enroll METHOD [ENTITY]", "Generate the secret for an authenticator app", cobra.RangeArgs(1, 2), func(s *session, args []string) error {
-		entities, err := s.identityIDs("entity", args[1:]...)
-		if err != nil {
-			return err
-		}
-		path, body := totpPath+"/generate", map[string]any{"method_id": args[0]}
-		if len(entities) > 0 {
-			path, body["entity_id"] = totpPath+"/admin-generate", entities[0]
-		}
-		a, err := s.put("generating the secret", path, body)
-		switch {
-		case err != nil:
-			return err
-		case a.Data() == nil:
-			return process.Exit(2, errors.New("no secret was generated: to replace the existing one, an administrator runs grove mfa reset first"))
-		case !s.print.ForHumans():
-			return s.print.Response(a)
-		}
-		return printTOTPKey(s.env.Stdout, output.Text(a.Data()["url"]))
-	})
-	c.Long = "Generate a TOTP secret for the entity of the current token, or for the given entity, and print it, which is the only time that it is shown. " +
-		"A terminal also shows it as a QR code. METHOD and ENTITY are names or IDs. An existing secret is never replaced."
+	c := clientCommand(env, "enroll METHOD [ENTITY]", "Generate the secret for an authenticator app",
+		cobra.RangeArgs(1, 2), func(s *session, args []string) error {
+			entities, err := s.identityIDs("entity", args[1:]...)
+			if err != nil {
+				return err
+			}
+			path, body := totpPath+"/generate", map[string]any{"method_id": args[0]}
+			if len(entities) > 0 {
+				path, body["entity_id"] = totpPath+"/admin-generate", entities[0]
+			}
+			a, err := s.put("generating the secret", path, body)
+			switch {
+			case err != nil:
+				return err
+			case a.Data() == nil:
+				return process.Exit(2,
+					errors.New("no secret was generated: to replace the existing one, "+
+						"an administrator runs grove mfa reset first"))
+			case !s.print.ForHumans():
+				return s.print.Response(a)
+			}
+			return printTOTPKey(s.env.Stdout, output.Text(a.Data()["url"]))
+		})
+	c.Long = "Generate a TOTP secret for the entity of the current token, or for the given entity, and print it, " +
+		"which is the only time that it is shown. " +
+		"A terminal also shows it as a QR code. METHOD and ENTITY are names or IDs. " +
+		"An existing secret is never replaced."
 	return c
 }
 
@@ -115,7 +120,8 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		if _, err := s.put("changing the secret", totpPath+"/"+verb, map[string]any{"method_id": args[0], "entity_id": entities[0]}); err != nil {
+		if _, err := s.put("changing the secret", totpPath+"/"+verb,
+			map[string]any{"method_id": args[0], "entity_id": entities[0]}); err != nil {
 			return err
 		}
 		return s.printLine("Success! %s: %s", done, args[1])
@@ -123,9 +129,12 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 }
 
 func newMFAReset(env *process.Env) *cobra.Command {
-	c := secretCommand(env, "reset", "Destroy the secret of an entity", "admin-destroy", "Destroyed the secret (if it existed) of")
-	c.Long = "Destroy the TOTP secret of an entity, for example after the loss of a phone. If the method allows self-enrollment, the next login with the " +
-		"entity's credentials can get a new one; run `grove mfa enroll` at once to prevent that. METHOD and ENTITY are names or IDs."
+	c := secretCommand(env, "reset", "Destroy the secret of an entity", "admin-destroy",
+		"Destroyed the secret (if it existed) of")
+	c.Long = "Destroy the TOTP secret of an entity, for example after the loss of a phone. " +
+		"If the method allows self-enrollment, the next login with the " +
+		"entity's credentials can get a new one; run `grove mfa enroll` at once to prevent that. " +
+		"METHOD and ENTITY are names or IDs."
 	return c
 }
 
@@ -137,17 +146,20 @@ func newMFAUnlock(env *process.Env) *cobra.Command {
 
 func newMFAEntities(env *process.Env) *cobra.Command {
 	var locked bool
-	c := clientCommand(env, "entities METHOD", "List the entities that have a secret", cobra.ExactArgs(1), func(s *session, args []string) error {
-		ids, err := s.mfaMethodIDs(args[0])
-		if err != nil {
-			return err
-		}
-		a, err := s.listAllSecrets(ids[0], locked)
-		if err != nil {
-			return replaceNotFound(err, "no entities")
-		}
-		return s.printKeyInfo(a, []column{{"Name", "name"}, {"ID", "entity_id"}, {"Enrolled", "creation_time"}, {"Locked until", "locked_until"}})
-	})
+	c := clientCommand(env, "entities METHOD", "List the entities that have a secret",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			ids, err := s.mfaMethodIDs(args[0])
+			if err != nil {
+				return err
+			}
+			a, err := s.listAllSecrets(ids[0], locked)
+			if err != nil {
+				return replaceNotFound(err, "no entities")
+			}
+			return s.printKeyInfo(a, []column{
+				{"Name", "name"}, {"ID", "entity_id"}, {"Enrolled", "creation_time"}, {"Locked until", "locked_until"},
+			})
+		})
 	c.Long = "List the entities that have a secret for a TOTP method, with the end of their lockout."
 	c.Flags().BoolVar(&locked, "locked", false, "list only the entities that are locked out")
 	return c
@@ -158,7 +170,8 @@ func (s *session) listAllSecrets(method string, locked bool) (all *client.Respon
 	var keys []any
 	info := map[string]any{}
 	for after := ""; ; after = output.Text(keys[len(keys)-1]) {
-		a, err := s.list("listing entities", totpPath+"/"+method+"/entities", url.Values{"after": {after}, "locked": {strconv.FormatBool(locked)}})
+		a, err := s.list("listing entities", totpPath+"/"+method+"/entities",
+			url.Values{"after": {after}, "locked": {strconv.FormatBool(locked)}})
 		if err != nil && (all == nil || !isNotFound(err)) {
 			return nil, err
 		}

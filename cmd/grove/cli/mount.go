@@ -46,7 +46,9 @@ func newMountList(env *process.Env, m mountClass) *cobra.Command {
 				list = append(list, m)
 			}
 		}
-		columns := []column{{"Path", "path"}, {"Type", "type"}, {"Accessor", "accessor"}, {"Description", "description"}}
+		columns := []column{
+			{"Path", "path"}, {"Type", "type"}, {"Accessor", "accessor"}, {"Description", "description"},
+		}
 		if detailed {
 			columns = append(columns, column{"UUID", "uuid"}, column{"Options", "options"}, column{"Config", "config"})
 		}
@@ -60,81 +62,88 @@ func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
 	f := &mountFlags{}
 	var plugin string
 	var c *cobra.Command
-	c = clientCommand(env, "enable TYPE", "Enable a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
-		kind := strings.TrimSpace(args[0])
-		if kind == "plugin" && plugin != "" {
-			kind = plugin
-		}
-		at := cmp.Or(trimPath(f.path), kind)
-		config, err := f.config(c)
-		if err != nil {
-			return err
-		}
-		body := map[string]any{"type": kind, "description": f.description, "config": config}
-		if options, ok := config["options"]; ok { // tune has them among the settings, enable beside them
-			body["options"] = options
-			delete(config, "options")
-		}
-		for _, name := range []string{"local", "seal-wrap"} {
-			if on, err := c.Flags().GetBool(name); err == nil && on {
-				body[strings.ReplaceAll(name, "-", "_")] = true
+	c = clientCommand(env, "enable TYPE", "Enable a "+m.helpName,
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			kind := strings.TrimSpace(args[0])
+			if kind == "plugin" && plugin != "" {
+				kind = plugin
 			}
-		}
-		if _, err := s.put("enabling "+m.vaultName, m.route+"/"+at, body); err != nil {
-			return err
-		}
-		return s.printLine("Success! Enabled %s %s at: %s/", kind, m.vaultName, at)
-	})
+			at := cmp.Or(s.mountPath(f.path), kind)
+			config, err := f.config(c)
+			if err != nil {
+				return err
+			}
+			body := map[string]any{"type": kind, "description": f.description, "config": config}
+			if options, ok := config["options"]; ok { // tune has them among the settings, enable beside them
+				body["options"] = options
+				delete(config, "options")
+			}
+			for _, name := range []string{"local", "seal-wrap"} {
+				if on, err := c.Flags().GetBool(name); err == nil && on {
+					body[strings.ReplaceAll(name, "-", "_")] = true
+				}
+			}
+			if _, err := s.put("enabling "+m.vaultName, m.route+"/"+at, body); err != nil {
+				return err
+			}
+			return s.printLine("Success! Enabled %s %s at: %s/", kind, m.vaultName, at)
+		})
 	c.Flags().StringVar(&f.path, "path", "", "mount path (default: its type)")
 	c.Flags().StringVar(&plugin, "plugin-name", "", "the type, if TYPE is \"plugin\"")
 	c.Flags().Bool("local", false, "stored for compatibility; has no effect")
 	c.Flags().Bool("seal-wrap", false, "stored for compatibility; has no effect")
+	c.Flags().Bool("force-no-cache", false, "ignored, accepted for Vault compatibility; no cache is in front of a mount")
 	f.register(c, m)
 	return c
 }
 
 func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
-	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+" and revoke all its "+m.issues, cobra.ExactArgs(1), func(s *session, args []string) error {
-		at := trimPath(args[0])
-		if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at + "/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Disabled the %s (if it existed) at: %s/", m.vaultName, at)
-	})
+	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+" and revoke all its "+m.issues,
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			at := s.mountPath(args[0])
+			if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at +
+				"/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Disabled the %s (if it existed) at: %s/", m.vaultName, at)
+		})
 }
 
 func newMountTune(env *process.Env, m mountClass) *cobra.Command {
 	f := &mountFlags{}
 	var c *cobra.Command
-	c = clientCommand(env, "tune PATH", "Change the settings of a "+m.helpName, cobra.ExactArgs(1), func(s *session, args []string) error {
-		at := trimPath(args[0])
-		body, err := f.config(c)
-		if err != nil {
-			return err
-		}
-		if c.Flags().Changed("description") {
-			body["description"] = f.description
-		}
-		if len(body) == 0 {
-			return fmt.Errorf("nothing to change: see %s --help", c.CommandPath())
-		}
-		if _, err := s.put("tuning "+m.vaultName+" "+at+"/", m.route+"/"+at+"/tune", body); err != nil {
-			return err
-		}
-		return s.printLine("Success! Tuned the %s at: %s/", m.vaultName, at)
-	})
+	c = clientCommand(env, "tune PATH", "Change the settings of a "+m.helpName,
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			at := s.mountPath(args[0])
+			body, err := f.config(c)
+			if err != nil {
+				return err
+			}
+			if c.Flags().Changed("description") {
+				body["description"] = f.description
+			}
+			if len(body) == 0 {
+				return fmt.Errorf("nothing to change: see %s --help", c.CommandPath())
+			}
+			if _, err := s.put("tuning "+m.vaultName+" "+at+"/", m.route+"/"+at+"/tune", body); err != nil {
+				return err
+			}
+			return s.printLine("Success! Tuned the %s at: %s/", m.vaultName, at)
+		})
 	f.register(c, m)
 	return c
 }
 
 func newMountMove(env *process.Env, m mountClass) *cobra.Command {
-	return clientCommand(env, "move FROM TO", "Move a "+m.helpName+" and revoke all its "+m.issues, cobra.ExactArgs(2), func(s *session, args []string) error {
-		from, to := m.prefix+trimPath(args[0])+"/", m.prefix+trimPath(args[1])+"/"
-		if _, err := s.put("moving "+m.vaultName+" "+from, "sys/remount", map[string]any{"from": from, "to": to}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Moved %s %s to: %s", m.vaultName, from, to)
-	})
+	return clientCommand(env, "move FROM TO", "Move a "+m.helpName+" and revoke all its "+m.issues,
+		cobra.ExactArgs(2), func(s *session, args []string) error {
+			from, to := m.prefix+s.mountPath(args[0])+"/", m.prefix+s.mountPath(args[1])+"/"
+			if _, err := s.put("moving "+m.vaultName+" "+from, "sys/remount",
+				map[string]any{"from": from, "to": to}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Moved %s %s to: %s", m.vaultName, from, to)
+		})
 }
 
 // mountFlags are the flags of enable and tune.
@@ -164,7 +173,10 @@ var mountOptions = []struct {
 var lockoutOptions = []struct{ name, flag, use string }{
 	{"lockout_threshold", "user-lockout-threshold", "failed logins that lock a user out"},
 	{"lockout_duration", "user-lockout-duration", "how long a user stays locked out"},
-	{"lockout_counter_reset_duration", "user-lockout-counter-reset-duration", "time without a failed login after which the counter is reset"},
+	{
+		"lockout_counter_reset_duration", "user-lockout-counter-reset-duration",
+		"time without a failed login after which the counter is reset",
+	},
 	{"lockout_disable", "user-lockout-disable", "true disables user lockout"},
 }
 

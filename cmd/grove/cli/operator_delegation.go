@@ -21,7 +21,8 @@ func newOperatorDelegation(env *process.Env) *cobra.Command {
 	return group("delegation", "Decide whether a child may do more than its ancestors",
 		clientCommand(env, "status", "Show whether ancestors limit their descendants", cobra.NoArgs, showDelegation),
 		newDelegationAffected(env),
-		clientCommand(env, "enable", "Let ancestors limit their descendants, including the existing ones", cobra.NoArgs, setDelegation(true)),
+		clientCommand(env, "enable", "Let ancestors limit their descendants, including the existing ones",
+			cobra.NoArgs, setDelegation(true)),
 		clientCommand(env, "disable", "Let a child do what its own policies allow", cobra.NoArgs, setDelegation(false)))
 }
 
@@ -47,21 +48,25 @@ func setDelegation(enforce bool) runFunc {
 
 func newDelegationAffected(env *process.Env) *cobra.Command {
 	var limit int
-	c := clientCommand(env, "affected", "List the tokens whose policies grant more than an ancestor has", cobra.NoArgs, func(s *session, _ []string) error {
-		query := url.Values{"limit": {strconv.Itoa(limit)}}
-		a, err := s.do(request{action: "listing the affected tokens", method: http.MethodGet, path: delegationPath + "/affected", query: query})
-		if err != nil {
-			return err
-		}
-		if !s.print.ForHumans() {
-			return s.print.Object(a.Data(), nil)
-		}
-		var list tokenapi.Affected
-		if err := a.DecodeData(&list); err != nil {
-			return err
-		}
-		return s.printAffected(&list)
-	})
+	c := clientCommand(env, "affected", "List the tokens whose policies grant more than an ancestor has",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			query := url.Values{"limit": {strconv.Itoa(limit)}}
+			a, err := s.do(request{
+				action: "listing the affected tokens", method: http.MethodGet,
+				path: delegationPath + "/affected", query: query,
+			})
+			if err != nil {
+				return err
+			}
+			if !s.print.ForHumans() {
+				return s.print.Object(a.Data(), nil)
+			}
+			var list tokenapi.Affected
+			if err := a.DecodeData(&list); err != nil {
+				return err
+			}
+			return s.printAffected(&list)
+		})
 	c.Flags().IntVar(&limit, "limit", 1000, "largest number of tokens to show")
 	return c
 }
@@ -85,5 +90,6 @@ func (s *session) printAffected(list *tokenapi.Affected) error {
 	if err := output.WriteTable(s.env.Stdout, []string{"Accessor", "Name", head}, rows); err != nil {
 		return err
 	}
-	return s.print.Lines(output.Line{}, output.Line{Text: fmt.Sprintf("Affected tokens: %d, shown: %d", list.Count, len(rows))})
+	return s.print.Lines(output.Line{},
+		output.Line{Text: fmt.Sprintf("Affected tokens: %d, shown: %d", list.Count, len(rows))})
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/rand"
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/server"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	fsmtoken "github.com/tokengrove/grove/fsm/token"
 )
 
 // generateRootFlags are the flags of `grove operator generate-root`. Grove adds dir, config and
@@ -27,6 +29,7 @@ type generateRootFlags struct {
 	dir, ttl             string
 	config               []string
 	init, status, cancel bool
+	generateOTP          bool
 	decode, otp, nonce   string
 }
 
@@ -39,20 +42,31 @@ const rootAttemptPath = "sys/generate-root/attempt"
 func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	f := &generateRootFlags{}
 	var c *cobra.Command
-	c = clientCommand(env, "generate-root [KEY]", "Generate a root token using access to a node's data directory", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		return f.run(s, args, c.Flags().Changed("address"))
-	})
-	c.Long = "Generate a root token without logging in. Run the command on the machine of a running node, as root or as the node's user. " +
-		"The node's address is read from the data directory, unless -address is given. The token cannot be renewed. An attempt that is in progress at the node is canceled.\n\n" +
-		"Without -data-dir the command runs one step at a time, as in Vault. KEY, or - for standard input, is the content of generate-root.key in the node's data directory. " +
-		"A node with a seal encrypts that file, so it needs -config."
+	c = clientCommand(env, "generate-root [KEY]",
+		"Generate a root token with unseal keys, or with access to a node's data directory",
+		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			if f.dir == "" && len(f.config) == 0 && !c.Flags().Changed("ttl") {
+				f.ttl = "" // the node chooses, by the kind of key
+			}
+			return f.run(s, args, c.Flags().Changed("address"))
+		})
+	c.Long = "Generate a root token without logging in. Run the command on the machine of a running node, " +
+		"as root or as the node's user. " +
+		"The node's address is read from the data directory, unless -address is given. The token cannot be renewed. " +
+		"An attempt that is in progress at the node is canceled.\n\n" +
+		"Without -data-dir the command runs one step at a time, as in Vault. KEY, or - for standard input, " +
+		"is an unseal key, or the content of generate-root.key in the node's data directory. " +
+		"A node with a key service encrypts that file, so it needs -config. " +
+		"A node with the seal \"shamir\" takes only unseal keys."
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "data-dir", "", "the data directory of the node")
 	fl.StringArrayVar(&f.config, "config", nil, sealConfigUsage)
-	fl.StringVar(&f.ttl, "ttl", "1h", "TTL of the token, at most 24h")
+	fl.StringVar(&f.ttl, "ttl", "1h",
+		"TTL of the token, at most 24h; without the flag, a token from unseal keys never expires")
 	fl.BoolVar(&f.init, "init", false, "only start an attempt")
 	fl.BoolVar(&f.status, "status", false, "only show the attempt")
 	fl.BoolVar(&f.cancel, "cancel", false, "only cancel the attempt")
+	fl.BoolVar(&f.generateOTP, "generate-otp", false, "only print a one-time password for -init")
 	fl.StringVar(&f.nonce, "nonce", "", "the nonce of the attempt that KEY is for")
 	fl.StringVar(&f.decode, "decode", "", "decode an encoded token with -otp")
 	fl.StringVar(&f.otp, "otp", "", "the one-time password for -init and -decode")
@@ -67,20 +81,33 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 			return f.generate(s, addressed, keeper)
 		})
 	case f.decode != "":
+		if f.ttl != "" {
+			fmt.Fprintln(s.env.Stderr, "WARNING! -ttl has no effect on a token that exists: give it with -init or KEY.")
+		}
 		return f.printDecoded(s)
+	case f.generateOTP:
+		return f.printOTP(s)
 	case f.cancel:
 		if err := s.cancelRoot(); err != nil {
 			return err
 		}
 		return s.printLine("Success! Root token generation canceled (if it was started)")
 	case f.init:
-		return s.printRootStatus(s.put("starting a root generation", rootAttemptPath, map[string]any{"otp": f.otp}))
+		body := map[string]any{"otp": f.otp}
+		if f.ttl != "" {
+			body["ttl"] = f.ttl
+		}
+		return s.printRootStatus(s.put("starting a root generation", rootAttemptPath, body))
 	case f.status:
 		return s.printRootStatus(s.get("reading the root generation", rootAttemptPath))
-	case len(args) == 1:
-		return f.submitKey(s, args[0])
 	}
-	return errors.New("-data-dir is needed: the path of the node's storage \"raft\"")
+	key, nonce, err := s.readAttemptKey(rootAttemptPath, f.nonce, args)
+	if err != nil && len(args) == 0 {
+		return fmt.Errorf("%w. Without unseal keys, -data-dir is needed: the path of the node's storage", err)
+	} else if err != nil {
+		return err
+	}
+	return s.printRootStatus(s.updateRoot(nonce, key, f.ttl))
 }
 
 // generate runs all steps of a root generation. addressed is true if -address was given.
@@ -101,7 +128,8 @@ func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Ke
 	}
 	key, err := textfile.Read(server.RootKeyFile(f.dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. Give the address of the node that uses this one with -address", s.client.Addr, f.dir)
+		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. "+
+			"Give the address of the node that uses this one with -address", s.client.Addr, f.dir)
 	} else if err != nil {
 		return explainPermissionError(err)
 	}
@@ -123,7 +151,9 @@ func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Ke
 	if !s.print.ForHumans() {
 		return s.print.Object(map[string]any{"token": token}, nil)
 	}
-	return s.printLine("Root token: %s\n\nIt is valid for %s and cannot be renewed. Use it to set up an administrator's login, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self", token, f.ttl)
+	return s.printLine("Root token: %s\n\nIt is valid for %s and cannot be renewed. "+
+		"Use it to set up an administrator's login, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self",
+		token, f.ttl)
 }
 
 func (s *session) cancelRoot() error {
@@ -132,21 +162,20 @@ func (s *session) cancelRoot() error {
 }
 
 func (s *session) updateRoot(nonce, key, ttl string) (*client.Response, error) {
-	return s.put("generating a root token", "sys/generate-root/update", map[string]any{"nonce": nonce, "key": strings.TrimSpace(key), "ttl": ttl})
+	body := map[string]any{"nonce": nonce, "key": strings.TrimSpace(key)}
+	if ttl != "" {
+		body["ttl"] = ttl
+	}
+	return s.put("generating a root token", "sys/generate-root/update", body)
 }
 
-// submitKey sends the key of an attempt.
-func (f *generateRootFlags) submitKey(s *session, key string) error {
-	if f.nonce == "" {
-		return errors.New("-nonce is needed: use the nonce that -init printed")
+// printOTP prints a one-time password of the length of a token.
+func (f *generateRootFlags) printOTP(s *session) error {
+	otp := (rand.Text() + rand.Text())[:fsmtoken.IDLength]
+	if !s.print.ForHumans() {
+		return s.print.Object(map[string]any{"otp": otp, "otp_length": len(otp)}, nil)
 	}
-	if key == "-" {
-		var err error
-		if key, err = readLine(s.env.Stdin); err != nil {
-			return fmt.Errorf("reading the key: %w", err)
-		}
-	}
-	return s.printRootStatus(s.updateRoot(f.nonce, key, f.ttl))
+	return s.printLine("%s", otp)
 }
 
 // printDecoded prints the token of -decode.
@@ -197,9 +226,12 @@ func (f *generateRootFlags) explain(err error) error {
 	var exit *process.ExitError
 	switch {
 	case !errors.As(err, &api):
-		return fmt.Errorf("%w\n\nGenerating a root token requires a running cluster: start the node that uses %s, or give its address with -address", err, f.dir)
+		return fmt.Errorf("%w\n\nGenerating a root token requires a running cluster: start the node that uses %s, "+
+			"or give its address with -address", err, f.dir)
 	case api.Status == http.StatusServiceUnavailable && errors.As(err, &exit):
-		return process.Exit(exit.Code, fmt.Errorf("%w\n\nA root token needs a majority of the voters: start the other nodes. If they are permanently lost, recover the cluster with raft/peers.json", exit.Err))
+		return process.Exit(exit.Code,
+			fmt.Errorf("%w\n\nA root token needs a majority of the voters: start the other nodes. "+
+				"If they are permanently lost, recover the cluster with raft/peers.json", exit.Err))
 	}
 	return err
 }

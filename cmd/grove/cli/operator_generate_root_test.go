@@ -70,7 +70,7 @@ func TestGenerateRootRefusals(t *testing.T) {
 	t.Parallel()
 	node := cmdtest.WriteFiles(t, map[string]string{"grove.json": `{"node_id":"n","api_address":"http://127.0.0.1:1"}`})
 	for want, args := range map[string][]string{
-		"-data-dir is needed":                  nil,
+		"-data-dir is needed":                  {"-address=http://127.0.0.1:1"},
 		"has no grove.json":                    {"-data-dir=" + t.TempDir()},
 		"start the node that uses " + node:     {"-data-dir=" + node},
 		"-nonce is needed":                     {"key"},

@@ -19,19 +19,22 @@ const memoryPath = "sys/grove/memory"
 func newOperatorMemory(env *process.Env) *cobra.Command {
 	var budget string
 	var c *cobra.Command
-	c = clientCommand(env, "memory", "Show or set the memory budget of the cluster", cobra.NoArgs, func(s *session, _ []string) error {
-		if c.Flags().Changed("budget") {
-			if _, err := s.put("setting the memory budget", memoryPath, map[string]any{"budget": budget}); err != nil {
+	c = clientCommand(env, "memory", "Show or set the memory budget of the cluster",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			if c.Flags().Changed("budget") {
+				if _, err := s.put("setting the memory budget",
+					memoryPath, map[string]any{"budget": budget}); err != nil {
+					return err
+				}
+			}
+			a, err := s.get("reading the memory budget", memoryPath)
+			if err != nil {
 				return err
 			}
-		}
-		a, err := s.get("reading the memory budget", memoryPath)
-		if err != nil {
-			return err
-		}
-		return s.print.Object(a.Data(), memoryRows(a.Data()))
-	})
-	c.Long = "Show the memory budget and what uses it. When the budget is used up, the cluster refuses new tokens and data. It derives the budget from the voter with the least memory, unless -budget sets one."
+			return s.print.Object(a.Data(), memoryRows(a.Data()))
+		})
+	c.Long = "Show the memory budget and what uses it. When the budget is used up, the cluster refuses new tokens " +
+		"and data. It derives the budget from the voter with the least memory, unless -budget sets one."
 	c.Flags().StringVar(&budget, "budget", "", `set the budget to a size such as 2GiB, or to "auto"`)
 	return c
 }
@@ -47,7 +50,10 @@ func memoryRows(d map[string]any) []output.Row {
 	}
 	rows := []output.Row{
 		{Key: "Budget", Value: budget},
-		{Key: "Used", Value: fmt.Sprintf("%s (%d%%)", fsm.FormatBytes(integerOf(d["used_bytes"])), integerOf(d["used_percent"]))},
+		{
+			Key:   "Used",
+			Value: fmt.Sprintf("%s (%d%%)", fsm.FormatBytes(integerOf(d["used_bytes"])), integerOf(d["used_percent"])),
+		},
 		{Key: "Level", Value: d["level"]},
 	}
 	areas, _ := d["areas"].(map[string]any)

@@ -26,7 +26,8 @@ func newOperatorRotateCA(env *process.Env) *cobra.Command {
 	f := &rotateFlags{}
 	c := clientCommand(env, "rotate-ca", "Rotate the CA for connections between nodes", cobra.NoArgs, f.run)
 	c.Long = "Rotate the CA that signs the certificates for connections between nodes, and the gossip key. " +
-		"Clients are not affected. A node that is down blocks the rotation until it returns or is removed with `grove operator raft remove-peer`."
+		"Clients are not affected. A node that is down blocks the rotation until it returns or is removed with " +
+		"`grove operator raft remove-peer`."
 	fl := c.Flags()
 	fl.BoolVar(&f.status, "status", false, "only show the progress of the rotation")
 	fl.BoolVar(&f.detach, "detach", false, "start the rotation without waiting for it")
@@ -51,7 +52,9 @@ func (f *rotateFlags) run(s *session, _ []string) error {
 	if !s.print.ForHumans() {
 		return s.print.Response(a)
 	}
-	return s.printColumns(a.Data()["authorities"], []column{{"Authority", "fingerprint"}, {"Signs", "signs"}, {"Until", "expire_time"}})
+	return s.printColumns(a.Data()["authorities"], []column{
+		{"Authority", "fingerprint"}, {"Signs", "signs"}, {"Until", "expire_time"},
+	})
 }
 
 // await polls until the rotation is complete and returns the last response.
@@ -64,7 +67,8 @@ func (f *rotateFlags) await(s *session, a *client.Response) (*client.Response, e
 			return a, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("the rotation is not complete after %s: it waits for %s", f.timeout, describePending(a.Data()["waiting_for"]))
+			return nil, fmt.Errorf("the rotation is not complete after %s: it waits for %s",
+				f.timeout, describePending(a.Data()["waiting_for"]))
 		}
 		select {
 		case <-tick.C:

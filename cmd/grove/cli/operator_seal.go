@@ -21,17 +21,20 @@ import (
 func newOperatorSealKey(env *process.Env) *cobra.Command {
 	var dir string
 	var config []string
-	c := &cobra.Command{Use: "seal-key", Short: "Print the seal key of the cluster from a node's data directory", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		return server.UseSeal(config, env, func(keeper *seal.Keeper, configuredDir string) error {
-			key, err := sealKeyOf(c.Context(), cmp.Or(dir, configuredDir), keeper)
-			if err == nil {
-				_, err = fmt.Fprintln(env.Stdout, key.Text())
-			}
-			return explainSeal(err)
-		})
-	}}
-	c.Long = "Print the key that encrypts the cluster's data keys. Snapshots contain it only if the cluster has a seal, so keep a copy in a safe place. " +
-		"To restore a snapshot's encrypted data on another cluster, set seal_key_file there before initializing that cluster."
+	c := &cobra.Command{Use: "seal-key", Short: "Print the seal key of the cluster from a node's data directory",
+		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+			return server.UseSeal(config, env, func(keeper *seal.Keeper, configuredDir string) error {
+				key, err := sealKeyOf(c.Context(), cmp.Or(dir, configuredDir), keeper)
+				if err == nil {
+					_, err = fmt.Fprintln(env.Stdout, key.Text())
+				}
+				return explainSeal(err)
+			})
+		}}
+	c.Long = "Print the key that encrypts the cluster's data keys. Snapshots contain it, encrypted, " +
+		"only if the cluster has a seal or unseal keys; otherwise keep a copy in a safe place. " +
+		"To restore a snapshot's encrypted data on another cluster, " +
+		"set seal_key_file there before initializing that cluster."
 	c.Flags().StringVar(&dir, "data-dir", "", "the data directory of a node")
 	c.Flags().StringArrayVar(&config, "config", nil, sealConfigUsage)
 	return c
@@ -46,28 +49,36 @@ func sealKeyOf(ctx context.Context, dir string, keeper *seal.Keeper) (seal.Key, 
 	case err != nil:
 		return seal.Key{}, err
 	case c == nil:
-		return seal.Key{}, fmt.Errorf("%s has no credentials.json: it is not the data directory of a node in a cluster", dir)
+		return seal.Key{}, fmt.Errorf("%s has no credentials.json: it is not the data directory of a node in a cluster",
+			dir)
 	}
 	return c.Bundle.SealKey, nil
 }
 
 func newOperatorSealStatus(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "seal-status", "Show the seal key's ID and the seal of each node", cobra.NoArgs, func(s *session, _ []string) error {
-		return s.printSeals(s.get("reading the seals", "sys/grove/seal"))
-	})
-	c.Long = "Show which seal encrypts the keys of each node, and which one opens snapshots. A change of the seal is complete when every node is done."
+	c := clientCommand(env, "seal-status", "Show the seal key's ID and the seal of each node",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			return s.printSeals(s.get("reading the seals", "sys/grove/seal"))
+		})
+	c.Long = "Show which seal encrypts the keys of each node, and which one opens snapshots. " +
+		"A change of the seal is complete when every node is done."
 	return c
 }
 
 func newOperatorRotateSealKey(env *process.Env) *cobra.Command {
 	var revokeBatchTokens bool
-	c := clientCommand(env, "rotate-seal-key", "Replace the seal key, which encrypts the data keys", cobra.NoArgs, func(s *session, _ []string) error {
-		body := map[string]any{"revoke_batch_tokens": revokeBatchTokens}
-		return s.printSeals(s.do(request{action: "rotating the seal key", method: http.MethodPost, path: "sys/grove/rotate-seal-key", body: body}))
-	})
-	c.Flags().BoolVar(&revokeBatchTokens, "revoke-batch-tokens", false, "end all present batch tokens, so that an earlier copy of a data directory cannot forge any")
-	c.Long = "Replace the seal key on all nodes, and add a data key. Without -revoke-batch-tokens, clients are not affected. Every node must be running, and the leader must reach its key service. " +
-		"Without a seal, save the new key afterwards with `grove operator seal-key`."
+	c := clientCommand(env, "rotate-seal-key", "Replace the seal key, which encrypts the data keys",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			body := map[string]any{"revoke_batch_tokens": revokeBatchTokens}
+			return s.printSeals(s.do(request{
+				action: "rotating the seal key", method: http.MethodPost, path: "sys/grove/rotate-seal-key", body: body,
+			}))
+		})
+	c.Flags().BoolVar(&revokeBatchTokens, "revoke-batch-tokens", false,
+		"end all present batch tokens, so that an earlier copy of a data directory cannot forge any")
+	c.Long = "Replace the seal key on all nodes, and add a data key. Without -revoke-batch-tokens, " +
+		"clients are not affected. Every node must be running, and the leader must reach its key service. " +
+		"Without a seal or unseal keys, save the new key afterwards with `grove operator seal-key`."
 	return c
 }
 
@@ -84,6 +95,7 @@ func (s *session) printSeals(a *client.Response, err error) error {
 		{Key: "Seal Key ID", Value: data["seal_key_id"]},
 		{Key: "Rotated", Value: orNone(data["rotation_time"])},
 		{Key: "Snapshot Seal", Value: orNone(data["snapshot_seal"])},
+		{Key: "Snapshot Unseal Threshold", Value: data["snapshot_unseal_threshold"]},
 		{Key: "All Nodes Protected", Value: data["protected"]},
 	}
 	nodes, _ := data["nodes"].([]any)
@@ -101,6 +113,8 @@ func describeNodeSeal(node map[string]any) string {
 		return "unknown: the node does not answer"
 	case node["pending"] != "":
 		return fmt.Sprintf("%s, pending: %s", stored, output.Text(node["pending"]))
+	case node["failure"] != nil && node["failure"] != "":
+		return fmt.Sprintf("%s, failing: %s", stored, output.Text(node["failure"]))
 	}
 	return stored + ", done"
 }
@@ -110,6 +124,10 @@ const sealConfigUsage = "the configuration of the node, which is needed if it ha
 
 // explainSeal adds a hint to the error about a sealed file.
 func explainSeal(err error) error {
+	if errors.Is(err, seal.ErrNeedsUnsealKeys) {
+		return fmt.Errorf("%w: they open snapshots without the seal key, "+
+			"and give a root token after `grove operator generate-root -init`", err)
+	}
 	if errors.Is(err, seal.ErrNoService) {
 		return fmt.Errorf("%w: name the node's configuration with -config", err)
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,7 +24,8 @@ type keySplitFlags struct {
 func addKeySplitFlags(c *cobra.Command, prefix, noun, sharesShorthand, thresholdShorthand string) *keySplitFlags {
 	f := &keySplitFlags{command: c, prefix: prefix}
 	c.Flags().IntVarP(&f.shares, prefix+"-shares", sharesShorthand, defaultKeyShares, "number of "+noun)
-	c.Flags().IntVarP(&f.threshold, prefix+"-threshold", thresholdShorthand, defaultKeyThreshold, "number of "+noun+" that admit a node")
+	c.Flags().IntVarP(&f.threshold, prefix+"-threshold", thresholdShorthand, defaultKeyThreshold,
+		"number of "+noun+" that are needed")
 	return f
 }
 
@@ -45,40 +45,84 @@ func (f *keySplitFlags) values() (shares, threshold int) {
 }
 
 // formatKeys returns one line for each key as Vault prints it, and what the keys are for.
-func formatKeys(kind string, keys []any, threshold int) string {
+func formatKeys(kind string, keys []any, threshold int, sealing bool) string {
+	return listKeys(kind, keys) + "\n" + explainKeys(threshold, sealing)
+}
+
+// listKeys returns a numbered line for each key.
+func listKeys(kind string, keys []any) string {
 	var b strings.Builder
 	for i, key := range keys {
 		fmt.Fprintf(&b, "%s Key %d: %v\n", kind, i+1, key)
 	}
-	fmt.Fprintf(&b, "\nAny %d of these keys admit a node to the cluster, with `grove operator unseal`. They do not\n"+
-		"encrypt the disk, and a node needs none to restart. They are shown only this once.", threshold)
 	return b.String()
 }
 
+// explainKeys says what new keys are good for.
+func explainKeys(threshold int, sealing bool) string {
+	if sealing {
+		return fmt.Sprintf(
+			"Any %d of these keys unseal a node after each start, with `grove operator unseal`. They also admit\n"+
+				"nodes and open snapshots. With fewer, all data is lost. They are shown only this once.", threshold)
+	}
+	return fmt.Sprintf(
+		"Any %d of these keys admit a node, and open a snapshot on a new cluster, with `grove operator unseal`.\n"+
+			"Keep them apart from your backups: without them or the seal key, those may be unreadable. They do not\n"+
+			"encrypt the disk, and a node needs none to restart. They are shown only this once.", threshold)
+}
+
 func newOperatorUnseal(env *process.Env) *cobra.Command {
-	var reset bool
-	c := clientCommand(env, "unseal [KEY]", "Give an unseal key to a node that waits to join", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		body := map[string]any{"reset": true}
-		if !reset {
-			key, err := s.readUnsealKey(args)
+	var reset, migrate bool
+	var peers string
+	c := clientCommand(env, "unseal [KEY]",
+		"Give an unseal key to a node that is sealed or waits to join, or to open a restored snapshot",
+		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			body := map[string]any{"reset": true}
+			if !reset {
+				key, err := s.readUnsealKey(args)
+				if err != nil {
+					return err
+				}
+				body = map[string]any{"key": key}
+			}
+			if migrate {
+				body["migrate"] = true
+			}
+			if peers != "" {
+				body["confirm_peers"] = peers
+			}
+			if _, err := s.put("unsealing", "sys/unseal", body); err != nil {
+				return err
+			}
+			whole, rows, err := s.status()
 			if err != nil {
 				return err
 			}
-			body = map[string]any{"key": key}
-		}
-		if _, err := s.put("unsealing", "sys/unseal", body); err != nil {
-			return err
-		}
-		whole, rows, err := s.status()
-		if err != nil {
-			return err
-		}
-		return s.print.Object(whole, rows)
-	})
-	c.Long = "Give one unseal key to a node that has found its cluster through retry_join or `grove operator raft join`. The node joins when it has enough keys. " +
-		"On a member, the command succeeds and changes nothing. Without KEY, it asks for the key; - reads it from standard input, and @file from a file."
+			return s.print.Object(whole, rows)
+		})
+	c.Long = "Give one unseal key to a sealed node, or to one that has found its cluster through retry_join or " +
+		"`grove operator raft join`. The node starts or joins when it has enough keys. " +
+		"After the restore of another cluster's snapshot, the keys of that cluster make its secrets readable. " +
+		"On other members, the command succeeds and changes nothing. " +
+		"Without KEY, it asks for the key; - reads it from standard input, and @file from a file."
 	c.Flags().BoolVar(&reset, "reset", false, "discard the keys that the node has received")
-	c.Flags().Bool("migrate", false, "ignored, accepted for Vault compatibility; a restart migrates a seal")
+	c.Flags().StringVar(&peers, "confirm-peers", "",
+		"the SHA-256 of the raft/peers.json with which a sealed node is to recover its cluster")
+	c.Flags().BoolVar(&migrate, "migrate", false,
+		`let a running node take up the seal "shamir" of its configuration; a restart migrates to other seals`)
+	return c
+}
+
+func newOperatorSeal(env *process.Env) *cobra.Command {
+	c := clientCommand(env, "seal", "Seal this node until it gets the unseal keys again",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			if _, err := s.put("sealing", "sys/seal", nil); err != nil {
+				return err
+			}
+			return s.printLine("Success! Vault is sealed.") // scripts look for Vault's words
+		})
+	c.Long = `Make a node with the seal "shamir" close its state and drop its keys. ` +
+		`The other nodes of its cluster keep serving.`
 	return c
 }
 
@@ -99,39 +143,4 @@ func (s *session) readUnsealKey(args []string) (string, error) {
 		return "", fmt.Errorf("reading the key: %w", err)
 	}
 	return strings.TrimSpace(key), nil
-}
-
-func newOperatorRekey(env *process.Env) *cobra.Command {
-	var split *keySplitFlags
-	var remove bool
-	c := clientCommand(env, "rekey", "Create or replace the unseal keys, which admit nodes", cobra.NoArgs, func(s *session, _ []string) error {
-		if remove {
-			return s.removeUnsealKeys()
-		}
-		return s.replaceUnsealKeys(split.values())
-	})
-	c.Long = "Create new unseal keys in one step, and print them. Earlier keys stop admitting nodes, and members are not affected. " +
-		"Unlike in Vault, the command needs a token with sudo instead of the earlier keys."
-	split = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
-	c.Flags().BoolVar(&remove, "remove", false, "end the present keys without creating new ones")
-	return c
-}
-
-func (s *session) replaceUnsealKeys(shares, threshold int) error {
-	a, err := s.put("replacing the unseal keys", "sys/grove/unseal-keys", map[string]any{"secret_shares": shares, "secret_threshold": threshold})
-	if err != nil {
-		return err
-	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	keys, _ := a.Data()["keys_base64"].([]any)
-	return s.printLine("%s", formatKeys("Unseal", keys, threshold))
-}
-
-func (s *session) removeUnsealKeys() error {
-	if _, err := s.do(request{action: "removing the unseal keys", method: http.MethodDelete, path: "sys/grove/unseal-keys"}); err != nil {
-		return err
-	}
-	return s.printLine("Success! The cluster has no unseal keys.")
 }

@@ -114,6 +114,16 @@ ttl                 1h1m1s
 		"uninitialized status":     {args: "status", body: `{"type":"shamir","initialized":false,"sealed":true,"t":0,"n":0,"version":"1","storage_type":"raft"}`, out: "Key             Value\n---             -----\nSeal Type       shamir\nInitialized     false\nSealed          true\nTotal Shares    0\nThreshold       0\nVersion         1\nStorage Type    raft\nHA Enabled      true\n", wantCode: 2},
 		"refused": {args: "token lookup x", status: 403, body: `{"errors":["permission denied","really"]}`, wantCode: 2,
 			errOut: "Error looking up token: Error making API request.\n\nURL: POST ADDR/v1/auth/token/lookup\nCode: 403. Errors:\n\n* permission denied\n* really\n"},
+		"refused with a warning": {args: "write a k=v", status: 404, body: `{"data":null,"warnings":["x"]}`, wantCode: 2,
+			errOut: "Error writing data to a: Error making API request.\n\nURL: PUT ADDR/v1/a\n" +
+				"Code: 404. Errors:\n\n* x\n"},
+		"mounted without a cache": {args: "secrets enable -force-no-cache kv", status: 204,
+			out: "Success! Enabled kv secrets engine at: kv/\n"},
+		"data key added": {args: "operator rotate", body: `{"data":{"term":2,"install_time":"now"}}`,
+			out: "Success! Rotated key\n\nKey             Value\n---             -----\n" +
+				"Key Term        2\nInstall Time    now\n"},
+		"data key as JSON": {args: "operator key-status -format=json", body: `{"data":{"term":2}}`,
+			out: "{\n  \"term\": 2\n}\n"},
 		"not JSON":       {args: "token lookup", body: "<html>", wantCode: 2, errOut: "Error looking up token: GET ADDR/v1/auth/token/lookup-self: the response is not a JSON object: is this a Grove server?\n"},
 		"error no JSON":  {args: "token lookup", status: 502, body: "bad gateway", wantCode: 2, errOut: "Error looking up token: Error making API request.\n\nURL: GET ADDR/v1/auth/token/lookup-self\nCode: 502. Errors:\n\n* bad gateway\n"},
 		"nothing there":  {args: "read a", status: 404, body: `{"errors":[]}`, wantCode: 2, errOut: "No value found at a\n"},

@@ -28,7 +28,8 @@ func newPolicyList(env *process.Env) *cobra.Command {
 		}
 		return s.print.List(a.Data()["keys"], "")
 	})
-	c.Flags().BoolVar(&inactive, "inactive-templates", false, "list only the policies whose templates match nothing until they are written again")
+	c.Flags().BoolVar(&inactive, "inactive-templates", false,
+		"list only the policies whose templates match nothing until they are written again")
 	return c
 }
 
@@ -51,7 +52,7 @@ func newPolicyRead(env *process.Env) *cobra.Command {
 		if !s.print.ForHumans() {
 			return s.print.Object(map[string]any{"policy": text}, nil)
 		}
-		return s.printLine("%s", strings.TrimSpace(text))
+		return s.print.Document(strings.TrimSpace(text))
 	})
 }
 
@@ -60,37 +61,40 @@ func policyName(arg string) string { return strings.ToLower(strings.TrimSpace(ar
 
 func newPolicyWrite(env *process.Env) *cobra.Command {
 	var allowSlashes bool
-	c := clientCommand(env, "write NAME FILE | -", "Write a policy", cobra.ExactArgs(2), func(s *session, args []string) error {
-		source, action := args[1], "uploading policy"
-		if source != "-" {
-			source, action = "@"+source, action+" from "+source
-		}
-		text, err := s.expand(source)
-		if err != nil {
-			return fmt.Errorf("reading the policy: %w", err)
-		}
-		name := policyName(args[0])
-		body := map[string]any{"policy": text}
-		if allowSlashes {
-			body["allow_slashes_in_identity_templates"] = true
-		}
-		if _, err := s.put(action, policyPath+name, body); err != nil {
-			return err
-		}
-		return s.printLine("Success! Uploaded policy: %s", name)
-	})
+	c := clientCommand(env, "write NAME FILE | -", "Write a policy",
+		cobra.ExactArgs(2), func(s *session, args []string) error {
+			source, action := args[1], "uploading policy"
+			if source != "-" {
+				source, action = "@"+source, action+" from "+source
+			}
+			text, err := s.expand(source)
+			if err != nil {
+				return fmt.Errorf("reading the policy: %w", err)
+			}
+			name := policyName(args[0])
+			body := map[string]any{"policy": text}
+			if allowSlashes {
+				body["allow_slashes_in_identity_templates"] = true
+			}
+			if _, err := s.put(action, policyPath+name, body); err != nil {
+				return err
+			}
+			return s.printLine("Success! Uploaded policy: %s", name)
+		})
 	c.Flags().BoolVar(&allowSlashes, "allow-slashes", false, "let the values of templates contain slashes")
 	return c
 }
 
 func newPolicyDelete(env *process.Env) *cobra.Command {
-	return clientCommand(env, "delete NAME", "Delete a policy", cobra.ExactArgs(1), func(s *session, args []string) error {
-		name := policyName(args[0])
-		if _, err := s.do(request{action: "deleting " + name, method: http.MethodDelete, path: policyPath + name}); err != nil {
-			return err
-		}
-		return s.printLine("Success! Deleted policy: %s", name)
-	})
+	return clientCommand(env, "delete NAME", "Delete a policy",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			name := policyName(args[0])
+			if _, err := s.do(
+				request{action: "deleting " + name, method: http.MethodDelete, path: policyPath + name}); err != nil {
+				return err
+			}
+			return s.printLine("Success! Deleted policy: %s", name)
+		})
 }
 
 func newPolicyFmt(env *process.Env) *cobra.Command {

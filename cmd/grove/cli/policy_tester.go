@@ -13,11 +13,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/explainapi"
 )
 
-// exitDenied is the exit code of `grove policy test` for a request that would be refused. The codes
-// 1 and 2 mean that the test has failed.
+// exitDenied is the exit code of `grove policy test` and `grove token why` for a request that would
+// be refused. The codes 1 and 2 mean that the test has failed.
 const exitDenied = 3
 
-// policyTestFlags are the flags of `grove policy test`. texts maps request fields to string flags.
+// policyTestFlags are the flags of `grove policy test` and `grove token why`. texts maps request fields
+// to string flags.
 type policyTestFlags struct {
 	policies []string
 	texts    map[string]*string
@@ -33,9 +34,12 @@ var policyTestTexts = []struct{ flag, field, usage string }{
 
 func newPolicyTest(env *process.Env) *cobra.Command {
 	f := &policyTestFlags{texts: map[string]*string{}}
-	c := clientCommand(env, "test CAPABILITY PATH [KEY=VALUE...]", "Tell whether a request would be allowed, and why", cobra.MinimumNArgs(2), f.run)
-	c.Long = "Tell whether a request would be allowed, and name the rule, ancestor, lock, budget or quota that decides. The request is not " +
-		"carried out. It is that of the current token, unless -accessor, -token or -policy names another. KEY=VALUE are its parameters. " +
+	c := clientCommand(env, "test CAPABILITY PATH [KEY=VALUE...]", "Tell whether a request would be allowed, and why",
+		cobra.MinimumNArgs(2), f.run)
+	c.Long = "Tell whether a request would be allowed, and name the rule, ancestor, lock, " +
+		"budget or quota that decides. The request is not " +
+		"carried out. It is that of the current token, unless -accessor, -token or -policy names another. " +
+		"KEY=VALUE are its parameters. " +
 		"The exit code is 0 if it would be allowed, and 3 if it would be refused."
 	c.Flags().StringArrayVar(&f.policies, "policy", nil, "test a token that has exactly these policies; repeatable")
 	for _, t := range policyTestTexts {
@@ -94,21 +98,26 @@ func (f *policyTestFlags) body(s *session, args []string) (body map[string]any, 
 // printExplanation prints the decision, its cause, and the matching rules of the ancestor that
 // refuses or else of the token.
 func (s *session) printExplanation(capability string, a *explainapi.Answer) error {
-	verdict := output.Line{Text: fmt.Sprintf("Allowed: %s on %s", capability, a.Path), Style: output.Green}
-	if !a.Allowed {
-		verdict = output.Line{Text: fmt.Sprintf("Denied: %s on %s", capability, a.Path), Style: output.Red}
-	}
 	rules := a.Rules
 	if a.RefusedBy != nil {
 		rules = a.RefusedBy.Rules
 	}
-	if err := s.print.Lines(verdict, output.Line{Text: a.Sentence()}); err != nil || len(rules) == 0 {
+	return s.printVerdict(a.Allowed, capability+" on "+a.Path, a.Sentence(), rules)
+}
+
+func (s *session) printVerdict(allowed bool, question, cause string, rules []acl.MatchedRule) error {
+	verdict := output.Line{Text: "Allowed: " + question, Style: output.Green}
+	if !allowed {
+		verdict = output.Line{Text: "Denied: " + question, Style: output.Red}
+	}
+	if err := s.print.Lines(verdict, output.Line{Text: cause}); err != nil || len(rules) == 0 {
 		return err
 	}
 	if err := s.printLine(""); err != nil {
 		return err
 	}
-	return output.WriteTable(s.env.Stdout, []string{"Policy", "Line", "Pattern", "Capabilities", "Effect"}, ruleCells(rules))
+	return output.WriteTable(s.env.Stdout, []string{"Policy", "Line", "Pattern", "Capabilities", "Effect"},
+		ruleCells(rules))
 }
 
 func ruleCells(rules []acl.MatchedRule) (rows [][]string) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
 )
 
 // promptIfMissing prompts for the secret fields[name] unless the field is already set.
@@ -71,7 +73,7 @@ func (s *session) canConfirm() bool {
 
 // confirm asks a question and reports whether the answer is yes.
 func (s *session) confirm(question string) bool {
-	fmt.Fprint(s.env.Stderr, question+" [y/N] ")
+	fmt.Fprint(s.env.Stderr, output.EscapeControls(question)+" [y/N] ")
 	// Ctrl-C does not interrupt the read, so the goroutine may last until the process exits.
 	yes := make(chan bool, 1)
 	go func() {

@@ -32,9 +32,12 @@ func rateLimitQuotas() quotaType {
 	return quotaType{
 		name: "rate-limit", noun: "rate limit quota",
 		columns: []column{{"Rate", "rate"}, {"Seconds", "interval"}, {"Group By", "group_by"}},
-		keys: "It admits rate=N requests in each interval=DURATION, which is 1s by default. path is a mount, a path below one, or a path below app/ " +
-			"for gateways; a final * makes it a prefix, and a new quota without it is global. group_by tells which requests count together: ip, none, " +
-			"entity_then_ip, token_then_ip, tree_then_ip, or meta_then_ip with meta_key=KEY. The other keys are role, secondary_rate and block_interval. " +
+		keys: "It admits rate=N requests in each interval=DURATION, which is 1s by default. path is a mount, " +
+			"a path below one, or a path below app/ " +
+			"for gateways; a final * makes it a prefix, and a new quota without it is global. " +
+			"group_by tells which requests count together: ip, none, " +
+			"entity_then_ip, token_then_ip, tree_then_ip, or meta_then_ip with meta_key=KEY. " +
+			"The other keys are role, secondary_rate and block_interval. " +
 			"With path, the command replaces the quota. Without path, it changes only the given keys.",
 	}
 }
@@ -42,7 +45,8 @@ func rateLimitQuotas() quotaType {
 func newQuota(env *process.Env) *cobra.Command {
 	var commands []*cobra.Command
 	for _, t := range quotaTypes() {
-		commands = append(commands, group(t.name, "List, read, write and delete "+t.noun+"s", t.newList(env), t.newRead(env), t.newWrite(env), t.newDelete(env)))
+		commands = append(commands, group(t.name, "List, read, write and delete "+t.noun+"s",
+			t.newList(env), t.newRead(env), t.newWrite(env), t.newDelete(env)))
 	}
 	return group("quota", "Limit what clients consume", append(commands, newQuotaConfig(env))...)
 }
@@ -50,8 +54,10 @@ func newQuota(env *process.Env) *cobra.Command {
 // quotaNameArg accepts a name that is one segment of a path, followed by at most more arguments.
 func quotaNameArg(more int) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 || len(args) > 1+more || strings.Trim(args[0], ".") == "" || strings.ContainsAny(args[0], "/=") {
-			return fmt.Errorf("got the arguments %q, want the name of a quota first, without slashes and equals signs", args)
+		if len(args) == 0 || len(args) > 1+more || strings.Trim(args[0], ".") == "" ||
+			strings.ContainsAny(args[0], "/=") {
+			return fmt.Errorf("got the arguments %q, want the name of a quota first, without slashes and equals signs",
+				args)
 		}
 		return nil
 	}
@@ -106,16 +112,18 @@ func (t quotaType) newRead(env *process.Env) *cobra.Command {
 }
 
 func (t quotaType) newWrite(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "write NAME KEY=VALUE…", "Create or change a "+t.noun, quotaNameArg(math.MaxInt16), func(s *session, args []string) error {
-		return s.writeQuotaFields(t.path(args[0]), args[1:], "Success! Wrote "+t.noun+": "+args[0])
-	})
+	c := clientCommand(env, "write NAME KEY=VALUE…", "Create or change a "+t.noun,
+		quotaNameArg(math.MaxInt16), func(s *session, args []string) error {
+			return s.writeQuotaFields(t.path(args[0]), args[1:], "Success! Wrote "+t.noun+": "+args[0])
+		})
 	c.Long = "Create or change a " + t.noun + ". " + t.keys
 	return c
 }
 
 func (t quotaType) newDelete(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "delete NAME", "Delete a "+t.noun, quotaNameArg(0), func(s *session, args []string) error {
-		if _, err := s.do(request{action: "deleting the quota", method: http.MethodDelete, path: t.path(args[0])}); err != nil {
+		if _, err := s.do(
+			request{action: "deleting the quota", method: http.MethodDelete, path: t.path(args[0])}); err != nil {
 			return err
 		}
 		return s.printLine("Success! Deleted %s (if it existed): %s", t.noun, args[0])
@@ -125,17 +133,19 @@ func (t quotaType) newDelete(env *process.Env) *cobra.Command {
 }
 
 func newQuotaConfig(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "config [KEY=VALUE…]", "Show or change the settings of all rate limits", cobra.ArbitraryArgs, func(s *session, args []string) error {
-		if len(args) > 0 {
-			return s.writeQuotaFields(quotasPath+"config", args, "Success! Changed the settings of rate limits")
-		}
-		a, err := s.get("reading the settings of rate limits", quotasPath+"config")
-		if err != nil {
-			return err
-		}
-		return s.print.Response(a)
-	})
-	c.Long = "Show the settings of all rate limit quotas, or change the given keys: enable_rate_limit_response_headers, " +
+	c := clientCommand(env, "config [KEY=VALUE…]", "Show or change the settings of all rate limits",
+		cobra.ArbitraryArgs, func(s *session, args []string) error {
+			if len(args) > 0 {
+				return s.writeQuotaFields(quotasPath+"config", args, "Success! Changed the settings of rate limits")
+			}
+			a, err := s.get("reading the settings of rate limits", quotasPath+"config")
+			if err != nil {
+				return err
+			}
+			return s.print.Response(a)
+		})
+	c.Long = "Show the settings of all rate limit quotas, or change the given keys: " +
+		"enable_rate_limit_response_headers, " +
 		"enable_rate_limit_audit_logging and rate_limit_exempt_paths."
 	return c
 }

@@ -20,26 +20,28 @@ const (
 )
 
 func newRaftAutopilot(env *process.Env) *cobra.Command {
-	return group("autopilot", "Inspect and configure autopilot", newAutopilotGet(env), newAutopilotSet(env), newAutopilotState(env))
+	return group("autopilot", "Inspect and configure autopilot",
+		newAutopilotGet(env), newAutopilotSet(env), newAutopilotState(env))
 }
 
 func newAutopilotGet(env *process.Env) *cobra.Command {
-	return clientCommand(env, "get-config", "Show the configuration of the autopilot", cobra.NoArgs, func(s *session, _ []string) error {
-		a, err := s.get("reading the configuration of the autopilot", autopilotConfig)
-		if err != nil {
-			return err
-		}
-		d := a.Data()
-		return s.print.Object(d, []output.Row{
-			{Key: "Cleanup Dead Servers", Value: d["cleanup_dead_servers"]},
-			{Key: "Last Contact Threshold", Value: d["last_contact_threshold"]},
-			{Key: "Dead Server Last Contact Threshold", Value: d["dead_server_last_contact_threshold"]},
-			{Key: "Server Stabilization Time", Value: d["server_stabilization_time"]},
-			{Key: "Min Quorum", Value: d["min_quorum"]},
-			{Key: "Max Trailing Logs", Value: d["max_trailing_logs"]},
-			{Key: "Disable Upgrade Migration", Value: d["disable_upgrade_migration"]},
+	return clientCommand(env, "get-config", "Show the configuration of the autopilot",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			a, err := s.get("reading the configuration of the autopilot", autopilotConfig)
+			if err != nil {
+				return err
+			}
+			d := a.Data()
+			return s.print.Object(d, []output.Row{
+				{Key: "Cleanup Dead Servers", Value: d["cleanup_dead_servers"]},
+				{Key: "Last Contact Threshold", Value: d["last_contact_threshold"]},
+				{Key: "Dead Server Last Contact Threshold", Value: d["dead_server_last_contact_threshold"]},
+				{Key: "Server Stabilization Time", Value: d["server_stabilization_time"]},
+				{Key: "Min Quorum", Value: d["min_quorum"]},
+				{Key: "Max Trailing Logs", Value: d["max_trailing_logs"]},
+				{Key: "Disable Upgrade Migration", Value: d["disable_upgrade_migration"]},
+			})
 		})
-	})
 }
 
 // autopilotFlags are the flags of `grove operator raft autopilot set-config`.
@@ -52,15 +54,20 @@ type autopilotFlags struct {
 func newAutopilotSet(env *process.Env) *cobra.Command {
 	f := &autopilotFlags{}
 	var c *cobra.Command
-	c = clientCommand(env, "set-config", "Change the configuration of the autopilot", cobra.NoArgs, func(s *session, _ []string) error { return f.run(s, c) })
+	c = clientCommand(env, "set-config", "Change the configuration of the autopilot",
+		cobra.NoArgs, func(s *session, _ []string) error { return f.run(s, c) })
 	c.Long = "Change the configuration of the autopilot, for all nodes. Omitted settings are unchanged."
 	fl := c.Flags()
-	fl.BoolVar(&f.cleanup, "cleanup-dead-servers", false, "remove dead servers from the cluster; needs -min-quorum of at least 3")
-	fl.DurationVar(&f.lastContact, "last-contact-threshold", 0, "time without contact after which a server is unhealthy")
-	fl.DurationVar(&f.dead, "dead-server-last-contact-threshold", 0, "time without contact after which a server is dead; at least 1m")
+	fl.BoolVar(&f.cleanup, "cleanup-dead-servers", false,
+		"remove dead servers from the cluster; needs -min-quorum of at least 3")
+	fl.DurationVar(&f.lastContact, "last-contact-threshold", 0,
+		"time without contact after which a server is unhealthy")
+	fl.DurationVar(&f.dead, "dead-server-last-contact-threshold",
+		0, "time without contact after which a server is dead; at least 1m")
 	fl.Uint64Var(&f.trailing, "max-trailing-logs", 0, "how many log entries a healthy server may be behind")
 	fl.Uint64Var(&f.quorum, "min-quorum", 0, "minimum number of voters to keep when removing dead servers")
-	fl.DurationVar(&f.stable, "server-stabilization-time", 0, "how long a server must be healthy before it becomes a voter")
+	fl.DurationVar(&f.stable, "server-stabilization-time",
+		0, "how long a server must be healthy before it becomes a voter")
 	return c
 }
 
@@ -68,36 +75,42 @@ func newAutopilotSet(env *process.Env) *cobra.Command {
 func (f *autopilotFlags) run(s *session, c *cobra.Command) error {
 	body := map[string]any{}
 	for flag, v := range map[string]any{
-		"cleanup-dead-servers": f.cleanup, "last-contact-threshold": f.lastContact.String(), "dead-server-last-contact-threshold": f.dead.String(),
-		"max-trailing-logs": f.trailing, "min-quorum": f.quorum, "server-stabilization-time": f.stable.String(),
+		"cleanup-dead-servers": f.cleanup, "last-contact-threshold": f.lastContact.String(),
+		"dead-server-last-contact-threshold": f.dead.String(),
+		"max-trailing-logs":                  f.trailing, "min-quorum": f.quorum,
+		"server-stabilization-time": f.stable.String(),
 	} {
 		if c.Flags().Changed(flag) {
 			body[strings.ReplaceAll(flag, "-", "_")] = v
 		}
 	}
-	_, err := s.do(request{action: "changing the configuration of the autopilot", method: http.MethodPost, path: autopilotConfig, body: body})
+	_, err := s.do(request{
+		action: "changing the configuration of the autopilot", method: http.MethodPost,
+		path: autopilotConfig, body: body,
+	})
 	return err
 }
 
 func newAutopilotState(env *process.Env) *cobra.Command {
-	return clientCommand(env, "state", "Show the health of all members as seen by the leader", cobra.NoArgs, func(s *session, _ []string) error {
-		a, err := s.get("checking the state of the autopilot", autopilotState)
-		if err != nil {
-			return err
-		}
-		d := a.Data()
-		if !s.print.ForHumans() {
-			return s.print.Object(d, nil)
-		}
-		return s.printLine("%s", autopilotText(d))
-	})
+	return clientCommand(env, "state", "Show the health of all members as seen by the leader",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			a, err := s.get("checking the state of the autopilot", autopilotState)
+			if err != nil {
+				return err
+			}
+			d := a.Data()
+			if !s.print.ForHumans() {
+				return s.print.Object(d, nil)
+			}
+			return s.printLine("%s", autopilotText(d))
+		})
 }
 
 // autopilotText formats the autopilot state like Vault's CLI.
 func autopilotText(d map[string]any) string {
 	var b strings.Builder
 	line := func(indent, width int, key string, v any) {
-		fmt.Fprintf(&b, "%*s%-*s%s\n", indent, "", width-indent, key+":", output.Text(v))
+		fmt.Fprintf(&b, "%*s%-*s%s\n", indent, "", width-indent, key+":", output.SingleLine(output.Text(v)))
 	}
 	line(0, 30, "Healthy", d["healthy"])
 	line(0, 30, "Failure Tolerance", d["failure_tolerance"])
@@ -122,8 +135,10 @@ func autopilotText(d map[string]any) string {
 	for _, id := range slices.Sorted(maps.Keys(servers)) {
 		sv, _ := servers[id].(map[string]any)
 		fmt.Fprintf(&b, "   %s\n", id)
-		for _, f := range []column{{"Name", "name"}, {"Address", "address"}, {"Status", "status"}, {"Node Status", "node_status"},
-			{"Healthy", "healthy"}, {"Last Contact", "last_contact"}, {"Last Term", "last_term"}, {"Last Index", "last_index"},
+		for _, f := range []column{{"Name", "name"}, {"Address", "address"}, {"Status", "status"},
+			{"Node Status", "node_status"},
+			{"Healthy", "healthy"}, {"Last Contact", "last_contact"}, {"Last Term", "last_term"},
+			{"Last Index", "last_index"},
 			{"Version", "version"}, {"Node Type", "node_type"}} {
 			line(6, 23, f.head, sv[f.key])
 		}

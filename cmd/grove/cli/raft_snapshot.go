@@ -12,38 +12,45 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/outfile"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/wire"
 	"github.com/tokengrove/grove/snapshot"
 )
 
 const snapshotPath = "sys/storage/raft/snapshot"
 
 func newRaftSnapshot(env *process.Env) *cobra.Command {
-	return group("snapshot", "Save, restore and inspect snapshots", newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env),
+	return group("snapshot", "Save, restore and inspect snapshots",
+		newSnapshotSave(env), newSnapshotRestore(env), newSnapshotInspect(env),
 		newSnapshotList(env), newSnapshotSchedules(env))
 }
 
 func newSnapshotSave(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "save FILE", "Save the state of the cluster to a file", cobra.ExactArgs(1), func(s *session, args []string) error {
-		if isS3URL(args[0]) {
-			return errors.New("save writes a file: to keep snapshots in S3, write a schedule with storage_type=aws-s3")
-		}
-		info, err := s.saveSnapshot(args[0])
-		if err != nil {
+	c := clientCommand(env, "save FILE", "Save the state of the cluster to a file",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			if isS3URL(args[0]) {
+				return errors.New("save writes a file: to keep snapshots in S3, " +
+					"write a schedule with storage_type=aws-s3")
+			}
+			info, err := s.saveSnapshot(args[0])
+			if err != nil {
+				return err
+			}
+			messages := env.Stdout
+			if outfile.Is(args[0], env.Stdout) {
+				messages = env.Stderr
+			}
+			_, err = fmt.Fprintf(messages, "Success! Saved and verified %s: %d rows, SHA-256 %x\n",
+				args[0], info.Rows, info.SHA256)
 			return err
-		}
-		messages := env.Stdout
-		if outfile.Is(args[0], env.Stdout) {
-			messages = env.Stderr
-		}
-		_, err = fmt.Fprintf(messages, "Success! Saved and verified %s: %d rows, SHA-256 %x\n", args[0], info.Rows, info.SHA256)
-		return err
-	})
+		})
 	c.Long = "Save the state of the cluster. A regular file is replaced only after the whole snapshot is verified. " +
-		"A pipe or a device, such as /dev/stdout, receives the snapshot as it arrives: discard it unless the exit code is 0."
+		"A pipe or a device, such as /dev/stdout, receives the snapshot as it arrives: " +
+		"discard it unless the exit code is 0."
 	return c
 }
 
@@ -67,14 +74,17 @@ func (s *session) saveSnapshot(file string) (info snapshot.Info, err error) {
 	case out.Err() != nil:
 		return info, fmt.Errorf("saving the snapshot: %w", out.Err())
 	case err != nil && out.IsStream():
-		return info, process.Exit(2, fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so discard what was written to %s: %w", file, err))
+		return info, process.Exit(2,
+			fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so discard what was written to %s: %w",
+				file, err))
 	case err != nil:
-		return info, process.Exit(2, fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so %s was not written: %w", file, err))
+		return info, process.Exit(2,
+			fmt.Errorf("the downloaded snapshot is incomplete or corrupt, so %s was not written: %w", file, err))
 	}
 	if err := out.Commit(); err != nil {
 		return info, fmt.Errorf("saving the snapshot: %w", err)
 	}
-	return info, nil
+	return info, s.print.Advice(resp.Header.Values(wire.WarningHeader))
 }
 
 // openSnapshot opens a file that can be read more than once, and returns its size. The content of a
@@ -114,8 +124,10 @@ func (s *session) newProgressBar(size int64, what string) io.Writer {
 	if !s.env.StderrIsTerminal {
 		return io.Discard
 	}
-	return progressbar.NewOptions64(size, progressbar.OptionSetWriter(s.env.Stderr), progressbar.OptionSetDescription(what),
-		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
+	return progressbar.NewOptions64(size, progressbar.OptionSetWriter(s.env.Stderr),
+		progressbar.OptionSetDescription(what),
+		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionClearOnFinish())
 }
 
 // finishProgressBar clears the bar from the terminal.
@@ -127,9 +139,10 @@ func finishProgressBar(bar io.Writer) {
 
 func newSnapshotInspect(env *process.Env) *cobra.Command {
 	f := &s3Flags{}
-	c := clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content", cobra.ExactArgs(1), func(s *session, args []string) error {
-		return s.inspectSnapshot(f, args[0])
-	})
+	c := clientCommand(env, "inspect FILE", "Verify a snapshot and summarize its content",
+		cobra.ExactArgs(1), func(s *session, args []string) error {
+			return s.inspectSnapshot(f, args[0])
+		})
 	c.Long = "Verify a snapshot and summarize its content. " + s3Help
 	f.register(c)
 	return c
@@ -142,6 +155,10 @@ func (s *session) inspectSnapshot(flags *s3Flags, file string) error {
 		return fmt.Errorf("inspecting the snapshot: %w", err)
 	}
 	defer f.Close()
+	if encrypted, _ := seal.IsEncryptedStream(f); encrypted { // ReadInfo reports a failure to read
+		return fmt.Errorf("%s is from a data directory with the seal \"shamir\", and is encrypted for its node: "+
+			"inspect the result of `grove operator raft snapshot save` instead", file)
+	}
 	info, m, err := snapshot.ReadInfo(io.NewSectionReader(f, 0, size))
 	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", file, err)
@@ -161,13 +178,18 @@ func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size 
 	}
 	h, counts := image.Header(), countsByName(info)
 	all := map[string]any{
-		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version, "cluster_version": h.Version, "rows": info.Rows,
+		"id": fmt.Sprintf("%s-%d", h.ClusterID, h.Index), "size": size, "index": h.Index, "version": info.Version,
+		"cluster_version": h.Version, "rows": info.Rows,
 		"time": h.At.Time().UTC().Format(time.RFC3339Nano), "cluster_id": h.ClusterID, "cluster_name": h.ClusterName,
 		"counts": counts, "live_tokens": m.Tokens().Count(h.At), "sha256": fmt.Sprintf("%x", info.SHA256),
 		"state_hash": fmt.Sprintf("%x", portable), "replica_hash": fmt.Sprintf("%x", whole),
+		"seal_key_id": fmt.Sprintf("%x", m.SnapshotKeys().SealKey), "opens_with": opensWith(m),
 	}
 	var rows []output.Row
-	for _, key := range []string{"id", "size", "index", "version", "cluster_version", "time", "cluster_id", "cluster_name", "rows", "live_tokens", "counts", "sha256", "state_hash", "replica_hash"} {
+	for _, key := range []string{
+		"id", "size", "index", "version", "cluster_version", "time", "cluster_id", "cluster_name", "rows",
+		"live_tokens", "counts", "sha256", "state_hash", "replica_hash", "seal_key_id", "opens_with",
+	} {
 		value := all[key]
 		if key == "counts" {
 			value = output.Pairs(counts)
@@ -175,6 +197,26 @@ func (s *session) printSnapshotSummary(info snapshot.Info, m *fsm.Machine, size 
 		rows = append(rows, output.Row{Key: key, Value: value})
 	}
 	return s.print.Object(all, rows)
+}
+
+// opensWith lists the alternatives that decrypt a snapshot on another cluster.
+func opensWith(m *fsm.Machine) string {
+	keys := m.SnapshotKeys()
+	if keys.SealKey.IsZero() {
+		return "no key: the snapshot has no encrypted data"
+	}
+	text := "the seal key"
+	if keys.Seal != "" {
+		text += ", or the " + keys.Seal + " seal"
+	}
+	if keys.UnsealThreshold > 0 {
+		text += fmt.Sprintf(", or %d unseal keys", keys.UnsealThreshold)
+	}
+	for _, earlier := range m.RestoredUnsealKeys() {
+		text += fmt.Sprintf("; restored secrets need %d unseal keys of the cluster that they came from",
+			earlier.Threshold)
+	}
+	return text
 }
 
 func countsByName(info snapshot.Info) map[string]any {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -20,10 +21,14 @@ type restoreFlags struct {
 
 func newSnapshotRestore(env *process.Env) *cobra.Command {
 	f := &restoreFlags{}
-	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot", cobra.ExactArgs(1), f.run)
-	c.Long = "Replace the state of the running cluster with a snapshot. Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
-		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, join tokens and automatic snapshot settings. " +
-		"Run the command with -dry-run first: it lists the tokens that would work again, and everything else that would change. " + s3Help
+	c := clientCommand(env, "restore FILE", "Restore the state of the cluster from a snapshot",
+		cobra.ExactArgs(1), f.run)
+	c.Long = "Replace the state of the running cluster with a snapshot. " +
+		"Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
+		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, " +
+		"join tokens and automatic snapshot settings. " +
+		"Run the command with -dry-run first: it lists the tokens that would work again, " +
+		"and everything else that would change. " + s3Help
 	f.s3.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
@@ -40,6 +45,9 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	if _, err := snapshot.Inspect(io.NewSectionReader(file, 0, size)); err != nil {
 		return fmt.Errorf("cannot restore %s: %w", args[0], err)
 	}
+	if err := f.confirmUnreadable(s, file, size); err != nil {
+		return err
+	}
 	a, err := f.upload(s, file, size)
 	if err != nil {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
@@ -51,6 +59,26 @@ func (f *restoreFlags) run(s *session, args []string) error {
 		return s.print.Response(a)
 	}
 	return s.printRestoreReport(a)
+}
+
+// confirmUnreadable asks a person before a restore whose secrets the cluster cannot decrypt. A script
+// gets the same warning with the report of the restore.
+func (f *restoreFlags) confirmUnreadable(s *session, file io.ReaderAt, size int64) error {
+	if !f.force || f.dryRun || !s.canConfirm() {
+		return nil
+	}
+	// If the dry run fails, the restore reports the same cause, or the server has no dry runs.
+	preview, err := (&restoreFlags{force: true, dryRun: true}).upload(s, file, size)
+	if err != nil || preview.Data()["secrets_readable"] != false {
+		return nil
+	}
+	if err := s.print.Warnings(preview.Fields); err != nil {
+		return err
+	}
+	if !s.confirm("This cluster cannot decrypt the secrets of the snapshot. Restore it anyway?") {
+		return errors.New("nothing was restored")
+	}
+	return nil
 }
 
 func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {
@@ -85,7 +113,10 @@ func (s *session) printRestoreReport(a *client.Response) error {
 	}{
 		{"Tokens that work again after the restore", data["returned_tokens"], restoredTokenColumns},
 		{"Tokens that regain uses or lifetime", data["extended_tokens"], restoredTokenColumns},
-		{"Other objects", changeRows(data["changes"]), []column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}}},
+		{
+			"Other objects", changeRows(data["changes"]),
+			[]column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}},
+		},
 	}
 	for _, list := range []string{"returned_tokens", "extended_tokens", "changes"} {
 		delete(data, list)

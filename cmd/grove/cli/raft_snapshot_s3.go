@@ -19,7 +19,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-const s3Help = "Instead of a file, give s3://BUCKET/KEY, or s3://BUCKET/FOLDER/ for the latest scheduled snapshot in that folder. " +
+const s3Help = "Instead of a file, give s3://BUCKET/KEY, " +
+	"or s3://BUCKET/FOLDER/ for the latest scheduled snapshot in that folder. " +
 	"The command reads the bucket itself, with the AWS credentials of its environment."
 
 // s3Flags select the store behind s3:// URLs.
@@ -31,7 +32,8 @@ type s3Flags struct {
 func (f *s3Flags) register(c *cobra.Command) {
 	fl := c.Flags()
 	fl.StringVar(&f.endpoint, "s3-endpoint", "", "URL of a store other than AWS, also AWS_ENDPOINT_URL")
-	fl.StringVar(&f.region, "s3-region", "", "region of the bucket, also AWS_REGION (default the one that the store reports)")
+	fl.StringVar(&f.region, "s3-region", "",
+		"region of the bucket, also AWS_REGION (default the one that the store reports)")
 	fl.StringVar(&f.caFile, "s3-ca-cert", "", "PEM file with the CA of the store, also AWS_CA_BUNDLE")
 	fl.BoolVar(&f.pathStyle, "s3-force-path-style", false, "put the bucket into the path instead of the host name")
 }
@@ -104,7 +106,9 @@ func (s *session) listSnapshots(b *s3.Bucket, folder string) (found []storedSnap
 		}
 	}
 	if len(found) == 0 {
-		return nil, process.Exit(2, fmt.Errorf("%s has no scheduled snapshots: give the folder that is the path_prefix of the schedule", b.URL(folder)))
+		return nil, process.Exit(2,
+			fmt.Errorf("%s has no scheduled snapshots: give the folder that is the path_prefix of the schedule",
+				b.URL(folder)))
 	}
 	slices.SortFunc(found, func(a, b storedSnapshot) int { return b.Time.Compare(a.Time) })
 	return found, nil
@@ -125,7 +129,8 @@ func (s *session) findLatestSnapshot(b *s3.Bucket, folder string) (string, error
 		}
 	}
 	if len(latest) > 1 {
-		return "", fmt.Errorf("%s has the snapshots of %d clusters or schedules, so name one. The latest of each are:\n  %s",
+		return "", fmt.Errorf("%s has the snapshots of %d clusters or schedules, so name one. "+
+			"The latest of each are:\n  %s",
 			b.URL(folder), len(latest), strings.Join(latest, "\n  "))
 	}
 	return found[0].Key, nil
@@ -133,8 +138,10 @@ func (s *session) findLatestSnapshot(b *s3.Bucket, folder string) (string, error
 
 func newSnapshotList(env *process.Env) *cobra.Command {
 	f := &s3Flags{}
-	c := clientCommand(env, "list s3://BUCKET/FOLDER/", "List the scheduled snapshots in a bucket", cobra.ExactArgs(1), f.list)
-	c.Long = "List the scheduled snapshots in a folder of a bucket, newest first. The column Series is the same for the snapshots of one schedule of one cluster. " +
+	c := clientCommand(env, "list s3://BUCKET/FOLDER/", "List the scheduled snapshots in a bucket",
+		cobra.ExactArgs(1), f.list)
+	c.Long = "List the scheduled snapshots in a folder of a bucket, newest first. " +
+		"The column Series is the same for the snapshots of one schedule of one cluster. " +
 		"The command needs no server: it reads the bucket itself, with the AWS credentials of its environment."
 	f.register(c)
 	return c
@@ -152,7 +159,9 @@ func (f *s3Flags) list(s *session, args []string) error {
 	}
 	rows := make([]any, len(found))
 	for i, o := range found {
-		rows[i] = map[string]any{"time": o.Time.Format(time.RFC3339), "size": o.Size, "series": o.Tag, "url": b.URL(o.Key)}
+		rows[i] = map[string]any{
+			"time": o.Time.Format(time.RFC3339), "size": o.Size, "series": o.Tag, "url": b.URL(o.Key),
+		}
 	}
 	if !s.print.ForHumans() {
 		return s.print.Object(map[string]any{"snapshots": rows}, nil)

@@ -14,22 +14,24 @@ import (
 const schedulesPath = "sys/storage/raft/snapshot-auto/"
 
 func newSnapshotSchedules(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "schedules", "Show the last snapshot and the failures of each schedule", cobra.NoArgs, func(s *session, _ []string) error {
-		rows, err := s.readSchedules()
-		switch {
-		case err != nil:
-			return fmt.Errorf("error reading the schedules: %w", err)
-		case !s.print.ForHumans():
-			return s.print.Object(map[string]any{"schedules": rows}, nil)
-		case len(rows) == 0:
-			return s.printLine("No snapshots are scheduled. Write a schedule to %sconfig/NAME.", schedulesPath)
-		}
-		return s.printColumns(rows, []column{
-			{"Name", "name"}, {"Last Snapshot", "last_snapshot_start"}, {"Failures", "consecutive_errors"},
-			{"URL", "last_snapshot_url"}, {"Error", "last_snapshot_error"},
+	c := clientCommand(env, "schedules", "Show the last snapshot and the failures of each schedule",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			rows, err := s.readSchedules()
+			switch {
+			case err != nil:
+				return fmt.Errorf("error reading the schedules: %w", err)
+			case !s.print.ForHumans():
+				return s.print.Object(map[string]any{"schedules": rows}, nil)
+			case len(rows) == 0:
+				return s.printLine("No snapshots are scheduled. Write a schedule to %sconfig/NAME.", schedulesPath)
+			}
+			return s.printColumns(rows, []column{
+				{"Name", "name"}, {"Last Snapshot", "last_snapshot_start"}, {"Failures", "consecutive_errors"},
+				{"URL", "last_snapshot_url"}, {"Error", "last_snapshot_error"},
+			})
 		})
-	})
-	c.Long = "Show the last verified snapshot of each schedule, and its failures since then. Schedules are written with `grove write " + schedulesPath + "config/NAME`."
+	c.Long = "Show the last verified snapshot of each schedule, and its failures since then. " +
+		"Schedules are written with `grove write " + schedulesPath + "config/NAME`."
 	return c
 }
 

@@ -48,7 +48,7 @@ func TestSnapshotCommands(t *testing.T) {
 	if r.code != 2 || !strings.Contains(r.errOut, "-force") {
 		t.Errorf("a snapshot of another cluster without force: %+v", r)
 	}
-	out := mustRun(t, to.addrs[1], to.root, snap("restore", "-force", "-format=json", file)...)
+	out := mustRestore(t, to.addrs[1], to.root, from.root, "-force", "-format=json", file).out
 	if !strings.Contains(out, before["state_hash"].(string)) || !strings.Contains(out, "WORK AGAIN") {
 		t.Errorf("restore: %s", out)
 	}
@@ -61,11 +61,35 @@ func TestSnapshotCommands(t *testing.T) {
 		t.Errorf("after the restore: %v, before %v", after, before)
 	}
 	checkData(to)
-	if r := runWithRetry(t, map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": from.root}, snap("restore", again)...); r.code != 0 || !strings.Contains(r.errOut, "WORK AGAIN") {
+	if r := mustRestore(t, to.addrs[0], from.root, from.root, again); !strings.Contains(r.errOut, "WORK AGAIN") {
 		t.Errorf("a restore with a table says nothing of its consequences: %+v", r)
 	}
 	checkCorruptFiles(t, to.addrs, from.root, file)
 	mustRun(t, to.addrs[0], id, "token", "lookup")
+}
+
+// mustRestore repeats a restore that an election has interrupted. An attempt with an unknown outcome
+// may have replaced the root token with that of the snapshot.
+func mustRestore(t *testing.T, addr, root, rootOfSnapshot string, args ...string) (r result) {
+	t.Helper()
+	args = append([]string{"operator", "raft", "snapshot", "restore"}, args...)
+	mayBeRestored := false
+	eventually(t, "a restore", func() bool {
+		r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": root}, "", args...)
+		says := func(text string) bool { return strings.Contains(r.errOut, text) }
+		switch {
+		case r.code == 0:
+			return true
+		case says(outcomeUnknown), says("has not caught up"):
+			mayBeRestored = true
+		case says("Code: 403") && mayBeRestored && root != rootOfSnapshot:
+			root = rootOfSnapshot
+		case !says("Code: 503") && !says("nothing was restored"):
+			t.Fatalf("grove %q at %s: code %d\n%s", args, addr, r.code, r.errOut)
+		}
+		return false
+	})
+	return r
 }
 
 // fillCluster stores data of several kinds, and makes the log longer than that of a new cluster.

@@ -63,6 +63,9 @@ func TestConfiguredCluster(t *testing.T) {
 	if r := runCLI(t.Context(), vars, "", "operator", "init"); r.code != 2 || !strings.Contains(r.errOut, "already initialized") {
 		t.Errorf("second init: %+v", r)
 	}
+	if r := runWithRetry(t, vars, "operator", "rekey"); r.code != 0 { // init has shown no keys, and so has made none
+		t.Fatalf("rekey: %+v", r)
+	}
 
 	token := func() string {
 		r := runWithRetry(t, vars, "operator", "join-token", "-ttl=5m", "-field=join_token")
@@ -255,5 +258,16 @@ func TestGracefulShutdown(t *testing.T) {
 	c.CloseWrite()
 	if resp, body := cmdtest.ReadResponse(t, busy); resp.StatusCode != 200 || !resp.Close {
 		t.Errorf("the last answer: %s %s, close %v", resp.Status, body, resp.Close)
+	}
+}
+
+func TestBackupWarnsIfInitHasShownNoKeys(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	addr := "http://" + startServer(t, nil, nil, "-config="+writeSingleNodeConfig(t, dir)).addrs[0]
+	vars := map[string]string{"VAULT_ADDR": addr}
+	vars["VAULT_TOKEN"] = mustRunWith(t, vars, "operator", "init", "-field=root_token")
+	if out := mustRunWith(t, vars, "read", "-format=json", "sys/grove/seal"); !strings.Contains(out, "grove operator rekey") {
+		t.Errorf("got %s, want the advice to create unseal keys", out)
 	}
 }

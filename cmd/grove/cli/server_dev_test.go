@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 func TestDevCluster(t *testing.T) {
@@ -96,5 +98,28 @@ func TestDevRefuses(t *testing.T) {
 	}
 	if left, err := os.ReadDir(tmp); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestDevServerWithTLSAndConfiguration(t *testing.T) {
+	t.Parallel()
+	home, certs, data := t.TempDir(), t.TempDir(), t.TempDir()
+	config := cmdtest.WriteFiles(t, map[string]string{"x.hcl": `default_lease_ttl = "7h"
+		listener "tcp" { address = "localhost:0", tls_disable = true }
+		storage "file" { path = "` + data + `" }`})
+	vars := map[string]string{"HOME": home, "VAULT_CACERT": filepath.Join(certs, "vault-ca.pem")}
+	s := startServer(t, vars, nil, "-dev-tls", "-dev-tls-cert-dir="+certs, "-dev-listen-address=127.0.0.1:0",
+		"-config="+config, "-config="+t.TempDir())
+	for _, want := range []string{"\nRoot Token: " + s.root + "\n", "\nUnseal Key: ", "https://127.0.0.1:"} {
+		if !strings.Contains(s.stdout.String(), want) {
+			t.Errorf("the banner lacks %q:\n%s", want, s.stdout.String())
+		}
+	}
+	r := runCLI(t.Context(), vars, "", "token", "create", "-address="+s.addrs[0], "-policy=default", "-field=token_duration")
+	if r.code != 0 || r.out != "25200" {
+		t.Errorf("a token without a login: %+v, want 25200 seconds", r)
+	}
+	if written, _ := os.ReadDir(data); len(written) > 0 {
+		t.Errorf("the path of the storage block has %v", written)
 	}
 }

@@ -6,45 +6,43 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
-	"github.com/tokengrove/grove/cmd/grove/top"
-	"github.com/tokengrove/grove/cmd/grove/view"
 )
 
 // newStatus uses Vault's exit codes: 0 for a cluster member, 2 for a node that is sealed or
 // waits for init or join, 1 on errors.
 func newStatus(env *process.Env) *cobra.Command {
 	var health bool
-	c := clientCommand(env, "status", "Show the status of the node and its cluster", cobra.NoArgs, func(s *session, _ []string) error {
-		whole, rows, err := s.status()
-		var exit *process.ExitError
-		if errors.As(err, &exit) {
-			return process.Exit(1, exit.Err)
-		}
-		if err != nil {
-			return err
-		}
-		if !waitsForKeyService(whole) {
-			rows = append(rows, s.memoryStatusRows()...)
-		}
-		if err := s.print.Object(whole, rows); err != nil {
-			return err
-		}
-		if health {
-			return checkHealth(whole)
-		}
-		if sealed, _ := whole["sealed"].(bool); sealed {
-			return process.Exit(2, nil)
-		}
-		return nil
-	})
-	c.Flags().BoolVar(&health, "health", false, "for health checks: exit code 0 if a leader is known, or the node is waiting for init or join; 2 if not")
+	c := clientCommand(env, "status", "Show the status of the node and its cluster",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			whole, rows, err := s.status()
+			var exit *process.ExitError
+			if errors.As(err, &exit) {
+				return process.Exit(1, exit.Err)
+			}
+			if err != nil {
+				return err
+			}
+			if !isSealedMember(whole) {
+				rows = append(rows, s.memoryStatusRows()...)
+			}
+			if err := s.print.Object(whole, rows); err != nil {
+				return err
+			}
+			if health {
+				return checkHealth(whole)
+			}
+			if sealed, _ := whole["sealed"].(bool); sealed {
+				return process.Exit(2, nil)
+			}
+			return nil
+		})
+	c.Flags().BoolVar(&health, "health", false,
+		"for health checks: exit code 0 if a leader is known, or the node is waiting for init or join; 2 if not")
 	return c
 }
 
@@ -58,7 +56,7 @@ func checkHealth(status map[string]any) error {
 	switch {
 	case removed:
 		return process.Exit(2, errors.New("the node was removed from its cluster"))
-	case waitsForKeyService(status):
+	case isSealedMember(status):
 		return process.Exit(2, errors.New("the node is sealed"))
 	case !sealed && !self && leader == "":
 		return process.Exit(2, errors.New("the node knows no leader"))
@@ -66,8 +64,12 @@ func checkHealth(status map[string]any) error {
 	return nil
 }
 
-// waitsForKeyService tells a sealed node from one that only waits for init or join. The former says
-// why in a warning.
+// isSealedMember tells a sealed node from one that only waits for init or join.
+func isSealedMember(status map[string]any) bool {
+	return waitsForKeyService(status) || status["sealed"] == true && status["sealed_by_keys"] == true
+}
+
+// waitsForKeyService recognizes such a node by the warning with the reason.
 func waitsForKeyService(status map[string]any) bool {
 	return status["sealed"] == true && status["warnings"] != nil
 }
@@ -85,10 +87,16 @@ func (s *session) status() (map[string]any, []output.Row, error) {
 		{Key: "Total Shares", Value: whole["n"]},
 		{Key: "Threshold", Value: whole["t"]},
 	}
-	if whole["initialized"] == true && whole["sealed"] == true && !waitsForKeyService(whole) {
-		rows = append(rows, output.Row{Key: "Unseal Progress", Value: fmt.Sprintf("%v/%v", whole["progress"], whole["t"])})
+	nonce, _ := whole["nonce"].(string) // set while a node holds keys, also for a restored snapshot
+	if nonce != "" || whole["initialized"] == true && whole["sealed"] == true && !waitsForKeyService(whole) {
+		rows = append(rows, output.Row{
+			Key: "Unseal Progress", Value: fmt.Sprintf("%v/%v", whole["progress"], whole["t"]),
+		},
+			output.Row{Key: "Unseal Nonce", Value: nonce})
 	}
-	rows = append(rows, output.Row{Key: "Version", Value: whole["version"]}, output.Row{Key: "Storage Type", Value: whole["storage_type"]})
+	rows = append(rows, output.Row{Key: "Version", Value: whole["version"]}, output.Row{
+		Key: "Storage Type", Value: whole["storage_type"],
+	})
 	if sealed, _ := whole["sealed"].(bool); sealed {
 		return whole, append(rows, output.Row{Key: "HA Enabled", Value: true}), nil
 	}
@@ -110,7 +118,10 @@ func (s *session) versionRows(whole map[string]any) (rows []output.Row) {
 	if err != nil {
 		return nil
 	}
-	for _, c := range []column{{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"}, {"Max Cluster Version", "max_cluster_version"}} {
+	for _, c := range []column{
+		{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"},
+		{"Max Cluster Version", "max_cluster_version"},
+	} {
 		if value, ok := a.Fields[c.key]; ok {
 			whole[c.key] = value
 			rows = append(rows, output.Row{Key: c.head, Value: value})
@@ -141,58 +152,4 @@ func orNone(v any) any {
 		return "<none>"
 	}
 	return v
-}
-
-func newEvents(env *process.Env) *cobra.Command {
-	var filter, types, after string
-	c := clientCommand(env, "events", "Follow the events of tokens, leases and leaders", cobra.NoArgs, func(s *session, _ []string) error {
-		filter, err := s.withoutTokens(filter)
-		if err != nil {
-			return err
-		}
-		return s.client.Subscribe(s.ctx, client.Subscription{
-			Query:   queryOf(map[string]string{"filter": filter, "types": types, "after": after}),
-			OnEvent: s.printEvent,
-			OnState: func(lost error) {
-				if lost != nil {
-					fmt.Fprintln(env.Stderr, "Reconnecting:", output.SingleLine(lost.Error()))
-				} else {
-					fmt.Fprintln(env.Stderr, "Waiting for events")
-				}
-			},
-		})
-	})
-	c.Long = "Print events as they happen; JSON has one event per line. After a lost connection, the command resumes where it stopped. It fails if the server no longer has the missed events. On a terminal, long lines are cut; a pipe gets them whole."
-	c.Flags().StringVar(&filter, "filter", "", filterUsage)
-	c.Flags().StringVar(&types, "types", "", "event types, separated by commas (default: all)")
-	c.Flags().StringVar(&after, "after", "", "start after this event ID or log index (default: now)")
-	return c
-}
-
-func (s *session) printEvent(e client.Event) error {
-	if !s.print.ForHumans() {
-		return s.print.Record(e.Data)
-	}
-	line, err := view.Event(e.Data, s.print.Width)
-	if err != nil {
-		return err
-	}
-	return s.print.Lines(line)
-}
-
-func newTop(env *process.Env) *cobra.Command {
-	var cfg top.Config
-	c := clientCommand(env, "top", "Watch nodes, rates, queues and events", cobra.NoArgs, func(s *session, _ []string) (err error) {
-		if cfg.Filter, err = s.withoutTokens(cfg.Filter); err != nil {
-			return err
-		}
-		if s.print.Width == 0 || !s.print.ForHumans() {
-			return top.PrintOnce(s.ctx, s.client, cfg, s.print)
-		}
-		return top.Run(s.ctx, s.client, cfg)
-	})
-	c.Long = "Watch nodes, rates, queues and recent events. Space pauses and q quits. Without a terminal, or with -format or -field, the command prints the figures of one interval."
-	c.Flags().DurationVar(&cfg.Interval, "interval", time.Second, "time between updates")
-	c.Flags().StringVar(&cfg.Filter, "filter", "", "show only the events of these tokens; see grove token list -help")
-	return c
 }

@@ -28,7 +28,8 @@ type budgetFlags struct {
 func addBudgetFlags(flags *pflag.FlagSet, prefix string) *budgetFlags {
 	f := &budgetFlags{flags: flags, prefix: prefix}
 	flags.Uint64Var(&f.requests, prefix+"requests", 0, "requests of all tokens of the budget together; 0: unlimited")
-	flags.StringVar(&f.refill, prefix+"refill", "", "refill the requests of the budget: never, hour, day or month (UTC)")
+	flags.StringVar(&f.refill, prefix+"refill", "",
+		"refill the requests of the budget: never, hour, day or month (UTC)")
 	flags.Uint64Var(&f.tokens, prefix+"tokens", 0, "living tokens of the budget, including the first one; 0: unlimited")
 	return f
 }
@@ -45,8 +46,10 @@ func (f *budgetFlags) addTo(body map[string]any) {
 // refuseIgnoredBudget withholds a new token if the server has ignored its budget, as releases before
 // 0.5.0 do.
 func refuseIgnoredBudget(a *client.Response) error {
-	if warnings := output.Text(a.Fields["warnings"]); strings.Contains(warnings, "unrecognized") && strings.Contains(warnings, "budget_") {
-		return errors.New("the server does not support budgets, so the new token has none and is not shown: upgrade the server first")
+	if warnings := output.Text(a.Fields["warnings"]); strings.Contains(warnings, "unrecognized") &&
+		strings.Contains(warnings, "budget_") {
+		return errors.New("the server does not support budgets, so the new token has none and is not shown: " +
+			"upgrade the server first")
 	}
 	return nil
 }
@@ -54,35 +57,38 @@ func refuseIgnoredBudget(a *client.Response) error {
 func newTokenBudget(env *process.Env) *cobra.Command {
 	var limits *budgetFlags
 	var accessor, reset bool
-	c := clientCommand(env, "budget [ID | ACCESSOR]", "Show or change a token budget (default: that of the current token)", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		body := map[string]any{}
-		if limits.addTo(body); reset {
-			body["reset"] = true
-		}
-		id, err := s.findBudget(args, accessor, len(body) > 0)
-		if err != nil {
-			return err
-		}
-		if len(body) > 0 {
-			if _, err := s.put("changing the budget", budgetsPath+id, body); err != nil {
+	c := clientCommand(env, "budget [ID | ACCESSOR]",
+		"Show or change a token budget (default: that of the current token)",
+		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			body := map[string]any{}
+			if limits.addTo(body); reset {
+				body["reset"] = true
+			}
+			id, err := s.findBudget(args, accessor, len(body) > 0)
+			if err != nil {
 				return err
 			}
-		}
-		a, err := s.get("reading the budget", budgetsPath+id)
-		switch {
-		case err != nil:
-			return err
-		case !s.print.ForHumans():
-			return s.print.Object(a.Data(), nil)
-		}
-		return s.print.Object(a.Data(), output.BudgetRows(a.Data()))
-	})
+			if len(body) > 0 {
+				if _, err := s.put("changing the budget", budgetsPath+id, body); err != nil {
+					return err
+				}
+			}
+			a, err := s.get("reading the budget", budgetsPath+id)
+			switch {
+			case err != nil:
+				return err
+			case !s.print.ForHumans():
+				return s.print.Object(a.Data(), nil)
+			}
+			return s.print.Object(a.Data(), output.BudgetRows(a.Data()))
+		})
 	c.Long = "Show the requests and the living tokens that a budget has left, with those of the enclosing budgets. " +
 		"A token may always see its own budget, which costs nothing. Other budgets and all changes need sudo. " +
 		"Limits that no flag names keep their values, and lower limits end no token."
 	limits = addBudgetFlags(c.Flags(), "")
 	c.Flags().BoolVar(&reset, "reset", false, "forget the requests that were spent")
-	c.Flags().BoolVar(&accessor, "accessor", false, "the argument is the accessor of a token, and names its nearest budget")
+	c.Flags().BoolVar(&accessor, "accessor", false,
+		"the argument is the accessor of a token, and names its nearest budget")
 	return c
 }
 

@@ -16,9 +16,11 @@ func (s *session) withoutTokens(text string) (string, error) {
 		accessor, err := s.accessorOf(string(id))
 		switch {
 		case err != nil:
-			return "", fmt.Errorf(`-filter needs conditions, such as meta.team == "a", or a live token; only grove token list TEXT takes a plain text: %w`, err)
+			return "", fmt.Errorf(`-filter needs conditions, such as meta.team == "a", or a live token; `+
+				`only grove token list TEXT takes a plain text: %w`, err)
 		case accessor == "":
-			return "", errors.New("-filter has a batch token, which is not stored and has no accessor: use grove token lookup")
+			return "", errors.New("-filter has a batch token, which is not stored and has no accessor: " +
+				"use grove token lookup")
 		}
 		return token.Accessor(accessor), nil
 	})
@@ -30,7 +32,8 @@ func (s *session) searchTerms(conditions string, args []string) (_, text string,
 		return conditions, "", err
 	}
 	if text = strings.Join(args, " "); !filter.IsPlainText(text) {
-		return "", "", errors.New(`the text is empty or looks like a filter: pass conditions as -filter, and a phrase as '"two words"'`)
+		return "", "", errors.New(`the text is empty or looks like a filter: pass conditions as -filter, ` +
+			`and a phrase as '"two words"'`)
 	}
 	pasted, err := filter.FindPastedToken(text, func(id token.ID) (token.Accessor, error) {
 		accessor, err := s.accessorOf(string(id))
@@ -41,7 +44,8 @@ func (s *session) searchTerms(conditions string, args []string) (_, text string,
 	})
 	switch {
 	case err != nil:
-		return "", "", fmt.Errorf("the text looks like a token, so it is only looked up; use -filter to search for it: %w", err)
+		return "", "", fmt.Errorf("the text looks like a token, so it is only looked up; "+
+			"use -filter to search for it: %w", err)
 	case pasted == "":
 		return conditions, text, nil
 	case strings.TrimSpace(conditions) != "":

@@ -32,21 +32,29 @@ const (
 type importFlags struct {
 	options      keyimport.Options
 	role, report string
+	dateOrder    string
 	columns      []string
 }
 
 func newTokenImport(env *process.Env) *cobra.Command {
 	f := new(importFlags)
-	c := clientCommand(env, "import FILE", "Import the API keys of another system from CSV or JSON lines", cobra.ExactArgs(1), f.run)
+	c := clientCommand(env, "import FILE", "Import the API keys of another system from CSV or JSON lines",
+		cobra.ExactArgs(1), f.run)
 	fl := c.Flags()
 	fl.StringVar(&f.role, "role", "", "token role of the keys (required)")
-	fl.StringArrayVar(&f.options.Policies, "policy", nil, "policy of the keys; repeatable (default: the role's allowed policies)")
+	fl.StringArrayVar(&f.options.Policies, "policy", nil,
+		"policy of the keys; repeatable (default: the role's allowed policies)")
 	fl.BoolVar(&f.options.NoDefaultPolicy, "no-default-policy", false, "do not attach the default policy")
-	fl.StringVar(&f.options.TTL, "ttl", "", "lifetime of the keys without an expiry (default: the longest that the role allows)")
-	fl.StringArrayVar(&f.columns, "column", nil, "column mapping FIELD=HEADER, such as sha256=digest or meta.plan=tier; repeatable")
+	fl.StringVar(&f.options.TTL, "ttl", "",
+		"lifetime of the keys without an expiry (default: the longest that the role allows)")
+	fl.StringArrayVar(&f.columns, "column", nil,
+		"column mapping FIELD=HEADER, such as sha256=digest or meta.plan=tier; repeatable")
+	fl.StringVar(&f.dateOrder, "date-order", "", "order of expiries such as 01/02/2030: dmy or mdy")
 	fl.BoolVar(&f.options.DryRun, "dry-run", false, "check all rows and import nothing")
-	fl.BoolVar(&f.options.Revive, "revive", false, "also import keys that were imported before and have been revoked or have expired since")
-	fl.StringVar(&f.report, "report", "", "new file that receives the line, status, accessor and error of each row as CSV")
+	fl.BoolVar(&f.options.Revive, "revive", false,
+		"also import keys that were imported before and have been revoked or have expired since")
+	fl.StringVar(&f.report, "report", "",
+		"new file that receives the line, status, accessor and error of each row as CSV")
 	return c
 }
 
@@ -56,6 +64,9 @@ func (f *importFlags) run(s *session, args []string) error {
 	}
 	columns, err := keyimport.ParseColumns(f.columns)
 	if err != nil {
+		return err
+	}
+	if columns.DateOrder, err = keyimport.ParseDateOrder(f.dateOrder); err != nil {
 		return err
 	}
 	in, err := s.openInput(args[0])
@@ -162,7 +173,8 @@ func (s *session) finishImport(summary *keyimport.Summary, stopped error) (err e
 	case stopped != nil:
 		return errors.Join(err, fmt.Errorf("the import stopped early, and the same command continues it: %w", stopped))
 	case err == nil && summary.Invalid > 0:
-		return process.Exit(2, fmt.Errorf("invalid rows: %d of %d; correct them and run the command again", summary.Invalid, summary.Rows))
+		return process.Exit(2, fmt.Errorf("invalid rows: %d of %d; correct them and run the command again",
+			summary.Invalid, summary.Rows))
 	}
 	return err
 }
@@ -193,13 +205,15 @@ func (s *session) printImport(sum *keyimport.Summary) error {
 		fmt.Fprintf(&notes, "\nPolicies: %s", strings.Join(sum.Policies, ", "))
 	}
 	if sum.WithoutExpiry > 0 {
-		fmt.Fprintf(&notes, "\nKeys without an expiry: %d; they end on %s", sum.WithoutExpiry, sum.DefaultExpiry.Format(time.DateOnly))
+		fmt.Fprintf(&notes, "\nKeys without an expiry: %d; they end on %s",
+			sum.WithoutExpiry, sum.DefaultExpiry.Format(time.DateOnly))
 	}
 	if len(sum.IgnoredColumns) > 0 {
-		fmt.Fprintf(&notes, "\nIgnored columns: %s", strings.Join(sum.IgnoredColumns, ", "))
+		fmt.Fprintf(&notes, "\nIgnored columns: %s", output.SingleLine(strings.Join(sum.IgnoredColumns, ", ")))
 	}
-	if err := output.WriteTable(s.env.Stdout, []string{"Status", "Keys", "Meaning"}, rows); err != nil || notes.Len() == 0 {
+	if err := output.WriteTable(s.env.Stdout, []string{"Status", "Keys", "Meaning"}, rows); err != nil ||
+		notes.Len() == 0 {
 		return err
 	}
-	return s.printLine("%s", output.EscapeControls(notes.String()))
+	return s.printLine("%s", notes.String())
 }

@@ -24,7 +24,8 @@ type lockFlags struct {
 func newTokenLock(env *process.Env) *cobra.Command {
 	f := &lockFlags{}
 	c := clientCommand(env, "lock NAME", "Suspend the tokens that match a filter", lockNameArg, f.run)
-	c.Long = "Create or replace a lock. Every node refuses the matching tokens, including tokens created later, until the lock expires or is removed. " +
+	c.Long = "Create or replace a lock. Every node refuses the matching tokens, including tokens created later, " +
+		"until the lock expires or is removed. " +
 		"Without -descendants, their children keep working unless they match, too."
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", filterUsage)
@@ -117,7 +118,8 @@ func parseUntil(text string, now time.Time) (time.Time, error) {
 
 func newTokenUnlock(env *process.Env) *cobra.Command {
 	return clientCommand(env, "unlock NAME", "Remove a lock", lockNameArg, func(s *session, args []string) error {
-		if _, err := s.do(request{action: "removing the lock", method: http.MethodDelete, path: locksPath + args[0]}); err != nil {
+		if _, err := s.do(
+			request{action: "removing the lock", method: http.MethodDelete, path: locksPath + args[0]}); err != nil {
 			return err
 		}
 		return s.printLine("Success! Removed lock: %s", args[0])

@@ -19,10 +19,13 @@ type narrowFlags struct {
 
 func addNarrowFlags(fl *pflag.FlagSet) *narrowFlags {
 	f := &narrowFlags{changed: fl.Changed}
-	fl.StringArrayVar(&f.allow, "allow", nil, "allow only this, as CAPABILITIES:PATH, for example read,list:secret/metadata/ci/*; repeatable")
+	fl.StringArrayVar(&f.allow, "allow", nil,
+		"allow only this, as CAPABILITIES:PATH, for example read,list:secret/metadata/ci/*; repeatable")
 	fl.StringArrayVar(&f.deny, "deny", nil, "path that the token may not use, whatever else allows it; repeatable")
-	fl.StringArrayVar(&f.cidrs, "bound-cidr", nil, "address or block from which the token and all tokens made by it work; repeatable")
-	fl.IntVar(&f.depth, "max-depth", 0, "generations of tokens that may follow this one; 0: it cannot create tokens (default: any number)")
+	fl.StringArrayVar(&f.cidrs, "bound-cidr", nil,
+		"address or block from which the token and all tokens made by it work; repeatable")
+	fl.IntVar(&f.depth, "max-depth", 0,
+		"generations of tokens that may follow this one; 0: it cannot create tokens (default: any number)")
 	return f
 }
 
@@ -44,7 +47,8 @@ var ignoredNarrowing = regexp.MustCompile(`unrecognized parameters: \[[^]]*\b(al
 // before 0.5.0 do.
 func refuseIgnoredNarrowing(a *client.Response) error {
 	if ignoredNarrowing.MatchString(output.Text(a.Fields["warnings"])) {
-		return errors.New("the server does not support narrowing, so the new token has all rights and is not shown: upgrade the server first")
+		return errors.New("the server does not support narrowing, so the new token has all rights and is not shown: " +
+			"upgrade the server first")
 	}
 	return nil
 }

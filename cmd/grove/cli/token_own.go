@@ -27,7 +27,9 @@ const (
 
 // withOwnFlag lets a command work for a holder without sudo.
 func withOwnFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("own", false, "only your descendants, and after a login the tokens of your entity (default if you may not reach all tokens)")
+	c.Flags().Bool("own", false,
+		"only your descendants, and after a person's login the tokens of your entity (default if you may not "+
+			"reach all tokens)")
 	return c
 }
 
@@ -45,7 +47,8 @@ func tokenScopeOf(c *cobra.Command) tokenScope {
 func (r request) forOwnTokens() (own request, ok bool) {
 	own, own.body = r, maps.Clone(r.body)
 	switch {
-	case r.path == "sys/grove/tokens", r.path == "sys/grove/forest", r.path == revokeByFilterPath, strings.HasPrefix(r.path, locksPath):
+	case r.path == "sys/grove/tokens", r.path == "sys/grove/forest", r.path == revokeByFilterPath,
+		strings.HasPrefix(r.path, locksPath):
 		own.path = ownPath + strings.TrimPrefix(r.path, "sys/grove/")
 		delete(own.body, "descendants") // a holder's lock always covers them
 	case r.path == "auth/token/revoke", r.path == "auth/token/revoke-accessor":
@@ -76,8 +79,12 @@ func (s *session) sendInScope(r request, send func(request) (*client.Response, e
 	if !isForbidden(refused) {
 		return refusal, refused
 	}
+	// A revocation that reaches nothing was probably meant for foreign tokens. It must neither succeed nor
+	// reach the tokens of a migration's old server.
+	if r.path == revokeByFilterPath {
+		own.body["require_match"] = true
+	}
 	a, err := send(own)
-	// A revocation that reaches nothing was probably meant for foreign tokens, and must not succeed.
 	if isForbidden(err) || err == nil && revokedNothing(a) {
 		return refusal, refused
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/field"
 )
 
 const keysPath = "sys/grove/keys/"
@@ -23,10 +24,12 @@ type tokenRotateFlags struct {
 
 func newTokenRotate(env *process.Env) *cobra.Command {
 	f := &tokenRotateFlags{}
-	c := clientCommand(env, "rotate [TOKEN | ACCESSOR]", "Give a token a new key (default: the current token)", cobra.MaximumNArgs(1), f.run)
+	c := clientCommand(env, "rotate [TOKEN | ACCESSOR]", "Give a token a new key (default: the current token)",
+		cobra.MaximumNArgs(1), f.run)
 	fl := c.Flags()
 	fl.BoolVar(&f.accessor, "accessor", false, "the argument is an accessor")
-	fl.StringVar(&f.overlap, "overlap", "", "time for which the previous key still works (default 1h); 0 ends it at once")
+	fl.StringVar(&f.overlap, "overlap", "",
+		"time for which the previous key still works (default 1h); 0 ends it at once")
 	fl.BoolVar(&f.reissue, "reissue", false, "replace the lost new key of a rotation whose overlap is running")
 	c.MarkFlagsMutuallyExclusive("overlap", "reissue")
 	f.changed = fl.Changed
@@ -47,7 +50,11 @@ func (f *tokenRotateFlags) run(s *session, args []string) error {
 	}
 	key := s.client.EnsureIdempotencyKey()
 	a, err := s.rotate(accessor, body)
-	if mayHaveHappened(a, err) {
+	if overlap, invalid := field.ParseDuration(f.overlap); mayHaveHappened(a, err) && accessor == "" &&
+		f.overlap != "" && invalid == nil && overlap == 0 {
+		s.warn("The token may have been rotated. If its key no longer works, the new one is lost: " +
+			"ask for a rotation by its accessor.")
+	} else if mayHaveHappened(a, err) {
 		s.warn("The token may have been rotated. To get its new key, repeat the command with -idempotency-key=%s", key)
 	}
 	if err != nil {
@@ -68,7 +75,8 @@ func mayHaveHappened(a *client.Response, err error) bool {
 func (f *tokenRotateFlags) target(s *session, args []string) (accessor string, err error) {
 	switch id := tokenArg(args); {
 	case id == "" && (f.accessor || len(args) > 0):
-		return "", errors.New("want a token, or an accessor with -accessor; without an argument, the current token is rotated")
+		return "", errors.New("want a token, or an accessor with -accessor; without an argument, " +
+			"the current token is rotated")
 	case f.accessor && !accessorForm.MatchString(id):
 		return "", errors.New("the argument is no accessor: to name a token by its value, omit -accessor")
 	case f.accessor:
@@ -76,7 +84,8 @@ func (f *tokenRotateFlags) target(s *session, args []string) (accessor string, e
 	case id == "" || id == s.client.Token:
 		return "", nil
 	default:
-		a, err := s.client.Preparatory().Call(s.ctx, http.MethodPost, "auth/token/lookup", nil, map[string]any{"token": id})
+		a, err := s.client.Preparatory().Call(s.ctx, http.MethodPost, "auth/token/lookup", nil,
+			map[string]any{"token": id})
 		if err != nil {
 			return "", fmt.Errorf("looking up the accessor of the token: %w", err)
 		}
@@ -100,25 +109,27 @@ func (s *session) rotate(accessor string, body map[string]any) (*client.Response
 	}
 	delete(body, "accessor")
 	own, ownErr := s.put(action, ownPath+"tokens/"+accessor+"/rotate", body)
-	if hasStatus(ownErr, http.StatusNotFound) || isForbidden(ownErr) && !strings.Contains(ownErr.Error(), "permission denied: ") {
+	if hasStatus(ownErr, http.StatusNotFound) ||
+		isForbidden(ownErr) && !strings.Contains(ownErr.Error(), "permission denied: ") {
 		return a, err // only the first refusal can have a reason
 	}
 	return own, ownErr
 }
 
 func newTokenReportLeak(env *process.Env) *cobra.Command {
-	return clientCommand(env, "report-leak [KEY]", "Revoke an API key that has leaked, without any permission", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		body := map[string]any{}
-		if len(args) > 0 {
-			body["token"] = tokenArg(args)
-		}
-		if err := s.promptIfMissing(body, "token", "Key (will be hidden)"); err != nil {
-			return err
-		}
-		s.client.Token = "" // the server may belong to somebody else
-		if _, err := s.put("reporting a leaked key", keysPath+"report-leak", body); err != nil {
-			return err
-		}
-		return s.printLine("Success! The key is revoked, if it existed and its role accepts reports.")
-	})
+	return clientCommand(env, "report-leak [KEY]", "Revoke an API key that has leaked, without any permission",
+		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			body := map[string]any{}
+			if len(args) > 0 {
+				body["token"] = tokenArg(args)
+			}
+			if err := s.promptIfMissing(body, "token", "Key (will be hidden)"); err != nil {
+				return err
+			}
+			s.client.Token = "" // the server may belong to somebody else
+			if _, err := s.put("reporting a leaked key", keysPath+"report-leak", body); err != nil {
+				return err
+			}
+			return s.printLine("Success! The key is revoked, if it existed and its role accepts reports.")
+		})
 }

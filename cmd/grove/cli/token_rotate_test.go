@@ -25,6 +25,7 @@ func TestTokenRotateChoosesItsRoute(t *testing.T) {
 		{[]string{"-accessor", accessor}, 404, both, "permission denied"},
 		{[]string{"old-key"}, 200, "auth/token/lookup " + both, "new-key"},
 		{nil, 500, "sys/grove/keys/rotate-self", "repeat the command with -idempotency-key="},
+		{[]string{"-overlap=0"}, 500, "sys/grove/keys/rotate-self", "the new one is lost"},
 		{[]string{""}, 200, "", "Want a token"},
 		{[]string{"-accessor", "hvs.secret"}, 200, "", "no accessor"},
 	} {

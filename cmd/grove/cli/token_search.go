@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,8 +23,9 @@ import (
 const (
 	revokeByFilterPath = "sys/grove/tokens/revoke"
 	maxPageSize        = 1000 // the server's limit
-	filterUsage        = `select tokens, such as '"ci" in policies and meta.owner == "team-a"'; see grove token list -help`
-	dryRunUsage        = "show the effect and change nothing"
+	filterUsage        = `select tokens, such as '"ci" in policies and meta.owner == "team-a"'; ` +
+		`see grove token list -help`
+	dryRunUsage = "show the effect and change nothing"
 )
 
 // queryOf returns the parameters that are not empty.
@@ -46,11 +48,13 @@ type listFlags struct {
 
 func newTokenList(env *process.Env) *cobra.Command {
 	f := &listFlags{}
-	c := clientCommand(env, "list [TEXT...]", "List and count the tokens that match a text or a filter", cobra.ArbitraryArgs, f.run)
+	c := clientCommand(env, "list [TEXT...]", "List and count the tokens that match a text or a filter",
+		cobra.ArbitraryArgs, f.run)
 	c.Long = filterHelp()
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", "select tokens (default: all)")
-	fl.StringVar(&f.sort, "sort", "", "created (default), expires, last_used, display_name, path or accessor; a leading - reverses")
+	fl.StringVar(&f.sort, "sort", "",
+		"created (default), expires, last_used, display_name, path or accessor; a leading - reverses")
 	fl.IntVar(&f.limit, "limit", 100, "number of tokens to show, at most 1000; 0 only counts")
 	fl.StringVar(&f.after, "after", "", "continue after this cursor of an earlier list")
 	fl.BoolVar(&f.all, "all", false, "show all matching tokens")
@@ -109,7 +113,9 @@ func (f *listFlags) readPages(s *session, args []string) (*client.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	query := queryOf(map[string]string{"filter": conditions, "search": text, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit)})
+	query := queryOf(map[string]string{
+		"filter": conditions, "search": text, "sort": f.sort, "after": f.after, "limit": strconv.Itoa(f.limit),
+	})
 	if f.all {
 		query.Set("limit", strconv.Itoa(maxPageSize))
 	}
@@ -146,7 +152,8 @@ func (s *session) listTokens(query url.Values) (*client.Response, error) {
 	}
 	a, err := s.do(r)
 	if refusal, ok := errors.AsType[*client.APIError](err); ok && refusal.Status == http.StatusMethodNotAllowed {
-		return nil, process.Exit(2, errors.New("the server is too old to search for a text: use -filter, or upgrade the server"))
+		return nil, process.Exit(2,
+			errors.New("the server is too old to search for a text: use -filter, or upgrade the server"))
 	}
 	return a, err
 }
@@ -155,7 +162,8 @@ func (s *session) listTokens(query url.Values) (*client.Response, error) {
 func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 	switch {
 	case len(args) > 0 || f.self || f.accessor || f.mode != "":
-		return errors.New("-filter cannot be combined with an argument, -self, -accessor or -mode; is the filter in quotes?")
+		return errors.New("-filter cannot be combined with an argument, -self, -accessor or -mode; " +
+			"is the filter in quotes?")
 	case strings.TrimSpace(f.filter) == "":
 		return errors.New("-filter is empty")
 	case f.changed("expect") && !f.yes:
@@ -195,7 +203,8 @@ func (s *session) confirmRevocation(body map[string]any) (int64, error) {
 		return 0, err
 	}
 	var r view.Report
-	if err := a.DecodeData(&r); err != nil || r.Tokens == 0 {
+	reachesOldServer := bytes.Contains(a.Body, []byte("not adopted yet")) // these matches are not counted
+	if err := a.DecodeData(&r); err != nil || r.Tokens == 0 && !reachesOldServer {
 		return 0, err
 	}
 	// The preview belongs to the question, so it must be visible if standard output is redirected.
@@ -236,7 +245,7 @@ func printReport(p *output.Printer, a *client.Response, withTables bool) error {
 	if r.Tokens > r.Matched {
 		effect += fmt.Sprintf(" (%d selected, %s)", r.Matched, pluralize(r.Tokens-r.Matched, "descendant"))
 	}
-	effect += " and " + pluralize(r.Leases, "lease")
+	effect += leasesAndCertificates(&r)
 	summary := output.Line{Text: "Success! Revoked " + effect}
 	if r.DryRun {
 		summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/drawing"
+	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -47,13 +48,16 @@ type treeFlags struct {
 
 func newTokenTree(env *process.Env) *cobra.Command {
 	f := &treeFlags{}
-	c := clientCommand(env, "tree [ACCESSOR]", "Show all token trees, or the descendants of one token", cobra.MaximumNArgs(1), f.run)
-	c.Long = "Show the number of live tokens and the largest branches. An accessor limits the output to that token's tree. -path and -filter limit it to the trees that the same revocation would revoke."
+	c := clientCommand(env, "tree [ACCESSOR]", "Show all token trees, or the descendants of one token",
+		cobra.MaximumNArgs(1), f.run)
+	c.Long = "Show the number of live tokens and the largest branches. An accessor limits the output to that token's " +
+		"tree. -path and -filter limit it to the trees that the same revocation would revoke."
 	fl := c.Flags()
 	fl.StringVar(&f.path, "path", "", "only trees that were issued at this path or below it, such as auth/ci")
 	fl.StringVar(&f.filter, "filter", "", filterUsage)
 	fl.IntVar(&f.limit, "limit", 50, "number of branches to show; the largest are selected")
-	fl.StringVar(&f.plot, "plot", "", "plot the branches in this .svg or .png file, with widths proportional to their token counts")
+	fl.StringVar(&f.plot, "plot", "",
+		"plot the branches in this .svg or .png file, with widths proportional to their token counts")
 	return c
 }
 
@@ -84,7 +88,9 @@ func (f *treeFlags) run(s *session, args []string) error {
 			return err
 		}
 	}
-	a, err := s.do(request{action: "reading the token trees", method: http.MethodGet, path: "sys/grove/forest", query: query})
+	a, err := s.do(request{
+		action: "reading the token trees", method: http.MethodGet, path: "sys/grove/forest", query: query,
+	})
 	if err != nil {
 		return err
 	}
@@ -167,7 +173,7 @@ func (v *treeStats) title() string {
 
 // text renders the branches as a text tree.
 func (v *treeStats) text() string {
-	root := treeprint.NewWithRoot(v.title())
+	root := treeprint.NewWithRoot(output.EscapeControls(v.title()))
 	addBranches(root, v.roots(), v.Trees, v.Tokens)
 	return root.String()
 }
@@ -176,7 +182,7 @@ func (v *treeStats) text() string {
 // the total numbers of branches and tokens below t.
 func addBranches(t treeprint.Tree, bs []*branch, all, tokens int64) {
 	for _, b := range bs {
-		addBranches(t.AddBranch(b.String()), b.subBranches, b.Children, b.Tokens-1)
+		addBranches(t.AddBranch(output.SingleLine(b.String())), b.subBranches, b.Children, b.Tokens-1)
 		all, tokens = all-1, tokens-b.Tokens
 	}
 	switch {

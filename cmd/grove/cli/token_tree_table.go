@@ -33,7 +33,8 @@ func (v *treeStats) table(width int, now time.Time) []output.Line {
 	if len(t.rows) == 0 {
 		return lines
 	}
-	return append(lines, output.FitColumns(width, 3, []string{"Name", "Tokens", "Accessor", "Expires", "Path"}, t.rows)...)
+	return append(lines,
+		output.FitColumns(width, 3, []string{"Name", "Tokens", "Accessor", "Expires", "Path"}, t.rows)...)
 }
 
 // add adds bs, and a row for their unlisted siblings. trunks has the indentation of each level above
@@ -49,11 +50,15 @@ func (t *treeTable) add(trunks []string, bs []*branch, all, tokens int64) {
 		if b.ExpireTime != nil {
 			end = *b.ExpireTime
 		}
-		t.rows = append(t.rows, []string{t.label(trunks, twig+b.DisplayName), fmt.Sprint(b.Tokens), b.Accessor, view.Expiry(end, t.now), b.Path})
+		t.rows = append(t.rows, []string{
+			t.label(trunks, twig+b.DisplayName), fmt.Sprint(b.Tokens), b.Accessor, view.Expiry(end, t.now), b.Path,
+		})
 		t.add(append(trunks, trunk), b.subBranches, b.Children, b.Tokens-1)
 	}
 	if all > 0 {
-		t.rows = append(t.rows, []string{t.label(trunks, fmt.Sprintf("└ … %d more", all)), fmt.Sprint(tokens), "", "", ""})
+		t.rows = append(t.rows, []string{
+			t.label(trunks, fmt.Sprintf("└ … %d more", all)), fmt.Sprint(tokens), "", "", "",
+		})
 	}
 }
 

@@ -18,20 +18,21 @@ import (
 
 func newTokenUsage(env *process.Env) *cobra.Command {
 	var byAccessor bool
-	c := clientCommand(env, "usage [ACCESSOR]", "Show the requests of a token by day (default: the current token)", cobra.MaximumNArgs(1), func(s *session, args []string) error {
-		a, err := s.readUsage(args, byAccessor)
-		if err != nil {
-			return err
-		}
-		if !s.print.ForHumans() {
-			return s.print.Response(a)
-		}
-		var u wire.Usage
-		if err := a.DecodeData(&u); err != nil {
-			return err
-		}
-		return s.printUsage(&u)
-	})
+	c := clientCommand(env, "usage [ACCESSOR]", "Show the requests of a token by day (default: the current token)",
+		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			a, err := s.readUsage(args, byAccessor)
+			if err != nil {
+				return err
+			}
+			if !s.print.ForHumans() {
+				return s.print.Response(a)
+			}
+			var u wire.Usage
+			if err := a.DecodeData(&u); err != nil {
+				return err
+			}
+			return s.printUsage(&u)
+		})
 	c.Flags().BoolVar(&byAccessor, "accessor", false, "require an accessor; the argument is one in any case")
 	return c
 }
@@ -44,7 +45,8 @@ func (s *session) readUsage(args []string, needsAccessor bool) (*client.Response
 	case len(args) == 0 && !needsAccessor:
 		return s.get(action, "sys/grove/usage")
 	case !accessorPattern.MatchString(accessor): // a token must not reach a URL
-		return nil, errors.New("want an accessor of 24 letters and digits; `grove token lookup` shows a token's accessor")
+		return nil, errors.New("want an accessor of 24 letters and digits; " +
+			"`grove token lookup` shows a token's accessor")
 	}
 	a, err := s.get(action, "sys/grove/tokens/"+accessor+"/usage")
 	if hasStatus(err, http.StatusForbidden) {
@@ -57,9 +59,13 @@ func (s *session) readUsage(args []string, needsAccessor bool) (*client.Response
 
 func (s *session) printUsage(u *wire.Usage) error {
 	if !u.Tracked {
-		return process.Exit(2, errors.New("the token does not track its usage: create it with -track-usage, or with a role that has track_usage=on"))
+		return process.Exit(2,
+			errors.New("the token does not track its usage: create it with -track-usage, "+
+				"or with a role that has track_usage=on"))
 	}
-	rows := []output.Row{{Key: "accessor", Value: u.Accessor}, {Key: "allowed", Value: u.Allowed}, {Key: "refused", Value: u.Refused}}
+	rows := []output.Row{
+		{Key: "accessor", Value: u.Accessor}, {Key: "allowed", Value: u.Allowed}, {Key: "refused", Value: u.Refused},
+	}
 	if u.LastRequest != nil {
 		rows = append(rows, output.Row{Key: "last_request", Value: u.LastRequest.Format(time.RFC3339)},
 			output.Row{Key: "last_address", Value: cmp.Or(u.LastAddress, "unknown")})
@@ -75,5 +81,6 @@ func (s *session) printUsage(u *wire.Usage) error {
 	for _, d := range u.Days[first:] {
 		days = append(days, []string{d.Date, strconv.FormatUint(d.Allowed, 10), strconv.FormatUint(d.Refused, 10)})
 	}
-	return errors.Join(s.printLine(""), output.WriteTable(s.env.Stdout, []string{"Day (UTC)", "Allowed", "Refused"}, days))
+	return errors.Join(s.printLine(""),
+		output.WriteTable(s.env.Stdout, []string{"Day (UTC)", "Allowed", "Refused"}, days))
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -42,6 +43,17 @@ func New(addr, token string) *Client {
 	return &Client{Addr: addr, Token: token, http: newHTTPClient(nil)}
 }
 
+// SetTransport makes later requests use t.
+func (c *Client) SetTransport(t http.RoundTripper) { c.http.Transport = t }
+
+// SetHeader adds a header to later requests.
+func (c *Client) SetHeader(name, value string) {
+	header := http.Header{}
+	maps.Copy(header, c.header) // copies of the client share the old one
+	header.Set(name, value)
+	c.header = header
+}
+
 // DisableTimeout lets later requests take any amount of time.
 func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
 
@@ -56,11 +68,11 @@ func (c *Client) EnsureIdempotencyKey() string {
 }
 
 // Preparatory returns a client for the requests that a command needs to build its main one. They
-// are never wrapped, have no idempotency key, and are sent even with -output-curl-string.
+// are never wrapped, have no idempotency key, and are sent even if PrintsOnly holds.
 func (c *Client) Preparatory() *Client {
 	plain, sender := *c, *c.http
-	if printer, ok := sender.Transport.(*curlPrinter); ok {
-		sender.Transport = printer.replaced
+	if p, ok := sender.Transport.(printer); ok {
+		sender.Transport = p.preparatory()
 	}
 	plain.http, plain.WrapTTL, plain.idempotencyKey = &sender, "", ""
 	return &plain
@@ -68,8 +80,10 @@ func (c *Client) Preparatory() *Client {
 
 func newHTTPClient(t *tls.Config) *http.Client {
 	return &http.Client{
-		Timeout:   DefaultTimeout,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: t, ExpectContinueTimeout: time.Second},
+		Timeout: DefaultTimeout,
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: t, ExpectContinueTimeout: time.Second,
+		},
 		// Client.send follows redirects itself.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -158,7 +172,8 @@ func explainConnectionError(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return fmt.Errorf("cannot reach the server: %w\n\nThe server uses plain HTTP: use -address=http://… or VAULT_ADDR=http://…", err)
+		return fmt.Errorf("cannot reach the server: %w\n\nThe server uses plain HTTP: "+
+			"use -address=http://… or VAULT_ADDR=http://…", err)
 	}
 	return fmt.Errorf("cannot reach the server: %w", err)
 }

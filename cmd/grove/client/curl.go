@@ -1,7 +1,6 @@
 package client
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -12,15 +11,14 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// ErrPrinted ends a command successfully after -output-curl-string has printed its request.
-var ErrPrinted = errors.New("the request was printed")
-
 // curlPrinter prints a request as a curl command instead of sending it. It omits the token.
 type curlPrinter struct {
 	out      io.Writer
 	options  []string          // curl's TLS options
 	replaced http.RoundTripper // would have sent the request
 }
+
+func (p *curlPrinter) preparatory() http.RoundTripper { return p.replaced }
 
 // RoundTrip implements http.RoundTripper.
 func (p *curlPrinter) RoundTrip(rq *http.Request) (*http.Response, error) {

@@ -27,12 +27,16 @@ func (c *Client) DryRun(ctx context.Context, path string, body map[string]any) (
 }
 
 // DryRunUpload previews a restore. It fails without effect on a server that cannot preview one.
-func (c *Client) DryRunUpload(ctx context.Context, path string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+func (c *Client) DryRunUpload(
+	ctx context.Context, path string, body func() (io.ReadCloser, error), size int64,
+) (*Response, error) {
 	target, err := c.url(path, url.Values{"dry_run": {"true"}})
 	if err != nil {
 		return nil, err
 	}
-	return c.preview(ctx, "restored", func(preview *Client) (*Response, error) { return preview.uploadURL(ctx, target, body, size) })
+	return c.preview(ctx, "restored", func(preview *Client) (*Response, error) {
+		return preview.uploadURL(ctx, target, body, size)
+	})
 }
 
 // preview calls send with a client whose requests only a server with dry runs accepts. done names
@@ -47,17 +51,21 @@ func (c *Client) preview(ctx context.Context, done string, send func(*Client) (*
 	preview.header.Set(consistencyHeader, "dry-run")
 	a, err := send(preview)
 	switch {
-	case isRefusal(err) && (strings.Contains(err.Error(), consistencyHeader) || strings.Contains(err.Error(), "the consistency dry-run")):
-		return nil, process.Exit(2, fmt.Errorf("this server is too old for a dry run: upgrade it; nothing was %s", done))
+	case isRefusal(err) &&
+		(strings.Contains(err.Error(), consistencyHeader) || strings.Contains(err.Error(), "the consistency dry-run")):
+		return nil, process.Exit(2,
+			fmt.Errorf("this server is too old for a dry run: upgrade it; nothing was %s", done))
 	case err == nil && a.Data()["dry_run"] != true:
-		return nil, process.Exit(2, fmt.Errorf("the server did not confirm the dry run and may have %s: does a proxy remove the header %s?", done, consistencyHeader))
+		return nil, process.Exit(2,
+			fmt.Errorf("the server did not confirm the dry run and may have %s: does a proxy remove the header %s?",
+				done, consistencyHeader))
 	}
 	return a, err
 }
 
 // checkIsGrove fails for Vault and OpenBao, which ignore both dry_run and consistencyHeader.
 func (c *Client) checkIsGrove(ctx context.Context, done string) error {
-	if _, printsOnly := c.http.Transport.(*curlPrinter); printsOnly {
+	if c.PrintsOnly() {
 		return nil
 	}
 	anonymous := *c

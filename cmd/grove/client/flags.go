@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -22,19 +23,28 @@ type Flags struct {
 	passcodes      []string // -mfa
 	noRedirects    bool
 	curl           bool // -output-curl-string
+	policy         bool // -output-policy
+
+	// Permission describes the routes for -output-policy.
+	Permission PermissionFunc
 }
 
 // Register adds the flags to a command.
 func (f *Flags) Register(c *cobra.Command) {
 	f.connection.Register(c)
 	fl := c.Flags()
-	fl.StringVar(&f.connection.agent, "agent-address", "", "address of an agent or proxy to use instead of the server; also VAULT_AGENT_ADDR")
-	fl.StringVar(&f.idempotencyKey, "idempotency-key", "", "send this Idempotency-Key with the write, so that the command can be retried safely for 24 h")
-	fl.StringVar(&f.wrapTTL, "wrap-ttl", "", "wrap the response with this TTL and print the wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
+	fl.StringVar(&f.connection.agent, "agent-address", "",
+		"address of an agent or proxy to use instead of the server; also VAULT_AGENT_ADDR")
+	fl.StringVar(&f.idempotencyKey, "idempotency-key", "",
+		"send this Idempotency-Key with the write, so that the command can be retried safely for 24 h")
+	fl.StringVar(&f.wrapTTL, "wrap-ttl", "",
+		"wrap the response with this TTL and print the wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
 	fl.StringArrayVar(&f.headers, "header", nil, "additional HTTP header as NAME=VALUE; repeatable")
-	fl.StringArrayVar(&f.passcodes, "mfa", nil, "MFA passcode of a login as METHOD:PASSCODE; repeatable; also GROVE_MFA or VAULT_MFA")
+	fl.StringArrayVar(&f.passcodes, "mfa", nil,
+		"MFA passcode of a login as METHOD:PASSCODE; repeatable; also GROVE_MFA or VAULT_MFA")
 	fl.BoolVar(&f.noRedirects, "disable-redirects", false, "do not follow a redirect; also VAULT_DISABLE_REDIRECTS")
 	fl.BoolVar(&f.curl, "output-curl-string", false, "print the request as a curl command, and do not send it")
+	fl.BoolVar(&f.policy, "output-policy", false, "print the policy that the request needs, and do not send it")
 	f.registerCompatibility(c)
 }
 
@@ -64,7 +74,9 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{http: newHTTPClient(t), idempotencyKey: f.idempotencyKey, WrapTTL: env.Setting(f.wrapTTL, "WRAP_TTL")}
-	for _, set := range []func(*process.Env, *Client) error{f.connection.setAddress, f.setHeaders, setTimeoutAndRetries} {
+	for _, set := range []func(*process.Env, *Client) error{
+		f.connection.setAddress, f.setHeaders, setTimeoutAndRetries,
+	} {
 		if err := set(env, c); err != nil {
 			return nil, err
 		}
@@ -72,7 +84,14 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 	if c.noRedirects, err = env.BoolSetting(f.noRedirects, "DISABLE_REDIRECTS"); err != nil {
 		return nil, err
 	}
-	if f.curl {
+	switch {
+	case f.curl && f.policy:
+		return nil, errors.New("-output-curl-string and -output-policy exclude each other")
+	case f.policy:
+		c.http.Transport = &policyPrinter{
+			out: env.Stdout, client: c, permission: f.Permission, replaced: c.http.Transport,
+		}
+	case f.curl:
 		c.http.Transport = &curlPrinter{env.Stdout, f.connection.curlOptions(env), c.http.Transport}
 	}
 	c.Token, err = FindToken(env)

@@ -34,10 +34,13 @@ func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) 
 // redirectedRequest returns a copy of rq for the location in rs, if the redirect is allowed.
 func (c *Client) redirectedRequest(rq *http.Request, rs *http.Response) (*http.Request, error) {
 	to, err := rs.Location()
-	known := slices.Contains([]int{http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect}, rs.StatusCode)
+	known := slices.Contains([]int{
+		http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect,
+	}, rs.StatusCode)
 	switch {
 	case err != nil || !known || c.noRedirects:
-		return nil, fmt.Errorf("%s %s: request not executed: did not follow the redirect %s", rq.Method, rq.URL, rs.Status)
+		return nil, fmt.Errorf("%s %s: request not executed: did not follow the redirect %s",
+			rq.Method, rq.URL, rs.Status)
 	case rq.URL.Scheme == "https" && to.Scheme != "https":
 		return nil, fmt.Errorf("%s %s: redirected to %s, without TLS", rq.Method, rq.URL, to)
 	}

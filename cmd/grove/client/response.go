@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -40,9 +42,21 @@ func (e *APIError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Error making API request.\n\nURL: %s %s\nCode: %d. Errors:\n", e.method, e.url, e.Status)
 	for _, t := range e.Messages {
-		fmt.Fprintf(&b, "\n* %s", t)
+		fmt.Fprintf(&b, "\n* %s", continuedLine.ReplaceAllString(t, "\n  $1"))
 	}
 	return b.String()
+}
+
+// Request returns the method of the failed request, which is LIST for any list, and its path below /v1/.
+func (e *APIError) Request() (method, path string) {
+	u, err := url.Parse(e.url)
+	if err != nil {
+		return e.method, ""
+	}
+	if _, path, _ = strings.Cut(u.Path, "/v1/"); u.Query().Get("list") == "true" {
+		return "LIST", path
+	}
+	return e.method, path
 }
 
 // decode fills Fields and reports whether the body is empty or a JSON object.
@@ -55,6 +69,9 @@ func (a *Response) decode() bool {
 func (a *Response) apiError(method, target string) *APIError {
 	e := &APIError{method: method, url: target, Status: a.status}
 	list, ok := a.Fields["errors"].([]any)
+	if !ok { // the 404 for a wrong path in a KV mount has its reason among the warnings
+		list, ok = a.Fields["warnings"].([]any)
+	}
 	for _, t := range list {
 		e.Messages = append(e.Messages, fmt.Sprint(t))
 	}
@@ -67,7 +84,8 @@ func (a *Response) apiError(method, target string) *APIError {
 // IsEmpty reports whether the response has no content other than warnings.
 func (a *Response) IsEmpty() bool {
 	_, enveloped := a.Fields["request_id"]
-	return len(a.Fields) == 0 || enveloped && a.Fields["data"] == nil && a.Fields["auth"] == nil && a.Fields["wrap_info"] == nil
+	return len(a.Fields) == 0 ||
+		enveloped && a.Fields["data"] == nil && a.Fields["auth"] == nil && a.Fields["wrap_info"] == nil
 }
 
 // Data returns the object "data", or nil.
@@ -117,7 +135,9 @@ const proxyErrorHint = "This answer seems to come from a proxy, so whether the r
 // error that names method and target.
 func readResponse(resp *http.Response, method, target string) (*Response, error) {
 	defer resp.Body.Close()
-	a := &Response{status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked")}
+	a := &Response{
+		status: resp.StatusCode, retryAfter: retryAfter(resp.Header), Revoked: resp.Header.Get("X-Grove-Revoked"),
+	}
 	a.Advice = resp.Header.Values("X-Grove-Warning")
 	var err error
 	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
@@ -131,7 +151,12 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
 	case !isJSON:
-		return nil, process.Exit(2, fmt.Errorf("%s %s: the response is not a JSON object: is this a Grove server?", method, target))
+		return nil, process.Exit(2,
+			fmt.Errorf("%s %s: the response is not a JSON object: is this a Grove server?", method, target))
 	}
 	return a, nil
 }
+
+// continuedLine matches the start of a line in a message, unless it is an item of a list. Such a line
+// is indented, so that a name with a line break cannot pass for other output.
+var continuedLine = regexp.MustCompile(`\n([^\n\t*])`)

@@ -14,7 +14,9 @@ import (
 
 // Stream sends a request that uploads or downloads a file, without a timeout or retries. body, if
 // not nil, opens the upload. The caller closes the response's body. Errors are those of Call.
-func (c *Client) Stream(ctx context.Context, method, path string, body func() (io.ReadCloser, error), size int64) (*http.Response, error) {
+func (c *Client) Stream(
+	ctx context.Context, method, path string, body func() (io.ReadCloser, error), size int64,
+) (*http.Response, error) {
 	target, err := c.url(path, nil)
 	if err != nil {
 		return nil, err
@@ -22,7 +24,9 @@ func (c *Client) Stream(ctx context.Context, method, path string, body func() (i
 	return c.streamURL(ctx, method, target, body, size)
 }
 
-func (c *Client) streamURL(ctx context.Context, method, target string, body func() (io.ReadCloser, error), size int64) (*http.Response, error) {
+func (c *Client) streamURL(
+	ctx context.Context, method, target string, body func() (io.ReadCloser, error), size int64,
+) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, nil)
 	if err != nil {
 		return nil, fmt.Errorf("request: %w", err)
@@ -50,7 +54,9 @@ func (c *Client) streamURL(ctx context.Context, method, target string, body func
 }
 
 // Upload posts a file like Stream, and reads the JSON response.
-func (c *Client) Upload(ctx context.Context, path string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+func (c *Client) Upload(
+	ctx context.Context, path string, body func() (io.ReadCloser, error), size int64,
+) (*Response, error) {
 	target, err := c.url(path, nil)
 	if err != nil {
 		return nil, err
@@ -58,7 +64,9 @@ func (c *Client) Upload(ctx context.Context, path string, body func() (io.ReadCl
 	return c.uploadURL(ctx, target, body, size)
 }
 
-func (c *Client) uploadURL(ctx context.Context, target string, body func() (io.ReadCloser, error), size int64) (*Response, error) {
+func (c *Client) uploadURL(
+	ctx context.Context, target string, body func() (io.ReadCloser, error), size int64,
+) (*Response, error) {
 	resp, err := c.streamURL(ctx, http.MethodPost, target, body, size)
 	if err != nil {
 		return nil, err

@@ -51,7 +51,10 @@ func (l *Buffer) String() string {
 
 // Env returns an environment that has the given variables and discards all output.
 func Env(vars map[string]string) *process.Env {
-	return &process.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: func(k string) string { return vars[k] }}
+	return &process.Env{
+		Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard,
+		Getenv: func(k string) string { return vars[k] },
+	}
 }
 
 // ReadFile returns the content of a file.
@@ -96,7 +99,8 @@ func WriteCert(t *testing.T, dir string, serial int64) (cert, key string) {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "grove"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "grove"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, k.Public(), k)
@@ -145,8 +149,13 @@ func ReadResponse(t *testing.T, r *bufio.Reader) (*http.Response, string) {
 // Encodings returns text in the encodings and line endings that editors use, by name.
 func Encodings(t *testing.T, text string) map[string]string {
 	t.Helper()
-	out := map[string]string{"UTF-8": text, "UTF-8 with a mark": "\ufeff" + text, "Windows' line ends": strings.ReplaceAll(text, "\n", "\r\n")}
-	for name, order := range map[string]unicode.Endianness{"UTF-16": unicode.LittleEndian, "UTF-16, big end first": unicode.BigEndian} {
+	out := map[string]string{
+		"UTF-8": text, "UTF-8 with a mark": "\ufeff" + text,
+		"Windows' line ends": strings.ReplaceAll(text, "\n", "\r\n"),
+	}
+	for name, order := range map[string]unicode.Endianness{
+		"UTF-16": unicode.LittleEndian, "UTF-16, big end first": unicode.BigEndian,
+	} {
 		encoded, err := unicode.UTF16(order, unicode.UseBOM).NewEncoder().String(text)
 		if err != nil {
 			t.Fatal(err)

@@ -22,6 +22,7 @@ func StartKubernetes(t *testing.T, api http.HandlerFunc) kubeapi.Client {
 	t.Cleanup(server.Close)
 	c := kubeapi.Client{Address: server.Listener.Addr().String(), Dir: t.TempDir()}
 	WriteFile(t, filepath.Join(c.Dir, "token"), "account\n")
-	WriteFile(t, filepath.Join(c.Dir, "ca.crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	WriteFile(t, filepath.Join(c.Dir, "ca.crt"),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	return c
 }

@@ -5,6 +5,7 @@ package discover
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -15,11 +16,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go/aws"
-	"github.com/aws/aws-sdk-go/aws/credentials"
-	"github.com/aws/aws-sdk-go/aws/ec2metadata"
-	"github.com/aws/aws-sdk-go/aws/session"
-	signer "github.com/aws/aws-sdk-go/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+	"github.com/aws/smithy-go/logging"
 )
 
 func checkInstances(args arguments) error {
@@ -68,26 +71,15 @@ func findInstances(ctx context.Context, _ Services, args arguments) (hosts []str
 // describeInstances lets the SDK find credentials and sign, but does not use its package ec2, which
 // has the code for hundreds of other requests.
 func describeInstances(ctx context.Context, args arguments) (*instancesResponse, error) {
-	s, err := newSession(ctx, args)
+	cfg, err := loadAWSConfig(ctx, args)
 	if err != nil {
 		return nil, err
 	}
-	service := s.ClientConfig("ec2")
-	form := url.Values{
-		"Action": {"DescribeInstances"}, "Version": {"2016-11-15"},
-		"Filter.1.Name": {"tag:" + args["tag_key"]}, "Filter.1.Value.1": {args["tag_value"]},
-		"Filter.2.Name": {"instance-state-name"}, "Filter.2.Value.1": {"running"},
-	}
-	body := strings.NewReader(form.Encode())
-	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, cmp.Or(args["endpoint"], service.Endpoint), body)
+	rq, err := newInstancesRequest(ctx, cfg, args)
 	if err != nil {
 		return nil, err
 	}
-	rq.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
-	if _, err := signer.NewSigner(s.Config.Credentials).Sign(rq, body, "ec2", *s.Config.Region, time.Now()); err != nil {
-		return nil, err
-	}
-	response, err := s.Config.HTTPClient.Do(rq)
+	response, err := cfg.HTTPClient.Do(rq)
 	if err != nil {
 		return nil, err
 	}
@@ -100,20 +92,54 @@ func describeInstances(ctx context.Context, args arguments) (*instancesResponse,
 	return &r, err
 }
 
-// newSession takes credentials and region from the arguments, or else from where the SDK looks: the
-// environment, its files, and the instance.
-func newSession(ctx context.Context, args arguments) (*session.Session, error) {
-	config := aws.Config{Region: aws.String(args["region"]), HTTPClient: &http.Client{Timeout: 5 * time.Second}}
-	if id := args["access_key_id"]; id != "" {
-		config.Credentials = credentials.NewStaticCredentials(id, args["secret_access_key"], args["session_token"])
+// newInstancesRequest returns a signed request for the running instances that have the tag.
+func newInstancesRequest(ctx context.Context, cfg aws.Config, args arguments) (*http.Request, error) {
+	endpoint := args["endpoint"]
+	if endpoint == "" {
+		var err error
+		if endpoint, err = ec2Endpoint(ctx, cfg.Region); err != nil {
+			return nil, err
+		}
 	}
-	s, err := session.NewSessionWithOptions(session.Options{Config: config, SharedConfigState: session.SharedConfigEnable})
-	if err != nil || aws.StringValue(s.Config.Region) != "" {
-		return s, err
-	}
-	region, err := ec2metadata.New(s).RegionWithContext(ctx)
+	body := url.Values{
+		"Action": {"DescribeInstances"}, "Version": {"2016-11-15"},
+		"Filter.1.Name": {"tag:" + args["tag_key"]}, "Filter.1.Value.1": {args["tag_value"]},
+		"Filter.2.Name": {"instance-state-name"}, "Filter.2.Value.1": {"running"},
+	}.Encode()
+	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("the argument region is not set, and the instance does not tell it: %w", err)
+		return nil, err
 	}
-	return s.Copy(aws.NewConfig().WithRegion(region)), nil
+	rq.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
+	keys, err := cfg.Credentials.Retrieve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+	return rq, signer.NewSigner().SignHTTP(ctx, keys, rq, digest, "ec2", cfg.Region, time.Now())
+}
+
+// ec2Endpoint returns the URL of EC2 in a region. The SDK offers the domains of its partitions only
+// through the package of a service, and EC2 has the same domain as STS.
+func ec2Endpoint(ctx context.Context, region string) (string, error) {
+	e, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, sts.EndpointParameters{Region: &region})
+	return strings.Replace(e.URI.String(), "//sts.", "//ec2.", 1), err
+}
+
+// loadAWSConfig takes credentials and region from the arguments, or else from where the SDK looks: the
+// environment, its files, and the instance.
+func loadAWSConfig(ctx context.Context, args arguments) (aws.Config, error) {
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithEC2IMDSRegion(), func(o *config.LoadOptions) error {
+		o.Region, o.Logger = args["region"], logging.Nop{}
+		o.HTTPClient = awshttp.NewBuildableClient().WithTimeout(5 * time.Second)
+		if id := args["access_key_id"]; id != "" {
+			o.Credentials = credentials.NewStaticCredentialsProvider(id, args["secret_access_key"],
+				args["session_token"])
+		}
+		return nil
+	})
+	if err != nil && args["region"] == "" {
+		err = fmt.Errorf("the argument region is not set, and the environment does not tell it: %w", err)
+	}
+	return cfg, err
 }

@@ -7,7 +7,8 @@ import (
 	"errors"
 )
 
-var errNoAWS = errors.New("this build of Grove has no client for AWS: use a released package or image, or build with -tags cloud")
+var errNoAWS = errors.New("this build of Grove has no client for AWS: use a released package or image, " +
+	"or build with -tags cloud")
 
 func checkInstances(arguments) error { return errNoAWS }
 

@@ -40,3 +40,17 @@ func TestInstancesByTag(t *testing.T) {
 	wantFailure(t, Services{}, common+" access_key_id=OTHER", "AuthFailure")
 	wantFailure(t, Services{}, common+" access_key_id=AKID addr_type=v5", "must be private_v4")
 }
+
+func TestEndpointOfEC2(t *testing.T) {
+	for region, want := range map[string]string{
+		"us-east-1":      "https://ec2.us-east-1.amazonaws.com",
+		"eu-future-9":    "https://ec2.eu-future-9.amazonaws.com",
+		"us-gov-west-1":  "https://ec2.us-gov-west-1.amazonaws.com",
+		"cn-north-1":     "https://ec2.cn-north-1.amazonaws.com.cn",
+		"eusc-de-east-1": "https://ec2.eusc-de-east-1.amazonaws.eu",
+	} {
+		if got, err := ec2Endpoint(t.Context(), region); got != want || err != nil {
+			t.Errorf("%s: got %s, %v, want %s", region, got, err, want)
+		}
+	}
+}

@@ -44,7 +44,11 @@ type provider struct {
 
 var providers = map[string]provider{
 	"k8s": {nil, []string{"namespace", "label_selector", "field_selector", "host_network"}, checkPods, findPods},
-	"aws": {[]string{"tag_key", "tag_value"}, []string{"region", "addr_type", "access_key_id", "secret_access_key", "session_token", "endpoint", "service"}, checkInstances, findInstances},
+	"aws": {
+		[]string{"tag_key", "tag_value"},
+		[]string{"region", "addr_type", "access_key_id", "secret_access_key", "session_token", "endpoint", "service"},
+		checkInstances, findInstances,
+	},
 	"dns": {[]string{"name"}, nil, nil, findAddressRecords},
 	"srv": {[]string{"service", "domain"}, []string{"proto"}, nil, findServiceRecords},
 }
@@ -59,7 +63,8 @@ func Parse(text string) (*Source, error) {
 	delete(args, "provider")
 	p, ok := providers[name]
 	if !ok {
-		return nil, fmt.Errorf("provider %q is not supported: choose from %s, or name the members with leader_api_addr", name, strings.Join(slices.Sorted(maps.Keys(providers)), ", "))
+		return nil, fmt.Errorf("provider %q is not supported: choose from %s, or name the members with leader_api_addr",
+			name, strings.Join(slices.Sorted(maps.Keys(providers)), ", "))
 	}
 	known := slices.Concat(p.required, p.optional)
 	for _, key := range slices.Sorted(maps.Keys(args)) {
@@ -87,7 +92,8 @@ func parseArguments(text string) (arguments, error) {
 	for text = strings.TrimSpace(text); text != ""; text = strings.TrimSpace(text) {
 		key, rest, ok := strings.Cut(text, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" || strings.ContainsFunc(key, unicode.IsSpace) {
-			return nil, fmt.Errorf("argument %d is not of the form KEY=VALUE; put a value with spaces in double quotes", len(args)+1)
+			return nil, fmt.Errorf("argument %d is not of the form KEY=VALUE; put a value with spaces in double quotes",
+				len(args)+1)
 		}
 		if _, repeated := args[key]; repeated {
 			return nil, fmt.Errorf("the argument %q is given twice", key)

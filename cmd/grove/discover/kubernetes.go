@@ -17,7 +17,8 @@ func checkPods(args arguments) error {
 // findPods returns the running pods. Those that are not ready count too: after a restart of all
 // nodes none is ready, and they must still find each other.
 func findPods(ctx context.Context, s Services, args arguments) (hosts []string, err error) {
-	pods, err := s.Kubernetes.ListPods(ctx, cmp.Or(args["namespace"], "default"), args["label_selector"], args["field_selector"])
+	pods, err := s.Kubernetes.ListPods(ctx, cmp.Or(args["namespace"], "default"), args["label_selector"],
+		args["field_selector"])
 	hostNetwork, _ := strconv.ParseBool(args["host_network"])
 	for _, p := range pods {
 		switch {

@@ -25,7 +25,8 @@ func newPNG(width, height int) picture {
 func round(x float64) int { return int(math.Round(x)) }
 
 func (p pngPicture) Rect(from, to Point, c color.RGBA) {
-	draw.Draw(p.RGBA, image.Rect(round(from.X), round(from.Y), round(to.X), round(to.Y)), image.NewUniform(c), image.Point{}, draw.Src)
+	draw.Draw(p.RGBA, image.Rect(round(from.X), round(from.Y), round(to.X), round(to.Y)), image.NewUniform(c),
+		image.Point{}, draw.Src)
 }
 
 // Line fills a narrow quadrangle along each segment.
@@ -48,7 +49,9 @@ func (p pngPicture) Line(points []Point, width float64, c color.RGBA) {
 }
 
 func (p pngPicture) Text(at Point, text string) {
-	d := font.Drawer{Dst: p.RGBA, Src: image.Black, Face: inconsolata.Regular8x16, Dot: fixed.P(round(at.X), round(at.Y))}
+	d := font.Drawer{
+		Dst: p.RGBA, Src: image.Black, Face: inconsolata.Regular8x16, Dot: fixed.P(round(at.X), round(at.Y)),
+	}
 	d.DrawString(text)
 }
 

@@ -14,7 +14,9 @@ type svgPicture struct{ text bytes.Buffer }
 func newSVG(width, height int) picture {
 	p := &svgPicture{}
 	// The characters of a monospaced font are 0.6 times as wide as its size.
-	fmt.Fprintf(&p.text, xml.Header+`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="monospace" font-size="%.1f">`+"\n",
+	fmt.Fprintf(&p.text,
+		xml.Header+`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" `+
+			`font-family="monospace" font-size="%.1f">`+"\n",
 		width, height, CharWidth/0.6)
 	return p
 }
@@ -22,7 +24,8 @@ func newSVG(width, height int) picture {
 func hexColor(c color.RGBA) string { return fmt.Sprintf("#%02x%02x%02x", c.R, c.G, c.B) }
 
 func (p *svgPicture) Rect(from, to Point, c color.RGBA) {
-	fmt.Fprintf(&p.text, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`+"\n", from.X, from.Y, to.X-from.X, to.Y-from.Y, hexColor(c))
+	fmt.Fprintf(&p.text, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`+"\n",
+		from.X, from.Y, to.X-from.X, to.Y-from.Y, hexColor(c))
 }
 
 func (p *svgPicture) Line(points []Point, width float64, c color.RGBA) {

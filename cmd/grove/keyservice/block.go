@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/textfile"
@@ -27,6 +28,9 @@ func (b Block) resolve(options []option, getenv func(string) string) (map[string
 			override, fallback = "", cmp.Or(override, fallback)
 		}
 		value, err := dereference(cmp.Or(override, b.Options[o.name], fallback), getenv)
+		if len(value) != staticKeyLength || !strings.HasSuffix(o.name, "_key") { // a raw key may end with any byte
+			value = strings.TrimRight(value, "\r\n")
+		}
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", o.name, err)
@@ -65,7 +69,8 @@ func dereference(value string, getenv func(string) string) (string, error) {
 }
 
 // readValue returns the text of a file without surrounding space. A file with the length of a key
-// may be binary, and is returned unchanged unless it is a line of printable text.
+// may be binary, and is returned unchanged, but for a line end after the key, unless it is a line of
+// printable text.
 func readValue(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -73,8 +78,9 @@ func readValue(file string) (string, error) {
 	}
 	text, err := textfile.Decode(b)
 	text = strings.TrimSpace(text)
-	if len(b) == staticKeyLength && (err != nil || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })) {
-		return string(b), nil
+	binary := err != nil || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })
+	if binary && len(b) >= staticKeyLength && slices.Contains([]string{"", "\n", "\r\n"}, string(b[staticKeyLength:])) {
+		return string(b[:staticKeyLength]), nil
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)

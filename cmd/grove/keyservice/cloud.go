@@ -5,16 +5,9 @@ package keyservice
 import (
 	"context"
 
-	"github.com/hashicorp/go-kms-wrapping/wrappers/awskms/v2"
 	"github.com/hashicorp/go-kms-wrapping/wrappers/azurekeyvault/v2"
 	"github.com/hashicorp/go-kms-wrapping/wrappers/gcpckms/v2"
 )
-
-func prepareAWS(options map[string]string) (connector, error) {
-	return func(ctx context.Context) (client, error) {
-		return configure(ctx, awskms.NewWrapper(), options)
-	}, nil
-}
 
 func prepareGCP(options map[string]string) (connector, error) {
 	return func(ctx context.Context) (client, error) {

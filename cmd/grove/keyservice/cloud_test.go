@@ -3,127 +3,29 @@
 package keyservice
 
 import (
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strings"
-	"sync"
+	"maps"
 	"testing"
-	"time"
 
-	"github.com/tokengrove/grove/test/testservices"
-)
-
-// The clients of Google and Azure have no option for an address. They get names below the reserved
-// domain "test", and a proxy on loopback that connects those names to one local server and refuses
-// all others.
-const (
-	gcpHost        = "cloudkms.gcp.test"
-	azureVaultHost = "grove.vault.azure.test"
-	azureLoginHost = "login.azure.test"
+	"github.com/tokengrove/grove/test/cloudtest"
 )
 
 // TestCloudSeals changes the environment of the process, which libraries read only once. So all
 // providers share one test.
 func TestCloudSeals(t *testing.T) {
-	services := http.NewServeMux()
-	isolate(t, services)
-	t.Run("awskms", testAWS)
-	t.Run("gcpckms", func(t *testing.T) { testGCP(t, services) })
-	t.Run("azurekeyvault", func(t *testing.T) { testAzure(t, services) })
-}
-
-// isolate replaces the environment with one in which the SDKs find no credentials, skip the metadata
-// service, and reach only services.
-func isolate(t *testing.T, services http.Handler) {
-	authority := testservices.NewAuthority(t, "clouds", time.Now())
-	server := httptest.NewUnstartedServer(services)
-	server.EnableHTTP2 = true
-	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*authority.Issue("services", func(c *x509.Certificate) {
-		c.DNSNames, c.ExtKeyUsage = []string{gcpHost, azureVaultHost, azureLoginHost}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-	})}}
-	server.StartTLS()
-	t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.Host {
-		case gcpHost + ":443", azureVaultHost + ":443", azureLoginHost + ":443":
-			tunnel(t, w, server.Listener.Addr().String())
-		default:
-			t.Errorf("an SDK sends %s %s to %s, want only the key services", r.Method, r.URL, r.Host)
-			w.WriteHeader(http.StatusForbidden)
-		}
-	}))
-	t.Cleanup(proxy.Close)
-	clearCloudVariables(t)
-	for name, value := range map[string]string{
-		"HOME": t.TempDir(), "SSL_CERT_FILE": writeFile(t, authority.PEM()), "HTTPS_PROXY": proxy.URL, "HTTP_PROXY": proxy.URL,
-		"AWS_EC2_METADATA_DISABLED": "true", "GCE_METADATA_HOST": proxy.Listener.Addr().String(),
-		"AZURE_AUTHORITY_HOST": "https://" + azureLoginHost + "/",
-		// Only the SDK's older transport derives its host from this variable.
-		"GOOGLE_CLOUD_UNIVERSE_DOMAIN": "gcp.test", "GOOGLE_API_GO_EXPERIMENTAL_DISABLE_NEW_AUTH_LIB": "true",
+	clouds := cloudtest.Start(t)
+	for sealType, wrong := range map[string]struct{ option, want string }{
+		"awskms":        {"access_key", "UnrecognizedClientException"},
+		"gcpckms":       {"crypto_key", "PermissionDenied"},
+		"azurekeyvault": {"client_secret", "invalid_client"},
 	} {
-		t.Setenv(name, value)
+		t.Run(sealType, func(t *testing.T) {
+			options := maps.Clone(clouds.Options[sealType])
+			wrapped := wrap(t, open(t, sealType, options))
+			wantUnwrapped(t, open(t, sealType, options), wrapped)
+			options[wrong.option] = "other"
+			wantRefused(t, open(t, sealType, options), wrapped, wrong.want)
+		})
 	}
-}
-
-var cloudVariable = regexp.MustCompile(`^(?i:AWS_|AZURE_|GOOGLE_|GCE_|IDENTITY_|MSI_|\w+_PROXY=)`)
-
-func clearCloudVariables(t *testing.T) {
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); cloudVariable.MatchString(variable) {
-			t.Setenv(name, "") // restores it after the test
-			os.Unsetenv(name)
-		}
-	}
-}
-
-// tunnel answers a CONNECT request with a connection to addr.
-func tunnel(t *testing.T, w http.ResponseWriter, addr string) {
-	upstream, err := net.Dial("tcp", addr)
-	if err != nil {
-		w.WriteHeader(http.StatusBadGateway) // a client reconnects after the end of the test
-		return
-	}
-	defer upstream.Close()
-	client, _, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer client.Close()
-	fmt.Fprint(client, "HTTP/1.1 200 OK\r\n\r\n")
-	go io.Copy(upstream, client) // until one of the two is closed
-	io.Copy(client, upstream)
-}
-
-func writeFile(t *testing.T, text string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
-
-// symmetricKeys stands for the keys of a KMS. A ciphertext is a random name of its key and plaintext.
-type symmetricKeys struct{ plaintexts sync.Map }
-
-func (k *symmetricKeys) encrypt(key string, plain []byte) []byte {
-	ciphertext := rand.Text()
-	k.plaintexts.Store(key+ciphertext, plain)
-	return []byte(ciphertext)
-}
-
-func (k *symmetricKeys) decrypt(key string, ciphertext []byte) (plain []byte, ok bool) {
-	stored, _ := k.plaintexts.Load(key + string(ciphertext))
-	plain, ok = stored.([]byte)
-	return plain, ok
+	t.Run("credentials of AWS", func(t *testing.T) { testAWSCredentials(t, clouds.Options["awskms"]) })
+	t.Run("stored key of AWS", func(t *testing.T) { testStoredAWSKey(t, clouds.Options["awskms"]) })
 }

@@ -37,10 +37,19 @@ var providers = map[string]provider{
 	"transit": {prepare: prepareTransit, options: []option{
 		{name: "address", required: true, defaults: []string{"BAO_ADDR", "VAULT_ADDR"}},
 		{name: "token", defaults: []string{"BAO_TOKEN", "VAULT_TOKEN"}},
-		{name: "key_name", required: true, overrides: []string{"TRANSIT_WRAPPER_KEY_NAME", "VAULT_TRANSIT_SEAL_KEY_NAME"}},
-		{name: "mount_path", required: true, overrides: []string{"TRANSIT_WRAPPER_MOUNT_PATH", "VAULT_TRANSIT_SEAL_MOUNT_PATH"}},
+		{
+			name: "key_name", required: true,
+			overrides: []string{"TRANSIT_WRAPPER_KEY_NAME", "VAULT_TRANSIT_SEAL_KEY_NAME"},
+		},
+		{
+			name: "mount_path", required: true,
+			overrides: []string{"TRANSIT_WRAPPER_MOUNT_PATH", "VAULT_TRANSIT_SEAL_MOUNT_PATH"},
+		},
 		{name: "namespace", overrides: []string{"BAO_NAMESPACE", "VAULT_NAMESPACE"}},
-		{name: "disable_renewal", overrides: []string{"TRANSIT_WRAPPER_DISABLE_RENEWAL", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL"}},
+		{
+			name:      "disable_renewal",
+			overrides: []string{"TRANSIT_WRAPPER_DISABLE_RENEWAL", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL"},
+		},
 		{name: "key_id_prefix"},
 		{name: "tls_ca_cert", defaults: []string{"BAO_CACERT", "VAULT_CACERT"}},
 		{name: "tls_ca_path", defaults: []string{"BAO_CAPATH", "VAULT_CAPATH"}},
@@ -72,8 +81,14 @@ var providers = map[string]provider{
 		{name: "credentials", overrides: []string{"GOOGLE_CREDENTIALS"}},
 		{name: "project", required: true, overrides: []string{"GOOGLE_PROJECT"}},
 		{name: "region", required: true, overrides: []string{"GOOGLE_REGION"}},
-		{name: "key_ring", required: true, overrides: []string{"GCPCKMS_WRAPPER_KEY_RING", "VAULT_GCPCKMS_SEAL_KEY_RING"}},
-		{name: "crypto_key", required: true, overrides: []string{"GCPCKMS_WRAPPER_CRYPTO_KEY", "VAULT_GCPCKMS_SEAL_CRYPTO_KEY"}},
+		{
+			name: "key_ring", required: true,
+			overrides: []string{"GCPCKMS_WRAPPER_KEY_RING", "VAULT_GCPCKMS_SEAL_KEY_RING"},
+		},
+		{
+			name: "crypto_key", required: true,
+			overrides: []string{"GCPCKMS_WRAPPER_CRYPTO_KEY", "VAULT_GCPCKMS_SEAL_CRYPTO_KEY"},
+		},
 		{name: "user_agent"},
 	}},
 	"azurekeyvault": {prepare: prepareAzure, options: []option{
@@ -82,8 +97,14 @@ var providers = map[string]provider{
 		{name: "client_secret", overrides: []string{"AZURE_CLIENT_SECRET"}},
 		{name: "environment", overrides: []string{"AZURE_ENVIRONMENT"}},
 		{name: "resource", overrides: []string{"AZURE_AD_RESOURCE"}},
-		{name: "vault_name", required: true, overrides: []string{"AZUREKEYVAULT_WRAPPER_VAULT_NAME", "VAULT_AZUREKEYVAULT_VAULT_NAME"}},
-		{name: "key_name", required: true, overrides: []string{"AZUREKEYVAULT_WRAPPER_KEY_NAME", "VAULT_AZUREKEYVAULT_KEY_NAME"}},
+		{
+			name: "vault_name", required: true,
+			overrides: []string{"AZUREKEYVAULT_WRAPPER_VAULT_NAME", "VAULT_AZUREKEYVAULT_VAULT_NAME"},
+		},
+		{
+			name: "key_name", required: true,
+			overrides: []string{"AZUREKEYVAULT_WRAPPER_KEY_NAME", "VAULT_AZUREKEYVAULT_KEY_NAME"},
+		},
 	}},
 }
 

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	wrapping "github.com/hashicorp/go-kms-wrapping/v2"
 	"google.golang.org/protobuf/proto"
@@ -17,34 +19,79 @@ const maxCalls = 8
 
 // Service wraps and unwraps keys with the key of one seal block. It is safe for concurrent use.
 type Service struct {
-	sealType string
-	connect  connector
-	calls    chan struct{} // has an element for each call in flight
+	block  Block
+	getenv func(string) string
+	calls  chan struct{} // has an element for each call in flight
 
-	mu     sync.Mutex
-	client client // nil until a connection has succeeded
-	closed bool
+	mu      sync.Mutex
+	options map[string]string // as resolved by the last successful reload
+	connect connector
+	client  client // nil until a connection with these options has succeeded
 }
 
 // New validates a block, with the variables that getenv returns.
 func New(b Block, getenv func(string) string) (*Service, error) {
-	p, known := providers[b.Type]
-	if !known {
+	if _, known := providers[b.Type]; !known {
 		return nil, fmt.Errorf("this type is not supported: want one of %s", strings.Join(Types(), ", "))
 	}
-	options, err := b.resolve(p.options, getenv)
-	if err != nil {
+	s := &Service{block: b, getenv: getenv, calls: make(chan struct{}, maxCalls)}
+	if err := s.reload(); err != nil {
 		return nil, err
 	}
-	connect, err := p.prepare(options)
-	if err != nil {
-		return nil, err
-	}
-	return &Service{sealType: b.Type, connect: connect, calls: make(chan struct{}, maxCalls)}, nil
+	return s, nil
 }
 
+// reload reads the files of the block again, and drops the client if a value has changed. After an
+// error, the previous values remain.
+func (s *Service) reload() error {
+	p := providers[s.block.Type]
+	options, err := s.block.resolve(p.options, s.getenv)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.connect != nil && maps.Equal(options, s.options) {
+		return nil
+	}
+	connect, err := p.prepare(options)
+	if err == nil {
+		s.options, s.connect, s.client = options, connect, nil
+	}
+	return err
+}
+
+// Maintain reads the files of the block again, and renews the token of a transit seal. It returns how
+// soon it must be called again, or 0 if that does not matter.
+func (s *Service) Maintain(ctx context.Context) (due time.Duration, err error) {
+	reloadErr := s.reload()
+	next := make(chan time.Duration, 1) // the call may outlast ctx
+	_, err = s.call(ctx, func(c client) ([]byte, error) {
+		t, renews := c.(*transitClient)
+		if !renews {
+			return nil, nil
+		}
+		after, err := t.token.renew(ctx)
+		next <- after
+		return nil, err
+	})
+	if len(next) > 0 {
+		due = <-next
+	}
+	if reloadErr != nil {
+		err = unusableBlock{reloadErr}
+	}
+	return due, err
+}
+
+// unusableBlock is the error about a block whose files were valid when the node started.
+type unusableBlock struct{ error }
+
+// Summarize is the function Summarize.
+func (*Service) Summarize(err error) string { return Summarize(err) }
+
 // Type returns the label of the seal block, such as transit.
-func (s *Service) Type() string { return s.sealType }
+func (s *Service) Type() string { return s.block.Type }
 
 // Wrap encrypts plain with the current key of the service. The result names that key's version.
 func (s *Service) Wrap(ctx context.Context, plain []byte) ([]byte, error) {
@@ -107,37 +154,21 @@ func (s *Service) callClient(ctx context.Context, f func(client) ([]byte, error)
 // connected returns the client, and creates it if necessary. It holds no lock while it connects, so
 // that an attempt that hangs does not block the next one.
 func (s *Service) connected(ctx context.Context) (client, error) {
+	_ = s.reload() // Maintain reports a failure, and the previous values may still work
 	s.mu.Lock()
-	c := s.client
+	c, connect, options := s.client, s.connect, s.options
 	s.mu.Unlock()
 	if c != nil {
 		return c, nil
 	}
-	c, err := s.connect(ctx)
+	c, err := connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.client != nil {
-		stopRenewal(c)
-	} else {
+	if s.client == nil && maps.Equal(options, s.options) {
 		s.client = c
 	}
 	return c, nil
-}
-
-// Close stops the renewal of the service's token.
-func (s *Service) Close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.closed = true
-	stopRenewal(s.client)
-}
-
-// stopRenewal ends the background work of a client, which may be nil.
-func stopRenewal(c client) {
-	if f, ok := c.(interface{ Finalize(context.Context) error }); ok {
-		_ = f.Finalize(context.Background()) // the transit client, which returns no error
-	}
 }

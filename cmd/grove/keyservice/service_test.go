@@ -27,7 +27,6 @@ func open(t *testing.T, sealType string, options map[string]string) *Service {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.Close)
 	return s
 }
 
@@ -91,9 +90,10 @@ func TestCallEndsWithItsContext(t *testing.T) {
 func TestStaticKeyForms(t *testing.T) {
 	t.Parallel()
 	key := []byte("\n\xff raw bytes between line ends\x00\n")
-	wrapped := wrap(t, open(t, "static", map[string]string{"current_key_id": "a", "current_key": hex.EncodeToString(key)}))
+	wrapped := wrap(t, open(t, "static", map[string]string{"current_key_id": "a", "current_key": hex.EncodeToString(key) + "\n"}))
 	for name, content := range map[string]string{
 		"raw":                     string(key),
+		"raw with a line end":     string(key) + "\n",
 		"hex with a line end":     hex.EncodeToString(key) + "\n",
 		"base64 saved on Windows": "\ufeff" + base64.StdEncoding.EncodeToString(key) + "\r\n",
 		"base64 for URLs":         base64.RawURLEncoding.EncodeToString(key),

@@ -57,7 +57,8 @@ func parseStaticKey(text string) (cipher.AEAD, error) {
 		key, err = base64.RawURLEncoding.DecodeString(text)
 	}
 	if err != nil || len(key) != staticKeyLength {
-		return nil, fmt.Errorf("want %d bytes, raw or in hex or base64: generate them with openssl rand -hex %[1]d", staticKeyLength)
+		return nil, fmt.Errorf("want %d bytes, raw or in hex or base64: generate them with openssl rand -hex %[1]d",
+			staticKeyLength)
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -67,7 +68,9 @@ func parseStaticKey(text string) (cipher.AEAD, error) {
 }
 
 func (k *staticKeys) Encrypt(_ context.Context, plain []byte, _ ...wrapping.Option) (*wrapping.BlobInfo, error) {
-	return &wrapping.BlobInfo{Ciphertext: k.byID[k.currentID].Seal(nil, nil, plain, nil), KeyInfo: &wrapping.KeyInfo{KeyId: k.currentID}}, nil
+	return &wrapping.BlobInfo{
+		Ciphertext: k.byID[k.currentID].Seal(nil, nil, plain, nil), KeyInfo: &wrapping.KeyInfo{KeyId: k.currentID},
+	}, nil
 }
 
 func (k *staticKeys) Decrypt(_ context.Context, blob *wrapping.BlobInfo, _ ...wrapping.Option) ([]byte, error) {

@@ -13,14 +13,14 @@ import (
 // Summarize completes the sentence "The key service …" for an error of a Service. The result names
 // no address, key or account.
 func Summarize(err error) string {
-	var aws interface{ OrigErr() error } // the SDK of AWS does not implement Unwrap
-	if errors.As(err, &aws) && aws.OrigErr() != nil {
-		err = aws.OrigErr()
-	}
 	var certificate *tls.CertificateVerificationError
 	var network net.Error
 	var response *api.ResponseError
 	switch {
+	case errors.As(err, new(expiringToken)):
+		return "accepts a token that will expire, and that cannot be extended"
+	case errors.As(err, new(unusableBlock)):
+		return "needs a file that is now missing or invalid"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "does not answer in time"
 	case errors.As(err, &certificate):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"strconv"
 
@@ -31,7 +32,27 @@ func prepareTransit(options map[string]string) (connector, error) {
 	if (options["tls_client_cert"] == "") != (options["tls_client_key"] == "") {
 		return nil, errors.New("tls_client_cert and tls_client_key must be set together")
 	}
-	return func(ctx context.Context) (client, error) {
-		return configure(ctx, transit.NewWrapper(), options)
-	}, nil
+	return func(ctx context.Context) (client, error) { return connectTransit(ctx, options) }, nil
+}
+
+// transitClient is the library's client, with the renewal of its token.
+type transitClient struct {
+	client
+	token transitToken
+}
+
+func connectTransit(ctx context.Context, options map[string]string) (client, error) {
+	disabled, _ := strconv.ParseBool(options["disable_renewal"]) // empty means false
+	options = maps.Clone(options)
+	options["disable_renewal"] = "true"
+	wrapper := transit.NewWrapper()
+	c, err := configure(ctx, wrapper, options)
+	if err != nil || disabled || options["token"] == "" {
+		return c, err
+	}
+	inner, ok := wrapper.GetClient().(*transit.TransitClient)
+	if !ok {
+		return nil, errors.New("the transit library offers no client for renewals")
+	}
+	return &transitClient{c, transitToken{auth: inner.GetApiClient().Auth().Token()}}, nil
 }

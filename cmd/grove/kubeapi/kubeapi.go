@@ -26,7 +26,8 @@ const (
 	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 	requestTimeout    = 5 * time.Second
 	maxResponseBytes  = 16 << 20
-	// MaxPods is the largest number of pods that ListPods asks for.
+	maxPages          = 1000
+	// MaxPods is the largest number of pods that ListPods returns.
 	MaxPods = 100
 )
 
@@ -56,15 +57,26 @@ type Pod struct {
 // ListPods returns the pods of a namespace that match both selectors. An empty selector matches all.
 func (c Client) ListPods(ctx context.Context, namespace, labels, fields string) ([]Pod, error) {
 	query := url.Values{"labelSelector": {labels}, "fieldSelector": {fields}, "limit": {fmt.Sprint(MaxPods)}}
-	body, err := c.call(ctx, http.MethodGet, podsPath(namespace)+"?"+query.Encode(), nil)
-	var list struct{ Items []Pod }
-	if err == nil {
-		err = json.Unmarshal(body, &list)
+	var pods []Pod
+	for range maxPages {
+		var page struct {
+			Metadata struct{ Continue string }
+			Items    []Pod
+		}
+		body, err := c.call(ctx, http.MethodGet, podsPath(namespace)+"?"+query.Encode(), nil)
+		if err == nil {
+			err = json.Unmarshal(body, &page)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("listing the pods of the namespace %q: %w", namespace, err)
+		}
+		// The server may filter a page after it has cut it, so a short page is not the last one.
+		if pods = append(pods, page.Items...); page.Metadata.Continue == "" || len(pods) >= MaxPods {
+			return pods[:min(len(pods), MaxPods)], nil
+		}
+		query.Set("continue", page.Metadata.Continue)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("listing the pods of the namespace %q: %w", namespace, err)
-	}
-	return list.Items, nil
+	return nil, fmt.Errorf("listing the pods of the namespace %q: the list has more than %d pages", namespace, maxPages)
 }
 
 // LabelPod sets labels of a pod, and keeps its other ones.
@@ -103,7 +115,10 @@ func (c Client) call(ctx context.Context, method, path string, patch []byte) ([]
 	if patch != nil {
 		rq.Header.Set("Content-Type", "application/merge-patch+json")
 	}
-	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	client := http.Client{
+		Timeout:   requestTimeout,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
+	}
 	r, err := client.Do(rq)
 	if err != nil {
 		return nil, err

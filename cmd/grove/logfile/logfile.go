@@ -137,7 +137,8 @@ func (w *Writer) rotate() error {
 	if w.cfg.MaxFiles == 0 {
 		return nil
 	}
-	rotated := regexp.MustCompile(`^` + regexp.QuoteMeta(filepath.Base(stem)) + `-\d{19}` + regexp.QuoteMeta(extension) + `$`)
+	rotated := regexp.MustCompile(`^` + regexp.QuoteMeta(filepath.Base(stem)) + `-\d{19}` +
+		regexp.QuoteMeta(extension) + `$`)
 	return deleteOldest(filepath.Dir(w.cfg.Path), rotated, w.cfg.MaxFiles)
 }
 

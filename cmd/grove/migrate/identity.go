@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,143 +16,300 @@ const (
 	lostAlias = "An alias belongs to a login method that does not come along, and is left out."
 )
 
+// The fields that come along, or that follow from others.
+var (
+	identityFields = []string{"id", "name", "policies", "metadata", "creation_time", "last_update_time", "namespace_id"}
+	entityFields   = []string{
+		"disabled", "aliases", "group_ids", "direct_group_ids", "inherited_group_ids", "last_login_time", "implicit",
+	}
+	groupFields = []string{
+		"type", "alias", "member_entity_ids", "member_group_ids", "parent_group_ids", "modify_index",
+	}
+	aliasFields = []string{"canonical_id", "custom_metadata", "mount_accessor", "mount_path", "mount_type", "local"}
+)
+
 // identities copies entities and groups with their IDs.
 type identities struct {
 	*migration
 
 	groupsMu sync.Mutex
 	groups   map[string]*group // by ID; only read after createGroups
+	// incomplete holds, by ID, why a group cannot restrict new members in Grove as at the old server.
+	incomplete map[string]error
+
+	withheldMembers sync.Map                 // has the memberships that withholdIdentity has taken away
+	keptMembers     sync.Map                 // has those that it has kept, with the field of the group that lists the member
+	enforcedGroups  func() ([]string, error) // see readEnforcedGroups
+
+	refusalsMu sync.Mutex
+	refusals   map[string]error // of entities, by path
+
+	twinsMu sync.Mutex
+	twins   map[string]object // by the IDs of the old server's entities that were merged into them
 }
 
 // group is a group of the old server, and the result of creating it.
 type group struct {
 	old     object
+	allowed object // old without the grants that the run withholds
 	outcome outcome
 	err     error
 }
 
 // copyIdentities creates the groups without members first, because entities join the external ones.
 func (m *migration) copyIdentities() error {
-	groups, groupsErr := m.list(groupFolder)
-	entities, err := m.list(entityFolder)
+	if err := m.findIDSuffix(); err != nil {
+		return err
+	}
+	groups, groupsErr := m.listBoth(groupFolder)
+	entities, err := m.listBoth(entityFolder)
 	if err := cmp.Or(groupsErr, err); err != nil {
 		return err
 	}
-	s := &identities{migration: m, groups: map[string]*group{}}
+	if len(groups)+len(entities) > 0 {
+		m.note("identity/", "Entities, groups and aliases get the times of the copy.")
+	}
+	s := &identities{
+		migration: m, groups: map[string]*group{}, twins: map[string]object{},
+		incomplete: map[string]error{}, refusals: map[string]error{},
+	}
+	s.enforcedGroups = sync.OnceValues(s.readEnforcedGroups)
+	if err := s.readTwins(); err != nil {
+		return err
+	}
 	m.inParallel(groups, func(path string) {
-		g := new(group)
-		g.old, g.outcome, g.err = s.createGroup(path)
+		id, g := strings.TrimPrefix(path, groupFolder), new(group)
+		deleted := m.staysDeleted(path)
+		if deleted {
+			g.old, g.err = m.read(m.Old, path, nil)
+		} else {
+			g.err = s.createGroup(path, g)
+		}
+		cause := s.checkRestrictions(path, g)
 		s.groupsMu.Lock()
 		defer s.groupsMu.Unlock()
-		s.groups[strings.TrimPrefix(path, groupFolder)] = g
+		if s.incomplete[id] = cause; !deleted {
+			s.groups[id] = g
+		}
 	})
-	m.copyEach(Entities, entities, s.copyEntity)
+	m.copyEach(Entities, entities, func(path string) (outcome, error) {
+		o, err := s.copyEntity(path)
+		s.refusalsMu.Lock()
+		defer s.refusalsMu.Unlock()
+		s.refusals[path] = err
+		return o, err
+	})
 	m.copyEach(Groups, groups, s.completeGroup)
-	return nil
+	return s.copyEnforcements()
 }
 
-// createGroup creates a group with its alias.
-func (s *identities) createGroup(path string) (old object, o outcome, err error) {
-	old, present, err := s.readBoth(path)
-	if old == nil || err != nil {
-		return nil, unchanged, err
+// createGroup creates a group with its alias, and sets the fields of g but err.
+func (s *identities) createGroup(path string, g *group) error {
+	old, present, err := s.readListed(path)
+	if err != nil {
+		return err
+	}
+	g.old = old
+	s.checkFields(path, old, identityFields, groupFields)
+	if present == nil {
+		if err := cmp.Or(s.checkDeletedPolicies(old), s.requirePolicies(path, old)); err != nil {
+			return err
+		}
+	}
+	if g.allowed, err = s.withholdIdentity(path, old, present, "parent_group_ids"); err != nil {
+		return err
 	}
 	if present == nil {
-		o, err = created, s.write(importPath+"group", object{"id": old["id"], "name": old["name"], "external": old["type"] == "external"})
+		body := g.allowed.pick("id", "name", "policies").asWrite(nil)
+		body["external"], g.outcome = old["type"] == "external", created
+		if err := s.write(path, importPath+"group", body); err != nil {
+			return err
+		}
 	}
-	alias := old.object("alias")
+	alias := g.allowed.object("alias")
 	accessor, comesAlong := s.accessors[alias.text("mount_accessor")]
-	if len(alias) > 0 && !comesAlong {
+	switch {
+	case len(alias) == 0:
+		return s.checkExtraAlias(path, groupAlias, present.object("alias"))
+	case !comesAlong:
 		s.note(path, lostAlias)
+		return nil
+	case s.aliasStaysDeleted(path, groupAlias, alias, present.object("alias")):
+		return nil
 	}
-	if err != nil || !comesAlong {
-		return old, o, err
-	}
-	want := object{"name": alias["name"], "mount_accessor": accessor, "canonical_id": old["id"]}
-	aliasOutcome, err := s.writeAlias("identity/group-alias", want, present.object("alias"))
-	return old, max(o, aliasOutcome), err
-}
-
-// writeAlias creates an alias, or changes the present one. Either is an update of its owner.
-func (s *identities) writeAlias(route string, want, present object) (outcome, error) {
-	if len(present) == 0 {
-		return updated, s.write(route, want.asWrite(nil))
-	}
-	return s.writeIfDifferent(route+"/id/"+present.text("id"), want.asWrite(present), present)
+	want := object{"id": alias["id"], "name": alias["name"], "mount_accessor": accessor, "canonical_id": old["id"]}
+	s.checkFields(path, alias, identityFields, aliasFields)
+	aliasOutcome, err := s.writeAlias(path, groupAlias, want, present.object("alias"))
+	g.outcome = max(g.outcome, aliasOutcome)
+	return err
 }
 
 // completeGroup sets the policies, metadata and members of a group.
-func (s *identities) completeGroup(path string) (outcome, error) {
+func (s *identities) completeGroup(path string) (o outcome, err error) {
 	g := s.groups[strings.TrimPrefix(path, groupFolder)]
-	if g.old == nil || g.err != nil || g.outcome != created && s.KeepExisting {
+	if g.err != nil {
 		return g.outcome, g.err
 	}
+	defer func() { err = s.disableNewMembers(g.old, err) }()
 	present, err := s.read(s.New, path, nil)
+	if err := cmp.Or(err, s.requirePolicies(path, g.old)); err != nil {
+		return 0, err
+	}
+	g.allowed = s.withAllowedMembers(g.allowed)
+	want := g.allowed.pick("name", "policies", "metadata")
+	var joined object
+	var memberships []string
+	if g.old["type"] != "external" {
+		for field, folder := range memberFolders {
+			want[field] = s.idsInGrove(folder, g.allowed.texts(field))
+		}
+		joined, memberships = s.newMembers(path, g, present)
+	}
+	if g.outcome == created {
+		return created, s.writeWithParts(path, path, want.asWrite(present), memberships...)
+	}
+	if s.KeepExisting && len(joined) > 0 {
+		maps.Copy(present, joined)
+		s.mayUpdate(path, want.asWrite(present).differences(present)...)
+		return updated, s.writeWithParts(path, path, joined, memberships...)
+	}
+	if !s.mayUpdate(path, want.asWrite(present).differences(present)...) {
+		return g.outcome, nil
+	}
+	return updated, s.writeWithParts(path, path, want.asWrite(present), memberships...)
+}
+
+// idsInGrove returns the IDs that entities or groups of the old server have in Grove, as a JSON list.
+func (s *identities) idsInGrove(folder string, oldIDs []string) (ids []any) {
+	for _, id := range oldIDs {
+		if twin, merged := s.twinOf(id); merged {
+			ids = append(ids, twin["id"])
+		} else if atOldServer, _ := s.sides(folder + id); atOldServer && s.exists(folder+id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (s *identities) copyEntity(path string) (outcome, error) {
+	old, present, err := s.readListed(path)
 	if err != nil {
 		return 0, err
 	}
-	want := g.old.pick("name", "policies", "metadata")
-	if g.old["type"] != "external" {
-		want = g.old.pick("name", "policies", "metadata", "member_entity_ids", "member_group_ids")
+	unrestricted := s.requirePolicies(path, old)
+	twin, merged := s.twinOf(old.text("id"))
+	if unrestricted != nil && !isRefusal(unrestricted) {
+		return 0, unrestricted
 	}
-	if g.outcome == created {
-		return created, s.write(path, want.asWrite(present))
+	var contested bool
+	if present == nil && !merged {
+		if twin, contested, err = s.findTwin(old); err != nil {
+			return 0, err
+		}
 	}
-	o, err := s.writeIfDifferent(path, want.asWrite(present), present)
-	return max(o, g.outcome), err
+	counterpart := present
+	if present == nil {
+		counterpart = twin
+	}
+	original := old
+	if old, err = s.withholdIdentity(path, old, counterpart, "direct_group_ids"); err != nil {
+		return 0, err
+	}
+	switch {
+	case counterpart == nil:
+		return s.createEntity(path, old, contested, cmp.Or(unrestricted, s.checkNewEntity(original)))
+	case unrestricted != nil && !old.flag("disabled"): // it must be disabled in Grove, too
+		return 0, unrestricted
+	case present != nil:
+		return s.completeEntity(path, old, present)
+	case merged:
+		return s.completeTwin(path, old, twin)
+	}
+	return s.mergeIntoTwin(path, old, twin)
 }
 
-func (s *identities) copyEntity(path string) (o outcome, err error) {
-	old, present, err := s.readBoth(path)
-	if old == nil || err != nil {
-		return unchanged, err
+// createEntity disables an entity whose restrictions cannot come along. It does not help to leave it
+// out, because its user would get another one at the first login.
+func (s *identities) createEntity(path string, old object, contested bool, unrestricted error) (outcome, error) {
+	if unrestricted != nil && !old.flag("disabled") {
+		s.differ(Restriction, path, "These entities are disabled in Grove until you enable them. "+unrestricted.Error())
 	}
+	body := old.pick("id", "name", "policies").asWrite(nil)
+	body["disabled"] = old.flag("disabled") || contested || unrestricted != nil
+	err := s.write(path, importPath+"entity", body)
+	if isRefusal(err) { // completeEntity gets the same refusal
+		err = s.write(path, importPath+"entity", object{"id": old["id"], "name": old["id"], "disabled": true})
+	}
+	if err != nil {
+		return 0, err
+	}
+	o, err := s.completeEntity(path, old, nil)
+	return o, s.disableIfRefused(path, err)
+}
+
+// disableIfRefused disables a new entity that the run could not complete. Tokens of the old server
+// would otherwise be adopted for an entity that lacks its restrictions.
+func (s *identities) disableIfRefused(path string, refusal error) error {
+	if !isRefusal(refusal) || s.DryRun {
+		return refusal
+	}
+	err := s.write(path, path, object{"disabled": true})
+	return cmp.Or(err, conflict(refusal.Error()+"; the entity is disabled in Grove until you enable it"))
+}
+
+// completeEntity sets the fields and aliases of the entity with the ID of old. present is nil for a
+// new one.
+func (s *identities) completeEntity(path string, old, present object) (outcome, error) {
+	s.checkEntity(path, old, present)
 	want := old.pick("name", "policies", "metadata").asWrite(present)
 	if old.flag("disabled") { // a run never enables an entity that was disabled in Grove
 		want["disabled"] = true
 	}
-	if present == nil {
-		if err = s.write(importPath+"entity", old.pick("id", "name", "disabled")); err != nil {
-			return 0, err
+	o, err := s.writeIfDifferent(path, entityFolder+old.text("id"), want, present)
+	unmatched := present.objects("aliases")
+	for _, alias := range old.objects("aliases") {
+		accessor, comesAlong := s.accessors[object(alias).text("mount_accessor")]
+		if !comesAlong {
+			s.note(path, lostAlias)
+		} else if err == nil || present == nil && isRefusal(err) { // the aliases lead to the disabled entity
+			aliasOutcome, aliasErr := s.copyAlias(path, old, present, alias)
+			if o = max(o, aliasOutcome); aliasErr != nil {
+				err = aliasErr
+			}
+			unmatched = slices.DeleteFunc(unmatched, func(a map[string]any) bool {
+				return a["mount_accessor"] == accessor
+			})
 		}
 	}
-	o, err = s.writeIfDifferent(path, want, present)
-	for _, alias := range old.objects("aliases") {
-		if err != nil {
-			break
-		}
-		var aliasOutcome outcome
-		aliasOutcome, err = s.copyAlias(old, present, alias)
-		o = max(o, aliasOutcome)
+	for _, alias := range unmatched {
+		err = cmp.Or(err, s.checkExtraAlias(path, entityAlias, alias))
 	}
 	return o, err
 }
 
-// copyAlias copies one alias of the entity old, with the state that its logins have left.
-func (s *identities) copyAlias(old, present, alias object) (outcome, error) {
-	accessor, comesAlong := s.accessors[alias.text("mount_accessor")]
-	if !comesAlong {
-		s.note(entityFolder+old.text("id"), lostAlias)
-		return unchanged, nil
+// checkEntity reports the differences of an entity that no write mends.
+func (s *identities) checkEntity(path string, old, present object) {
+	s.checkFields(path, old, identityFields, entityFields)
+	switch {
+	case !present.flag("disabled") || old.flag("disabled"):
+	case s.KeepExisting:
+		s.mayUpdate(path, "disabled")
+	default:
+		s.differ(ChangedField, path, "The entity is disabled only in Grove, and no run enables it.")
 	}
-	var presentAlias object
-	for _, a := range present.objects("aliases") {
-		if a["mount_accessor"] == accessor {
-			presentAlias = a
+	for _, id := range old.texts("direct_group_ids") {
+		g := s.groups[id]
+		if g == nil || g.old["type"] != "external" {
+			continue
+		}
+		accessor := g.old.object("alias")["mount_accessor"]
+		if !slices.ContainsFunc(old.objects("aliases"),
+			func(a map[string]any) bool { return a["mount_accessor"] == accessor }) {
+			s.differ(ChangedField, path,
+				"The entity is in an external group without an alias at that group's login method, "+
+					"and is not a member in Grove.")
 		}
 	}
-	want := object{"name": alias["name"], "mount_accessor": accessor, "canonical_id": old["id"], "custom_metadata": alias["custom_metadata"]}
-	o, err := s.writeAlias("identity/entity-alias", want, presentAlias)
-	groups := s.externalGroups(old, alias.text("mount_accessor"))
-	same := sameSetting(alias["metadata"], presentAlias["metadata"]) && slices.Equal(groups, s.externalGroups(present, alias.text("mount_accessor")))
-	if err != nil || same || old.flag("disabled") || present.flag("disabled") || presentAlias != nil && s.KeepExisting {
-		return o, err
-	}
-	login := object{"mount_accessor": accessor, "name": alias["name"], "metadata": alias["metadata"]}.asWrite(nil)
-	if len(groups) > 0 {
-		login["groups"] = groups
-	}
-	return updated, s.write(importPath+"login", login)
 }
 
 // externalGroups returns the sorted alias names of an entity's groups at a login method of the old

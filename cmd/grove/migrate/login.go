@@ -1,11 +1,6 @@
 package migrate
 
-import (
-	"crypto/rand"
-	"maps"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // loginLayouts lists the paths of each type of login method. Those with a final slash are folders.
 var loginLayouts = map[string][]string{
@@ -21,7 +16,7 @@ var loginLayouts = map[string][]string{
 }
 
 func (m *migration) copyTokenRoles() error {
-	paths, err := m.list("auth/token/roles/")
+	paths, err := m.listBoth("auth/token/roles/")
 	m.copyEach(TokenRoles, paths, func(path string) (outcome, error) { return m.copyEntry(path, nil) })
 	return err
 }
@@ -31,12 +26,15 @@ func (m *migration) copyLoginEntries() error {
 	var configs, entries []string
 	kinds := map[string]string{}
 	for _, method := range m.methods {
+		if err := m.listCELRoles(method); err != nil {
+			return err
+		}
 		for _, place := range loginLayouts[method.kind] {
 			if place == "config" {
 				configs, kinds[method.path+place] = append(configs, method.path+place), method.kind
 				continue
 			}
-			paths, err := m.list(method.path + place)
+			paths, err := m.listBoth(method.path + place)
 			if err != nil {
 				return err
 			}
@@ -45,7 +43,9 @@ func (m *migration) copyLoginEntries() error {
 			}
 		}
 	}
-	m.copyEach(LoginEntries, configs, func(path string) (outcome, error) { return m.copyLoginConfig(path, kinds[path]) })
+	m.copyEach(LoginEntries, configs, func(path string) (outcome, error) {
+		return m.copyLoginConfig(path, kinds[path])
+	})
 	m.copyEach(LoginEntries, entries, func(path string) (outcome, error) { return m.copyLoginEntry(path, kinds[path]) })
 	return nil
 }
@@ -58,9 +58,12 @@ func (m *migration) copyLoginConfig(path, kind string) (outcome, error) {
 		return unchanged, err
 	}
 	var secret string
+	configured := present.text("binddn") != "" || present.text("kubernetes_host") != ""
 	switch {
 	case old.text("oidc_client_id") != "":
-		m.note(path, "The old server does not reveal oidc_client_secret, without which this configuration is not valid. Write it yourself.")
+		m.note(path, "The old server does not reveal oidc_client_secret, without which this configuration "+
+			"is not valid. Write it yourself, before Terraform runs: it would try to enable the method again.")
+		m.checkUntouched(path, old, present)
 		return unchanged, nil
 	case old.text("binddn") != "":
 		secret = "bindpass"
@@ -68,21 +71,41 @@ func (m *migration) copyLoginConfig(path, kind string) (outcome, error) {
 		secret = "token_reviewer_jwt"
 	}
 	if secret != "" {
-		m.note(path, "The old server does not reveal "+secret+". Write the configuration again with it; later runs leave it alone.")
-		if present.text("binddn") != "" || present.text("kubernetes_host") != "" {
+		m.note(path, "The old server does not reveal "+secret+
+			". Write the configuration again with it; later runs leave it alone.")
+		if configured {
+			m.checkUntouched(path, old, present)
 			return unchanged, nil
 		}
 	}
-	return m.copyEntry(path, nil)
+	return m.copySettings(path, old, present, nil)
+}
+
+// checkUntouched reports the differences of a configuration that no run replaces.
+func (m *migration) checkUntouched(path string, old, present object) {
+	if settings := writableFields(old); m.KeepExisting {
+		m.mayUpdate(path, settings.differences(present)...)
+	} else {
+		m.checkValues(path, settings, present)
+	}
 }
 
 func (m *migration) copyLoginEntry(path, kind string) (outcome, error) {
 	switch kind {
 	case "userpass":
-		m.note(path, "The old server does not reveal passwords, so new users get a random one. Set it at auth/MOUNT/users/NAME/password.")
-		return m.copyEntry(path, object{"password": rand.Text()})
+		m.note(path, "The old server does not reveal passwords. A user who logs in during the adoption keeps the "+
+			"password; for others, set one at auth/MOUNT/users/NAME/password.")
+		if m.inventory[path] && !m.exists(path) {
+			m.note(path, "These users were deleted in Grove, so their old passwords stay revoked. Set new ones, "+
+				"or write adopt_password=true to them.")
+		}
+		return m.copyEntry(path, object{"adopt_password": true})
 	case "approle":
 		return m.copyAppRole(path)
+	case "ldap":
+		if err := m.checkLDAPCase(path); err != nil {
+			return 0, err
+		}
 	case "cert":
 		if err := m.checkCRLs(path[:strings.LastIndex(path, "/certs/")] + "/crls/"); err != nil {
 			return 0, err
@@ -92,7 +115,11 @@ func (m *migration) copyLoginEntry(path, kind string) (outcome, error) {
 }
 
 func (m *migration) copyAppRole(path string) (outcome, error) {
-	m.note(path, "The old server does not reveal secret IDs. Issue new ones, or register the known ones at custom-secret-id; the role IDs stay.")
+	m.note(path, "The old server does not reveal secret IDs. Those that log in during the adoption come along; "+
+		"issue new ones for the others. The role IDs stay.")
+	if m.inventory[path] && !m.exists(path) {
+		m.note(path, "These roles were deleted in Grove, so their earlier secret IDs stay revoked. Issue new ones.")
+	}
 	role, err := m.copyEntry(path, nil)
 	if err != nil {
 		return role, err
@@ -103,21 +130,42 @@ func (m *migration) copyAppRole(path string) (outcome, error) {
 	}
 	if role == created {
 		present = nil
+	} else if present != nil {
+		m.withholdChanges(path, old, present, "role_id")
 	}
-	id, err := m.writeIfDifferent(path+"/role-id", old.pick("role_id"), present)
+	id, err := m.writeIfDifferent(path, path+"/role-id", old.pick("role_id"), present)
 	return max(role, id), err
+}
+
+// checkLDAPCase refuses a name with capitals if the configuration that keeps them was not copied. Grove
+// would give the policies to the user or group with the name in lower case.
+func (m *migration) checkLDAPCase(path string) error {
+	for _, method := range m.methods {
+		name, found := strings.CutPrefix(path, method.path)
+		if !found || name == strings.ToLower(name) || !m.hasFailed(method.path+"config") {
+			continue
+		}
+		present, err := m.read(m.New, method.path+"config", nil)
+		if err == nil && !present.flag("case_sensitive_names") {
+			err = conflict("the name has capitals: configure the method with case_sensitive_names, and run again")
+		}
+		return err
+	}
+	return nil
 }
 
 // checkCRLs refuses the roles of a cert method that would accept revoked certificates in Grove.
 func (m *migration) checkCRLs(folder string) error {
-	paths, err := m.list(folder)
+	paths, err := m.list(m.Old, folder)
 	if hasStatus(err, 405) { // earlier releases cannot list them
-		m.note(folder, "The old server cannot list its revocation lists. If it has any, upload them to Grove before clients log in.")
+		m.note(folder, "The old server cannot list its revocation lists. If it has any, "+
+			"upload them to Grove before clients log in.")
 		return nil
 	}
 	for _, path := range paths {
 		if _, err := m.call(m.New, "GET", path, nil, nil); hasStatus(err, 400) || hasStatus(err, 404) {
-			return conflict("the old server does not reveal the revocation list " + path + ": upload it under the same name, and run again")
+			return conflict("the old server does not reveal the revocation list " + path +
+				": upload it under the same name, and run again")
 		} else if err != nil {
 			return err
 		}
@@ -125,39 +173,14 @@ func (m *migration) checkCRLs(folder string) error {
 	return err
 }
 
-// copyEntry copies an object whose read has the fields of its write. A new one also gets initial.
-func (m *migration) copyEntry(path string, initial object) (outcome, error) {
-	old, present, err := m.readBoth(path)
-	if old == nil || err != nil {
-		return unchanged, err
+// listCELRoles reports the roles that OpenBao's JWT method defines by expressions.
+func (m *migration) listCELRoles(method mount) error {
+	if method.kind != "jwt" && method.kind != "oidc" {
+		return nil
 	}
-	settings := writableFields(old)
-	if settings["callback_mode"] == "client" { // OpenBao's default is Grove's only mode
-		delete(settings, "callback_mode")
+	paths, err := m.listOptional(method.path + "cel/role/")
+	for _, path := range paths {
+		m.differ(NotCopied, path, "Grove has no CEL roles. Write roles with bound claims for their clients.")
 	}
-	want := settings.asWrite(present)
-	if present == nil {
-		maps.Copy(want, initial)
-	}
-	o, err := m.writeIfDifferent(path, want, present)
-	if o != unchanged && err == nil && !m.DryRun {
-		present, err = m.read(m.New, path, nil)
-	}
-	for key, v := range settings {
-		if _, kept := present[key]; present != nil && !kept && !isUnset(v) {
-			m.note(path, "Grove does not have the setting "+key+". Check whether you rely on it.")
-		}
-	}
-	return o, err
-}
-
-// writableFields drops the fields of a read that only describe the object, and the deprecated twins
-// of the token_ fields.
-func writableFields(o object) object {
-	w := maps.Clone(o)
-	maps.DeleteFunc(w, func(key string, v any) bool {
-		_, hasTwin := o["token_"+key]
-		return hasTwin || slices.Contains([]string{"name", "key", "status", "token_reviewer_jwt_set"}, key) || key == "local_secret_ids" && v == false
-	})
-	return w
+	return err
 }

@@ -1,8 +1,13 @@
-// Package migrate copies what the API of a Vault, OpenBao or Grove server reveals into Grove.
+// Package migrate copies what the API of a Vault, OpenBao or Grove server reveals into Grove, and
+// proves the result.
 //
-// Contract: the old server gets only GET requests, and nothing is deleted in Grove. A run keeps no
-// state: it compares each object on both sides and writes the difference. Therefore a second run
-// changes nothing, and a run continues where a killed one has ended.
+// Contract: nothing is stored at the old server, and no object is deleted in Grove. A run compares
+// each object on both sides and writes the difference. Therefore a second run changes nothing, and a
+// run continues where a killed one has ended. Every field of the old server either reads back the same
+// from Grove, or the report names it. The only state of a migration is the inventory in Grove.
+//
+// A pass visits every object once. A dry run is one pass that writes nothing, and a verification is a
+// dry run for which every pending write is a difference. A real run verifies after it has written.
 package migrate
 
 import (
@@ -10,10 +15,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/migrate/internal/rehearsal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
 )
 
 // workers is the number of objects that are copied at once.
@@ -24,29 +33,17 @@ type Config struct {
 	Old, New *client.Client
 	// DryRun only compares, and reports what a run would do.
 	DryRun bool
-	// KeepExisting leaves objects that Grove has, even if they differ.
+	// Verify implies DryRun, and reports what a run would do as differences.
+	Verify bool
+	// KeepExisting leaves objects that Grove has, even if they differ, and those that were deleted there.
 	KeepExisting bool
+	// CopyUncertain lets KeepExisting create the objects that a killed run was just creating.
+	CopyUncertain bool
+	// Accept lists the kinds of differences that the operator accepts.
+	Accept []DifferenceKind
 	// Progress, if set, is called after each object. The calls do not overlap.
-	Progress func(kind Kind, done, total int)
+	Progress func(verb string, kind Kind, done, total int)
 }
-
-// Kind is a class of objects in the report.
-type Kind string
-
-// The kinds of objects, in the order in which they are copied.
-const (
-	LoginMethods Kind = "login methods"
-	Policies     Kind = "policies"
-	TokenRoles   Kind = "token roles"
-	LoginEntries Kind = "login settings, roles and users"
-	Entities     Kind = "entities"
-	Groups       Kind = "groups"
-	KVMounts     Kind = "KV mounts"
-	Secrets      Kind = "secrets"
-	Quotas       Kind = "quotas"
-)
-
-var kinds = []Kind{LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Quotas}
 
 // outcome is what happens to an object. An object with several parts has their largest outcome.
 type outcome int
@@ -57,52 +54,45 @@ const (
 	created
 )
 
-// Count holds the outcomes for one kind of objects.
-type Count struct {
-	Kind      Kind `json:"kind"`
-	Created   int  `json:"created"`
-	Updated   int  `json:"updated"`
-	Unchanged int  `json:"unchanged"`
-	Failed    int  `json:"failed"`
-}
-
-// Finding is something that an operator must know or do, with the objects that it concerns.
-type Finding struct {
-	Text    string   `json:"text"`
-	Objects []string `json:"objects"`
-}
-
-// Report is the result of a run, or the plan of a dry run.
-type Report struct {
-	DryRun   bool      `json:"dry_run"`
-	Counts   []Count   `json:"counts"`
-	Updates  []string  `json:"updates"`  // objects that Grove had in another form
-	Manual   []Finding `json:"manual"`   // cannot come along
-	Failures []Finding `json:"failures"` // a server has refused them, or they conflict
-}
-
-// Changes returns the number of created and updated objects.
-func (r *Report) Changes() (n int) {
-	for _, c := range r.Counts {
-		n += c.Created + c.Updated
-	}
-	return n
-}
-
-// migration is the state of a run.
+// migration is the state of a pass.
 type migration struct {
 	Config
+	*findings
 	ctx   context.Context
 	abort context.CancelCauseFunc
 
-	methods   []mount           // the login methods that come along
-	accessors map[string]string // from old to new; "" in a dry run for a method that Grove lacks
+	stage        *client.Client // the server for rehearsals
+	oldIsGrove   bool
+	source       string                                   // names the old server and its namespace in the inventory
+	inventory    map[string]bool                          // by name, whether a run has seen the object in Grove
+	earlierTexts map[string]bool                          // that runs have copied, by textName
+	uncertain    []string                                 // the objects that a killed run was just creating
+	idSuffix     string                                   // of the old server's identities; see suffixedID
+	methods      []mount                                  // the login methods that come along
+	accessors    map[string]string                        // from old to new; "" in a dry run for a method that Grove lacks
+	policyRules  func() (map[string][]policy.Rule, error) // see readRules; set by listPolicies
+	ownText      func() string                            // see findOwnText; set by listPolicies
+	policies     []string                                 // the paths of the policies to copy
 
-	mu       sync.Mutex
+	countsMu sync.Mutex
 	counts   map[Kind]*Count
 	updates  []string
-	manual   map[string][]string // objects by text
-	failures map[string][]string
+	made     map[string]bool     // the objects that this pass has created, or would create
+	outdated map[string][]string // the fields that differ, by the objects that are being visited
+	standIns map[string]standIn  // by the names of the policies that are not copied; fixed after copyPolicies
+}
+
+// phases lists the steps of a pass. Each phase is verified before the next one is copied. Logins become
+// possible only after the identities and enforcements that restrict them. Quotas come last,
+// because they may slow all requests down.
+var phases = [][]func(*migration) error{
+	{
+		(*migration).checkServers, (*migration).listPolicies, (*migration).copyLoginMethods,
+		(*migration).copyPolicies, (*migration).copyTokenRoles,
+		(*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
+		(*migration).copyPasswordPolicies, (*migration).listRemainder,
+	},
+	{(*migration).copyQuotas},
 }
 
 // Run copies all objects. The refusal of one object is a failure in the report. A server that cannot
@@ -110,52 +100,100 @@ type migration struct {
 func Run(ctx context.Context, c Config) (*Report, error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
+	c.Old.KeepConnections(workers)
+	c.New.KeepConnections(workers)
+	found := newFindings()
+	passes := []*migration{newPass(ctx, abort, c, found)}
+	if !passes[0].DryRun {
+		c.Verify = true
+		passes = append(passes, newPass(ctx, abort, c, found))
+	}
+	for _, steps := range phases {
+		for _, m := range passes {
+			for _, step := range steps {
+				if err := step(m); err != nil || ctx.Err() != nil {
+					return nil, cmp.Or(context.Cause(ctx), err)
+				}
+			}
+		}
+	}
+	r := passes[0].report()
+	if r.DryRun {
+		return r, nil
+	}
+	return r, UpdateInventory(ctx, c, r)
+}
+
+func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found *findings) *migration {
+	c.DryRun = c.DryRun || c.Verify
 	m := &migration{
-		Config: c, ctx: ctx, abort: abort, accessors: map[string]string{},
-		counts: map[Kind]*Count{}, manual: map[string][]string{}, failures: map[string][]string{},
+		Config: c, findings: found, ctx: ctx, abort: abort,
+		accessors: map[string]string{}, counts: map[Kind]*Count{}, outdated: map[string][]string{},
+		standIns: map[string]standIn{}, made: map[string]bool{}, ownText: func() string { return "" },
 	}
 	for _, kind := range kinds {
 		m.counts[kind] = &Count{Kind: kind}
 	}
-	c.Old.KeepConnections(workers)
-	c.New.KeepConnections(workers)
-	for _, step := range []func() error{
-		m.checkServers, m.copyLoginMethods, m.copyPolicies, m.copyTokenRoles, m.copyLoginEntries, m.copyIdentities, m.copyKV,
-		m.copyQuotas, m.listRemainder,
-	} {
-		if err := step(); err != nil || ctx.Err() != nil {
-			return nil, cmp.Or(context.Cause(ctx), err)
-		}
-	}
-	return m.report(), nil
+	return m
 }
 
 // checkServers verifies that the target is a Grove that allows a migration, and not the old server.
 func (m *migration) checkServers() error {
-	if _, err := m.call(m.New, "GET", "sys/grove/migration/adoption", nil, nil); err != nil {
-		return fmt.Errorf("the target must be Grove 0.4.0 or later, with a token that has sudo: %w", err)
+	const needed = "the target must be Grove 0.6.0 or later on all servers, with a token that has sudo"
+	status, err := m.call(m.New, "GET", "sys/grove/migration/adoption", nil, nil)
+	if err != nil {
+		return fmt.Errorf("%s: %w", needed, err)
 	}
-	old, oldErr := m.call(m.Old, "GET", "sys/seal-status", nil, nil)
+	if object(status.Data()).integer("cluster_version") < fsm.MigrationVersion {
+		return errors.New(needed)
+	}
 	target, err := m.call(m.New, "GET", "sys/seal-status", nil, nil)
+	if err != nil {
+		return err
+	}
+	switch old, err := m.call(m.Old, "GET", "sys/seal-status", nil, nil); {
+	case isRefusal(err): // a namespace may lack this route
+	case err != nil:
+		return err
+	case object(old.Fields).text("cluster_id") != "" && old.Fields["cluster_id"] == target.Fields["cluster_id"]:
+		return errors.New("-from and -address lead to the same cluster")
+	}
+	return m.startRehearsals()
+}
+
+// startRehearsals also compares the TTLs of the servers, which a mount without its own ones shows.
+func (m *migration) startRehearsals() error {
+	const path = "sys/mounts/cubbyhole/tune"
+	old, oldErr := m.readOptional(m.Old, path)
+	present, err := m.readOptional(m.New, path)
 	if err := cmp.Or(oldErr, err); err != nil {
 		return err
 	}
-	if id := object(old.Fields).text("cluster_id"); id != "" && id == target.Fields["cluster_id"] {
-		return errors.New("-from and -address lead to the same cluster")
+	for _, key := range old.pick("default_lease_ttl", "max_lease_ttl").differences(present) {
+		m.differ(ServerTTL, key,
+			fmt.Sprintf("The old server has %v seconds, and Grove has %v. Set it in Grove's configuration.",
+				old[key], present[key]))
 	}
-	return nil
+	m.stage, err = rehearsal.Start(m.ctx, time.Duration(present.integer("max_lease_ttl"))*time.Second)
+	return err
 }
 
 // copyEach copies the named objects of a kind in parallel, and counts the outcomes.
 func (m *migration) copyEach(kind Kind, names []string, copyOne func(name string) (outcome, error)) {
-	done := 0
+	done, verb := 0, "Copying"
+	if m.DryRun {
+		verb = "Comparing"
+	}
 	m.inParallel(names, func(name string) {
-		o, err := copyOne(name)
+		o, err := unchanged, error(errDeletedInGrove)
+		if !m.staysDeleted(name) {
+			o, err = copyOne(name)
+		}
 		m.record(kind, name, o, err)
-		m.mu.Lock()
-		defer m.mu.Unlock()
+		m.countsMu.Lock()
+		defer m.countsMu.Unlock()
 		if done++; m.Progress != nil {
-			m.Progress(kind, done, len(names))
+			m.Progress(verb, kind, done, len(names))
 		}
 	})
 }
@@ -172,15 +210,31 @@ func (m *migration) inParallel(names []string, do func(name string)) {
 	running.Wait()
 }
 
+// mayUpdate reports whether the run replaces the named fields of an object that Grove has in another
+// form. It is false without any.
+func (m *migration) mayUpdate(name string, fields ...string) bool {
+	if len(fields) > 0 {
+		m.countsMu.Lock()
+		defer m.countsMu.Unlock()
+		m.outdated[name] = append(m.outdated[name], fields...)
+	}
+	return len(fields) > 0 && !m.KeepExisting
+}
+
+// record ends the visit of an object.
 func (m *migration) record(kind Kind, name string, o outcome, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	count := m.counts[kind]
+	m.countsMu.Lock()
+	defer m.countsMu.Unlock()
+	count, fields := m.counts[kind], strings.Join(sortedSet(m.outdated[name]), ", ")
+	delete(m.outdated, name)
 	refusal, refused := errors.AsType[*objectError](err)
 	switch {
+	case refusal == errDeletedInGrove:
+		count.Unchanged++
+		m.fail(name, refusal)
 	case refused:
 		count.Failed++
-		m.failures[refusal.text] = append(m.failures[refusal.text], name)
+		m.fail(name, refusal)
 	case err != nil:
 		m.abort(fmt.Errorf("copying %s: %w", name, err))
 	case o == created:
@@ -191,28 +245,16 @@ func (m *migration) record(kind Kind, name string, o outcome, err error) {
 	default:
 		count.Unchanged++
 	}
-}
-
-// note reports something that cannot come along, and what to do about it.
-func (m *migration) note(name, text string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.manual[text] = append(m.manual[text], name)
-}
-
-func (m *migration) report() *Report {
-	r := &Report{DryRun: m.DryRun, Updates: slices.Sorted(slices.Values(m.updates)), Manual: findings(m.manual), Failures: findings(m.failures)}
-	for _, kind := range kinds {
-		r.Counts = append(r.Counts, *m.counts[kind])
+	if m.KeepExisting && fields != "" {
+		m.differ(Kept, name, "-keep-existing leaves Grove's "+fields+".")
+		fields = ""
 	}
-	return r
-}
-
-func findings(byText map[string][]string) (all []Finding) {
-	for text, objects := range byText {
-		slices.Sort(objects)
-		all = append(all, Finding{text, slices.Compact(objects)})
+	switch {
+	case !m.Verify || m.hasFailed(name):
+	case o == created:
+		m.differ(Missing, name, "Grove lacks these objects. Run grove migrate again.")
+	case o == updated:
+		m.differ(Outdated, name,
+			"The servers differ in "+cmp.Or(fields, "parts that Grove lacks")+". Run grove migrate again.")
 	}
-	slices.SortFunc(all, func(a, b Finding) int { return cmp.Compare(a.Text, b.Text) })
-	return all
 }

@@ -5,10 +5,15 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 )
 
 // object is a JSON object of either API. Numbers are json.Number, so they stay exact.
 type object map[string]any
+
+func number(n int64) json.Number { return json.Number(strconv.FormatInt(n, 10)) }
+
+func (o object) has(key string) bool { _, ok := o[key]; return ok }
 
 func (o object) text(key string) string { s, _ := o[key].(string); return s }
 
@@ -48,10 +53,26 @@ func (o object) pick(keys ...string) object {
 	return picked
 }
 
+// only is like pick, but has null for the fields that o lacks.
+func (o object) only(keys ...string) object {
+	picked := object{}
+	for _, key := range keys {
+		picked[key] = o[key]
+	}
+	return picked
+}
+
+// without returns the fields of o but the named ones.
+func (o object) without(keys ...string) object {
+	rest := maps.Clone(o)
+	maps.DeleteFunc(rest, func(key string, _ any) bool { return slices.Contains(keys, key) })
+	return rest
+}
+
 // differences returns the fields that both objects have, with different values.
 func (o object) differences(other object) (keys []string) {
 	for _, key := range slices.Sorted(maps.Keys(o)) {
-		if v, ok := other[key]; ok && !sameSetting(o[key], v) {
+		if v, ok := other[key]; ok && !sameSetting(o[key], v) && !sameSet(key, o[key], v) {
 			keys = append(keys, key)
 		}
 	}
@@ -59,17 +80,21 @@ func (o object) differences(other object) (keys []string) {
 }
 
 // sameSetting compares two values of a configuration. Servers differ in how they show an unset
-// value, and in the order of lists of names.
+// value. The order and the repetitions of a list count, as they do for Terraform.
 func sameSetting(a, b any) bool {
 	if isUnset(a) || isUnset(b) {
 		return isUnset(a) && isUnset(b)
 	}
-	if x, y := elements[string](a), elements[string](b); len(x) > 0 {
-		slices.Sort(x)
-		slices.Sort(y)
-		return slices.Equal(slices.Compact(x), slices.Compact(y))
-	}
 	return reflect.DeepEqual(a, b)
+}
+
+// setFields are the lists that Grove stores as sets, so no write can restore their order.
+var setFields = []string{"policies", "member_entity_ids", "member_group_ids"}
+
+// sameSet reports whether a field is a set, and has the same names in both values.
+func sameSet(key string, a, b any) bool {
+	x, y := elements[string](a), elements[string](b)
+	return slices.Contains(setFields, key) && len(x) > 0 && slices.Equal(sortedSet(x), sortedSet(y))
 }
 
 func isUnset(v any) bool {
@@ -89,6 +114,10 @@ func emptyLike(v any) any {
 		return []any{}
 	case map[string]any:
 		return map[string]any{}
+	case json.Number:
+		return number(0)
+	case bool:
+		return false
 	}
 	return ""
 }

@@ -18,6 +18,9 @@ var quotaFields = []string{
 	"max_leases", "max_leases_per_entity",
 }
 
+// quotaDescription holds the other fields of a quota.
+var quotaDescription = []string{"name", "type", "inheritable", "counter", "entity_counter", "counting"}
+
 // copyQuotas runs after the other steps, because a quota needs its mount and may slow the copy down.
 func (m *migration) copyQuotas() error {
 	var paths []string
@@ -26,16 +29,18 @@ func (m *migration) copyQuotas() error {
 		if err != nil {
 			return err
 		}
+		present, err := m.list(m.New, folder)
+		if err != nil {
+			return err
+		}
+		m.noteNames(listed, present)
 		paths = append(paths, listed...)
-	}
-	if len(paths) == 0 {
-		return nil
 	}
 	mounts, err := m.quotaMounts()
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(paths[0], rateLimitFolder) {
+	if len(paths) > 0 && strings.HasPrefix(paths[0], rateLimitFolder) {
 		o, err := m.copyQuotaConfig()
 		m.record(Quotas, quotaConfig, o, err)
 	}
@@ -68,25 +73,33 @@ func (m *migration) copyQuotaConfig() (outcome, error) {
 	if old == nil || err != nil {
 		return unchanged, err
 	}
-	return m.writeIfDifferent(quotaConfig, old.asWrite(nil), present)
+	known := slices.Collect(maps.Keys(present))
+	m.checkFields(quotaConfig, old, known)
+	want := old.pick(known...).asWrite(nil)
+	if len(old.without(slices.Collect(maps.Keys(want))...).differences(present)) > 0 {
+		m.note(quotaConfig, "An empty list of exempt paths does not come along, so Grove keeps its own.")
+	}
+	return m.writeIfDifferent(quotaConfig, quotaConfig, want, present)
 }
 
 func (m *migration) copyQuota(path string, mounts []string) (outcome, error) {
-	old, present, err := m.readBoth(path)
-	if old == nil || err != nil {
-		return unchanged, err
+	old, present, err := m.readListed(path)
+	if err != nil {
+		return 0, err
 	}
+	m.checkFields(path, old, quotaFields, quotaDescription)
 	scope := old.text("path")
 	if scope != "" && !slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(scope, mount) }) {
 		m.note(path, "Grove lacks the mount of this quota. If you enable that mount in Grove, run the command again.")
 		return unchanged, nil
 	}
-	want := old.pick(quotaFields...).asWrite(nil)
-	want["path"], want["role"] = scope, old.text("role") // with path, a write replaces the quota
-	for key := range want {
-		if _, shown := present[key]; present != nil && !shown {
-			present[key] = nil // Grove omits some fields while they are unset
-		}
+	if present != nil {
+		present = present.only(quotaFields...) // Grove omits some fields while they are unset
 	}
-	return m.writeIfDifferent(path, want, present)
+	want := old.pick(quotaFields...).asWrite(nil)
+	if m.oldIsGrove {
+		want = old.only(quotaFields...).asWrite(present)
+	}
+	want["path"], want["role"] = scope, old.text("role") // with path, a write replaces the quota
+	return m.writeIfDifferent(path, path, want, present)
 }

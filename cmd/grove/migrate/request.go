@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,11 +22,24 @@ const (
 type objectError struct {
 	status int // 0 for a conflict
 	text   string
+	// kind, if set, makes the object a difference instead of a failure.
+	kind DifferenceKind
 }
 
 func (e *objectError) Error() string { return e.text }
 
 func conflict(text string) error { return &objectError{text: text} }
+
+// unenforceable stops an object with a restriction that Grove lacks.
+func unenforceable(settings []string) error {
+	return &objectError{kind: Restriction, text: "Grove cannot enforce " + strings.Join(settings, ", ") +
+		", so these objects are not copied. Write them with other restrictions, and replace any earlier copy."}
+}
+
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[*objectError](err)
+	return refused
+}
 
 func hasStatus(err error, status int) bool {
 	e, ok := errors.AsType[*objectError](err)
@@ -48,7 +62,9 @@ func (m *migration) call(c *client.Client, method, path string, query url.Values
 			return nil, fmt.Errorf("%s: %w", side, err)
 		case refusal.Status != http.StatusTooManyRequests || try == maxRetries:
 			text := strings.Join(strings.Fields(strings.Join(refusal.Messages, " ")), " ")
-			return nil, &objectError{refusal.Status, fmt.Sprintf("%s answers with status %d: %s", side, refusal.Status, text)}
+			return nil, &objectError{
+				status: refusal.Status, text: fmt.Sprintf("%s answers with status %d: %s", side, refusal.Status, text),
+			}
 		}
 		select {
 		case <-time.After(retryDelay):
@@ -59,6 +75,13 @@ func (m *migration) call(c *client.Client, method, path string, query url.Values
 
 // read returns the data of an object, or nil if there is none.
 func (m *migration) read(c *client.Client, path string, query url.Values) (object, error) {
+	if c == m.Old && m.idSuffix != "" && strings.HasPrefix(path, "identity/") {
+		return m.readIdentity(path, query)
+	}
+	return m.readVerbatim(c, path, query)
+}
+
+func (m *migration) readVerbatim(c *client.Client, path string, query url.Values) (object, error) {
 	a, err := m.call(c, http.MethodGet, path, query, nil)
 	if hasStatus(err, http.StatusNotFound) {
 		return nil, nil
@@ -78,9 +101,35 @@ func (m *migration) readBoth(path string) (old, present object, err error) {
 	return old, present, err
 }
 
-// list returns the paths of the old server's entries directly below a folder, which ends in a slash.
-func (m *migration) list(folder string) ([]string, error) {
-	data, err := m.read(m.Old, folder, url.Values{"list": {"true"}})
+// readOptional is read for a route that a server may lack, or may hide from the token.
+func (m *migration) readOptional(c *client.Client, path string) (object, error) {
+	data, err := m.read(c, path, nil)
+	if isRefusal(err) {
+		return nil, nil
+	}
+	return data, err
+}
+
+// readListed is readBoth for an object that the old server has listed.
+func (m *migration) readListed(path string) (old, present object, err error) {
+	if hasDotSegment(path) {
+		return nil, nil, conflict("no request can name a path with the segment . or ..: " +
+			"rename the object at the old server")
+	}
+	if old, present, err = m.readBoth(path); old == nil && err == nil {
+		err = conflict("the old server lists the object, but returns nothing for it: " +
+			"run again if it has just been deleted")
+	}
+	return old, present, err
+}
+
+func hasDotSegment(path string) bool {
+	return slices.ContainsFunc(strings.Split(path, "/"), func(s string) bool { return s == "." || s == ".." })
+}
+
+// list returns the paths of the entries directly below a folder, which ends in a slash.
+func (m *migration) list(c *client.Client, folder string) ([]string, error) {
+	data, err := m.read(c, folder, url.Values{"list": {"true"}})
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", folder, err)
 	}
@@ -91,17 +140,19 @@ func (m *migration) list(folder string) ([]string, error) {
 	return paths, nil
 }
 
-// listTree returns the paths of all entries below a folder.
-func (m *migration) listTree(folder string) (all []string, err error) {
-	paths, err := m.list(folder)
+// listTree returns the paths of all entries below a folder. It does not enter a folder that no
+// request can name.
+func (m *migration) listTree(c *client.Client, folder string) (all []string, err error) {
+	paths, err := m.list(c, folder)
 	for _, path := range paths {
 		below := []string{path}
 		if strings.HasSuffix(path, "//") {
-			m.note(path, "A folder with an empty name cannot be read through the API. Rename its secrets at the old server.")
+			m.note(path, "A folder with an empty name cannot be read through the API. "+
+				"Rename its secrets at the old server.")
 			continue
 		}
-		if strings.HasSuffix(path, "/") {
-			if below, err = m.listTree(path); err != nil {
+		if strings.HasSuffix(path, "/") && !hasDotSegment(path) {
+			if below, err = m.listTree(c, path); err != nil {
 				return nil, err
 			}
 		}
@@ -110,22 +161,41 @@ func (m *migration) listTree(folder string) (all []string, err error) {
 	return all, err
 }
 
-// write changes Grove, unless this is a dry run.
-func (m *migration) write(path string, body object) error {
-	if m.DryRun {
-		return nil
+// listBoth returns the paths of the old server's entries below a folder, and reports those that only
+// Grove has.
+func (m *migration) listBoth(folder string) ([]string, error) {
+	old, err := m.listTree(m.Old, folder)
+	if err != nil {
+		return nil, err
 	}
-	_, err := m.call(m.New, http.MethodPost, path, nil, body)
-	return err
+	present, err := m.listTree(m.New, folder)
+	m.noteNames(old, present)
+	return old, err
 }
 
-// writeIfDifferent writes want, unless present agrees with it. present is nil for a new object.
-func (m *migration) writeIfDifferent(path string, want, present object) (outcome, error) {
+// write changes the named object in Grove, unless this is a dry run.
+func (m *migration) write(name, path string, body object) error {
+	return m.writeWithParts(name, path, body)
+}
+
+// writeWithParts is write for a request that may also create the named parts, such as an alias.
+func (m *migration) writeWithParts(name, path string, body object, parts ...string) error {
+	return m.recordCreation(append(parts, name), func() error {
+		if m.DryRun {
+			return nil
+		}
+		return m.post(m.New, name, path, body)
+	})
+}
+
+// writeIfDifferent writes want for the named object, unless present agrees with it. present is nil
+// for a new object.
+func (m *migration) writeIfDifferent(name, path string, want, present object) (outcome, error) {
 	switch {
 	case present == nil:
-		return created, m.write(path, want)
-	case m.KeepExisting || len(want.differences(present)) == 0:
+		return created, m.write(name, path, want)
+	case !m.mayUpdate(name, want.differences(present)...):
 		return unchanged, nil
 	}
-	return updated, m.write(path, want)
+	return updated, m.write(name, path, want)
 }

@@ -8,11 +8,15 @@ func BudgetRows(budget map[string]any) (rows []Row) {
 		rows = append(rows, Row{key, budget["id"]})
 		for _, limit := range []string{"requests", "tokens"} {
 			if budget[limit] != nil {
-				rows = append(rows, Row{key + "_" + limit, fmt.Sprintf("%v of %v left", budget[limit+"_left"], budget[limit])})
+				rows = append(rows, Row{
+					key + "_" + limit, fmt.Sprintf("%v of %v left", budget[limit+"_left"], budget[limit]),
+				})
 			}
 		}
 		if budget["refill"] != nil {
-			rows = append(rows, Row{key + "_refill", fmt.Sprintf("every %v, next at %v", budget["refill"], budget["refill_time"])})
+			rows = append(rows, Row{
+				key + "_refill", fmt.Sprintf("every %v, next at %v", budget["refill"], budget["refill_time"]),
+			})
 		}
 		budget, _ = budget["parent"].(map[string]any)
 	}

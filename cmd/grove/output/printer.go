@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 	"strings"
 
@@ -24,11 +25,15 @@ type Printer struct {
 	terminal bool   // out is a terminal
 	Width    int    // of that terminal; 0: unlimited
 	color    bool
+	advised  []string // the last warnings
 }
 
 // NewPrinter returns a printer for the values of the flags -format and -field.
 func NewPrinter(env *process.Env, format, field string) (*Printer, error) {
-	p := &Printer{out: env.Stdout, err: env.Stderr, terminal: env.StdoutIsTerminal, format: strings.ToLower(env.Setting(format, "FORMAT")), Field: field}
+	p := &Printer{
+		out: env.Stdout, err: env.Stderr, terminal: env.StdoutIsTerminal,
+		format: strings.ToLower(env.Setting(format, "FORMAT")), Field: field,
+	}
 	p.Width, p.color = measureTerminal(env)
 	switch p.format {
 	case "":
@@ -93,7 +98,7 @@ func (p *Printer) List(keys any, head string) error {
 	list, _ := keys.([]any)
 	lines := make([]string, len(list))
 	for i, k := range list {
-		lines[i] = EscapeControls(Text(k))
+		lines[i] = SingleLine(Text(k))
 	}
 	if head != "" {
 		sort.Strings(lines)
@@ -121,14 +126,16 @@ func (p *Printer) Warnings(raw map[string]any) error {
 	return p.Advice(texts)
 }
 
-// Advice prints warnings to standard error, in every format.
+// Advice prints warnings to standard error, in every format. It does not repeat those of its last call,
+// because the requests of one command may each get the same.
 func (p *Printer) Advice(warnings []string) error {
-	if len(warnings) == 0 {
+	if len(warnings) == 0 || slices.Equal(warnings, p.advised) {
 		return nil
 	}
+	p.advised = warnings
 	text := "WARNING! The following warnings were returned from the server:\n\n"
 	for _, w := range warnings {
-		text += fmt.Sprintf("  * %s\n\n", EscapeControls(w))
+		text += fmt.Sprintf("  * %s\n\n", SingleLine(w))
 	}
 	_, err := io.WriteString(p.err, text)
 	return err
@@ -161,21 +168,27 @@ func (p *Printer) IndentedJSON(body []byte) error {
 		return fmt.Errorf("formatting the response: %w", err)
 	}
 	b.WriteByte('\n')
-	_, err := p.out.Write(b.Bytes())
-	return err
+	return p.writeEncoded(b.String())
 }
 
 // Encode prints v as YAML if that is the format, and otherwise as JSON.
 func (p *Printer) Encode(v any) error {
+	var text strings.Builder
+	var err error
 	if p.format == "yaml" {
-		e := yaml.NewEncoder(p.out)
+		e := yaml.NewEncoder(&text)
 		e.SetIndent(2)
-		return errors.Join(e.Encode(convertNumbers(v)), e.Close())
+		err = errors.Join(e.Encode(convertNumbers(v)), e.Close())
+	} else {
+		e := json.NewEncoder(&text)
+		e.SetIndent("", "  ")
+		e.SetEscapeHTML(false)
+		err = e.Encode(v)
 	}
-	e := json.NewEncoder(p.out)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	if err != nil {
+		return err
+	}
+	return p.writeEncoded(text.String())
 }
 
 // convertNumbers replaces json.Number values, which YAML would print as strings.

@@ -70,7 +70,9 @@ func leaseRows(raw map[string]any) []Row {
 	if raw["lease_id"] == "" || raw["lease_id"] == nil {
 		return []Row{{"refresh_interval", formatSeconds(n)}}
 	}
-	return []Row{{"lease_id", raw["lease_id"]}, {"lease_duration", formatSeconds(n)}, {"lease_renewable", raw["renewable"]}}
+	return []Row{
+		{"lease_id", raw["lease_id"]}, {"lease_duration", formatSeconds(n)}, {"lease_renewable", raw["renewable"]},
+	}
 }
 
 func authRows(auth map[string]any) []Row {
@@ -82,8 +84,10 @@ func authRows(auth map[string]any) []Row {
 		life = formatSeconds(n)
 	}
 	rows := []Row{
-		{"token", auth["client_token"]}, {"token_accessor", auth["accessor"]}, {"token_duration", life}, {"token_renewable", auth["renewable"]},
-		{"token_policies", quotedList(auth["token_policies"])}, {"identity_policies", quotedList(auth["identity_policies"])}, {"policies", quotedList(auth["policies"])},
+		{"token", auth["client_token"]}, {"token_accessor", auth["accessor"]}, {"token_duration", life},
+		{"token_renewable", auth["renewable"]},
+		{"token_policies", quotedList(auth["token_policies"])},
+		{"identity_policies", quotedList(auth["identity_policies"])}, {"policies", quotedList(auth["policies"])},
 	}
 	meta, _ := auth["metadata"].(map[string]any)
 	for _, k := range slices.Sorted(maps.Keys(meta)) {
@@ -103,7 +107,9 @@ func mfaRows(requirement map[string]any) []Row {
 			method, _ := m.(map[string]any)
 			for _, key := range []string{"id", "uses_passcode", "name"} {
 				if method[key] != nil {
-					rows = append(rows, Row{"mfa_constraint_" + name + "_" + Text(method["type"]) + "_" + key, method[key]})
+					rows = append(rows, Row{
+						"mfa_constraint_" + name + "_" + Text(method["type"]) + "_" + key, method[key],
+					})
 				}
 			}
 		}
@@ -113,8 +119,9 @@ func mfaRows(requirement map[string]any) []Row {
 
 // authFields maps -field names to keys of the response's "auth" object.
 var authFields = map[string]string{
-	"token": "client_token", "token_accessor": "accessor", "token_duration": "lease_duration", "token_renewable": "renewable",
-	"token_policies": "token_policies", "identity_policies": "identity_policies", "policies": "policies",
+	"token": "client_token", "token_accessor": "accessor", "token_duration": "lease_duration",
+	"token_renewable": "renewable",
+	"token_policies":  "token_policies", "identity_policies": "identity_policies", "policies": "policies",
 }
 
 // fieldOf returns the value that -field selects, or nil. Durations remain numbers of seconds.
@@ -147,15 +154,18 @@ func fieldOf(a *client.Response, name string) any {
 
 // wrapFields maps -field names to keys of the response's "wrap_info" object.
 var wrapFields = map[string]string{
-	"wrapping_token": "token", "wrapping_accessor": "accessor", "wrapping_token_ttl": "ttl", "wrapping_token_creation_time": "creation_time",
+	"wrapping_token": "token", "wrapping_accessor": "accessor", "wrapping_token_ttl": "ttl",
+	"wrapping_token_creation_time": "creation_time",
 	"wrapping_token_creation_path": "creation_path", "wrapped_accessor": "wrapped_accessor",
 }
 
 func wrapRows(info map[string]any) []Row {
 	ttl, _ := info["ttl"].(json.Number)
 	rows := []Row{
-		{"wrapping_token:", info["token"]}, {"wrapping_accessor:", info["accessor"]}, {"wrapping_token_ttl:", formatSeconds(ttl)},
-		{"wrapping_token_creation_time:", creationTime(info["creation_time"])}, {"wrapping_token_creation_path:", info["creation_path"]},
+		{"wrapping_token:", info["token"]}, {"wrapping_accessor:", info["accessor"]},
+		{"wrapping_token_ttl:", formatSeconds(ttl)},
+		{"wrapping_token_creation_time:", creationTime(info["creation_time"])},
+		{"wrapping_token_creation_path:", info["creation_path"]},
 	}
 	if accessor := info["wrapped_accessor"]; accessor != nil {
 		rows = append(rows, Row{"wrapped_accessor:", accessor})

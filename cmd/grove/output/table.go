@@ -19,7 +19,7 @@ type Row struct {
 }
 
 // WriteTable writes a table like Vault's CLI: headings are underlined, empty cells read "n/a", and
-// lines have no trailing spaces.
+// lines have no trailing spaces. Each row is one line.
 func WriteTable(w io.Writer, heads []string, rows [][]string) error {
 	under := make([]string, len(heads))
 	widths := make([]int, len(heads))
@@ -29,7 +29,7 @@ func WriteTable(w io.Writer, heads []string, rows [][]string) error {
 	all := append([][]string{heads, under}, rows...)
 	for _, r := range all {
 		for i := range r {
-			if r[i] = EscapeControls(strings.TrimSpace(r[i])); r[i] == "" {
+			if r[i] = SingleLine(strings.TrimSpace(r[i])); r[i] == "" {
 				r[i] = "n/a"
 			}
 			widths[i] = max(widths[i], utf8.RuneCountInString(r[i]))
@@ -48,21 +48,6 @@ func WriteTable(w io.Writer, heads []string, rows [][]string) error {
 		}
 	}
 	return nil
-}
-
-// EscapeControls escapes characters that could control a terminal. Names and metadata are untrusted
-// input from other users.
-func EscapeControls(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		switch {
-		case r != '\n' && r != '\t' && unicode.IsControl(r), unicode.Is(unicode.Bidi_Control, r):
-			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		default:
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
 }
 
 // Text formats a decoded JSON value like Vault's CLI, which uses %v.

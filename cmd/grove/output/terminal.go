@@ -61,11 +61,6 @@ func (p *Printer) Lines(lines ...Line) error {
 	return nil
 }
 
-// SingleLine is like EscapeControls, and also escapes line breaks and tabs, which could forge rows.
-func SingleLine(text string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(EscapeControls(text), "\n", `\n`), "\t", `\t`)
-}
-
 const (
 	columnGap      = 2
 	minColumnWidth = 12 // a narrower column is not worth reading
@@ -158,7 +153,11 @@ func (p *Printer) Record(data []byte) error {
 	case v == nil:
 		return nil
 	case p.format == "json":
-		return json.NewEncoder(p.out).Encode(v)
+		line, err := json.Marshal(v)
+		if err != nil {
+			return err
+		}
+		return p.writeEncoded(string(line) + "\n")
 	case p.format == "yaml":
 		return errors.Join(p.Lines(Line{Text: "---"}), p.Encode(v))
 	}

@@ -16,6 +16,7 @@ import (
 // Env gives a command access to its process.
 type Env struct {
 	Version          string // release of this binary
+	Program          string // file name by which this binary was started
 	Stdin            io.Reader
 	Stdout, Stderr   io.Writer
 	Getenv           func(string) string

@@ -160,5 +160,7 @@ func (r *recorder) result(c *call) (response map[string]any, err error) {
 	}
 	reasons := textLists(response)["errors"]
 	text := strings.Join(strings.Fields(strings.Join(reasons, "; ")), " ")
-	return nil, &responseError{r.status, fmt.Sprintf("%s %s: %d %s: %s", c.Operation, c.Path, r.status, http.StatusText(r.status), text)}
+	return nil, &responseError{
+		r.status, fmt.Sprintf("%s %s: %d %s: %s", c.Operation, c.Path, r.status, http.StatusText(r.status), text),
+	}
 }

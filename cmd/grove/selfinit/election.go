@@ -88,7 +88,8 @@ func (si *Initializer) runRound(ctx context.Context) error {
 	}
 	for _, p := range peers {
 		if p.Candidate != "" && p.Vote != vote {
-			return fmt.Errorf("node %s does not vote for this node yet: every node must list all others in retry_join", p.NodeID)
+			return fmt.Errorf("node %s does not vote for this node yet: every node must list all others in retry_join",
+				p.NodeID)
 		}
 	}
 	return nil
@@ -109,9 +110,12 @@ func (si *Initializer) askPeers(ctx context.Context) (peers []peerStatus, err er
 			return nil, fmt.Errorf("%w at %s", errClusterExists, addr)
 		case si.nodeAt[addr] != "" && si.nodeAt[addr] != p.NodeID:
 			si.nodeAt[addr] = "several nodes" // never a node ID again, so the error stays
-			err = errors.Join(err, fmt.Errorf("several nodes have answered at %s: give retry_join the address of each node, and restart this one", addr))
+			err = errors.Join(err,
+				fmt.Errorf("several nodes have answered at %s: give retry_join the address of each node, "+
+					"and restart this one", addr))
 		case p.Candidate == si.candidate && len(si.cfg.Peers) == 1 && si.candidate != "":
-			err = fmt.Errorf("%s leads to this node, and may lead to others: give retry_join the address of each node, or remove it for a single node", addr)
+			err = fmt.Errorf("%s leads to this node, and may lead to others: "+
+				"give retry_join the address of each node, or remove it for a single node", addr)
 		default:
 			si.nodeAt[addr], peers = p.NodeID, append(peers, p)
 		}
@@ -132,7 +136,8 @@ func (si *Initializer) askPeer(ctx context.Context, addr string) (p peerStatus, 
 		return p, fmt.Errorf("all nodes in retry_join must answer: %w", err)
 	}
 	defer rs.Body.Close()
-	if err := json.NewDecoder(http.MaxBytesReader(nil, rs.Body, 1<<16)).Decode(&p); err != nil || rs.StatusCode != http.StatusOK || p.NodeID == "" {
+	if err := json.NewDecoder(http.MaxBytesReader(nil, rs.Body, 1<<16)).Decode(&p); err != nil ||
+		rs.StatusCode != http.StatusOK || p.NodeID == "" {
 		return p, fmt.Errorf("%s answers %s without the status of a node", addr, rs.Status)
 	}
 	return p, nil

@@ -120,7 +120,8 @@ func (si *Initializer) Run(ctx context.Context) error {
 		}
 	}
 	if err := si.found(ctx); err != nil {
-		return fmt.Errorf("%w. Correct the cause and start the node again: it continues with the first request that has not succeeded", err)
+		return fmt.Errorf("%w. Correct the cause and start the node again: "+
+			"it continues with the first request that has not succeeded", err)
 	}
 	si.founding.Store(false)
 	return nil
@@ -214,7 +215,9 @@ func (si *Initializer) runPlan(ctx context.Context) error {
 const maxKeyedRequests = 900
 
 // runRequest sends one request and records it.
-func (si *Initializer) runRequest(ctx context.Context, e *evaluator, id requestID, fields map[string]any, keyed bool) error {
+func (si *Initializer) runRequest(
+	ctx context.Context, e *evaluator, id requestID, fields map[string]any, keyed bool,
+) error {
 	if run, err := e.condition(fields["when"]); err != nil || !run {
 		return err
 	}
@@ -234,10 +237,12 @@ func (si *Initializer) runRequest(ctx context.Context, e *evaluator, id requestI
 		si.cfg.Logger.Info("initialize: request succeeded", "block", id.block, "request", id.request)
 		// A misspelled parameter is only a warning, and nobody else sees the response.
 		if warnings, _ := response["warnings"].([]any); len(warnings) > 0 {
-			si.cfg.Logger.Warn("initialize: the response has warnings", "block", id.block, "request", id.request, "warnings", warnings)
+			si.cfg.Logger.Warn("initialize: the response has warnings", "block", id.block, "request", id.request,
+				"warnings", warnings)
 		}
 	case c.AllowFailure && ctx.Err() == nil:
-		si.cfg.Logger.Warn("initialize: request failed, which is allowed", "block", id.block, "request", id.request, "error", err)
+		si.cfg.Logger.Warn("initialize: request failed, which is allowed", "block", id.block, "request", id.request,
+			"error", err)
 	case statusOf(err) < http.StatusInternalServerError && ctx.Err() == nil:
 		si.progress.Failures++
 		return errors.Join(err, si.progress.save(si.cfg.DataDir))

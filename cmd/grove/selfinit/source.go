@@ -90,7 +90,10 @@ func decodeJSON(b []byte, into any) error {
 	return d.Decode(into)
 }
 
-var valueTypes = []string{"string", "int", "float64", "bool", "[]string", "map", "map[string]any", "map[string]interface{}", "any", "interface{}"}
+var valueTypes = []string{
+	"string", "int", "float64", "bool", "[]string", "map", "map[string]any", "map[string]interface{}",
+	"any", "interface{}",
+}
 
 // validate checks s, which may refer to the requests in earlier.
 func (s *source) validate(earlier map[requestID]bool) error {
@@ -102,7 +105,8 @@ func (s *source) validate(earlier map[requestID]bool) error {
 	case s.Kind == "file" && s.Path == "":
 		return errors.New("the source file needs path")
 	case (s.Kind == "request" || s.Kind == "response") && !earlier[s.reference()]:
-		return fmt.Errorf("initialize_name and %s_name must name an earlier request, but name %s", s.Kind, s.reference())
+		return fmt.Errorf("initialize_name and %s_name must name an earlier request, but name %s",
+			s.Kind, s.reference())
 	case s.Kind == "template":
 		_, err := s.parseTemplate()
 		return err

@@ -17,13 +17,14 @@ const auditSyncInterval = time.Second
 
 // newAuditBroker returns a broker that logs device failures and recoveries. No device is open yet.
 func (in *instance) newAuditBroker(c *nodeConfig) *audit.Broker {
-	return audit.New(audit.Config{Stdout: c.stdout, Permissions: c.permissions, Declared: c.auditDevices, Report: func(path string, err error) {
-		if err != nil {
-			in.log.Error("audit device failed", "device", path, "error", err)
-			return
-		}
-		in.log.Info("audit device is working", "device", path)
-	}})
+	return audit.New(audit.Config{Stdout: c.stdout, Permissions: c.permissions, Declared: c.auditDevices,
+		Report: func(path string, err error) {
+			if err != nil {
+				in.log.Error("audit device failed", "device", path, "error", err)
+				return
+			}
+			in.log.Info("audit device is working", "device", path)
+		}})
 }
 
 // syncAuditDevices keeps the open devices in sync with the replicated table until the node stops.

@@ -104,7 +104,8 @@ func (d *discovery) refresh(ctx context.Context, b *autoJoin) {
 	case err != nil:
 		d.log.Warn("auto_join cannot look for nodes", "provider", provider, "error", err)
 	case len(found) == 0 || len(found) > maxDiscovered:
-		d.log.Warn("auto_join found no host or too many: check its arguments", "provider", provider, "found", len(found), "limit", maxDiscovered)
+		d.log.Warn("auto_join found no host or too many: check its arguments", "provider", provider,
+			"found", len(found), "limit", maxDiscovered)
 	default:
 		d.log.Info("auto_join found hosts", "provider", provider, "hosts", b.hosts)
 	}

@@ -63,7 +63,8 @@ func (c *shiftedClock) load() {
 	var d time.Duration
 	if text := strings.TrimSpace(string(b)); text != "" {
 		if d, err = time.ParseDuration(text); err != nil {
-			c.log.Error("invalid clock offset, keeping the previous one: want a duration such as -15s", "file", c.file, "error", err)
+			c.log.Error("invalid clock offset, keeping the previous one: want a duration such as -15s", "file", c.file,
+				"error", err)
 			return
 		}
 	}

@@ -22,13 +22,7 @@ import (
 
 // serverFlags are the flags of `grove server`.
 type serverFlags struct {
-	dev       bool
-	devNodes  int
-	devRoot   string
-	devListen string
-	devData   string
-	devKVv1   bool
-	devNoKV   bool
+	devFlags
 	config    []string
 	logLevel  string
 	logFormat string
@@ -44,15 +38,9 @@ func NewCommand(env *process.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), &f, env) },
 	}
 	fl := c.Flags()
-	fl.BoolVar(&f.dev, "dev", false, "run an initialized development cluster on loopback")
-	fl.IntVar(&f.devNodes, "dev-nodes", 1, "number of nodes in a development cluster: 1, 3 or 5")
-	fl.StringVar(&f.devRoot, "dev-root-token-id", "", "root token of a development cluster, also VAULT_DEV_ROOT_TOKEN_ID (default a random one)")
-	fl.StringVar(&f.devListen, "dev-listen-address", "", "API address of the first node; each further node adds 10 to the port; also VAULT_DEV_LISTEN_ADDRESS (default 127.0.0.1:8200)")
-	fl.BoolVar(&f.devKVv1, "dev-kv-v1", false, "mount secret/ of a new development cluster with KV version 1 instead of 2")
-	fl.BoolVar(&f.devNoKV, "dev-no-kv", false, "do not mount secret/ in a new development cluster")
-	fl.Bool("dev-no-store-token", false, "ignored, accepted for Vault compatibility: the root token is never stored")
-	fl.StringVar(&f.devData, "dev-data", "", "keep the state of a development cluster in this folder")
-	fl.StringArrayVar(&f.config, "config", nil, "configuration file (HCL or JSON) or directory of such files; repeatable")
+	f.devFlags.register(c)
+	fl.StringArrayVar(&f.config, "config", nil,
+		"configuration file (HCL or JSON) or directory of such files; repeatable")
 	fl.StringVar(&f.logLevel, "log-level", "", "trace, debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "", "standard or json")
 	f.registerLogFile(c)
@@ -69,11 +57,7 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 		hangup = env.NotifyHangup()
 	}
 	switch {
-	case f.dev && len(f.config) > 0:
-		return errors.New("-dev and -config are mutually exclusive")
-	case f.dev && f.logFile.Path != "":
-		return errors.New("-log-file needs -config: a development cluster logs to the standard error")
-	case f.dev:
+	case f.wantDev():
 		return serveDev(ctx, f, env, hangup)
 	case len(f.config) == 0:
 		return errors.New("a node needs -config=FILE, or -dev for a development cluster")
@@ -87,6 +71,11 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	if err != nil {
 		return err
 	}
+	removeData, err := c.Storage.createTemporaryDir(env)
+	if err != nil {
+		return err
+	}
+	defer removeData()
 	logFile := logfile.New(f.overrideLogFile(c.LogFile), env.Stderr)
 	defer logFile.Close()
 	log, err := newLogger(logFile, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
@@ -113,9 +102,13 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	for _, w := range warnings {
 		log.Warn(w)
 	}
-	defer c.Seal.close()
 	var started atomic.Pointer[cluster.Node]
 	defer c.registerService(ctx, env, log, &started)()
+	if usesUnsealKeys(nc) {
+		reload := func(in *instance) { logFile.Reopen(); f.reload(env, in, log) }
+		return (&shamirRunner{env: env, config: c, node: nc, hangup: hangup, reload: reload, started: &started}).run(
+			ctx)
+	}
 	if err := waitForKeyService(ctx, env, nc); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -137,7 +130,8 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	in.log.Info("serving", "api", in.addrs, "cluster", in.node.Addr(), "node", in.node.ID(), "data", storage.Path)
 	if !in.node.Status().Initialized && len(storage.Joins) == 0 && !in.initializes {
-		in.log.Info("this node is not in a cluster yet: run `grove operator init` to create one or `grove operator raft join` to join one")
+		in.log.Info("this node is not in a cluster yet: " +
+			"run `grove operator init` to create one or `grove operator raft join` to join one")
 	}
 	if env.OnReady != nil {
 		env.OnReady(in.addrs, "")

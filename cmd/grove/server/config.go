@@ -42,11 +42,19 @@ type config struct {
 	Registration                      *registrationBlock // nil: none
 	Initialize                        []initializeBlock
 	Lockouts                          []item // user_lockout blocks
+
+	file string // the one that is being read
+	// tolerant turns unknown options from errors into warnings, which they are in Vault.
+	tolerant bool
+	// optionalProxies makes false the default of the options x_forwarded_for_reject_*, as it is in OpenBao.
+	optionalProxies bool
 }
 
 // auditOptions hold the declared audit devices and restrict those enabled through the API.
 type auditOptions struct {
-	Directory   string
+	Directory string
+	// Further are the folders of AUDIT_DIRECTORIES.
+	Further     []string
 	Raw, Prefix bool
 	Devices     []table.Device
 }
@@ -95,8 +103,13 @@ type timeouts struct {
 	ReadHeader, Read, Write, Idle time.Duration
 }
 
-// storageBlock is `storage "raft"`.
+// storageBlock is `storage "TYPE"`.
 type storageBlock struct {
+	Type storageType
+	// File and Position say where the block stands.
+	File     string
+	Position position
+	// Path is the data directory once loadConfig has returned.
 	Path, NodeID string
 	// APIAddr and ClusterAddr are the defaults of the top-level options, as in Vault.
 	APIAddr, ClusterAddr string
@@ -126,19 +139,51 @@ type joinBlock struct {
 
 // defaultConfig returns the configuration before the first file.
 func defaultConfig() *config {
-	return &config{UI: true, Audit: auditOptions{Directory: defaultAuditDirectory}, Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge}}
+	return &config{
+		UI: true, Audit: auditOptions{Directory: defaultAuditDirectory},
+		Limits: httpapi.Limits{StaleAge: defaultMaxStaleAge},
+	}
 }
 
 // loadConfig reads files and directories and returns the configuration and its warnings. Later
 // files override earlier ones. Parse errors include file, line and column.
 func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
+	c, warnings, err := readConfig(paths, env)
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.file == "" {
+		return nil, nil, fmt.Errorf("configuration: no .hcl or .json file in %s", strings.Join(paths, " or "))
+	}
+	if c.Storage != nil && c.Storage.Type.standalone() {
+		warnings = append(warnings, c.relaxStandaloneAddresses()...)
+	}
+	if err := c.validate(); err != nil {
+		return nil, nil, fmt.Errorf("configuration: %w", err)
+	}
+	if err := c.Storage.locateDataDir(); err != nil {
+		return nil, nil, err
+	}
+	c.implySeal()
+	return c, warnings, nil
+}
+
+// readConfig merges the files and the environment, without checking that the result is complete.
+func readConfig(paths []string, env *process.Env) (*config, []string, error) {
 	files, err := configFiles(paths)
 	if err != nil {
 		return nil, nil, err
 	}
 	c := defaultConfig()
+	if c.tolerant, err = env.BoolSetting(false, "IGNORE_UNKNOWN_OPTIONS"); err != nil {
+		return nil, nil, err
+	}
+	if c.optionalProxies, err = env.BoolSetting(false, "OPTIONAL_PROXIES"); err != nil {
+		return nil, nil, err
+	}
 	var warnings []string
 	for _, file := range files {
+		c.file = file
 		text, err := textfile.Read(file)
 		if err != nil {
 			return nil, nil, fmt.Errorf("configuration: %w", err)
@@ -160,39 +205,44 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 	if err := resolveTemplates(&c.APIAddr, &c.ClusterAddr); err != nil {
 		return nil, nil, fmt.Errorf("configuration: %w", err)
 	}
-	if err := c.validate(); err != nil {
-		return nil, nil, fmt.Errorf("configuration: %w", err)
-	}
 	return c, warnings, nil
 }
 
-// configFiles replaces each directory in paths with its .hcl and .json files, sorted by name.
+// configFiles replaces each directory in paths with its .hcl and .json files, sorted by name. A file
+// that is named twice, as by itself and by its directory, counts in its last place.
 func configFiles(paths []string) ([]string, error) {
 	var files []string
+	add := func(file string) {
+		files = append(slices.DeleteFunc(files, func(earlier string) bool { return sameFile(earlier, file) }), file)
+	}
 	for _, p := range paths {
 		st, err := os.Stat(p)
 		if err != nil {
 			return nil, fmt.Errorf("configuration: %w", err)
 		}
 		if !st.IsDir() {
-			files = append(files, p)
+			add(p)
 			continue
 		}
 		entries, err := os.ReadDir(p) // sorted
 		if err != nil {
 			return nil, fmt.Errorf("configuration: %w", err)
 		}
-		before := len(files)
 		for _, e := range entries { // skip hidden files, which editors and macOS create
-			if ext := filepath.Ext(e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && (ext == ".hcl" || ext == ".json") {
-				files = append(files, filepath.Join(p, e.Name()))
+			if ext := filepath.Ext(e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") &&
+				(ext == ".hcl" || ext == ".json") {
+				add(filepath.Join(p, e.Name()))
 			}
-		}
-		if len(files) == before {
-			return nil, fmt.Errorf("configuration: no .hcl or .json file in %s", p)
 		}
 	}
 	return files, nil
+}
+
+// sameFile reports whether two names lead to one file.
+func sameFile(a, b string) bool {
+	statA, errA := os.Stat(a)
+	statB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(statA, statB)
 }
 
 // parse merges one file into c. Errors and warnings start with line:column.
@@ -200,6 +250,9 @@ func (c *config) parse(text string) ([]string, error) {
 	items, err := parseItems(text)
 	if err != nil {
 		return nil, err
+	}
+	if c.tolerant {
+		items = item{value: items}.tolerant().value.([]item)
 	}
 	var warnings []string
 	return warnings, c.topLevelDecoder(&warnings).decode(items)
@@ -210,9 +263,11 @@ func (c *config) applyEnvironment(env *process.Env) {
 	if c.Storage != nil && slices.ContainsFunc(c.Storage.Joins, func(j joinBlock) bool { return j.APIAddr == "" }) {
 		c.Discovery = discover.Services{Kubernetes: kubeapi.InCluster(env.Getenv), DNS: net.DefaultResolver}
 	}
-	over := map[string]*string{"API_ADDR": &c.APIAddr, "CLUSTER_ADDR": &c.ClusterAddr, "LOG_LEVEL": &c.LogLevel, "LOG_FORMAT": &c.LogFormat,
+	over := map[string]*string{"API_ADDR": &c.APIAddr, "CLUSTER_ADDR": &c.ClusterAddr, "LOG_LEVEL": &c.LogLevel,
+		"LOG_FORMAT":  &c.LogFormat,
 		"CLUSTER_KEY": &c.Join.Key, "CLUSTER_KEY_FILE": &c.Join.KeyFile, "JOIN_TOKEN": &c.Join.Token}
-	if c.Storage != nil {
+	c.Audit.Further = filepath.SplitList(env.Setting("", "AUDIT_DIRECTORIES"))
+	if c.Storage != nil && c.Storage.Type == raftStorage {
 		over["RAFT_PATH"], over["RAFT_NODE_ID"] = &c.Storage.Path, &c.Storage.NodeID
 	}
 	if r := c.Registration; r != nil {
@@ -226,17 +281,19 @@ func (c *config) applyEnvironment(env *process.Env) {
 }
 
 func (c *config) validate() error {
-	switch {
-	case c.Storage == nil:
+	if c.Storage == nil {
 		return errors.New(`a storage "raft" block with a path is needed`)
+	}
+	if err := c.Storage.check(); err != nil {
+		return err
+	}
+	switch {
 	case c.Join.Key != "" && c.Join.KeyFile != "":
 		return errors.New("cluster_key and cluster_key_file are mutually exclusive")
 	case c.Audit.Directory != "" && !filepath.IsAbs(c.Audit.Directory):
 		return fmt.Errorf("audit_directory = %q: want an absolute path", c.Audit.Directory)
 	case c.Limits.StaleAge < 0:
 		return fmt.Errorf("max_stale_age = %s: want 0, which turns stale reads off, or more", c.Limits.StaleAge)
-	case c.Storage.Path == "":
-		return errors.New(`storage "raft" needs a path`)
 	case len(c.Listeners) == 0 || c.Listeners[0].ExtAuthz != nil:
 		return errors.New(`a listener "tcp" block is needed`)
 	case c.Storage.Multiplier < 0 || c.Storage.Multiplier > 100:

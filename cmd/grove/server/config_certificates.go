@@ -28,7 +28,8 @@ func (c *config) reviewCertificates(now time.Time) (warnings []string) {
 	for _, l := range c.Listeners {
 		if !l.TLS.Disable {
 			warn("tls_cert_file", l.TLS.CertFile, chainProblem(readCertificates(l.TLS.CertFile, ""), now))
-			warn("tls_client_ca_file", l.TLS.ClientCAFile, authoritiesProblem(readCertificates(l.TLS.ClientCAFile, ""), now))
+			warn("tls_client_ca_file", l.TLS.ClientCAFile,
+				authoritiesProblem(readCertificates(l.TLS.ClientCAFile, ""), now))
 		}
 	}
 	for _, j := range c.Storage.Joins {
@@ -48,10 +49,14 @@ func (c *config) reviewNames() (warnings []string) {
 		switch {
 		case l.TLS.Disable || len(chain) == 0:
 		case len(chain[0].DNSNames)+len(chain[0].IPAddresses)+len(chain[0].URIs) == 0:
-			warnings = append(warnings, fmt.Sprintf("tls_cert_file %s: the certificate has no subject alternative name, so clients refuse it for every host name", l.TLS.CertFile))
+			warnings = append(warnings,
+				fmt.Sprintf("tls_cert_file %s: the certificate has no subject alternative name, "+
+					"so clients refuse it for every host name", l.TLS.CertFile))
 		case l.ExtAuthz == nil && host != "":
 			if err := chain[0].VerifyHostname(host); err != nil {
-				mismatches = append(mismatches, fmt.Sprintf("tls_cert_file %s does not match the name in this node's api_addr: %v", l.TLS.CertFile, err))
+				mismatches = append(mismatches,
+					fmt.Sprintf("tls_cert_file %s does not match the name in this node's api_addr: %v",
+						l.TLS.CertFile, err))
 			} else {
 				host, mismatches = "", nil
 			}
@@ -97,7 +102,8 @@ func chainProblem(chain []*x509.Certificate, now time.Time) string {
 		case now.After(cert.NotAfter):
 			return fmt.Sprintf("the certificate %q expired at %s", name, end)
 		case now.Before(cert.NotBefore):
-			return fmt.Sprintf("the certificate %q is not valid before %s", name, cert.NotBefore.UTC().Format(time.RFC3339))
+			return fmt.Sprintf("the certificate %q is not valid before %s",
+				name, cert.NotBefore.UTC().Format(time.RFC3339))
 		case cert.NotAfter.Sub(now) < min(expiryNotice, cert.NotAfter.Sub(cert.NotBefore)/5):
 			return fmt.Sprintf("the certificate %q expires at %s", name, end)
 		}
@@ -120,7 +126,11 @@ func authoritiesProblem(authorities []*x509.Certificate, now time.Time) (first s
 // certificateEnds returns the ends of the certificates that the node presents now, by their use.
 func (in *instance) certificateEnds() map[string]time.Time {
 	ends := in.node.CertificateEnds()
-	for _, l := range in.tlsListeners {
+	listeners := in.tlsListeners
+	if in.gate != nil {
+		listeners = slices.Concat(listeners, in.gate.front.tlsListeners)
+	}
+	for _, l := range listeners {
 		for _, der := range l.current.Load().Certificates[0].Certificate {
 			cert, err := x509.ParseCertificate(der)
 			if end, seen := ends[l.options.CertFile]; err == nil && (!seen || cert.NotAfter.Before(end)) {

@@ -33,7 +33,8 @@ func (d *decoder) decode(items []item) error {
 		block, isBlock := d.blocks[key]
 		dst, isValue := d.values[key]
 		if isValue && seen[key] {
-			*d.warnings = append(*d.warnings, it.errorf("option %q%s is set twice: the last value applies", key, d.location()).Error())
+			*d.warnings = append(*d.warnings,
+				it.errorf("option %q%s is set twice: the last value applies", key, d.location()).Error())
 		}
 		seen[key] = true
 		switch {
@@ -51,7 +52,10 @@ func (d *decoder) decode(items []item) error {
 				return it.errorf("option %q: %v", key, err)
 			}
 		case slices.Contains(d.ignored, key):
-			*d.warnings = append(*d.warnings, it.errorf("option %q%s has no effect in Grove", key, d.location()).Error())
+			*d.warnings = append(*d.warnings,
+				it.errorf("option %q%s has no effect in Grove", key, d.location()).Error())
+		case it.mayBeUnknown:
+			*d.warnings = append(*d.warnings, it.errorf("unknown option %q%s is ignored", key, d.location()).Error())
 		default:
 			return it.errorf("unknown option %q%s", key, d.location())
 		}
@@ -64,6 +68,7 @@ func (d *decoder) decode(items []item) error {
 var formerlyIgnored = []string{
 	"log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
 	"max_request_size", "proxy_protocol_authorized_addrs", "unauthenticated_metrics_access",
+	"disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
 }
 
 func (d *decoder) decodeLeniently(it item, dst any) {
@@ -95,6 +100,19 @@ func (d *decoder) location() string {
 		return ""
 	}
 	return " in " + d.where
+}
+
+// tolerant returns a copy of the item in which unknown options are only warnings, at any depth.
+func (it item) tolerant() item {
+	it.mayBeUnknown = true
+	if inner, ok := it.value.([]item); ok {
+		inner = slices.Clone(inner)
+		for i := range inner {
+			inner[i] = inner[i].tolerant()
+		}
+		it.value = inner
+	}
+	return it
 }
 
 // label returns a block's label, such as raft in `storage "raft"`.

@@ -34,7 +34,8 @@ func (c *config) initializePlan() (selfinit.Plan, error) {
 	var plan selfinit.Plan
 	for i, b := range c.Initialize {
 		// JSON turns one block into several items with its position.
-		continues := i > 0 && c.Initialize[i-1].file == b.file && c.Initialize[i-1].position == b.position && c.Initialize[i-1].label() == b.label()
+		continues := i > 0 && c.Initialize[i-1].file == b.file && c.Initialize[i-1].position == b.position &&
+			c.Initialize[i-1].label() == b.label()
 		if !continues {
 			plan = append(plan, selfinit.Block{Name: b.label()})
 		}
@@ -43,7 +44,8 @@ func (c *config) initializePlan() (selfinit.Plan, error) {
 		}
 	}
 	if len(plan) > 0 && slices.ContainsFunc(c.Storage.Joins, func(j joinBlock) bool { return j.APIAddr == "" }) {
-		return nil, errors.New("configuration: initialize needs the leader_api_addr of every node in retry_join: with discovered nodes, several could create a cluster")
+		return nil, errors.New("configuration: initialize needs the leader_api_addr of every node in retry_join: " +
+			"with discovered nodes, several could create a cluster")
 	}
 	if err := plan.Validate(); err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)

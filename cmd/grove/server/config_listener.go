@@ -2,9 +2,111 @@ package server
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
 )
+
+// newListenerBlock returns the defaults of a listener with a label.
+func newListenerBlock(label string) *listenerBlock {
+	l := &listenerBlock{
+		Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true},
+	}
+	if label == "ext_authz" {
+		l.Address, l.ExtAuthz = "127.0.0.1:9191", new(extAuthzOptions)
+	}
+	return l
+}
+
+func (l *listenerBlock) decoder(warnings *[]string) *decoder {
+	d := &decoder{where: `listener "tcp"`, ignored: ignoredListener, warnings: warnings, values: map[string]any{
+		"address": &l.Address, "cluster_address": &l.ClusterAddress,
+		"tls_disable": &l.TLS.Disable, "tls_cert_file": &l.TLS.CertFile, "tls_key_file": &l.TLS.KeyFile,
+		"tls_min_version": &l.TLS.MinVersion, "tls_max_version": &l.TLS.MaxVersion,
+		"tls_cipher_suites":  &l.TLS.CipherSuites,
+		"tls_client_ca_file": &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
+		"tls_disable_client_certs": &l.TLS.NoClient,
+		"tls_auto_reload":          &l.TLS.AutoReload, "tls_auto_reload_interval": &l.TLS.AutoReloadInterval,
+		"http_read_header_timeout": &l.Timeouts.ReadHeader, "http_read_timeout": &l.Timeouts.Read,
+		"http_write_timeout": &l.Timeouts.Write, "http_idle_timeout": &l.Timeouts.Idle,
+		"max_connections": &l.Connections.Total, "max_connections_per_client": &l.Connections.PerClient,
+		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
+		"x_forwarded_for_reject_not_present":       &l.Proxies.RejectNotPresent,
+		"x_forwarded_for_reject_not_authorized":    &l.Proxies.RejectNotAuthorized,
+		"proxy_protocol_behavior":                  &l.ProxyProtocol.Behavior,
+		"proxy_protocol_authorized_addrs":          &l.ProxyProtocol.Authorized,
+		"max_request_size":                         &l.Requests.MaxBody,
+		"disable_unauthed_rekey_endpoints":         &l.Requests.NoRekey,
+		"disable_unauthed_generate_root_endpoints": &l.Requests.NoRootByKeys,
+	}, blocks: map[string]func(item) error{"telemetry": func(it item) error { return l.decodeTelemetry(it, warnings) }}}
+	if l.ExtAuthz != nil {
+		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
+		d.blocks = nil
+		maps.DeleteFunc(d.values, func(name string, _ any) bool {
+			return name == "cluster_address" || name == "max_request_size" ||
+				strings.HasPrefix(name, "x_forwarded_for_") ||
+				strings.HasPrefix(name, "disable_unauthed_")
+		})
+	}
+	return d
+}
+
+func (c *config) decodeListener(it item, warnings *[]string) error {
+	if it.label() != "tcp" && it.label() != "ext_authz" {
+		return it.errorf("listener %q: only listener \"tcp\" is supported, and \"ext_authz\" for Envoy", it.label())
+	}
+	l := newListenerBlock(it.label())
+	if c.optionalProxies {
+		l.Proxies = httpapi.Proxies{}
+	}
+	if err := l.decoder(warnings).decodeBlock(it); err != nil {
+		return err
+	}
+	if err := resolveTemplates(&l.Address, &l.ClusterAddress); err != nil {
+		return it.errorf("listener: %v", err)
+	}
+	if err := l.validate(); err != nil {
+		return it.errorf("%v", err)
+	}
+	// API listeners come first, because the node's default addresses derive from the first one.
+	at := len(c.Listeners)
+	for l.ExtAuthz == nil && at > 0 && c.Listeners[at-1].ExtAuthz != nil {
+		at--
+	}
+	c.Listeners = slices.Insert(c.Listeners, at, *l)
+	return nil
+}
+
+func (l *listenerBlock) validate() error {
+	if err := checkAddress(l.Address); err != nil {
+		return fmt.Errorf("listener: %w", err)
+	}
+	if err := checkAddress(l.ClusterAddress); l.ClusterAddress != "" && err != nil {
+		return fmt.Errorf("listener %s: cluster_%w", l.Address, err)
+	}
+	if l.ExtAuthz != nil && l.ExtAuthz.Gateway != "" {
+		if err := gatewayapi.CheckName(l.ExtAuthz.Gateway); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Address, err)
+		}
+	}
+	if err := l.Connections.validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	if err := l.Proxies.Validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	if err := l.ProxyProtocol.validate(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	if err := l.TLS.check(); err != nil {
+		return fmt.Errorf("listener %s: %w", l.Address, err)
+	}
+	return nil
+}
 
 func (l *listenerBlock) telemetryDecoder(warnings *[]string) *decoder {
 	return &decoder{where: "telemetry", warnings: warnings, values: map[string]any{
@@ -31,7 +133,8 @@ func (c *config) reviewListeners() (warnings []string) {
 			warnings = append(warnings, "listener "+l.Address+": "+fmt.Sprintf(format, args...))
 		}
 		if l.Requests.PublicMetrics {
-			warn("unauthenticated_metrics_access lets everyone who reaches this address read sys/metrics, which names policies and login methods")
+			warn("unauthenticated_metrics_access lets everyone who reaches this address read sys/metrics, " +
+				"which names policies and login methods")
 		}
 		switch m := l.MetricsOnly; {
 		case m.Enabled && i == 0 && c.APIAddr == "":
@@ -44,7 +147,8 @@ func (c *config) reviewListeners() (warnings []string) {
 		}
 		switch p := l.ProxyProtocol; {
 		case p.Behavior == useAlways:
-			warn("with proxy_protocol_behavior = %q, everyone who reaches this address can claim any client address: prefer %q", useAlways, allowAuthorized)
+			warn("with proxy_protocol_behavior = %q, "+
+				"everyone who reaches this address can claim any client address: prefer %q", useAlways, allowAuthorized)
 		case p.Behavior == "" && len(p.Authorized) > 0:
 			warn("proxy_protocol_authorized_addrs has no effect without proxy_protocol_behavior")
 		}

@@ -1,15 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/httpapi"
-	"github.com/tokengrove/grove/httpapi/gatewayapi"
 )
 
 // Vault and OpenBao options that have no effect in Grove. They are accepted with a warning.
@@ -18,47 +14,72 @@ var (
 		"disable_mlock", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
 		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
 		"enable_response_header_hostname", "enable_response_header_raft_node_id", "entropy", "license_path",
-		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing", "disable_printable_check",
+		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing",
+		"disable_printable_check",
 		"disable_sentinel_trace",
-		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments", "enable_unauthenticated_access",
-		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites", "ha_storage",
+		"log_requests_level", "detect_deadlocks", "imprecise_lease_role_tracking", "experiments",
+		"enable_unauthenticated_access",
+		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites",
+		"ha_storage",
 		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
 		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
-		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior", "plugin_oci_auth", "ha_backend", "cloud",
-		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens", "allow_unauthenticated_workflows",
+		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior",
+		"plugin_oci_auth", "ha_backend", "cloud",
+		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens",
+		"allow_unauthenticated_workflows",
 		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size", "unsafe_relative_paths",
+		"retain_logs",
 	}
 	ignoredListener = []string{
 		"tls_prefer_server_cipher_suites",
 		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_duration",
-		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth", "max_json_token", "max_token_header_size",
+		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth",
+		"max_json_token", "max_token_header_size",
 		"max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",
-		"cors_enabled", "cors_allowed_origins", "cors_allowed_headers", "disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
-		"tls_acme_cache_path", "tls_acme_ca_directory", "tls_acme_test_ca_directory", "tls_acme_ca_root", "tls_acme_eab_key_id", "tls_acme_eab_mac_key",
-		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge", "tls_acme_disable_alpn_challenge",
+		"cors_enabled", "cors_allowed_origins", "cors_allowed_headers",
+		"tls_acme_cache_path", "tls_acme_ca_directory", "tls_acme_test_ca_directory", "tls_acme_ca_root",
+		"tls_acme_eab_key_id", "tls_acme_eab_mac_key",
+		"tls_acme_key_type", "tls_acme_email", "tls_acme_domains", "tls_acme_disable_http_challenge",
+		"tls_acme_disable_alpn_challenge",
 		"require_request_header", "profiling", "inflight_requests_logging", "custom_response_headers", "redact_version",
-		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter", "chroot_namespace",
+		"redact_addresses", "redact_cluster_name", "disable_replication_status_endpoints", "disable_request_limiter",
+		"chroot_namespace",
 		"purpose", "role", "type", "agent_api", "proxy_api", "socket_mode", "socket_user", "socket_group",
 		"tls_key_exchange_preferences", "cors_allow_credentials", "x_forwarded_for_client_cert_decoders",
 		"x_forwarded_for_client_cert_keep_not_forwarded", "x_forwarded_for_client_cert_keep_unauthorized",
 	}
 	ignoredStorage = []string{
 		"max_entry_size", "max_mount_and_namespace_table_entry_size",
-		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone", "autopilot_upgrade_version",
-		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size", "disable_clustering",
+		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone",
+		"autopilot_upgrade_version",
+		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size",
+		"disable_clustering",
+		"retain_logs",
 	}
 )
+
+// sealBlockNames are the names that a seal block can have.
+var sealBlockNames = []string{"seal", "kms", "hsm"}
 
 // topLevelDecoder returns the decoder for the top level of a file.
 func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
-		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName, "log_level": &c.LogLevel,
-		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL, "pid_file": &c.PIDFile, "leave_on_terminate": &c.LeaveOnTerminate,
-		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.SealKeyFile, "join_token": &c.Join.Token,
-		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting, "max_request_wait": &c.Limits.Wait,
-		"audit_directory": &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw, "allow_audit_log_prefixing": &c.Audit.Prefix,
-		"max_body_memory": &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate, "max_stale_age": &c.Limits.StaleAge, "ui": &c.UI,
-		"log_file": &c.LogFile.Path, "log_rotate_bytes": &c.LogFile.MaxBytes, "log_rotate_duration": &c.LogFile.MaxAge, "log_rotate_max_files": &c.LogFile.MaxFiles,
+		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName,
+		"log_level":  &c.LogLevel,
+		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL,
+		"pid_file": &c.PIDFile, "leave_on_terminate": &c.LeaveOnTerminate,
+		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.SealKeyFile,
+		"join_token":   &c.Join.Token,
+		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting,
+		"max_request_wait": &c.Limits.Wait,
+		"audit_directory":  &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw,
+		"allow_audit_log_prefixing": &c.Audit.Prefix,
+		"max_body_memory":           &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate,
+		"max_stale_age": &c.Limits.StaleAge,
+		"ui":            &c.UI,
+		"log_file":      &c.LogFile.Path, "log_rotate_bytes": &c.LogFile.MaxBytes,
+		"log_rotate_duration":  &c.LogFile.MaxAge,
+		"log_rotate_max_files": &c.LogFile.MaxFiles,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
@@ -74,7 +95,7 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 			return decodeLockout(it, new(mount.Lockout), warnings)
 		},
 	}
-	for _, name := range []string{"seal", "kms", "hsm"} {
+	for _, name := range sealBlockNames {
 		d.blocks[name] = func(it item) error {
 			c.Seal.blocks = append(c.Seal.blocks, it)
 			return nil
@@ -83,126 +104,31 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 	return d
 }
 
-// newListenerBlock returns the defaults of a listener with a label.
-func newListenerBlock(label string) *listenerBlock {
-	l := &listenerBlock{Address: "127.0.0.1:8200", Proxies: httpapi.Proxies{RejectNotPresent: true, RejectNotAuthorized: true}}
-	if label == "ext_authz" {
-		l.Address, l.ExtAuthz = "127.0.0.1:9191", new(extAuthzOptions)
-	}
-	return l
-}
-
-func (l *listenerBlock) decoder(warnings *[]string) *decoder {
-	d := &decoder{where: `listener "tcp"`, ignored: ignoredListener, warnings: warnings, values: map[string]any{
-		"address": &l.Address, "cluster_address": &l.ClusterAddress,
-		"tls_disable": &l.TLS.Disable, "tls_cert_file": &l.TLS.CertFile, "tls_key_file": &l.TLS.KeyFile,
-		"tls_min_version": &l.TLS.MinVersion, "tls_max_version": &l.TLS.MaxVersion, "tls_cipher_suites": &l.TLS.CipherSuites,
-		"tls_client_ca_file": &l.TLS.ClientCAFile, "tls_require_and_verify_client_cert": &l.TLS.RequireClient,
-		"tls_disable_client_certs": &l.TLS.NoClient,
-		"tls_auto_reload":          &l.TLS.AutoReload, "tls_auto_reload_interval": &l.TLS.AutoReloadInterval,
-		"http_read_header_timeout": &l.Timeouts.ReadHeader, "http_read_timeout": &l.Timeouts.Read,
-		"http_write_timeout": &l.Timeouts.Write, "http_idle_timeout": &l.Timeouts.Idle,
-		"max_connections": &l.Connections.Total, "max_connections_per_client": &l.Connections.PerClient,
-		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
-		"x_forwarded_for_reject_not_present": &l.Proxies.RejectNotPresent, "x_forwarded_for_reject_not_authorized": &l.Proxies.RejectNotAuthorized,
-		"proxy_protocol_behavior": &l.ProxyProtocol.Behavior, "proxy_protocol_authorized_addrs": &l.ProxyProtocol.Authorized,
-		"max_request_size": &l.Requests.MaxBody,
-	}, blocks: map[string]func(item) error{"telemetry": func(it item) error { return l.decodeTelemetry(it, warnings) }}}
-	if l.ExtAuthz != nil {
-		d.where, d.ignored, d.values["gateway"] = `listener "ext_authz"`, nil, &l.ExtAuthz.Gateway
-		d.blocks = nil
-		maps.DeleteFunc(d.values, func(name string, _ any) bool {
-			return name == "cluster_address" || name == "max_request_size" || strings.HasPrefix(name, "x_forwarded_for_")
-		})
-	}
-	return d
-}
-
-func (c *config) decodeListener(it item, warnings *[]string) error {
-	if it.label() != "tcp" && it.label() != "ext_authz" {
-		return it.errorf("listener %q: only listener \"tcp\" is supported, and \"ext_authz\" for Envoy", it.label())
-	}
-	l := newListenerBlock(it.label())
-	if err := l.decoder(warnings).decodeBlock(it); err != nil {
-		return err
-	}
-	if err := resolveTemplates(&l.Address, &l.ClusterAddress); err != nil {
-		return it.errorf("listener: %v", err)
-	}
-	if err := l.validate(); err != nil {
-		return it.errorf("%v", err)
-	}
-	// API listeners come first, because the node's default addresses derive from the first one.
-	at := len(c.Listeners)
-	for l.ExtAuthz == nil && at > 0 && c.Listeners[at-1].ExtAuthz != nil {
-		at--
-	}
-	c.Listeners = slices.Insert(c.Listeners, at, *l)
-	return nil
-}
-
-func (l *listenerBlock) validate() error {
-	if err := checkAddress(l.Address); err != nil {
-		return fmt.Errorf("listener: %w", err)
-	}
-	if err := checkAddress(l.ClusterAddress); l.ClusterAddress != "" && err != nil {
-		return fmt.Errorf("listener %s: cluster_%w", l.Address, err)
-	}
-	if l.ExtAuthz != nil && l.ExtAuthz.Gateway != "" {
-		if err := gatewayapi.CheckName(l.ExtAuthz.Gateway); err != nil {
-			return fmt.Errorf("listener %s: %w", l.Address, err)
-		}
-	}
-	if err := l.Connections.validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.Proxies.Validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.ProxyProtocol.validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.TLS.check(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	return nil
-}
-
 // ignoreAutopilot returns the decoder of an autopilot block, which Vault ignores as well.
 func ignoreAutopilot(warnings *[]string) func(item) error {
 	return func(it item) error {
-		*warnings = append(*warnings, it.errorf(`option "autopilot" has no effect: configure the whole cluster with "grove operator raft autopilot set-config"`).Error())
+		*warnings = append(*warnings,
+			it.errorf(`option "autopilot" has no effect: `+
+				`configure the whole cluster with "grove operator raft autopilot set-config"`).Error())
 		return nil
 	}
 }
 
 func (s *storageBlock) decoder(warnings *[]string) *decoder {
-	d := &decoder{where: `storage "raft"`, ignored: ignoredStorage, warnings: warnings, values: map[string]any{
-		"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier, "retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
-		"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing, "snapshot_interval": &s.Snapshots.Interval,
-		"max_clock_skew": &s.ClockSkew, "state_check_interval": &s.CheckInterval,
-		"redirect_addr": &s.APIAddr, "advertise_addr": &s.APIAddr, "cluster_addr": &s.ClusterAddr,
-	}}
+	d := &decoder{where: fmt.Sprintf("storage %q", cmp.Or(s.Type, raftStorage)), ignored: ignoredStorage,
+		warnings: warnings, values: map[string]any{
+			"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier,
+			"retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
+			"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing,
+			"snapshot_interval": &s.Snapshots.Interval,
+			"max_clock_skew":    &s.ClockSkew, "state_check_interval": &s.CheckInterval,
+			"redirect_addr": &s.APIAddr, "advertise_addr": &s.APIAddr, "cluster_addr": &s.ClusterAddr,
+		}}
 	d.blocks = map[string]func(item) error{
 		"retry_join": func(j item) error { return s.decodeRetryJoins(j, warnings) },
 		"autopilot":  ignoreAutopilot(warnings),
 	}
 	return d
-}
-
-func (c *config) decodeStorage(it item, warnings *[]string) error {
-	if it.label() != "raft" {
-		return it.errorf("storage %q: only storage \"raft\" is supported", it.label())
-	}
-	if c.Storage != nil {
-		return it.errorf("only one storage block is allowed")
-	}
-	s := &storageBlock{}
-	if err := s.decoder(warnings).decodeBlock(it); err != nil {
-		return err
-	}
-	c.Storage = s
-	return nil
 }
 
 func (j *joinBlock) decoder(warnings *[]string) *decoder {

@@ -21,7 +21,8 @@ func (s *storageBlock) decodeRetryJoins(it item, warnings *[]string) error {
 			return s.decodeEmbeddedJoins(it, blocks, warnings)
 		}
 	}
-	return it.errorf(`retry_join: want a block such as { leader_api_addr = "https://host:8200" }, or a list of such blocks`)
+	return it.errorf(`retry_join: want a block such as { leader_api_addr = "https://host:8200" }, ` +
+		`or a list of such blocks`)
 }
 
 // decodeEmbeddedJoins decodes the blocks in the text of it. Errors have the position of that text.

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
 )
 
 // sealConfig holds the seal blocks of a configuration.
@@ -22,11 +23,10 @@ type sealConfig struct {
 	blocks   []item // those of the present file, until load has seen them
 	active   *keyservice.Service
 	disabled []*keyservice.Service
-	unusable error // of the first block that is not disabled and cannot be used
+	// shamir and shamirDisabled record a block seal "shamir". An active key service takes precedence.
+	shamir, shamirDisabled bool
+	unusable               error // of the first block that is not disabled and cannot be used
 }
-
-// noSeal is the type of Vault's default seal. Grove takes it for the absence of a seal.
-const noSeal = "shamir"
 
 // sealOptions are the values of one seal block.
 type sealOptions struct {
@@ -107,7 +107,8 @@ func (s *sealConfig) loadVariable(env *process.Env) (warnings []string) {
 }
 
 func (s *sealConfig) add(b keyservice.Block, env *process.Env) error {
-	if b.Type == noSeal {
+	if b.Type == fsm.ShamirSeal {
+		s.shamir, s.shamirDisabled = s.shamir || !b.Disabled, s.shamirDisabled || b.Disabled
 		return nil
 	}
 	service, err := keyservice.New(b, env.Getenv)
@@ -145,12 +146,19 @@ func (s *sealConfig) validate() error {
 func (s *sealConfig) checkStored(dataDir string) error {
 	stored := pki.SealType(dataDir)
 	opens := func(service *keyservice.Service) bool { return service != nil && service.Type() == stored }
+	if stored == fsm.ShamirSeal && (s.shamir || s.shamirDisabled || s.active != nil) {
+		return nil // as in Vault, the block of a key service suffices to leave the unseal keys
+	}
 	if stored == "" || opens(s.active) || slices.ContainsFunc(s.disabled, opens) {
 		return nil
 	}
-	return fmt.Errorf("configuration: a seal %q encrypts the keys in %s, so the node does not start without that block. "+
+	return fmt.Errorf("configuration: a seal %q encrypts the keys in %s, "+
+		"so the node does not start without that block. "+
 		"To change or remove a seal, keep its block with disabled = true for one start", stored, dataDir)
 }
+
+// wantsUnsealKeys reports whether the unseal keys are the active seal.
+func (s *sealConfig) wantsUnsealKeys() bool { return s.shamir && s.active == nil }
 
 // keeper returns a Keeper of the services.
 func (s *sealConfig) keeper() *seal.Keeper {
@@ -162,26 +170,27 @@ func (s *sealConfig) keeper() *seal.Keeper {
 	for _, service := range s.disabled {
 		disabled = append(disabled, service)
 	}
+	if s.wantsUnsealKeys() {
+		return seal.NewShamirKeeper(disabled, rand.Reader)
+	}
 	return seal.NewKeeper(active, disabled, rand.Reader)
-}
-
-// close ends the background work of the services.
-func (s *sealConfig) close() {
-	if s.active != nil {
-		s.active.Close()
-	}
-	for _, service := range s.disabled {
-		service.Close()
-	}
 }
 
 // describeDisk says what a stolen data directory reveals with this configuration.
 func (c *config) describeDisk() string {
-	if c.Seal.active == nil {
-		return "there is no seal, so the data directory holds its own keys. A stolen disk or a copy of it reveals every stored secret, " +
-			"such as KV values, database passwords and signing keys, and lets its holder join the cluster. Add a seal block, or encrypt the disk."
+	if c.Seal.wantsUnsealKeys() {
+		return `with the seal "shamir", a stolen disk reveals no secret, key, name, policy or metadata. ` +
+			"The node needs the unseal keys at each start. " +
+			"A node that has run without them needs `grove operator unseal -migrate` and a restart first."
 	}
-	text := fmt.Sprintf("with the seal %q, a stolen disk reveals names, policies and the metadata of tokens, but no secret or key.", c.Seal.active.Type())
+	if c.Seal.active == nil {
+		return "there is no seal, so the data directory holds its own keys. " +
+			"A stolen disk or a copy of it reveals every stored secret, " +
+			"such as KV values, database passwords and signing keys, and lets its holder join the cluster. " +
+			"Add a seal block, or encrypt the disk."
+	}
+	text := fmt.Sprintf("with the seal %q, a stolen disk reveals names, policies and the metadata of tokens, "+
+		"but no secret or key.", c.Seal.active.Type())
 	if c.Seal.active.Type() == "static" || c.SealKeyFile != "" || c.Join.Key != "" || c.Join.KeyFile != "" {
 		text += " That holds only if the static key, the seal key file and the cluster key are not on the same disk."
 	}
@@ -198,7 +207,6 @@ func UseSeal(paths []string, env *process.Env, use func(keeper *seal.Keeper, dat
 	if err != nil {
 		return err
 	}
-	defer c.Seal.close()
 	if err := c.Seal.check(c.Storage.Path); err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ func TestSealBlocks(t *testing.T) {
 		active    string
 		unusable  string
 	}{
-		"none":          {text: `seal "shamir" {}`},
+		"none":          {text: `seal "shamir" { disabled = true }`},
+		"beside shamir": {text: static + `seal "shamir" {}`, active: "static"},
 		"HCL":           {text: static, active: "static"},
 		"JSON":          {text: `{"seal": [{"transit": {"address": "http://127.0.0.1:1", "key_name": "k", "mount_path": "m", "tls_skip_verify": true}}]}`, active: "transit"},
 		"migration":     {text: static + `seal "pkcs11" { slot = 1 disabled = true }`, active: "static"},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -38,6 +39,8 @@ type item struct {
 	position
 	keys  []string
 	value any // string, bool, json.Number, []any or []item
+	// mayBeUnknown makes an unknown key a warning instead of an error.
+	mayBeUnknown bool
 }
 
 // jsonStart matches a file whose first token, after any comments, is an opening brace.
@@ -60,7 +63,7 @@ func parseHCL(text string) (items []item, err error) {
 			err = position{1, 1}.errorf("not a configuration: %v", r)
 		}
 	}()
-	f, err := parser.ParseDontErrorOnDuplicateKeys([]byte(text)) // itemsOf checks them
+	f, err := parser.ParseDontErrorOnDuplicateKeys([]byte(text)) // the decoder warns of them
 	if err != nil {
 		return nil, withPosition(acl.ExplainParseError(text, err))
 	}
@@ -91,17 +94,10 @@ func positionOf(p token.Pos) position { return position{max(p.Line, 1), max(p.Co
 
 func itemsOf(list *ast.ObjectList) ([]item, error) {
 	items := make([]item, 0, len(list.Items))
-	assigned := map[string]bool{}
 	for _, o := range list.Items {
 		it := item{position: positionOf(o.Pos())}
 		for _, k := range o.Keys {
 			it.keys = append(it.keys, fmt.Sprint(k.Token.Value()))
-		}
-		if key := strings.Join(it.keys, " "); o.Assign.IsValid() && key != "retry_join" {
-			if assigned[key] {
-				return nil, it.errorf("option %q was already set: only retry_join can be assigned more than once", key)
-			}
-			assigned[key] = true
 		}
 		var err error
 		if it.value, err = valueOf(o.Val); err != nil {
@@ -149,7 +145,7 @@ func blocksOf(it item, list []any) ([]item, bool) {
 		if !ok {
 			return nil, false
 		}
-		out = append(out, item{it.position, it.keys, block})
+		out = append(out, item{position: it.position, keys: it.keys, value: block})
 	}
 	return out, true
 }
@@ -232,7 +228,7 @@ func (r *jsonReader) object() ([]item, error) {
 		if err != nil {
 			return nil, err
 		}
-		items = append(items, flatten(item{at, []string{key}, v})...)
+		items = append(items, flatten(item{position: at, keys: []string{key}, value: v})...)
 	}
 	_, err := r.d.Token()
 	return items, err
@@ -260,7 +256,7 @@ func flatten(it item) []item {
 			if _, ok := sub.value.([]item); !ok {
 				return []item{it}
 			}
-			out = append(out, item{it.position, append(append([]string{}, it.keys...), sub.keys...), sub.value})
+			out = append(out, item{position: it.position, keys: slices.Concat(it.keys, sub.keys), value: sub.value})
 		}
 		return out
 	}

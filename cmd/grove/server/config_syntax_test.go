@@ -79,7 +79,7 @@ func FuzzParseItems(f *testing.F) {
 
 func TestLeadingComments(t *testing.T) {
 	t.Parallel()
-	want := []item{{position{2, 2}, []string{"a"}, "b"}}
+	want := []item{{position: position{2, 2}, keys: []string{"a"}, value: "b"}}
 	for name, text := range map[string]string{
 		"HCL with CR line ends":         "# note\r a = \"b\"\r",
 		"HCL with CRLF":                 "# note\r\n a = \"b\"\r\n",

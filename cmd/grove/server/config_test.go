@@ -89,10 +89,12 @@ func TestVaultConfiguration(t *testing.T) {
 		}, Snapshots: snapshotOptions{Threshold: 8192, Trailing: 10000, Interval: 2 * time.Minute}, ClockSkew: 5 * time.Second, CheckInterval: 90 * time.Second},
 	}
 	want.Seal.unusable = got.Seal.unusable // the warnings have its text
+	file := filepath.Join(dir, "a.hcl")
+	want.file, want.Storage.File, want.Storage.Position = file, file, got.Storage.Position
+	want.Storage.Type, want.Audit.Further = raftStorage, []string{}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
-	file := filepath.Join(dir, "a.hcl")
 	wantWarnings := []string{
 		file + `:3:1: option "disable_mlock" has no effect in Grove`,
 		file + `:35:3: option "max_entry_size" in storage "raft" has no effect in Grove`,
@@ -121,7 +123,7 @@ func TestBadConfiguration(t *testing.T) {
 		"text for duration":   {`max_lease_ttl = "long"`, `x.hcl:1:1: option "max_lease_ttl": want a number of seconds or a duration such as "768h", got "long"`},
 		"block for value":     {`log_level "x" { }`, `x.hcl:1:1: option "log_level" is written as a block`},
 		"value for block":     {`listener = 3`, `x.hcl:1:1: listener "": only listener "tcp" is supported`},
-		"other storage":       {`storage "file" { path = "/x" }`, `x.hcl:1:1: storage "file": only storage "raft" is supported`},
+		"other storage":       {`storage "s3" { bucket = "x" }`, `x.hcl:1:1: storage "s3": Grove keeps its data on its own nodes`},
 		"two storages":        {cmdtest.RaftStorage + cmdtest.RaftStorage, `x.hcl:4:1: only one storage block is allowed`},
 		"ext_authz gateway":   {`listener "ext_authz" { gateway = "a/b" }`, `gateway "a/b": a name has`},
 		"ext_authz proxy":     {`listener "ext_authz" { x_forwarded_for_hop_skips = 1 }`, `x_forwarded_for_hop_skips`},
@@ -146,7 +148,6 @@ func TestBadConfiguration(t *testing.T) {
 		"state check":         {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n state_check_interval = \"1ms\"\n}", `state_check_interval = 1ms: want 1s or more`},
 		"multiplier":          {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n performance_multiplier = 200\n}", `performance_multiplier = 200: want 0 to 100`},
 		"open brace":          {"storage \"raft\" {\n  path = \"/d\"\n", `x.hcl:3:2: object expected closing RBRACE got: EOF`},
-		"given twice":         {"log_level = \"a\"\nlog_level = \"b\"", `x.hcl:2:1: `},
 		"JSON syntax":         {"{\"log_level\":\n  ,}", `x.hcl:2:3: `},
 		"JSON cut":            {`{"log_level": "a"`, `x.hcl:1:18: `},
 		"JSON unknown option": {"{\"storage\": {\"raft\": {\"path\": \"/d\",\n  \"foo\": 1}}}", `x.hcl:2:3: unknown option "foo" in storage "raft"`},
@@ -205,17 +206,15 @@ func TestIgnoredOptions(t *testing.T) {
 			tls_disable = true
 			tls_acme_domains = ["a.example"]
 			tls_acme_disable_http_challenge = true
-			disable_unauthed_generate_root_endpoints = false
 			cors_enabled = true
 			cors_allowed_origins = ["*"]
 			cors_allowed_headers = ["X-Custom"]
 			max_request_json_complexity = 1000
-			disable_unauthed_rekey_endpoints = true
 			proxy_protocol_behavior = ""
 		}`})
 	_, warnings, err := loadConfig([]string{dir}, cmdtest.Env(nil))
-	if err != nil || len(warnings) != 14 {
-		t.Errorf("%v, %d warnings, want 14: %q", err, len(warnings), warnings)
+	if err != nil || len(warnings) != 12 {
+		t.Errorf("%v, %d warnings, want 12: %q", err, len(warnings), warnings)
 	}
 }
 

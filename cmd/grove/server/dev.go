@@ -9,20 +9,17 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/tuning"
-	"github.com/tokengrove/grove/httpapi"
 )
 
 // devPortStep is the distance between the ports of two development nodes.
@@ -37,8 +34,18 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	if f.devListen = env.Setting(f.devListen, "DEV_LISTEN_ADDRESS"); f.devListen == "" {
 		f.devListen = "127.0.0.1:8200"
 	}
+	if f.devThreeNodes {
+		f.devNodes = 3
+	}
 	d, err := newDevCluster(f, env)
 	if err != nil {
+		return err
+	}
+	logFile := logfile.New(f.overrideLogFile(d.config.LogFile), env.Stderr)
+	defer logFile.Close()
+	level := cmp.Or(f.logLevel, d.config.LogLevel)
+	// By default only errors are logged, which keeps the banner visible.
+	if d.log, err = newLogger(logFile, cmp.Or(level, "error"), cmp.Or(f.logFormat, d.config.LogFormat)); err != nil {
 		return err
 	}
 	dir, cleanup, err := devDataDir(f.devData, devLayout{Nodes: f.devNodes, Listen: f.devListen}, env)
@@ -48,18 +55,30 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	defer cleanup()
 	d.dir = dir
 	limitMemory(d.log)
+	if err := d.createLatch(); err != nil {
+		return err
+	}
 	ins, err := d.start(ctx)
+	if err == nil {
+		d.storeToken(ctx, ins[0])
+		d.printBanner(env)
+	}
+	d.latch.open()
 	if err != nil {
 		return errors.Join(err, stopAll(ins))
 	}
-	d.printBanner(env)
+	removePID, err := writePID(d.config.PIDFile)
+	if err != nil {
+		return errors.Join(err, stopAll(ins))
+	}
+	defer removePID()
 	if env.OnReady != nil {
 		env.OnReady(d.apis, d.root)
 	}
 	until, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	end := func() {
-		if f.logLevel == "" { // hide the expected connection errors during shutdown
+		if level == "" { // hide the expected connection errors during shutdown
 			d.log.SetLevel(hclog.Off)
 		}
 		cancel()
@@ -71,6 +90,8 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 // devCluster holds the state for starting a development cluster.
 type devCluster struct {
 	flags      *serverFlags
+	config     *config // the options that the nodes share, and further listeners of the first
+	latch      *devLatch
 	dir        string
 	host       string
 	port       int // first API port; 0: any free ports
@@ -79,6 +100,7 @@ type devCluster struct {
 	apis       []string // API URLs
 	key        string   // cluster key; can change at each start, as all nodes are local
 	root       string   // root token; "" if an earlier start chose it
+	unsealKey  string   // "" unless this start has initialized the cluster
 	multiplier float64  // scales timeouts; 0: unscaled
 }
 
@@ -92,29 +114,81 @@ func newDevCluster(f *serverFlags, env *process.Env) (*devCluster, error) {
 	}
 	port, err := strconv.Atoi(p)
 	if err != nil || port < 0 || port+devPortStep*(f.devNodes-1)+2 > 65535 {
-		return nil, fmt.Errorf("-dev-listen-address=%s: the port must leave room for %d node(s)", f.devListen, f.devNodes)
+		return nil, fmt.Errorf("-dev-listen-address=%s: the port must leave room for %d node(s)",
+			f.devListen, f.devNodes)
 	}
 	if port == 0 && f.devData != "" && f.devNodes > 1 {
 		return nil, errors.New("-dev-data with several nodes requires a fixed port in -dev-listen-address")
 	}
-	level := f.logLevel
-	if level == "" {
-		level = "error" // keep the banner visible
+	c, warnings, err := loadDevConfig(f, env)
+	if err != nil {
+		return nil, err
 	}
-	log, err := newLogger(env.Stderr, level, f.logFormat)
-	return &devCluster{flags: f, env: env, host: host, port: port, log: log, key: rand.Text() + rand.Text(), multiplier: env.DevMultiplier}, err
+	for _, w := range warnings {
+		fmt.Fprintln(env.Stderr, "Warning:", w)
+	}
+	key := rand.Text() + rand.Text()
+	return &devCluster{
+		flags: f, config: c, env: env, host: host, port: port, key: key, multiplier: env.DevMultiplier,
+	}, nil
+}
+
+// certFile returns the path of a file of -dev-tls.
+func (d *devCluster) certFile(name string) string {
+	return filepath.Join(cmp.Or(d.flags.devCertDir, d.dir), name)
+}
+
+// createLatch sets d.latch, and writes the certificates that it trusts with -dev-tls.
+func (d *devCluster) createLatch() error {
+	if !d.flags.devTLS {
+		d.latch = newDevLatch(nil)
+		return nil
+	}
+	hostname, _ := os.Hostname()
+	roots, err := writeDevCertificates(d.certFile(""), append(d.flags.devHosts, d.host, hostname))
+	if err != nil {
+		return fmt.Errorf("-dev-tls: %w", err)
+	}
+	d.latch = newDevLatch(roots)
+	return nil
+}
+
+// client returns a client of the first node that passes the latch.
+func (d *devCluster) client() *client.Client {
+	c := client.New(d.apis[0], d.root)
+	c.SetTransport(d.latch)
+	return c
+}
+
+// storeToken lets the commands of this user work without a login. A failure is only a warning.
+func (d *devCluster) storeToken(ctx context.Context, first *instance) {
+	if d.flags.devNoStoreToken || d.root == "" {
+		return
+	}
+	address := reachableAddress(first.addrs[0], "127.0.0.1")
+	if err := storeDevToken(ctx, d.env, d.root, address, d.flags.devData == ""); err != nil {
+		fmt.Fprintf(d.env.Stderr, "Warning: the root token is not stored, so commands need VAULT_TOKEN: %v\n", err)
+	}
 }
 
 // start starts the nodes in order and initializes the cluster on the first.
 func (d *devCluster) start(ctx context.Context) ([]*instance, error) {
 	var ins []*instance
+	scheme := "http://"
+	if d.flags.devTLS {
+		scheme = "https://"
+	}
 	for i := range d.flags.devNodes {
-		in, err := startNode(d.nodeConfig(i))
+		c, err := d.nodeConfig(i)
+		if err != nil {
+			return ins, err
+		}
+		in, err := startNode(*c)
 		if err != nil {
 			return ins, fmt.Errorf("node %d: %w", i+1, err)
 		}
 		ins = append(ins, in)
-		d.apis = append(d.apis, "http://"+reachableAddress(in.addrs[0], "127.0.0.1"))
+		d.apis = append(d.apis, scheme+reachableAddress(in.addrs[0], "127.0.0.1"))
 		if i == 0 {
 			if err := d.initialize(ctx); err != nil {
 				return ins, err
@@ -127,37 +201,62 @@ func (d *devCluster) start(ctx context.Context) ([]*instance, error) {
 	return ins, d.checkRoot(ctx)
 }
 
-func (d *devCluster) nodeConfig(i int) nodeConfig {
+// listener returns the listener of the node with the index i.
+func (d *devCluster) listener(i int) listenerBlock {
 	api, peer := 0, 0
 	if d.port > 0 {
 		api = d.port + i*devPortStep
 		peer = api + 1
 	}
-	name := fmt.Sprintf("node%d", i+1)
-	log := d.log.Named(name)
-	c := nodeConfig{
-		stdout:  d.env.Stdout,
-		cluster: cluster.Config{DataDir: filepath.Join(d.dir, name), NodeID: name, Multiplier: d.multiplier, Logger: log, Join: cluster.Join{Key: d.key}},
-		api:     httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: "grove-dev", RootTokenID: d.flags.devRoot}},
-	}
-	if !d.flags.devNoKV {
-		c.api.Engines.SampleMount = devSecrets + "/"
-	}
-	c.cluster.Advertise.Version = d.env.Version
-	c.listeners = []listenerConfig{{address: net.JoinHostPort(d.host, strconv.Itoa(api))}}
+	l := listenerBlock{Address: net.JoinHostPort(d.host, strconv.Itoa(api))}
+	l.TLS = tlsBlock{Disable: !d.flags.devTLS, CertFile: d.certFile(devCertFile), KeyFile: d.certFile(devKeyFile)}
 	// All peers are in this process, so the cluster port uses loopback instead of a wildcard host.
-	host, _, _ := net.SplitHostPort(reachableAddress(c.listeners[0].address, "127.0.0.1"))
-	c.cluster.ClusterAddr = net.JoinHostPort(host, strconv.Itoa(peer))
-	c.fitMemory(tuning.Memory() / int64(d.flags.devNodes)) // the nodes share this process
-	if i > 0 {
-		c.cluster.Join.Addresses = []string{d.apis[0]}
+	host, _, _ := net.SplitHostPort(reachableAddress(l.Address, "127.0.0.1"))
+	l.ClusterAddress = net.JoinHostPort(host, strconv.Itoa(peer))
+	return l
+}
+
+func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
+	name, c := fmt.Sprintf("node%d", i+1), *d.config
+	c.Storage = &storageBlock{
+		Type: raftStorage, Path: filepath.Join(d.dir, name), NodeID: name, Multiplier: d.multiplier,
 	}
-	return c
+	c.ClusterName, c.Join.Key = cmp.Or(c.ClusterName, "grove-dev"), d.key
+	c.Listeners = []listenerBlock{d.listener(i)}
+	if i == 0 {
+		c.Listeners = append(c.Listeners, d.config.Listeners...)
+	}
+	if d.flags.devNodes == 1 {
+		c.relaxStandaloneAddresses() // no other node joins, so the warnings do not matter
+	}
+	if err := c.validate(); err != nil {
+		return nil, fmt.Errorf("configuration: %w", err)
+	}
+	if err := c.checkProtections(); err != nil {
+		return nil, err
+	}
+	n, err := c.nodeConfig(d.log.Named(name))
+	if err != nil {
+		return nil, err
+	}
+	n.stdout, n.permissions = d.env.Stdout, nil
+	n.api.Genesis.RootTokenID, n.cluster.Advertise.Version = d.flags.devRoot, d.env.Version
+	if !d.flags.devNoKV {
+		n.api.Engines.SampleMount = devSecrets + "/"
+	}
+	for j := range n.listeners {
+		n.listeners[j].latch = d.latch
+	}
+	n.fitMemory(tuning.Memory() / int64(d.flags.devNodes)) // the nodes share this process
+	if i > 0 {
+		n.cluster.Join.Addresses, n.cluster.Join.HTTP.Transport = []string{d.apis[0]}, d.latch
+	}
+	return n, nil
 }
 
 // initialize initializes the cluster through the first node's API, if necessary.
 func (d *devCluster) initialize(ctx context.Context) error {
-	c := client.New(d.apis[0], "")
+	c := d.client()
 	st, err := c.Call(ctx, http.MethodGet, "sys/init", nil, nil)
 	if err != nil {
 		return err
@@ -166,11 +265,14 @@ func (d *devCluster) initialize(ctx context.Context) error {
 		d.root = d.flags.devRoot
 		return nil
 	}
-	a, err := c.Call(ctx, http.MethodPut, "sys/init", nil, map[string]any{})
+	a, err := c.Call(ctx, http.MethodPut, "sys/init", nil, map[string]int{"secret_shares": 1, "secret_threshold": 1})
 	if err != nil {
 		return err
 	}
 	d.root, _ = a.Fields["root_token"].(string)
+	if keys, _ := a.Fields["keys_base64"].([]any); len(keys) > 0 {
+		d.unsealKey, _ = keys[0].(string)
+	}
 	return d.mountSecrets(ctx)
 }
 
@@ -180,11 +282,11 @@ func (d *devCluster) checkRoot(ctx context.Context) error {
 	if d.root == "" {
 		return nil
 	}
-	c := client.New(d.apis[0], d.root)
-	_, err := c.Call(ctx, http.MethodGet, "auth/token/lookup-self", nil, nil)
+	_, err := d.client().Call(ctx, http.MethodGet, "auth/token/lookup-self", nil, nil)
 	var api *client.APIError
 	if errors.As(err, &api) && api.Status == http.StatusForbidden {
-		return fmt.Errorf("-dev-data=%s: the cluster in this folder does not know the given root token", d.flags.devData)
+		return fmt.Errorf("-dev-data=%s: the cluster in this folder does not know the given root token",
+			d.flags.devData)
 	}
 	return err
 }
@@ -221,45 +323,4 @@ func poll(ctx context.Context, what string, ok func() bool) error {
 		}
 	}
 	return nil
-}
-
-// aliasCommand returns a shell command that aliases grove to this binary, or "" if PATH already
-// leads to it. A binary built by `go run` is not in PATH.
-func aliasCommand(program string, err error) string {
-	found, _ := exec.LookPath("grove")
-	a, errA := os.Stat(program)
-	b, errB := os.Stat(found)
-	if err != nil || errA != nil || errB == nil && os.SameFile(a, b) {
-		return ""
-	}
-	return "alias grove='" + strings.ReplaceAll(program, "'", `'\''`) + "'\n  "
-}
-
-// printBanner prints the addresses, the root token and commands to try.
-func (d *devCluster) printBanner(env *process.Env) {
-	root := cmp.Or(d.root, "(unchanged since the first start)")
-	kept := "in a temporary directory, deleted on exit"
-	if d.flags.devData != "" {
-		kept = "kept in " + d.flags.devData
-	}
-	export := aliasCommand(os.Executable()) + "export VAULT_ADDR=" + d.apis[len(d.apis)-1]
-	if d.root != "" {
-		export += " VAULT_TOKEN=" + d.root
-	}
-	fmt.Fprintf(env.Stdout, `Grove v%s, development cluster of %d node(s): not for production.
-
-  API         %s
-  Web UI      %s/ui/
-  Root token  %s
-  State       %s
-
-Try, in another terminal:
-
-  %s
-  grove status
-  grove token create -policy=default -ttl=1h -use-limit=3
-  grove operator raft list-peers
-
-Press Ctrl-C to stop.
-`, env.Version, d.flags.devNodes, strings.Join(d.apis, "  "), d.apis[0], root, kept, export)
 }

@@ -23,11 +23,7 @@ type devLayout struct {
 // keep is empty. An existing directory must have the same layout or only one node.
 func devDataDir(keep string, shape devLayout, env *process.Env) (string, func(), error) {
 	if keep == "" {
-		dir, err := os.MkdirTemp(env.Getenv("TMPDIR"), "grove-dev-")
-		if err != nil {
-			return "", nil, fmt.Errorf("temporary folder: %w", err)
-		}
-		return dir, func() { os.RemoveAll(dir) }, nil
+		return temporaryDir(env, "grove-dev-")
 	}
 	if hint := textfile.UnexpandedPath(keep); hint != "" {
 		fmt.Fprintf(env.Stderr, "Warning: -dev-data=%s: %s\n", keep, hint)
@@ -55,7 +51,8 @@ func (s devLayout) checkAndSave(file string) error {
 			return nil
 		}
 		if old.Nodes > 1 || s.Nodes < old.Nodes {
-			return fmt.Errorf("%s was created with -dev-nodes=%d -dev-listen-address=%s: start it with the same flags", filepath.Dir(file), old.Nodes, old.Listen)
+			return fmt.Errorf("%s was created with -dev-nodes=%d -dev-listen-address=%s: start it with the same flags",
+				filepath.Dir(file), old.Nodes, old.Listen)
 		}
 	}
 	if b, err = json.Marshal(s); err != nil {

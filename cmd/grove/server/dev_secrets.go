@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-
-	"github.com/tokengrove/grove/cmd/grove/client"
 )
 
 // devSecrets is the name of the KV mount of a development cluster.
@@ -22,7 +20,7 @@ func (d *devCluster) mountSecrets(ctx context.Context) error {
 		kind = "kv-v1"
 	}
 	body := map[string]any{"type": kind, "description": "key/value secret storage"}
-	if _, err := client.New(d.apis[0], d.root).Call(ctx, http.MethodPost, "sys/mounts/"+devSecrets, nil, body); err != nil {
+	if _, err := d.client().Call(ctx, http.MethodPost, "sys/mounts/"+devSecrets, nil, body); err != nil {
 		return fmt.Errorf("mounting %s/: %w", devSecrets, err)
 	}
 	return nil

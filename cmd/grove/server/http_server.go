@@ -29,6 +29,7 @@ type listenerConfig struct {
 	requests      request.Listener
 	metricsOnly   metricsOnly
 	extAuthz      *extAuthzOptions // nil for a listener of the API
+	latch         *devLatch        // nil except in a development cluster
 }
 
 // Defaults of the API's HTTP servers.
@@ -68,12 +69,17 @@ func (in *instance) listen(cs []listenerConfig) ([]net.Listener, error) {
 }
 
 func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
+	if c.latch != nil {
+		api = c.latch.wrap(api)
+	}
 	h, t := c.proxies.Handler(c.metricsOnly.wrap(api)), c.timeouts
 	s := &http.Server{
-		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout), ReadTimeout: cmp.Or(t.Read, readTimeout),
+		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout),
+		ReadTimeout:  cmp.Or(t.Read, readTimeout),
 		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
 		BaseContext:    func(net.Listener) context.Context { return c.requests.Context() },
-		MaxHeaderBytes: maxHeaderBytes, ErrorLog: in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog:       in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	if c.extAuthz != nil {
 		s.Handler, s.Protocols = extauthz.NewHandler(api, c.extAuthz.Gateway), new(http.Protocols)

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/tokengrove/grove/cluster"
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/idtoken"
@@ -19,25 +18,32 @@ import (
 
 // leaderTasks returns the work that the leader does outside the cluster: revoking the credentials
 // of ended leases, running periodic tasks and sending expiry notices.
-func leaderTasks(secrets map[string]engine.LeaseEngine, api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
+func leaderTasks(api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
 	log := func(string, ...any) {}
 	if api.Logger != nil {
 		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
 	}
+	secrets, leaseless := api.Engines.Secrets, api.Engines.Leaseless
 	var once sync.Once
 	var revocations *revoker.Worker
 	var periodicTasks *periodic.Worker
 	return func(ctx context.Context, n *cluster.Node) {
 		once.Do(func() {
 			sealer := n.Keys() // the same keys that API requests use
-			revocations = revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
-			periodicTasks = periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader})
+			revocations = revoker.New(revoker.Config{
+				Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
+			})
+			periodicTasks = periodic.New(periodic.Config{
+				Engines: secrets, Leaseless: leaseless, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
+			})
 		})
 		var tasks sync.WaitGroup
 		tasks.Go(func() { revocations.Run(ctx, n) })
 		tasks.Go(func() {
 			vouched := (&request.Node{Store: n}).Vouched
-			notifier.Run(ctx, notifier.Config{Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched})
+			notifier.Run(ctx, notifier.Config{
+				Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched,
+			})
 		})
 		checker := &adoption.Checker{Store: n, Keys: n.Keys(), Log: log, Now: n.Now}
 		tasks.Go(func() { checker.Run(ctx) })

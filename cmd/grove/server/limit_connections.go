@@ -65,7 +65,8 @@ func fitFileLimit(listeners []listenerConfig, files int, log hclog.Logger) {
 		c.Total = max(1, c.Total*room/total)
 		c.PerClient = min(c.PerClient, c.Total)
 	}
-	log.Warn("the system's limit of open files is too low for the configured connections, so fewer are accepted; raise the limit (ulimit -n, LimitNOFILE) or lower max_connections",
+	log.Warn("the system's limit of open files is too low for the configured connections, so fewer are accepted; "+
+		"raise the limit (ulimit -n, LimitNOFILE) or lower max_connections",
 		"files", files, "configured", total, "needed", total+reservedFiles, "taken", room)
 }
 
@@ -89,7 +90,8 @@ func limitListener(l net.Listener, c connectionLimits, plain bool, log hclog.Log
 }
 
 // refusedConnection is the response to an excess connection without TLS.
-const refusedConnection = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\nContent-Length: 79\r\n\r\n" +
+const refusedConnection = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: " +
+	"1\r\nConnection: close\r\nContent-Length: 79\r\n\r\n" +
 	`{"errors":["this node is overloaded: too many connections; nothing was done"]}` + "\n"
 
 // Accept implements net.Listener.
@@ -123,7 +125,8 @@ func (l *limitedListener) acquire(client netip.Addr, proxy bool) bool {
 	}
 	if now := time.Now(); now.Sub(l.lastWarning) > 10*time.Second {
 		l.lastWarning = now
-		l.log.Warn("connection limit reached: refusing connections", "listener", l.Addr(), "open", l.open, "client", client, "of_client", l.clients[client])
+		l.log.Warn("connection limit reached: refusing connections", "listener", l.Addr(), "open", l.open,
+			"client", client, "of_client", l.clients[client])
 	}
 	return false
 }

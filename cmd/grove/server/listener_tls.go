@@ -79,7 +79,8 @@ func (l *listenerTLS) load() error {
 		return err
 	}
 	c := &tls.Config{
-		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion], CipherSuites: suites,
+		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion],
+		CipherSuites: suites,
 		Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"},
 		ClientAuth: tls.RequestClientCert, // verified later by the login method "cert"
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/logfile"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // logLevels maps Vault's level names to those of hclog.
@@ -26,7 +27,18 @@ func newLogger(out io.Writer, level, format string) (hclog.Logger, error) {
 	if !slices.Contains([]string{"", "standard", "json"}, format) {
 		return nil, fmt.Errorf("log format %q: standard and json are allowed", format)
 	}
-	return hclog.New(&hclog.LoggerOptions{Name: "grove", Level: l, Output: out, JSONFormat: format == "json"}), nil
+	return hclog.New(&hclog.LoggerOptions{
+		Name: "grove", Level: l, Output: tokenlessWriter{out}, JSONFormat: format == "json",
+	}), nil
+}
+
+// tokenlessWriter keeps the tokens that clients have put into paths and names out of the log. Each
+// write is a whole line.
+type tokenlessWriter struct{ out io.Writer }
+
+func (w tokenlessWriter) Write(line []byte) (int, error) {
+	_, err := w.out.Write(token.ReplaceIDs(line, func(token.ID) string { return "(token)" }))
+	return len(line), err
 }
 
 // logLevel parses the name of a log level.
@@ -47,7 +59,8 @@ func (f *serverFlags) registerLogFile(c *cobra.Command) {
 	fl.StringVar(&f.logFile.Path, "log-file", "", "also write the log to this file")
 	fl.Int64Var(&f.logFile.MaxBytes, "log-rotate-bytes", 0, "start a new log file at this size")
 	fl.DurationVar(&f.logFile.MaxAge, "log-rotate-duration", 0, "start a new log file after this time (default 24h)")
-	fl.IntVar(&f.logFile.MaxFiles, "log-rotate-max-files", 0, "number of old log files to keep; -1 keeps none (default all)")
+	fl.IntVar(&f.logFile.MaxFiles, "log-rotate-max-files", 0,
+		"number of old log files to keep; -1 keeps none (default all)")
 }
 
 // overrideLogFile returns c with the values of the flags that are set.

@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cluster"
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/registry"
@@ -25,6 +24,7 @@ import (
 // instance is a running node. Its goroutines end with stop.
 type instance struct {
 	node                      *cluster.Node
+	handler                   http.Handler
 	log                       hclog.Logger
 	auditBroker               *audit.Broker
 	events                    *event.Buffer
@@ -35,15 +35,24 @@ type instance struct {
 	done                      chan struct{} // closed by stop
 	running                   sync.WaitGroup
 	transferLeadership, leave bool
-	initializes               bool // runs initialize blocks
+	gate                      *gate // serves the API in place of servers; may be nil
+	initializes               bool  // runs initialize blocks
 }
 
 // startNode binds the listeners, opens the node and serves the API. Binding first detects a busy
 // port before any data changes, and provides the address to advertise.
 func startNode(c nodeConfig) (*instance, error) {
-	in := &instance{log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave, failed: make(chan error, len(c.listeners)+2), done: make(chan struct{})}
-	fitFileLimit(c.listeners, raiseFileLimit(), in.log)
-	ls, err := in.listen(c.listeners)
+	in := &instance{
+		log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave,
+		failed: make(chan error, len(c.listeners)+2), done: make(chan struct{}),
+	}
+	own := c.listeners
+	if in.gate = c.gate; in.gate != nil {
+		own, in.addrs = in.gate.extAuthz, in.gate.front.addrs
+	} else {
+		fitFileLimit(own, raiseFileLimit(), in.log)
+	}
+	ls, err := in.listen(own)
 	if err != nil {
 		return nil, err
 	}
@@ -51,28 +60,43 @@ func startNode(c nodeConfig) (*instance, error) {
 		for _, l := range ls {
 			l.Close()
 		}
+		for _, s := range in.servers {
+			s.Close()
+		}
+	}
+	servedEarly := func(i int) bool { return c.loading != nil && own[i].extAuthz == nil }
+	for i, l := range ls {
+		if servedEarly(i) {
+			in.serve(l, c.loading, own[i])
+		}
 	}
 	in.fillAdvertise(&c)
-	secrets := registry.LeaseEngines()
+	c.api.Engines.Methods = registry.Methods()
+	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
 	in.auditBroker = in.newAuditBroker(&c)
-	c.cluster.LeaderTask = leaderTasks(secrets, &c.api, in.auditBroker)
+	c.cluster.LeaderTask = leaderTasks(&c.api, in.auditBroker)
 	if in.node, err = cluster.Open(c.cluster); err != nil {
 		closeAll()
 		return nil, ExplainStartError(err)
 	}
-	handler, err := in.newHandler(&c, secrets)
+	handler, err := in.newHandler(&c)
 	if err != nil {
 		closeAll()
 		return nil, errors.Join(err, in.node.Close())
 	}
 	handler = in.startInitializer(c.initializer, handler)
 	for i, l := range ls {
-		in.serve(l, handler, c.listeners[i])
+		if servedEarly(i) {
+			c.loading.api.Store(&handler)
+		} else {
+			in.serve(l, handler, own[i])
+		}
 	}
 	for _, l := range in.tlsListeners {
 		in.running.Go(func() { l.reloadWhenChanged(in.done, in.log) })
 	}
 	in.running.Go(in.watchFailure)
+	in.handler = handler
 	in.running.Go(in.syncAuditDevices)
 	in.running.Go(in.recordDeaths)
 	return in, nil
@@ -80,22 +104,26 @@ func startNode(c nodeConfig) (*instance, error) {
 
 // newHandler connects the HTTP API to the open node, its audit devices and the engines, and adds
 // the web interface.
-func (in *instance) newHandler(c *nodeConfig, secrets map[string]engine.LeaseEngine) (http.Handler, error) {
+func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	c.api.Now = in.node.Now
 	in.events = event.NewBuffer(event.DefaultCapacity)
 	in.events.LimitBytes(cmp.Or(c.eventBytes, event.DefaultBytes))
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
-	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node, in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
+	c.api.Voters = in.node
+	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,
+		in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds
 	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
 	c.api.Seals, c.api.Admission, c.api.Peers = in.node, in.node, in.node
-	c.api.Prober = in.node
+	c.api.Prober, c.api.UnsealKeys = in.node, in.node
+	if in.gate != nil {
+		c.api.SealNode = in.gate.seal
+	}
 	if keeper := c.cluster.Seal; keeper != nil {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
-	c.api.Engines.Methods, c.api.Engines.Secrets = registry.Methods(), secrets
 	api, err := httpapi.New(c.api)
 	if err != nil {
 		return nil, err
@@ -148,7 +176,9 @@ func (in *instance) watchFailure() {
 
 // reload reopens the audit devices and reloads the certificates.
 func (in *instance) reload() {
-	in.auditBroker.Reopen()
+	if in.auditBroker != nil { // the listeners of a gate have none
+		in.auditBroker.Reopen()
+	}
 	for _, l := range in.tlsListeners {
 		l.reload(in.log)
 	}

@@ -28,6 +28,8 @@ type nodeConfig struct {
 	// permissions restrict audit devices that are enabled through the API; nil allows everything.
 	permissions  *audit.Permissions
 	initializer  *selfinit.Initializer // nil unless the node may have to create a cluster
+	loading      *loadingHandler       // nil unless the node has waited for its key service
+	gate         *gate                 // nil unless unseal keys are or become the seal
 	auditDevices []table.Device        // declared in the configuration
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
@@ -53,18 +55,29 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	}
 	n := &nodeConfig{
 		cluster: cluster.Config{
-			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log, SealKey: sealKey,
-			Join: join,
+			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log,
+			SealKey: sealKey,
+			Join:    join,
 			Tune: cluster.Tuning{
-				SnapshotThreshold: uint64(c.Storage.Snapshots.Threshold), TrailingLogs: uint64(c.Storage.Snapshots.Trailing),
-				SnapshotInterval: c.Storage.Snapshots.Interval, ClockSkew: c.Storage.ClockSkew, CheckInterval: c.Storage.CheckInterval,
+				SnapshotThreshold: uint64(c.Storage.Snapshots.Threshold),
+				TrailingLogs:      uint64(c.Storage.Snapshots.Trailing),
+				SnapshotInterval:  c.Storage.Snapshots.Interval, ClockSkew: c.Storage.ClockSkew,
+				CheckInterval: c.Storage.CheckInterval,
 			},
 		},
-		api: httpapi.Config{Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL, MaxTTL: c.MaxTTL, Limits: c.Limits},
+		api: httpapi.Config{
+			Logger: log, Genesis: httpapi.Genesis{ClusterName: c.ClusterName}, DefaultTTL: c.DefaultTTL,
+			MaxTTL: c.MaxTTL, Limits: c.Limits,
+		},
 	}
 	n.cluster.Seal = c.Seal.keeper()
 	n.disableUI = !c.UI
-	n.permissions = &audit.Permissions{Directory: c.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Audit.Raw, Prefix: c.Audit.Prefix}
+	n.permissions = &audit.Permissions{
+		Directory: c.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Audit.Raw, Prefix: c.Audit.Prefix,
+	}
+	if c.Audit.Directory == defaultAuditDirectory {
+		n.permissions.FurtherDirectories = c.Audit.Further
+	}
 	n.auditDevices, n.api.Engines.Lockouts = c.Audit.Devices, lockoutDefaults(c.Lockouts)
 	if n.api.Limits.StaleAge == 0 {
 		n.api.Limits.StaleAge = -1
@@ -75,7 +88,8 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
 		}
 		n.listeners = append(n.listeners, listenerConfig{
-			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies, extAuthz: l.ExtAuthz,
+			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies,
+			extAuthz:      l.ExtAuthz,
 			proxyProtocol: l.ProxyProtocol, requests: l.Requests, metricsOnly: l.MetricsOnly,
 		})
 	}
@@ -140,7 +154,8 @@ func (j *joinSecrets) key(log hclog.Logger) (string, error) {
 		return "", fmt.Errorf("cluster_key_file: %w", err)
 	}
 	if st, err := os.Stat(j.KeyFile); err == nil && st.Mode().Perm()&0o007 != 0 {
-		log.Warn("the cluster key file is world-readable", "file", j.KeyFile, "mode", fmt.Sprintf("%04o", st.Mode().Perm()))
+		log.Warn("the cluster key file is world-readable", "file", j.KeyFile,
+			"mode", fmt.Sprintf("%04o", st.Mode().Perm()))
 	}
 	key := strings.TrimSpace(text)
 	if key == "" {

@@ -34,7 +34,8 @@ func (p proxyProtocol) validate() error {
 			return fmt.Errorf("proxy_protocol_behavior = %q needs proxy_protocol_authorized_addrs", p.Behavior)
 		}
 	default:
-		return fmt.Errorf("proxy_protocol_behavior = %q: want %s, %s or %s", p.Behavior, useAlways, allowAuthorized, denyUnauthorized)
+		return fmt.Errorf("proxy_protocol_behavior = %q: want %s, %s or %s",
+			p.Behavior, useAlways, allowAuthorized, denyUnauthorized)
 	}
 	if _, err := engine.ParseCIDRs(p.Authorized); err != nil {
 		return fmt.Errorf("proxy_protocol_authorized_addrs: %w", err)
@@ -57,7 +58,9 @@ func (p proxyProtocol) wrap(l net.Listener, timeout time.Duration) net.Listener 
 	if p.Behavior == "" {
 		return l
 	}
-	return &proxyproto.Listener{Listener: l, ReadHeaderTimeout: timeout, ConnPolicy: p.policy, ValidateHeader: requireTCPClient}
+	return &proxyproto.Listener{
+		Listener: l, ReadHeaderTimeout: timeout, ConnPolicy: p.policy, ValidateHeader: requireTCPClient,
+	}
 }
 
 func (p proxyProtocol) policy(c proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {

@@ -29,7 +29,9 @@ type joinTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t joinTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c := httpapi.JoinTLS(r.Context()); c != nil { // single use, so no keep-alive
-		return (&http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true}).RoundTrip(r)
+		return (&http.Transport{
+			TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true,
+		}).RoundTrip(r)
 	}
 	if tr, ok := t.named[r.URL.Host]; ok {
 		return tr.RoundTrip(r)
@@ -53,9 +55,12 @@ func (s *storageBlock) join(d *discovery) (cluster.Join, error) {
 		if err != nil {
 			return join, fmt.Errorf("retry_join %s: %w", cmp.Or(j.APIAddr, "with auto_join"), err)
 		}
-		transport := &http.Transport{TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true}
+		transport := &http.Transport{
+			TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true,
+		}
 		if j.APIAddr == "" {
-			d.blocks, join.Discover = append(d.blocks, &autoJoin{options: j.AutoJoin, transport: transport}), d.addresses
+			d.blocks, join.Discover = append(d.blocks, &autoJoin{options: j.AutoJoin, transport: transport}),
+				d.addresses
 			continue
 		}
 		t.named[u.Host], join.Addresses = transport, append(join.Addresses, strings.TrimRight(j.APIAddr, "/"))

@@ -42,7 +42,8 @@ func (r *registrationBlock) decoder(warnings *[]string) *decoder {
 func (c *config) decodeRegistration(it item, warnings *[]string) error {
 	r := new(registrationBlock)
 	if it.label() != "kubernetes" {
-		*warnings = append(*warnings, it.errorf(`service_registration %q has no effect: only "kubernetes" is supported`, it.label()).Error())
+		*warnings = append(*warnings,
+			it.errorf(`service_registration %q has no effect: only "kubernetes" is supported`, it.label()).Error())
 	} else if err := r.decoder(warnings).decodeBlock(it); err != nil {
 		*warnings = append(*warnings, err.Error()+"; the block has no effect")
 	} else {
@@ -93,7 +94,8 @@ func (l *podLabeler) run(ctx context.Context) {
 				set, failure = &state, ""
 			} else if set, pause = nil, labelRetryPause; err.Error() != failure && ctx.Err() == nil {
 				failure = err.Error()
-				l.log.Warn("service_registration failed and goes on trying; the service account needs the verb patch on its pod", "error", err)
+				l.log.Warn("service_registration failed and goes on trying; "+
+					"the service account needs the verb patch on its pod", "error", err)
 			}
 		}
 		task.Sleep(ctx, pause)
@@ -110,25 +112,28 @@ func (l *podLabeler) label(ctx context.Context, s podState) error {
 }
 
 // registerService labels the pod from now until ctx ends or stop is called. The pod counts as sealed
-// until node is set.
-func (c *config) registerService(ctx context.Context, env *process.Env, log hclog.Logger, node *atomic.Pointer[cluster.Node]) (stop func()) {
+// while node is not set.
+func (c *config) registerService(
+	ctx context.Context, env *process.Env, log hclog.Logger, node *atomic.Pointer[cluster.Node],
+) (stop func()) {
 	if c.Registration == nil {
 		return func() {}
 	}
 	pod := *c.Registration
 	if pod.Namespace == "" || pod.PodName == "" {
-		log.Warn("service_registration has no effect: set namespace and pod_name, or GROVE_K8S_NAMESPACE and GROVE_K8S_POD_NAME")
+		log.Warn("service_registration has no effect: set namespace and pod_name, " +
+			"or GROVE_K8S_NAMESPACE and GROVE_K8S_POD_NAME")
 		return func() {}
 	}
-	starting := podState{initialized: pki.SealType(c.Storage.Path) != "", sealed: true}
-	l := &podLabeler{api: kubeapi.InCluster(env.Getenv), pod: pod, version: apiVersion + "+grove." + env.Version, log: log, state: func() podState {
-		n := node.Load()
-		if n == nil {
-			return starting
-		}
-		status := n.Status()
-		return podState{initialized: status.Initialized, sealed: !status.Initialized, active: status.IsLeader}
-	}}
+	l := &podLabeler{api: kubeapi.InCluster(env.Getenv), pod: pod, version: apiVersion + "+grove." + env.Version,
+		log: log, state: func() podState {
+			n := node.Load()
+			if n == nil {
+				return podState{initialized: pki.SealType(c.Storage.Path) != "", sealed: true}
+			}
+			status := n.Status()
+			return podState{initialized: status.Initialized, sealed: !status.Initialized, active: status.IsLeader}
+		}}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { l.run(ctx) })

@@ -12,7 +12,9 @@ import (
 
 // waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
 // each SIGHUP.
-func waitAndStop(ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance) error {
+func waitAndStop(
+	ctx context.Context, env *process.Env, hangup <-chan os.Signal, onHangup func(), ins ...*instance,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	failed := make(chan error, len(ins))
@@ -68,10 +70,13 @@ func (in *instance) stop() error {
 			err = errors.Join(err, s.Close())
 		}
 	}
+	if in.gate != nil {
+		err = errors.Join(err, in.gate.drain(ctx))
+	}
 	if flushed {
 		in.flushUses()
 	}
-	if in.leave {
+	if in.leave && (in.gate == nil || !in.gate.isSealed()) {
 		if e := in.node.Leave(context.Background()); e != nil {
 			in.log.Error("cannot leave the cluster: this node remains a member", "error", e)
 		}

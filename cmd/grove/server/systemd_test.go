@@ -53,6 +53,9 @@ func TestSystemdUnit(t *testing.T) {
 	if !strings.Contains(string(b), "\nStartLimitIntervalSec=0\n") {
 		t.Error("systemd gives up on a node that cannot start for a while, because its disk is full for example")
 	}
+	if !strings.Contains(string(b), "\nTimeoutStartSec=infinity\n") {
+		t.Error("systemd ends a node that takes long to load its state")
+	}
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("SKIPPED: no systemd-analyze here, so that scripts/systemd/grove.service is not verified")

@@ -16,7 +16,8 @@ func DecodeJSONObject(text string, into *map[string]any) error {
 	failAt := func(offset int, reason string) error {
 		before := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text[:max(0, offset)])
 		line := before[strings.LastIndexByte(before, '\n')+1:]
-		return fmt.Errorf("%d:%d: not a JSON object: %s", 1+strings.Count(before, "\n"), 1+utf8.RuneCountInString(line), reason)
+		return fmt.Errorf("%d:%d: not a JSON object: %s",
+			1+strings.Count(before, "\n"), 1+utf8.RuneCountInString(line), reason)
 	}
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()

@@ -8,5 +8,6 @@ func UnexpandedPath(path string) string {
 	if !strings.HasPrefix(path, "~") && !strings.HasPrefix(path, "$") && !strings.Contains(path, "${") {
 		return ""
 	}
-	return "Grove expands neither ~ nor variables in a path, and takes them as the name of a folder: write the absolute path"
+	return "Grove expands neither ~ nor variables in a path, and takes them as the name of a folder: " +
+		"write the absolute path"
 }

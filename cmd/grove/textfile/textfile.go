@@ -40,7 +40,8 @@ func Decode(b []byte) (string, error) {
 		r, n := utf8.DecodeRune(out[i:])
 		if r == utf8.RuneError && n == 1 {
 			line := out[bytes.LastIndexByte(out[:i], '\n')+1 : i]
-			return "", fmt.Errorf("%d:%d: this is not UTF-8: save the file as UTF-8", 1+bytes.Count(out[:i], []byte("\n")), 1+utf8.RuneCount(line))
+			return "", fmt.Errorf("%d:%d: this is not UTF-8: save the file as UTF-8",
+				1+bytes.Count(out[:i], []byte("\n")), 1+utf8.RuneCount(line))
 		}
 		i += n
 	}

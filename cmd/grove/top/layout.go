@@ -42,7 +42,10 @@ func (d *dashboard) statsLines(width int) []output.Line {
 		queue.Style = output.Yellow
 	}
 	lines := []output.Line{
-		{Text: fmt.Sprintf("Grove on %s at %s, index %d", s.NodeID, s.Time.Local().Format(time.TimeOnly), s.Index), Style: output.Bold},
+		{
+			Text:  fmt.Sprintf("Grove on %s at %s, index %d", s.NodeID, s.Time.Local().Format(time.TimeOnly), s.Index),
+			Style: output.Bold,
+		},
 		{Text: fmt.Sprintf("Tokens: %d   Leases: %d   Locks: %d", s.Tokens, s.Leases, s.Locks)},
 		queue, {},
 	}
@@ -73,9 +76,15 @@ func sparkline(values []float64, width int) string {
 
 // lines takes the place of the table of nodes, which only a leader can supply.
 func (q *quorum) lines() []output.Line {
-	lines := []output.Line{{Text: fmt.Sprintf("No leader: this node reaches %d of %d voters, and a quorum needs %d", q.Answering, q.Voters, q.Needed), Style: output.Red}}
+	lines := []output.Line{{
+		Text: fmt.Sprintf("No leader: this node reaches %d of %d voters, and a quorum needs %d",
+			q.Answering, q.Voters, q.Needed),
+		Style: output.Red,
+	}}
 	for _, n := range q.Silent {
-		lines = append(lines, output.Line{Text: fmt.Sprintf("No answer from %s (%s)", n.ID, n.Address), Style: output.Red})
+		lines = append(lines, output.Line{
+			Text: fmt.Sprintf("No answer from %s (%s)", n.ID, n.Address), Style: output.Red,
+		})
 	}
 	return lines
 }
@@ -94,9 +103,13 @@ func (d *dashboard) nodeLines(width int) []output.Line {
 		if contact, err := time.ParseDuration(s.LastContact); err == nil {
 			s.LastContact = contact.Round(time.Millisecond).String()
 		}
-		rows = append(rows, []string{id, s.Status, fmt.Sprint(s.Healthy), fmt.Sprint(s.LastIndex), s.LastContact, s.Address, s.Version})
+		rows = append(rows, []string{
+			id, s.Status, fmt.Sprint(s.Healthy), fmt.Sprint(s.LastIndex), s.LastContact, s.Address, s.Version,
+		})
 	}
-	lines := output.FitTable(width, []string{"Node", "Status", "Healthy", "Index", "Contact", "Address", "Version"}, rows)
+	lines := output.FitTable(width, []string{
+		"Node", "Status", "Healthy", "Index", "Contact", "Address", "Version",
+	}, rows)
 	for i, row := range rows {
 		if !servers[row[0]].Healthy {
 			lines[i+1].Style = output.Red
@@ -131,5 +144,7 @@ func errorLines(section string, err error) []output.Line {
 	if errors.Is(err, context.DeadlineExceeded) {
 		cause = "no response within " + requestTimeout.String()
 	}
-	return []output.Line{{Text: "Cannot read the " + section + ": " + strings.Join(strings.Fields(cause), " "), Style: output.Red}}
+	return []output.Line{{
+		Text: "Cannot read the " + section + ": " + strings.Join(strings.Fields(cause), " "), Style: output.Red,
+	}}
 }

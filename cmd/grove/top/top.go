@@ -71,7 +71,10 @@ func PrintOnce(ctx context.Context, c *client.Client, cfg Config, p *output.Prin
 	for name, history := range d.rates {
 		rates[name] = history[0]
 	}
-	all := map[string]any{"stats": s.stats.fields, "rates": rates, "nodes": s.health.fields["servers"], "events": s.recent.fields["events"]}
+	all := map[string]any{
+		"stats": s.stats.fields, "rates": rates, "nodes": s.health.fields["servers"],
+		"events": s.recent.fields["events"],
+	}
 	return cmp.Or(p.Object(all, nil), failure)
 }
 

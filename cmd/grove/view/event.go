@@ -40,7 +40,8 @@ func Event(data []byte, width int) (output.Line, error) {
 	}
 	parts := []string{
 		fmt.Sprintf("%s  %s%-14s", e.Time.Local().Format(time.TimeOnly), id, e.Type),
-		e.Token.Accessor, e.Token.DisplayName, output.Pairs(flatten("", details)), output.Pairs(flatten("meta.", e.Token.Meta)),
+		e.Token.Accessor, e.Token.DisplayName, output.Pairs(flatten("", details)),
+		output.Pairs(flatten("meta.", e.Token.Meta)),
 	}
 	parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" })
 	return output.Line{Text: output.Truncate(strings.Join(parts, "  "), width), Style: eventStyle(e.Type)}, nil

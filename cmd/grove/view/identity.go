@@ -49,7 +49,9 @@ func Entities(entities []Entity, now time.Time, width int) []output.Line {
 		if e.Disabled {
 			state = "disabled"
 		}
-		rows[i] = []string{e.Name, e.aliases(), state, relativeTime(e.LastLogin, now, "never"), listOrNone(e.Policies), e.ID}
+		rows[i] = []string{
+			e.Name, e.aliases(), state, relativeTime(e.LastLogin, now, "never"), listOrNone(e.Policies), e.ID,
+		}
 	}
 	return output.FitTable(width, []string{"Name", "Aliases", "State", "Last Login", "Policies", "ID"}, rows)
 }
@@ -92,7 +94,8 @@ type Holdings struct {
 
 // Tables returns the entity, and tables of what it holds, each followed by an empty line.
 func (h *Holdings) Tables(now time.Time, width int) []output.Line {
-	return slices.Concat(h.entityLines(now), countTable(h.ByPath, width, "Tokens", "Path"), h.treeTable(now, width), h.leaseTable(now, width))
+	return slices.Concat(h.entityLines(now), countTable(h.ByPath, width, "Tokens", "Path"), h.treeTable(now, width),
+		h.leaseTable(now, width))
 }
 
 func (h *Holdings) entityLines(now time.Time) []output.Line {
@@ -115,7 +118,9 @@ func (h *Holdings) entityLines(now time.Time) []output.Line {
 func (h *Holdings) treeTable(now time.Time, width int) []output.Line {
 	var rows [][]string
 	for _, t := range h.LargestTrees {
-		rows = append(rows, []string{t.Accessor, fmt.Sprint(t.Tokens), t.DisplayName, relativeTime(t.ExpireTime, now, "never"), t.Path})
+		rows = append(rows, []string{
+			t.Accessor, fmt.Sprint(t.Tokens), t.DisplayName, relativeTime(t.ExpireTime, now, "never"), t.Path,
+		})
 	}
 	return sampleTable(width, []string{"Tree", "Tokens", "Name", "Expires", "Path"}, rows, h.Trees)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Token is a token in a list, a report or an event.
@@ -24,6 +25,7 @@ type Token struct {
 	ExpireTime  time.Time `json:"expire_time"`
 	LastUsed    time.Time `json:"last_used"`
 	Locks       []string
+	Limits      *wire.Limits
 }
 
 // Tokens returns a table of tokens.
@@ -35,7 +37,7 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 		}
 		rows[i] = []string{
 			t.Accessor, t.DisplayName, relativeTime(t.ExpireTime, now, "never"), relativeTime(t.LastUsed, now, "n/a"),
-			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Policies, ","), t.Path,
+			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Limits.PolicyLabels(t.Policies), ","), t.Path,
 		}
 	}
 	heads := []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}
@@ -92,10 +94,33 @@ func relativeTime(t, now time.Time, zero string) string {
 type Report struct {
 	DryRun                  bool `json:"dry_run"`
 	Matched, Tokens, Leases int64
+	Certificates            int64
 	ByPath                  map[string]int64 `json:"by_path"`
 	ByPolicy                map[string]int64 `json:"by_policy"`
 	LeasesByEngine          map[string]int64 `json:"leases_by_engine"`
 	Sample                  []Token
+	Detached                Detached
+}
+
+// Detached describes the tokens that an offboarding spares.
+type Detached struct {
+	Tokens int64
+	Sample []Token
+	Filter string
+}
+
+// Table returns the sample below a heading, followed by an empty line. It is empty without tokens.
+func (d *Detached) Table(now time.Time, width int) []output.Line {
+	if d.Tokens == 0 {
+		return nil
+	}
+	return slices.Concat(
+		[]output.Line{{
+			Text:  "These tokens keep working, because the entity has detached them with sudo or a role:",
+			Style: output.Yellow,
+		}},
+		Tokens(d.Sample, now, width), tableEnd(d.Tokens-int64(len(d.Sample))),
+		[]output.Line{{Text: "To list them all: grove token list -filter='" + d.Filter + "'"}, {}})
 }
 
 // Tables returns the counts and the sample, each followed by an empty line.

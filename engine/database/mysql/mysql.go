@@ -91,7 +91,8 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 }
 
 // errURL replaces the driver's error, which may contain a password.
-var errURL = engine.Invalid("connection_url is invalid: want {{username}}:{{password}}@tcp(host:3306)/, with parameters of github.com/go-sql-driver/mysql after an optional \"?\"")
+var errURL = engine.Invalid("connection_url is invalid: want {{username}}:{{password}}@tcp(host:3306)/, " +
+	"with parameters of github.com/go-sql-driver/mysql after an optional \"?\"")
 
 // configure builds the driver configuration.
 func configure(c *database.Connection) (*driver.Config, error) {
@@ -102,22 +103,28 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	}
 	// Any client that can read the configuration can see the URL.
 	if conf.Passwd != "" && conf.Passwd != "{{password}}" {
-		return nil, engine.Invalid("connection_url has a password in it: replace it with {{password}} and set the password field")
+		return nil, engine.Invalid("connection_url has a password in it: " +
+			"replace it with {{password}} and set the password field")
 	}
-	conf.User, conf.Passwd = strings.ReplaceAll(conf.User, "{{username}}", c.Username), strings.ReplaceAll(conf.Passwd, "{{password}}", c.Password)
+	conf.User, conf.Passwd = strings.ReplaceAll(conf.User, "{{username}}", c.Username), strings.ReplaceAll(conf.Passwd,
+		"{{password}}", c.Password)
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
 	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait)); err != nil {
 		return nil, errURL
 	}
-	if c.Text("tls_ca") != "" || c.Text("tls_certificate_key") != "" || c.Text("tls_server_name") != "" || c.Boolean("tls_skip_verify") {
+	if c.Text("tls_ca") != "" || c.Text("tls_certificate_key") != "" || c.Text("tls_server_name") != "" ||
+		c.Boolean("tls_skip_verify") {
 		conf.TLS, err = configureTLS(c.Values)
 	}
 	return conf, err
 }
 
 func configureTLS(v engine.Values) (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: v.Text("tls_server_name"), InsecureSkipVerify: v.Boolean("tls_skip_verify")}
+	conf := &tls.Config{
+		MinVersion: tls.VersionTLS12, ServerName: v.Text("tls_server_name"),
+		InsecureSkipVerify: v.Boolean("tls_skip_verify"),
+	}
 	if ca := v.Text("tls_ca"); ca != "" {
 		conf.RootCAs = x509.NewCertPool()
 		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
@@ -127,7 +134,8 @@ func configureTLS(v engine.Values) (*tls.Config, error) {
 	if both := []byte(v.Text("tls_certificate_key")); len(both) > 0 {
 		cert, err := tls.X509KeyPair(both, both)
 		if err != nil {
-			return nil, engine.Invalid("tls_certificate_key is invalid: want a certificate and its private key, both in PEM")
+			return nil, engine.Invalid("tls_certificate_key is invalid: " +
+				"want a certificate and its private key, both in PEM")
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}

@@ -38,11 +38,13 @@ func (s *server) Ping(ctx context.Context) error {
 // is revoked.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
 	if statements = decode(statements); len(statements) == 0 {
-		return engine.Invalid("creation_statements are missing: use, for example, CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
+		return engine.Invalid("creation_statements are missing: use, for example, " +
+			"CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
 	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		return execStatements(ctx, c, statements, map[string]string{
-			"name": u.Name, "username": u.Name, "password": u.Password, "expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
+			"name": u.Name, "username": u.Name, "password": u.Password,
+			"expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
 		}, nil)
 	})
 }
@@ -61,7 +63,8 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 			at := hostsOrWildcard(hosts(ctx, c, name))
 			if name == s.account { // leave accounts with the same name at other hosts unchanged
 				at = make([]string, 1)
-				if err := c.QueryRowContext(ctx, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)").Scan(&at[0]); err != nil {
+				if err := c.QueryRowContext(ctx, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)").
+					Scan(&at[0]); err != nil {
 					return connectionError(ctx, err)
 				}
 			}
@@ -72,7 +75,9 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 				statements = append(statements, "ALTER USER '{{name}}'@'"+h+"' IDENTIFIED BY '{{password}}'")
 			}
 		}
-		return execStatements(ctx, c, statements, map[string]string{"name": name, "username": name, "password": password}, nil)
+		return execStatements(ctx, c, statements, map[string]string{
+			"name": name, "username": name, "password": password,
+		}, nil)
 	})
 }
 
@@ -82,14 +87,16 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 		if statements = decode(statements); len(statements) == 0 {
 			for _, h := range hostsOrWildcard(hosts(ctx, c, name)) {
 				at := "'{{name}}'@'" + h + "'"
-				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at, "DROP USER IF EXISTS "+at)
+				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at,
+					"DROP USER IF EXISTS "+at)
 			}
 		}
 		gone := func(err error) bool {
 			at, known := hosts(ctx, c, name)
 			return isMissing(err) && (!known || len(at) == 0)
 		}
-		if err := execStatements(ctx, c, statements, map[string]string{"name": name, "username": name}, gone); err != nil {
+		if err := execStatements(ctx, c, statements, map[string]string{"name": name, "username": name},
+			gone); err != nil {
 			return err
 		}
 		return endSessions(ctx, c, name)
@@ -115,10 +122,13 @@ func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.C
 
 // execStatements runs statements in one transaction, though some commit implicitly. It skips errors
 // for which ignore returns true.
-func execStatements(ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool) error {
+func execStatements(
+	ctx context.Context, c *sql.Conn, statements []string, values map[string]string, ignore func(error) bool,
+) error {
 	for _, v := range values { // order: every invalid value gives the same error
 		if strings.ContainsAny(v, "'\"`\\\x00\r\n") {
-			return engine.Invalid("a name or password has quotes, a backslash or a line break in it, and cannot be put into a statement")
+			return engine.Invalid("a name or password has quotes, a backslash or a line break in it, " +
+				"and cannot be put into a statement")
 		}
 	}
 	tx, err := c.BeginTx(ctx, nil)

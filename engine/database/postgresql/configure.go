@@ -21,9 +21,11 @@ const usernameMarker, passwordMarker = "grove-username", "grove-password"
 func configure(c *database.Connection) (*pgxpool.Config, error) {
 	url := c.Text("connection_url")
 	if url == "" {
-		return nil, engine.Invalid("connection_url is missing, such as postgresql://{{username}}:{{password}}@localhost:5432/postgres")
+		return nil, engine.Invalid(
+			"connection_url is missing, such as postgresql://{{username}}:{{password}}@localhost:5432/postgres")
 	}
-	conf, err := pgxpool.ParseConfig(strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url))
+	conf, err := pgxpool.ParseConfig(
+		strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url))
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err) // pgx redacts the password
 	}
@@ -92,7 +94,8 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 		}
 	}
 	if len(configs) == 0 {
-		return engine.Invalid("tls_ca, tls_certificate and private_key need TLS: sslmode=verify-full in connection_url, for example")
+		return engine.Invalid("tls_ca, tls_certificate and private_key need TLS: " +
+			"sslmode=verify-full in connection_url, for example")
 	}
 	return nil
 }

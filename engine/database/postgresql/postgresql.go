@@ -33,8 +33,9 @@ func (plugin) Fields() engine.Group {
 	return engine.Group{Title: "Server", Fields: []engine.Field{
 		{Name: "connection_url", Kind: engine.Text, Format: engine.Masked, Required: true,
 			Help: "For example postgresql://{{username}}:{{password}}@db.example:5432/app"},
-		{Name: "password_authentication", Kind: engine.Text, Default: "password", Choices: []string{"password", "scram-sha-256"},
-			Help: "With scram-sha-256, statements contain a hash instead of the password."},
+		{Name: "password_authentication", Kind: engine.Text, Default: "password",
+			Choices: []string{"password", "scram-sha-256"},
+			Help:    "With scram-sha-256, statements contain a hash instead of the password."},
 		{Name: "max_open_connections", Kind: engine.Integer,
 			Help: "Maximum number of connections of each node; 4 by default, -1 for no limit."},
 		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
@@ -75,7 +76,8 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	case "scram-sha-256":
 		scram = true
 	default:
-		return nil, engine.Invalid("password_authentication %q is not supported: password and scram-sha-256 are allowed", method)
+		return nil, engine.Invalid("password_authentication %q is not supported: "+
+			"password and scram-sha-256 are allowed", method)
 	}
 	conf, err := configure(c)
 	if err != nil {

@@ -18,7 +18,8 @@ const expirationLayout = "2006-01-02 15:04:05-0700"
 // Create implements database.Users.
 func (s *server) Create(ctx context.Context, u database.User, statements []string) error {
 	if statements = database.DecodeStatements(statements, nil); len(statements) == 0 {
-		return engine.Invalid(`the role has no creation_statements, such as CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`)
+		return engine.Invalid(`the role has no creation_statements, ` +
+			`such as CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`)
 	}
 	encoded, err := s.encodePassword(u.Password)
 	if err != nil {
@@ -54,7 +55,8 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 			err = engine.Invalid("the database has no user %q", name)
 		}
 		if err == nil {
-			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`}, name, encoded, time.Time{}))
+			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`}, name, encoded,
+				time.Time{}))
 		}
 		return err
 	})
@@ -99,7 +101,9 @@ func dropSQL(name string) string {
 	return start + ";" + ifRoleExists(name, `ALTER ROLE `+role+` NOLOGIN;
 		IF NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN -- only members may do what follows
 			GRANT `+role+` TO CURRENT_USER;
-		END IF;`) + "; COMMIT;" + start + ";" + ifRoleExists(name, `PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = `+literal(name)+` AND pid <> pg_backend_pid();
+		END IF;`) + "; COMMIT;" + start + ";" + ifRoleExists(name,
+		`PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = `+literal(name)+
+			` AND pid <> pg_backend_pid();
 		REASSIGN OWNED BY `+role+` TO CURRENT_USER;
 		DROP OWNED BY `+role+`;
 		DROP ROLE `+role+`;`) + "; COMMIT"
@@ -107,7 +111,8 @@ func dropSQL(name string) string {
 
 // ifRoleExists wraps PL/pgSQL statements so that they run only if the role exists.
 func ifRoleExists(name, statements string) string {
-	return "DO " + literal("BEGIN IF EXISTS (SELECT FROM pg_roles WHERE rolname = "+literal(name)+") THEN "+statements+" END IF; END")
+	return "DO " + literal("BEGIN IF EXISTS (SELECT FROM pg_roles WHERE rolname = "+literal(name)+") THEN "+statements+
+		" END IF; END")
 }
 
 // literal quotes s as a string literal, independent of standard_conforming_strings.
@@ -119,7 +124,9 @@ func literal(s string) string {
 // semicolons here would break PL/pgSQL blocks. Each separator has a line of its own, so that a
 // comment at the end of a statement cannot swallow it.
 func fill(statements []string, name, password string, until time.Time) string {
-	values := map[string]string{"name": name, "username": name, "password": password, "expiration": until.Format(expirationLayout)}
+	values := map[string]string{
+		"name": name, "username": name, "password": password, "expiration": until.Format(expirationLayout),
+	}
 	return strings.Join(database.Fill(statements, values), "\n;\n")
 }
 
@@ -128,7 +135,8 @@ const (
 	advisoryLock = 0x67726f7665
 	// beginSQL starts a transaction and takes the lock. Its timeouts also end a statement whose
 	// client has disconnected.
-	beginSQL = `BEGIN; SET LOCAL statement_timeout = 15000; SET LOCAL lock_timeout = 10000; SELECT pg_advisory_xact_lock(%d)`
+	beginSQL = `BEGIN; SET LOCAL statement_timeout = 15000; SET LOCAL lock_timeout = 10000; ` +
+		`SELECT pg_advisory_xact_lock(%d)`
 )
 
 // runner runs statements in a transaction and returns the row count of the first one.

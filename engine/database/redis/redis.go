@@ -79,7 +79,9 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	}
 	s := &server{
 		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), slots: make(chan struct{}, maxConnections),
-		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout)},
+		options: []client.DialOption{
+			client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout),
+		},
 	}
 	if !c.Boolean("tls") {
 		return s, nil
@@ -141,7 +143,8 @@ func parseRules(statements []string) (rules []any, err error) {
 		}
 		var some []string
 		if err := json.Unmarshal([]byte(s), &some); err != nil {
-			return nil, engine.Invalid("creation_statements: want a JSON array of ACL rules in a string, such as %s", defaultRules)
+			return nil, engine.Invalid("creation_statements: want a JSON array of ACL rules in a string, such as %s",
+				defaultRules)
 		}
 		for _, r := range some {
 			rules = append(rules, r)
@@ -218,4 +221,5 @@ func engineError(ctx context.Context, err error) error {
 }
 
 // transientError matches errors caused by the server's state rather than by the request.
-var transientError = regexp.MustCompile(`^(LOADING|BUSY|MASTERDOWN|READONLY|OOM|TRYAGAIN|CLUSTERDOWN|NOREPLICAS|MISCONF|ERR max number of clients)`)
+var transientError = regexp.MustCompile(
+	`^(LOADING|BUSY|MASTERDOWN|READONLY|OOM|TRYAGAIN|CLUSTERDOWN|NOREPLICAS|MISCONF|ERR max number of clients)`)

@@ -13,7 +13,7 @@ routes:
     summary: Gives the calling token a new key.
     description: The token keeps its accessor, lifetime, uses, limits, children and leases. Its
       cubbyhole is emptied. Send an `Idempotency-Key`, so that a repeated request returns the same
-      key.
+      key during the overlap. A report or a revocation of the replaced key ends the token.
     issues: auth
     data:
       +: rotation
@@ -36,9 +36,9 @@ routes:
     example: {accessor: <accessor of a key>, overlap: 24h}
 
   - route: POST sys/grove/own/tokens/{accessor}/rotate
-    summary: Gives one of the caller's own tokens a new key, as `rotate-self` does.
-    description: The caller's own tokens are its descendants and, for a login, the other tokens of
-      its entity.
+    summary: Gives a descendant of the caller a new key, as `rotate-self` does.
+    description: The other tokens of a login's entity cannot be rotated here, because their keys would
+      outlive the caller.
     permission: The caller must also be able to create a token with the same rights.
     parameters:
       accessor: (example <accessor of a key>) The accessor of the token.
@@ -47,7 +47,8 @@ routes:
       +: rotation
     errors:
       400: The overlap of the last rotation is still running.
-      403: The caller could not create such a token. The message gives the reason.
+      403: The token is no descendant, or the caller could not create such a token. The message gives
+        the reason.
       404: None of the caller's live tokens has this accessor.
     example: {overlap: 24h}
 

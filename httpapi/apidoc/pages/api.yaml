@@ -15,6 +15,7 @@ intro: |
   |---|---|---|---|
   | `GET` | `read` | in the query | `grove read PATH` |
   | `LIST`, or `GET` with `?list=true` | `list` | in the query | `grove list PATH` |
+  | `SCAN`, or `GET` with `?scan=true`; only for KV | `list`, for each folder | in the query | `grove kv scan PATH` |
   | `POST` or `PUT` | `update`; some routes need `create` for a new object | in the body | `grove write PATH KEY=VALUE` |
   | `DELETE` | `delete` | in the query | `grove delete PATH` |
 
@@ -33,11 +34,11 @@ intro: |
   | integer | a whole number, or a text with one | `3`, `"3"` |
   | number | a number that may have a fraction, or a text with one | `2.5`, `"2.5"` |
   | boolean | `true` or `false`, or a text with one of them; the default is `false` unless another is stated | `true`, `"true"` |
-  | duration | a number of seconds, a text with the units `s`, `m` and `h`, or a whole number of days | `90`, `"1h30m"`, `"7d"` |
+  | duration | a number of seconds, a text with the units `s`, `m` and `h`, or a whole number of days. A fraction of a second is dropped, but less than a second counts as one | `90`, `"1h30m"`, `"7d"` |
   | list | a list of texts, or one text with commas | `["a", "b"]`, `"a,b"` |
   | array | a list of texts; a single text is one element, even if it has commas | `["a", "b"]` |
   | map | an object with texts as values, or a list of `key=value` | `{"team": "a"}` |
-  | object, objects | a JSON object, or a list of them | `{"team": ["a", "b"]}` |
+  | object, objects | a JSON object, or a list of them; `[]` also stands for an empty object | `{"team": ["a", "b"]}` |
 
   In a response, the type *seconds* is a duration in whole seconds, and *time* is a text in the
   format of RFC 3339.
@@ -56,12 +57,12 @@ intro: |
 
   | status | meaning |
   |---|---|
-  | 400 | A parameter is missing or invalid. The message names it. |
+  | 400 | A parameter is missing or invalid, and the message names it. Or the path of a write has a doubled slash or a dot segment. |
   | 403 | The token is missing, has ended, is locked, or is used from the wrong address, or its policies do not allow the request. [`sys/grove/explain`](policies.md#post-sysgroveexplain) tells which rule decides. |
   | 404 | The path is not served, or the object does not exist. A list without entries is a 404 too, with an empty `errors`. |
-  | 405 | The path does not support the method. |
+  | 405 | The path does not support the method, or a read or list asks for a feature of Vault that Grove lacks. |
   | 413 | The body is too large. |
-  | 429 | The client has sent too many logins, or its token has too many idempotency keys. |
+  | 429 | A rate limit or a budget [refuses the request](../concepts.md#admission-of-a-request), the client has sent too many logins, or its token has too many idempotency keys. |
   | 500 | The server has failed, and its log has the reason. If the message calls the outcome unknown, the write may have happened. |
   | 503 | The request had no effect, because the cluster has no leader, the node is overloaded, the [memory budget](cluster.md#get-sysgrovememory) is used up, or another system is unreachable. Repeat it after the seconds in `Retry-After`. |
 
@@ -72,8 +73,9 @@ intro: |
   | `X-Vault-Token`, `Authorization` | The token of the caller. |
   | `X-Vault-Wrap-TTL` | A duration. Grove stores the response for that time and returns a [wrapping token](wrapping.md) instead. |
   | `Idempotency-Key` | Makes it safe to [repeat a write](#idempotency-key). |
-  | `X-Vault-Index`, `X-Grove-Index` | A log index. The node waits until it has applied that index before it answers. |
+  | `X-Vault-Index`, `X-Grove-Index` | A log index. The node waits until it has applied that index before it answers a request that needs a token. A value that Vault has issued is ignored. |
   | `X-Grove-Consistency` | With `linearizable`, the default, a read sees every write that was acknowledged before it. With `stale`, the node may answer from its own state, which is at most `max_stale_age` old. |
+  | `X-Grove-Describe` | With `limits`, the creation of a token has `data` with the fields `bound_cidrs`, `budget`, `limits` and `num_uses` of its lookup. A wrapped request and one with an `Idempotency-Key` ignore it. |
   | `X-Vault-Namespace` | Grove has no namespaces, and refuses every value except `root`. |
 
   | response header | meaning |
@@ -81,7 +83,7 @@ intro: |
   | `X-Vault-Index`, `X-Grove-Index` | The log index of the write. |
   | `X-Grove-Age-Ms` | The age of the state that answered a stale read, in milliseconds. |
   | `X-Grove-Revoked` | The number of tokens that a revocation selected. Their descendants end too, but are not counted. If a prefix covers very many source paths, only the first ones count. |
-  | `X-Grove-Warning` | A warning about a write whose status stays 204 for Vault's clients: a role or user names a policy that does not exist, or a deleted policy was in use. |
+  | `X-Grove-Warning` | A warning about a write whose status stays 204 for Vault's clients: a role or user names a policy that does not exist, a deleted policy was in use, or parameters were sent in the query of a write or in the body of a `DELETE`. |
   | `Idempotency-Replayed` | It is `true` if the response is the stored one of an earlier request. |
   | `Retry-After` | The seconds to wait after a 503. |
 
@@ -253,6 +255,7 @@ objects:
       help: (string) Its purpose.
       deletion: (string; optional) The consequences of deleting it.
       replaces: (boolean; optional) Whether a write resets the fields that it omits.
+      echoes: (boolean; optional) Whether the response to a write only repeats the object.
       groups: (list of object; optional) The groups of `fields`, each with `name`, `kind`, `help`
         and `default`.
       selector: (string; optional) The field that selects a variant.

@@ -31,6 +31,9 @@ routes:
       tokens: (integer) The number of live tokens after the restore.
       tokens_returned: (integer) The number of those that did not work before it.
       tokens_lost: (integer) The number of tokens that the snapshot does not have.
+      secrets_readable: (boolean) Whether this cluster can decrypt the secrets of the snapshot. If not,
+        a warning says what it needs.
+      seal_key_id: (string; optional) The ID of the seal key that the snapshot needs.
       snapshot_cluster_id: (string) The ID of the cluster that saved the snapshot.
       snapshot_index: (integer) The log index at which it was saved.
       snapshot_time: (time) The time of its state.
@@ -188,6 +191,8 @@ objects:
       rotation_time: (time or null) The time of its last rotation.
       snapshot_seal: (string) The type of the seal under which snapshots carry the key. It is empty
         if they do not carry it.
+      snapshot_unseal_threshold: (integer) The number of unseal keys that open a snapshot. It is 0 if the
+        cluster has no unseal keys, or has those of a release before 0.6.0.
       protected: (boolean) Whether every member answers and has its keys encrypted by a seal.
       nodes: (list of node_seal) The members.
   - name: node_seal
@@ -195,6 +200,7 @@ objects:
     fields:
       node_id: (string) The ID of the node.
       reachable: (boolean) Whether it answers. If not, the other fields are empty.
+      failure: (string) Why its last check of the key service has failed. It is empty otherwise.
       configured: (string) The type of its active `seal` block. It is empty without one.
       stored: (string) The type of the seal that encrypts its keys. It is empty if they are in clear.
       pending: (string) Why its keys are not stored as configured yet. It is empty if they are.

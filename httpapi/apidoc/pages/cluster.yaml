@@ -13,22 +13,23 @@ routes:
       who reaches the API can initialize it.
     parameters:
       secret_shares: The number of [unseal keys](../cluster.md#unseal-keys), at most 255. Without
-        it, the cluster has none.
+        it, the cluster has none. A node with the seal `shamir` needs it, and is sealed afterwards.
       secret_threshold: The number of keys that admit a node. The default is a majority.
       stored_shares: (compat) It has no effect.
-      recovery_shares: On a node with a seal, it replaces `secret_shares`. Otherwise it has no effect.
+      recovery_shares: On a node with a key service, it replaces `secret_shares`. Otherwise it has no effect.
       recovery_threshold: The threshold of `recovery_shares`.
-      recovery_pgp_keys: (compat) It is refused on a node with a seal.
+      recovery_pgp_keys: (compat) It is refused on a node with a key service.
       pgp_keys: (compat) It is refused.
       root_token_pgp_key: (compat) It is refused.
     plain:
       root_token: (string) A token that may do everything and never expires. Grove cannot show it
         again.
-      keys: (list of string) The unseal keys, in hexadecimal. With a seal, the list is empty.
+      keys: (list of string) The unseal keys, in hexadecimal. With a key service, the list is empty.
       keys_base64: (list of string) The same keys in base64.
-      recovery_keys: (list of string; optional) The keys of a node with a seal, in hexadecimal.
+      recovery_keys: (list of string; optional) The keys of a node with a key service, in hexadecimal.
       recovery_keys_base64: (list of string; optional) The same keys in base64.
-      note: (string; optional) It says that the keys admit nodes and do not encrypt the disk.
+      note: (string; optional) It says what the keys are for.
+      sealed_by_keys: (boolean; optional) It is true if the keys are the seal.
       warnings: (list of string; optional) It is present if the cluster was created without the
         requested keys.
     errors:
@@ -41,35 +42,42 @@ routes:
         unseal keys of one.
 
   - route: POST sys/grove/unseal-keys
-    summary: Creates or replaces the unseal keys, which admit nodes to the cluster.
-    description: Earlier keys stop admitting nodes. Members are not affected.
+    summary: Creates or replaces the unseal keys, which admit nodes and open snapshots.
+    description: Earlier keys stop admitting nodes, and open only earlier snapshots. Members are not affected.
+      The new keys only admit nodes, unless the caller is a root token without inline rules or other limits.
     parameters:
       secret_shares: (required) The number of keys, at most 255.
       secret_threshold: The number of keys that admit a node. The default is a majority.
       pgp_keys: (compat) It is refused.
+      lost_keys: Confirms that keys which are the seal are to be replaced without the present ones.
+      discard_unfinished: Confirms that nobody has received the new keys of an interrupted rekey.
     data:
+      sealed_by_keys: (boolean; optional) It is true if the keys are the seal.
       keys: (list of string) The keys, in hexadecimal. Grove cannot show them again.
       keys_base64: (list of string) The same keys in base64.
       n: (integer) The number of keys.
       t: (integer) The threshold.
-      note: (string) It says that the keys admit nodes and do not encrypt the disk.
+      note: (string) It says what the keys are for.
     errors:
-      400: A number is out of range, or an upgrade is unfinished.
+      400: A number is out of range, an upgrade is unfinished, or `lost_keys` or `discard_unfinished` is needed.
+      403: The keys are the seal, and the caller is not a root token.
       409: The `Idempotency-Key` is that of a completed request, whose keys are not stored.
     example: {secret_shares: 3, secret_threshold: 2}
 
   - route: POST sys/unseal
-    summary: Gives one unseal key to a node that waits to join.
-    description: The node must have found its cluster through `retry_join` or
-      `sys/storage/raft/join`. It joins with the last required key. On a member, the request
-      succeeds and changes nothing. The response is that of `sys/seal-status`.
+    summary: Gives one unseal key to a node that is sealed or waits to join.
+    description: A [sealed node](../unseal-keys.md) starts with the last required key. A new node must have found its cluster through `retry_join` or
+      `sys/storage/raft/join`. It joins with the last required key. On a member, the keys
+      [open a restored snapshot](../backups.md#restoring-on-a-new-cluster) that the cluster cannot
+      decrypt. Without such a snapshot, the request succeeds and changes nothing. The response is that of `sys/seal-status`.
     parameters:
       key: One unseal key, in hexadecimal or base64. It is required without `reset`.
       reset: Discards the keys that the node has received.
-      migrate: (compat) It has no effect.
+      migrate: Lets a running member take up the seal `shamir` of its configuration.
+      confirm_peers: The SHA-256 of `raft/peers.json` in hexadecimal. A sealed node that has this file needs it with each key.
     plain:
-      sealed: (boolean) It is true until the node has joined.
-      t: (integer) The number of keys that admit a node.
+      sealed: (boolean) It is true until the node has started or joined.
+      t: (integer) The number of keys that the node needs.
       progress: (integer) The number of keys that the node has received.
       "*": (any) The other fields of `sys/seal-status`.
     errors:
@@ -80,6 +88,8 @@ routes:
 
   - route: DELETE sys/grove/unseal-keys
     summary: Ends the unseal keys without creating new ones.
+    errors:
+      400: The keys are the seal of a node.
 
   - route: POST sys/grove/join-token
     summary: Creates a join token, which admits one new node to the cluster.
@@ -134,6 +144,7 @@ routes:
       max_cluster_version: (integer) The newest cluster version that this node supports.
       seal: (string) The type of the seal that encrypts this node's keys. It is empty without one.
       seal_pending: (string) Why that is not the configured seal. It is empty otherwise.
+      seal_failure: (string) Why the last check of the key service has failed. It is empty otherwise.
       memory_level: (string) The `level` of the [memory budget](#memory).
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.
@@ -221,6 +232,23 @@ routes:
     description: Any node accepts the request. The response arrives when another node leads, or has
       the reason why none can.
 
+  - route: POST sys/storage/raft/demote
+    summary: Makes a node a non-voter.
+    description: The node keeps replicating and serving requests. It stays a non-voter until it is
+      promoted or removed, whatever its configuration says. The leader is refused, and so is a voter
+      without which no majority would answer or fewer than `min_quorum` voters would remain.
+    parameters:
+      server_id: (required) The ID of the node.
+    example: {server_id: grove2}
+
+  - route: POST sys/storage/raft/promote
+    summary: Lets a non-voter become a voter.
+    description: The autopilot gives the node its vote after the response, as soon as the node is
+      healthy and has caught up. This overrides `non_voter` in the node's configuration.
+    parameters:
+      server_id: (required) The ID of the node.
+    example: {server_id: grove2}
+
   - route: POST sys/storage/raft/remove-peer
     summary: Removes a node from the cluster.
     description: The node can return only with an empty data directory. If it is no longer trusted,
@@ -243,15 +271,16 @@ routes:
       +: link_authorities
 
   - route: POST sys/generate-root/attempt
-    summary: Starts the generation of a root token, for an operator who has access to this node's
-      disk.
+    summary: Starts the generation of a root token, for the holders of unseal keys, or an operator
+      who has access to this node's disk.
     description: The node writes a key to the file `generate-root.key` in its data directory,
       encrypted if it has a seal. The
-      attempt exists only on this node, and lasts ten minutes. `grove operator generate-root`
-      performs all steps.
+      attempt exists only on this node, and lasts 24 hours if the cluster has unseal keys. The file is
+      valid for ten minutes. `grove operator generate-root` performs all steps.
     parameters:
       otp: A one-time pad of `otp_length` characters, with which the token is encoded. By default,
         Grove generates one and returns it once.
+      ttl: The lifetime of the root token, at most 24 hours. The shortest of all steps applies.
       pgp_key: (compat) It is refused.
     plain:
       +: root_generation
@@ -267,13 +296,14 @@ routes:
     summary: Cancels the generation of a root token, and deletes its key file.
 
   - route: POST sys/generate-root/update
-    summary: Completes the generation, and returns the encoded root token.
+    summary: Takes one key, and returns the encoded root token with the last required one.
     description: The token cannot be renewed.
-    permission: The caller proves its access to the node with the content of the key file.
+    permission: The caller presents an unseal key, or the content of the key file.
     parameters:
       nonce: (required) The `nonce` of the attempt.
-      key: (required) The content of `generate-root.key`.
-      ttl: (default 1h) The lifetime of the root token, at most 24 hours.
+      key: (required) One unseal key, or the content of `generate-root.key`, which suffices alone.
+      ttl: The lifetime of the root token, at most 24 hours. The shortest of all steps applies. Without
+        any, a token from the key file lasts an hour, and one from unseal keys never expires.
     plain:
       +: root_generation
     errors:
@@ -335,5 +365,5 @@ objects:
         without padding.
       encoded_root_token: (string) The same value.
       progress: (integer) The number of keys that were accepted.
-      required: (integer) It is always 1.
+      required: (integer) The threshold of the unseal keys, or 1 without any.
       pgp_fingerprint: (string) It is always empty.

@@ -1,4 +1,5 @@
-# The pages, in the order of the manual.
+# The pages, in the order of the manual. The two patterns stand for the pages that login methods
+# and secrets engines bring along.
 pages:
   - api
   - tokens
@@ -10,6 +11,7 @@ pages:
   - identity
   - owners
   - leases
+  - certificates
   - mounts
   - mfa
   - audit
@@ -19,21 +21,16 @@ pages:
   - oauth
   - status
   - cluster
+  - unseal
   - backup
   - quotas
   - migration
-  - auth-approle
-  - auth-cert
-  - auth-github
-  - auth-jwt
-  - auth-kubernetes
-  - auth-ldap
-  - auth-userpass
+  - tools
+  - auth-*
   - engine-kv-v2
   - engine-kv
   - kv-folders
-  - engine-database
-  - engine-webhook
+  - engine-*
 
 # The parameters that mean the same on several pages.
 parameters:
@@ -63,4 +60,5 @@ parameters:
   period: The deprecated name of `token_period`.
   num_uses: The deprecated name of `token_num_uses`.
   bound_cidrs: The deprecated name of `token_bound_cidrs`.
-  alias_metadata: Each login adds these pairs to the `custom_metadata` of its alias.
+  alias_metadata: Each login adds these pairs to the `custom_metadata` of its alias. Templates see them
+    only for the tokens of that login.

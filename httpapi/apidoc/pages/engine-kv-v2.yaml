@@ -13,6 +13,7 @@ parameters:
   limit: The largest number of names. By default, all are listed.
   recursive: Lists all secrets below the folder, and no folders. Secrets in folders that the token
     may not list are omitted, with a warning.
+  scan: OpenBao's name for `recursive`. It also makes a GET a list.
 routes:
   - route: POST config
     summary: Changes the settings of all secrets in the mount.
@@ -71,7 +72,8 @@ routes:
       metadata: (kv_version) Its version.
     errors:
       404: There is no such version. If it is deleted or destroyed, the body still has `metadata`.
-      429: The token has 256 waiting requests on this node.
+      429: The tokens of this holder have their share of the waiting requests on this node, which is at
+        most 256.
       503: The node has 4,096 waiting requests.
 
   - route: DELETE data/{path}
@@ -145,12 +147,14 @@ routes:
 
   - route: LIST detailed-metadata/{path}
     summary: Lists a folder with the metadata of its secrets.
+    description: If the token's rules cover `metadata/`, the list shows only the folders that they let
+      it list there, and only the metadata that they let it read.
     parameters:
       path: (example team) The folder. It is empty for the top of the mount.
     data:
       keys: (list of string) The names.
       key_info: (map of object) The [metadata](#kv_metadata) of each secret by its name, and an empty
-        object for each folder.
+        object for each folder and for each secret whose metadata the token may not read.
     errors:
       404: There are no names to list.
 

@@ -35,6 +35,7 @@ routes:
       limit: The largest number of names. By default, all are listed.
       recursive: Lists all secrets below the folder, and no folders. Secrets in folders that the
         token may not list are omitted, with a warning.
+      scan: OpenBao's name for `recursive`. It also makes a GET a list.
     errors:
       404: There are no names to list.
 

@@ -23,7 +23,7 @@ routes:
       path: (required) The path to ask about, such as `app/shop/orders/7`.
       capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
         `sudo`.
-      charge: Consumes one use of a limited token if the request is allowed.
+      charge: Consumes one use of a use-limited token if the request is allowed.
       cost: (default 1) The units that an allowed request takes from the [budget](../budgets.md) of the
         token, also without `charge`. With 0, the check is free and ignores the budget.
       request_id: An ID of the service's own request, of up to 255 bytes. A repetition within 30
@@ -84,7 +84,7 @@ routes:
       response_headers: (default display_name,accessor) The properties of the token that the proxy
         gets in `X-Grove-*` headers, percent-encoded. Each is `display_name`, `accessor`, `policies`,
         `entity_id`, `owner`, `groups` or `meta.KEY`.
-      charge: Makes each allowed request consume one use of a limited token.
+      charge: Makes each allowed request consume one use of a use-limited token.
       request_id_header: The header with the proxy's ID of the request. A repetition within 30
         seconds consumes no further use.
       client_address_header: The header with the address of the client. Tokens that are bound to

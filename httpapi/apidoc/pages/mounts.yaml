@@ -28,7 +28,11 @@ parameters:
   allowed_response_headers: It is stored, and has no effect.
   delegated_auth_accessors: It is stored, and has no effect.
   trim_request_trailing_slashes: It is stored, and has no effect.
-  allowed_managed_keys: It has no effect.
+  allowed_managed_keys: It is stored, and has no effect.
+  listed_type: Only for KV mounts. It sets the `type` that the mount shows, `kv` or `generic`, and
+    keeps the secrets.
+  case_insensitive_aliases: Only for login methods. Names that differ in the case of ASCII letters
+    are one user, as in Vault. It cannot be changed later.
   token_type: The type of the tokens that a login method issues. Its roles and users can override a
     type that starts with `default-`.
 routes:
@@ -100,7 +104,8 @@ routes:
     parameters:
       path: (example builds) The path of the mount. It cannot lie at or below `auth/`, `sys/`,
         `cubbyhole/` or `identity/`.
-      type: The type of the secrets engine, which is `kv`, `kv-v2`, `database` or `webhook`.
+      type: The type of the secrets engine, such as `kv-v2` or `database`. The
+        [index](README.md#login-methods-and-secrets-engines) has a page for each type.
     errors:
       400: The type is unknown, or the path is in use or lies above or below another mount.
     example: {type: webhook, description: Build machines}
@@ -114,7 +119,7 @@ routes:
       400: Nothing is mounted at the path.
 
   - route: GET sys/mounts
-    summary: Lists the secrets engines, and the built-in `sys/` and `cubbyhole/`.
+    summary: Lists the secrets engines, and the built-in `sys/`, `cubbyhole/` and `identity/`.
     data:
       "*": (mount) The mounts, by their path.
 
@@ -122,7 +127,8 @@ routes:
     schema: tune
     summary: Changes the settings of a secrets engine.
     description: It refuses `token_type` and `user_lockout_config`, which concern only login
-      methods.
+      methods. The built-in mounts `sys`, `cubbyhole` and `identity` take only
+      `audit_non_hmac_request_keys` and `audit_non_hmac_response_keys`, and need `sudo`.
     parameters:
       path: (example builds) The path of the mount.
     example: {max_lease_ttl: 24h}
@@ -214,6 +220,7 @@ objects:
       local: (boolean) It has no effect.
       seal_wrap: (boolean) It has no effect.
       external_entropy_access: (boolean) It has no effect.
+      case_insensitive_aliases: (boolean; optional) The login method was enabled with this setting.
       plugin_version: (string) It is always empty.
       running_sha256: (string) It is always empty.
       deprecation_status: (string; optional) It is always `supported`.
@@ -222,6 +229,7 @@ objects:
     fields:
       default_lease_ttl: (seconds) The lifetime of new tokens and leases.
       max_lease_ttl: (seconds) The lifetime that renewals cannot exceed.
+      allowed_managed_keys: (list of string; optional) It has no effect.
       token_type: (string; optional) The type of the tokens of a login method.
       listing_visibility: (string; optional) With `unauth`, the mount is listed publicly.
       user_lockout_config: (object; optional) The rules of the lockout, in a list of mounts.

@@ -77,7 +77,7 @@ routes:
       token_type: (string; optional) It is `Bearer`.
       iat: (integer; optional) The time of the creation, in seconds since 1970.
       exp: (integer; optional) The time at which the token or one of its ancestors expires.
-      num_uses: (integer; optional) The remaining uses of a limited token.
+      num_uses: (integer; optional) The remaining uses of a use-limited token.
       limits: (token_limits; optional) Its limits. With inline rules, it has no scope and no groups.
       "*": (any) The claims of an identity token.
     errors:
@@ -158,7 +158,8 @@ routes:
 
   - route: POST identity/oidc/role/{name}
     summary: Creates or changes a role, which describes the identity tokens for one audience.
-    description: There can be 1,024 roles.
+    description: There can be 1,024 roles. A role that names the missing key `default` creates it for
+      all client IDs, if the token may create that key.
     parameters:
       name: (example shop) The name of the role.
       key: (required) The name of the key that signs the tokens. It must allow the client ID.
@@ -168,9 +169,9 @@ routes:
       template: Further claims as a JSON object, as it is or in base64. A value can be
         `{{time.now}}`, `{{time.now.plus.1h}}`, `{{token.accessor}}`, `{{token.display_name}}`,
         `{{token.policies}}`, `{{token.path}}`, `{{token.role}}`, `{{token.meta}}` or
-        `{{token.meta.KEY}}`, or a selector such as `{{identity.entity.groups.names}}`. The entity's
-        own `id`, `name` and `metadata` need a template that is written while the `subject` is
-        `entity`. Otherwise they stand for the accessor, display name and metadata of the token.
+        `{{token.meta.KEY}}`, or a selector such as `{{identity.entity.groups.names}}`. In an upgraded
+        cluster, the entity's own `id`, `name` and `metadata` stand for fields of the token until the
+        switch `login-proof` is on.
     example: {key: main, client_id: shop, template: '{"policies": {{token.policies}}}'}
 
   - route: GET identity/oidc/role/{name}

@@ -2,8 +2,9 @@ title: One's own tokens
 summary: List, lock and revoke your descendants and the tokens of your entity, without sudo.
 intro: |
   The *own tokens* of a caller are the caller and its descendants. The token of a login also has the
-  other tokens of its entity, if it may `read` the path `sys/grove/own/entity`. Any other accessor
-  gets the same answer as an unknown one. A batch token cannot use these routes. The
+  other tokens of its entity, if it may `read` the path `sys/grove/own/entity`. For the login of a
+  machine, a rule must name that path without a wildcard. Any other accessor gets the same answer as
+  an unknown one. A batch token cannot use these routes. The
   [guide](../own-tokens.md) explains the limits.
 
   These routes refuse unknown parameters, because a misspelled `filter` would select all tokens.
@@ -117,6 +118,8 @@ routes:
       token: Selects one token by its value.
       expect: The number of tokens, with descendants, that must be selected just before the write.
       dry_run: Only describes the tokens, and revokes nothing.
+      require_match: If no living token matches, the request changes nothing. Without this field, it still
+        ends the remembered answers of used-up matches, and reaches the old server of a migration.
     data:
       dry_run: (boolean) Whether the request was a dry run.
       matched: (integer) The number of selected tokens.

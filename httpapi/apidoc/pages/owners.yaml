@@ -64,6 +64,8 @@ routes:
       expect: The number of tokens, with descendants, that the request must revoke.
     data:
       +: revocation_report
+      detached: (detached_tokens; optional) In a dry run, the tokens that the entity has
+        [detached](../creators.md#detached-tokens), if there are any. They keep working.
     errors:
       400: The entity was merged into another one, or `disable` is set and no entity is stored.
       409: The number of tokens differs from `expect`. Nothing was changed.
@@ -85,6 +87,12 @@ routes:
       sample: (list of listed_entity; optional) In a dry run, the ten that are unused the longest.
     example: {unused_for: 90d, dry_run: true}
 objects:
+  - name: detached_tokens
+    summary: The tokens that an offboarding spares.
+    fields:
+      tokens: (integer) Their number, with the tokens that they have made.
+      sample: (list of listed_token) The ten oldest.
+      filter: (string) The filter that lists or revokes all of them.
   - name: listed_entity
     summary: An entity in a list or a report.
     fields:

@@ -47,7 +47,8 @@ routes:
 
   - route: LIST sys/policies/acl
     summary: Lists the policies.
-    description: A warning names policies with inactive templates.
+    description: A warning names policies with inactive templates. The header `X-Grove-Warning` names
+      those with a deny that misses the secrets of a KV mount.
 
   - route: GET sys/grove/inactive-templates
     summary: Lists the policies whose templates match nothing until they are written again.
@@ -63,6 +64,20 @@ routes:
     errors:
       400: The policy is built in.
 
+  - route: POST sys/grove/policy-check
+    summary: Locates the errors of a policy and its rules without effect, and stores nothing.
+    description: The editor of the web interface uses this route.
+    permission: A token without a capability below `sys/policies/acl/` may send 128 KiB, and learns
+      only of the mounts in which it has a right.
+    parameters:
+      policy: (required) The text of the policy in HCL or JSON.
+    data:
+      problems: (list of object) At most 50, with the errors first. Each has its `line`, `column` and
+        `length`, a `message`, and `warning`, which is false if a write would be refused.
+    errors:
+      429: The node is busy with another check.
+    example: {policy: 'path "app/*" { capabilities = ["read"] } path "app/+/admin/*" { capabilities = ["deny"] }'}
+
   - route: POST sys/grove/explain
     summary: Tells whether a request would be allowed, and which rules decide.
     description: The subject is the calling token, unless the request has one of `policies`,
@@ -71,7 +86,8 @@ routes:
       limit it at `sys/policies/acl/{name}`, and to look up the subject's token at `auth/token/lookup` or
       `auth/token/lookup-accessor`.
     parameters:
-      path: (required) The path of the request, without `/v1/`.
+      path: (required) The path of the request, without `/v1/`. The name of a secret in KV version 2
+        stands for its path below `data/`, or for a list below `metadata/`.
       capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and
         `sudo`.
       policies: Asks about a token that has exactly these policies.
@@ -99,6 +115,74 @@ routes:
         names the missing capability.
     example: {path: app/shop/orders/7, capability: delete, policies: [shop]}
 
+  - route: POST sys/grove/why
+    summary: Tells the holder of a token whether its request would be allowed, and why not.
+    description: The answer has only [what the token can read elsewhere](../why.md#what-the-answer-reveals).
+      Unknown parameters are refused.
+    permission: The request costs neither a use nor a unit of a budget. With `accessor`, the caller needs
+      `update` from a rule that names this path without a wildcard, and `read` on
+      `sys/grove/own/tokens/{accessor}`.
+    parameters:
+      path: (required) The path of the request, without `/v1/`. The name of a secret in KV version 2
+        stands for its path below `data/`, or for a list below `metadata/`.
+      capability: (required) One of `create`, `read`, `update`, `patch`, `delete`, `list` and `sudo`,
+        or `write` for both `create` and `update`.
+      accessor: Asks about the descendant with this accessor.
+      parameters: The parameters of the request, for rules that restrict them.
+      wrap_ttl: The `X-Vault-Wrap-TTL` of the request, for rules that demand wrapping.
+    data:
+      allowed: (boolean) Whether the request would be allowed.
+      reason: (string) A `reason` of `sys/grove/explain`, or `not_allowed` if the token may not learn it.
+      message: (string) The cause, for people.
+      path: (string) The path as policies see it.
+      capability: (string) The capability that the answer is about.
+      rules: (list of rule) The matching rules of those policies that the caller may read.
+    errors:
+      404: No live descendant of the caller has this accessor.
+    example: {path: app/shop/orders/7, capability: read}
+
+  - route: GET sys/grove/switches
+    summary: Lists the switches, which turn on the stricter rules of later releases.
+    description: A new cluster has all of them on. See [Switches](../switches.md).
+    data:
+      switches: (list of object) Each has the fields of a single switch.
+
+  - route: GET sys/grove/switches/{name}
+    summary: Reads one switch.
+    parameters:
+      name: (example delegation) The name of the switch.
+    data:
+      name: (string) The name of the switch.
+      enforce: (boolean) Whether the switch is on.
+      "on": (string) What holds while it is on.
+      "off": (string) What holds while it is off.
+    errors:
+      404: There is no such switch. The message lists the names.
+
+  - route: POST sys/grove/switches/{name}
+    summary: Turns a switch on or off.
+    description: The change applies at once, on all nodes. If the request fails, the switch is
+      unchanged, and a repeat continues any preparation of older tokens.
+    parameters:
+      name: (example delegation) The name of the switch.
+      enforce: (required) Whether the rule of the switch is enforced.
+    errors:
+      400: Not all nodes run a release with this switch, or an object prevents it.
+      404: There is no such switch.
+    example: {enforce: true}
+
+  - route: GET sys/grove/switches/{name}/affected
+    summary: Lists the tokens, roles and other objects for which a switch makes a difference.
+    description: The route may read every stored token, and delays no other request.
+    parameters:
+      name: (example delegation) The name of the switch.
+      limit: (default 1000) The largest number of objects in the response, up to 100,000.
+    data:
+      enforce: (boolean) Whether the switch is on already.
+      count: (integer) The number of all such objects.
+      objects: (list of object) Each has its `kind`, its `id`, which is the accessor of a token, its
+        `name`, and the `effect` of the switch as a sentence.
+
   - route: GET sys/grove/delegation
     summary: Tells whether a child may do only what its ancestors may.
     data:
@@ -108,7 +192,7 @@ routes:
   - route: POST sys/grove/delegation
     summary: Sets whether a child may do only what its ancestors may.
     description: The setting covers the existing tokens too; see
-      [Delegation](../delegation.md#switch-an-upgraded-cluster). If the request fails, the setting is
+      [Switches](../switches.md#delegation). If the request fails, the setting is
       unchanged, and a repeat continues the preparation of older tokens.
     parameters:
       enforce: (required) Whether ancestors limit their descendants.
@@ -223,7 +307,7 @@ objects:
     summary: What refuses a request that the policies of its token may allow.
     fields:
       kind: (string) For example `inline_rule`, `ancestor`, `max_depth`, `rate_limit`, `budget`,
-        `lock` or `entity`.
+        `lock`, `entity` or `withheld_group`.
       message: (string) The cause in one sentence.
       name: (string; optional) The lock, the quota, or the pattern of an inline deny.
       accessor: (string; optional) The token that has passed the limit down, if it is still an

@@ -35,7 +35,8 @@ objects:
 routes:
   - route: POST sys/quotas/rate-limit/{name}
     summary: Creates or changes a rate limit quota.
-    description: A write with `path` replaces the quota, and omitted parameters get their defaults. A
+    description: A write with `path` replaces the quota, and omitted parameters get their defaults.
+      Only `role` stays while the path is the same. A
       write without `path` changes only the parameters that it names. Every write starts the counts
       over.
     parameters:

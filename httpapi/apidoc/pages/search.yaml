@@ -157,14 +157,20 @@ routes:
     permission: A locked token may send this request too, so a lock cannot prevent its own removal.
 
   - route: POST sys/grove/notices/{name}
-    summary: Creates or changes a notice, which announces that tokens will soon expire.
+    summary: Creates or changes a notice, which announces that tokens, certificates or issuers will
+      soon expire.
     description: Grove sends one message for each matching token and deadline. The message is signed
       and repeated like the call of a [webhook](engine-webhook.md), and a repetition has the same
       `id`. It also becomes an audit record of the type `notice`.
     parameters:
       name: (example prod) The name of the notice.
       filter: Selects the tokens. By default, all tokens are announced.
-      before: (required; type duration) How long before its expiry a token is announced.
+      before: (required; type duration) How long before its expiry a token or a certificate is announced.
+      subject: (default tokens) One of `tokens`, [`certificates` and `issuers`](../certificates.md#expiry-notices).
+        Only a notice of tokens may have a `filter`, and only the others the next three parameters.
+      mount: Selects the certificates or issuers of the secrets engine at this path.
+      role: Selects the certificates of this role.
+      certificate_name: Selects the certificates or issuers that have this text in one of their names.
       url: The address to which Grove posts the messages. Without it, there are only audit records.
       secret: (secret) The key that signs the messages, of at least 16 bytes. By default, Grove
         generates one and returns it once.
@@ -233,6 +239,7 @@ routes:
     errors:
       410: The node no longer has the events after this position. Read the current state, and start
         again without a position.
+      429: The tokens of this holder have their share of the streams on this node, which is at most 512.
     example: {follow: false, types: token.locked, last: 1}
 objects:
   - name: listed_token
@@ -303,6 +310,8 @@ objects:
         only the most frequent appear.
       by_policy: (map of integer or null) Their numbers by policy.
       leases: (integer or null) The number of leases that end, or null if they were not counted.
+      certificates: (integer; optional) The number of [tied certificates](../certificates.md) that are
+        revoked, unless there is none.
       leases_by_engine: (map of integer or null) The numbers of leases by lease engine.
       sample: (list of listed_token) Some of the tokens. It is empty for a caller without `sudo`.
       index: (integer) The log index of the revocation, or of the state that was searched.
@@ -327,20 +336,23 @@ objects:
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
         `token.expired`, `token.locked`, `token.unlocked`, `token.rotated`, `token.key_revoked`,
         `lease.issued`, `lease.renewed`,
-        `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `policy.changed`,
+        `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `certificate.issued`,
+        `certificate.revoked`, `policy.changed`,
         `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded` and `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has
         `narrowed` if a creator has given it inline rules, addresses or a depth.
       cause: (string; optional) The reason for which a token or a lease has ended. For
-        `policy.changed`, `identity` means that an entity or a group has changed, and `delegation` that
-        [the switch](../delegation.md#switch-an-upgraded-cluster) has. `adopted` and
+        `policy.changed`, `identity` means that an entity or a group has changed, and the name of a
+        [switch](../switches.md) that this switch has. `adopted` and
         `old_server` mark the effects of a [migration](../migration.md), and `leaked` the report of a
         [leaked key](../api-keys.md#leaked-keys).
       more: (boolean; optional) Whether the event stands for further tokens that have no events of
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it
         excludes their descendants.
+      serial_number: (string; optional) The serial number of a certificate.
+      request_path: (string; optional) The path of the request that has stored that certificate.
       budget: (string; optional) The ID of the token budget that is exhausted or was changed.
       prefix: (string; optional) The prefix of a revocation.
       filter: (string; optional) The filter of a revocation or a lock.

@@ -19,7 +19,7 @@ routes:
       removedcode: (direct; type integer; default 530) The status of a node that was removed from
         its cluster.
       sealedcode: (direct; type integer; default 503) The status of a node that waits for its key
-        service.
+        service or for unseal keys.
       standbycode: (direct; type integer; compat) It has no effect.
       performancestandbycode: (direct; type integer; compat) It has no effect.
       drsecondarycode: (direct; type integer; compat) It has no effect.
@@ -42,7 +42,7 @@ routes:
     errors:
       474: The node has had no leader for five seconds, or its state is not confirmed as current.
       501: The node is not initialized and has not joined a cluster.
-      503: The node is sealed. It is starting, and waits for its key service.
+      503: The node is sealed. It waits for its key service or for unseal keys.
       530: The node was removed from its cluster.
 
   - route: HEAD sys/health
@@ -54,18 +54,19 @@ routes:
   - route: GET sys/seal-status
     summary: Describes the node in the form that `vault status` expects.
     description: A node without a [seal](../seal.md) starts by itself. A node with one is sealed
-      until its key service answers.
+      until its key service answers, or until it has enough unseal keys.
     plain:
       +: node_identity
       storage_type: (string) It is always `raft`.
       type: (string) The type of the node's seal, or `shamir` if it has none.
-      t: (integer) The number of [unseal keys](../cluster.md#unseal-keys) that admit a node, or 1 if
+      t: (integer) The number of [unseal keys](../cluster.md#unseal-keys) that a node needs, or 1 if
         there are none.
       n: (integer) The number of unseal keys, or 1 if there are none.
       progress: (integer) The number of keys that a waiting node has received.
       nonce: (string) It names the attempt while `progress` is not 0.
       migration: (boolean) It is true until the node has stored its keys under the configured seal.
-      recovery_seal: (boolean) Whether the node has a seal.
+      recovery_seal: (boolean) Whether the node has a key service.
+      sealed_by_keys: (boolean; optional) It is true if the node needs unseal keys at each start.
       build_date: (time) It is always the start of 1970, so that equal sources give equal binaries.
 
   - route: GET sys/leader
@@ -160,7 +161,7 @@ objects:
       latency_p99_us: (list of any) The same for 99 % of them.
       created: (list of any) The number of service tokens that were created in the cluster.
       ended: (list of any) The number of those that have ended, by any cause.
-      uses: (list of any) The number of consumed uses of limited tokens.
+      uses: (list of any) The number of consumed uses of use-limited tokens.
   - name: quorum
     summary: The members that a node without a leader can reach.
     fields:
@@ -173,7 +174,7 @@ objects:
     fields:
       initialized: (boolean) Whether the node is part of a cluster.
       sealed: (boolean) It is true until the node is initialized, and while a starting node waits
-        for its key service.
+        for its key service or for unseal keys.
       warnings: (list of string; optional) Why the node is sealed, or why its seal is not in effect.
       version: (string) The version of Vault's API that Grove serves, followed by `+grove.` and its
         own release.

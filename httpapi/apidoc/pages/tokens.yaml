@@ -202,6 +202,7 @@ routes:
         appear if one of them is set.
       key_ttl: (seconds; optional) The default lifetime of the keys, or 0.
       key_max_ttl: (seconds; optional) The longest lifetime of the keys, or 0.
+      key_acts_for_creator: (boolean; optional) Present if the keys inherit from their creator.
       key_disable_leak_reports: (boolean; optional) Whether reports of leaked keys are ignored.
       track_usage: (string; optional) Whether new tokens count their requests, unless it is `auto`.
 
@@ -268,6 +269,10 @@ objects:
       path: (string) The source path, at which the token was created, such as
         `auth/userpass/login/amy`.
       role: (string; optional) The token role that created it.
+      creators: (list of string; optional) The IDs of further entities for which the token
+        [counts](../creators.md). It stops with each of them.
+      issuers: (list of string; optional) The IDs of the entities that have
+        [detached](../creators.md#detached-tokens) the token with `sudo` or a role. It outlives them.
       key_hint: (string; optional) The prefix and the last four characters of an
         [API key](../api-keys.md).
       rotation_time: (time; optional) The time of the last rotation. Lists omit it.

@@ -38,6 +38,7 @@ routes:
     errors:
       400: The role does not make orphans, makes batch tokens, or would give the keys the caller's
         policies or `root`.
+      403: The caller may not create such tokens at `auth/token/create/{role_name}`.
     example: {keys: [{sha256: b1e4c6d3f0a2957e8c41d7b09a6f3e25c8d9017b4a5e6f2c3d8b7a190e4f5c62, name: shop}]}
 
 objects:
@@ -45,7 +46,7 @@ objects:
     summary: The outcome for one key of an import.
     fields:
       status: (string) One of `new`, `existing`, `ended`, `expired`, `invalid` and `deferred`. A deferred
-        key has met a quota or the memory budget. Send it again to import it or to get the refusal.
+        key has met a quota or a budget. Send it again to import it or to get the refusal.
       accessor: (string; optional) The accessor of a key that is alive.
       error: (string; optional) The reason why the key is invalid.
   - name: usage

@@ -43,7 +43,8 @@ func (k Key) QRCode() (template.HTML, error) {
 			}
 		}
 	}
-	const image = `<svg role="img" aria-label="QR code of the key" width="240" height="240" viewBox="0 0 %[1]d %[1]d" shape-rendering="crispEdges">` +
+	const image = `<svg role="img" aria-label="QR code of the key" width="240" height="240" viewBox="0 0 %[1]d ` +
+		`%[1]d" shape-rendering="crispEdges">` +
 		`<rect width="%[1]d" height="%[1]d" fill="#fff"/><path fill="#000" d="%[2]s"/></svg>`
 	return template.HTML(fmt.Sprintf(image, len(rows), path.String())), nil
 }

@@ -5,15 +5,16 @@
 package backups
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -32,14 +33,17 @@ var crumbs = []page.Crumb{{Label: "Backups", URL: listURL}}
 func Family() page.Family {
 	return page.Family{
 		Name: "backups", Files: files,
-		Links: []page.Link{{Group: "Operations", Label: "Backups", URL: listURL, Icon: "refresh", Needs: page.Need(configPath+"/", "list", "sudo")}},
+		Links: []page.Link{{
+			Group: page.OperationsGroup, Label: "Backups", URL: listURL, Icon: "refresh",
+			Needs: page.Need(configPath+"/", "list", "sudo"),
+		}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
 			{Pattern: "POST " + listURL + "/download", Handle: download},
 			{Pattern: "GET " + listURL + "/new", Handle: showNew},
 			{Pattern: "POST " + listURL + "/new", Handle: create},
-			{Pattern: "GET " + listURL + "/edit", Handle: showSchedule},
-			{Pattern: "POST " + listURL + "/edit", Handle: update},
+			{Pattern: "GET " + listURL + "/edit", Handle: edit},
+			{Pattern: "POST " + listURL + "/edit", Handle: edit},
 			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
 			{Pattern: "POST " + listURL + "/delete", Handle: deleteSchedule},
 		},
@@ -81,79 +85,78 @@ func showList(c *page.Context) error {
 	return c.Render(page.View{Template: "list", Title: "Backups", Data: data})
 }
 
-// editor is the data of the form.
+// editor is the data of edit.html.
 type editor struct {
-	Name     string // "" for a new schedule
-	Values   url.Values
-	Sections []section
-	Err      error
+	Name  string
+	IsNew bool
+	Form  *form.Form
+	Err   error
 }
 
-func (e editor) render(c *page.Context) error {
-	v := page.View{Template: "edit", Title: e.Name, Crumbs: crumbs}
-	if e.Name == "" {
-		v.Title = "New schedule"
+// newEditor returns the form of a stored schedule, or of a new one if stored is nil.
+func newEditor(name string, stored map[string]any) *editor {
+	f := form.New(scheduleSchema, "", stored)
+	f.SetTitles(titles)
+	f.Input("storage_type").Labels = storageTypes
+	return &editor{Name: name, IsNew: stored == nil, Form: f}
+}
+
+func (e *editor) render(c *page.Context) error {
+	title := e.Name
+	if e.IsNew {
+		title = "New schedule"
 	}
-	if e.Err != nil {
-		v.Status = page.Status(e.Err)
-	}
-	e.Sections = sections
-	v.Data = e
-	return c.Render(v)
+	return c.Render(page.View{Template: "edit", Title: title, Crumbs: crumbs, Data: e, Status: page.Status(e.Err)})
 }
 
 func showNew(c *page.Context) error {
-	return editor{Values: url.Values{"interval": {"24h"}, "retain": {"7"}, "storage_type": {"aws-s3"}}}.render(c)
-}
-
-func showSchedule(c *page.Context) error {
-	var stored map[string]any
-	e := editor{Name: c.Query("name"), Values: url.Values{}}
-	if err := c.Read(schedulePath(e.Name), nil, &stored); err != nil {
-		return err
-	}
-	for name, v := range stored { // order: fills a map
-		e.Values.Set(name, fmt.Sprint(v))
-	}
+	e := newEditor("", nil)
+	e.Form.Prefill(map[string]any{"interval": "24h", "retain": "7"})
 	return e.render(c)
 }
 
 func create(c *page.Context) error {
-	name := strings.TrimSpace(c.Form("name"))
-	err := catalog.CheckFree(c, page.Path(configPath).Sudo(), name)
+	e := newEditor(strings.TrimSpace(c.Form("name")), nil)
+	err := catalog.CheckFree(c, page.Path(configPath).Sudo(), e.Name)
 	if errors.Is(err, catalog.ErrTaken) {
-		err = page.Errorf(http.StatusBadRequest, "A schedule named %s exists already. Choose another name.", name)
+		err = page.Errorf(http.StatusBadRequest, "A schedule named %s exists already. Choose another name.", e.Name)
+	}
+	return e.save(c, err)
+}
+
+// edit shows the form of an existing schedule, or saves it.
+func edit(c *page.Context) error {
+	var stored map[string]any
+	if err := c.Read(schedulePath(c.Query("name")), nil, &stored); err != nil {
+		return err
+	}
+	e := newEditor(c.Query("name"), stored)
+	if c.Request.Method == http.MethodPost {
+		return e.save(c, nil)
+	}
+	return e.render(c)
+}
+
+// save writes the schedule, unless nameErr is set. After a refusal, it shows the form again.
+func (e *editor) save(c *page.Context, nameErr error) error {
+	body, err := catalog.Submit(c, e.Form)
+	switch err = cmp.Or(nameErr, err); {
+	case err != nil:
+	case len(body) == 0 && !e.IsNew:
+		return c.RedirectWithFlash(listURL, catalog.NoChanges)
+	default:
+		if e.IsNew { // the API has no default
+			body["storage_type"] = c.Form("storage_type")
+		}
+		err = c.Write(schedulePath(e.Name), body, nil)
 	}
 	if err == nil {
-		err = save(c, name)
+		return c.RedirectWithFlash(listURL, fmt.Sprintf("Saved the schedule %s.", e.Name))
 	}
-	return showRefusal(c, "", err)
-}
-
-func update(c *page.Context) error { return showRefusal(c, c.Query("name"), save(c, c.Query("name"))) }
-
-// showRefusal shows the form again if err is about its values.
-func showRefusal(c *page.Context, name string, err error) error {
-	if err == nil || page.Status(err) != http.StatusBadRequest {
+	if e.Err = err; page.Status(err) != http.StatusBadRequest {
 		return err
 	}
-	return editor{Name: name, Values: c.Request.PostForm, Err: err}.render(c)
-}
-
-func save(c *page.Context, name string) error {
-	body := map[string]string{"storage_type": c.Form("storage_type")}
-	for _, s := range sections {
-		for _, in := range s.Inputs {
-			if v := strings.TrimSpace(c.Form(in.Name)); v != "" {
-				body[in.Name] = v
-			}
-		}
-	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: schedulePath(name), Body: body})
-	if err != nil {
-		return err
-	}
-	return c.RedirectWithFlash(listURL, fmt.Sprintf("Saved the schedule %s.", name), rs.Warnings...)
+	return e.render(c)
 }
 
 func confirmDeletion(c *page.Context) error {

@@ -1,5 +1,5 @@
 // Package catalog holds the parts that the pages of named objects share: searching a list of names,
-// and the checks before an object is created.
+// and the checks before an object is saved.
 package catalog
 
 import (
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -25,7 +26,9 @@ type Listing struct {
 func NewListing(c *page.Context, names []string) Listing {
 	l := Listing{Search: c.Query("search"), Total: len(names)}
 	search := strings.ToLower(strings.TrimSpace(l.Search))
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(strings.ToLower(name), search) })
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !strings.Contains(strings.ToLower(name), search)
+	})
 	slices.Sort(names)
 	first, _ := slices.BinarySearch(names, c.Query("from"))
 	l.Names, l.Matches = names[first:], len(names)
@@ -64,8 +67,10 @@ func CanCreate(c *page.Context, parent page.APIPath) bool {
 
 // The errors of CheckFree that concern the name.
 var (
-	ErrTaken      = page.Errorf(http.StatusConflict, "This name is taken. Choose another one, or edit the existing entry.")
-	ErrUnverified = page.Errorf(http.StatusConflict, "Your token can neither read nor list these entries, so the name may be taken.")
+	ErrTaken = page.Errorf(http.StatusConflict,
+		"This name is taken. Choose another one, or edit the existing entry.")
+	ErrUnverified = page.Errorf(http.StatusConflict,
+		"Your token can neither read nor list these entries, so the name may be taken.")
 )
 
 // CheckFree returns an error if a write to name below parent could overwrite an object. The form
@@ -97,4 +102,17 @@ func checkUnlisted(c *page.Context, parent page.APIPath, name string) error {
 		return ErrUnverified
 	}
 	return nil
+}
+
+// NoChanges is the message after the submission of a form that the user has not changed.
+const NoChanges = "There were no changes to save."
+
+// Submit enters the posted values in f, and returns the body of the write or an error for the top of
+// the form.
+func Submit(c *page.Context, f *form.Form) (map[string]any, error) {
+	body := f.Submit(c.Request.PostForm)
+	if invalid := f.Invalid(); len(invalid) > 0 {
+		return nil, page.Errorf(http.StatusBadRequest, "Nothing was saved. Check the field %q.", invalid[0].Label())
+	}
+	return body, nil
 }

@@ -54,6 +54,24 @@ func New(schema *engine.Schema, variant string, stored map[string]any) *Form {
 	return f
 }
 
+// Inputs returns the inputs of all sections.
+func (f *Form) Inputs() []*Input { return f.inputs }
+
+// Input returns the input with a key, or nil.
+func (f *Form) Input(key string) *Input {
+	if i := slices.IndexFunc(f.inputs, func(in *Input) bool { return in.Key == key }); i >= 0 {
+		return f.inputs[i]
+	}
+	return nil
+}
+
+// SetTitles replaces the labels of the inputs with the given keys.
+func (f *Form) SetTitles(titles map[string]string) {
+	for _, in := range f.inputs {
+		in.Title = titles[in.Key]
+	}
+}
+
 // Prefill enters the values of another object, as if the user had typed them.
 func (f *Form) Prefill(other map[string]any) {
 	for _, in := range f.inputs {
@@ -77,19 +95,26 @@ func (f *Form) Submit(posted url.Values) map[string]any {
 			in.put(body, value)
 		}
 	}
-	if len(body) == 0 {
-		return body
+	if len(body) > 0 {
+		f.repeat(body, false)
 	}
+	return body
+}
+
+// RepeatAll adds the stored values of all unchanged inputs to the result of Submit. It is for routes
+// at which only some writes reset the fields that they omit.
+func (f *Form) RepeatAll(body map[string]any) { f.repeat(body, true) }
+
+func (f *Form) repeat(body map[string]any, all bool) {
 	for _, in := range f.inputs {
 		switch value := in.find(f.stored); {
-		case in.Changed || !in.Field.Resets || value == nil:
+		case in.Changed || !in.Field.Resets && !all || value == nil:
 		case in.MustRepeat:
 			in.Error = "Saving replaces all settings. Enter this value again, or remove it."
 		case !in.Field.Secret:
 			in.put(body, value)
 		}
 	}
-	return body
 }
 
 // Invalid returns the inputs that have an error.

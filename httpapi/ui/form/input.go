@@ -3,6 +3,7 @@ package form
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,6 +21,10 @@ type Input struct {
 	Texts    []string
 	Original []string // Texts when the form was first shown
 	Error    string
+
+	Title string // replaces the label that follows from the field's name
+	// Labels describes the choices of the field. For a list, it holds the values to offer as checkboxes.
+	Labels map[string]string
 
 	Editing    bool // the object exists
 	ReadOnly   bool
@@ -64,6 +69,10 @@ func (in *Input) submit(posted url.Values) (value any) {
 		return nil
 	}
 	texts := normalize(&in.Field, posted[in.Key])
+	if len(texts) > 1 && isList(&in.Field) && in.Field.Format != engine.Multiline { // checkboxes
+		slices.Sort(texts)
+		texts = []string{strings.Join(texts, "\n")}
+	}
 	if in.Required() && len(texts) == 0 {
 		in.Error = "Enter a value."
 	}
@@ -113,11 +122,13 @@ func (in *Input) Invisible() string {
 // IsInvisible reports whether r is a direction mark or a control character other than white space.
 func IsInvisible(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Cf) && !unicode.IsSpace(r) }
 
-// Control returns checkbox, select, textareas, textarea, password or text.
+// Control returns checkbox, checkboxes, select, textareas, textarea, password or text.
 func (in *Input) Control() string {
 	switch f := &in.Field; {
 	case f.Kind == engine.Boolean:
 		return "checkbox"
+	case isList(f) && in.Labels != nil:
+		return "checkboxes"
 	case len(f.Choices) > 0:
 		return "select"
 	case isList(f) && f.Format == engine.Multiline:
@@ -132,14 +143,27 @@ func (in *Input) Control() string {
 	return "text"
 }
 
-// Choices returns the options of a select. The current value is added if the schema does not list
-// it, so that saving the form does not change it.
+// Choices returns the options of a select, or the values of checkboxes. The current values are added
+// if they are not on offer, so that saving the form does not change them.
 func (in *Input) Choices() []string {
+	if in.Control() == "checkboxes" {
+		all := slices.AppendSeq(lines(in.Text()), maps.Keys(in.Labels))
+		slices.SortFunc(all, func(a, b string) int {
+			return cmp.Or(strings.Compare(in.LabelOf(a), in.LabelOf(b)), strings.Compare(a, b))
+		})
+		return slices.Compact(all)
+	}
 	if slices.Contains(in.Field.Choices, in.Text()) {
 		return in.Field.Choices
 	}
 	return append([]string{in.Text()}, in.Field.Choices...)
 }
+
+// LabelOf returns the text that stands for a choice.
+func (in *Input) LabelOf(choice string) string { return cmp.Or(in.Labels[choice], choice) }
+
+// Has reports whether the checkbox of a choice is checked.
+func (in *Input) Has(choice string) bool { return slices.Contains(lines(in.Text()), choice) }
 
 // Placeholder returns the meaning or the syntax of an empty input.
 func (in *Input) Placeholder() string {
@@ -166,33 +190,7 @@ func (in *Input) Placeholder() string {
 	return ""
 }
 
-// Label returns the field's name in words.
-func (in *Input) Label() string { return Label(in.Field.Name) }
-
-// Label turns a name such as token_max_ttl into words.
-func Label(name string) string {
-	words := strings.Split(name, "_")
-	for i, word := range words {
-		singular := strings.TrimSuffix(word, "s")
-		switch {
-		case slices.Contains(acronyms, word):
-			words[i] = strings.ToUpper(word)
-		case slices.Contains(acronyms, singular):
-			words[i] = strings.ToUpper(singular) + "s"
-		case abbreviations[word] != "":
-			words[i] = abbreviations[word]
-		}
-	}
-	label := strings.Join(words, " ")
-	return strings.ToUpper(label[:1]) + label[1:]
+// Label returns the title of the input, or else the field's name in words.
+func (in *Input) Label() string {
+	return cmp.Or(in.Title, fieldTitles[in.Field.Name], Label(in.Field.Name))
 }
-
-var (
-	acronyms      = strings.Fields("ca cidr crl db dns hmac id json jwks jwt ocsp oidc pem san tls ttl uri url")
-	abbreviations = map[string]string{
-		"algs": "algorithms", "cert": "certificate", "iss": "issuer", "num": "number of", "pubkeys": "public keys",
-		"binddn": "bind DN", "bindpass": "bind password", "discoverdn": "discover DN", "starttls": "StartTLS",
-		"groupattr": "group attribute", "groupdn": "group DN", "groupfilter": "group filter", "upndomain": "UPN domain",
-		"userattr": "user attribute", "userdn": "user DN", "userfilter": "user filter",
-	}
-)

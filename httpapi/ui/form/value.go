@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/field"
@@ -71,14 +72,15 @@ func formatDuration(d time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }
 
-// formatPairs returns lines of key=value, or JSON if parsePairs would misread those lines.
+// formatPairs returns lines of key=value, or JSON if a browser or parsePairs would change those lines.
 func formatPairs(pairs map[string]string) string {
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(pairs)) {
 		all = append(all, key+"="+pairs[key])
 	}
 	text := strings.Join(all, "\n")
-	if parsed, _ := parsePairs(text); !maps.Equal(parsed, pairs) {
+	hasControl := strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && unicode.IsControl(r) })
+	if parsed, _ := parsePairs(text); hasControl || !maps.Equal(parsed, pairs) {
 		return formatJSON(pairs)
 	}
 	return text
@@ -151,7 +153,8 @@ func parseList(text string) (list []string, problem string) {
 func formatList(list []string) string {
 	all := slices.Clone(list)
 	for i, element := range all {
-		if strings.ContainsAny(element, `,"`) || strings.ContainsFunc(element, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		if strings.ContainsAny(element, `,"`) ||
+			strings.ContainsFunc(element, func(r rune) bool { return !strconv.IsPrint(r) }) {
 			all[i] = strconv.Quote(element)
 		}
 	}

@@ -20,15 +20,18 @@ type credentialKind struct {
 
 var (
 	secretIDs = &credentialKind{
-		"secret-id", "AppRole secret ID", "An application logs in with the role ID and this secret ID. Other secret IDs stay valid.",
+		"secret-id", "AppRole secret ID",
+		"An application logs in with the role ID and this secret ID. Other secret IDs stay valid.",
 		"approle", nameFamily{"role", "role/", "secret-id", "update"},
 	}
 	staticPasswords = &credentialKind{
-		"static", "Database password", "The present password of a shared database user. It works until Grove rotates it.",
+		"static", "Database password",
+		"The present password of a shared database user. It works until Grove rotates it.",
 		"database", nameFamily{"static-roles", "static-creds/", "", "read"},
 	}
 	credentialKinds = []*credentialKind{secretIDs, {
-		"database", "Database user", "Grove creates a database user for you, and drops it when its lease or your token ends.",
+		"database", "Database user",
+		"Grove creates a database user for you, and drops it when its lease or your token ends.",
 		"database", nameFamily{"roles", "creds/", "", "read"},
 	}, staticPasswords}
 )
@@ -84,7 +87,9 @@ func offeredCredentials(c *page.Context) (offered []credential) {
 }
 
 func showCredentials(c *page.Context) error {
-	return c.Render(page.View{Template: "credentials", Title: "Credentials", Data: offeredCredentials(c), Assets: styles})
+	return c.Render(page.View{
+		Template: "credentials", Title: "Credentials", Data: offeredCredentials(c), Assets: styles,
+	})
 }
 
 // findCredential returns the credential that the address names.
@@ -181,7 +186,8 @@ func issueCredential(c *page.Context) error {
 		return err
 	}
 	if issued.LeaseSeconds > 0 && c.Session.Issued {
-		rs.Warnings = append(rs.Warnings, "These credentials belong to your session. They end when the session expires or you sign out.")
+		rs.Warnings = append(rs.Warnings,
+			"These credentials belong to your session. They end when the session expires or you sign out.")
 	}
 	d := issued.Data
 	values := []page.SecretValue{
@@ -189,8 +195,9 @@ func issueCredential(c *page.Context) error {
 		{Label: "Username", Value: d.Username}, {Label: "Password", Value: d.Password},
 	}
 	return c.RenderSecret(page.Secret{
-		Title: cr.Kind.Label + " of " + cr.Role, Warnings: rs.Warnings, Next: credentialsURL, Repeatable: cr.Kind == staticPasswords,
-		Values: slices.DeleteFunc(values, func(v page.SecretValue) bool { return v.Value == "" }),
+		Title: cr.Kind.Label + " of " + cr.Role, Warnings: rs.Warnings, Next: credentialsURL,
+		Repeatable: cr.Kind == staticPasswords,
+		Values:     slices.DeleteFunc(values, func(v page.SecretValue) bool { return v.Value == "" }),
 		Facts: presentFacts(
 			page.Fact{Label: "Accessor", Text: d.SecretIDAccessor},
 			page.Fact{Label: "Valid for", Text: optionalSeconds(cmp.Or(issued.LeaseSeconds, d.SecretIDTTL, d.TTL))},

@@ -42,9 +42,9 @@ func Family() page.Family {
 			"spent": func(b *wire.Budget) uint64 { return b.Requests - *b.RequestsLeft },
 		},
 		Links: []page.Link{
-			{Label: "Home", URL: page.HolderHome, Icon: "entity"},
+			{Label: "Home", URL: page.HolderHome, Icon: "home", Find: findOwnTokens},
 			{Label: "Create a token", URL: createURL, Icon: "plus", Needs: needCreate, OrIf: mayUseRole},
-			{Group: "Data", Label: "Credentials", URL: credentialsURL, Icon: "engine", OrIf: hasCredentials},
+			{Label: "Credentials", URL: credentialsURL, Icon: "engine", OrIf: hasCredentials},
 		},
 		Routes: []page.Route{
 			{Pattern: "GET " + page.HolderHome, Handle: showHome},

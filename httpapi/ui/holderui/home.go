@@ -3,9 +3,12 @@ package holderui
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -45,7 +48,9 @@ func showHome(c *page.Context) (err error) {
 		}
 	}
 	h.CanCreate, h.Secrets, h.Credentials = can[1] || mayUseRole(c), readableSecrets(c), offeredCredentials(c)
-	return c.Render(page.View{Template: "home", Title: "Home", Data: h, Assets: styles, Found: h.Tokens != nil && h.Tokens.Count > 0})
+	return c.Render(page.View{
+		Template: "home", Title: "Home", Data: h, Assets: styles, Found: h.Tokens != nil && h.Tokens.Count > 0,
+	})
 }
 
 // searchFilter selects the tokens whose name or accessor contains a text.
@@ -53,7 +58,25 @@ func searchFilter(text string) string {
 	if text == "" {
 		return ""
 	}
-	return fmt.Sprintf("display_name matches %q or accessor contains %q", "(?i)"+regexp.QuoteMeta(strings.ReplaceAll(text, " ", "-")), text)
+	return fmt.Sprintf("display_name matches %q or accessor contains %q",
+		"(?i)"+regexp.QuoteMeta(strings.ReplaceAll(text, " ", "-")), text)
+}
+
+// findOwnTokens implements page.Finder for users who may not search all tokens.
+func findOwnTokens(c *page.Context, text string) (matches []page.Match, err error) {
+	can := c.CanEach(page.Need(ownTokensPath, "read"), page.Need("sys/grove/tokens", "read", "sudo"))
+	if !can[0] || can[1] || filter.LooksSecret(text) {
+		return nil, nil
+	}
+	var list struct{ Tokens []*tokenRow }
+	query := parameters("filter", searchFilter(text), "sort", "-created", "limit", strconv.Itoa(page.MaxMatches))
+	err = c.Read(page.Path(ownTokensPath), query, &list)
+	for _, t := range list.Tokens {
+		matches = append(matches, page.Match{
+			Name: t.Name(), Kind: "Token " + t.ShortAccessor(), URL: "/ui/tokens/" + url.PathEscape(t.Accessor),
+		})
+	}
+	return matches, err
 }
 
 func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) {
@@ -63,7 +86,8 @@ func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) 
 		Complete bool
 		Next     string
 	}
-	query := parameters("filter", searchFilter(search), "below", below, "sort", "-created", "limit", tokensPerPage, "after", c.Query("after"))
+	query := parameters("filter", searchFilter(search), "below", below, "sort", "-created", "limit", tokensPerPage,
+		"after", c.Query("after"))
 	if err := c.Read(page.Path(ownTokensPath), query, &list); page.Status(err) == http.StatusNotFound {
 		return nil, page.Errorf(http.StatusNotFound, "None of your live tokens has this accessor.")
 	} else if err != nil {

@@ -26,7 +26,8 @@ func serveLock(c *page.Context) error {
 	// The locked tokens see the name, so it must not be a whole accessor.
 	path := page.Path(ownLocksPath, "lock-"+t.ShortAccessor())
 	if c.Request.Method == http.MethodPost {
-		if f.Err = c.Write(path, map[string]any{"accessor": t.Accessor, "reason": f.Reason, "ttl": f.TTL}, nil); f.Err == nil {
+		if f.Err = c.Write(path, map[string]any{"accessor": t.Accessor, "reason": f.Reason, "ttl": f.TTL},
+			nil); f.Err == nil {
 			return c.RedirectWithFlash(page.HolderHome, "Locked "+t.Name()+".")
 		}
 	}
@@ -35,7 +36,9 @@ func serveLock(c *page.Context) error {
 		return err
 	}
 	f.Tokens = effect.Tokens
-	return c.Render(page.View{Template: "lock", Title: "Lock " + t.Name(), Data: f, Crumbs: homeCrumbs, Status: page.Status(f.Err)})
+	return c.Render(page.View{
+		Template: "lock", Title: "Lock " + t.Name(), Data: f, Crumbs: homeCrumbs, Status: page.Status(f.Err),
+	})
 }
 
 // unlock lifts the locks of holders on a token: all of them for an administrator, and otherwise
@@ -43,14 +46,16 @@ func serveLock(c *page.Context) error {
 func unlock(c *page.Context) error {
 	accessor := c.Form("accessor")
 	path, next := page.Path(ownTokensPath, accessor, "locks"), page.HolderHome
-	if all := page.Path("sys/grove/tokens", accessor, "locks").Sudo(); c.Can(page.Need(all.String(), "delete", "sudo")) {
+	if all := page.Path("sys/grove/tokens", accessor, "locks").
+		Sudo(); c.Can(page.Need(all.String(), "delete", "sudo")) {
 		path, next = all, link("/ui/tokens/"+accessor)
 	}
 	switch err := c.Delete(path); page.Status(err) {
 	case 0:
 		return c.RedirectWithFlash(next, "Lifted the lock.")
 	case http.StatusNotFound:
-		return c.RedirectWithFlash(next, "No lock was lifted.", "The lock is attached to an ancestor of this token, or somebody else has made it")
+		return c.RedirectWithFlash(next, "No lock was lifted.",
+			"The lock is attached to an ancestor of this token, or somebody else has made it")
 	default:
 		return err
 	}

@@ -44,7 +44,8 @@ func readPreview(c *page.Context, role string, body map[string]any) (*preview, e
 		return nil, err
 	}
 	if hasAlias {
-		p.Warnings = append(p.Warnings, "The token also gets the policies of the alias's entity, which this preview does not show.")
+		p.Warnings = append(p.Warnings,
+			"The token also gets the policies of the alias's entity, which this preview does not show.")
 	}
 	if !p.Orphan {
 		if p.EndsAtSignOut = c.Session.Issued; p.TTL == 0 || time.Until(c.Session.Expires).Seconds() < float64(p.TTL) {
@@ -76,6 +77,7 @@ func (p *preview) effectiveRules() []page.Rule {
 
 // isBasic reports whether the built-in default policy has a rule for the path.
 func isBasic(r page.Rule) bool {
-	ownEntity := strings.HasPrefix(r.Path, "identity/entity/") && !r.Prefix && slices.Equal(r.Capabilities, []string{"read"})
+	ownEntity := strings.HasPrefix(r.Path, "identity/entity/") && !r.Prefix &&
+		slices.Equal(r.Capabilities, []string{"read"})
 	return ownEntity || strings.Contains(acl.DefaultPolicyText, `path "`+r.Pattern()+`"`)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const createPath = "auth/token/create"
@@ -44,7 +45,8 @@ func newTokenForm(c *page.Context, values url.Values) (*tokenForm, error) {
 	case len(f.Roles) > 0:
 		f.Role = f.Roles[0]
 	case !f.TypedRole:
-		return nil, page.Errorf(http.StatusForbidden, "Your token needs update on %s, or on %[1]s/ROLE for a role.", createPath)
+		return nil, page.Errorf(http.StatusForbidden, "Your token needs update on %s, or on %[1]s/ROLE for a role.",
+			createPath)
 	}
 	return f, nil
 }
@@ -74,7 +76,9 @@ func submitTokenForm(c *page.Context) error {
 	if f.Role != "" {
 		path = tokenRoles.path(f.Role)
 	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: path, Body: body})
+	rs, err := c.Call(page.Call{
+		Method: http.MethodPost, Path: path, Body: body, Header: http.Header{wire.DescribeHeader: {"limits"}},
+	})
 	if f.Err = err; err != nil {
 		return f.render(c)
 	}
@@ -83,7 +87,10 @@ func submitTokenForm(c *page.Context) error {
 
 // The inputs that are sent as the fields of the same name, as texts or as lists of their lines.
 var (
-	textInputs = []string{"display_name", "ttl", "num_uses", "max_depth", "entity_alias", "budget_requests", "budget_tokens", "budget_refill"}
+	textInputs = []string{
+		"display_name", "ttl", "num_uses", "max_depth", "entity_alias", "budget_requests", "budget_tokens",
+		"budget_refill",
+	}
 	listInputs = []string{"allow", "deny", "bound_cidrs"}
 )
 
@@ -100,7 +107,8 @@ func (f *tokenForm) body() (map[string]any, error) {
 			body[name] = list
 		}
 	}
-	if policies := slices.Concat(f.Values["policy"], strings.Fields(strings.ReplaceAll(f.Values.Get("other_policies"), ",", " "))); len(policies) > 0 {
+	if policies := slices.Concat(f.Values["policy"],
+		strings.Fields(strings.ReplaceAll(f.Values.Get("other_policies"), ",", " "))); len(policies) > 0 {
 		body["policies"] = policies
 	}
 	if f.Values.Has("track_usage") {
@@ -149,9 +157,12 @@ func (f *tokenForm) offeredPolicies(c *page.Context) []string {
 	if all, err := readPreview(c, f.Role, map[string]any{}); err == nil {
 		names = append(names, all.Policies...)
 	}
-	if f.Role == "" && !slices.Contains(c.CanEach(page.Need(createPath, "sudo"), page.Need("sys/policies/acl/", "list")), false) {
+	if f.Role == "" &&
+		!slices.Contains(c.CanEach(page.Need(createPath, "sudo"), page.Need("sys/policies/acl/", "list")), false) {
 		stored, _ := c.List(page.Path("sys/policies/acl")) // the user can still type a name
-		names = append(names, slices.DeleteFunc(stored[:min(len(stored), maxOffers)], func(name string) bool { return name == "root" })...)
+		names = append(names, slices.DeleteFunc(stored[:min(len(stored), maxOffers)], func(name string) bool {
+			return name == "root"
+		})...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -168,17 +179,22 @@ func showNewToken(c *page.Context, rs *page.Response) error {
 	if err := json.Unmarshal(rs.Auth, &auth); err != nil {
 		return err
 	}
+	var limits wire.NewTokenLimits
+	if err := rs.Decode(&limits); err != nil {
+		return err
+	}
 	s := page.Secret{
 		Title: "New token", Values: []page.SecretValue{{Label: "Token", Value: auth.Token}}, Next: page.HolderHome,
 		Warnings: slices.Concat(rs.Warnings, rs.Advice()),
 		Facts: presentFacts(
 			page.Fact{Label: "Accessor", Text: auth.Accessor},
-			page.Fact{Label: "Policies", Text: strings.Join(auth.Policies, ", ")},
+			page.Fact{Label: "Policies", Text: strings.Join(limits.Limits.PolicyLabels(auth.Policies), ", ")},
 			page.Fact{Label: "Lifetime", Text: cmp.Or(optionalSeconds(auth.Seconds), "Unlimited")},
 		),
 	}
 	if !auth.Orphan && c.Session.Issued {
-		s.Warnings = append(s.Warnings, "This token is a child of your session. It ends when the session expires or you sign out.")
+		s.Warnings = append(s.Warnings,
+			"This token is a child of your session. It ends when the session expires or you sign out.")
 	}
 	return c.RenderSecret(s)
 }

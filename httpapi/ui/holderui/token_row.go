@@ -64,10 +64,12 @@ func completeRows(c *page.Context, rows []*tokenRow) {
 	needs := []page.Permission{page.Need(ownTokensPath+"/revoke", "update"), page.Need(ownLocksPath+"any", "update")}
 	for _, t := range rows {
 		own := ownTokensPath + "/" + t.Accessor
-		needs = append(needs, page.Need(own+"/rotate", "update"), page.Need(own+"/locks", "delete"), page.Need(own+"/usage", "read"))
+		needs = append(needs, page.Need(own+"/rotate", "update"), page.Need(own+"/locks", "delete"),
+			page.Need(own+"/usage", "read"))
 	}
 	can := c.CanEach(needs...)
 	revoke, lock := can[0], can[1]
+	foreign := foreignRows(rows, c.Session.Accessor)
 	for i, t := range rows {
 		rotate, unlock, usage := can[2+3*i], can[3+3*i], can[4+3*i]
 		if t.TrackUsage && usage && c.Read(page.Path(ownTokensPath, t.Accessor, "usage"), nil, &t.Usage) != nil {
@@ -76,8 +78,21 @@ func completeRows(c *page.Context, rows []*tokenRow) {
 		if t.IsSession = t.Accessor == c.Session.Accessor; t.IsSession {
 			continue
 		}
-		byHolder := slices.ContainsFunc(t.Locks, func(name string) bool { return strings.HasPrefix(name, fsm.HolderLockPrefix) })
-		// A login is replaced by logging in again.
-		t.Can = rowActions{Rotate: rotate && strings.HasPrefix(t.Path, "auth/token/"), Lock: lock && !byHolder, Unlock: unlock && byHolder, Revoke: revoke}
+		byHolder := slices.ContainsFunc(t.Locks, func(name string) bool {
+			return strings.HasPrefix(name, fsm.HolderLockPrefix)
+		})
+		t.Can = rowActions{
+			Rotate: rotate && !foreign[t.Accessor], Lock: lock && !byHolder, Unlock: unlock && byHolder, Revoke: revoke,
+		}
 	}
+}
+
+// foreignRows returns the accessors of the rows that are known to lie outside of the session's tree.
+// Such a token can be replaced, but not rotated.
+func foreignRows(rows []*tokenRow, session string) map[string]bool {
+	foreign := map[string]bool{}
+	for _, t := range nestRows(rows) {
+		foreign[t.Accessor] = t.Accessor != session && (t.Parent == "" || foreign[t.Parent])
+	}
+	return foreign
 }

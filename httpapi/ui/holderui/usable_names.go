@@ -30,7 +30,8 @@ func (f nameFamily) ruledNames(c *page.Context) (names []string, others bool) {
 		case !r.Allows(f.capability):
 		case r.Prefix && !hasRest:
 			others = true
-		case name != "" && (rest == f.suffix || r.Prefix && strings.HasPrefix(f.suffix, rest)) && hasRest == (f.suffix != ""):
+		case name != "" && (rest == f.suffix || r.Prefix && strings.HasPrefix(f.suffix, rest)) &&
+			hasRest == (f.suffix != ""):
 			names = append(names, name)
 		}
 	}

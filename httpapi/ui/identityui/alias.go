@@ -34,11 +34,15 @@ func (k kind) addAlias(c *page.Context, o *object) error {
 	case err != nil:
 		return err
 	case other.ID != "" && other.ID != o.ID && k == entities:
-		return page.Errorf(http.StatusConflict, "This account belongs to %s. Merge that entity into this one, which also takes its tokens along.", other.Name)
+		return page.Errorf(http.StatusConflict,
+			"This account belongs to %s. Merge that entity into this one, which also takes its tokens along.",
+			other.Name)
 	case other.ID != "" && other.ID != o.ID:
 		return page.Errorf(http.StatusConflict, "The group %s is linked to this name already.", other.Name)
 	}
-	return c.Write(page.Path(k.aliasPath()), map[string]string{"canonical_id": o.ID, "mount_accessor": accessor, "name": name}, nil)
+	return c.Write(page.Path(k.aliasPath()), map[string]string{
+		"canonical_id": o.ID, "mount_accessor": accessor, "name": name,
+	}, nil)
 }
 
 func (k kind) removeAlias(c *page.Context, id string) error {

@@ -1,25 +1,38 @@
 package identityui
 
 import (
-	"encoding/json"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
+var objectSchema = &engine.Schema{Groups: []engine.Group{{Fields: []engine.Field{
+	{Name: "name", Kind: engine.Text, Required: true,
+		Help: "Locks, notices and policies that use a name no longer apply after it has changed."},
+	{
+		Name: "policies", Kind: engine.Strings,
+		Help: "One name on each line. A change applies at once to existing tokens.",
+	},
+	{Name: "metadata", Kind: engine.Pairs,
+		Help: "One key=value on each line, or a JSON object. Templated policies can use the values."},
+}}}}
+
 // editor is the content of the form of an entity or a group.
 type editor struct {
-	Kind                           kind
-	ID                             string // "" for a new object
-	Name, Type, Policies, Metadata string
-	Err                            error
+	Kind kind
+	ID   string // "" for a new object
+	Type string // of a new group
+	Form *form.Form
+	Err  error
 }
 
 func (k kind) create(c *page.Context) error {
-	return (&editor{Kind: k}).serve(c, page.View{Title: "Create " + k.Noun, Crumbs: k.crumbs(nil)})
+	e := &editor{Kind: k, Form: form.New(objectSchema, "", nil)}
+	return e.serve(c, page.View{Title: "Create " + k.Noun, Crumbs: k.crumbs(nil)})
 }
 
 func (k kind) edit(c *page.Context) error {
@@ -27,13 +40,18 @@ func (k kind) edit(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	e := &editor{Kind: k, ID: o.ID, Name: o.Name, Policies: strings.Join(o.Policies, "\n"), Metadata: formatMetadata(o.Metadata)}
+	metadata := map[string]any{}
+	for key, value := range o.Metadata {
+		metadata[key] = value
+	}
+	stored := map[string]any{"name": o.Name, "policies": o.Policies, "metadata": metadata}
+	e := &editor{Kind: k, ID: o.ID, Form: form.New(objectSchema, "", stored)}
 	return e.serve(c, page.View{Title: "Edit " + o.Name, Crumbs: k.crumbs(o)})
 }
 
 func (e *editor) serve(c *page.Context, v page.View) error {
 	if isPosted(c) {
-		e.Name, e.Type, e.Policies, e.Metadata = strings.TrimSpace(c.Form("name")), c.Form("type"), c.Form("policies"), c.Form("metadata")
+		e.Type = c.Form("type")
 		if e.Err = e.save(c); e.Err == nil {
 			return nil
 		}
@@ -42,25 +60,24 @@ func (e *editor) serve(c *page.Context, v page.View) error {
 	return c.Render(v)
 }
 
-// save writes the object and redirects to it.
+// save writes the changed fields and redirects to the object.
 func (e *editor) save(c *page.Context) error {
-	metadata, err := parseMetadata(e.Metadata)
+	body, err := catalog.Submit(c, e.Form)
 	if err != nil {
 		return err
 	}
-	if e.Name == "" {
-		return page.Errorf(http.StatusBadRequest, "Enter a name.")
-	}
-	path, body := e.Kind.path(e.ID), map[string]any{"name": e.Name, "policies": lines(e.Policies), "metadata": metadata}
+	path, name := e.Kind.path(e.ID), strings.TrimSpace(c.Form("name"))
 	if e.ID == "" {
-		if err := e.checkNameIsFree(c); err != nil {
+		if err := e.Kind.checkNameIsFree(c, name); err != nil {
 			return err
 		}
 		if path = page.Path(e.Kind.createPath()); e.Kind == groups {
 			body["type"] = e.Type
 		}
+	} else if len(body) == 0 {
+		return c.RedirectWithFlash(e.Kind.URL+"/"+e.ID, catalog.NoChanges)
 	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: path, Body: body})
+	rs, err := c.Change(page.Call{Method: http.MethodPost, Path: path, Body: body})
 	if err != nil {
 		return err
 	}
@@ -68,60 +85,17 @@ func (e *editor) save(c *page.Context) error {
 	if err := rs.Decode(&saved); err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(e.Kind.URL+"/"+saved.ID, "Saved "+e.Name+".", rs.Warnings...)
+	return c.RedirectWithFlash(e.Kind.URL+"/"+saved.ID, "Saved "+name+".")
 }
 
 // checkNameIsFree keeps a creation from changing an existing object, as the API would.
-func (e *editor) checkNameIsFree(c *page.Context) error {
-	o, err := e.Kind.lookUp(c, map[string]string{"name": e.Name})
+func (k kind) checkNameIsFree(c *page.Context, name string) error {
+	o, err := k.lookUp(c, map[string]string{"name": name})
 	if err == nil && o.ID != "" {
-		return page.Errorf(http.StatusConflict, "This name is taken. Choose another one, or edit the existing %s.", e.Kind.Noun)
+		return page.Errorf(http.StatusConflict,
+			"This name is taken. Choose another one, or edit the existing %s.", k.Noun)
 	}
 	return err
-}
-
-// lines returns the lines that are not blank, trimmed. The result is never nil.
-func lines(text string) []string {
-	found := []string{}
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
-			found = append(found, line)
-		}
-	}
-	return found
-}
-
-// formatMetadata returns a line KEY=VALUE for each key, or JSON if such lines would change a text.
-func formatMetadata(metadata map[string]string) string {
-	var text strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(metadata)) {
-		text.WriteString(key + "=" + metadata[key] + "\n")
-	}
-	parsed, _ := parseMetadata(text.String())
-	if flat := strings.ReplaceAll(text.String(), "\n", ""); maps.Equal(parsed, metadata) && page.Plain(flat) == flat {
-		return text.String()
-	}
-	encoded, _ := json.MarshalIndent(metadata, "", "  ") // texts cannot fail
-	return string(encoded)
-}
-
-// parseMetadata is the inverse of formatMetadata.
-func parseMetadata(text string) (map[string]string, error) {
-	metadata := map[string]string{}
-	if strings.HasPrefix(strings.TrimSpace(text), "{") {
-		if json.Unmarshal([]byte(text), &metadata) != nil {
-			return nil, page.Errorf(http.StatusBadRequest, "The metadata starts with a brace, so it must be a JSON object of texts.")
-		}
-		return metadata, nil
-	}
-	for _, line := range lines(text) {
-		key, value, ok := strings.Cut(line, "=")
-		if key = strings.TrimSpace(key); !ok || key == "" {
-			return nil, page.Errorf(http.StatusBadRequest, "The line %.80q of the metadata does not have the form key=value.", line)
-		}
-		metadata[key] = strings.TrimSpace(value)
-	}
-	return metadata, nil
 }
 
 func (k kind) delete(c *page.Context) error {

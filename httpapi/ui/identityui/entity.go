@@ -72,7 +72,8 @@ func renderEntity(c *page.Context, o *object, refusal error) (err error) {
 	path := entities.path(o.ID).String()
 	can := c.CanEach(page.Need(path, "update"), page.Need(path, "delete"), page.Need(entities.aliasPath(), "update"),
 		page.Need(mergePath, "update"), page.Need(offboardPath(o.ID).String(), "update", "sudo"), needTokens)
-	p.Can.Edit, p.Can.Delete, p.Can.Alias, p.Can.Merge, p.Can.Offboard, p.Can.Search = can[0], can[1], can[2], can[3], can[4], can[5]
+	p.Can.Edit, p.Can.Delete, p.Can.Alias, p.Can.Merge, p.Can.Offboard, p.Can.Search = can[0], can[1], can[2], can[3],
+		can[4], can[5]
 	if p.Can.Alias {
 		p.Methods = loginMethods(c)
 	}
@@ -82,7 +83,10 @@ func renderEntity(c *page.Context, o *object, refusal error) (err error) {
 	if p.Groups, err = groups.searchRelated(c, url.Values{"entity": {o.ID}}, "groups"); err != nil {
 		return err
 	}
-	return c.Render(page.View{Template: "entity", Title: o.Name, Crumbs: entities.crumbs(nil), Data: p, Status: page.Status(refusal), Assets: assets})
+	return c.Render(page.View{
+		Template: "entity", Title: o.Name, Crumbs: entities.crumbs(nil), Data: p,
+		Status: page.Status(refusal), Assets: assets,
+	})
 }
 
 // changeEntity receives the small forms on the page of an entity.
@@ -94,7 +98,8 @@ func changeEntity(c *page.Context) error {
 	var done string
 	switch action := c.Form("action"); action {
 	case "disable":
-		done, err = "Disabled. Every node refuses its tokens and logins.", c.Write(entities.path(o.ID), map[string]bool{"disabled": true}, nil)
+		done, err = "Disabled. Every node refuses its tokens and logins.", c.Write(entities.path(o.ID),
+			map[string]bool{"disabled": true}, nil)
 	case "enable":
 		done, err = "Enabled.", c.Write(entities.path(o.ID), map[string]bool{"disabled": false}, nil)
 	case "add-alias":
@@ -124,13 +129,15 @@ func merge(c *page.Context) error {
 		from, err = entities.find(c, text)
 	}
 	if from != nil && err == nil && isPosted(c) {
-		if err = c.Write(page.Path(mergePath), map[string]any{"to_entity_id": into.ID, "from_entity_ids": []string{from.ID}}, nil); err == nil {
+		if err = c.Write(page.Path(mergePath),
+			map[string]any{"to_entity_id": into.ID, "from_entity_ids": []string{from.ID}}, nil); err == nil {
 			return c.RedirectWithFlash(entities.URL+"/"+into.ID, "Merged "+from.Name+" into this entity.")
 		}
 	}
 	data := map[string]any{"Into": into, "From": from, "Text": text, "Err": err}
 	return c.Render(page.View{
-		Template: "merge", Title: "Merge into " + into.Name, Crumbs: entities.crumbs(into), Data: data, Status: page.Status(err), Assets: assets,
+		Template: "merge", Title: "Merge into " + into.Name, Crumbs: entities.crumbs(into), Data: data,
+		Status: page.Status(err), Assets: assets,
 		Found: from != nil && err == nil,
 	})
 }

@@ -31,12 +31,14 @@ func showGroup(c *page.Context) error {
 func renderGroup(c *page.Context, g *object, refusal error) (err error) {
 	p := &groupPage{object: g, Form: c.Request.PostForm, Err: refusal}
 	path := groups.path(g.ID).String()
-	can := c.CanEach(page.Need(path, "update"), page.Need(path, "delete"), page.Need(groups.aliasPath(), "update"), needTokens)
+	can := c.CanEach(page.Need(path, "update"), page.Need(path, "delete"), page.Need(groups.aliasPath(), "update"),
+		needTokens)
 	p.Can.Edit, p.Can.Delete, p.Can.Alias, p.Can.Search = can[0], can[1], can[2], can[3]
 	if p.Can.Alias && g.External() && g.Alias.ID == "" {
 		p.Methods = loginMethods(c)
 	}
-	if p.Entities, err = entities.searchRelated(c, url.Values{"group": {g.ID}, "search": searchText(c)}, "after"); err != nil {
+	if p.Entities, err = entities.searchRelated(c, url.Values{"group": {g.ID}, "search": searchText(c)},
+		"after"); err != nil {
 		return err
 	}
 	if p.Children, err = groups.searchRelated(c, url.Values{"parent": {g.ID}}, "subgroups"); err != nil {
@@ -46,7 +48,8 @@ func renderGroup(c *page.Context, g *object, refusal error) (err error) {
 		return err
 	}
 	return c.Render(page.View{
-		Template: "group", Title: g.Name, Crumbs: groups.crumbs(nil), Data: p, Status: page.Status(refusal), Assets: assets, Found: p.Entities.Count > 0,
+		Template: "group", Title: g.Name, Crumbs: groups.crumbs(nil), Data: p, Status: page.Status(refusal),
+		Assets: assets, Found: p.Entities.Count > 0,
 	})
 }
 

@@ -58,14 +58,21 @@ func Family() page.Family {
 		Name: "identity", Files: files,
 		Funcs: map[string]any{"filter": func(field, id string) string { return fmt.Sprintf("%s == %q", field, id) }},
 		Links: []page.Link{
-			{Group: "Access", Label: entities.Title, URL: entities.URL, Icon: "entity", Needs: page.Need(entities.searchPath(), "read")},
-			{Group: "Access", Label: groups.Title, URL: groups.URL, Icon: "group", Needs: page.Need(groups.searchPath(), "read")},
+			{
+				Group: page.PeopleGroup, Label: entities.Title, URL: entities.URL, Icon: "entity",
+				Needs: page.Need(entities.searchPath(), "read"), Find: entities.findMatches,
+			},
+			{
+				Group: page.PeopleGroup, Label: groups.Title, URL: groups.URL, Icon: "group",
+				Needs: page.Need(groups.searchPath(), "read"), Find: groups.findMatches,
+			},
 		},
 		Routes: slices.Concat(
 			entities.routes(), groups.routes(),
-			form(entities.URL+"/prune", prune),
-			form(entity+"/offboard", offboard),
-			form(entity+"/merge", merge),
+			formRoutes(entities.URL+"/prune", prune),
+			formRoutes(personURL, addPerson),
+			formRoutes(entity+"/offboard", offboard),
+			formRoutes(entity+"/merge", merge),
 			[]page.Route{
 				{Pattern: "GET " + entity, Handle: showEntity},
 				{Pattern: "POST " + entity, Handle: changeEntity},
@@ -77,16 +84,21 @@ func Family() page.Family {
 
 func (k kind) routes() []page.Route {
 	return slices.Concat(
-		[]page.Route{{Pattern: "GET " + k.URL, Handle: k.showList}, {Pattern: "POST " + k.URL, Handle: page.QueryForm(k.showList)}},
-		form(k.URL+"/new", k.create),
-		form(k.URL+"/{id}/edit", k.edit),
-		form(k.URL+"/{id}/delete", k.delete))
+		[]page.Route{
+			{Pattern: "GET " + k.URL, Handle: k.showList},
+			{Pattern: "POST " + k.URL, Handle: page.QueryForm(k.showList)},
+		},
+		formRoutes(k.URL+"/new", k.create),
+		formRoutes(k.URL+"/{id}/edit", k.edit),
+		formRoutes(k.URL+"/{id}/delete", k.delete))
 }
 
-// form returns the routes of a handler that shows a form and receives it. A query form does not
+// formRoutes returns the routes of a handler that shows a form and receives it. A query form does not
 // count as posted, so a preview changes nothing.
-func form(url string, handle func(*page.Context) error) []page.Route {
-	return []page.Route{{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: page.QueryFormOr(handle, handle)}}
+func formRoutes(url string, handle func(*page.Context) error) []page.Route {
+	return []page.Route{
+		{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: page.QueryFormOr(handle, handle)},
+	}
 }
 
 func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }
@@ -109,10 +121,17 @@ func (k kind) lookUp(c *page.Context, criteria map[string]string) (*object, erro
 	return o, c.Write(page.Path("identity/lookup/"+k.Noun), criteria, o)
 }
 
-// find returns the object with the name or ID that a user has entered.
-func (k kind) find(c *page.Context, text string) (*object, error) {
-	if text = strings.TrimSpace(text); text == "" {
+// find returns the object with the name or ID that a user has entered. Surrounding spaces count only
+// if an object has them in its name.
+func (k kind) find(c *page.Context, entered string) (*object, error) {
+	text := strings.TrimSpace(entered)
+	if text == "" {
 		return nil, page.Errorf(http.StatusBadRequest, "Enter the name or the ID of the %s.", k.Noun)
+	}
+	if text != entered {
+		if o, err := k.lookUp(c, map[string]string{"name": entered}); err == nil && o.ID != "" {
+			return o, nil
+		}
 	}
 	by := "name"
 	if idPattern.MatchString(text) {

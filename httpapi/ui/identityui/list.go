@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -50,6 +51,16 @@ func (k kind) searchRelated(c *page.Context, query url.Values, cursor string) (l
 	return l, err
 }
 
+// findMatches implements page.Finder.
+func (k kind) findMatches(c *page.Context, text string) (matches []page.Match, err error) {
+	var l listing
+	err = c.Read(page.Path(k.searchPath()), url.Values{"search": {text}, "limit": {strconv.Itoa(page.MaxMatches)}}, &l)
+	for _, o := range append(l.Entities, l.Groups...) {
+		matches = append(matches, page.Match{Name: o.Name, Kind: form.Label(k.Noun), URL: k.URL + "/" + o.ID})
+	}
+	return matches, err
+}
+
 func searchText(c *page.Context) []string { return []string{strings.TrimSpace(c.Query("search"))} }
 
 func (k kind) showList(c *page.Context) error {
@@ -58,8 +69,9 @@ func (k kind) showList(c *page.Context) error {
 		return err
 	}
 	can := c.CanEach(page.Need(k.createPath(), "update"), needPrune)
-	return c.Render(page.View{Template: strings.ToLower(k.Title), Title: k.Title, Assets: assets, Found: l.Count > 0, Data: struct {
-		Listing             *listing
-		CanCreate, CanPrune bool
-	}{&l, can[0], can[1]}})
+	return c.Render(page.View{Template: strings.ToLower(k.Title), Title: k.Title, Assets: assets, Found: l.Count > 0,
+		Data: struct {
+			Listing             *listing
+			CanCreate, CanPrune bool
+		}{&l, can[0], can[1]}})
 }

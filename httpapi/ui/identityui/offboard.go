@@ -11,18 +11,27 @@ func offboardPath(id string) page.APIPath { return page.Path(ownersPath, id, "of
 
 // offboarding is the content of the page that ends all tokens of an entity.
 type offboarding struct {
-	Entity         *object
-	Tokens, Leases int
-	ByPath         map[string]int `json:"by_path"`
-	ByEngine       map[string]int `json:"leases_by_engine"`
-	Sample         []token
-	Warnings       []string
-	Keep           bool // the user has chosen not to disable the entity
-	Changed        bool // the confirmed number of tokens was out of date
-	Err            error
+	Entity                       *object
+	Tokens, Leases, Certificates int
+	ByPath                       map[string]int `json:"by_path"`
+	ByEngine                     map[string]int `json:"leases_by_engine"`
+	Sample                       []token
+	Detached                     detachedTokens
+	Warnings                     []string
+	Keep                         bool // the user has chosen not to disable the entity
+	Changed                      bool // the confirmed number of tokens was out of date
+	Err                          error
 }
 
-var errChanged = page.Errorf(http.StatusConflict, "The number of tokens has changed since the dry run, so nothing was done. Review the new numbers.")
+// detachedTokens describes the tokens that an offboarding spares.
+type detachedTokens struct {
+	Tokens int
+	Sample []token
+	Filter string
+}
+
+var errChanged = page.Errorf(http.StatusConflict,
+	"The number of tokens has changed since the dry run, so nothing was done. Review the new numbers.")
 
 func offboard(c *page.Context) (err error) {
 	p := new(offboarding)
@@ -39,7 +48,10 @@ func offboard(c *page.Context) (err error) {
 		}
 	}
 	// The form explains the choice to disable, so the dry run need not warn of it.
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: offboardPath(p.Entity.ID), Body: map[string]bool{"dry_run": true, "disable": true}})
+	rs, err := c.Call(page.Call{
+		Method: http.MethodPost, Path: offboardPath(p.Entity.ID),
+		Body: map[string]bool{"dry_run": true, "disable": true},
+	})
 	if err != nil {
 		return err
 	}
@@ -48,7 +60,8 @@ func offboard(c *page.Context) (err error) {
 	}
 	p.Warnings = rs.Warnings
 	return c.Render(page.View{
-		Template: "offboard", Title: "Offboard " + p.Entity.Name, Crumbs: entities.crumbs(p.Entity), Data: p, Status: page.Status(p.Err), Assets: assets,
+		Template: "offboard", Title: "Offboard " + p.Entity.Name, Crumbs: entities.crumbs(p.Entity), Data: p,
+		Status: page.Status(p.Err), Assets: assets,
 	})
 }
 
@@ -67,7 +80,8 @@ func (p *offboarding) apply(c *page.Context) error {
 	if err := c.Write(offboardPath(p.Entity.ID), body, &report); err != nil {
 		return err
 	}
-	done := "Revoked " + page.Count(report.Tokens, "token", "tokens") + " and " + page.Count(report.Leases, "lease", "leases")
+	done := "Revoked " + page.Count(report.Tokens, "token", "tokens") + " and " + page.Count(report.Leases,
+		"lease", "leases")
 	if !p.Keep {
 		done += ", and disabled the entity"
 	}

@@ -15,17 +15,22 @@ func prune(c *page.Context) error {
 	}
 	unusedFor := cmp.Or(c.Form("unused_for"), c.Query("unused_for"), "90d")
 	rs, err := c.Call(page.Call{
-		Method: http.MethodPost, Path: page.Path(needPrune.Path).Sudo(), Body: map[string]any{"unused_for": unusedFor, "dry_run": !isPosted(c)},
+		Method: http.MethodPost, Path: page.Path(needPrune.Path).Sudo(),
+		Body: map[string]any{"unused_for": unusedFor, "dry_run": !isPosted(c)},
 	})
 	if err == nil {
 		err = rs.Decode(&report)
 	}
 	switch {
 	case err == nil && isPosted(c):
-		return c.RedirectWithFlash(entities.URL, "Deleted "+page.Count(report.Entities, "entity", "entities")+".", rs.Warnings...)
+		return c.RedirectWithFlash(entities.URL, "Deleted "+page.Count(report.Entities, "entity", "entities")+".",
+			rs.Warnings...)
 	case err != nil && page.Status(err) != http.StatusBadRequest:
 		return err
 	}
 	data := map[string]any{"UnusedFor": unusedFor, "Count": report.Entities, "Sample": report.Sample, "Err": err}
-	return c.Render(page.View{Template: "prune", Title: "Prune entities", Crumbs: entities.crumbs(nil), Data: data, Status: page.Status(err), Assets: assets})
+	return c.Render(page.View{
+		Template: "prune", Title: "Prune entities", Crumbs: entities.crumbs(nil), Data: data,
+		Status: page.Status(err), Assets: assets,
+	})
 }

@@ -26,7 +26,10 @@ const (
 func Family() page.Family {
 	return page.Family{
 		Name: "import", Files: files,
-		Links: []page.Link{{Group: "Operations", Label: "Import keys", URL: importURL, Icon: "plus", Needs: page.Need(keyimport.Path, "update", "sudo")}},
+		Links: []page.Link{{
+			Group: page.CustomersGroup, Label: "Import keys", URL: importURL, Icon: "plus",
+			Needs: page.Need(keyimport.Path, "update", "sudo"),
+		}},
 		Routes: []page.Route{
 			{Pattern: "GET " + importURL, Handle: func(c *page.Context) error { return new(importPage).render(c) }},
 			{Pattern: "POST " + importURL, Handle: importFile, Upload: true},
@@ -38,6 +41,7 @@ func Family() page.Family {
 type importPage struct {
 	Roles                        []string
 	Role, Policies, TTL, Columns string
+	DateOrder                    string
 	NoDefaultPolicy, Revive      bool
 
 	Summary  *keyimport.Summary // nil unless a row was processed
@@ -60,8 +64,10 @@ func (p *importPage) render(c *page.Context) error {
 
 func importFile(c *page.Context) error {
 	p := &importPage{
-		Role: strings.TrimSpace(c.Form("role")), Policies: c.Form("policies"), TTL: strings.TrimSpace(c.Form("ttl")), Columns: c.Form("columns"),
+		Role: strings.TrimSpace(c.Form("role")), Policies: c.Form("policies"), TTL: strings.TrimSpace(c.Form("ttl")),
+		Columns:         c.Form("columns"),
 		NoDefaultPolicy: c.Form("no_default_policy") != "", Revive: c.Form("revive") != "",
+		DateOrder: c.Form("date_order"),
 	}
 	p.Err = p.run(c)
 	return p.render(c)
@@ -70,6 +76,9 @@ func importFile(c *page.Context) error {
 func (p *importPage) run(c *page.Context) error {
 	columns, err := keyimport.ParseColumns(splitList(p.Columns))
 	if err != nil {
+		return err
+	}
+	if columns.DateOrder, err = keyimport.ParseDateOrder(p.DateOrder); err != nil {
 		return err
 	}
 	upload, _, err := c.Request.FormFile("file")
@@ -83,7 +92,8 @@ func (p *importPage) run(c *page.Context) error {
 	}
 	im := keyimport.Import{
 		Options: keyimport.Options{
-			Policies: splitList(p.Policies), NoDefaultPolicy: p.NoDefaultPolicy, TTL: p.TTL, Revive: p.Revive, DryRun: c.Form("action") != "import",
+			Policies: splitList(p.Policies), NoDefaultPolicy: p.NoDefaultPolicy, TTL: p.TTL, Revive: p.Revive,
+			DryRun: c.Form("action") != "import",
 		},
 		Send:   func(r keyimport.Request) (wire.Import, error) { return p.send(c, r) },
 		Report: p.collectErrors,

@@ -32,7 +32,8 @@ func cleanupPath(id string) page.APIPath { return page.Path(queuePath).JoinNeste
 
 func showCleanup(c *page.Context) error {
 	q := &queue{State: c.Query("state")}
-	if err := c.Read(page.Path(queuePath).Sudo(), url.Values{"limit": {"50"}, "state": {q.State}, "after": {c.Query("after")}}, q); err != nil {
+	if err := c.Read(page.Path(queuePath).Sudo(),
+		url.Values{"limit": {"50"}, "state": {q.State}, "after": {c.Query("after")}}, q); err != nil {
 		return err
 	}
 	needs := []page.Permission{needList("")}
@@ -60,7 +61,10 @@ func confirmForce(c *page.Context) error {
 	if err := c.Read(cleanupPath(c.Query("id")), nil, &row); err != nil {
 		return err
 	}
-	return c.Render(page.View{Template: "force", Title: "Give up a clean-up", Data: row, Crumbs: []page.Crumb{{Label: "Clean-up", URL: cleanupURL}}})
+	return c.Render(page.View{
+		Template: "force", Title: "Give up a clean-up", Data: row,
+		Crumbs: []page.Crumb{{Label: "Clean-up", URL: cleanupURL}},
+	})
 }
 
 func forceCleanup(c *page.Context) error {

@@ -42,7 +42,8 @@ func showFolder(c *page.Context) error {
 		return err
 	}
 	f.selectPage(names, c.Query("from"))
-	can := c.CanEach(needRevokePrefix(f.Prefix), needQueue, page.Need(lookupPath, "update"), page.Need(countPath, "read"))
+	can := c.CanEach(needRevokePrefix(f.Prefix), needQueue, page.Need(lookupPath, "update"),
+		page.Need(countPath, "read"))
 	f.CanRevoke, f.CanSeeQueue = can[0] && f.Prefix != "" && len(names) > 0, can[1]
 	for i, e := range f.Entries {
 		if !e.IsFolder() && can[2] {
@@ -57,14 +58,17 @@ func showFolder(c *page.Context) error {
 		f.ByMount = counted.Counts
 	}
 	return c.Render(page.View{
-		Template: "folder", Title: cmp.Or(f.Prefix, "Leases"), Data: f, Crumbs: crumbsAbove(c, f.Prefix), Assets: assets, Found: len(f.Entries) > 0,
+		Template: "folder", Title: cmp.Or(f.Prefix, "Leases"), Data: f, Crumbs: crumbsAbove(c, f.Prefix),
+		Assets: assets, Found: len(f.Entries) > 0,
 	})
 }
 
 // selectPage keeps the names that contain the search, folders first, starting at the name from.
 func (f *folder) selectPage(names []string, from string) {
 	search := strings.ToLower(f.Search)
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(strings.ToLower(name), search) })
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !strings.Contains(strings.ToLower(name), search)
+	})
 	slices.SortFunc(names, foldersFirst)
 	for _, name := range names {
 		if strings.HasSuffix(name, "/") {
@@ -77,7 +81,8 @@ func (f *folder) selectPage(names []string, from string) {
 		names = names[first:]
 	}
 	if len(names) > leasesPerPage {
-		f.Next = listURL + "?" + url.Values{"prefix": {f.Prefix}, "search": {f.Search}, "from": {names[leasesPerPage]}}.Encode()
+		f.Next = listURL + "?" +
+			url.Values{"prefix": {f.Prefix}, "search": {f.Search}, "from": {names[leasesPerPage]}}.Encode()
 	}
 	for _, name := range names[:min(len(names), leasesPerPage)] {
 		f.Entries = append(f.Entries, entry{Name: name, Path: f.Prefix + name})

@@ -48,8 +48,14 @@ func renderLease(c *page.Context, refusal error) error {
 		return err
 	}
 	can := c.CanEach(page.Need(renewPath, "update"), page.Need(revokePath, "update"))
-	p := leasePage{Lease: l, CanRenew: can[0] && l.Renewable && !l.OfToken(), CanRevoke: can[1], Increment: c.Form("increment"), Err: refusal}
-	return c.Render(page.View{Template: "lease", Title: "Lease", Data: p, Status: page.Status(refusal), Crumbs: crumbsAbove(c, l.ID), Assets: assets})
+	p := leasePage{
+		Lease: l, CanRenew: can[0] && l.Renewable && !l.OfToken(), CanRevoke: can[1],
+		Increment: c.Form("increment"), Err: refusal,
+	}
+	return c.Render(page.View{
+		Template: "lease", Title: "Lease", Data: p, Status: page.Status(refusal),
+		Crumbs: crumbsAbove(c, l.ID), Assets: assets,
+	})
 }
 
 func renewLease(c *page.Context) error {

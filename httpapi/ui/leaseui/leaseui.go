@@ -44,7 +44,7 @@ var (
 func Family() page.Family {
 	return page.Family{
 		Name: "leases", Files: files, Funcs: template.FuncMap{"folderURL": folderURL},
-		Links: []page.Link{{Group: "Forest", Label: "Leases", URL: listURL, Icon: "lease", Needs: needList("")}},
+		Links: []page.Link{{Group: page.SecretsGroup, Label: "Leases", URL: listURL, Icon: "lease", Needs: needList("")}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showFolder},
 			{Pattern: "POST " + listURL, Handle: page.QueryForm(showFolder)},

@@ -14,10 +14,10 @@ func needRevokePrefix(prefix string) page.Permission {
 
 // revocation is the dry run for one lease or a prefix.
 type revocation struct {
-	Subject, Back  string
-	Tokens, Leases int
-	Warnings       []string
-	Changed        bool // the confirmed numbers were out of date
+	Subject, Back                string
+	Tokens, Leases, Certificates int
+	Warnings                     []string
+	Changed                      bool // the confirmed numbers were out of date
 }
 
 // Effect names the numbers that the user confirms.
@@ -42,7 +42,9 @@ func revoke(c *page.Context) error {
 		path, body = page.Path(revokePrefixPath).JoinNested(r.Subject).Sudo(), map[string]any{}
 	}
 	body["dry_run"] = true
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: path, Body: body, Header: http.Header{"X-Grove-Consistency": {"dry-run"}}})
+	rs, err := c.Call(page.Call{
+		Method: http.MethodPost, Path: path, Body: body, Header: http.Header{"X-Grove-Consistency": {"dry-run"}},
+	})
 	if err != nil {
 		return err
 	}
@@ -60,7 +62,9 @@ func revoke(c *page.Context) error {
 	if r.Warnings, r.Changed = rs.Warnings, c.Request.Method == http.MethodPost; r.Changed {
 		status = http.StatusConflict
 	}
-	return c.Render(page.View{Template: "revoke", Title: "Revoke leases", Data: r, Status: status, Crumbs: crumbs, Assets: assets})
+	return c.Render(page.View{
+		Template: "revoke", Title: "Revoke leases", Data: r, Status: status, Crumbs: crumbs, Assets: assets,
+	})
 }
 
 // nearest returns the address of the last crumb, or of the start page.

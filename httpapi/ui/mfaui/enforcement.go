@@ -3,15 +3,17 @@ package mfaui
 import (
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-// enforcement is a login enforcement, as the API returns and accepts it.
+// enforcement is a login enforcement, as the API lists it.
 type enforcement struct {
-	Name      string   `json:"name,omitempty"`
+	Name      string   `json:"name"`
 	Methods   []string `json:"mfa_method_ids"`
 	Accessors []string `json:"auth_method_accessors"`
 	Types     []string `json:"auth_method_types"`
@@ -19,97 +21,95 @@ type enforcement struct {
 	Entities  []string `json:"identity_entity_ids"`
 }
 
-// choice is a checkbox.
-type choice struct {
-	Value, Label string
-	Checked      bool
-}
+var enforcementSchema = &engine.Schema{Groups: []engine.Group{
+	{Fields: []engine.Field{
+		{Name: "mfa_method_ids", Kind: engine.Strings, Resets: true, Help: "A passcode of any of them is accepted."},
+	}},
+	{Title: "Logins", Fields: []engine.Field{
+		{Name: "auth_method_accessors", Kind: engine.Strings},
+		{Name: "auth_method_types", Kind: engine.Strings},
+		{Name: "identity_group_ids", Kind: engine.Strings, Help: "Their IDs."},
+		{Name: "identity_entity_ids", Kind: engine.Strings, Help: "Their IDs."},
+	}},
+}}
 
-// withChecked marks the chosen values, and adds those that the user cannot list, so that saving the
-// form does not drop them.
-func withChecked(choices []choice, chosen []string) []choice {
-	for _, value := range chosen {
-		if i := slices.IndexFunc(choices, func(c choice) bool { return c.Value == value }); i >= 0 {
-			choices[i].Checked = true
-		} else {
-			choices = append(choices, choice{value, value, true})
-		}
-	}
-	slices.SortFunc(choices, func(a, b choice) int { return strings.Compare(a.Label, b.Label) })
-	return choices
+var enforcementTitles = map[string]string{
+	"mfa_method_ids": "Methods", "auth_method_accessors": "Login methods",
+	"auth_method_types": "All login methods of a type", "identity_group_ids": "Groups, with their subgroups",
+	"identity_entity_ids": "Entities",
 }
 
 // enforcementForm is the dot of enforcement.html.
 type enforcementForm struct {
-	Enforcement            enforcement
-	Exists                 bool
-	Methods, Mounts, Types []choice
-	Err                    error
+	Name   string
+	Exists bool
+	Form   *form.Form
+	Err    error
 }
 
-func renderEnforcementForm(c *page.Context, e enforcement, refused error) error {
-	f := enforcementForm{Enforcement: e, Exists: c.Query("name") != "", Err: refused}
+// editEnforcement shows the form of an enforcement, or saves it.
+func editEnforcement(c *page.Context) error {
+	f, title := &enforcementForm{Name: c.Query("name")}, "New enforcement"
+	var stored map[string]any
+	if f.Exists = f.Name != ""; f.Exists {
+		if err := c.Read(page.Path(enforcementPath, f.Name), nil, &stored); err != nil {
+			return err
+		}
+		title = "Enforcement " + f.Name
+	}
+	f.Form = form.New(enforcementSchema, "", stored)
+	f.Form.SetTitles(enforcementTitles)
+	if c.Request.Method == http.MethodPost {
+		if f.Err = f.save(c); !isRefusal(f.Err) {
+			return f.Err
+		}
+	}
+	if err := f.offerChoices(c); err != nil {
+		return err
+	}
+	return renderForm(c, page.View{Template: "enforcement", Title: title, Data: f}, f.Err)
+}
+
+// offerChoices adds a checkbox for each method, login method and type that the user can list.
+func (f *enforcementForm) offerChoices(c *page.Context) error {
 	methods, err := list[method](c, page.Path(totpPath), nil)
 	if err != nil {
 		return err
-	}
-	for _, m := range methods {
-		f.Methods = append(f.Methods, choice{Value: m.ID, Label: m.Label()})
 	}
 	var mounts map[string]struct{ Type, Accessor string }
 	if err := c.Read(page.Path("sys/auth"), nil, &mounts); err != nil && !isRefusal(err) {
 		return err
 	}
+	names, paths, types := map[string]string{}, map[string]string{}, map[string]string{}
+	for _, m := range methods {
+		names[m.ID] = m.Label()
+	}
 	for path, mt := range mounts {
-		if mt.Type == "token" {
-			continue
-		}
-		f.Mounts = append(f.Mounts, choice{Value: mt.Accessor, Label: path})
-		if kind := (choice{Value: mt.Type, Label: mt.Type}); !slices.Contains(f.Types, kind) {
-			f.Types = append(f.Types, kind)
+		if mt.Type != "token" {
+			paths[mt.Accessor], types[mt.Type] = path, mt.Type
 		}
 	}
-	f.Methods, f.Mounts, f.Types = withChecked(f.Methods, e.Methods), withChecked(f.Mounts, e.Accessors), withChecked(f.Types, e.Types)
-	title := "New enforcement"
-	if f.Exists {
-		title = "Enforcement " + e.Name
-	}
-	return c.Render(page.View{Template: "enforcement", Title: title, Crumbs: []page.Crumb{homeCrumb}, Status: page.Status(refused), Data: f})
+	f.Form.Input("mfa_method_ids").Labels = names
+	f.Form.Input("auth_method_accessors").Labels = paths
+	f.Form.Input("auth_method_types").Labels = types
+	return nil
 }
 
-func showEnforcementForm(c *page.Context) error {
-	var e enforcement
-	if name := c.Query("name"); name != "" {
-		if err := c.Read(page.Path(enforcementPath, name), nil, &e); err != nil {
-			return err
-		}
+func (f *enforcementForm) save(c *page.Context) error {
+	body, err := catalog.Submit(c, f.Form)
+	if !f.Exists {
+		f.Name = strings.TrimSpace(c.Form("name"))
 	}
-	return renderEnforcementForm(c, e, nil)
-}
-
-func saveEnforcement(c *page.Context) (err error) {
-	// An empty list must be sent as such: an omitted one would stay as it is.
-	values := func(name string) []string {
-		return strings.Fields(strings.ReplaceAll(strings.Join(c.Request.PostForm[name], " "), ",", " "))
-	}
-	e := enforcement{
-		Methods: values("mfa_method_ids"), Accessors: values("auth_method_accessors"), Types: values("auth_method_types"),
-		Groups: values("identity_group_ids"), Entities: values("identity_entity_ids"),
-	}
-	name := c.Query("name")
-	if name == "" {
-		name = strings.TrimSpace(c.Form("name"))
-		if c.Read(page.Path(enforcementPath, name), nil, nil) == nil {
-			err = page.Errorf(http.StatusConflict, "An enforcement with this name exists already.")
-		}
-	}
-	if err == nil {
-		err = c.Write(page.Path(enforcementPath, name), e, nil)
-	}
-	switch e.Name = name; {
-	case isRefusal(err):
-		return renderEnforcementForm(c, e, err)
+	path := page.Path(enforcementPath, f.Name)
+	switch {
 	case err != nil:
+		return err
+	case !f.Exists && c.Read(path, nil, nil) == nil:
+		return page.Errorf(http.StatusConflict, "An enforcement with this name exists already.")
+	case f.Exists && len(body) == 0:
+		return c.RedirectWithFlash(home, catalog.NoChanges)
+	}
+	if err := c.Write(path, body, nil); err != nil {
 		return err
 	}
 	return c.RedirectWithFlash(home, "The enforcement is saved, and applies to all logins from now on.")
@@ -118,8 +118,9 @@ func saveEnforcement(c *page.Context) (err error) {
 func confirmEnforcementDeletion(c *page.Context) error {
 	name := c.Query("name")
 	return confirm(c, "Delete the enforcement "+name+"?", confirmation{
-		Consequences: "Its logins no longer need a passcode, unless another enforcement selects them. Methods and secrets stay.",
-		Button:       "Delete enforcement", Back: home + "/enforcement?name=" + url.QueryEscape(name),
+		Consequences: "Its logins no longer need a passcode, unless another enforcement selects them. " +
+			"Methods and secrets stay.",
+		Button: "Delete enforcement", Back: home + "/enforcement?name=" + url.QueryEscape(name),
 	})
 }
 

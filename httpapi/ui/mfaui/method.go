@@ -2,23 +2,22 @@ package mfaui
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
-// method is a TOTP method. Its numbers are texts, so that a refused form keeps what was typed.
+// method is a TOTP method, as lists and confirmations show it.
 type method struct {
-	ID, Name, Issuer, Algorithm string
-	Digits, Period, Skew        json.Number
-	KeySize                     json.Number `json:"key_size"`
-	QRSize                      json.Number `json:"qr_size"`
-	MaxAttempts                 json.Number `json:"max_validation_attempts"`
-	SelfEnrollment              bool        `json:"enable_self_enrollment"`
+	ID, Name, Issuer string
+	SelfEnrollment   bool `json:"enable_self_enrollment"`
 }
 
 // Label returns the name of the method, or its ID if it has none.
@@ -30,57 +29,81 @@ func readMethod(c *page.Context) (m method, err error) {
 	return m, err
 }
 
+var methodSchema = &engine.Schema{Replaces: true, Groups: []engine.Group{
+	{Fields: []engine.Field{
+		{Name: "method_name", Kind: engine.Text, ReadAs: "name", Help: "Users can give it instead of the ID."},
+		{Name: "issuer", Kind: engine.Text, Required: true, Help: "Authenticator apps show it beside the passcode."},
+		{Name: "max_validation_attempts", Kind: engine.Integer, Default: "5",
+			Help: "The first lockout lasts one period, and each further one twice as long."},
+		{Name: "enable_self_enrollment", Kind: engine.Boolean,
+			Help: "Users without any authenticator may set one up while they sign in."},
+	}},
+	{Title: "Passcodes", Fields: []engine.Field{
+		{Name: "algorithm", Kind: engine.Text, Default: "SHA1", Choices: mfa.Algorithms()},
+		{Name: "digits", Kind: engine.Integer, Default: "6", Help: "6 or 8."},
+		{Name: "period", Kind: engine.Seconds, Default: "30s", Help: "The time until the next passcode."},
+		{Name: "skew", Kind: engine.Integer, Default: "1",
+			Help: "With 1, the previous and the next passcode are valid, too. Otherwise 0."},
+		{Name: "key_size", Kind: engine.Integer, Default: "20", Help: "In bytes."},
+		{Name: "qr_size", Kind: engine.Integer, Default: "200",
+			Help: "In pixels, for clients of the API. With 0, they get no image."},
+	}},
+}}
+
+var methodTitles = map[string]string{
+	"method_name": "Name", "max_validation_attempts": "Wrong passcodes before a lockout",
+	"enable_self_enrollment": "Self-enrollment", "qr_size": "Size of the QR code",
+}
+
 // methodForm is the dot of method.html.
 type methodForm struct {
-	Method     method
-	Algorithms []string
-	Err        error
+	ID   string // "" for a new method
+	Form *form.Form
+	Err  error
 }
 
-func renderMethodForm(c *page.Context, m method, refused error) error {
-	title := "New TOTP method"
-	if m.ID != "" {
-		title = "TOTP method " + m.Label()
+// editMethod shows the form of a method, or saves it.
+func editMethod(c *page.Context) error {
+	f, title := &methodForm{ID: c.Query("id")}, "New TOTP method"
+	var stored map[string]any
+	if f.ID != "" {
+		if err := c.Read(page.Path(totpPath, f.ID), nil, &stored); err != nil {
+			return err
+		}
+		name, _ := stored["name"].(string)
+		title = "TOTP method " + cmp.Or(name, f.ID)
 	}
-	return c.Render(page.View{
-		Template: "method", Title: title, Crumbs: []page.Crumb{homeCrumb}, Status: page.Status(refused), Data: methodForm{m, mfa.Algorithms(), refused},
-	})
+	f.Form = form.New(methodSchema, "", stored)
+	f.Form.SetTitles(methodTitles)
+	if c.Request.Method == http.MethodPost {
+		if f.Err = f.save(c); !isRefusal(f.Err) {
+			return f.Err
+		}
+	} else if f.ID == "" {
+		f.Form.Prefill(map[string]any{"issuer": cmp.Or(c.Node.ClusterName, "Grove")})
+	}
+	return renderForm(c, page.View{Template: "method", Title: title, Data: f}, f.Err)
 }
 
-func showMethodForm(c *page.Context) error {
-	if c.Query("id") == "" {
-		issuer := cmp.Or(c.Node.ClusterName, "Grove")
-		return renderMethodForm(c, method{Issuer: issuer, Algorithm: "SHA1", Digits: "6", Period: "30", Skew: "1", KeySize: "20", QRSize: "200", MaxAttempts: "5"}, nil)
-	}
-	m, err := readMethod(c)
-	if err != nil {
-		return err
-	}
-	return renderMethodForm(c, m, nil)
+func renderForm(c *page.Context, v page.View, refused error) error {
+	v.Crumbs, v.Status = []page.Crumb{homeCrumb}, page.Status(refused)
+	return c.Render(v)
 }
 
-func saveMethod(c *page.Context) error {
-	number := func(name string) json.Number { return json.Number(c.Form(name)) }
-	m := method{
-		ID: c.Query("id"), Name: c.Form("method_name"), Issuer: c.Form("issuer"), Algorithm: c.Form("algorithm"),
-		Digits: number("digits"), Period: number("period"), Skew: number("skew"), KeySize: number("key_size"), QRSize: number("qr_size"),
-		MaxAttempts: number("max_validation_attempts"), SelfEnrollment: c.Form("enable_self_enrollment") != "",
-	}
-	body := map[string]any{"enable_self_enrollment": m.SelfEnrollment}
-	for _, name := range []string{"method_name", "issuer", "algorithm", "digits", "period", "skew", "key_size", "qr_size", "max_validation_attempts"} {
-		body[name] = c.Form(name)
-	}
-	path, err := page.Path(totpPath, m.ID), error(nil)
-	if m.ID == "" {
-		path, err = page.Path(totpPath), refuseTakenName(c, m.Name)
+func (f *methodForm) save(c *page.Context) error {
+	body, err := catalog.Submit(c, f.Form)
+	path := page.Path(totpPath, f.ID)
+	switch {
+	case err != nil:
+	case f.ID == "":
+		path, err = page.Path(totpPath), refuseTakenName(c, strings.TrimSpace(c.Form("method_name")))
+	case len(body) == 0:
+		return c.RedirectWithFlash(home, catalog.NoChanges)
 	}
 	if err == nil {
 		err = c.Write(path, body, nil)
 	}
-	switch {
-	case isRefusal(err):
-		return renderMethodForm(c, m, err)
-	case err != nil:
+	if err != nil {
 		return err
 	}
 	return c.RedirectWithFlash(home, "The method is saved.")
@@ -101,8 +124,9 @@ func confirmMethodDeletion(c *page.Context) error {
 		return err
 	}
 	return confirm(c, "Delete the method "+m.Label()+"?", confirmation{
-		Consequences: "The secrets of all entities for this method are deleted with it. A method that an enforcement uses cannot be deleted.",
-		Button:       "Delete method", Back: home + "/method?id=" + url.QueryEscape(m.ID),
+		Consequences: "The secrets of all entities for this method are deleted with it. " +
+			"A method that an enforcement uses cannot be deleted.",
+		Button: "Delete method", Back: home + "/method?id=" + url.QueryEscape(m.ID),
 	})
 }
 

@@ -32,14 +32,16 @@ func Family() page.Family {
 	return page.Family{
 		Name: "mfaui", Files: files,
 		// The page has parts for users and parts for operators, so its link needs no permission.
-		Links: []page.Link{{Group: "Access", Label: homeCrumb.Label, URL: home, Icon: "check", Needs: page.Need("identity/mfa/self", "read"), Or: []page.Permission{
-			page.Need(totpPath+"/", "list"), page.Need(enforcementPath+"/", "list"), page.Need(totpPath+"/generate", "update"),
-		}}},
+		Links: []page.Link{{Group: page.PeopleGroup, Label: homeCrumb.Label, URL: home, Icon: "check",
+			Needs: page.Need("identity/mfa/self", "read"), Or: []page.Permission{
+				page.Need(totpPath+"/", "list"), page.Need(enforcementPath+"/", "list"),
+				page.Need(totpPath+"/generate", "update"),
+			}}},
 		Routes: []page.Route{
 			{Pattern: "GET " + home, Handle: showOverview},
 			{Pattern: "POST " + home + "/enroll", Handle: enrollSelf},
-			{Pattern: "GET " + home + "/method", Handle: showMethodForm},
-			{Pattern: "POST " + home + "/method", Handle: saveMethod},
+			{Pattern: "GET " + home + "/method", Handle: editMethod},
+			{Pattern: "POST " + home + "/method", Handle: editMethod},
 			{Pattern: "GET " + home + "/method/delete", Handle: confirmMethodDeletion},
 			{Pattern: "POST " + home + "/method/delete", Handle: deleteMethod},
 			{Pattern: "GET " + home + "/secrets", Handle: showSecrets},
@@ -47,8 +49,8 @@ func Family() page.Family {
 			{Pattern: "POST " + home + "/secrets/unlock", Handle: unlockSecret},
 			{Pattern: "GET " + home + "/secrets/destroy", Handle: confirmDestruction},
 			{Pattern: "POST " + home + "/secrets/destroy", Handle: destroySecret},
-			{Pattern: "GET " + home + "/enforcement", Handle: showEnforcementForm},
-			{Pattern: "POST " + home + "/enforcement", Handle: saveEnforcement},
+			{Pattern: "GET " + home + "/enforcement", Handle: editEnforcement},
+			{Pattern: "POST " + home + "/enforcement", Handle: editEnforcement},
 			{Pattern: "GET " + home + "/enforcement/delete", Handle: confirmEnforcementDeletion},
 			{Pattern: "POST " + home + "/enforcement/delete", Handle: deleteEnforcement},
 		},
@@ -81,7 +83,8 @@ func (o *overview) MethodLabel(id string) string {
 func showOverview(c *page.Context) error {
 	o := new(overview)
 	if o.OwnErr = c.Read(page.Path("identity/mfa/self"), nil, &o.Own); page.Status(o.OwnErr) == http.StatusBadRequest {
-		o.OwnErr = page.Errorf(http.StatusBadRequest, "Your token belongs to no entity. Sign in with a login method to set up an authenticator.")
+		o.OwnErr = page.Errorf(http.StatusBadRequest,
+			"Your token belongs to no entity. Sign in with a login method to set up an authenticator.")
 	}
 	o.Methods, o.MethodsErr = list[method](c, page.Path(totpPath), nil)
 	o.Enforcements, o.EnforcementsErr = list[enforcement](c, page.Path(enforcementPath), nil)
@@ -90,7 +93,8 @@ func showOverview(c *page.Context) error {
 			return err
 		}
 	}
-	can := c.CanEach(page.Need(totpPath+"/generate", "update"), page.Need(totpPath, "update"), page.Need(enforcementPath+"/new", "update"))
+	can := c.CanEach(page.Need(totpPath+"/generate", "update"), page.Need(totpPath, "update"),
+		page.Need(enforcementPath+"/new", "update"))
 	o.CanEnroll, o.CanAddMethod, o.CanEnforce = can[0], can[1], can[2]
 	return c.Render(page.View{Template: "overview", Title: "Multi-factor authentication", Data: o})
 }

@@ -44,14 +44,20 @@ func renderSecrets(c *page.Context, refused error) (err error) {
 	if p.Method, err = readMethod(c); err != nil {
 		return err
 	}
-	query := url.Values{"after": {c.Query("after")}, "limit": {strconv.Itoa(pageSize + 1)}, "locked": {strconv.FormatBool(p.LockedOnly)}}
+	query := url.Values{
+		"after": {c.Query("after")}, "limit": {strconv.Itoa(pageSize + 1)},
+		"locked": {strconv.FormatBool(p.LockedOnly)},
+	}
 	if p.Secrets, err = list[secret](c, page.Path(totpPath, p.Method.ID, "entities"), query); err != nil {
 		return err
 	}
 	if len(p.Secrets) > pageSize {
 		p.Secrets, p.After = p.Secrets[:pageSize], p.Secrets[pageSize-1].Entity
 	}
-	return c.Render(page.View{Template: "secrets", Title: "Authenticators of " + p.Method.Label(), Crumbs: []page.Crumb{homeCrumb}, Status: page.Status(refused), Data: p})
+	return c.Render(page.View{
+		Template: "secrets", Title: "Authenticators of " + p.Method.Label(),
+		Crumbs: []page.Crumb{homeCrumb}, Status: page.Status(refused), Data: p,
+	})
 }
 
 func enrollSelf(c *page.Context) error {
@@ -59,9 +65,10 @@ func enrollSelf(c *page.Context) error {
 }
 
 func enrollEntity(c *page.Context) error {
-	id, err := entityID(c, strings.TrimSpace(c.Form("entity")))
+	id, err := entityID(c, c.Form("entity"))
 	if err == nil {
-		err = generateKey(c, "admin-generate", map[string]string{"method_id": c.Query("id"), "entity_id": id}, secretsURL(c))
+		err = generateKey(c, "admin-generate", map[string]string{"method_id": c.Query("id"), "entity_id": id},
+			secretsURL(c))
 	}
 	if isRefusal(err) {
 		return renderSecrets(c, err)
@@ -69,13 +76,17 @@ func enrollEntity(c *page.Context) error {
 	return err
 }
 
-// entityID returns the ID of the entity with the given ID or name.
+// entityID returns the ID of the entity with the given ID or name. Surrounding spaces count only if
+// an entity has them in its name.
 func entityID(c *page.Context, text string) (string, error) {
 	if _, isID := identity.ParseID(text); isID {
 		return text, nil
 	}
 	var entity struct{ ID string }
 	err := c.Write(page.Path("identity/lookup/entity"), map[string]string{"name": text}, &entity)
+	if trimmed := strings.TrimSpace(text); entity.ID == "" && trimmed != text {
+		return entityID(c, trimmed)
+	}
 	if err == nil && entity.ID == "" {
 		err = page.Errorf(http.StatusNotFound, "No entity has this name.")
 	}
@@ -94,9 +105,12 @@ func generateKey(c *page.Context, verb string, body map[string]string, next stri
 		return err
 	}
 	if p.Key.URL == "" {
-		return page.Errorf(http.StatusConflict, "The entity already has an authenticator for this method. An administrator must remove it first.")
+		return page.Errorf(http.StatusConflict,
+			"The entity already has an authenticator for this method. An administrator must remove it first.")
 	}
-	return c.Render(page.View{Template: "key", Title: "Set up the authenticator", Crumbs: []page.Crumb{homeCrumb}, Data: p})
+	return c.Render(page.View{
+		Template: "key", Title: "Set up the authenticator", Crumbs: []page.Crumb{homeCrumb}, Data: p,
+	})
 }
 
 func confirmDestruction(c *page.Context) error {
@@ -104,11 +118,14 @@ func confirmDestruction(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	consequences := "Its passcodes stop working at once. The entity cannot pass enforcements of this method until it has a new authenticator."
+	consequences := "Its passcodes stop working at once. " +
+		"The entity cannot pass enforcements of this method until it has a new authenticator."
 	if m.SelfEnrollment {
-		consequences += " The method allows self-enrollment, so the next login with the entity's credentials can set one up."
+		consequences += " The method allows self-enrollment, " +
+			"so the next login with the entity's credentials can set one up."
 	}
-	return confirm(c, "Remove the authenticator of "+c.Query("entity")+"?", confirmation{consequences, "Remove authenticator", secretsURL(c)})
+	return confirm(c, "Remove the authenticator of "+c.Query("entity")+"?",
+		confirmation{consequences, "Remove authenticator", secretsURL(c)})
 }
 
 func destroySecret(c *page.Context) error {
@@ -120,7 +137,8 @@ func unlockSecret(c *page.Context) error {
 }
 
 func changeSecret(c *page.Context, verb, done string) error {
-	if err := c.Write(page.Path(totpPath, verb), map[string]string{"method_id": c.Query("id"), "entity_id": c.Query("entity")}, nil); err != nil {
+	if err := c.Write(page.Path(totpPath, verb),
+		map[string]string{"method_id": c.Query("id"), "entity_id": c.Query("entity")}, nil); err != nil {
 		return err
 	}
 	return c.RedirectWithFlash(secretsURL(c), done)

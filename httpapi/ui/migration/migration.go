@@ -22,14 +22,17 @@ const (
 func Family() page.Family {
 	return page.Family{
 		Name: "migration", Files: files,
-		Links:  []page.Link{{Group: "Operations", Label: "Migration", URL: statusURL, Icon: "refresh", Needs: page.Need(statusPath, "read", "sudo")}},
+		Links: []page.Link{{
+			Group: page.OperationsGroup, Label: "Migration", URL: statusURL, Icon: "refresh",
+			Needs: page.Need(statusPath, "read", "sudo"),
+		}},
 		Routes: []page.Route{{Pattern: "GET " + statusURL, Handle: showStatus}},
 	}
 }
 
 // status is the adoption as the API describes it. Times that are null there are zero.
 type status struct {
-	Active        bool
+	Active, Hold  bool
 	Address       string
 	Until         time.Time
 	CheckInterval int64 `json:"check_interval"`

@@ -53,8 +53,14 @@ func (s stats) Charts() []chart {
 	}
 	return []chart{
 		{"requests", "Requests", "on this node", false, []layer{{"requests", "in all", h.Requests}}},
-		{"latency", "Latency", "of these requests", true, []layer{{"p99", "p99", h.P99}, {"median", "median", h.Median}}},
-		{"errors", "Errors", "among these requests", false, []layer{{"refused", "refused (4xx)", h.Refused}, {"failed", "failed (5xx)", h.Failed}}},
+		{
+			"latency", "Latency", "of these requests", true,
+			[]layer{{"p99", "p99", h.P99}, {"median", "median", h.Median}},
+		},
+		{
+			"errors", "Errors", "among these requests", false,
+			[]layer{{"refused", "refused (4xx)", h.Refused}, {"failed", "failed (5xx)", h.Failed}},
+		},
 		{"created", "Creations", "of service tokens", false, []layer{{"created", "in all", h.Created}}},
 		{"ended", "Revocations", "including expiries", false, []layer{{"ended", "in all", h.Ended}}},
 		{"uses", "Uses", "of limited tokens", false, []layer{{"uses", "in all", h.Uses}}},

@@ -1,4 +1,4 @@
-// Package overview serves the start page: the nodes of the cluster, its activity and recent events.
+// Package overview serves the page "Cluster": the nodes of the cluster, its activity and recent events.
 //
 // Contract: the parts of the page fail separately. Each explains a missing permission, and those
 // that need no quorum remain when the cluster has lost it.
@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/history"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 //go:embed templates assets
@@ -24,12 +25,15 @@ var files embed.FS
 func Family() page.Family {
 	return page.Family{
 		Name: "overview", Files: files,
-		Links:  []page.Link{{Label: "Cluster", URL: page.Home, Icon: "cluster", Needs: partNeeds[0], Or: partNeeds[1:]}},
+		Links: []page.Link{{
+			Group: page.OperationsGroup, Label: "Cluster", URL: page.Home, Icon: "cluster",
+			Needs: partNeeds[0], Or: partNeeds[1:],
+		}},
 		Routes: []page.Route{{Pattern: "GET /ui/{$}", Handle: showCluster, WithoutQuorum: true}},
 	}
 }
 
-// partNeeds are the permissions of the parts of the page. A user without any starts at page.HolderHome.
+// partNeeds are the permissions of the parts of the page. A user without any is led to page.HolderHome.
 var partNeeds = []page.Permission{
 	page.Need("sys/grove/stats", "read", "sudo"), page.Need("sys/grove/events", "read", "sudo"),
 	page.Need("sys/ha-status", "read"), page.Need("sys/storage/raft/autopilot/state", "read"),
@@ -55,7 +59,7 @@ type cluster struct {
 	Members part[struct{ Nodes []member }]
 	Health  part[health]
 	Recent  part[struct{ Events []recentEvent }]
-	Self    *event.Token // nil unless Stats is denied
+	Self    *wire.TokenData // nil unless Stats is denied
 }
 
 func showCluster(c *page.Context) error {
@@ -76,7 +80,9 @@ func showCluster(c *page.Context) error {
 			return err
 		}
 	}
-	return c.Render(page.View{Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "charts.js"}})
+	return c.Render(page.View{
+		Template: "cluster", Title: "Cluster", Data: d, Assets: []string{"cluster.css", "charts.js"},
+	})
 }
 
 // stats is the response of sys/grove/stats.

@@ -74,7 +74,9 @@ func (c *Context) Access() *Access {
 	var acl ResultantACL
 	if c.Read(Path("sys/internal/ui/resultant-acl"), nil, &acl) == nil {
 		if c.access.rules = acl.Rules(); acl.Root {
-			c.access.rules = []Rule{{Prefix: true, Capabilities: []string{"create", "delete", "list", "read", "update"}}}
+			c.access.rules = []Rule{{
+				Prefix: true, Capabilities: []string{"create", "delete", "list", "read", "update"},
+			}}
 		}
 	}
 	var visible struct{ Auth, Secret map[string]Mount }

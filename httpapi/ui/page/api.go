@@ -7,8 +7,10 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -19,6 +21,8 @@ type Call struct {
 	Query  url.Values
 	Body   any // sent as JSON unless it is nil
 	Header http.Header
+
+	uncounted bool // see limit.Uncounted
 }
 
 // Response is an answer of the API.
@@ -60,14 +64,28 @@ func (c *Context) List(path APIPath) ([]string, error) {
 	return list.Keys, err
 }
 
-// Write posts body to a path and stores the data of the response in out, which may be nil.
+// Write posts body to a path and stores the data of the response in out. Without out, it is Change.
 func (c *Context) Write(path APIPath, body, out any) error {
+	if out == nil {
+		_, err := c.Change(Call{Method: http.MethodPost, Path: path, Body: body})
+		return err
+	}
 	return c.callAndDecode(Call{Method: http.MethodPost, Path: path, Body: body}, out)
 }
 
 // Delete deletes the object at a path.
 func (c *Context) Delete(path APIPath) error {
-	return c.callAndDecode(Call{Method: http.MethodDelete, Path: path}, nil)
+	_, err := c.Change(Call{Method: http.MethodDelete, Path: path})
+	return err
+}
+
+// Change is Call for a request that changes something. RedirectWithFlash shows its warnings.
+func (c *Context) Change(call Call) (*Response, error) {
+	rs, err := c.Call(call)
+	if err == nil {
+		c.warnings = slices.Concat(c.warnings, rs.Warnings, rs.Advice())
+	}
+	return rs, err
 }
 
 func (c *Context) callAndDecode(call Call, out any) error {
@@ -112,7 +130,11 @@ func (c *Context) apiRequest(call Call) (r *http.Request, err error) {
 		return nil, err
 	}
 	target := url.URL{Path: "/v1/" + call.Path.text, RawQuery: call.Query.Encode()}
-	if r, err = http.NewRequestWithContext(c.Request.Context(), call.Method, target.String(), bytes.NewReader(body)); err != nil {
+	ctx := c.Request.Context()
+	if call.uncounted {
+		ctx = limit.Uncounted(ctx)
+	}
+	if r, err = http.NewRequestWithContext(ctx, call.Method, target.String(), bytes.NewReader(body)); err != nil {
 		return nil, err
 	}
 	r.Host, r.RemoteAddr, r.TLS = c.Request.Host, c.Request.RemoteAddr, c.Request.TLS
@@ -130,7 +152,8 @@ func (c *Context) apiRequest(call Call) (r *http.Request, err error) {
 
 // describesClient reports whether a header is of use to audit devices and has no effect on a call.
 func describesClient(header string) bool {
-	return header == "User-Agent" || header == "X-Request-Id" || header == "X-Correlation-Id" || strings.HasPrefix(header, "X-Forwarded-")
+	return header == "User-Agent" || header == "X-Request-Id" || header == "X-Correlation-Id" ||
+		strings.HasPrefix(header, "X-Forwarded-")
 }
 
 // recorder is an http.ResponseWriter that fills a Response.

@@ -38,7 +38,9 @@ func loadAssets(families []Family) *assets {
 		for _, name := range names {
 			content, _ := fs.ReadFile(f.Files, name) // the file is embedded
 			hash.Write(content)
-			a.files[f.Name+"/"+path.Base(name)] = asset{content, sync.OnceValue(func() []byte { return compress(content) })}
+			a.files[f.Name+"/"+path.Base(name)] = asset{
+				content, sync.OnceValue(func() []byte { return compress(content) }),
+			}
 		}
 	}
 	a.version = hex.EncodeToString(hash.Sum(nil)[:6])

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // Context is one request for a page.
@@ -21,9 +19,10 @@ type Context struct {
 	site      *site
 	templates *templates
 	start     time.Time
-	access    *Access            // nil until Access has read it
-	slots     *limit.Concurrency // nil unless the page holds one
-	typed     url.Values         // nil unless the request is a query form
+	access    *Access    // nil until Access has read it
+	releases  []func()   // of the slots that the page holds
+	typed     url.Values // nil unless the request is a query form
+	warnings  []string   // of the page's changes, for RedirectWithFlash
 }
 
 // serve runs the checks of a route and then its handler.

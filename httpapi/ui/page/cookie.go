@@ -44,7 +44,8 @@ func (c Cookies) Delete(name string) { c.write(name, "", -1) }
 // provider need the cookies.
 func (c Cookies) write(name, value string, maxAge int) {
 	http.SetCookie(c.writer, &http.Cookie{
-		Name: name, Value: value, Path: Home, MaxAge: maxAge, HttpOnly: true, Secure: usesTLS(c.request), SameSite: http.SameSiteLaxMode,
+		Name: name, Value: value, Path: Home, MaxAge: maxAge, HttpOnly: true, Secure: usesTLS(c.request),
+		SameSite: http.SameSiteLaxMode,
 	})
 }
 

@@ -35,13 +35,15 @@ func (c *Context) readForm(route Route) error {
 	case limit.ReadError(counted) != nil:
 		return limitError(limit.ReadError(counted))
 	case err != nil:
-		return Errorf(http.StatusBadRequest, "The form is malformed or larger than %d KiB. Nothing was changed.", most>>10)
+		return Errorf(http.StatusBadRequest,
+			"The form is malformed or larger than %d KiB. Nothing was changed.", most>>10)
 	case route.CrossSite:
 		return nil
 	case http.NewCrossOriginProtection().Check(r) != nil:
 		return Errorf(http.StatusForbidden, "The form came from another site. Nothing was changed.")
 	case !c.validFormToken(c.Form("csrf")):
-		return Errorf(http.StatusForbidden, "The form belongs to another session, or cookies are blocked. Nothing was changed. Reload its page and try again.")
+		return Errorf(http.StatusForbidden, "The form belongs to another session, or cookies are blocked. "+
+			"Nothing was changed. Reload its page and try again.")
 	}
 	return nil
 }

@@ -7,7 +7,8 @@ import (
 
 // SendFile answers with a file for the browser to save.
 func (c *Context) SendFile(name, contentType string, content []byte) {
-	c.writer.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	c.writer.Header().Set("Content-Disposition",
+		mime.FormatMediaType("attachment", map[string]string{"filename": name}))
 	c.send(http.StatusOK, contentType, content)
 }
 

@@ -87,5 +87,7 @@ func (c *Context) renderError(err error) error {
 	if c.wantsJSON() {
 		return c.sendJSON(e.Status, map[string]string{"error": e.Message})
 	}
-	return c.render(c.site.shared, View{Template: "failure", Title: cmp.Or(errorTitles[e.Status], "The request failed"), Status: e.Status, Data: e})
+	return c.render(c.site.shared, View{
+		Template: "failure", Title: cmp.Or(errorTitles[e.Status], "The request failed"), Status: e.Status, Data: e,
+	})
 }

@@ -28,7 +28,8 @@ func sharedFuncs(a *assets) template.FuncMap {
 		"csrf":     func() template.HTML { return formTokenMark },
 		"asset":    a.url,
 		"icon": func(name string) template.HTML {
-			return markup(`<svg class="icon" aria-hidden="true"><use href="%s#%s"/></svg>`, a.url("page/icons.svg"), name)
+			return markup(`<svg class="icon" aria-hidden="true"><use href="%s#%s"/></svg>`,
+				a.url("page/icons.svg"), name)
 		},
 	}
 }
@@ -83,7 +84,8 @@ func timeElement(v any, format string) template.HTML {
 		return `<span class="muted">never</span>`
 	}
 	t = t.UTC()
-	return markup(`<time datetime="%s" data-format="%s">%s</time>`, t.Format(time.RFC3339), format, t.Format("2006-01-02 15:04 MST"))
+	return markup(`<time datetime="%s" data-format="%s">%s</time>`,
+		t.Format(time.RFC3339), format, t.Format("2006-01-02 15:04 MST"))
 }
 
 // Duration formats d with its two largest units, such as "3d 4h".

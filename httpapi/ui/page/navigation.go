@@ -5,6 +5,22 @@ import (
 	"strings"
 )
 
+// The groups of the menu, one for each job. Links without a group stand above them.
+const (
+	TokensGroup     = "Tokens"
+	CustomersGroup  = "Customers"
+	SecretsGroup    = "Secrets"
+	PeopleGroup     = "People"
+	PoliciesGroup   = "Policies"
+	OperationsGroup = "Operations"
+)
+
+var groupOrder = []string{"", TokensGroup, CustomersGroup, SecretsGroup, PeopleGroup, PoliciesGroup, OperationsGroup}
+
+// maxUnfoldedLinks is the length of the longest menu that shows all its links at once. A longer one
+// shows those of one group.
+const maxUnfoldedLinks = 8
+
 // Link is an entry of the navigation. It is hidden from users without its permission.
 type Link struct {
 	Group, Label, URL, Icon string
@@ -13,6 +29,8 @@ type Link struct {
 	Or []Permission
 	// OrIf, if it is set, decides for users without these permissions. Needs may then be zero.
 	OrIf func(c *Context) bool
+	// Find, if it is set, adds the objects of the page to the search of users who see the link.
+	Find Finder
 }
 
 func (l Link) isShown(c *Context, granted grants) bool {
@@ -25,8 +43,8 @@ type Crumb struct{ Label, URL string }
 
 // navigation holds the links that a user sees.
 type navigation struct {
-	Groups  []linkGroup
-	Current string // the URL of the link that the page belongs to
+	Links   []Link // sorted by group
+	Current Link   // the link that the page belongs to
 }
 
 type linkGroup struct {
@@ -50,16 +68,36 @@ func (c *Context) navigation() (*navigation, error) {
 			nav.add(link, c.Request.URL.Path)
 		}
 	}
+	slices.SortStableFunc(nav.Links, func(a, b Link) int { return groupRank(a.Group) - groupRank(b.Group) })
 	return nav, nil
 }
 
+// groupRank puts unknown groups last.
+func groupRank(name string) int {
+	if i := slices.Index(groupOrder, name); i >= 0 {
+		return i
+	}
+	return len(groupOrder)
+}
+
 func (n *navigation) add(link Link, pagePath string) {
-	i := slices.IndexFunc(n.Groups, func(g linkGroup) bool { return g.Name == link.Group })
-	if i < 0 {
-		i, n.Groups = len(n.Groups), append(n.Groups, linkGroup{Name: link.Group})
+	n.Links = append(n.Links, link)
+	if (pagePath == link.URL || strings.HasPrefix(pagePath, link.URL+"/")) && len(link.URL) > len(n.Current.URL) {
+		n.Current = link
 	}
-	n.Groups[i].Links = append(n.Groups[i].Links, link)
-	if (pagePath == link.URL || strings.HasPrefix(pagePath, link.URL+"/")) && len(link.URL) > len(n.Current) {
-		n.Current = link.URL
+}
+
+// Groups returns the links by group. A short menu has only one, without a name.
+func (n *navigation) Groups() (groups []linkGroup) {
+	if len(n.Links) <= maxUnfoldedLinks {
+		return []linkGroup{{Links: n.Links}}
 	}
+	for _, link := range n.Links {
+		i := slices.IndexFunc(groups, func(g linkGroup) bool { return g.Name == link.Group })
+		if i < 0 {
+			i, groups = len(groups), append(groups, linkGroup{Name: link.Group})
+		}
+		groups[i].Links = append(groups[i].Links, link)
+	}
+	return groups
 }

@@ -19,6 +19,8 @@ type Node struct {
 	// the configured one.
 	Seal        string `json:"seal"`
 	SealPending string `json:"seal_pending"`
+	// SealFailure says why the last check of the key service has failed.
+	SealFailure string `json:"seal_failure"`
 	// Applied is the log index before the page reads its data. Live updates continue from it.
 	Applied uint64 `json:"raft_applied_index"`
 
@@ -29,10 +31,11 @@ type Node struct {
 func (n Node) Serving() bool { return !n.unhealthy }
 
 // readNode asks routes that need neither a token nor a quorum. A node that cannot serve is thus
-// recognized at once, instead of after a timeout for each call of the page.
+// recognized at once, instead of after a timeout for each call of the page. Rate limits do not count
+// these calls: they would count as a stranger's, so users and strangers could stop each other.
 func (c *Context) readNode() error {
 	for _, path := range []string{"sys/health", "sys/leader", "sys/grove/cluster"} {
-		rs, err := c.roundTrip(Call{Method: http.MethodGet, Path: Path(path)})
+		rs, err := c.roundTrip(Call{Method: http.MethodGet, Path: Path(path), uncounted: true})
 		if err != nil {
 			return err
 		}
@@ -61,6 +64,7 @@ func (c *Context) renderUnavailable() error {
 		return Errorf(http.StatusServiceUnavailable, "%s. Nothing was changed.", title)
 	}
 	return c.render(c.site.shared, View{
-		Template: "unavailable", Title: title, Status: http.StatusServiceUnavailable, Data: c.Node, Assets: []string{"retry.js"},
+		Template: "unavailable", Title: title, Status: http.StatusServiceUnavailable, Data: c.Node,
+		Assets: []string{"retry.js"},
 	})
 }

@@ -20,7 +20,8 @@ func Path(prefix string, names ...string) APIPath { return APIPath{text: prefix}
 func (p APIPath) Join(names ...string) APIPath {
 	for _, name := range names {
 		if name == "" || name == "." || name == ".." || strings.Contains(name, "/") {
-			p.err = Errorf(http.StatusBadRequest, `%q is not a valid name: it must not be empty, "." or "..", or contain a slash.`, name)
+			p.err = Errorf(http.StatusBadRequest,
+				`%q is not a valid name: it must not be empty, "." or "..", or contain a slash.`, name)
 		}
 		if p.text != "" && !strings.HasSuffix(p.text, "/") {
 			p.text += "/"

@@ -14,14 +14,22 @@ func (c *Context) Redirect(target string) error {
 	return nil
 }
 
-// RedirectWithFlash redirects to a page, which shows the message and any warnings once.
+// RedirectWithFlash redirects to a page, which shows the message once, with the given warnings and
+// those of the changes that this request has made.
 func (c *Context) RedirectWithFlash(target, message string, warnings ...string) error {
-	if len(warnings) == 0 {
+	if warnings = slices.Concat(c.warnings, warnings); len(warnings) == 0 {
 		c.Cookies.setFlash("ok", message)
 	} else {
-		c.Cookies.setFlash("warn", message+" "+strings.Join(warnings, ". ")+".")
+		c.Cookies.setFlash("warn", message+" "+asSentences(warnings))
 	}
 	return c.Redirect(target)
+}
+
+func asSentences(texts []string) string {
+	for i, text := range texts {
+		texts[i] = strings.TrimSuffix(text, ".") + "."
+	}
+	return strings.Join(texts, " ")
 }
 
 // localURL matches a path below Home, a query and the name of an anchor. It leaves out what browsers

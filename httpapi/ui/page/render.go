@@ -64,7 +64,8 @@ func (c *Context) render(t *templates, v View) error {
 		return err
 	}
 	field := fmt.Appendf(nil, `<input type="hidden" name="csrf" value="%s">`, c.newFormToken())
-	c.send(cmp.Or(v.Status, http.StatusOK), "text/html; charset=utf-8", bytes.ReplaceAll(html.Bytes(), []byte(formTokenMark), field))
+	c.send(cmp.Or(v.Status, http.StatusOK), "text/html; charset=utf-8",
+		bytes.ReplaceAll(html.Bytes(), []byte(formTokenMark), field))
 	return nil
 }
 
@@ -117,7 +118,8 @@ func (t *templates) lookup(name string) (*template.Template, error) {
 }
 
 func (t *templates) parse(name string) (*template.Template, error) {
-	set, err := template.New(t.family.Name+"/"+name).Funcs(sharedFuncs(t.assets)).Funcs(t.family.Funcs).ParseFS(files, "templates/layout.html")
+	set, err := template.New(t.family.Name+"/"+name).Funcs(sharedFuncs(t.assets)).Funcs(t.family.Funcs).
+		ParseFS(files, "templates/layout.html", "templates/input.html")
 	if err != nil {
 		return nil, err
 	}

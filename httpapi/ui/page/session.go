@@ -64,11 +64,13 @@ func (c *Context) StartSession(token string, issued bool) error {
 	case ended != nil:
 		return Errorf(http.StatusForbidden, "%v", ended)
 	case Status(err) == http.StatusForbidden:
-		return Errorf(http.StatusForbidden, "%v The default policy grants that. A token that is bound to other addresses is refused, too.", err)
+		return Errorf(http.StatusForbidden,
+			"%v The default policy grants that. A token that is bound to other addresses is refused, too.", err)
 	case err != nil:
 		return err
 	case self.Uses != 0 || user.checkSession() != nil: // the lookup may have taken the last use
-		return Errorf(http.StatusForbidden, "This token has a limited number of uses, and every page would consume several. This check has consumed one.")
+		return Errorf(http.StatusForbidden, "This token has a limited number of uses, "+
+			"and every page would consume several. This check has consumed one.")
 	}
 	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
 	self.Metered = self.Budget != nil
@@ -87,7 +89,8 @@ func (c *Context) checkSession() error {
 	if Status(err) != http.StatusForbidden {
 		return nil
 	}
-	return cmp.Or[error](c.Session.endedBy(err), &sessionEnded{"Your token is bound to another address, or has lost read on " + lookupSelf + "."})
+	return cmp.Or[error](c.Session.endedBy(err),
+		&sessionEnded{"Your token is bound to another address, or has lost read on " + lookupSelf + "."})
 }
 
 // redirectToSignIn leads to the sign-in page, which shows the reason and returns to this page. The

@@ -26,7 +26,7 @@ var files embed.FS
 const (
 	Home   = "/ui/"
 	SignIn = "/ui/sign-in"
-	// HolderHome is the start page of users who may not watch the cluster.
+	// HolderHome is the page "Home", at which every user starts.
 	HolderHome = "/ui/home"
 )
 
@@ -80,6 +80,8 @@ func newSite(api API, log hclog.Logger, families []Family) *site {
 	own := Family{Name: "page", Files: files, Routes: []Route{
 		{Pattern: "GET /ui/live", Handle: streamChanges},
 		{Pattern: "GET /ui/session", Handle: showSession},
+		{Pattern: "GET " + findURL, Handle: showMatches},
+		{Pattern: "POST " + findURL, Handle: showMatches},
 		{Pattern: Home, Handle: notFound},
 	}}
 	s := &site{api: api, log: log, mux: http.NewServeMux(), assets: loadAssets(append([]Family{own}, families...))}
@@ -106,17 +108,6 @@ func (s *site) register(f Family) *templates {
 		})
 	}
 	return t
-}
-
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
-	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
-
-func setSecurityHeaders(h http.Header) {
-	h.Set("Content-Security-Policy", contentSecurityPolicy)
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "same-origin")
-	h.Set("Strict-Transport-Security", "max-age=31536000; includeSubDomains")
-	h.Set("Cache-Control", "no-store")
 }
 
 func notFound(*Context) error {

@@ -35,7 +35,8 @@ func (p *editorPages) diagnosePosted(c *page.Context) ([]acl.Diagnostic, error) 
 	}
 	text := postedText(c)
 	if len(text) > maxCheckedText {
-		return nil, page.Errorf(http.StatusBadRequest, "A text of more than %d KiB is checked when it is saved.", maxCheckedText>>10)
+		return nil, page.Errorf(http.StatusBadRequest, "A text of more than %d KiB is checked when it is saved.",
+			maxCheckedText>>10)
 	}
 	return p.diagnoseInTurn(c, text)
 }
@@ -47,21 +48,27 @@ func (p *editorPages) diagnoseInTurn(c *page.Context, text string) ([]acl.Diagno
 	select {
 	case p.checking <- struct{}{}:
 		defer func() { <-p.checking }()
-		return diagnose(text), nil
+		return diagnose(c, text), nil
 	case <-ctx.Done():
 		return nil, page.Errorf(http.StatusTooManyRequests, "This node is busy with other checks.")
 	}
 }
 
 // diagnose adds warnings about invisible characters, which can make a rule look like another.
-func diagnose(text string) []acl.Diagnostic {
+func diagnose(c *page.Context, text string) []acl.Diagnostic {
 	const maxProblems = 100
-	problems := append([]acl.Diagnostic{}, acl.Diagnose(text)...)
+	var checked struct{ Problems []acl.Diagnostic }
+	if c.Write(page.Path("sys/grove/policy-check"), map[string]string{"policy": text}, &checked) != nil {
+		checked.Problems = acl.Diagnose(nil, text) // all that needs no knowledge of the mounts
+	}
+	problems := append([]acl.Diagnostic{}, checked.Problems...)
 	for i, line := range strings.Split(lineEnds.Replace(text), "\n") {
 		runes := []rune(line)
 		if at := slices.IndexFunc(runes, form.IsInvisible); at >= 0 && len(problems) < maxProblems {
 			message := fmt.Sprintf("invisible character %U", runes[at])
-			problems = append(problems, acl.Diagnostic{Line: i + 1, Column: at + 1, Length: 1, Message: message, Warning: true})
+			problems = append(problems, acl.Diagnostic{
+				Line: i + 1, Column: at + 1, Length: 1, Message: message, Warning: true,
+			})
 		}
 	}
 	for i := range problems {

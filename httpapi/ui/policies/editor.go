@@ -94,7 +94,8 @@ func (p *editorPages) update(c *page.Context) error {
 		e.Err = err
 	case stored.version() != e.Version:
 		e.Version, e.Conflict = stored.version(), stored.Text
-		e.Err = page.Errorf(http.StatusConflict, "The policy was changed while you edited it. Compare the stored text below; saving again replaces it.")
+		e.Err = page.Errorf(http.StatusConflict,
+			"The policy was changed while you edited it. Compare the stored text below; saving again replaces it.")
 	default:
 		return p.save(c, e)
 	}
@@ -102,8 +103,9 @@ func (p *editorPages) update(c *page.Context) error {
 }
 
 func (p *editorPages) save(c *page.Context, e *editor) error {
-	if e.Err = c.Write(listPath.JoinNested(e.Name), e.storedPolicy, nil); e.Err == nil {
-		return c.RedirectWithFlash(policyURL(e.Name), "Saved policy "+e.Name+".")
+	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: listPath.JoinNested(e.Name), Body: e.storedPolicy})
+	if e.Err = err; err == nil { // the editor shows the warnings beside their lines
+		return c.RedirectWithFlash(policyURL(e.Name), "Saved policy "+e.Name+".", rs.Advice()...)
 	}
 	if page.Status(e.Err) == http.StatusBadRequest {
 		e.Problems, _ = p.diagnosePosted(c) // if this fails, the page shows the API's message

@@ -1,8 +1,8 @@
 // Package policies has the list of ACL policies, their editor, the tester, and the switch that makes
 // ancestors limit their descendants.
 //
-// Contract: the pages interpret no policy. Package acl locates the problems of a text, and
-// sys/grove/explain makes the tester's decisions.
+// Contract: the pages interpret no policy. sys/grove/policy-check locates the problems of a text,
+// and sys/grove/explain makes the tester's decisions.
 package policies
 
 import (
@@ -48,12 +48,16 @@ func Family() page.Family {
 	return page.Family{
 		Name: "policies", Files: files,
 		Funcs: map[string]any{
-			"policyURL": policyURL, "tokenFilter": tokenFilter, "builtIn": func(name string) string { return builtIn[name] },
+			"policyURL": policyURL, "tokenFilter": tokenFilter,
+			"builtIn": func(name string) string { return builtIn[name] },
 		},
 		Links: []page.Link{
-			{Group: "Access", Label: "Policies", URL: listURL, Icon: "policy", Needs: page.Need("sys/policies/acl/", "list")},
-			{Group: "Access", Label: "Policy tester", URL: testerURL, Icon: "check", Needs: needTester},
-			{Group: "Access", Label: "Delegation", URL: delegationURL, Icon: "tree", Needs: needDelegation},
+			{
+				Group: page.PoliciesGroup, Label: "Policies", URL: listURL, Icon: "policy",
+				Needs: page.Need("sys/policies/acl/", "list"), Find: findPolicies,
+			},
+			{Group: page.PoliciesGroup, Label: "Policy tester", URL: testerURL, Icon: "check", Needs: needTester},
+			{Group: page.PoliciesGroup, Label: "Switches", URL: switchesURL, Icon: "tree", Needs: needSwitches},
 		},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
@@ -65,14 +69,24 @@ func Family() page.Family {
 			{Pattern: "POST " + listURL + "/check", Handle: pages.check},
 			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
 			{Pattern: "POST " + listURL + "/delete", Handle: deletePolicy},
-			{Pattern: "GET " + delegationURL, Handle: showDelegation},
-			{Pattern: "POST " + delegationURL, Handle: enforceDelegation},
-			{Pattern: "GET " + delegationURL + "/stop", Handle: confirmDelegationStop},
-			{Pattern: "POST " + delegationURL + "/stop", Handle: stopDelegation},
+			{Pattern: "GET " + switchesURL, Handle: showSwitches},
+			{Pattern: "GET " + switchesURL + "/{name}", Handle: showSwitch},
+			{Pattern: "POST " + switchesURL + "/{name}", Handle: setSwitch(true)},
+			{Pattern: "GET " + switchesURL + "/{name}/stop", Handle: confirmSwitchStop},
+			{Pattern: "POST " + switchesURL + "/{name}/stop", Handle: setSwitch(false)},
+			{
+				Pattern: "GET /ui/delegation",
+				Handle:  func(c *page.Context) error { return c.Redirect(switchesURL + "/delegation") },
+			},
 			{Pattern: "GET " + testerURL, Handle: showTester},
 			{Pattern: "POST " + testerURL, Handle: showTester},
 		},
 	}
+}
+
+func findPolicies(c *page.Context, text string) ([]page.Match, error) {
+	names, err := c.List(listPath)
+	return page.MatchNames(names, text, "Policy", policyURL), err
 }
 
 // canonicalName returns the name under which the API stores a policy.
@@ -138,7 +152,8 @@ func confirmDeletion(c *page.Context) error {
 	if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {
 		return err
 	}
-	d.CountErr = c.Read(page.Path(needTokens.Path).Sudo(), url.Values{"filter": {tokenFilter(d.Name)}, "limit": {"0"}}, &d.Tokens)
+	d.CountErr = c.Read(page.Path(needTokens.Path).Sudo(),
+		url.Values{"filter": {tokenFilter(d.Name)}, "limit": {"0"}}, &d.Tokens)
 	return c.Render(page.View{Template: "delete", Title: "Delete policy " + d.Name + "?", Crumbs: crumbs, Data: d})
 }
 

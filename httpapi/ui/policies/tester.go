@@ -56,12 +56,17 @@ func showTester(c *page.Context) error {
 	if t.Values.Has("path") {
 		t.Err = t.ask(c)
 	}
-	return c.Render(page.View{Template: "tester", Title: "Policy tester", Data: t, Status: page.Status(t.Err), Assets: []string{"policies.css"}})
+	return c.Render(page.View{
+		Template: "tester", Title: "Policy tester", Data: t, Status: page.Status(t.Err),
+		Assets: []string{"policies.css"},
+	})
 }
 
 func (t *tester) ask(c *page.Context) error {
 	path := strings.TrimPrefix(strings.TrimSpace(t.Values.Get("path")), "/v1/")
-	body := map[string]any{"path": strings.TrimPrefix(path, "/"), "capability": t.Capability(), "wrap_ttl": t.Values.Get("wrap_ttl")}
+	body := map[string]any{
+		"path": strings.TrimPrefix(path, "/"), "capability": t.Capability(), "wrap_ttl": t.Values.Get("wrap_ttl"),
+	}
 	if text := strings.TrimSpace(t.Values.Get("parameters")); text != "" {
 		if text[0] != '{' || !json.Valid([]byte(text)) {
 			return page.Errorf(http.StatusBadRequest, `The parameters must be a JSON object, such as {"ttl": "1h"}.`)

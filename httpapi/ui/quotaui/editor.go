@@ -8,126 +8,122 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
 // fields is the data of a read, with numbers as json.Number.
 type fields map[string]any
 
-// text returns a field as a form shows it: a list has one entry in each line.
 func (f fields) text(name string) string {
-	switch v := f[name].(type) {
-	case nil:
+	if f[name] == nil {
 		return ""
-	case []any:
-		lines := make([]string, len(v))
-		for i := range v {
-			lines[i] = fmt.Sprint(v[i])
-		}
-		return strings.Join(lines, "\n")
-	default:
-		return fmt.Sprint(v)
 	}
+	return fmt.Sprint(f[name])
 }
 
-// input edits the API parameter with its name.
-type input struct {
-	Name, Label, Hint string
-	Type              string // "checkbox", "lines", or "" for a text or a choice
-	Choices           []choice
-	// Empty is the value that the API has for an empty input.
-	Empty string
+// layout describes the inputs of a form.
+type layout struct {
+	Fields []engine.Field
+	Titles map[string]string
 }
 
-type choice struct{ Value, Label string }
-
-// editor is the data of a form.
+// editor is the data of edit.html.
 type editor struct {
-	Inputs    []input
-	Values    url.Values
-	NeedsName bool
-	DeleteURL string
-	ReadOnly  bool
-	Err       error
+	Form                *form.Form
+	Name                string // of a new quota
+	NeedsName, ReadOnly bool
+	DeleteURL           string
+	Err                 error
+
+	title string
 }
 
-func (e editor) render(c *page.Context, title string) error {
-	return c.Render(page.View{Template: "edit", Title: title, Crumbs: crumbs, Data: e, Status: page.Status(e.Err)})
+// newEditor returns the form of a stored object, or of a new one if stored is nil.
+func (l *layout) newEditor(title string, stored fields) *editor {
+	f := form.New(&engine.Schema{Groups: []engine.Group{{Fields: l.Fields}}}, "", stored)
+	f.SetTitles(l.Titles)
+	if in := f.Input("group_by"); in != nil {
+		in.Labels = groupings
+	}
+	return &editor{Form: f, NeedsName: stored == nil, title: title}
 }
 
-// load shows the object at path in the form.
-func (e editor) load(c *page.Context, path page.APIPath, title string) error {
+// openEditor returns the form of the object at path.
+func (l *layout) openEditor(c *page.Context, path page.APIPath, title string) (*editor, error) {
 	var stored fields
 	if err := c.Read(path, nil, &stored); err != nil {
+		return nil, err
+	}
+	return l.newEditor(title, stored), nil
+}
+
+// serve shows the form of an existing object, or saves it.
+func (e *editor) serve(c *page.Context, path page.APIPath, success string) error {
+	if c.Request.Method == http.MethodPost {
+		return e.save(c, path, success, nil)
+	}
+	if e.ReadOnly = !c.Can(page.Need(path.String(), "update")); e.ReadOnly {
+		e.Form.SetReadOnly()
+	}
+	return e.render(c)
+}
+
+// save writes the changed fields to path, unless nameErr is set. After a refusal, it shows the form
+// again.
+func (e *editor) save(c *page.Context, path page.APIPath, success string, nameErr error) error {
+	body, err := catalog.Submit(c, e.Form)
+	if err = cmp.Or(nameErr, err); err != nil {
+		return e.refuse(c, err)
+	}
+	if len(body) == 0 && !e.NeedsName {
+		return c.RedirectWithFlash(listURL, catalog.NoChanges)
+	}
+	if _, replaces := body["path"]; replaces { // a write with this field resets those that it omits
+		e.Form.RepeatAll(body)
+	}
+	if err := c.Write(path, body, nil); err != nil {
+		return e.refuse(c, err)
+	}
+	return c.RedirectWithFlash(listURL, success)
+}
+
+func (e *editor) refuse(c *page.Context, err error) error {
+	if e.Err = err; page.Status(err) != http.StatusBadRequest {
 		return err
 	}
-	e.Values, e.ReadOnly = url.Values{}, !c.Can(page.Need(path.String(), "update"))
-	for _, in := range e.Inputs {
-		if text := stored.text(in.Name); text != in.Empty {
-			e.Values.Set(in.Name, text)
-		}
-	}
-	return e.render(c, title)
+	return e.render(c)
 }
 
-// save writes the posted form to path. It shows the form again if the API refuses its values.
-func (e editor) save(c *page.Context, path page.APIPath, title, success string) error {
-	body := fields{}
-	for _, in := range e.Inputs {
-		text := cmp.Or(strings.TrimSpace(c.Form(in.Name)), in.Empty)
-		if body[in.Name] = text; in.Type == "lines" {
-			body[in.Name] = strings.Split(text, "\n")
-		}
-	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: path, Body: body})
-	if err != nil {
-		return e.refuse(c, title, err)
-	}
-	return c.RedirectWithFlash(listURL, success, rs.Warnings...)
+func (e *editor) render(c *page.Context) error {
+	return c.Render(page.View{Template: "edit", Title: e.title, Crumbs: crumbs, Data: e, Status: page.Status(e.Err)})
 }
 
-func (e editor) refuse(c *page.Context, title string, err error) error {
-	if page.Status(err) != http.StatusBadRequest {
-		return err
-	}
-	e.Values, e.Err = c.Request.PostForm, err
-	return e.render(c, title)
-}
-
-func (t *quotaType) showNew(c *page.Context) error {
-	return editor{Inputs: t.Inputs, NeedsName: true}.render(c, "New "+t.Noun)
-}
+func (t *quotaType) showNew(c *page.Context) error { return t.newEditor("New "+t.Noun, nil).render(c) }
 
 func (t *quotaType) create(c *page.Context) error {
-	e, name := editor{Inputs: t.Inputs, NeedsName: true}, strings.TrimSpace(c.Form("name"))
-	err := catalog.CheckFree(c, t.path(), name)
+	e := t.newEditor("New "+t.Noun, nil)
+	e.Name = strings.TrimSpace(c.Form("name"))
+	err := catalog.CheckFree(c, t.path(), e.Name)
 	if errors.Is(err, catalog.ErrTaken) {
-		err = page.Errorf(http.StatusBadRequest, "A %s named %s exists already. Choose another name.", t.Noun, name)
+		err = page.Errorf(http.StatusBadRequest, "A %s named %s exists already. Choose another name.", t.Noun, e.Name)
 	}
-	if err != nil {
-		return e.refuse(c, "New "+t.Noun, err)
-	}
-	return e.save(c, t.path().Join(name), "New "+t.Noun, fmt.Sprintf("Created the %s %s.", t.Noun, name))
+	return e.save(c, t.path().Join(e.Name), fmt.Sprintf("Created the %s %s.", t.Noun, e.Name), err)
 }
 
-// editorOf returns the form of an existing quota.
-func (t *quotaType) editorOf(c *page.Context, name string) editor {
-	e := editor{Inputs: t.Inputs}
-	if c.Can(page.Need(t.path().Join(name).String(), "delete")) {
+func (t *quotaType) edit(c *page.Context) error {
+	name := c.Query("name")
+	path := t.path().Join(name)
+	e, err := t.openEditor(c, path, name)
+	if err != nil {
+		return err
+	}
+	if c.Can(page.Need(path.String(), "delete")) {
 		e.DeleteURL = t.URL() + "/delete?name=" + url.QueryEscape(name)
 	}
-	return e
-}
-
-func (t *quotaType) show(c *page.Context) error {
-	name := c.Query("name")
-	return t.editorOf(c, name).load(c, t.path().Join(name), name)
-}
-
-func (t *quotaType) update(c *page.Context) error {
-	name := c.Query("name")
-	return t.editorOf(c, name).save(c, t.path().Join(name), name, fmt.Sprintf("Saved the %s %s.", t.Noun, name))
+	return e.serve(c, path, fmt.Sprintf("Saved the %s %s.", t.Noun, name))
 }
 
 func (t *quotaType) confirmDeletion(c *page.Context) error {

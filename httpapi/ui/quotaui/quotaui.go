@@ -1,7 +1,7 @@
 // Package quotaui has the pages of quotas: a list of all of them, and a form for each quota and for
 // the settings of rate limits.
 //
-// Contract: the API validates all values. A form sends all its fields, so it stores what it shows.
+// Contract: the API validates all values. A form sends only the fields that the user has changed.
 package quotaui
 
 import (
@@ -30,7 +30,7 @@ type quotaType struct {
 	Noun    string
 	Purpose string // one sentence for an empty list
 	Columns []column
-	Inputs  []input
+	layout
 }
 
 // column shows a value in the list, after the name and the path.
@@ -48,19 +48,28 @@ var types = []*quotaType{
 func Family() page.Family {
 	f := page.Family{
 		Name: "quotaui", Files: files,
-		Links: []page.Link{{Group: "Access", Label: "Quotas", URL: listURL, Icon: "gauge", Needs: page.Need(rateLimits.path().String()+"/", "list")}},
+		Links: []page.Link{{
+			Group: page.CustomersGroup, Label: "Quotas", URL: listURL, Icon: "gauge",
+			Needs: page.Need(rateLimits.path().String()+"/", "list"),
+		}},
 		Routes: []page.Route{
 			{Pattern: "GET " + listURL, Handle: showList},
 			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
-			{Pattern: "GET " + listURL + "/config", Handle: showConfig},
-			{Pattern: "POST " + listURL + "/config", Handle: saveConfig},
+			{Pattern: "GET " + listURL + "/config", Handle: editConfig},
+			{Pattern: "POST " + listURL + "/config", Handle: editConfig},
 		},
 	}
 	for _, t := range types {
 		f.Routes = append(f.Routes,
-			page.Route{Pattern: "GET " + t.URL() + "/new", Handle: t.showNew}, page.Route{Pattern: "POST " + t.URL() + "/new", Handle: t.create},
-			page.Route{Pattern: "GET " + t.URL() + "/edit", Handle: t.show}, page.Route{Pattern: "POST " + t.URL() + "/edit", Handle: t.update},
-			page.Route{Pattern: "GET " + t.URL() + "/delete", Handle: t.confirmDeletion}, page.Route{Pattern: "POST " + t.URL() + "/delete", Handle: t.delete},
+			page.Route{Pattern: "GET " + t.URL() + "/new", Handle: t.showNew}, page.Route{
+				Pattern: "POST " + t.URL() + "/new", Handle: t.create,
+			},
+			page.Route{Pattern: "GET " + t.URL() + "/edit", Handle: t.edit}, page.Route{
+				Pattern: "POST " + t.URL() + "/edit", Handle: t.edit,
+			},
+			page.Route{Pattern: "GET " + t.URL() + "/delete", Handle: t.confirmDeletion}, page.Route{
+				Pattern: "POST " + t.URL() + "/delete", Handle: t.delete,
+			},
 		)
 	}
 	return f
@@ -96,7 +105,8 @@ func showList(c *page.Context) error {
 		tables, total, matches = append(tables, tab), total+tab.Listing.Total, matches+tab.Listing.Matches
 	}
 	return c.Render(page.View{Template: "list", Title: "Quotas", Found: matches > 0, Data: map[string]any{
-		"Tables": tables, "Search": c.Query("search"), "Searchable": total > 10, "CanConfigure": c.Can(page.Need(configPath.String(), "read")),
+		"Tables": tables, "Search": c.Query("search"), "Searchable": total > 10,
+		"CanConfigure": c.Can(page.Need(configPath.String(), "read")),
 	}})
 }
 

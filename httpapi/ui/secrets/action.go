@@ -25,12 +25,25 @@ var (
 		{"erase", http.MethodDelete, "data", "Delete", "This mount keeps no earlier versions.", true, "Deleted"},
 	}
 	versionedActions = []action{
-		{"delete", http.MethodPost, "delete", "Delete", "Reads of this version fail until it is undeleted.", false, "Deleted"},
+		{
+			"delete", http.MethodPost, "delete", "Delete",
+			"Reads of this version fail until it is undeleted.", false, "Deleted",
+		},
 		// Many policies allow only this way to delete.
-		{"delete-current", http.MethodDelete, "data", "Delete the current version of", "Reads of the secret fail until it is undeleted or written again.", false, "Deleted the current version of"},
-		{"undelete", http.MethodPost, "undelete", "Undelete", "This version becomes readable again.", false, "Undeleted"},
+		{
+			"delete-current", http.MethodDelete, "data", "Delete the current version of",
+			"Reads of the secret fail until it is undeleted or written again.", false,
+			"Deleted the current version of",
+		},
+		{
+			"undelete", http.MethodPost, "undelete", "Undelete", "This version becomes readable again.",
+			false, "Undeleted",
+		},
 		{"destroy", http.MethodPost, "destroy", "Destroy", "The values of this version are erased.", true, "Destroyed"},
-		{"erase", http.MethodDelete, "metadata", "Erase", "All versions and the settings of the secret are erased.", true, "Erased"},
+		{
+			"erase", http.MethodDelete, "metadata", "Erase",
+			"All versions and the settings of the secret are erased.", true, "Erased",
+		},
 	}
 )
 
@@ -54,6 +67,7 @@ type selectedAction struct {
 	At      location
 	subject string
 	call    page.Call
+	Others  []removal // the ways that remove more
 }
 
 func selectAction(c *page.Context, at location) (*selectedAction, error) {
@@ -65,7 +79,10 @@ func selectAction(c *page.Context, at location) (*selectedAction, error) {
 	if i < 0 {
 		return nil, page.Errorf(http.StatusNotFound, "This mount has no action %q.", c.Query("do"))
 	}
-	s := &selectedAction{offered[i], at, at.String(), page.Call{Method: offered[i].method, Path: at.route(offered[i].segment)}}
+	s := &selectedAction{
+		action: offered[i], At: at, subject: at.String(),
+		call: page.Call{Method: offered[i].method, Path: at.route(offered[i].segment)},
+	}
 	if s.method == http.MethodPost {
 		number, err := versionParameter(c, "version")
 		if err != nil || number == 0 {
@@ -81,7 +98,14 @@ func confirmAction(c *page.Context, at location) error {
 	if err != nil {
 		return err
 	}
-	return c.Render(page.View{Template: "confirm", Title: s.Verb + " " + s.subject + "?", Crumbs: at.crumbsWithSelf(), Data: s})
+	if s.name != "undelete" {
+		number, _ := versionParameter(c, "version") // without one, only actions on the whole secret are offered
+		offered := removals(at, version{Number: number}, true, permittedActions(c, at))
+		s.Others = s.furtherThan(offered)
+	}
+	return c.Render(page.View{
+		Template: "confirm", Title: s.Verb + " " + s.subject + "?", Crumbs: at.crumbsWithSelf(), Assets: assets, Data: s,
+	})
 }
 
 func runAction(c *page.Context, at location) error {

@@ -44,7 +44,8 @@ func showComparison(c *page.Context, at location) error {
 		return d.Err
 	}
 	return c.Render(page.View{
-		Template: "compare", Title: "Compare versions", Crumbs: at.crumbsWithSelf(), Assets: assets, Status: page.Status(d.Err), Data: d,
+		Template: "compare", Title: "Compare versions", Crumbs: at.crumbsWithSelf(), Assets: assets,
+		Status: page.Status(d.Err), Data: d,
 		Found: d.Err == nil,
 	})
 }
@@ -54,7 +55,8 @@ func readComparable(c *page.Context, at location, parameter string) (version, er
 	v, err := readSelected(c, at, parameter)
 	if page.Status(err) == http.StatusNotFound || err == nil && v.Values == nil {
 		v.Number, _ = versionParameter(c, parameter) // readSelected has checked it
-		err = page.Errorf(http.StatusNotFound, "Version %s is deleted, destroyed or does not exist. Choose another one.", c.Query(parameter))
+		err = page.Errorf(http.StatusNotFound,
+			"Version %s is deleted, destroyed or does not exist. Choose another one.", c.Query(parameter))
 	}
 	return v, err
 }

@@ -104,7 +104,8 @@ func (d draft) values() (values, error) {
 	v := values{}
 	if d.AsJSON {
 		if json.Unmarshal([]byte(strings.TrimPrefix(d.JSON, "\ufeff")), &v) != nil || v == nil {
-			return nil, page.Errorf(http.StatusBadRequest, `The text is not a JSON object, such as {"password": "…"}. Nothing was saved.`)
+			return nil, page.Errorf(http.StatusBadRequest,
+				`The text is not a JSON object, such as {"password": "…"}. Nothing was saved.`)
 		}
 		return v, nil
 	}
@@ -118,7 +119,8 @@ func (d draft) values() (values, error) {
 		case !r.IsJSON:
 			v[r.Key] = quote(r.Value)
 		case !json.Valid([]byte(r.Value)):
-			return nil, page.Errorf(http.StatusBadRequest, "The value of %q is not JSON. Correct it, or choose the type Text. Nothing was saved.", r.Key)
+			return nil, page.Errorf(http.StatusBadRequest,
+				"The value of %q is not JSON. Correct it, or choose the type Text. Nothing was saved.", r.Key)
 		default:
 			v[r.Key] = json.RawMessage(strings.TrimSpace(r.Value))
 		}

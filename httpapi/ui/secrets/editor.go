@@ -52,7 +52,8 @@ func (e *editor) render(c *page.Context) error {
 		linked.Name = ""
 	}
 	return c.Render(page.View{
-		Template: "edit", Title: title, Crumbs: linked.crumbsWithSelf(), Assets: assets, Status: page.Status(cmp.Or(e.NameErr, e.Err)), Data: e,
+		Template: "edit", Title: title, Crumbs: linked.crumbsWithSelf(), Assets: assets,
+		Status: page.Status(cmp.Or(e.NameErr, e.Err)), Data: e,
 	})
 }
 
@@ -126,7 +127,8 @@ func (e *editor) readForm(c *page.Context) values {
 		e.draft = jsonDraft(v)
 	case button == "rows":
 		if e.draft = newDraft(v); e.AsJSON {
-			e.Err = page.Errorf(http.StatusBadRequest, "Rows cannot show more than %d keys, an empty key, or a key with control characters.", maxRows)
+			e.Err = page.Errorf(http.StatusBadRequest,
+				"Rows cannot show more than %d keys, an empty key, or a key with control characters.", maxRows)
 		}
 	case len(v) == 0 && !e.AsJSON:
 		e.Err = page.Errorf(http.StatusBadRequest, "Enter at least one key. Nothing was saved.")
@@ -137,13 +139,16 @@ func (e *editor) readForm(c *page.Context) values {
 }
 
 func create(c *page.Context, folder location) error {
-	e := &editor{At: folder, IsNew: true, Name: strings.TrimSpace(c.Form("name"))}
+	e := &editor{At: folder, IsNew: true, Name: c.Form("name")}
 	v := e.readForm(c)
 	if v == nil {
 		return e.render(c)
 	}
 	at := folder.Child(e.Name)
-	if e.NameErr = at.requireSecret(); e.NameErr == nil && !at.Versioned() {
+	if e.Name != strings.TrimSpace(e.Name) {
+		e.NameErr = page.Errorf(http.StatusBadRequest,
+			"The name starts or ends with a space. Remove it: the space would be a part of the name.")
+	} else if e.NameErr = at.requireSecret(); e.NameErr == nil && !at.Versioned() {
 		e.NameErr = catalog.CheckFree(c, at.parent().route("data"), at.title())
 	}
 	if e.NameErr != nil {
@@ -200,7 +205,8 @@ func (e *editor) checkBase(c *page.Context) {
 			e.CompareURL = e.At.URL("compare") + "&" + url.Values{"from": {e.Base}, "to": {base}}.Encode()
 		}
 		e.Base = base
-		e.Err = page.Errorf(http.StatusConflict, "The secret was changed or deleted while you edited it. Nothing was saved. Saving again replaces the stored values with yours.")
+		e.Err = page.Errorf(http.StatusConflict, "The secret was changed or deleted while you edited it. "+
+			"Nothing was saved. Saving again replaces the stored values with yours.")
 	}
 }
 
@@ -213,7 +219,8 @@ func write(c *page.Context, at location, v values, base string) error {
 	if base != "" {
 		cas, err := strconv.Atoi(base)
 		if err != nil { // the base is a digest
-			return page.Errorf(http.StatusConflict, "The mount was upgraded while you edited the secret, so check-and-set fails.")
+			return page.Errorf(http.StatusConflict,
+				"The mount was upgraded while you edited the secret, so check-and-set fails.")
 		}
 		options["cas"] = cas
 	}
@@ -222,7 +229,8 @@ func write(c *page.Context, at location, v values, base string) error {
 
 func isConflict(err error) bool {
 	return page.Status(err) == http.StatusConflict ||
-		page.Status(err) == http.StatusBadRequest && strings.Contains(err.Error(), "check-and-set parameter did not match")
+		page.Status(err) == http.StatusBadRequest &&
+			strings.Contains(err.Error(), "check-and-set parameter did not match")
 }
 
 func redirectToSaved(c *page.Context, at location) error {

@@ -48,7 +48,9 @@ func showFolder(c *page.Context, at location) error {
 		f.CanErase = c.Can(sample.need("metadata", "delete"))
 		f.CanMove = catalog.CanCreate(c, location{Mount: at.Mount}.route("data"))
 	}
-	return c.Render(page.View{Template: "folder", Title: at.title(), Crumbs: at.crumbs(), Assets: assets, Data: f, Found: len(f.Names) > 0})
+	return c.Render(page.View{
+		Template: "folder", Title: at.title(), Crumbs: at.crumbs(), Assets: assets, Data: f, Found: len(f.Names) > 0,
+	})
 }
 
 // list fills one page with the names that contain the search text.
@@ -117,7 +119,8 @@ func namedByRules(c *page.Context, at location) []location {
 	names := map[string]bool{}
 	add := func(path string, capabilities []string) {
 		name, below := strings.CutPrefix(path, at.route("data").String()+"/")
-		if below && name != "" && slices.Contains(capabilities, "read") && !slices.Contains(strings.Split(name, "/"), "+") {
+		if below && name != "" && slices.Contains(capabilities, "read") &&
+			!slices.Contains(strings.Split(name, "/"), "+") {
 			names[name] = true
 		}
 	}

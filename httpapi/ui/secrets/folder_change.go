@@ -41,12 +41,15 @@ func (f *folderChange) Verb() string { return folderVerbs[f.Route].Do }
 func (f *folderChange) Erases() bool { return f.Route == "delete" }
 
 func newFolderChange(c *page.Context, at location) (*folderChange, error) {
-	f := &folderChange{At: at, Route: cmp.Or(c.Form("do"), c.Query("do")), To: strings.Trim(cmp.Or(c.Form("to"), c.Query("to")), "/ ")}
+	f := &folderChange{
+		At: at, Route: cmp.Or(c.Form("do"), c.Query("do")), To: strings.Trim(cmp.Or(c.Form("to"), c.Query("to")), "/"),
+	}
 	if _, ok := folderVerbs[f.Route]; !ok {
 		return nil, page.Errorf(http.StatusNotFound, "There is no action %q.", f.Route)
 	}
 	if filter.HasMintedToken(f.To) { // audit devices record the destination as it is
-		return nil, page.Errorf(http.StatusBadRequest, "The destination contains a token. Enter a path, such as secret/team/app.")
+		return nil, page.Errorf(http.StatusBadRequest,
+			"The destination contains a token. Enter a path, such as secret/team/app.")
 	}
 	if f.To != "" && at.IsFolder() {
 		f.To += "/"
@@ -77,7 +80,8 @@ func (f *folderChange) renderPreview(c *page.Context) error {
 		}
 	}
 	return c.Render(page.View{
-		Template: "change", Title: f.Verb() + " " + f.At.title(), Crumbs: f.At.crumbsWithSelf(), Assets: assets, Status: page.Status(f.Err), Data: f,
+		Template: "change", Title: f.Verb() + " " + f.At.title(), Crumbs: f.At.crumbsWithSelf(), Assets: assets,
+		Status: page.Status(f.Err), Data: f,
 	})
 }
 
@@ -111,5 +115,6 @@ func runFolderChange(c *page.Context, at location) error {
 	if !f.Erases() {
 		next = location{Name: f.To} // the name includes the mount, which may be another one
 	}
-	return c.RedirectWithFlash(next.URL(""), folderVerbs[f.Route].Done+" "+page.Count(result.Secrets, "secret", "secrets")+".")
+	return c.RedirectWithFlash(next.URL(""),
+		folderVerbs[f.Route].Done+" "+page.Count(result.Secrets, "secret", "secrets")+".")
 }

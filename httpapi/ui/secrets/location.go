@@ -26,8 +26,13 @@ type location struct {
 }
 
 // locate finds the mount of the path in the form or in the URL.
-func locate(c *page.Context) (at location, err error) {
-	path := strings.TrimLeft(cmp.Or(strings.TrimSpace(c.Form("path")), c.Query("path")), "/")
+func locate(c *page.Context) (location, error) {
+	return locatePath(c, cmp.Or(c.Form("path"), c.Query("path")))
+}
+
+// locatePath finds the mount of a path. Spaces belong to the name: "db " and "db" are two secrets.
+func locatePath(c *page.Context, path string) (at location, err error) {
+	path = strings.TrimLeft(path, "/")
 	err = c.Read(mountsPath.JoinNested(path), nil, &at.Mount)
 	if page.Status(err) == http.StatusForbidden || err == nil && !at.Mount.isKV() {
 		// The API gives the same answer for a missing mount and for one that the token may not use.
@@ -59,7 +64,8 @@ func (at location) parent() location {
 
 // URL returns the address of a page about the location. verb is "" for its main page.
 func (at location) URL(verb string) string {
-	return strings.TrimSuffix(homeURL+"/"+verb, "/") + "?path=" + strings.ReplaceAll(url.QueryEscape(at.String()), "%2F", "/")
+	return strings.TrimSuffix(homeURL+"/"+verb, "/") + "?path=" + strings.ReplaceAll(url.QueryEscape(at.String()),
+		"%2F", "/")
 }
 
 // route returns the API path. Only version 2 has a segment, such as "data", before the name.

@@ -24,9 +24,17 @@ func openPath(c *page.Context) error {
 	if !slices.ContainsFunc(c.Access().Mounts, inMount) || filter.HasMintedToken(path) {
 		return unknownPath{}.render(c)
 	}
-	at, err := locate(c)
+	at, err := locatePath(c, path)
 	if err != nil {
 		return err
+	}
+	// Final spaces count only if a secret has them in its name.
+	if spaces := len(c.Form("path")) - len(strings.TrimRight(c.Form("path"), " ")); spaces > 0 && !at.IsFolder() {
+		exact := at
+		exact.Name += strings.Repeat(" ", spaces)
+		if found, _ := isKnown(c, exact); found { // an error repeats below
+			return c.Redirect(exact.URL(""))
+		}
 	}
 	switch found, err := isKnown(c, at); {
 	case err != nil:
@@ -40,7 +48,8 @@ func openPath(c *page.Context) error {
 
 func (u unknownPath) render(c *page.Context) error {
 	return c.Render(page.View{
-		Template: "unknown", Title: "Open a path", Crumbs: location{}.crumbs(), Assets: assets, Status: http.StatusNotFound, Data: u,
+		Template: "unknown", Title: "Open a path", Crumbs: location{}.crumbs(), Assets: assets,
+		Status: http.StatusNotFound, Data: u,
 	})
 }
 
@@ -48,7 +57,8 @@ func (u unknownPath) render(c *page.Context) error {
 // secret or a folder.
 func isKnown(c *page.Context, at location) (bool, error) {
 	named := func(r page.Rule) bool { return strings.HasPrefix(r.Path, at.Name) }
-	if at.Name == "" || slices.ContainsFunc(c.Access().RulesBelow(location{Mount: at.Mount}.route("data").String()+"/"), named) {
+	if at.Name == "" ||
+		slices.ContainsFunc(c.Access().RulesBelow(location{Mount: at.Mount}.route("data").String()+"/"), named) {
 		return true, nil
 	}
 	if !at.IsFolder() {

@@ -27,7 +27,10 @@ var assets = []string{"secrets.css", "values.js"}
 func Family() page.Family {
 	return page.Family{
 		Name: "secrets", Files: files,
-		Links: []page.Link{{Group: "Data", Label: "Secrets", URL: homeURL, Icon: "secret", Needs: page.Need("sys/mounts", "read"), OrIf: seesKVMount}},
+		Links: []page.Link{{
+			Group: page.SecretsGroup, Label: "Secrets", URL: homeURL, Icon: "secret",
+			Needs: page.Need("sys/mounts", "read"), OrIf: seesMount, Find: findSecrets,
+		}},
 		Routes: []page.Route{
 			{Pattern: "GET " + homeURL, Handle: showPath},
 			{Pattern: "POST " + homeURL, Handle: page.QueryFormOr(showPath, openPath)},
@@ -36,16 +39,19 @@ func Family() page.Family {
 			{Pattern: "POST " + homeURL + "/compare", Handle: page.QueryForm(located(showComparison))},
 			route("GET", "/new", showNew), route("POST", "/new", create),
 			route("GET", "/edit", showEditor), route("POST", "/edit", update),
-			route("GET", "/settings", showSettings), route("POST", "/settings", saveSettings),
+			route("GET", "/settings", editSettings), route("POST", "/settings", editSettings),
 			route("GET", "/change", previewFolderChange),
-			{Pattern: "POST " + homeURL + "/change", Handle: page.QueryFormOr(located(previewFolderChange), located(runFolderChange))},
+			{
+				Pattern: "POST " + homeURL + "/change",
+				Handle:  page.QueryFormOr(located(previewFolderChange), located(runFolderChange)),
+			},
 			route("GET", "/action", confirmAction), route("POST", "/action", runAction),
 		},
 	}
 }
 
-func seesKVMount(c *page.Context) bool {
-	return slices.ContainsFunc(c.Access().Mounts, page.Mount.IsKV)
+func seesMount(c *page.Context) bool {
+	return slices.ContainsFunc(c.Access().Mounts, func(m page.Mount) bool { return m.IsKV() || m.Type == "transit" })
 }
 
 func route(method, verb string, handle func(*page.Context, location) error) page.Route {
@@ -92,6 +98,7 @@ func showMounts(c *page.Context) error {
 	}
 	return c.Render(page.View{Template: "mounts", Title: "Secrets", Assets: assets, Data: struct {
 		Mounts    []location
+		Transit   []transitMount
 		CanEnable bool
-	}{tops, c.Can(page.Need("sys/mounts/secret", "update"))}})
+	}{tops, transitMounts(c), c.Can(page.Need("sys/mounts/secret", "update"))}})
 }

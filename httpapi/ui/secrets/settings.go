@@ -1,12 +1,11 @@
 package secrets
 
 import (
-	"cmp"
-	"encoding/json"
 	"net/http"
-	"strconv"
-	"strings"
 
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -18,17 +17,32 @@ type settings struct {
 	Custom             map[string]string `json:"custom_metadata"`
 }
 
+var settingsSchema = &engine.Schema{Groups: []engine.Group{{Fields: []engine.Field{
+	{Name: "max_versions", Kind: engine.Integer,
+		Help: "The next write erases older versions for good. Leave it empty to use the setting of the mount."},
+	{Name: "delete_version_after", Kind: engine.Seconds,
+		Help: "For versions written from now on. Leave it empty to use the setting of the mount."},
+	{Name: "cas_required", Kind: engine.Boolean, Help: "Refuses writes that do not name the current version."},
+	{Name: "custom_metadata", Kind: engine.Pairs,
+		Help: "One key=value on each line, or a JSON object. Do not put secrets here."},
+}}}}
+
+var settingsTitles = map[string]string{
+	"max_versions": "Versions to keep", "delete_version_after": "Delete versions after",
+	"cas_required": "Check-and-set",
+}
+
 // settingsForm is the data of settings.html.
 type settingsForm struct {
-	At location
-	settings
-	CustomJSON string
-	Err        error
+	At   location
+	Form *form.Form
+	Err  error
 }
 
 func (f *settingsForm) render(c *page.Context) error {
 	return c.Render(page.View{
-		Template: "settings", Title: "Settings of " + f.At.title(), Crumbs: f.At.crumbsWithSelf(), Status: page.Status(f.Err), Data: f,
+		Template: "settings", Title: "Settings of " + f.At.title(), Crumbs: f.At.crumbsWithSelf(),
+		Status: page.Status(f.Err), Data: f,
 	})
 }
 
@@ -36,45 +50,37 @@ func (f *settingsForm) render(c *page.Context) error {
 // the metadata would be that of the values.
 func (at location) requireMetadata() error {
 	if !at.Versioned() {
-		return page.Errorf(http.StatusBadRequest, "The mount %s has KV version 1, which keeps no versions and no metadata.", at.Mount.Path)
+		return page.Errorf(http.StatusBadRequest,
+			"The mount %s has KV version 1, which keeps no versions and no metadata.", at.Mount.Path)
 	}
 	return at.requireSecret()
 }
 
-func showSettings(c *page.Context, at location) error {
-	m, err := readMetadata(c, at)
-	if err != nil {
-		return err
-	}
-	custom := values{}
-	for key, text := range m.Custom {
-		custom[key] = quote(text)
-	}
-	return (&settingsForm{At: at, settings: m.settings, CustomJSON: jsonDraft(custom).JSON}).render(c)
-}
-
-func saveSettings(c *page.Context, at location) error {
+// editSettings shows the settings of a secret, or saves those that the user has changed.
+func editSettings(c *page.Context, at location) error {
 	if err := at.requireMetadata(); err != nil {
 		return err
 	}
-	f := &settingsForm{At: at}
-	if f.Err = f.read(c); f.Err == nil {
-		f.Err = c.Write(at.route("metadata"), f.settings, nil)
+	stored, posted := map[string]any{}, c.Request.Method == http.MethodPost
+	if !posted { // saving needs no permission to read
+		if err := c.Read(at.route("metadata"), nil, &stored); err != nil {
+			return err
+		}
+	}
+	f := &settingsForm{At: at, Form: form.New(settingsSchema, "", stored)}
+	f.Form.SetTitles(settingsTitles)
+	if !posted {
+		return f.render(c)
+	}
+	body, err := catalog.Submit(c, f.Form)
+	if err == nil && len(body) == 0 {
+		return c.RedirectWithFlash(at.URL(""), catalog.NoChanges)
+	}
+	if f.Err = err; err == nil {
+		f.Err = c.Write(at.route("metadata"), body, nil)
 	}
 	if f.Err != nil {
 		return f.render(c)
 	}
 	return c.RedirectWithFlash(at.URL(""), "Saved the settings of "+at.String()+".")
-}
-
-func (f *settingsForm) read(c *page.Context) (err error) {
-	f.CASRequired, f.CustomJSON, f.Custom = c.Form("cas_required") != "", c.Form("custom_metadata"), map[string]string{}
-	f.DeleteVersionAfter = cmp.Or(strings.TrimSpace(c.Form("delete_version_after")), "0s")
-	if f.MaxVersions, err = strconv.Atoi(cmp.Or(c.Form("max_versions"), "0")); err != nil {
-		return page.Errorf(http.StatusBadRequest, "The number of versions must be a whole number.")
-	}
-	if json.Unmarshal([]byte(cmp.Or(strings.TrimSpace(f.CustomJSON), "{}")), &f.Custom) != nil {
-		return page.Errorf(http.StatusBadRequest, `The custom metadata must be a JSON object of texts, such as {"owner": "payments"}.`)
-	}
-	return nil
 }

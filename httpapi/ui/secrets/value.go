@@ -15,7 +15,9 @@ import (
 type hiddenValue struct{ Key, URL string }
 
 func hide(at location, v version, key string) hiddenValue {
-	return hiddenValue{key, at.URL("value") + "&" + url.Values{"version": {strconv.Itoa(v.Number)}, "key": {key}}.Encode()}
+	return hiddenValue{
+		key, at.URL("value") + "&" + url.Values{"version": {strconv.Itoa(v.Number)}, "key": {key}}.Encode(),
+	}
 }
 
 // sendValue answers with one value: exactly for the clipboard, and with its invisible characters

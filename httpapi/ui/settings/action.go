@@ -50,9 +50,10 @@ func confirmAction(c *page.Context, col *collection) error {
 		return runAction(c, col)
 	}
 	name := c.Query("name")
-	return col.render(c, page.View{Template: "confirm", Title: a.Title + " of " + col.describe(name) + "?", Data: confirmation{
-		Consequences: a.Help, Button: a.Title, Back: col.ObjectURL(name),
-	}})
+	return col.render(c, page.View{Template: "confirm", Title: a.Title + " of " + col.describe(name) + "?",
+		Data: confirmation{
+			Consequences: a.Help, Button: a.Title, Back: col.ObjectURL(name),
+		}})
 }
 
 func runAction(c *page.Context, col *collection) error {

@@ -15,10 +15,12 @@ import (
 // The areas whose objects belong to no mount. Their routes lie below sys/grove and need sudo.
 var (
 	gateways = &area{table: "grove/gateways", schema: gatewayapi.Schema, Link: page.Link{
-		Group: "Access", Label: "Gateways", URL: "/ui/gateways", Icon: "gateway", Needs: page.Need("sys/grove/gateways/", "list", "sudo"),
+		Group: page.CustomersGroup, Label: "Gateways", URL: "/ui/gateways", Icon: "gateway",
+		Needs: page.Need("sys/grove/gateways/", "list", "sudo"),
 	}}
 	notices = &area{table: "grove/notices", schema: searchapi.NoticeSchema, Link: page.Link{
-		Group: "Forest", Label: "Notices", URL: "/ui/notices", Icon: "bell", Needs: page.Need("sys/grove/notices/", "list", "sudo"),
+		Group: page.TokensGroup, Label: "Notices", URL: "/ui/notices", Icon: "bell",
+		Needs: page.Need("sys/grove/notices/", "list", "sudo"),
 	}}
 )
 
@@ -39,9 +41,12 @@ type summary struct {
 	Charge     bool
 
 	Filter, URL string
-	Before      int64 // seconds
-	Sent        uint64
-	LastError   string `json:"last_error"`
+	// Mount, Role and CertificateName are empty in a notice of tokens.
+	Subject, Mount, Role string
+	CertificateName      string `json:"certificate_name"`
+	Before               int64  // seconds
+	Sent                 uint64
+	LastError            string `json:"last_error"`
 }
 
 // LeadTime returns how long before the end of a token a notice is sent.
@@ -81,7 +86,8 @@ func (e *editor) Summary() (*summary, error) {
 // refusePastedToken keeps the value of a token out of a stored filter.
 func refusePastedToken(body map[string]any) error {
 	if text, _ := body["filter"].(string); filter.HasMintedToken(text) {
-		return page.Errorf(http.StatusBadRequest, "The filter contains a token, which must not be stored. Use its accessor.")
+		return page.Errorf(http.StatusBadRequest,
+			"The filter contains a token, which must not be stored. Use its accessor.")
 	}
 	return nil
 }

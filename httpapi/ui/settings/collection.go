@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"net/url"
@@ -81,7 +82,17 @@ func (col *collection) ObjectURL(name string) string {
 	case col.holdsMounts():
 		return col.URL("", "mount", name)
 	}
-	return col.URL("/edit", "name", name)
+	return col.URL(cmp.Or(col.ownPage(), "/edit"), "name", name)
+}
+
+// ownPages has the verbs of the objects that another family shows, by the type and the tab of the mount.
+var ownPages = map[[2]string]string{{"transit", "keys"}: "/transit"}
+
+func (col *collection) ownPage() string {
+	if !col.HasTabs() {
+		return ""
+	}
+	return ownPages[[2]string{col.Mount.Type, col.Tab}]
 }
 
 // ObjectPath returns the API path of an object whose name has passed checkName.
@@ -90,6 +101,12 @@ func (col *collection) ObjectPath(name string) page.APIPath {
 		return col.path
 	}
 	return col.path.JoinNested(name)
+}
+
+// CreatesTokens reports whether the objects are token roles. A policy for their users needs another
+// path than ObjectPath, which would let them rewrite the role.
+func (col *collection) CreatesTokens() bool {
+	return strings.TrimSuffix(col.path.String(), "/") == "auth/token/roles"
 }
 
 // describe names an object in a sentence.
@@ -108,11 +125,14 @@ func (col *collection) checkName(name string) error {
 	switch {
 	case col.Single:
 	case !col.nestedNames && !plainName.MatchString(name):
-		return page.Errorf(http.StatusBadRequest, "A name consists of letters, digits and underscores, with dashes and dots only inside.")
+		return page.Errorf(http.StatusBadRequest,
+			"A name consists of letters, digits and underscores, with dashes and dots only inside.")
 	case slices.ContainsFunc(strings.Split(name, "/"), func(s string) bool { return s == "" || s == "." || s == ".." }):
-		return page.Errorf(http.StatusBadRequest, `A name, and each part between its slashes, must not be empty, "." or "..".`)
+		return page.Errorf(http.StatusBadRequest,
+			`A name, and each part between its slashes, must not be empty, "." or "..".`)
 	case col.holdsMounts() && strings.HasSuffix(name, "/"+tuneTab):
-		return page.Errorf(http.StatusBadRequest, "A path must not end with /tune, which names the settings of another mount.")
+		return page.Errorf(http.StatusBadRequest,
+			"A path must not end with /tune, which names the settings of another mount.")
 	}
 	return nil
 }
@@ -167,7 +187,13 @@ type listView struct {
 	Err        error
 }
 
+// ownLists has the verbs of the tabs that another family shows, by the type and the tab of the mount.
+var ownLists = map[[2]string]string{{"pki", "issuer"}: "/pki", {"ssh", "issuer"}: "/ssh"}
+
 func showCollection(c *page.Context, col *collection) error {
+	if col.HasTabs() && ownLists[[2]string{col.Mount.Type, col.Tab}] != "" {
+		return c.Redirect(col.URL(ownLists[[2]string{col.Mount.Type, col.Tab}]))
+	}
 	if col.Single {
 		return showObject(c, col)
 	}

@@ -84,7 +84,8 @@ func deleteObject(c *page.Context, col *collection) error {
 		return err
 	}
 	if col.holdsMounts() && strings.Trim(c.Form("confirm"), "/ ") != strings.TrimSpace(name) {
-		return renderDeletion(c, col, page.Errorf(http.StatusBadRequest, "The path does not match. Nothing was changed."))
+		return renderDeletion(c, col,
+			page.Errorf(http.StatusBadRequest, "The path does not match. Nothing was changed."))
 	}
 	if err := c.Delete(col.ObjectPath(name)); err != nil {
 		return renderDeletion(c, col, err)

@@ -123,7 +123,8 @@ func (e *editor) readPermissions(c *page.Context) {
 	e.CanDelete = canDelete && col.Schema.Deletion != ""
 	switch {
 	case col.Area == auditDevices:
-		e.ReadOnly = "An audit device cannot be changed. Duplicate it with the new settings, then disable this one, so that no request goes unrecorded."
+		e.ReadOnly = "An audit device cannot be changed. Duplicate it with the new settings, then disable this one, " +
+			"so that no request goes unrecorded."
 	case !canUpdate:
 		e.ReadOnly = "You can only view these settings. " + update.Explain()
 	}
@@ -133,7 +134,9 @@ func showObject(c *page.Context, col *collection) error {
 	e, err := openEditor(c, col)
 	switch {
 	case err != nil && col.Single: // the other tabs may be readable
-		return col.render(c, page.View{Template: "list", Data: listView{Collection: col, Err: err}, Status: page.Status(err)})
+		return col.render(c, page.View{
+			Template: "list", Data: listView{Collection: col, Err: err}, Status: page.Status(err),
+		})
 	case err != nil:
 		return err
 	case e.ReadOnly != "":
@@ -149,7 +152,10 @@ func update(c *page.Context, col *collection) error {
 	}
 	body := e.Form.Submit(c.Request.PostForm)
 	if len(body) == 0 && e.Exists {
-		return c.RedirectWithFlash(col.ObjectURL(e.Name), "There were no changes to save.")
+		return c.RedirectWithFlash(col.ObjectURL(e.Name), catalog.NoChanges)
+	}
+	if col.Schema.Replaces && col.Schema.Selector != "" {
+		body[col.Schema.Selector] = e.Variant
 	}
 	return e.save(c, body, "Saved")
 }
@@ -171,6 +177,9 @@ func (e *editor) save(c *page.Context, body map[string]any, done string) error {
 	next := col.ObjectURL(e.Name)
 	if !e.Exists && !col.IsTable() && !c.Can(col.need(e.Name, "read")) {
 		next = col.URL("/new")
+	}
+	if col.ownPage() != "" || col.Schema.Echoes {
+		rs.Data = nil // the next page shows it
 	}
 	return col.showResult(c, rs, done+" "+col.describe(e.Name), next)
 }

@@ -40,7 +40,7 @@ func (a *area) readTable(c *page.Context) (entries table, complete bool, err err
 	}
 	entries = table{}
 	for path, data := range listed {
-		if data["type"] != "system" && data["type"] != "cubbyhole" { // these have no settings
+		if data["type"] != "system" && data["type"] != "cubbyhole" && data["type"] != "identity" { // built in
 			entries[strings.TrimSuffix(path, "/")] = data
 		}
 	}
@@ -82,7 +82,8 @@ func (a *area) findMount(c *page.Context) (*mount, error) {
 	m := &mount{Name: c.Query("mount")}
 	data := entries[m.Name]
 	if data == nil {
-		return nil, page.Errorf(http.StatusNotFound, "Nothing that your token may use is enabled at %s%s/.", a.prefix, m.Name)
+		return nil, page.Errorf(http.StatusNotFound, "Nothing that your token may use is enabled at %s%s/.",
+			a.prefix, m.Name)
 	}
 	m.Type, _ = data["type"].(string)
 	m.Description, _ = data["description"].(string)
@@ -104,7 +105,8 @@ func (a *area) addTabs(c *page.Context, m *mount) error {
 		})
 	}
 	m.Tabs = append(m.Tabs, &collection{
-		Area: a, Mount: m, Tab: tuneTab, Schema: schemas.Tune, Single: true, path: a.tablePath().JoinNested(m.Name).Join(tuneTab),
+		Area: a, Mount: m, Tab: tuneTab, Schema: schemas.Tune, Single: true,
+		path: a.tablePath().JoinNested(m.Name).Join(tuneTab),
 	})
 	return nil
 }

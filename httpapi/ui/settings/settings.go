@@ -2,7 +2,8 @@
 // devices, gateways and notices.
 //
 // Contract: the pages know no engine. Tabs, forms, help texts and the consequences of a deletion
-// come from sys/grove/schema, so a new engine or field needs no change here.
+// come from sys/grove/schema, so a new engine or field needs no change here. See ownPages for the
+// objects that need more than a form.
 //
 // A URL names an area and a verb in its path. Its query selects a collection by "mount" and "tab",
 // and an object by "name".
@@ -31,16 +32,20 @@ type area struct {
 
 var (
 	tokenRoles = &area{table: "auth", prefix: "auth/", Link: page.Link{
-		Group: "Access", Label: "Token roles", URL: "/ui/token-roles", Icon: "role", Needs: page.Need("auth/token/roles/", "list"),
+		Group: page.TokensGroup, Label: "Token roles", URL: "/ui/token-roles", Icon: "role",
+		Needs: page.Need("auth/token/roles/", "list"),
 	}}
 	loginMethods = &area{table: "auth", prefix: "auth/", Link: page.Link{
-		Group: "Access", Label: "Login methods", URL: "/ui/login-methods", Icon: "login", Needs: page.Need("sys/auth", "read"), OrIf: managesLoginMethod,
+		Group: page.PeopleGroup, Label: "Login methods", URL: "/ui/login-methods", Icon: "login",
+		Needs: page.Need("sys/auth", "read"), OrIf: managesLoginMethod,
 	}}
 	secretsEngines = &area{table: "mounts", Link: page.Link{
-		Group: "Access", Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine", Needs: page.Need("sys/mounts", "read"), OrIf: managesEngine,
+		Group: page.SecretsGroup, Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine",
+		Needs: page.Need("sys/mounts", "read"), OrIf: managesEngine,
 	}}
 	auditDevices = &area{table: "audit", Link: page.Link{
-		Group: "Access", Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit", Needs: page.Need("sys/audit", "read", "sudo"),
+		Group: page.OperationsGroup, Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit",
+		Needs: page.Need("sys/audit", "read", "sudo"),
 	}}
 )
 
@@ -48,7 +53,9 @@ var (
 func Family() page.Family {
 	f := page.Family{Name: "settings", Files: files, Funcs: template.FuncMap{"label": form.Label}}
 	for _, a := range []*area{tokenRoles, loginMethods, secretsEngines, auditDevices, gateways, notices} {
-		f.Links = append(f.Links, a.Link)
+		link := a.Link
+		link.Find = a.findObjects
+		f.Links = append(f.Links, link)
 		list := a.route("GET", "", showCollection)
 		f.Routes = append(f.Routes,
 			list, page.Route{Pattern: "POST " + a.Link.URL, Handle: page.QueryForm(list.Handle)},

@@ -28,6 +28,7 @@ func managesEngine(c *page.Context) bool {
 func hasSettingsRule(access *page.Access, m page.Mount) bool {
 	return slices.ContainsFunc(access.RulesBelow(m.Path), func(r page.Rule) bool {
 		first, _, _ := strings.Cut(r.Path, "/")
-		return first != "creds" && first != "static-creds" && !strings.HasSuffix(r.Path, "/secret-id") && !strings.HasSuffix(r.Path, "/role-id")
+		return first != "creds" && first != "static-creds" && !strings.HasSuffix(r.Path, "/secret-id") &&
+			!strings.HasSuffix(r.Path, "/role-id")
 	})
 }

@@ -41,15 +41,29 @@ var (
 
 // fieldsByType lists the types of methods that the form supports.
 var fieldsByType = map[string][]field{
-	"token":      {{Name: "token", Label: "Token", Hint: "You see only what the policies of this token allow.", Secret: true}},
-	"userpass":   passwordFields,
-	"ldap":       passwordFields,
-	"oidc":       {optionalRole},
-	"jwt":        {optionalRole, {Name: "jwt", Label: "JWT", Hint: "Leave it empty to sign in at the OpenID provider.", Secret: true, Optional: true}},
-	"github":     {{Name: "token", Label: "GitHub token", Secret: true}},
-	"approle":    {{Name: "role_id", Label: "Role ID", Secret: true}, {Name: "secret_id", Label: "Secret ID", Secret: true, Optional: true}},
+	"token": {{
+		Name: "token", Label: "Token", Hint: "You see only what the policies of this token allow.", Secret: true,
+	}},
+	"userpass": passwordFields,
+	"ldap":     passwordFields,
+	"oidc":     {optionalRole},
+	"jwt": {
+		optionalRole,
+		{
+			Name: "jwt", Label: "JWT", Hint: "Leave it empty to sign in at the OpenID provider.",
+			Secret: true, Optional: true,
+		},
+	},
+	"github": {{Name: "token", Label: "GitHub token", Secret: true}},
+	"approle": {
+		{Name: "role_id", Label: "Role ID", Secret: true},
+		{Name: "secret_id", Label: "Secret ID", Secret: true, Optional: true},
+	},
 	"kubernetes": {{Name: "role", Label: "Role"}, {Name: "jwt", Label: "Service account token", Secret: true}},
-	"cert":       {{Name: "name", Label: "Role", Hint: "Leave it empty for any role that accepts your browser's certificate.", Optional: true}},
+	"cert": {{
+		Name: "name", Label: "Role",
+		Hint: "Leave it empty for any role that accepts your browser's certificate.", Optional: true,
+	}},
 }
 
 // Fields returns the inputs of the method's form.

@@ -41,7 +41,8 @@ func beginOIDC(c *page.Context, f *form) error {
 	}
 	provider, err := url.Parse(begun.URL)
 	if err != nil || provider.Scheme != "https" && provider.Scheme != "http" {
-		return page.Errorf(http.StatusBadRequest, "The role must have the type oidc, and %s among its allowed_redirect_uris.", callback)
+		return page.Errorf(http.StatusBadRequest,
+			"The role must have the type oidc, and %s among its allowed_redirect_uris.", callback)
 	}
 	a.StateHash = sha256.Sum256([]byte(provider.Query().Get("state")))
 	if err := c.Cookies.Set(attemptCookie, a, attemptLifetime); err != nil {
@@ -53,8 +54,10 @@ func beginOIDC(c *page.Context, f *form) error {
 // finishOIDC handles the browser's return from the provider.
 func finishOIDC(c *page.Context, f *form) error {
 	var a attempt
-	if !c.Cookies.Get(attemptCookie, &a) || a.Mount != f.Method.Mount || a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
-		return page.Errorf(http.StatusBadRequest, "This sign-in has expired or was begun in another browser. Try again.")
+	if !c.Cookies.Get(attemptCookie, &a) || a.Mount != f.Method.Mount ||
+		a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
+		return page.Errorf(http.StatusBadRequest,
+			"This sign-in has expired or was begun in another browser. Try again.")
 	}
 	c.Cookies.Delete(attemptCookie)
 	f.Next = a.Next

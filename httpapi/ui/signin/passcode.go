@@ -39,7 +39,8 @@ func askForPasscodes(c *page.Context, f *form, r *wire.MFARequirement, refused e
 	for _, name := range slices.Sorted(maps.Keys(r.Constraints)) {
 		choices := r.Constraints[name].Choices()
 		if len(choices) == 0 {
-			return page.Errorf(http.StatusForbidden, "This sign-in needs a passcode (%s), and you have no authenticator for it. Ask an administrator to set one up.", name)
+			return page.Errorf(http.StatusForbidden, "This sign-in needs a passcode (%s), "+
+				"and you have no authenticator for it. Ask an administrator to set one up.", name)
 		}
 		p.Optional = p.Optional || len(choices) > 1
 		for _, m := range choices {
@@ -48,7 +49,9 @@ func askForPasscodes(c *page.Context, f *form, r *wire.MFARequirement, refused e
 			}
 		}
 	}
-	return c.Render(page.View{Template: "passcode", Title: "Enter your passcode", Status: page.Status(refused), Data: p})
+	return c.Render(page.View{
+		Template: "passcode", Title: "Enter your passcode", Status: page.Status(refused), Data: p,
+	})
 }
 
 func (p *passcodeForm) addInput(c *page.Context, requestID string, m wire.MFAMethod) error {
@@ -86,7 +89,8 @@ func checkPasscodes(c *page.Context, f *form) error {
 	case 0:
 		return acceptLogin(c, f, rs)
 	case http.StatusForbidden:
-		return askForPasscodes(c, f, &r, page.Errorf(http.StatusForbidden, "Not accepted: %s.", strings.TrimPrefix(err.Error(), "permission denied: ")))
+		return askForPasscodes(c, f, &r, page.Errorf(http.StatusForbidden, "Not accepted: %s.",
+			strings.TrimPrefix(err.Error(), "permission denied: ")))
 	case http.StatusBadRequest:
 		return page.Errorf(http.StatusBadRequest, "This sign-in has expired. Try again.")
 	}

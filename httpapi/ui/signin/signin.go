@@ -26,7 +26,10 @@ func Family() page.Family {
 		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true},
 		{Pattern: "POST " + passcodePath, Handle: withForm(checkPasscodes), Public: true},
 		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
-		{Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm), Public: true, CrossSite: true},
+		{
+			Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm),
+			Public: true, CrossSite: true,
+		},
 		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true, EndsSession: true},
 	}}
 }
@@ -43,7 +46,7 @@ type form struct {
 // withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
 func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 	return func(c *page.Context) (err error) {
-		f := &form{Next: page.LocalURL(c.Query("next")), Values: map[string]string{}}
+		f := &form{Next: page.LocalURL(cmp.Or(c.Query("next"), page.HolderHome)), Values: map[string]string{}}
 		if f.Methods, err = publicMethods(c); err != nil {
 			return err
 		}
@@ -58,7 +61,10 @@ func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 }
 
 func showForm(c *page.Context, f *form) error {
-	return c.Render(page.View{Template: "form", Title: "Sign in to " + cmp.Or(c.Node.ClusterName, "Grove"), Status: page.Status(f.Err), Data: f})
+	return c.Render(page.View{
+		Template: "form", Title: "Sign in to " + cmp.Or(c.Node.ClusterName, "Grove"),
+		Status: page.Status(f.Err), Data: f,
+	})
 }
 
 func signIn(c *page.Context, f *form) error {
@@ -89,7 +95,8 @@ func signIn(c *page.Context, f *form) error {
 func login(c *page.Context, f *form, call page.Call) error {
 	rs, err := c.Call(call)
 	if page.Status(err) == http.StatusForbidden {
-		return page.Errorf(http.StatusForbidden, "The login was denied. The credentials are wrong, locked after failed attempts, or bound to other addresses.")
+		return page.Errorf(http.StatusForbidden, "The login was denied. The credentials are wrong, "+
+			"locked after failed attempts, or bound to other addresses.")
 	}
 	if err != nil {
 		return err

@@ -82,7 +82,8 @@ type offers struct {
 func offersFor(c *page.Context, t target) offers {
 	renew, _ := t.tokenRoute(c, "renew")
 	revoke, _ := t.tokenRoute(c, "revoke")
-	can := c.CanEach(needSearch, needCreateLock, page.Need(renew, "update"), needRevokeByFilter, page.Need(revoke, "update"), needTester)
+	can := c.CanEach(needSearch, needCreateLock, page.Need(renew, "update"), needRevokeByFilter,
+		page.Need(revoke, "update"), needTester)
 	o := offers{Target: t, Search: can[0], Lock: can[1], Renew: can[2], Revoke: can[3], Test: can[5]}
 	if t.Token != nil {
 		o.Renew, o.Revoke = o.Renew && t.Token.CanRenew(), o.Revoke || can[4]
@@ -109,7 +110,8 @@ type actionPage struct {
 	Descendants bool
 }
 
-var errChanged = page.Errorf(http.StatusConflict, "The number of tokens has changed since the dry run, so nothing was done. Review the new numbers.")
+var errChanged = page.Errorf(http.StatusConflict,
+	"The number of tokens has changed since the dry run, so nothing was done. Review the new numbers.")
 
 func serveAction(a action) func(*page.Context) error {
 	return func(c *page.Context) (err error) {
@@ -153,7 +155,8 @@ func readConfirmation(c *page.Context) (expect *int, confirmed bool) {
 func (p *actionPage) render(c *page.Context, verb string) error {
 	v := page.View{
 		Template: strings.ToLower(verb), Title: verb + " tokens", Data: p, Assets: searchAssets,
-		Status: cmp.Or(page.Status(p.Err), p.Target.Filter.status()), Crumbs: []page.Crumb{{Label: "Tokens", URL: p.Target.URL()}},
+		Status: cmp.Or(page.Status(p.Err), p.Target.Filter.status()),
+		Crumbs: []page.Crumb{{Label: "Tokens", URL: p.Target.URL()}},
 	}
 	if t := p.Target.Token; t != nil {
 		v.Title, v.Crumbs[0].Label = verb+" "+t.Name(), t.Name()
@@ -164,6 +167,7 @@ func (p *actionPage) render(c *page.Context, verb string) error {
 // effect is the API's report of an action or its dry run.
 type effect struct {
 	Matched, Tokens, Leases int
+	Certificates            int
 	ByPath                  counts `json:"by_path"`
 	ByPolicy                counts `json:"by_policy"`
 	ByEngine                counts `json:"leases_by_engine"`

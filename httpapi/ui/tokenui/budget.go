@@ -45,18 +45,21 @@ func describeBudgets(c *page.Context, b *wire.Budget) (views []budgetView) {
 	return views
 }
 
-// readBudgets returns the budgets of a token. A lookup has them, and a lineage has only their ID.
-func readBudgets(c *page.Context, t token) ([]budgetView, error) {
-	if t.Budget == nil && t.BudgetID != "" {
+// readStatus adds the budgets and the standing of the entity. A lookup has them, and a lineage does not.
+func (p *tokenPage) readStatus(c *page.Context) error {
+	t := &p.Lineage.Token
+	if t.Budget == nil && t.BudgetID != "" || !p.Own && p.Lineage.Denied == nil {
 		looked, err := lookUp(c, t.Accessor)
-		if t.Budget = looked.Budget; page.Status(err) == http.StatusForbidden {
+		t.Budget, t.standing = looked.Budget, looked.standing
+		if page.Status(err) == http.StatusForbidden && t.BudgetID != "" {
 			err = c.Read(page.Path(budgetsPath, t.BudgetID).Sudo(), nil, &t.Budget)
 		}
 		if err != nil && page.Status(err) != http.StatusForbidden {
-			return nil, err
+			return err
 		}
 	}
-	return describeBudgets(c, t.Budget), nil
+	p.Budgets = describeBudgets(c, t.Budget)
+	return nil
 }
 
 // budgetPage is the form that changes a budget.

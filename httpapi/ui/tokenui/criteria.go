@@ -14,7 +14,9 @@ type criteria struct {
 }
 
 func readCriteria(c *page.Context) criteria {
-	return criteria{strings.TrimSpace(c.Query("filter")), strings.TrimSpace(c.Query("search")), c.Query("single") == "true"}
+	return criteria{
+		strings.TrimSpace(c.Query("filter")), strings.TrimSpace(c.Query("search")), c.Query("single") == "true",
+	}
 }
 
 // Any reports whether the criteria leave out any token.

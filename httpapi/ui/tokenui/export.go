@@ -28,7 +28,8 @@ const (
 const byteOrderMark = "\ufeff"
 
 var errExportTooLarge = page.Errorf(http.StatusBadRequest,
-	"An export has at most %s tokens and %d MiB. Narrow the search, or run grove token list -all -format=json.", page.Number(maxExportRows), maxExportBytes>>20)
+	"An export has at most %s tokens and %d MiB. Narrow the search, or run grove token list -all -format=json.",
+	page.Number(maxExportRows), maxExportBytes>>20)
 
 // exportTokens sends all matches of a search as CSV.
 func exportTokens(c *page.Context) error {
@@ -36,7 +37,8 @@ func exportTokens(c *page.Context) error {
 	if err != nil {
 		return err
 	}
-	c.SendFile("tokens-"+time.Now().UTC().Format("20060102-150405")+".csv", "text/csv; charset=utf-8", formatCSV(tokens))
+	c.SendFile("tokens-"+time.Now().UTC().Format("20060102-150405")+".csv", "text/csv; charset=utf-8",
+		formatCSV(tokens))
 	return nil
 }
 
@@ -116,7 +118,9 @@ func metaColumns(tokens []token) (columns []exportColumn) {
 	own := map[string]bool{}
 	for _, b := range uses.Bars(0)[:min(len(uses), maxMetaColumns)] {
 		own[b.Name] = true
-		columns = append(columns, exportColumn{name: "meta." + b.Name, value: func(t token) string { return t.Meta[b.Name] }})
+		columns = append(columns, exportColumn{
+			name: "meta." + b.Name, value: func(t token) string { return t.Meta[b.Name] },
+		})
 	}
 	if len(own) == len(uses) {
 		return columns
@@ -156,7 +160,8 @@ func formatCSV(tokens []token) []byte {
 var (
 	// staysText matches the cells that no spreadsheet converts: those that start with a letter, times
 	// in RFC 3339, UUIDs and accessors.
-	staysText = regexp.MustCompile(`^(?:$|\pL|\d{4}-\d\d-\d\dT[\d:]{8}Z$|[[:xdigit:]]{8}(?:-[[:xdigit:]]+){4}$|[[:alnum:]]{24}$)`)
+	staysText = regexp.MustCompile(
+		`^(?:$|\pL|\d{4}-\d\d-\d\dT[\d:]{8}Z$|[[:xdigit:]]{8}(?:-[[:xdigit:]]+){4}$|[[:alnum:]]{24}$)`)
 	// convertedAnyway matches the exceptions: numbers, truth values and dates such as "Mar 1".
 	convertedAnyway = regexp.MustCompile(`(?i)^(?:\d+(?:e\d+)?|true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-./, ]*\d[-./,\d ]*)$`)
 	// innerFormula matches the start of a formula in a spreadsheet that splits lines at semicolons.

@@ -48,10 +48,13 @@ func Family() page.Family {
 			"seconds": func(n int64) string { return page.Duration(time.Duration(n) * time.Second) },
 		},
 		Links: []page.Link{
-			{Group: "Forest", Label: "Tokens", URL: tokensURL, Icon: "search", Needs: needSearch},
-			{Group: "Forest", Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch},
-			{Group: "Forest", Label: "Locks", URL: locksURL, Icon: "lock", Needs: needListLocks},
-			{Group: "Forest", Label: "My token", URL: selfURL, Icon: "token"},
+			{
+				Group: page.TokensGroup, Label: "Tokens", URL: tokensURL, Icon: "search", Needs: needSearch,
+				Find: findTokens,
+			},
+			{Group: page.TokensGroup, Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch},
+			{Group: page.TokensGroup, Label: "Locks", URL: locksURL, Icon: "lock", Needs: needListLocks},
+			{Group: page.TokensGroup, Label: "My token", URL: selfURL, Icon: "token"},
 		},
 		Routes: routes(),
 	}

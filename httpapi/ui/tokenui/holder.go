@@ -25,12 +25,17 @@ type holderOffers struct{ Tree, Lock, Unlock, Revoke, Entity bool }
 func holderOffersFor(c *page.Context, t token, admin offers) holderOffers {
 	own := ownTokensPath + "/" + t.Accessor
 	can := c.CanEach(
-		page.Need(own, "read"), page.Need("sys/grove/own/locks/"+placeholderLock, "update"), page.Need(own+"/locks", "delete"), needRevokeOwn,
-		page.Need(tokensPath+"/"+t.Accessor+"/locks", "delete", "sudo"), page.Need("identity/entity/id/"+t.EntityID, "read"),
+		page.Need(own, "read"), page.Need("sys/grove/own/locks/"+placeholderLock, "update"), page.Need(own+"/locks",
+			"delete"), needRevokeOwn,
+		page.Need(tokensPath+"/"+t.Accessor+"/locks", "delete", "sudo"),
+		page.Need("identity/entity/id/"+t.EntityID, "read"),
 	)
-	byHolder := slices.ContainsFunc(t.Locks, func(name string) bool { return strings.HasPrefix(name, fsm.HolderLockPrefix) })
+	byHolder := slices.ContainsFunc(t.Locks, func(name string) bool {
+		return strings.HasPrefix(name, fsm.HolderLockPrefix)
+	})
 	var held token
-	isOwn := can[0] && !(admin.Search && admin.Lock && admin.Revoke) && c.Read(page.Path(ownTokensPath, t.Accessor), nil, &held) == nil
+	isOwn := can[0] && !(admin.Search && admin.Lock && admin.Revoke) &&
+		c.Read(page.Path(ownTokensPath, t.Accessor), nil, &held) == nil
 	isOther := isOwn && t.Accessor != c.Session.Accessor
 	return holderOffers{
 		Tree: isOwn && held.Children > 0 && !admin.Search, Lock: isOther && can[1] && !admin.Lock && !byHolder,

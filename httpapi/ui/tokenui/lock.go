@@ -70,7 +70,9 @@ func showLock(c *page.Context) error {
 		return err
 	}
 	data := map[string]any{"Lock": l, "CanRemove": c.Can(page.Need(path.String(), "delete", "sudo"))}
-	return c.Render(page.View{Template: "unlock", Title: l.Name, Data: data, Crumbs: []page.Crumb{{Label: "Locks", URL: locksURL}}})
+	return c.Render(page.View{
+		Template: "unlock", Title: l.Name, Data: data, Crumbs: []page.Crumb{{Label: "Locks", URL: locksURL}},
+	})
 }
 
 func removeLock(c *page.Context) error {
@@ -99,7 +101,9 @@ func (p *actionPage) ToggleDescendantsURL() string {
 
 func (lockCreation) dryRun(c *page.Context, t target) (*effect, error) {
 	name := cmp.Or(strings.TrimSpace(c.Form("name")), placeholderLock)
-	return postForEffect(c, lockPath(name), map[string]any{"filter": t.Filter.Text, "descendants": locksDescendants(c), "dry_run": true, "summary": true})
+	return postForEffect(c, lockPath(name), map[string]any{
+		"filter": t.Filter.Text, "descendants": locksDescendants(c), "dry_run": true, "summary": true,
+	})
 }
 
 func (lockCreation) apply(c *page.Context, t target, expect *int) error {
@@ -108,7 +112,8 @@ func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 		return err
 	}
 	body := map[string]any{
-		"filter": t.Filter.Text, "descendants": locksDescendants(c), "reason": c.Form("reason"), "ttl": strings.TrimSpace(c.Form("ttl")),
+		"filter": t.Filter.Text, "descendants": locksDescendants(c), "reason": c.Form("reason"),
+		"ttl": strings.TrimSpace(c.Form("ttl")),
 	}
 	if expect != nil {
 		body["expect"] = *expect
@@ -117,10 +122,12 @@ func (lockCreation) apply(c *page.Context, t target, expect *int) error {
 	if err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(t.BackURL(), fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens")))
+	message := fmt.Sprintf("Locked %s.", page.Count(e.Tokens, "token", "tokens"))
+	return c.RedirectWithFlash(t.BackURL(), message, e.Warnings...)
 }
 
-var errLockUnverified = page.Errorf(http.StatusBadRequest, "Your token can neither read nor list locks, so the name may be taken. Replacing a lock releases its tokens.")
+var errLockUnverified = page.Errorf(http.StatusBadRequest,
+	"Your token can neither read nor list locks, so the name may be taken. Replacing a lock releases its tokens.")
 
 // checkLockName returns an error if a write could replace a lock. It avoids status 409, which in an
 // action means that the number of tokens has changed.

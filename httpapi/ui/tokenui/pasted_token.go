@@ -24,16 +24,20 @@ func withFilterForm(show func(*page.Context) error) func(*page.Context) error {
 			return show(c)
 		}
 		if len(text) > filter.MaxLength {
-			return page.Errorf(http.StatusBadRequest, "The filter has %d bytes, at most %d are allowed.", len(text), filter.MaxLength)
+			return page.Errorf(http.StatusBadRequest, "The filter has %d bytes, at most %d are allowed.",
+				len(text), filter.MaxLength)
 		}
-		text, err := filter.ReplaceTokens(text, func(id tokentype.ID) (tokentype.Accessor, error) { return findPasted(c, id) })
+		text, err := filter.ReplaceTokens(text, func(id tokentype.ID) (tokentype.Accessor, error) {
+			return findPasted(c, id)
+		})
 		if err == nil {
 			err = requireNoToken(c, text)
 		}
 		if err != nil {
 			return err
 		}
-		return c.Redirect(link(c.Request.URL.Path, "filter", strings.TrimSpace(text), "sort", c.Form("sort"), "descendants", query.Get("descendants")))
+		return c.Redirect(link(c.Request.URL.Path, "filter", strings.TrimSpace(text), "sort", c.Form("sort"),
+			"descendants", query.Get("descendants")))
 	}
 }
 
@@ -64,7 +68,9 @@ func checkText(c *page.Context, text string) (criteria, error) {
 	if !isSecretText(refusal) {
 		return criteria{Text: text}, refusal
 	}
-	found, err := filter.FindPastedToken(text, func(id tokentype.ID) (tokentype.Accessor, error) { return findPasted(c, id) })
+	found, err := filter.FindPastedToken(text, func(id tokentype.ID) (tokentype.Accessor, error) {
+		return findPasted(c, id)
+	})
 	switch {
 	case err != nil || found != "":
 		return criteria{Filter: found}, err
@@ -74,7 +80,8 @@ func checkText(c *page.Context, text string) (criteria, error) {
 	return criteria{}, page.Errorf(http.StatusForbidden, "This text is a token. %s", needLookup.Explain())
 }
 
-var errHasToken = page.Errorf(http.StatusBadRequest, "The text contains a token, which must not appear in an address. Paste the token alone, or use its accessor.")
+var errHasToken = page.Errorf(http.StatusBadRequest,
+	"The text contains a token, which must not appear in an address. Paste the token alone, or use its accessor.")
 
 // requireNoToken returns an error unless a filter is known to have no live token. A filter that is
 // only invalid passes, so that its page can mark the mistake.
@@ -113,11 +120,13 @@ func findPasted(c *page.Context, id tokentype.ID) (tokentype.Accessor, error) {
 	}
 	switch {
 	case err == nil && found.Accessor == "":
-		return "", page.Errorf(http.StatusBadRequest, "This is a live batch token. Batch tokens are not stored, so no search finds them.")
+		return "", page.Errorf(http.StatusBadRequest,
+			"This is a live batch token. Batch tokens are not stored, so no search finds them.")
 	case err == nil || page.Status(err) >= http.StatusInternalServerError:
 		return tokentype.Accessor(found.Accessor), err
 	case !c.Can(needLookup):
 		return "", page.Errorf(http.StatusForbidden, "%s", needLookup.Explain())
 	}
-	return "", page.Errorf(http.StatusNotFound, `No live token has this ID or accessor. Actions take no plain text, and searches none that looks like a secret. Write a filter, such as meta.team == "ci".`)
+	return "", page.Errorf(http.StatusNotFound, `No live token has this ID or accessor. Actions take no plain text, `+
+		`and searches none that looks like a secret. Write a filter, such as meta.team == "ci".`)
 }

@@ -105,7 +105,9 @@ func renewBatch(c *page.Context, t target, increment time.Duration, expect *int)
 	if p.Next == "" && !p.Stopped && p.Failed+p.Capped == 0 {
 		return c.RedirectWithFlash(t.BackURL(), fmt.Sprintf("Renewed %s.", page.Count(p.Renewed, "token", "tokens")))
 	}
-	return c.Render(page.View{Template: "progress", Title: "Renew tokens", Data: p, Assets: []string{"tokens.css", "progress.js"}})
+	return c.Render(page.View{
+		Template: "progress", Title: "Renew tokens", Data: p, Assets: []string{"tokens.css", "progress.js"},
+	})
 }
 
 func readProgress(c *page.Context) *renewalProgress {

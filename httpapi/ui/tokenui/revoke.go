@@ -34,7 +34,25 @@ func (r revocation) dryRun(c *page.Context, t target) (*effect, error) {
 			e.Sample[i].Children = 0 // their number would link to a page of administrators
 		}
 	}
+	if err == nil && hasTwoKeys(c, t, e) {
+		e.Warnings = append(e.Warnings,
+			"This token was rotated, and both keys work. Revoking it ends the previous key and the new one. "+
+				"To end only the previous key, revoke it by its value: grove token revoke KEY")
+	}
 	return e, err
+}
+
+// hasTwoKeys reports whether the target is a single token within its overlap. A pasted key leads here
+// as the accessor of its token, so the user may mean only one of the keys.
+func hasTwoKeys(c *page.Context, t target, e *effect) bool {
+	if t.Token != nil {
+		return !t.Token.PreviousKeyEnd.IsZero()
+	}
+	if e.Matched != 1 || len(e.Sample) == 0 {
+		return false
+	}
+	found, err := lookUp(c, e.Sample[0].Accessor) // the oldest token is the one that matches
+	return err == nil && !found.PreviousKeyEnd.IsZero()
 }
 
 func (r revocation) apply(c *page.Context, t target, expect *int) error {

@@ -54,7 +54,10 @@ func (p *rotationPage) Choices() []choice {
 	if !p.Target.Token.PreviousKeyEnd.IsZero() {
 		return []choice{{reissue, "Replace only the newest key, which is lost"}, {"0", "End both keys now"}}
 	}
-	return []choice{{"1h", "Works for another hour"}, {"24h", "Works for another day"}, {"7d", "Works for another 7 days"}, {"30d", "Works for another 30 days"}, {"0", "Ends now"}}
+	return []choice{
+		{"1h", "Works for another hour"}, {"24h", "Works for another day"},
+		{"7d", "Works for another 7 days"}, {"30d", "Works for another 30 days"}, {"0", "Ends now"},
+	}
 }
 
 func serveRotation(c *page.Context) (err error) {
@@ -80,7 +83,8 @@ func serveRotation(c *page.Context) (err error) {
 		}
 	}
 	return c.Render(page.View{
-		Template: "rotate", Title: "Rotate " + t.Name(), Data: p, Status: page.Status(p.Err), Assets: []string{"tokens.css"},
+		Template: "rotate", Title: "Rotate " + t.Name(), Data: p, Status: page.Status(p.Err),
+		Assets: []string{"tokens.css"},
 		Crumbs: []page.Crumb{{Label: t.Name(), URL: p.Target.URL()}},
 	})
 }

@@ -36,7 +36,10 @@ type search struct {
 // newSearch lists the tokens that the address selects. A refused filter is part of the result.
 func newSearch(c *page.Context, q listQuery) (s *search, err error) {
 	q.criteria = readCriteria(c)
-	s = &search{Criteria: q.criteria, Filter: filterBox{Text: cmp.Or(q.Filter, q.Text), TakesText: true}, Sort: q.sort, URL: c.Request.URL.Path}
+	s = &search{
+		Criteria: q.criteria, Filter: filterBox{Text: cmp.Or(q.Filter, q.Text), TakesText: true},
+		Sort: q.sort, URL: c.Request.URL.Path,
+	}
 	s.List, err = listTokens(c, q)
 	if page.Status(err) == http.StatusBadRequest {
 		s.Filter.refuse(err)
@@ -49,12 +52,15 @@ func newSearch(c *page.Context, q listQuery) (s *search, err error) {
 }
 
 func showTable(c *page.Context) error {
-	s, err := newSearch(c, listQuery{sort: cmp.Or(c.Query("sort"), "-created"), limit: tableRows, after: c.Query("after"), before: c.Query("before")})
+	s, err := newSearch(c, listQuery{
+		sort: cmp.Or(c.Query("sort"), "-created"), limit: tableRows, after: c.Query("after"), before: c.Query("before"),
+	})
 	if err != nil {
 		return err
 	}
 	return c.Render(page.View{
-		Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(), Assets: slices.Concat(searchAssets, []string{"selection.js"}),
+		Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(),
+		Assets: slices.Concat(searchAssets, []string{"selection.js"}),
 	})
 }
 

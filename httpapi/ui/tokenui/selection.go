@@ -16,7 +16,8 @@ func actOnSelection(c *page.Context) error {
 	action, accessors := c.Form("action"), c.Request.PostForm["accessor"]
 	switch {
 	case !slices.Contains(selectionActions, action):
-		return page.Errorf(http.StatusBadRequest, "Choose one of these actions: %s.", strings.Join(selectionActions, ", "))
+		return page.Errorf(http.StatusBadRequest, "Choose one of these actions: %s.",
+			strings.Join(selectionActions, ", "))
 	case len(accessors) == 0 || len(accessors) > tableRows:
 		return page.Errorf(http.StatusBadRequest, "Select 1 to %d tokens. Nothing was changed.", tableRows)
 	}

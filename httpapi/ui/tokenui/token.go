@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -24,6 +25,8 @@ type token struct {
 	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
 	EndsWithAncestor bool       `json:"ends_with_ancestor"`
 	OwnExpireTime    *time.Time `json:"own_expire_time"`
+
+	standing identity.Standing // of its entity; only lookUp sets it
 }
 
 // Name returns a text for links and titles.
@@ -51,7 +54,9 @@ func (t token) CanRenew() bool { return t.Renewable != nil && *t.Renewable && t.
 
 // ownPolicies omits the policy "default" if the token has others.
 func (t token) ownPolicies() []string {
-	return slices.DeleteFunc(slices.Clone(t.Policies), func(name string) bool { return name == "default" && len(t.Policies) > 1 })
+	return slices.DeleteFunc(t.Limits.PolicyLabels(t.Policies), func(name string) bool {
+		return name == "default" && len(t.Policies) > 1
+	})
 }
 
 // excerpt is the part of a list that fits into a cell of a table.
@@ -66,7 +71,7 @@ func newExcerpt(items []string) excerpt {
 }
 
 // SomePolicies returns the first policies.
-func (t token) SomePolicies() excerpt { return newExcerpt(t.Policies) }
+func (t token) SomePolicies() excerpt { return newExcerpt(t.Limits.PolicyLabels(t.Policies)) }
 
 // Descendants returns the number of tokens below the token. Without the size of its tree, that is
 // the number of its children.
@@ -96,7 +101,9 @@ type tokenList struct {
 func listTokens(c *page.Context, q listQuery) (list tokenList, err error) {
 	pairs := []string{"sort", q.sort, "after", q.after, "before", q.before}
 	if q.trees {
-		pairs = []string{"trees", "true", "offset", strconv.Itoa(q.offset), "depth", strconv.Itoa(q.depth), "group_by", q.groupBy}
+		pairs = []string{
+			"trees", "true", "offset", strconv.Itoa(q.offset), "depth", strconv.Itoa(q.depth), "group_by", q.groupBy,
+		}
 	}
 	query := parameters(q.pairs(append(pairs, "limit", strconv.Itoa(q.limit))...)...)
 	err = c.Read(page.Path(tokensPath).Sudo(), query, &list)
@@ -131,12 +138,19 @@ func readLineage(c *page.Context, accessor string) (l lineage, err error) {
 }
 
 func lookUp(c *page.Context, accessor string) (t token, err error) {
-	if accessor == c.Session.Accessor {
-		err = c.Read(page.Path("auth/token/lookup-self"), nil, &t)
-	} else if usesOwnRoute(c, page.Need("auth/token/lookup-accessor", "update"), page.Need(ownTokensPath+"/"+accessor, "read")) {
-		err = c.Read(page.Path(ownTokensPath, accessor), nil, &t)
-	} else {
-		err = c.Write(page.Path("auth/token/lookup-accessor"), map[string]any{"accessor": accessor}, &t)
+	call := page.Call{Method: http.MethodGet, Path: page.Path("auth/token/lookup-self")}
+	switch {
+	case accessor == c.Session.Accessor:
+	case usesOwnRoute(c, page.Need("auth/token/lookup-accessor", "update"),
+		page.Need(ownTokensPath+"/"+accessor, "read")):
+		call.Path = page.Path(ownTokensPath, accessor)
+	default:
+		call.Method, call.Path = http.MethodPost, page.Path("auth/token/lookup-accessor")
+		call.Body = map[string]any{"accessor": accessor}
+	}
+	rs, err := c.Call(call)
+	if err == nil {
+		t.standing, err = standingIn(rs.Warnings), rs.Decode(&t)
 	}
 	if err != nil && err.Error() == "invalid accessor" {
 		err = page.Errorf(http.StatusNotFound, "No live token has this accessor.")

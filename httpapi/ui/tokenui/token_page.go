@@ -18,12 +18,14 @@ type tokenPage struct {
 	Lineage lineage
 	Subtree subtree
 	Leases  leaseList
-	Locks   []lock
-	Budgets []budgetView
-	Offers  offers
-	Usage   *tokenUsage // nil if the token does not track it
-	Holder  holderOffers
-	Own     bool // the user has signed in with the token
+
+	CanSearchCertificates bool
+	Locks                 []lock
+	Budgets               []budgetView
+	Offers                offers
+	Usage                 *tokenUsage // nil if the token does not track it
+	Holder                holderOffers
+	Own                   bool // the user has signed in with the token
 	// These errors hide the parts that the user may not read.
 	SubtreeDenied, LeasesDenied error
 }
@@ -47,12 +49,14 @@ func showToken(c *page.Context) (err error) {
 		err = p.readRelations(c)
 	}
 	if err == nil {
-		p.Budgets, err = readBudgets(c, p.Lineage.Token)
+		err = p.readStatus(c)
 	}
 	if err != nil {
 		return explainEnded(c, err)
 	}
-	return c.Render(page.View{Template: "token", Title: p.Lineage.Token.Name(), Data: p, Crumbs: p.Offers.crumbs(), Assets: tokenAssets})
+	return c.Render(page.View{
+		Template: "token", Title: p.Lineage.Token.Name(), Data: p, Crumbs: p.Offers.crumbs(), Assets: tokenAssets,
+	})
 }
 
 // readRelations loads the descendants, leases and locks of a service token.
@@ -66,6 +70,7 @@ func (p *tokenPage) readRelations(c *page.Context) error {
 	p.Subtree, p.SubtreeDenied = readOutline(c, t)
 	query := parameters("limit", leasesPerPage, "after", c.Query("leases"))
 	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)
+	p.CanSearchCertificates = p.LeasesDenied == nil && c.Can(page.Need("sys/grove/certificates", "read", "sudo"))
 	for _, err := range []error{p.SubtreeDenied, p.LeasesDenied} {
 		if err != nil && page.Status(err) != http.StatusForbidden {
 			return err

@@ -73,7 +73,9 @@ func (u *tokenUsage) Bars() (bars []usageBar) {
 		return max(usageChartHeight*float64(requests)/peak, usageMinHeight)
 	}
 	for i, d := range u.Days {
-		b := usageBar{UsageDay: d, X: i*usageBarStep + 1, AllowedHeight: height(d.Allowed), RefusedHeight: height(d.Refused)}
+		b := usageBar{
+			UsageDay: d, X: i*usageBarStep + 1, AllowedHeight: height(d.Allowed), RefusedHeight: height(d.Refused),
+		}
 		b.AllowedY = usageChartHeight - b.AllowedHeight
 		if b.RefusedY = max(b.AllowedY-b.RefusedHeight, 0); d.Allowed+d.Refused > 0 {
 			bars = append(bars, b)

@@ -12,6 +12,10 @@ image:
 
 clusterDomain: cluster.local
 
+# RollingUpdate or OnDelete. By default, it is RollingUpdate from Kubernetes 1.37 on. Earlier versions
+# would delete a pod while another is down, so there you evict the pods after an upgrade.
+updateStrategy: ""
+
 tls:
   # Without TLS, tokens cross the network in clear. The links between nodes always have TLS.
   enabled: true
@@ -54,7 +58,8 @@ service:
 serviceAccount:
   annotations: {}
   # Lets the nodes verify tokens for the Kubernetes login method with their own service account.
-  tokenReview: false
+  # It needs a ClusterRoleBinding, so set it to false if you may not create one.
+  tokenReview: true
 
 # Lets each node label its pod with vault-active, vault-sealed and so on, for existing services that
 # select these labels. The chart's own service does not need them, because every node serves.

@@ -1,9 +1,11 @@
 package check
 
 import (
+	"slices"
 	"sort"
 	"time"
 
+	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -51,6 +53,22 @@ func outsideRestores(h *history.History) Availability {
 		}
 	}
 	return FromEvents(events, 1)
+}
+
+// countRefusingPorts counts the requests that had to find another leader because the cluster port of
+// the present one refused connections. P10 judges them.
+func (x *index) countRefusingPorts() {
+	for _, e := range x.h.Events {
+		if e.Kind != fault.RefuseIn || !e.Leader {
+			continue
+		}
+		for i := range x.h.Operations {
+			o := &x.h.Operations[i]
+			if e.From < o.Invoke && o.Return < e.To && !o.Failed() && !slices.Contains(e.Cut, int(o.Node)) {
+				x.judged.add(caseLeaderRefuses, o.Number)
+			}
+		}
+	}
 }
 
 // Available implements Availability.

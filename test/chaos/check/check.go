@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"sort"
 	"strings"
@@ -40,23 +41,26 @@ type Report struct {
 	Tokens                    int
 	// Groups is the number of groups of secrets that porcupine has decided.
 	Groups, UndecidedGroups int
-	// Judged counts the operations to which each rule about locks, entities, stale reads, gateways,
-	// restores and idle phases applied.
+	// Judged counts the operations to which each rule applied.
 	Judged []CaseCount
 }
 
 // checkers are all checkers of single promises. porcupine runs separately.
 var checkers = []func(*World) []Violation{
-	usesOfDeadTokens, useCounts, duplicateCreations, changedReplays, lostTokens, nodeDifferences, staleReads, gatewayRepeats,
+	usesOfDeadTokens, useCounts, duplicateCreations, changedReplays, lostTokens, nodeDifferences, staleReads,
+	gatewayRepeats,
 }
 
 // Run checks a history. budget is the time limit of porcupine, for secrets and again for tokens.
 func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	run := newIndex(h)
 	r := &Report{Tokens: len(run.parents) - 1}
-	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), run.entityViolations(), unexplainedErrors(h, s))
+	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), run.entityViolations(),
+		unexplainedErrors(h, s))
 	r.Violations = append(r.Violations, run.quotaViolations()...)
 	r.Violations = append(r.Violations, run.rotationViolations()...)
+	r.Violations = append(r.Violations, run.itemViolations()...)
+	r.Violations = append(r.Violations, run.repeatedSerials()...)
 	run.linearizeSecrets(r, time.Now().Add(budget))
 	r.Violations = append(r.Violations, run.budgetViolations()...)
 	deadline := time.Now().Add(budget)
@@ -69,6 +73,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 		w.countRestoreCases()
 	}
 	run.countIdleCases()
+	run.countRefusingPorts()
 	r.Violations, r.Judged = withoutDuplicates(r.Violations), run.judged.counts()
 	return r
 }
@@ -123,19 +128,31 @@ func usesOfDeadTokens(w *World) []Violation {
 				continue
 			}
 			if o.Invoke > t.dead.at {
-				found = append(found, Violation{t.dead.promise, id, fmt.Sprintf("%s, and a %s that began %s later was served on node %d",
-					t.dead.why, o.Kind, o.Invoke-t.dead.at, o.Node), proof(t.dead.by, o)})
+				found = append(found, Violation{t.dead.promise, id,
+					fmt.Sprintf("%s, and a %s that began %s later was served on node %d",
+						t.dead.why, o.Kind, o.Invoke-t.dead.at, o.Node), proof(t.dead.by, o)})
 			}
 			if o.Invoke > t.expires {
-				found = append(found, Violation{"P9", id, fmt.Sprintf("a %s was served on node %d %s past the deadline and the clocks' bound", o.Kind, o.Node, o.Invoke-t.expires), proof(t.create, o)})
+				found = append(found, Violation{
+					"P9", id,
+					fmt.Sprintf("a %s was served on node %d %s past the deadline and the clocks' bound",
+						o.Kind, o.Node, o.Invoke-t.expires),
+					proof(t.create, o),
+				})
 			}
 		}
 		for _, r := range t.rows {
 			switch at := w.h.Audit.At; {
 			case at > t.dead.at:
-				found = append(found, Violation{t.dead.promise, id, fmt.Sprintf("%s, and the audit found it alive on node %d", t.dead.why, r.Node), proof(t.dead.by)})
+				found = append(found, Violation{
+					t.dead.promise, id,
+					fmt.Sprintf("%s, and the audit found it alive on node %d", t.dead.why, r.Node),
+					proof(t.dead.by),
+				})
 			case at > t.expires:
-				found = append(found, Violation{"P9", id, "the audit found it alive past its deadline", proof(t.create)})
+				found = append(found, Violation{
+					"P9", id, "the audit found it alive past its deadline", proof(t.create),
+				})
 			}
 		}
 	}
@@ -164,11 +181,18 @@ func lostTokens(w *World) []Violation {
 		}
 		for _, o := range t.ops {
 			if denies(o, id) && o.Return < t.mayDie && o.Invoke > t.create.Return {
-				found = append(found, Violation{"lost", id, fmt.Sprintf("a %s was refused on node %d (%s), and nothing had begun that could kill it", o.Kind, o.Node, o.Answer.Error), proof(t.create, o)})
+				found = append(found, Violation{
+					"lost", id,
+					fmt.Sprintf("a %s was refused on node %d (%s), and nothing had begun that could kill it",
+						o.Kind, o.Node, o.Answer.Error),
+					proof(t.create, o),
+				})
 			}
 		}
 		if live != nil && w.listed() < t.mayDie && !live[t.create.Answer.Accessor] {
-			found = append(found, Violation{"lost", id, "the audit did not find it, and nothing had begun that could kill it", proof(t.create)})
+			found = append(found, Violation{
+				"lost", id, "the audit did not find it, and nothing had begun that could kill it", proof(t.create),
+			})
 		}
 	}
 	return found
@@ -208,10 +232,25 @@ func unexplainedErrors(h *history.History, s Availability) []Violation {
 			// another node.
 			continue
 		}
+		if o.Kind == history.RotateSealKey {
+			continue // it needs every node
+		}
 		if o.Failed() && s.Available(int(o.Node), o.Invoke, o.Return) && noRestore.Available(0, o.Invoke, o.Return) {
-			found = append(found, Violation{"P10", o.Token, fmt.Sprintf("a %s got an error from node %d, which was well, after %s: %d %s",
-				o.Kind, o.Node, o.Return-o.Invoke, o.Answer.Status, o.Answer.Error), proof(o)})
+			text := fmt.Sprintf("a %s got an error from node %d, which was well, after %s: %d %s",
+				o.Kind, o.Node, o.Return-o.Invoke, o.Answer.Status, o.Answer.Error)
+			found = append(found, Violation{promiseOfError(o), o.Token, text, proof(o)})
 		}
 	}
 	return found
+}
+
+// promiseOfError returns the promise that an error of a healthy node breaks. A secret that the node
+// cannot decrypt is lost, which no overload explains.
+func promiseOfError(o *history.Operation) string {
+	undecrypted := o.Answer.Status == http.StatusInternalServerError || strings.Contains(o.Answer.Error, "seal key")
+	topic := o.Request.Topic
+	if o.Kind == history.UseItem && (topic == history.SealedSecret || topic == history.Ciphertext) && undecrypted {
+		return promises[topic]
+	}
+	return "P10"
 }

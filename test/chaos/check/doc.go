@@ -5,7 +5,7 @@
 // never. The checkers, except for porcupine, take linear time in the number of operations for each
 // branch, apart from sorting and comparing the operations of each token.
 //
-//	P1   a limited token served more requests than it had uses, or one use served two
+//	P1   a use-limited token served more requests than it had uses, or one use served two
 //	P2   more uses are gone than requests can have consumed
 //	P3   a success began after a revocation was acknowledged
 //	P4   a success of a descendant began after an ancestor was seen dead
@@ -16,6 +16,7 @@
 //	P10  a healthy node answered with an error
 //	P12  a token budget admitted more than its limit, or refused a request that it could pay for
 //	P15  a lease count quota was exceeded, or refused a login while it had room
+//	P18  a tied certificate was good after the revocation of its token, or revoked before it
 //
 // Further promises have names:
 //
@@ -27,9 +28,22 @@
 //	repeat    a gateway's repeat of a paid check was refused without a cause
 //	restore   a token outlived the restore of an earlier backup, or a restore never succeeded
 //	lost      an acknowledged token is dead without a cause
+//	serial    two certificates have one serial number
 //	lin       no order of a tree's operations explains the answers (porcupine)
 //	kv        no order of the operations on a group of secrets, with the restores, explains the
 //	          answers (porcupine); a folder that was moved in part is such a case
+//
+// One model checks the items of all topics. An item was refused while it was valid, or accepted
+// beyond its rules, its uses or its end, or created twice:
+//
+//	delegation  a narrowed token or one of its descendants; they end when their creator is disabled
+//	import      the keys of an import
+//	mfa         a passcode, or a login without one
+//	seal        a secret, through rotations of the seal key
+//	transit     a ciphertext, through rotations of its key and through all restores
+//	certificate the status of a certificate, through rotations of its issuer and through all restores
+//	backup      a backup that the cluster has reported as stored in S3
+//	adoption    a token, a password or a secret ID of the old server
 //
 // A restore undoes the operations since its backup, except those on locks. The rules about tokens
 // therefore apply to each branch of a history: a sequence of operations without the undone ones.

@@ -81,7 +81,8 @@ func (x *index) secondEntities(p *person) (found []Violation) {
 			x.judged.add(caseSimultaneousLogin, o.Number)
 		}
 		if o.Answer.Entity == "" || o.Answer.Entity != first.Answer.Entity {
-			text := fmt.Sprintf("person %d got the entity %q on node %d, and %q on node %d", o.Request.ID, first.Answer.Entity, first.Node, o.Answer.Entity, o.Node)
+			text := fmt.Sprintf("person %d got the entity %q on node %d, and %q on node %d",
+				o.Request.ID, first.Answer.Entity, first.Node, o.Answer.Entity, o.Node)
 			found = append(found, Violation{"entity", 0, text, proof(first, o)})
 		}
 	}
@@ -98,7 +99,8 @@ func (x *index) checkDisabled(p *person, o *history.Operation) []Violation {
 	if put := p.disabled.certainPut(from, o.Return); put != nil {
 		x.judged.add(caseDisabled, o.Number)
 		if o.Outcome == history.Applied {
-			text := fmt.Sprintf("person %d was disabled, and a %s that began %s later was served on node %d", o.Request.ID, o.Kind, o.Invoke-put.to, o.Node)
+			text := fmt.Sprintf("person %d was disabled, and a %s that began %s later was served on node %d",
+				o.Request.ID, o.Kind, o.Invoke-put.to, o.Node)
 			return []Violation{{"disabled", 0, text, proof(put.by, o)}}
 		}
 	}
@@ -109,6 +111,7 @@ func (x *index) checkDisabled(p *person, o *history.Operation) []Violation {
 	if o.Answer.Status != http.StatusForbidden && o.Answer.Status != http.StatusUnauthorized { // a gateway gets 401
 		return nil
 	}
-	text := fmt.Sprintf("a %s of person %d was refused on node %d (%s), and the entity was enabled", o.Kind, o.Request.ID, o.Node, o.Answer.Error)
+	text := fmt.Sprintf("a %s of person %d was refused on node %d (%s), and the entity was enabled",
+		o.Kind, o.Request.ID, o.Node, o.Answer.Error)
 	return []Violation{{"disabled", 0, text, proof(o)}}
 }

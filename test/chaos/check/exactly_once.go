@@ -27,9 +27,15 @@ func duplicateCreations(w *World) []Violation {
 		t := &w.tokens[r.Token]
 		switch {
 		case len(t.rows) > 1 && t.rows[0] != r:
-			found = append(found, Violation{"P5", r.Token, "it was made twice: " + t.rows[0].Accessor + " and " + r.Accessor, proof(t.create)})
+			found = append(found, Violation{
+				"P5", r.Token, "it was made twice: " + t.rows[0].Accessor + " and " + r.Accessor, proof(t.create),
+			})
 		case t.created() && t.create.Answer.Accessor != r.Accessor:
-			found = append(found, Violation{"P5", r.Token, "it is alive as " + r.Accessor + ", its creator was told " + t.create.Answer.Accessor, proof(t.create)})
+			found = append(found, Violation{
+				"P5", r.Token,
+				"it is alive as " + r.Accessor + ", its creator was told " + t.create.Answer.Accessor,
+				proof(t.create),
+			})
 		}
 	}
 	return found
@@ -45,7 +51,9 @@ func changedReplays(w *World) []Violation {
 			continue
 		}
 		if t := &w.tokens[o.Token]; t.created() && t.create.Answer.Accessor != o.Answer.Accessor {
-			found = append(found, Violation{"P5", o.Token, "sent again under its key, it answers another token", proof(t.create, o)})
+			found = append(found, Violation{
+				"P5", o.Token, "sent again under its key, it answers another token", proof(t.create, o),
+			})
 		}
 	}
 	return found
@@ -61,7 +69,11 @@ func nodeDifferences(w *World) []Violation {
 	for n, keys := range w.h.Audit.Live {
 		sorted := slices.Sorted(slices.Values(keys))
 		if d := countDifferences(first, sorted); d > w.expiringTokens() {
-			found = append(found, Violation{"P8", 0, fmt.Sprintf("nodes 0 and %d list %d and %d tokens, %d differ", n, len(first), len(sorted), d), nil})
+			found = append(found, Violation{
+				"P8", 0,
+				fmt.Sprintf("nodes 0 and %d list %d and %d tokens, %d differ", n, len(first), len(sorted), d),
+				nil,
+			})
 		}
 	}
 	return found
@@ -72,7 +84,8 @@ func nodeDifferences(w *World) []Violation {
 func (w *World) expiringTokens() int {
 	n := 0
 	for i := range w.tokens {
-		if t := &w.tokens[i]; t.create != nil && t.mayExpire <= w.listed()+w.h.Header.Skew && t.expires >= w.h.Audit.At-w.h.Header.Skew {
+		if t := &w.tokens[i]; t.create != nil && t.mayExpire <= w.listed()+w.h.Header.Skew &&
+			t.expires >= w.h.Audit.At-w.h.Header.Skew {
 			n++
 		}
 	}

@@ -25,7 +25,7 @@ const (
 	clockRecovery = 30 * time.Second
 )
 
-// gatewayRequest holds the checks of a limited token that have one request ID.
+// gatewayRequest holds the checks of a use-limited token that have one request ID.
 type gatewayRequest struct {
 	checks []*history.Operation // by their start
 	// payment stands for the check that consumed the use, which may be any of those that began before
@@ -94,7 +94,8 @@ func (w *World) mustBeFree(r *gatewayRequest, o *history.Operation) bool {
 			to = max(to, earlier.Return) // an earlier check may take effect after o
 		}
 	}
-	return to-from < freeRepeatTime && !w.run.faultDuring(from-clockRecovery, to, func(e *history.Event) bool { return e.Kind == fault.Clock })
+	return to-from < freeRepeatTime &&
+		!w.run.faultDuring(from-clockRecovery, to, func(e *history.Event) bool { return e.Kind == fault.Clock })
 }
 
 // gatewayRepeats checks the answers to repeats. The checkers of uses find a repeat that is charged.
@@ -125,10 +126,15 @@ func gatewayRepeats(w *World) []Violation {
 func (w *World) checkRepeat(t *token, id history.Token, r *gatewayRequest, o *history.Operation) []Violation {
 	switch served := o.Outcome == history.Applied; {
 	case served && o.Invoke > t.revoked.at:
-		text := fmt.Sprintf("%s, and a repeated check that began %s later was served on node %d", t.revoked.why, o.Invoke-t.revoked.at, o.Node)
+		text := fmt.Sprintf("%s, and a repeated check that began %s later was served on node %d",
+			t.revoked.why, o.Invoke-t.revoked.at, o.Node)
 		return []Violation{{t.revoked.promise, id, text, proof(t.revoked.by, o)}}
 	case served && o.Invoke > t.expires:
-		return []Violation{{"P9", id, fmt.Sprintf("a repeated check was served on node %d past the deadline and the clocks' bound", o.Node), proof(t.create, o)}}
+		return []Violation{{
+			"P9", id,
+			fmt.Sprintf("a repeated check was served on node %d past the deadline and the clocks' bound", o.Node),
+			proof(t.create, o),
+		}}
 	case served || o.Invoke <= r.payment.Return || o.Return >= t.mayBeRevoked || !w.mustBeFree(r, o):
 		return nil
 	case w.run.mayBeLocked(o) || t.mayBeChargedAfter(id, r.payment, o.Return):
@@ -136,14 +142,16 @@ func (w *World) checkRepeat(t *token, id history.Token, r *gatewayRequest, o *hi
 	case w.run.massRevocations(r.payment.Invoke-receiptLifetime-w.h.Header.Skew, o.Return) > maxMassRevocations:
 		return nil
 	}
-	text := fmt.Sprintf("the repeat of a paid check was refused on node %d (%s), and nothing had begun that could revoke the token", o.Node, o.Answer.Error)
+	text := fmt.Sprintf("the repeat of a paid check was refused on node %d (%s), "+
+		"and nothing had begun that could revoke the token", o.Node, o.Answer.Error)
 	return []Violation{{"repeat", id, text, proof(r.payment, o)}}
 }
 
 // massRevocations returns the number of revocations by filter or path that overlap an interval.
 func (x *index) massRevocations(from, to time.Duration) (n int) {
 	for i := range x.h.Operations {
-		if o := &x.h.Operations[i]; (o.Kind == history.RevokePrefix || o.Request.ByFilter) && o.Invoke <= to && o.Return >= from {
+		if o := &x.h.Operations[i]; (o.Kind == history.RevokePrefix || o.Request.ByFilter) && o.Invoke <= to &&
+			o.Return >= from {
 			n++
 		}
 	}
@@ -154,7 +162,8 @@ func (x *index) massRevocations(from, to time.Duration) (n int) {
 // before until. That use may have been the last one.
 func (t *token) mayBeChargedAfter(id history.Token, payment *history.Operation, until time.Duration) bool {
 	return slices.ContainsFunc(t.ops, func(o *history.Operation) bool {
-		return o != payment && charges(o, id) && o.Invoke <= until && (o.Outcome == history.Unknown || o.Return >= payment.Invoke)
+		return o != payment && charges(o, id) && o.Invoke <= until &&
+			(o.Outcome == history.Unknown || o.Return >= payment.Invoke)
 	})
 }
 
@@ -167,7 +176,10 @@ func (w *World) countRepeatCases(t *token, id history.Token, r *gatewayRequest, 
 		return
 	}
 	w.run.judged.add(caseFreeRepeat, o.Number)
-	if r.checks[0].Outcome == history.Unknown {
+	unanswered := func(earlier *history.Operation) bool {
+		return earlier.Outcome == history.Unknown && earlier.Invoke < o.Invoke
+	}
+	if slices.ContainsFunc(r.checks, unanswered) {
 		w.run.judged.add(caseRepeatAfterFailure, o.Number)
 	}
 	if uses := countUses(t, id); uses.before(o.Invoke) >= t.limit() {

@@ -13,7 +13,9 @@ type index struct {
 	parents  []history.Token
 	restores []*restore // in their order
 	locks    lockTable
-	judged   tally
+	// sealRotations are the acknowledged rotations of the seal key.
+	sealRotations []*history.Operation
+	judged        tally
 }
 
 func newIndex(h *history.History) *index {
@@ -23,8 +25,11 @@ func newIndex(h *history.History) *index {
 	}
 	x := &index{h: h, parents: make([]history.Token, most+1), restores: findRestores(h), judged: tally{}}
 	for i := range h.Operations {
-		if o := &h.Operations[i]; o.Kind == history.Create && !o.Request.Orphan {
+		switch o := &h.Operations[i]; {
+		case o.Kind == history.Create && !o.Request.Orphan:
 			x.parents[o.Token] = o.By
+		case o.Kind == history.RotateSealKey && o.Outcome == history.Applied:
+			x.sealRotations = append(x.sealRotations, o)
 		}
 	}
 	x.locks = newLockTable(h, x.restores)

@@ -41,13 +41,17 @@ const (
 	caseMove               Case = "kv:   of them, moves of a folder with several secrets"
 	caseSecretRestored     Case = "kv:   of them, reads after a restore that undid a write to their group"
 	caseMoveUnknown        Case = "kv: moves of a folder with an unknown outcome"
+	caseSerial             Case = "serial: certificates whose serial number had to be new"
+	caseSerialOfIssuer     Case = "serial:   of them, roots of a rotation"
+	caseSerialAfterRestore Case = "serial:   of them, after a restore"
+	caseLeaderRefuses      Case = "port: requests that others served while the leader's cluster port refused them"
 	caseIdle               Case = "idle: phases long enough for the leader to quiesce"
 	caseFaultInIdle        Case = "idle: faults that began in such a phase"
 	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
 	caseRequestAfterIdle   Case = "idle: requests in the first second after such a phase"
 )
 
-// cases lists the cases in the order of a report.
+// cases lists the cases in the order of a report. Those of items follow.
 var cases = []Case{
 	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
 	caseSimultaneousLogin, caseDisabled, caseEnabled,
@@ -58,6 +62,8 @@ var cases = []Case{
 	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
+	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
+	caseLeaderRefuses,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
 }
 
@@ -83,6 +89,9 @@ func (t tally) counts() []CaseCount {
 	var all []CaseCount
 	for _, c := range cases {
 		all = append(all, CaseCount{c, len(t[c])})
+	}
+	for _, c := range itemCases {
+		all = append(all, CaseCount{c.name, len(t[c.name])})
 	}
 	return all
 }

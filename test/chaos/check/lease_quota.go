@@ -61,7 +61,8 @@ func (x *index) checkQuotaLogin(q *leaseQuota, o *history.Operation) []Violation
 		x.judged.add(caseQuotaFull, o.Number)
 	}
 	if living := appliedBy(q.logins, o.Return) - mayBeRevoked; o.Outcome == history.Applied && living > limit {
-		text := fmt.Sprintf("quota %d has the limit %d, and at least %d tokens lived after a login on node %d", o.Request.ID, limit, living, o.Node)
+		text := fmt.Sprintf("quota %d has the limit %d, and at least %d tokens lived after a login on node %d",
+			o.Request.ID, limit, living, o.Node)
 		return []Violation{{"P15", 0, text, proof(q.put, o)}}
 	}
 	others := mayHaveAppliedBy(q.logins, o.Return)
@@ -79,7 +80,8 @@ func (x *index) checkQuotaLogin(q *leaseQuota, o *history.Operation) []Violation
 	if o.Answer.Status != http.StatusTooManyRequests {
 		return nil
 	}
-	text := fmt.Sprintf("quota %d has the limit %d, and refused a login on node %d while at most %d tokens lived", o.Request.ID, limit, o.Node, most)
+	text := fmt.Sprintf("quota %d has the limit %d, and refused a login on node %d while at most %d tokens lived",
+		o.Request.ID, limit, o.Node, most)
 	return []Violation{{"P15", 0, text, proof(q.put, o)}}
 }
 

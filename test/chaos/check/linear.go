@@ -86,7 +86,12 @@ func (r *Report) addResult(k *tokenTree, result porcupine.CheckResult) {
 		for _, o := range k.ops {
 			ops = append(ops, o.Number)
 		}
-		r.Violations = append(r.Violations, Violation{"lin", k.token[0], fmt.Sprintf("no order of the %d operations on this tree of %d tokens explains its answers", len(k.ops), len(k.token)), ops})
+		r.Violations = append(r.Violations, Violation{
+			"lin", k.token[0],
+			fmt.Sprintf("no order of the %d operations on this tree of %d tokens explains its answers",
+				len(k.ops), len(k.token)),
+			ops,
+		})
 	}
 	r.Trees++
 }
@@ -137,7 +142,8 @@ func (k *tokenTree) trim() {
 	first := k.world.tokens[k.token[0]].create.Invoke
 	keep := k.ops[:0]
 	for _, o := range k.ops {
-		outside := o.Kind == history.RevokePrefix && (o.Invoke > last || o.Outcome == history.Applied && o.Return < first || o.Invoke < first-2*maxEffectDelay)
+		outside := o.Kind == history.RevokePrefix &&
+			(o.Invoke > last || o.Outcome == history.Applied && o.Return < first || o.Invoke < first-2*maxEffectDelay)
 		if o.Outcome != history.Not && !outside {
 			keep = append(keep, o)
 		}
@@ -166,7 +172,9 @@ func (k *tokenTree) operations() []porcupine.Operation {
 		if o.Outcome == history.Unknown {
 			end = math.MaxInt64
 		}
-		out = append(out, porcupine.Operation{ClientId: int(o.Client), Input: step{o, k}, Call: int64(o.Invoke), Output: nil, Return: end})
+		out = append(out, porcupine.Operation{
+			ClientId: int(o.Client), Input: step{o, k}, Call: int64(o.Invoke), Output: nil, Return: end,
+		})
 	}
 	return out
 }

@@ -121,7 +121,7 @@ func (x *index) lockViolations() []Violation {
 	for i := range x.h.Operations {
 		o := &x.h.Operations[i]
 		switch {
-		case o.Failed(), o.Kind.IsOfPerson(), o.Kind.IsOfBudget(), o.Kind.IsOfKey():
+		case o.Failed(), o.Kind.LacksToken():
 		case o.Kind == history.Unlock:
 			found = append(found, x.missingLock(o)...)
 		default:
@@ -139,7 +139,11 @@ func (x *index) missingLock(o *history.Operation) []Violation {
 		return nil
 	}
 	if put := l.certainPut(o.Invoke, o.Return); put != nil {
-		return []Violation{{"lock", l.create.Token, fmt.Sprintf("lock %d was not found on node %d, and nothing had deleted it", o.Request.ID, o.Node), proof(put.by, o)}}
+		return []Violation{{
+			"lock", l.create.Token,
+			fmt.Sprintf("lock %d was not found on node %d, and nothing had deleted it", o.Request.ID, o.Node),
+			proof(put.by, o),
+		}}
 	}
 	return nil
 }
@@ -160,7 +164,8 @@ func (x *index) servedUnderLock(o *history.Operation) []Violation {
 			x.countLockCases(o, l, put)
 		}
 		if o.Outcome == history.Applied {
-			text := fmt.Sprintf("lock %d covers it, and a %s that began %s later was served on node %d", l.create.Request.ID, o.Kind, o.Invoke-put.to, o.Node)
+			text := fmt.Sprintf("lock %d covers it, and a %s that began %s later was served on node %d",
+				l.create.Request.ID, o.Kind, o.Invoke-put.to, o.Node)
 			return []Violation{{promise, o.By, text, proof(put.by, o)}}
 		}
 	}
@@ -198,5 +203,9 @@ func (x *index) refusedWithoutLock(o *history.Operation) []Violation {
 	if !o.Answer.Locked {
 		return nil
 	}
-	return []Violation{{"lock", o.By, fmt.Sprintf("a %s was refused on node %d (%s), and no lock on it was in force", o.Kind, o.Node, o.Answer.Error), proof(o)}}
+	return []Violation{{
+		"lock", o.By,
+		fmt.Sprintf("a %s was refused on node %d (%s), and no lock on it was in force", o.Kind, o.Node, o.Answer.Error),
+		proof(o),
+	}}
 }

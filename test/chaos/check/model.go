@@ -66,7 +66,7 @@ func (k *tokenTree) apply(s state, o *history.Operation) (state, bool) {
 	return s, right || o.Outcome == history.Unknown
 }
 
-// charge consumes a use of the caller if it is a limited token, and compares the remaining uses
+// charge consumes a use of the caller if it is a use-limited token, and compares the remaining uses
 // with the answer. The last use is served and kills the token.
 func (k *tokenTree) charge(s state, o *history.Operation) (state, bool) {
 	i, own := k.place[o.By]

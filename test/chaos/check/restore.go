@@ -55,7 +55,8 @@ func (x *index) unfinishedRestores() []Violation {
 	var found []Violation
 	for _, r := range x.restores {
 		if r.to == never {
-			text := fmt.Sprintf("no attempt to restore backup %d succeeded; the last answer was %d %s", r.save.Request.ID, r.last.Answer.Status, r.last.Answer.Error)
+			text := fmt.Sprintf("no attempt to restore backup %d succeeded; the last answer was %d %s",
+				r.save.Request.ID, r.last.Answer.Status, r.last.Answer.Error)
 			found = append(found, Violation{"restore", 0, text, proof(r.save, r.last)})
 		}
 	}
@@ -117,7 +118,10 @@ func (x *index) treesInUse(from, to time.Duration) []bool {
 // branch returns the operations that began before end, as the restores leave them. If tokens is not
 // nil, it selects the operations by their token.
 func (x *index) branch(restores []*restore, end time.Duration, tokens []bool) *branch {
-	b := &branch{History: history.History{Header: x.h.Header}, undone: map[history.Token]*history.Operation{}, returned: map[history.Token]*history.Operation{}}
+	b := &branch{
+		History: history.History{Header: x.h.Header}, undone: map[history.Token]*history.Operation{},
+		returned: map[history.Token]*history.Operation{},
+	}
 	for i := range x.h.Operations {
 		if o := &x.h.Operations[i]; o.Invoke < end && (tokens == nil || tokens[o.Token]) {
 			b.add(*o, restores, end)

@@ -35,7 +35,8 @@ func (x *index) rotationViolations() (found []Violation) {
 			x.judged.add(caseRepeatedRotation, o.Number)
 		}
 		if (o.Outcome == history.Applied) == (o.Kind == history.EndedKeyUse) {
-			text := fmt.Sprintf("a %s of the rotated token %d got the status %d on node %d", o.Kind, id, o.Answer.Status, o.Node)
+			text := fmt.Sprintf("a %s of the rotated token %d got the status %d on node %d",
+				o.Kind, id, o.Answer.Status, o.Node)
 			found = append(found, Violation{"rotation", 0, text, proof(o)})
 		}
 	}

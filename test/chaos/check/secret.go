@@ -34,7 +34,8 @@ func (x *index) linearizeSecrets(r *Report, deadline time.Time) {
 		r.Groups++
 		x.countSecretCases(ops)
 		if result == porcupine.Illegal {
-			text := fmt.Sprintf("no order of the %d operations on group %d of secrets explains its answers", len(ops), number)
+			text := fmt.Sprintf("no order of the %d operations on group %d of secrets explains its answers",
+				len(ops), number)
 			r.Violations = append(r.Violations, Violation{"kv", 0, text, proof(ops...)})
 		}
 	}
@@ -84,7 +85,8 @@ func (x *index) countSecretCases(ops []*history.Operation) {
 		if o.Kind == history.MoveFolder && o.Answer.Secret.Count > 1 {
 			x.judged.add(caseMove, o.Number)
 		}
-		if r := x.lastRestoreBefore(o.Invoke); r != nil && o.Kind.ReadsSecrets() && slices.ContainsFunc(ops, r.undoesSecretWrite) {
+		if r := x.lastRestoreBefore(o.Invoke); r != nil && o.Kind.ReadsSecrets() &&
+			slices.ContainsFunc(ops, r.undoesSecretWrite) {
 			x.judged.add(caseSecretRestored, o.Number)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // addStaleUses adds the stale reads that must be linearizable to the token's operations: those of a
-// limited token, and refusals.
+// use-limited token, and refusals.
 func (t *token) addStaleUses() {
 	for _, o := range t.staleUses {
 		if t.limit() > 0 || o.Outcome == history.Refused {
@@ -39,10 +39,15 @@ func staleReads(w *World) []Violation {
 			}
 			switch {
 			case served && overdue:
-				text := fmt.Sprintf("%s, and a stale read that began %s later was served on node %d", t.dead.why, o.Invoke-t.dead.at, o.Node)
+				text := fmt.Sprintf("%s, and a stale read that began %s later was served on node %d",
+					t.dead.why, o.Invoke-t.dead.at, o.Node)
 				found = append(found, Violation{"stale", id, text, proof(t.dead.by, o)})
 			case served && o.Invoke > t.expires:
-				found = append(found, Violation{"P9", id, fmt.Sprintf("a stale read was served on node %d past the deadline and the clocks' bound", o.Node), proof(t.create, o)})
+				found = append(found, Violation{
+					"P9", id,
+					fmt.Sprintf("a stale read was served on node %d past the deadline and the clocks' bound", o.Node),
+					proof(t.create, o),
+				})
 			}
 		}
 	}
@@ -52,7 +57,8 @@ func staleReads(w *World) []Violation {
 // countOverdueRead counts a stale read that had to be refused.
 func (w *World) countOverdueRead(o *history.Operation) {
 	w.run.judged.add(caseStaleOverdue, o.Number)
-	if w.run.faultDuring(o.Invoke, o.Return, func(e *history.Event) bool { return slices.Contains(e.Nodes, int(o.Node)) }) {
+	if w.run.faultDuring(o.Invoke, o.Return,
+		func(e *history.Event) bool { return slices.Contains(e.Nodes, int(o.Node)) }) {
 		w.run.judged.add(caseStaleAfterFault, o.Number)
 	}
 }

@@ -86,7 +86,7 @@ func newWorld(run *index, h *branch) *World {
 }
 
 func (w *World) add(o *history.Operation) {
-	if o.Request.Secret.Group != 0 || o.Kind.IsOfPerson() || o.Kind.IsOfBudget() || o.Kind.IsOfKey() {
+	if o.Kind.LacksToken() {
 		return // it has a checker of its own
 	}
 	if o.Answer.Locked && o.Outcome == history.Refused {
@@ -222,7 +222,8 @@ func (w *World) deathByPrefix(t *token) {
 	// answer, and a request without an answer takes effect within maxEffectDelay.
 	first := sort.Search(len(ops), func(i int) bool { return ops[i].Invoke >= t.create.Invoke-2*maxEffectDelay })
 	for _, o := range ops[first:] {
-		if o.Outcome == history.Not || o.Outcome == history.Refused || o.Outcome == history.Applied && o.Return < t.create.Invoke {
+		if o.Outcome == history.Not || o.Outcome == history.Refused ||
+			o.Outcome == history.Applied && o.Return < t.create.Invoke {
 			continue
 		}
 		t.mayDie = min(t.mayDie, o.Invoke)

@@ -61,9 +61,11 @@ func (x *index) checkSpending(o *history.Operation, all []*history.Operation) []
 	var text string
 	switch {
 	case o.Outcome == history.Applied && least+cost > limit:
-		text = fmt.Sprintf("budget %d has %d requests, and had admitted %d after a request to node %d", o.Request.ID, limit, least+cost, o.Node)
+		text = fmt.Sprintf("budget %d has %d requests, and had admitted %d after a request to node %d",
+			o.Request.ID, limit, least+cost, o.Node)
 	case isOverBudget(o) && most+cost <= limit:
-		text = fmt.Sprintf("budget %d has %d requests, and node %d refused a cost of %d when at most %d were spent", o.Request.ID, limit, o.Node, cost, most)
+		text = fmt.Sprintf("budget %d has %d requests, and node %d refused a cost of %d when at most %d were spent",
+			o.Request.ID, limit, o.Node, cost, most)
 	default:
 		return nil
 	}

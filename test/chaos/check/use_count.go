@@ -68,7 +68,9 @@ func (c *charged) begunBy(at time.Duration) int {
 func (c *charged) served(t *token, id history.Token) []Violation {
 	var found []Violation
 	if len(c.done) > t.limit() {
-		found = append(found, Violation{"P1", id, fmt.Sprintf("%d requests were served, it had %d uses", len(c.done), t.limit()), proof(t.create)})
+		found = append(found, Violation{
+			"P1", id, fmt.Sprintf("%d requests were served, it had %d uses", len(c.done), t.limit()), proof(t.create),
+		})
 	}
 	took := map[int32]*history.Operation{}
 	for _, o := range t.ops {
@@ -76,7 +78,9 @@ func (c *charged) served(t *token, id history.Token) []Violation {
 			continue
 		}
 		if other := took[o.Answer.Left]; other != nil {
-			found = append(found, Violation{"P1", id, fmt.Sprintf("two requests were told that %d uses are left", o.Answer.Left), proof(other, o)})
+			found = append(found, Violation{
+				"P1", id, fmt.Sprintf("two requests were told that %d uses are left", o.Answer.Left), proof(other, o),
+			})
 		}
 		took[o.Answer.Left] = o
 	}
@@ -95,9 +99,17 @@ func (c *charged) checkAnswer(t *token, id history.Token, o *history.Operation) 
 func (*charged) bounds(t *token, id history.Token, left, least, most int, o *history.Operation) []Violation {
 	switch gone := t.limit() - left; {
 	case gone < least:
-		return []Violation{{"P1", id, fmt.Sprintf("%d of %d uses are left, and at least %d were taken", left, t.limit(), least), proof(t.create, o)}}
+		return []Violation{{
+			"P1", id,
+			fmt.Sprintf("%d of %d uses are left, and at least %d were taken", left, t.limit(), least),
+			proof(t.create, o),
+		}}
 	case gone > most:
-		return []Violation{{"P2", id, fmt.Sprintf("%d of %d uses are left, and at most %d can have been taken", left, t.limit(), most), proof(t.create, o)}}
+		return []Violation{{
+			"P2", id,
+			fmt.Sprintf("%d of %d uses are left, and at most %d can have been taken", left, t.limit(), most),
+			proof(t.create, o),
+		}}
 	}
 	return nil
 }

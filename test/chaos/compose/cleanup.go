@@ -34,7 +34,8 @@ func removeAbandoned() error {
 	if err != nil {
 		return err
 	}
-	boxes, err := run(ctx, "docker", "ps", "-a", "--filter", "label=grove.chaos", "--format", `{{.Label "grove.chaos"}}`)
+	boxes, err := run(ctx, "docker", "ps", "-a", "--filter", "label=grove.chaos", "--format",
+		`{{.Label "grove.chaos"}}`)
 	if err != nil {
 		return err
 	}

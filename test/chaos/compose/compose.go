@@ -40,6 +40,7 @@ type Cluster struct {
 	key     string
 	nodes   []*node
 	net     *network
+	gateway string // the address of this machine in the network of the containers
 	token   string // the root token
 
 	mu      sync.Mutex // guards delays and syncs
@@ -80,7 +81,10 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	secret := make([]byte, 32)
 	rand.Read(secret)
-	c := &Cluster{cfg: cfg, project: projectName(), key: hex.EncodeToString(secret), delays: map[int]*delayer{}, syncs: map[int]func(){}}
+	c := &Cluster{
+		cfg: cfg, project: projectName(), key: hex.EncodeToString(secret), delays: map[int]*delayer{},
+		syncs: map[int]func(){},
+	}
 	c.dir = filepath.Join(os.TempDir(), c.project)
 	c.net = &network{cluster: c, rules: map[int][]rule{}}
 	ports, err := freeport.Get(cfg.Size)
@@ -89,7 +93,9 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	for i := range cfg.Size {
 		name := fmt.Sprintf("grove%d", i+1)
-		c.nodes = append(c.nodes, &node{index: i, name: name, container: c.project + "-" + name, port: ports + i, dir: filepath.Join(c.dir, name)})
+		c.nodes = append(c.nodes, &node{
+			index: i, name: name, container: c.project + "-" + name, port: ports + i, dir: filepath.Join(c.dir, name),
+		})
 	}
 	return c, nil
 }
@@ -119,6 +125,9 @@ func (c *Cluster) Nodes() []target.Node {
 	}
 	return all
 }
+
+// Host implements target.Target.
+func (c *Cluster) Host() string { return c.gateway }
 
 func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d", n.port) }
 

@@ -28,6 +28,8 @@ var effects = map[string]func(t *testing.T, v *faultTarget, s fault.Step){
 	fault.Partition:      checkNoAnswer,
 	fault.Deaf:           checkNoAnswer,
 	fault.Mute:           checkNoAnswer,
+	fault.RefuseIn:       checkMissesWrites,
+	fault.RefuseOut:      checkNoAnswer,
 	fault.Slow:           checkSlowNetwork,
 	fault.DiskFull:       checkDiskFull,
 	fault.Damage:         checkDown,
@@ -112,6 +114,15 @@ func checkNoAnswer(t *testing.T, v *faultTarget, s fault.Step) {
 	if err := read(v, s.Nodes[0]); err == nil {
 		t.Error("the node answers")
 	}
+}
+
+// checkMissesWrites checks a node that the others cannot reach. They commit a write without it.
+func checkMissesWrites(t *testing.T, v *faultTarget, s fault.Step) {
+	err := v.nodes[0].call(t.Context(), http.MethodPost, "auth/token/create", v.token, map[string]any{"ttl": "1h"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkDown(t, v, s)
 }
 
 func checkReplaced(t *testing.T, v *faultTarget, s fault.Step) {

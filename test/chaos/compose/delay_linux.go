@@ -122,7 +122,8 @@ func message(kind, flags uint16, attr []byte) []byte {
 // configure sends a request and waits for the acknowledgment of the kernel.
 func (d *delayer) configure(attr []byte) error {
 	kernel := &unix.SockaddrNetlink{Family: unix.AF_NETLINK}
-	if err := unix.Sendto(d.socket, message(queueConfig, unix.NLM_F_REQUEST|unix.NLM_F_ACK, attr), 0, kernel); err != nil {
+	if err := unix.Sendto(d.socket, message(queueConfig, unix.NLM_F_REQUEST|unix.NLM_F_ACK, attr), 0,
+		kernel); err != nil {
 		return fmt.Errorf("asking for a packet queue: %w", err)
 	}
 	buf := make([]byte, 4096)

@@ -92,7 +92,8 @@ func (v *faultTarget) slowDisk(ctx context.Context, s fault.Step) error {
 	}
 	late := time.Duration(20+5*s.Level) * time.Millisecond
 	running, stop := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(running, "strace", "-f", "-qq", "-o", "/dev/null", "-p", pid, "-e", "trace=fsync,fdatasync",
+	cmd := exec.CommandContext(running, "strace", "-f", "-qq", "-o", "/dev/null", "-p", pid, "-e",
+		"trace=fsync,fdatasync",
 		"-e", fmt.Sprintf("inject=fsync,fdatasync:delay_exit=%d", late.Microseconds()))
 	// strace detaches from the process
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }

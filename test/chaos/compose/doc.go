@@ -2,10 +2,10 @@
 // with its own project name, networks, ports and data, and a server that is built with -tags chaos.
 //
 // Contract: Cluster implements target.Target. All faults are injected from outside the containers.
-// iptables, run with nsenter in the network namespace of a container, drops packets. NFQUEUE delays
-// packets, because some kernels lack netem. The state of a node is on a small tmpfs of the host, so
-// that its disk can be filled. Therefore the package needs root and a Docker daemon on the same
-// machine.
+// iptables, run with nsenter in the network namespace of a container, drops packets and refuses
+// connections. NFQUEUE delays packets, because some kernels lack netem. The state of a node is on a
+// small tmpfs of the host, so that its disk can be filled. Therefore the package needs root and a
+// Docker daemon on the same machine.
 //
 // All containers, files and networks of a run have the project name as a prefix. Stop removes them.
 // Each run also removes the remains of runs whose process has ended.

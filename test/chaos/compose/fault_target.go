@@ -26,11 +26,13 @@ var faultActions = map[string]faultAction{
 	fault.Kill:           {(*faultTarget).killAll, (*faultTarget).bootAll},
 	fault.Blackout:       {(*faultTarget).killAll, (*faultTarget).bootAll},
 	fault.Pause:          {each("pause"), each("unpause")},
-	fault.Partition:      {(*faultTarget).cut, (*faultTarget).reconnect},
-	fault.Deaf:           {(*faultTarget).cut, (*faultTarget).reconnect},
-	fault.Mute:           {(*faultTarget).cut, (*faultTarget).reconnect},
-	fault.Bridge:         {(*faultTarget).cut, (*faultTarget).reconnect},
-	fault.Ring:           {(*faultTarget).cut, (*faultTarget).reconnect},
+	fault.Partition:      {cut(drop), (*faultTarget).reconnect},
+	fault.Deaf:           {cut(drop), (*faultTarget).reconnect},
+	fault.Mute:           {cut(drop), (*faultTarget).reconnect},
+	fault.RefuseIn:       {cut(refuse), (*faultTarget).reconnect},
+	fault.RefuseOut:      {cut(refuse), (*faultTarget).reconnect},
+	fault.Bridge:         {cut(drop), (*faultTarget).reconnect},
+	fault.Ring:           {cut(drop), (*faultTarget).reconnect},
 	fault.Slow:           {(*faultTarget).slow, (*faultTarget).stopDelay},
 	fault.Lossy:          {(*faultTarget).losePackets, (*faultTarget).reconnect},
 	fault.DiskFull:       {(*faultTarget).fill, (*faultTarget).free},
@@ -118,8 +120,11 @@ func (v *faultTarget) bootAll(ctx context.Context, s fault.Step) error {
 	return v.all(s, func(n *node) error { return v.boot(ctx, n) })
 }
 
-func (v *faultTarget) cut(ctx context.Context, s fault.Step) error {
-	return v.net.cut(ctx, s.Number, s.Cuts(len(v.nodes)))
+// cut returns an action that drops or refuses the traffic in the directions that a step cuts.
+func cut(action string) func(v *faultTarget, ctx context.Context, s fault.Step) error {
+	return func(v *faultTarget, ctx context.Context, s fault.Step) error {
+		return v.net.cut(ctx, s.Number, s.Cuts(len(v.nodes)), action)
+	}
 }
 
 func (v *faultTarget) reconnect(ctx context.Context, s fault.Step) error {
@@ -129,7 +134,8 @@ func (v *faultTarget) reconnect(ctx context.Context, s fault.Step) error {
 // losePackets drops 3 to 27 % of the packets from and to the node.
 func (v *faultTarget) losePackets(ctx context.Context, s fault.Step) error {
 	p := 0.03 + float64(s.Level)/400
-	return v.net.each(ctx, s.Number, v.nodes[s.Nodes[0]], fmt.Sprintf("-m statistic --mode random --probability %.3f -j DROP", p))
+	return v.net.each(ctx, s.Number, v.nodes[s.Nodes[0]],
+		fmt.Sprintf("-m statistic --mode random --probability %.3f -j DROP", p))
 }
 
 // slow delays packets by 10 to 208 ms in each direction, with a jitter of 25 %.
@@ -179,7 +185,10 @@ func (v *faultTarget) free(ctx context.Context, s fault.Step) error {
 }
 
 // offsets are clock shifts within and beyond the tolerated difference.
-var offsets = []time.Duration{-60 * time.Second, -15 * time.Second, -8 * time.Second, -3 * time.Second, 3 * time.Second, 8 * time.Second, 15 * time.Second, 60 * time.Second}
+var offsets = []time.Duration{
+	-60 * time.Second, -15 * time.Second, -8 * time.Second, -3 * time.Second, 3 * time.Second,
+	8 * time.Second, 15 * time.Second, 60 * time.Second,
+}
 
 // Skew is the maximum clock difference in a run, because only one clock is shifted at a time.
 const Skew = 61 * time.Second
@@ -231,8 +240,9 @@ func (v *faultTarget) transfer(ctx context.Context, s fault.Step) error {
 // backup.
 func isExpectedTransferError(err error) bool {
 	var gone *url.Error
-	return errors.As(err, &gone) || slices.ContainsFunc([]string{"503", "leadership was not transferred", "leadership is being transferred"},
-		func(text string) bool { return strings.Contains(err.Error(), text) })
+	return errors.As(err, &gone) ||
+		slices.ContainsFunc([]string{"503", "leadership was not transferred", "leadership is being transferred"},
+			func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // undo brings a node back to normal: running, with a free disk and the correct clock.

@@ -25,13 +25,22 @@ type network struct {
 	rules   map[int][]rule
 }
 
-// cut drops all traffic in the given directions. Both ends drop it, so that the cut survives the
-// restart of one node.
-func (w *network) cut(ctx context.Context, step int, cuts []fault.Cut) error {
+// The actions of a cut.
+const (
+	drop = "-j DROP"
+	// refuse also resets the established connections to the cluster port, at their next packet.
+	refuse = "-p tcp --dport 8201 -j REJECT --reject-with tcp-reset"
+)
+
+// cut applies an action to the traffic in the given directions. Both ends apply it, so that the cut
+// survives the restart of one node.
+func (w *network) cut(ctx context.Context, step int, cuts []fault.Cut, action string) error {
 	var rs []rule
 	for _, c := range cuts {
 		from, to := w.cluster.nodes[c.From], w.cluster.nodes[c.To]
-		rs = append(rs, rule{to.index, fmt.Sprintf("INPUT -s %s -j DROP", from.ip)}, rule{from.index, fmt.Sprintf("OUTPUT -d %s -j DROP", to.ip)})
+		rs = append(rs,
+			rule{to.index, fmt.Sprintf("INPUT -s %s %s", from.ip, action)},
+			rule{from.index, fmt.Sprintf("OUTPUT -d %s %s", to.ip, action)})
 	}
 	return w.set(ctx, step, rs)
 }
@@ -41,7 +50,9 @@ func (w *network) each(ctx context.Context, step int, n *node, what string) erro
 	var rs []rule
 	for _, other := range w.cluster.nodes {
 		if other != n {
-			rs = append(rs, rule{n.index, fmt.Sprintf("INPUT -s %s %s", other.ip, what)}, rule{n.index, fmt.Sprintf("OUTPUT -d %s %s", other.ip, what)})
+			rs = append(rs, rule{n.index, fmt.Sprintf("INPUT -s %s %s", other.ip, what)}, rule{
+				n.index, fmt.Sprintf("OUTPUT -d %s %s", other.ip, what),
+			})
 		}
 	}
 	return w.set(ctx, step, rs)
@@ -104,7 +115,7 @@ func (w *network) write(ctx context.Context, n *node) error {
 	}
 	var b strings.Builder
 	b.WriteString("*filter\n:INPUT ACCEPT [0:0]\n:FORWARD ACCEPT [0:0]\n:OUTPUT ACCEPT [0:0]\n")
-	for _, rs := range w.rules { // order: rules only drop or delay
+	for _, rs := range w.rules { // order: rules only drop, refuse or delay
 		for _, r := range rs {
 			if r.node == n.index {
 				fmt.Fprintf(&b, "-A %s\n", r.line)

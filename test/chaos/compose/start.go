@@ -53,7 +53,8 @@ func (c *Cluster) makeFolders(ctx context.Context) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(c.dir, "grove.hcl"), fmt.Appendf(nil, configuration, joins.String(), target.StaleAge), 0o644)
+	return os.WriteFile(filepath.Join(c.dir, "grove.hcl"),
+		fmt.Appendf(nil, configuration, joins.String(), target.StaleAge), 0o644)
 }
 
 func (n *node) data() string     { return filepath.Join(n.dir, "data") }
@@ -64,12 +65,14 @@ func (n *node) clockDir() string { return filepath.Join(n.dir, "clock") }
 func (c *Cluster) buildImage(ctx context.Context) error {
 	context := filepath.Join(c.dir, "image")
 	image := filepath.Join("scripts", "compose", "image")
-	if err := os.CopyFS(filepath.Join(context, image), os.DirFS(filepath.Join(c.cfg.Root, image))); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.CopyFS(filepath.Join(context, image), os.DirFS(filepath.Join(c.cfg.Root, image))); err != nil &&
+		!errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	ctx, cancel := withTimeout(ctx, 15*time.Minute) // a busy machine needed more than five minutes
 	defer cancel()
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "chaos", "-o", filepath.Join(context, "dist", "grove"), "./cmd/grove")
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "chaos", "-o",
+		filepath.Join(context, "dist", "grove"), "./cmd/grove")
 	build.Dir, build.Env = c.cfg.Root, append(os.Environ(), "CGO_ENABLED=0")
 	if _, err := output(build); err != nil {
 		return err
@@ -87,6 +90,7 @@ func (c *Cluster) up(ctx context.Context) error {
 	var err error
 	for range 8 {
 		subnet := fmt.Sprintf("10.%d.%d", 200+rand.IntN(50), rand.IntN(250))
+		c.gateway = subnet + ".1"
 		for i, n := range c.nodes {
 			n.ip = fmt.Sprintf("%s.%d", subnet, 11+i)
 		}
@@ -105,7 +109,10 @@ func (c *Cluster) override() string { return filepath.Join(c.dir, "override.yml"
 
 // composeFiles returns the arguments of docker-compose that select the files and the project.
 func composeFiles(root, override, project string) []string {
-	return []string{"--project-directory", root, "-p", project, "-f", filepath.Join(root, "docker-compose.yml"), "-f", override, "--profile", "five"}
+	return []string{
+		"--project-directory", root, "-p", project, "-f", filepath.Join(root, "docker-compose.yml"), "-f",
+		override, "--profile", "five",
+	}
 }
 
 // compose runs docker-compose, version 1 or 2.
@@ -132,10 +139,12 @@ func (c *Cluster) overrideText(subnet string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "networks:\n  default:\n    ipam:\n      config:\n        - subnet: %s.0/24\nservices:\n", subnet)
 	for _, n := range c.nodes {
-		fmt.Fprintf(&b, "  %s:\n    container_name: %s\n    labels:\n      grove.chaos: %s\n", n.name, n.container, c.project)
+		fmt.Fprintf(&b, "  %s:\n    container_name: %s\n    labels:\n      grove.chaos: %s\n",
+			n.name, n.container, c.project)
 		fmt.Fprintf(&b, "    environment:\n      GROVE_TEST_CLOCK_OFFSET_FILE: /chaos/offset\n")
 		fmt.Fprintf(&b, "    networks:\n      default:\n        ipv4_address: %s\n", n.ip)
-		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n", n.data(), n.clockDir(), filepath.Join(c.dir, "grove.hcl"))
+		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
+			n.data(), n.clockDir(), filepath.Join(c.dir, "grove.hcl"))
 	}
 	return b.String()
 }
@@ -150,7 +159,8 @@ func (c *Cluster) initialize(ctx context.Context) error {
 	err := await(ctx, "making a cluster", func() error {
 		// The root token is returned only once, so this request has no time limit of its own: a
 		// late answer must not be lost.
-		return c.nodes[0].send(ctx, http.MethodPut, "sys/init", "", map[string]any{"secret_shares": 1, "secret_threshold": 1}, &made)
+		return c.nodes[0].send(ctx, http.MethodPut, "sys/init", "",
+			map[string]any{"secret_shares": 1, "secret_threshold": 1}, &made)
 	})
 	if err != nil {
 		return err

@@ -17,6 +17,12 @@ const (
 	Deaf = "deaf"
 	// Mute drops all traffic from the node; it still receives messages.
 	Mute = "mute"
+	// RefuseIn makes the cluster port of the node refuse connections, and resets those that it has
+	// accepted. The node still reaches the ports of the others.
+	RefuseIn = "refuse-in"
+	// RefuseOut makes the cluster ports of the others refuse the node in the same way. They still
+	// reach its port.
+	RefuseOut = "refuse-out"
 	// Bridge splits the nodes into two halves that are connected through the first node only.
 	Bridge = "bridge"
 	// Ring leaves each node connected to two neighbors.
@@ -87,6 +93,8 @@ var catalogue = []kind{
 	{Partition, 4, minority, false, disconnected, [2]time.Duration{2 * second, 6 * second}},
 	{Deaf, 2, one, false, disconnected, [2]time.Duration{2 * second, 5 * second}},
 	{Mute, 2, one, false, disconnected, [2]time.Duration{2 * second, 5 * second}},
+	{RefuseIn, 2, one, false, disconnected, [2]time.Duration{2 * second, 5 * second}},
+	{RefuseOut, 1, one, false, disconnected, [2]time.Duration{2 * second, 5 * second}},
 	{Bridge, 1, everyone, true, disconnected, [2]time.Duration{2 * second, 4 * second}},
 	{Ring, 1, everyone, true, disconnected, [2]time.Duration{2 * second, 4 * second}},
 	{Slow, 2, one, false, degraded, [2]time.Duration{2 * second, 6 * second}},
@@ -120,7 +128,7 @@ func kindOf(name string) kind {
 	return catalogue[i]
 }
 
-// Cut is a direction between two nodes in which no traffic arrives.
+// Cut is a direction between two nodes in which no traffic arrives, or no connection is accepted.
 type Cut struct{ From, To int }
 
 // Cuts returns the directions that a step cuts in a cluster of n nodes.
@@ -140,9 +148,9 @@ func (s *Step) cuts(from, to, n int) bool {
 	switch s.Kind {
 	case Partition:
 		return slices.Contains(s.Nodes, from) != slices.Contains(s.Nodes, to)
-	case Deaf:
+	case Deaf, RefuseIn:
 		return s.Nodes[0] == to
-	case Mute:
+	case Mute, RefuseOut:
 		return s.Nodes[0] == from
 	}
 	a, b := slices.Index(s.Nodes, from), slices.Index(s.Nodes, to)

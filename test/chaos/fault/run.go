@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -86,7 +87,10 @@ func (r *runner) step(ctx context.Context, s Step) error {
 	defer cancel()
 	leader := r.cluster.Leader(bounded)
 	cut := r.state.begin(&s, leader)
-	end := r.log.Begin(history.Event{Kind: s.Kind, Nodes: s.Nodes, Cut: cut, Detail: s.detail(leader)})
+	end := r.log.Begin(history.Event{
+		Kind: s.Kind, Nodes: s.Nodes, Leader: slices.Contains(s.Nodes, leader), Cut: cut,
+		Detail: fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold),
+	})
 	defer end()
 	defer r.state.end(s.Number)
 	err := r.cluster.Inject(bounded, s)
@@ -100,15 +104,4 @@ func (r *runner) step(ctx context.Context, s Step) error {
 		return fmt.Errorf("after fault %d (%s of %v) was healed: %w", s.Number, s.Kind, s.Nodes, err)
 	}
 	return nil
-}
-
-func (s *Step) detail(leader int) string {
-	text := fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold)
-	for _, n := range s.Nodes {
-		if n == leader {
-			text += ", hits the leader"
-			break
-		}
-	}
-	return text
 }

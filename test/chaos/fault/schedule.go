@@ -99,7 +99,10 @@ func (s *Schedule) fill() {
 // reaches a majority or all.
 func (s *Schedule) step(k kind, room int, taken []int) Step {
 	s.count++
-	st := Step{Number: s.count, Kind: k.name, Leader: s.rng.IntN(2) == 0, Hold: s.between(k.holds[0], k.holds[1]), Level: s.rng.IntN(100)}
+	st := Step{
+		Number: s.count, Kind: k.name, Leader: s.rng.IntN(2) == 0, Hold: s.between(k.holds[0], k.holds[1]),
+		Level: s.rng.IntN(100),
+	}
 	size := 1
 	switch k.reach {
 	case noNode:

@@ -19,6 +19,8 @@ func TestNodesThatMayFail(t *testing.T) {
 		"partition of two":          {[]Step{{Kind: Partition, Nodes: []int{0, 3}}}, 0, []int{0, 3}},
 		"deaf":                      {[]Step{{Kind: Deaf, Nodes: []int{1}}}, 0, []int{1}},
 		"mute":                      {[]Step{{Kind: Mute, Nodes: []int{1}}}, 0, []int{1}},
+		"the leader's port refuses": {[]Step{{Kind: RefuseIn, Nodes: []int{1}, Leader: true}}, 3, []int{3}},
+		"all ports refuse a node":   {[]Step{{Kind: RefuseOut, Nodes: []int{1}}}, 0, []int{1}},
 		"kill and mute":             {[]Step{{Kind: Kill, Nodes: []int{0}}, {Kind: Mute, Nodes: []int{1}}}, 0, []int{0, 1}},
 		"two kills and a partition": {[]Step{{Kind: Kill, Nodes: []int{0, 1}}, {Kind: Partition, Nodes: []int{2}}}, 0, all},
 		"the leader is taken":       {[]Step{{Kind: Kill, Nodes: []int{0}}, {Kind: Pause, Nodes: []int{3}, Leader: true}}, 0, []int{0, 3}},

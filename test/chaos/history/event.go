@@ -8,6 +8,8 @@ type Event struct {
 	Kind string `json:"kind"` // "kill", "pause", "partition", …
 	// Nodes are the nodes that the fault hit.
 	Nodes []int `json:"nodes,omitempty"` // indices into Header.Nodes
+	// Leader is set if one of them led when the fault began.
+	Leader bool `json:"leader,omitempty"`
 	// Cut are the nodes that may answer with errors meanwhile, because they are down, paused or
 	// without a majority. If two of three nodes are killed, Cut contains all three.
 	Cut    []int         `json:"cut,omitempty"`

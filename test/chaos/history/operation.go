@@ -13,13 +13,13 @@ type Kind uint8
 const (
 	// Create creates Token with By as its parent, unless Request.Orphan is set.
 	Create Kind = 1
-	// Use is a lookup-self by Token. It consumes one use of a limited token and returns the
+	// Use is a lookup-self by Token. It consumes one use of a use-limited token and returns the
 	// remaining uses.
 	Use Kind = 2
 	// Lookup reads Token with the root token and consumes no use.
 	Lookup Kind = 3
 	// Renew is a renew-self by Token. Request.TTL is the increment. It consumes one use of a
-	// limited token.
+	// use-limited token.
 	Renew Kind = 4
 	// Revoke revokes Token with its descendants, requested by By.
 	Revoke Kind = 5
@@ -101,16 +101,35 @@ const (
 	EndedKeyUse Kind = 35
 	// ManageKey creates the token, ends an overlap, or cleans up.
 	ManageKey Kind = 36
+
+	// The following kinds concern the item Request.ID, and have no Token. See Topic.
+
+	// IssueItem makes the item valid. It may be repeated.
+	IssueItem Kind = 37
+	// EndItem ends the item for ever. It may be repeated.
+	EndItem Kind = 38
+	// UseItem succeeds if the item is valid and has one of its Request.Uses left.
+	UseItem Kind = 39
+	// MisuseItem is a request that the item never allows.
+	MisuseItem Kind = 40
+	// ManageItem prepares one of the other operations, or cleans up after them.
+	ManageItem Kind = 41
+
+	// RotateSealKey replaces the seal key. It needs every node, so it may fail on a healthy one.
+	RotateSealKey Kind = 42
 )
 
 // IsOfPerson reports whether operations of kind k concern a person.
 func (k Kind) IsOfPerson() bool { return Login <= k && k <= ManagePerson }
 
-// IsOfBudget reports whether operations of kind k concern a token budget.
-func (k Kind) IsOfBudget() bool { return k == SpendBudget || k == ManageBudget }
-
 // IsOfKey reports whether operations of kind k concern a rotated token.
 func (k Kind) IsOfKey() bool { return RotateKey <= k && k <= ManageKey }
+
+// IsOfItem reports whether operations of kind k concern an item.
+func (k Kind) IsOfItem() bool { return IssueItem <= k && k <= ManageItem }
+
+// LacksToken reports whether k is one of the kinds from WriteSecret on, which concern no Token.
+func (k Kind) LacksToken() bool { return k >= WriteSecret }
 
 var kinds = []string{
 	"", "create", "use", "lookup", "renew", "revoke", "revoke-prefix", "replay", "attempt", "stale-use", "authorize",
@@ -120,6 +139,7 @@ var kinds = []string{
 	"spend-budget", "manage-budget",
 	"put-quota", "quota-login", "quota-revoke", "manage-quota",
 	"rotate-key", "key-use", "ended-key-use", "manage-key",
+	"issue-item", "end-item", "use-item", "misuse-item", "manage-item", "rotate-seal-key",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.
@@ -152,7 +172,7 @@ type Outcome uint8
 const (
 	// Applied: the answer reports success.
 	Applied Outcome = 1
-	// Refused: the server answered with a 4xx. Nothing changed, except that a limited token may
+	// Refused: the server answered with a 4xx. Nothing changed, except that a use-limited token may
 	// have lost a use.
 	Refused Outcome = 2
 	// Not: the operation has certainly had no effect, because of a 503 or because the request was
@@ -224,6 +244,11 @@ type Request struct {
 	ID    uint64 `json:"id,omitempty"`
 	Scope Scope  `json:"scope,omitempty"` // of a lock
 	Cost  int32  `json:"cost,omitempty"`  // of a SpendBudget
+	Topic Topic  `json:"topic,omitempty"` // of an item
+	// Source is set in the use of a certificate.
+	Source Source `json:"source,omitempty"`
+	// Outage is set if the item's external server, the old server or S3, is out of order.
+	Outage bool `json:"outage,omitempty"`
 
 	Secret SecretRequest `json:"secret,omitzero"`
 }
@@ -237,9 +262,12 @@ type Answer struct {
 	// Left is num_uses: the remaining uses after this operation.
 	Left     int32         `json:"left,omitempty"`
 	TTL      time.Duration `json:"ttl,omitempty"`
-	Accessor string        `json:"accessor,omitempty"` // of Create and Replay
+	Accessor string        `json:"accessor,omitempty"` // of Create, Replay and an item
 	Entity   string        `json:"entity,omitempty"`   // of a new token
 	Index    uint64        `json:"index,omitempty"`    // X-Grove-Index
+	Serial   string        `json:"serial,omitempty"`   // of a new certificate
+	// Created is set if an IssueItem reports that the item did not exist before.
+	Created bool `json:"created,omitempty"`
 
 	Secret SecretAnswer `json:"secret,omitzero"`
 }

@@ -19,11 +19,17 @@ const (
 )
 
 // Audit lists the live tokens on every node, looks up each of them, uses a sample of the revoked
-// ones, and reads each group of secrets once more. All faults must be healed, and no other requests
-// may be sent meanwhile.
+// ones, and reads each group of secrets, each sealed secret, each ciphertext and the status of each
+// certificate once more. All faults must be healed, and no other requests may be sent meanwhile.
 func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	l.useRevokedTokens()
 	l.newClient(0).readGroups(1, l.groups.current())
+	for _, read := range slices.Concat(l.sealedReads, l.decryptions) {
+		read()
+	}
+	listedBy := time.Now().Add(listingTimeout)
+	l.pki.audit(listedBy)
+	l.ssh.audit(listedBy)
 	a := &history.Audit{At: l.cfg.Clock.Now()}
 	for node := range l.cfg.Nodes {
 		keys, err := l.list(ctx, node)
@@ -87,7 +93,8 @@ func (l *Load) sendUntilAnswered(ctx context.Context, node int, a request) (resp
 			return r, nil
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {
-			return r, fmt.Errorf("%s does not answer: %s: %d %s", l.cfg.Nodes[node].Name, a.path, r.answer.Status, r.answer.Error)
+			return r, fmt.Errorf("%s does not answer: %s: %d %s",
+				l.cfg.Nodes[node].Name, a.path, r.answer.Status, r.answer.Error)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -102,14 +109,17 @@ func (l *Load) list(ctx context.Context, node int) ([]string, error) {
 }
 
 // row looks up one live token. known reports whether the run created it. The row of an unknown
-// token has only its accessor, and those of the root token, of persons and of budgets are empty.
+// token has only its accessor, and those of the root token, of persons, budgets and items are empty.
 func (l *Load) row(ctx context.Context, node int, accessor string) (row history.Row, known bool, err error) {
-	r, err := l.sendUntilAnswered(ctx, node, request{method: "POST", path: "auth/token/lookup-accessor", token: l.cfg.Root, body: map[string]any{"accessor": accessor}})
+	r, err := l.sendUntilAnswered(ctx, node, request{
+		method: "POST", path: "auth/token/lookup-accessor", token: l.cfg.Root,
+		body: map[string]any{"accessor": accessor},
+	})
 	if err != nil || r.outcome == history.Refused { // expired since it was listed
 		return row, false, err
 	}
 	d := r.body.Data
-	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil {
+	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil || d.Meta[itemMetaKey] != "" {
 		return row, false, nil
 	}
 	row = history.Row{Node: node, Accessor: accessor, Left: d.NumUses, Orphan: d.Orphan}

@@ -89,19 +89,27 @@ func (c *client) op(k history.Kind, s *poolToken) history.Operation {
 }
 
 func (c *client) use(s *poolToken, node int) {
-	c.moveOnFailure(node, c.record(c.op(history.Use, s), request{method: "POST", path: "auth/token/lookup-self", token: s.id}, node))
+	c.moveOnFailure(node,
+		c.record(c.op(history.Use, s), request{method: "POST", path: "auth/token/lookup-self", token: s.id}, node))
 }
 
 func (c *client) lookup(s *poolToken, node int) {
 	o := c.op(history.Lookup, s)
 	o.By = 0
-	c.moveOnFailure(node, c.record(o, request{method: "POST", path: "auth/token/lookup", token: c.cfg.Root, body: map[string]any{"token": s.id}}, node))
+	c.moveOnFailure(node,
+		c.record(o, request{
+			method: "POST", path: "auth/token/lookup", token: c.cfg.Root, body: map[string]any{"token": s.id},
+		}, node))
 }
 
 func (c *client) renew(s *poolToken, node int) {
 	o := c.op(history.Renew, s)
 	o.Request.TTL = c.ttl(s.tree)
-	c.moveOnFailure(node, c.record(o, request{method: "POST", path: "auth/token/renew-self", token: s.id, body: map[string]any{"increment": o.Request.TTL.String()}}, node))
+	c.moveOnFailure(node,
+		c.record(o, request{
+			method: "POST", path: "auth/token/renew-self", token: s.id,
+			body: map[string]any{"increment": o.Request.TTL.String()},
+		}, node))
 }
 
 // ttl returns the TTL for the tokens of a tree.
@@ -157,7 +165,9 @@ func (c *client) create(s *poolToken, a request, node int) bool {
 		o.By = s.parent.number
 	}
 	path := a.path
-	o.Request = history.Request{Uses: s.uses, TTL: c.ttl(s.tree), Path: path, Orphan: path == "auth/token/create-orphan"}
+	o.Request = history.Request{
+		Uses: s.uses, TTL: c.ttl(s.tree), Path: path, Orphan: path == "auth/token/create-orphan",
+	}
 	a.body = createBody(s.number, o.Request)
 	var r response
 	if c.idempotent && (s.parent != nil || s.number <= maxRootKeys) {
@@ -191,14 +201,18 @@ func (c *client) createPrivateTree() *poolToken {
 func (c *client) revoke(s *poolToken) response {
 	c.pool.markRevoked(s)
 	o := history.Operation{Client: c.index, Kind: history.Revoke, Token: s.number}
-	return c.moveOnFailure(c.home, c.record(o, request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id}}, c.home))
+	return c.moveOnFailure(c.home,
+		c.record(o, request{
+			method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id},
+		}, c.home))
 }
 
 func (l *Load) key(n history.Token) string { return fmt.Sprintf("%s%d", l.keyPrefix, n) }
 
 func createBody(n history.Token, q history.Request) map[string]any {
 	return map[string]any{
-		"policies": []string{"chaos"}, "no_default_policy": true, "ttl": q.TTL.String(), "num_uses": q.Uses, "meta": map[string]string{"token": fmt.Sprint(n)},
+		"policies": []string{"chaos"}, "no_default_policy": true, "ttl": q.TTL.String(), "num_uses": q.Uses,
+		"meta": map[string]string{"token": fmt.Sprint(n)},
 	}
 }
 
@@ -207,7 +221,8 @@ func createBody(n history.Token, q history.Request) map[string]any {
 func (c *client) revokeSubtree(s *poolToken) {
 	c.pool.markRevoked(s)
 	c.revokeDuringCreate(s, func() {
-		o, a := c.op(history.Revoke, s), request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id}}
+		o := c.op(history.Revoke, s)
+		a := request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": s.id}}
 		o.By = 0
 		switch c.rand.IntN(3) {
 		case 0:
@@ -223,7 +238,9 @@ func (c *client) revokeSubtree(s *poolToken) {
 // revokeByFilter returns the request for a revocation by filter. The history records it as the
 // Revoke or RevokePrefix with the same effect.
 func (c *client) revokeByFilter(filter string) request {
-	return request{method: "POST", path: "sys/grove/tokens/revoke", token: c.cfg.Root, body: map[string]any{"filter": filter}}
+	return request{
+		method: "POST", path: "sys/grove/tokens/revoke", token: c.cfg.Root, body: map[string]any{"filter": filter},
+	}
 }
 
 // revokeDuringCreate calls kill, often while another client creates a descendant of s and then uses
@@ -231,7 +248,9 @@ func (c *client) revokeByFilter(filter string) request {
 func (c *client) revokeDuringCreate(s *poolToken, kill func()) {
 	var running sync.WaitGroup
 	if p := c.pool.descendant(s, c.rand); p.uses == 0 && c.rand.IntN(3) != 0 {
-		other := &client{Load: c.Load, index: c.index, home: c.anyNode(), rand: rand.New(rand.NewPCG(c.rand.Uint64(), 0))}
+		other := &client{
+			Load: c.Load, index: c.index, home: c.anyNode(), rand: rand.New(rand.NewPCG(c.rand.Uint64(), 0)),
+		}
 		child := &poolToken{tree: p.tree, parent: p}
 		running.Go(func() {
 			if other.create(child, request{method: "POST", path: "auth/token/create", token: p.id}, other.home) {

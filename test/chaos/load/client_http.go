@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 )
@@ -54,6 +55,16 @@ type request struct {
 	header       http.Header
 	body         map[string]any
 	file         []byte // sent instead of body
+	// adopts lets the node ask the old server about a credential. Without it, a dead token gets its
+	// usual refusal, and not the 429 or 503 of a guess.
+	adopts bool
+	// interpret, if set, corrects the outcome and the answer before they are recorded.
+	interpret func(*response)
+}
+
+// post returns a POST without a token.
+func post(path string, body map[string]any) request {
+	return request{method: "POST", path: path, body: body}
 }
 
 // response is the outcome of a request and its decoded answer.
@@ -64,6 +75,17 @@ type response struct {
 	raw     []byte // the body of a success that is not JSON
 }
 
+// listedKeys are the names of a list. A transit key has an object in that field, which is skipped.
+type listedKeys []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (k *listedKeys) UnmarshalJSON(text []byte) error {
+	if text[0] == '{' {
+		return nil
+	}
+	return json.Unmarshal(text, (*[]string)(k))
+}
+
 // body contains the fields of an answer that the load reads.
 type body struct {
 	Auth *struct {
@@ -72,6 +94,9 @@ type body struct {
 		Entity        string `json:"entity_id"`
 		Orphan        bool   `json:"orphan"`
 		LeaseDuration int64  `json:"lease_duration"`
+		MFA           struct {
+			RequestID string `json:"mfa_request_id"`
+		} `json:"mfa_requirement"`
 	} `json:"auth"`
 	Data struct {
 		NumUses  int32             `json:"num_uses"`
@@ -81,8 +106,26 @@ type body struct {
 		Orphan   bool              `json:"orphan"`
 		Path     string            `json:"path"`
 		Entity   string            `json:"entity_id"`
-		Keys     []string          `json:"keys"`
+		Keys     listedKeys        `json:"keys"`
 		Budget   *struct{}         `json:"budget"`
+
+		Results  []struct{ Status, Accessor string } // of an import
+		MethodID string                              `json:"method_id"`
+		URL      string                              // of a TOTP secret
+
+		// Fields of the status of a backup schedule.
+		LastAttempt string `json:"snapshot_start"`
+		LastBackup  string `json:"last_snapshot_url"`
+
+		// Fields of the transit engine.
+		Ciphertext string
+		Plaintext  []byte
+
+		// Fields of the PKI and SSH engines.
+		Certificate    string
+		IssuingCA      string `json:"issuing_ca"`
+		SerialNumber   string `json:"serial_number"`
+		RevocationTime int64  `json:"revocation_time"`
 
 		// Fields of the KV engine.
 		Version, Secrets int32
@@ -117,6 +160,9 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	if a.key != "" {
 		req.Header.Set("Idempotency-Key", a.key)
 	}
+	if !a.adopts {
+		req.Header.Set(adoption.Header, "true")
+	}
 	resp, err := w.clients[node].Do(req)
 	if err != nil {
 		if unsent(err) {
@@ -138,6 +184,28 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 // answered reports whether the server has applied or refused the request.
 func (r *response) answered() bool {
 	return r.outcome == history.Applied || r.outcome == history.Refused
+}
+
+// token returns the token that the request has obtained, or "".
+func (r *response) token() string {
+	if r.body.Auth == nil {
+		return ""
+	}
+	return r.body.Auth.ClientToken
+}
+
+// refuseUnless turns a success that lacks what the client has asked for into a refusal.
+func (r *response) refuseUnless(ok bool, reason string) {
+	if r.outcome == history.Applied && !ok {
+		r.outcome, r.answer.Error = history.Refused, reason
+	}
+}
+
+// failIfInvalid turns a response that the client cannot parse or verify into an error of the node.
+func (r *response) failIfInvalid(err error) {
+	if err != nil {
+		*r = failed(history.Unknown, r.answer.Status, "the response is not valid: "+err.Error())
+	}
 }
 
 func failed(o history.Outcome, status int32, text string) response {
@@ -173,7 +241,10 @@ func parseResponse(status int, text []byte) response {
 	r.answer.Left = r.body.Data.NumUses
 	r.answer.TTL = time.Duration(r.body.Data.TTL) * time.Second
 	d := &r.body.Data
-	r.answer.Secret = history.SecretAnswer{Version: max(d.Version, d.Metadata.Version), Value: d.Data.Value, Keys: strings.Join(d.Keys, " "), Count: d.Secrets}
+	r.answer.Secret = history.SecretAnswer{
+		Version: max(d.Version, d.Metadata.Version), Value: d.Data.Value, Keys: strings.Join(d.Keys, " "),
+		Count: d.Secrets,
+	}
 	if a := r.body.Auth; a != nil {
 		r.answer.Entity = a.Entity
 		r.answer.Accessor, r.answer.TTL = a.Accessor, time.Duration(a.LeaseDuration)*time.Second

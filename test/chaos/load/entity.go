@@ -79,11 +79,17 @@ func (p *person) login() request {
 // addPerson creates the user, logs in on all nodes at once, and creates descendants of a login. It
 // reports whether a login succeeded.
 func (c *client) addPerson(p *person) bool {
-	role := map[string]any{"role_id": p.name, "bind_secret_id": false, "secret_id_bound_cidrs": "0.0.0.0/0,::/0", "token_policies": "person", "token_ttl": "2h"}
-	if c.administer(history.ManagePerson, p, request{method: "POST", path: personMount + "role/" + p.name, body: role}).outcome != history.Applied {
+	role := map[string]any{
+		"role_id": p.name, "bind_secret_id": false, "secret_id_bound_cidrs": "0.0.0.0/0,::/0",
+		"token_policies": "person", "token_ttl": "2h",
+	}
+	if c.administer(history.ManagePerson, p,
+		request{method: "POST", path: personMount + "role/" + p.name, body: role}).outcome != history.Applied {
 		return false
 	}
-	for _, r := range c.onAllNodes(func() (history.Operation, request) { return c.personOp(history.Login, p), p.login() }) {
+	for _, r := range c.onAllNodes(func() (history.Operation, request) {
+		return c.personOp(history.Login, p), p.login()
+	}) {
 		p.keepLogin(r)
 	}
 	if p.entity == "" {
@@ -125,7 +131,10 @@ func (c *client) onAllNodes(next func() (history.Operation, request)) []response
 
 // setDisabled repeats a DisableEntity or an EnableEntity until it is answered.
 func (c *client) setDisabled(ctx context.Context, p *person, k history.Kind) {
-	a := request{method: "POST", path: "identity/entity/id/" + p.entity, body: map[string]any{"disabled": k == history.DisableEntity}}
+	a := request{
+		method: "POST", path: "identity/entity/id/" + p.entity,
+		body: map[string]any{"disabled": k == history.DisableEntity},
+	}
 	for ; ctx.Err() == nil; task.Sleep(ctx, retryPause) {
 		if r := c.administer(k, p, a); r.answered() {
 			return
@@ -162,7 +171,9 @@ func (c *client) personRequest(p *person) (history.Operation, request) {
 // removePerson keeps the state small. What a failed request leaves behind does no harm.
 func (c *client) removePerson(p *person) {
 	for _, id := range p.logins {
-		c.administer(history.ManagePerson, p, request{method: "POST", path: "auth/token/revoke", body: map[string]any{"token": id}})
+		c.administer(history.ManagePerson, p, request{
+			method: "POST", path: "auth/token/revoke", body: map[string]any{"token": id},
+		})
 	}
 	c.administer(history.ManagePerson, p, request{method: "DELETE", path: personMount + "role/" + p.name})
 	if p.entity != "" {

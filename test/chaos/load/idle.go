@@ -24,6 +24,9 @@ var commitIndexMetric = regexp.MustCompile(`(?m)^grove_raft_commit_index (\S+)$`
 // and lets the clients go on.
 func (l *Load) Idle(ctx context.Context) (resume func()) {
 	l.gate.Lock()
+	for _, outage := range l.services.s3Outages() {
+		outage.Store(false) // the leader would repeat a failed backup before it quiesces
+	}
 	phase := history.IdlePhase{From: l.cfg.Clock.Now()}
 	phase.Quiesced = l.awaitQuietLog(ctx)
 	return func() {

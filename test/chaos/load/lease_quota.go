@@ -14,7 +14,9 @@ import (
 const quotaMount = "auth/counted"
 
 func quotaSetup(keyPrefix string) request {
-	return request{method: "POST", path: "sys/" + quotaMount, key: keyPrefix + "counted", body: map[string]any{"type": "approle"}}
+	return request{
+		method: "POST", path: "sys/" + quotaMount, key: keyPrefix + "counted", body: map[string]any{"type": "approle"},
+	}
 }
 
 // quotaRound is the state of one lease count quota, whose number is Request.ID in the history.
@@ -34,7 +36,9 @@ func (c *client) fillQuotas(ctx context.Context) {
 		q := &quotaRound{id: c.lastID.Add(1), limit: 2 + c.rand.Int32N(7)}
 		q.name = fmt.Sprint("counted-", q.id)
 		for n, added := 4+c.rand.IntN(12), c.addQuota(q); added && n > 0 && ctx.Err() == nil; n-- {
-			q.keep(c.onAllNodes(func() (history.Operation, request) { return c.quotaOp(history.QuotaLogin, q), q.login() })...)
+			q.keep(c.onAllNodes(func() (history.Operation, request) {
+				return c.quotaOp(history.QuotaLogin, q), q.login()
+			})...)
 			for c.rand.IntN(2) == 0 && len(q.tokens) > 0 {
 				c.revokeCounted(history.QuotaRevoke, q)
 			}
@@ -70,18 +74,27 @@ func (q *quotaRound) keep(logins ...response) {
 // of a role have one entity, so both kinds of limits have the same effect. It reports whether the
 // quota is in force.
 func (c *client) addQuota(q *quotaRound) bool {
-	role := map[string]any{"role_id": q.name, "bind_secret_id": false, "secret_id_bound_cidrs": "0.0.0.0/0,::/0", "token_ttl": "2h"}
-	if c.administerQuota(history.ManageQuota, q, request{method: "POST", path: quotaMount + "/role/" + q.name, body: role}).outcome != history.Applied {
+	role := map[string]any{
+		"role_id": q.name, "bind_secret_id": false, "secret_id_bound_cidrs": "0.0.0.0/0,::/0", "token_ttl": "2h",
+	}
+	if c.administerQuota(history.ManageQuota, q,
+		request{method: "POST", path: quotaMount + "/role/" + q.name, body: role}).outcome != history.Applied {
 		return false
 	}
 	q.keep(c.record(c.quotaOp(history.QuotaLogin, q), q.login(), c.home))
-	body := map[string]any{"path": quotaMount, "role": q.name, []string{"max_leases", "max_leases_per_entity"}[c.rand.IntN(2)]: q.limit}
-	r := c.administerQuota(history.PutQuota, q, request{method: "POST", path: "sys/quotas/lease-count/" + q.name, body: body})
+	body := map[string]any{
+		"path": quotaMount, "role": q.name, []string{"max_leases", "max_leases_per_entity"}[c.rand.IntN(2)]: q.limit,
+	}
+	r := c.administerQuota(history.PutQuota, q, request{
+		method: "POST", path: "sys/quotas/lease-count/" + q.name, body: body,
+	})
 	return r.answer.Status == http.StatusNoContent
 }
 
 func (c *client) revokeCounted(k history.Kind, q *quotaRound) {
-	c.administerQuota(k, q, request{method: "POST", path: "auth/token/revoke", body: map[string]any{"token": q.tokens[0]}})
+	c.administerQuota(k, q, request{
+		method: "POST", path: "auth/token/revoke", body: map[string]any{"token": q.tokens[0]},
+	})
 	q.tokens = q.tokens[1:]
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,9 @@ import (
 
 // Config configures a load.
 type Config struct {
-	Nodes   []target.Node
+	Nodes []target.Node
+	// Host is the IP address at which the nodes reach the old server and the S3 server of the load.
+	Host    string
 	Root    string // the root token
 	Clients int
 	// Rate is the maximum number of steps per second of all clients together; 0 for no limit.
@@ -40,13 +43,20 @@ type Load struct {
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
 	keyPrefix  string
-	lastID     atomic.Uint64 // of a lock, a backup, a person, a gateway's request, or a secret's value
+	lastID     atomic.Uint64 // of a lock, a backup, a person, an item, a gateway's request, or a secret's value
 	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
 	// backupEpoch increases before a backup is saved and after it is restored. While it is odd,
 	// writes are going to be undone.
 	backupEpoch atomic.Uint64
 	// gate is shared by the requests in progress, and held exclusively by an idle phase.
 	gate sync.RWMutex
+
+	services *services
+	mfa      mfaUser
+	// sealedReads has a function for each sealed secret that reads it on all nodes. Run sets it.
+	sealedReads []func()
+	decryptions []func() // the same for each ciphertext
+	pki, ssh    certificateRounds
 }
 
 // policyText allows tokens to create and revoke tokens, and to pass the gateway.
@@ -54,37 +64,76 @@ const policyText = `
 path "auth/token/*" { capabilities = ["create", "read", "update"] }
 path "app/chaos/*"  { capabilities = ["read"] }`
 
-// New prepares the servers with a policy, a gateway, a KV mount, a login method, and a role for each
-// source path.
+// New starts the old server and the S3 server, and prepares the nodes for all clients.
 func New(ctx context.Context, cfg Config) (*Load, error) {
-	l := &Load{cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed)}
+	services, err := startServices(cfg.Host)
+	if err != nil {
+		return nil, err
+	}
+	l := &Load{
+		cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), services: services,
+		keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed),
+		pki:       certificateRounds{authority: pkiAuthority}, ssh: certificateRounds{authority: sshAuthority},
+	}
 	if cfg.Rate > 0 {
 		l.permits = make(chan struct{}, cfg.Clients)
 	}
+	if _, err = l.prepare(ctx, l.setup()...); err == nil {
+		err = l.prepareMFA(ctx)
+	}
+	if err == nil {
+		l.idempotent, err = l.detectIdempotency(ctx)
+	}
+	if err != nil {
+		l.Close()
+		return nil, fmt.Errorf("preparing the load: %w", err)
+	}
+	return l, nil
+}
+
+// setup returns the requests that make the policies, mounts, roles and settings of the clients.
+func (l *Load) setup() []request {
 	requests := []request{
 		{method: "PUT", path: "sys/policies/acl/chaos", body: map[string]any{"policy": policyText}},
-		{method: "PUT", path: "sys/grove/gateways/chaos", body: map[string]any{"preset": "nginx", "charge": true, "request_id_header": requestIDHeader}},
-		{method: "POST", path: "sys/mounts/" + secretMount, key: l.keyPrefix + "mount", body: map[string]any{"type": "kv-v2"}},
+		{
+			method: "PUT", path: "sys/grove/gateways/chaos",
+			body: map[string]any{"preset": "nginx", "charge": true, "request_id_header": requestIDHeader},
+		},
+		{
+			method: "POST", path: "sys/mounts/" + secretMount, key: l.keyPrefix + "mount",
+			body: map[string]any{"type": "kv-v2"},
+		},
 		{method: "POST", path: secretMount + "/config", body: map[string]any{"max_versions": groupRequests}},
 	}
 	requests = append(requests, personSetup(l.keyPrefix)...)
-	requests = append(requests, quotaSetup(l.keyPrefix))
+	requests = append(requests, quotaSetup(l.keyPrefix), transitSetup(l.keyPrefix))
 	for i := range paths {
-		requests = append(requests, request{method: "POST", path: "auth/token/roles/" + role(i), body: map[string]any{"allowed_policies": "chaos", "renewable": true}})
+		requests = append(requests, request{
+			method: "POST", path: "auth/token/roles/" + role(i),
+			body: map[string]any{"allowed_policies": "chaos", "renewable": true},
+		})
 	}
+	return slices.Concat(requests, delegationSetup, importSetup, l.adoptionSetup(), l.backupSetup(),
+		certificateSetup(l.keyPrefix))
+}
+
+// enableLogin returns the request that enables a login method at a path such as auth/NAME.
+func (l *Load) enableLogin(path, kind string) request {
+	return request{method: "POST", path: "sys/" + path, key: l.keyPrefix + path, body: map[string]any{"type": kind}}
+}
+
+// prepare sends requests with the root token, each of which must succeed. It returns the last response.
+func (l *Load) prepare(ctx context.Context, requests ...request) (r response, err error) {
 	for _, a := range requests {
-		a.token = cfg.Root
-		r, err := l.sendUntilAnswered(ctx, 0, a)
-		if err == nil && r.outcome != history.Applied {
-			err = fmt.Errorf("%s: %d %s", a.path, r.answer.Status, r.answer.Error)
+		a.token = l.cfg.Root
+		if r, err = l.sendUntilAnswered(ctx, 0, a); err != nil {
+			return r, err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("preparing the load: %w", err)
+		if r.outcome != history.Applied {
+			return r, fmt.Errorf("%s: %d %s", a.path, r.answer.Status, r.answer.Error)
 		}
 	}
-	var err error
-	l.idempotent, err = l.detectIdempotency(ctx)
-	return l, err
+	return r, nil
 }
 
 func role(i int) string { return fmt.Sprintf("chaos-%d", i) }
@@ -93,7 +142,10 @@ func role(i int) string { return fmt.Sprintf("chaos-%d", i) }
 // with its Idempotency-Key. It revokes all tokens that it created, because the audit reports
 // unknown tokens.
 func (l *Load) detectIdempotency(ctx context.Context) (bool, error) {
-	a := request{method: "POST", path: "auth/token/create-orphan", token: l.cfg.Root, key: l.keyPrefix + "probe", body: map[string]any{"policies": []string{"chaos"}, "ttl": "1h"}}
+	a := request{
+		method: "POST", path: "auth/token/create-orphan", token: l.cfg.Root, key: l.keyPrefix + "probe",
+		body: map[string]any{"policies": []string{"chaos"}, "ttl": "1h"},
+	}
 	var ids []string
 	for range 2 {
 		r, err := l.sendUntilAnswered(ctx, 0, a)
@@ -105,7 +157,10 @@ func (l *Load) detectIdempotency(ctx context.Context) (bool, error) {
 		}
 	}
 	for _, id := range ids {
-		if _, err := l.sendUntilAnswered(ctx, 0, request{method: "POST", path: "auth/token/revoke", token: l.cfg.Root, body: map[string]any{"token": id}}); err != nil {
+		if _, err := l.sendUntilAnswered(ctx, 0,
+			request{
+				method: "POST", path: "auth/token/revoke", token: l.cfg.Root, body: map[string]any{"token": id},
+			}); err != nil {
 			return false, err
 		}
 	}
@@ -147,11 +202,24 @@ func (l *Load) Run(ctx context.Context) {
 		start((*client).restoreBackups)
 	}
 	start((*client).rotateSealKeys)
+	start(func(c *client, ctx context.Context) { l.sealedReads = c.playRounds(ctx, (*client).sealSecret) })
+	start(func(c *client, ctx context.Context) { l.decryptions = c.playRounds(ctx, (*client).encryptText) })
+	start((*client).watchBackups)
+	for _, rounds := range [][]round{
+		{(*client).delegate}, {(*client).importKeys}, {(*client).showPasscode},
+		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
+		{l.pki.play}, {l.ssh.play},
+	} {
+		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })
+	}
 	running.Wait()
 }
 
-// Close closes the idle connections.
-func (l *Load) Close() { l.transport.close() }
+// Close closes the idle connections, and stops the old server and the S3 server.
+func (l *Load) Close() {
+	l.transport.close()
+	l.services.close()
+}
 
 // pace issues permits at the configured rate.
 func (l *Load) pace(ctx context.Context) {
@@ -184,6 +252,9 @@ func (l *Load) record(o history.Operation, a request, node int) response {
 	o.Invoke = l.cfg.Clock.Now()
 	r := l.transport.send(context.Background(), node, a)
 	o.Return = l.cfg.Clock.Now()
+	if a.interpret != nil {
+		a.interpret(&r)
+	}
 	o.Outcome, o.Answer = r.outcome, r.answer
 	if o.Failed() {
 		l.failed.Add(1)
@@ -193,5 +264,7 @@ func (l *Load) record(o history.Operation, a request, node int) response {
 }
 
 func (l *Load) newClient(i int) *client {
-	return &client{Load: l, index: int32(i), home: i % len(l.cfg.Nodes), rand: rand.New(rand.NewPCG(l.cfg.Seed, uint64(i)))}
+	return &client{
+		Load: l, index: int32(i), home: i % len(l.cfg.Nodes), rand: rand.New(rand.NewPCG(l.cfg.Seed, uint64(i))),
+	}
 }

@@ -19,7 +19,10 @@ var scopes = []history.Scope{history.TokenOnly, history.DescendantsOnly, history
 // lock locks s, its descendants, or both. The caller must call unlock, whatever the outcome was.
 func (c *client) lock(s *poolToken) (unlock func()) {
 	id := c.lastID.Add(1)
-	o := history.Operation{Client: c.index, Kind: history.Lock, Token: s.number, Request: history.Request{ID: id, Scope: scopes[c.rand.IntN(len(scopes))]}}
+	o := history.Operation{
+		Client: c.index, Kind: history.Lock, Token: s.number,
+		Request: history.Request{ID: id, Scope: scopes[c.rand.IntN(len(scopes))]},
+	}
 	body := map[string]any{"filter": fmt.Sprintf(`meta.token == "%d"`, s.number), "reason": "chaos"}
 	switch o.Request.Scope {
 	case history.DescendantsOnly:
@@ -28,7 +31,8 @@ func (c *client) lock(s *poolToken) (unlock func()) {
 		body["descendants"] = true
 	}
 	c.heldLocks.Store(id, true)
-	r := c.moveOnFailure(c.home, c.record(o, request{method: "POST", path: fmt.Sprint(locksPath, id), token: c.cfg.Root, body: body}, c.home))
+	r := c.moveOnFailure(c.home,
+		c.record(o, request{method: "POST", path: fmt.Sprint(locksPath, id), token: c.cfg.Root, body: body}, c.home))
 	return func() {
 		if r.outcome == history.Applied || r.outcome == history.Unknown {
 			c.unlock(id)
@@ -41,7 +45,8 @@ func (c *client) lock(s *poolToken) (unlock func()) {
 func (c *client) unlock(id uint64) {
 	o := history.Operation{Client: c.index, Kind: history.Unlock, Request: history.Request{ID: id}}
 	for begin := time.Now(); time.Since(begin) < retryTimeout; time.Sleep(retryPause) {
-		r := c.moveOnFailure(c.home, c.record(o, request{method: "DELETE", path: fmt.Sprint(locksPath, id), token: c.cfg.Root}, c.home))
+		r := c.moveOnFailure(c.home,
+			c.record(o, request{method: "DELETE", path: fmt.Sprint(locksPath, id), token: c.cfg.Root}, c.home))
 		if r.outcome == history.Applied || r.answer.Status == http.StatusNotFound {
 			return
 		}

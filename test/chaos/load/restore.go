@@ -85,7 +85,8 @@ func (c *client) sample(tokens []*poolToken) []*poolToken {
 func (c *client) save(ctx context.Context, id uint64) []byte {
 	o := history.Operation{Client: c.index, Kind: history.Save, Request: history.Request{ID: id}}
 	for ; ctx.Err() == nil; task.Sleep(ctx, retryPause) {
-		if r := c.record(o, request{method: "GET", path: backupPath, token: c.cfg.Root}, c.anyNode()); r.outcome == history.Applied {
+		if r := c.record(o, request{method: "GET", path: backupPath, token: c.cfg.Root},
+			c.anyNode()); r.outcome == history.Applied {
 			return r.raw
 		}
 	}
@@ -96,7 +97,8 @@ func (c *client) save(ctx context.Context, id uint64) []byte {
 func (c *client) restore(id uint64, backup []byte) bool {
 	o := history.Operation{Client: c.index, Kind: history.Restore, Request: history.Request{ID: id}}
 	for begin := time.Now(); time.Since(begin) < restoreTimeout; time.Sleep(4 * retryPause) {
-		if c.record(o, request{method: "POST", path: backupPath, token: c.cfg.Root, file: backup}, c.anyNode()).outcome == history.Applied {
+		if c.record(o, request{method: "POST", path: backupPath, token: c.cfg.Root, file: backup},
+			c.anyNode()).outcome == history.Applied {
 			return true
 		}
 	}

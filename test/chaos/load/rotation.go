@@ -12,7 +12,10 @@ import (
 // keySetup prepares the role of the rotated tokens. They have an entity, so the final audit skips
 // them as it skips those of persons.
 var keySetup = []request{
-	{method: "PUT", path: "sys/policies/acl/rotator", body: map[string]any{"policy": `path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`}},
+	{
+		method: "PUT", path: "sys/policies/acl/rotator",
+		body: map[string]any{"policy": `path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`},
+	},
 	{method: "POST", path: "auth/token/roles/rotator", body: map[string]any{
 		"key_prefix": "chaos_", "key_ttl": "2h", "allowed_policies": "rotator", "allowed_entity_aliases": "rotator",
 	}},
@@ -26,7 +29,9 @@ func (c *client) rotateKeys(ctx context.Context) {
 		for _, a := range keySetup {
 			t.manage(a)
 		}
-		auth := t.manage(request{method: "POST", path: "auth/token/create/rotator", body: map[string]any{"entity_alias": "rotator"}}).body.Auth
+		auth := t.manage(request{
+			method: "POST", path: "auth/token/create/rotator", body: map[string]any{"entity_alias": "rotator"},
+		}).body.Auth
 		if auth == nil {
 			continue
 		}
@@ -34,7 +39,9 @@ func (c *client) rotateKeys(ctx context.Context) {
 		for i := 0; i < rotations && t.rotate(ctx, i); i++ {
 			task.Sleep(ctx, pause)
 		}
-		t.manage(request{method: "POST", path: "auth/token/revoke-accessor", body: map[string]any{"accessor": auth.Accessor}})
+		t.manage(request{
+			method: "POST", path: "auth/token/revoke-accessor", body: map[string]any{"accessor": auth.Accessor},
+		})
 	}
 }
 
@@ -58,8 +65,13 @@ func (t *rotatedToken) manage(a request) response {
 // reports whether the state of the keys is still known.
 func (t *rotatedToken) rotate(ctx context.Context, round int) bool {
 	previous, overlap := t.key, []string{"0", "1h"}[t.rand.IntN(2)]
-	r := t.untilAnswered(ctx, history.RotateKey, request{
-		method: "POST", path: "sys/grove/keys/rotate-self", token: previous, key: fmt.Sprint("rotation-", round), body: map[string]any{"overlap": overlap},
+	kind := history.RotateKey
+	if overlap == "0" {
+		kind = history.ManageKey // the key ends with the first request, so a repeat may be refused
+	}
+	r := t.untilAnswered(ctx, kind, request{
+		method: "POST", path: "sys/grove/keys/rotate-self", token: previous, key: fmt.Sprint("rotation-", round),
+		body: map[string]any{"overlap": overlap},
 	})
 	if r.body.Auth == nil {
 		return false
@@ -67,7 +79,8 @@ func (t *rotatedToken) rotate(ctx context.Context, round int) bool {
 	if t.key = r.body.Auth.ClientToken; overlap != "0" {
 		t.try(history.KeyUse, t.key)
 		t.try(history.KeyUse, previous)
-		if r = t.untilAnswered(ctx, history.ManageKey, request{method: "POST", path: "auth/token/revoke-self", token: previous}); !r.answered() {
+		if r = t.untilAnswered(ctx, history.ManageKey,
+			request{method: "POST", path: "auth/token/revoke-self", token: previous}); !r.answered() {
 			return false
 		}
 	}

@@ -82,7 +82,8 @@ func (c *client) changeSecrets(ctx context.Context) {
 		}
 		// Another node must show the effect at once.
 		if kind == history.WriteSecret {
-			c.recordSecret(history.ReadSecret, history.SecretRequest{Group: q.Group, Folder: q.Folder, Name: q.Name}, c.anyNode())
+			c.recordSecret(history.ReadSecret, history.SecretRequest{Group: q.Group, Folder: q.Folder, Name: q.Name},
+				c.anyNode())
 		} else {
 			c.recordSecret(history.ListSecrets, history.SecretRequest{Group: q.Group}, c.anyNode())
 		}
@@ -101,7 +102,10 @@ func (c *client) moveWhileListing(q history.SecretRequest) response {
 }
 
 func (c *client) randomSecretRequest() (history.Kind, history.SecretRequest) {
-	q := history.SecretRequest{Group: c.groups.next(), Folder: uint8(c.rand.IntN(history.GroupFolders)), Name: uint8(c.rand.IntN(history.FolderSecrets))}
+	q := history.SecretRequest{
+		Group: c.groups.next(), Folder: uint8(c.rand.IntN(history.GroupFolders)),
+		Name: uint8(c.rand.IntN(history.FolderSecrets)),
+	}
 	other := (q.Folder + 1 + uint8(c.rand.IntN(history.GroupFolders-1))) % history.GroupFolders
 	switch n := c.rand.IntN(100); {
 	case n < 35:
@@ -150,11 +154,19 @@ func secretRequest(kind history.Kind, q history.SecretRequest) request {
 		}
 		return request{method: "POST", path: data, body: body}
 	case history.ListSecrets:
-		return request{method: "GET", path: fmt.Sprintf("%s/metadata/g%d/?list=true&recursive=true", secretMount, q.Group)}
+		return request{
+			method: "GET", path: fmt.Sprintf("%s/metadata/g%d/?list=true&recursive=true", secretMount, q.Group),
+		}
 	case history.MoveFolder:
-		return request{method: "POST", path: "sys/grove/kv/move", body: map[string]any{"from": folder(q.Folder), "to": folder(q.To)}}
+		return request{
+			method: "POST", path: "sys/grove/kv/move",
+			body: map[string]any{"from": folder(q.Folder), "to": folder(q.To)},
+		}
 	case history.CopyFolder:
-		return request{method: "POST", path: "sys/grove/kv/copy", body: map[string]any{"from": folder(q.Folder), "to": folder(q.To)}}
+		return request{
+			method: "POST", path: "sys/grove/kv/copy",
+			body: map[string]any{"from": folder(q.Folder), "to": folder(q.To)},
+		}
 	case history.DeleteFolder:
 		return request{method: "POST", path: "sys/grove/kv/delete", body: map[string]any{"path": folder(q.Folder)}}
 	}

@@ -27,7 +27,10 @@ const (
 
 // staleUse returns a lookup-self that accepts a stale answer.
 func staleUse(s *poolToken) request {
-	return request{method: "GET", path: "auth/token/lookup-self", token: s.id, header: http.Header{"X-Grove-Consistency": {"stale"}}}
+	return request{
+		method: "GET", path: "auth/token/lookup-self", token: s.id,
+		header: http.Header{"X-Grove-Consistency": {"stale"}},
+	}
 }
 
 func (c *client) useStale(s *poolToken, node int) {

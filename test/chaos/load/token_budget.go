@@ -35,7 +35,9 @@ func (c *client) spendBudgets(ctx context.Context) {
 			task.Sleep(ctx, pause)
 		}
 		for _, id := range b.service {
-			a := request{method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": id}}
+			a := request{
+				method: "POST", path: "auth/token/revoke", token: c.cfg.Root, body: map[string]any{"token": id},
+			}
 			c.moveOnFailure(c.home, c.record(c.budgetOp(history.ManageBudget, b, 0), a, c.home))
 		}
 	}
@@ -50,14 +52,16 @@ func (c *client) budgetOp(k history.Kind, b *tokenBudget, cost int32) history.Op
 func (c *client) openBudget(b *tokenBudget) bool {
 	create := func(o history.Operation, path, creator string, body map[string]any) {
 		body["policies"], body["ttl"] = []string{"chaos"}, "2h"
-		r := c.moveOnFailure(c.home, c.record(o, request{method: http.MethodPost, path: path, token: creator, body: body}, c.home))
+		r := c.moveOnFailure(c.home,
+			c.record(o, request{method: http.MethodPost, path: path, token: creator, body: body}, c.home))
 		if auth := r.body.Auth; auth != nil {
 			if b.tokens = append(b.tokens, auth.ClientToken); auth.Accessor != "" {
 				b.service = append(b.service, auth.ClientToken)
 			}
 		}
 	}
-	create(c.budgetOp(history.ManageBudget, b, 0), "auth/token/create-orphan", c.cfg.Root, map[string]any{"budget_requests": b.limit})
+	create(c.budgetOp(history.ManageBudget, b, 0), "auth/token/create-orphan",
+		c.cfg.Root, map[string]any{"budget_requests": b.limit})
 	if len(b.tokens) == 0 {
 		return false
 	}
@@ -75,7 +79,9 @@ func (c *client) spendingRequest(b *tokenBudget) (history.Operation, request) {
 	case 0:
 		cost := 1 + c.rand.Int32N(3)
 		body := map[string]any{"path": "app/chaos/orders", "capability": "read", "cost": cost}
-		return c.budgetOp(history.SpendBudget, b, cost), request{method: "POST", path: "sys/grove/authorize", token: id, body: body}
+		return c.budgetOp(history.SpendBudget, b, cost), request{
+			method: "POST", path: "sys/grove/authorize", token: id, body: body,
+		}
 	case 1:
 		return c.budgetOp(history.SpendBudget, b, 1), staleUse(&poolToken{id: id})
 	}

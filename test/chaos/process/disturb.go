@@ -102,7 +102,7 @@ func (c *Cluster) inject(f fault, victim int, hold time.Duration, log *target.Lo
 		}
 		return nil
 	}
-	e := history.Event{Kind: f.kind, Nodes: nodes, Cut: nodes, Detail: hold.String()}
+	e := history.Event{Kind: f.kind, Nodes: nodes, Leader: f.leader || f.all, Cut: nodes, Detail: hold.String()}
 	if f.kind == "step-down" {
 		e.Cut = nil
 	}
@@ -171,7 +171,8 @@ func restart(c *Cluster, ctx context.Context, nodes []int, _ time.Duration) erro
 func stepDown(c *Cluster, ctx context.Context, nodes []int, _ time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if r, err := c.cluster.Nodes[nodes[0]].Call(ctx, "PUT", "sys/step-down", c.cluster.Root, nil); err != nil || r.Status >= 300 {
+	if r, err := c.cluster.Nodes[nodes[0]].Call(ctx, "PUT", "sys/step-down", c.cluster.Root, nil); err != nil ||
+		r.Status >= 300 {
 		task.Sleep(ctx, 100*time.Millisecond)
 	}
 	return nil
@@ -189,7 +190,9 @@ func damageFile(c *Cluster, ctx context.Context, nodes []int, hold time.Duration
 	if err := n.Start(); err != nil {
 		return err
 	}
-	err := grovetest.Await(ctx, n.Name+" serves, or ends", func() bool { return !n.Running() || c.cluster.Serves(ctx, n) })
+	err := grovetest.Await(ctx, n.Name+" serves, or ends", func() bool {
+		return !n.Running() || c.cluster.Serves(ctx, n)
+	})
 	if err == nil && !n.Running() {
 		err = errors.Join(os.RemoveAll(n.Data()), os.Mkdir(n.Data(), 0o700), n.Start())
 	}

@@ -46,6 +46,9 @@ func (c *Cluster) Nodes() []target.Node {
 	return all
 }
 
+// Host implements target.Target.
+func (*Cluster) Host() string { return "127.0.0.1" }
+
 // Start implements target.Target.
 func (c *Cluster) Start(ctx context.Context) (string, error) {
 	err := c.cluster.Start(ctx)

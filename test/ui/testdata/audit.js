@@ -53,15 +53,17 @@
       }
     }
     for (const e of all("[role]")) {
-      const container = CONTAINERS[e.role];
-      if (!ROLES.includes(e.role)) report("unknown role", e);
+      const role = e.getAttribute("role"); // in a form, e.role may be a field of that name
+      const container = CONTAINERS[role];
+      if (!ROLES.includes(role)) report("unknown role", e);
       if (container && !e.closest(`[role=${container}]`)) report("outside its container", e);
-      if (["button", "link"].includes(e.role) && !e.matches(CONTROLS)) report("not focusable", e);
+      if (["button", "link"].includes(role) && !e.matches(CONTROLS)) report("not focusable", e);
     }
   }
 
   function checkFocusOrder() {
     // The links of the menu scroll by themselves, so their places are compared only with each other.
+    // The same holds for the controls of a dialog.
     const previousIn = new Map();
     for (const e of visible(CONTROLS).filter((e) => e.tabIndex >= 0 && !e.disabled)) {
       if (e.tabIndex > 0) report("positive tabindex", e);
@@ -70,7 +72,7 @@
       if (getComputedStyle(e.parentElement).position === "sticky") continue; // has no fixed place
       // The focus may move up only into a column further right.
       const box = e.getBoundingClientRect();
-      const menu = e.closest("#menu nav");
+      const menu = e.closest("#menu nav, dialog");
       const previous = previousIn.get(menu);
       if (previous && box.bottom < previous.top && box.left <= previous.left) {
         report("focus order runs against the layout", e);

@@ -1,9 +1,11 @@
-// Starts what every page has after sign-in: local times, the theme switch and live regions.
+// Starts what every page has after sign-in: local times, the search, the theme switch and live
+// regions.
 //
 // A live region is an element with an id and data-live="TYPES". After an event of these types, the
 // page is fetched again and its regions are updated. data-poll="SECONDS" also updates them
 // periodically.
 
+import { startSearch } from "./find.js";
 import { localize } from "./format.js";
 import { hasStream, onChange } from "./live.js";
 import { morph } from "./morph.js";
@@ -82,6 +84,7 @@ if ("posted" in root.dataset) history.replaceState(null, "", location.href);
 localize();
 setInterval(() => document.hidden || localize(), CLOCK_INTERVAL);
 startThemeSwitch();
+startSearch();
 startLiveRegions();
 revealCurrentLink();
 document.querySelectorAll("form[data-once]").forEach(ignoreRepeatedSubmits);

@@ -29,7 +29,7 @@ async function check() {
 }
 
 function showProblems(problems) {
-  const errors = problems.filter((problem) => !problem.Warning).length;
+  const errors = problems.filter((problem) => !problem.warning).length;
   const summary = `${count(errors, "error")}, ${count(problems.length - errors, "warning")}`;
   status.textContent = problems.length > 0 ? summary : "No problems";
   textarea.ariaInvalid = errors > 0;
@@ -41,22 +41,22 @@ const count = (n, noun) => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
 function listItem(problem) {
   const [item, link, message] = ["li", "a", "bdi"].map((tag) => document.createElement(tag));
-  const severity = problem.Warning ? "Warning" : "Error";
-  link.href = `#L${problem.Line}`;
-  link.textContent = `${severity} in line ${problem.Line}, column ${problem.Column}`;
+  const severity = problem.warning ? "Warning" : "Error";
+  link.href = `#L${problem.line}`;
+  link.textContent = `${severity} in line ${problem.line}, column ${problem.column}`;
   link.addEventListener("click", (event) => {
     event.preventDefault();
     select(problem);
   });
-  message.textContent = problem.Message;
-  item.className = problem.Warning ? "notice warn" : "notice danger";
+  message.textContent = problem.message;
+  item.className = problem.warning ? "notice warn" : "notice danger";
   item.append(link, ": ", message);
   return item;
 }
 
 // select moves the cursor to a position in the text.
 function select(position) {
-  const texts = textarea.value.split("\n").slice(0, position.Line);
+  const texts = textarea.value.split("\n").slice(0, position.line);
   const [start, end] = rangeOf(texts.pop(), position);
   const offset = texts.reduce((sum, text) => sum + text.length + 1, 0);
   textarea.setSelectionRange(offset + start, offset + end);
@@ -70,7 +70,7 @@ function showLinkedLine() {
   const line = lines.children[number - 1];
   if (!line) return;
   line.classList.add("linked");
-  select({ Line: number, Column: 1, Length: 0 });
+  select({ line: number, column: 1, length: 0 });
 }
 
 textarea.addEventListener("input", () => {

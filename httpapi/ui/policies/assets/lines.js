@@ -12,7 +12,7 @@ export function drawLines(container, text, problems) {
   elements.slice(lines.length).forEach((element) => element.remove());
   lines.forEach((line, i) => {
     const element = elements[i] ?? container.appendChild(document.createElement("div"));
-    const own = problems.filter((problem) => problem.Line === i + 1);
+    const own = problems.filter((problem) => problem.line === i + 1);
     const state = JSON.stringify([line, own]);
     if (drawn.get(element) === state) return;
     drawn.set(element, state);
@@ -22,10 +22,10 @@ export function drawLines(container, text, problems) {
 }
 
 // rangeOf converts a problem's position, which counts code points, to offsets in its line.
-export function rangeOf(line, { Column, Length }) {
+export function rangeOf(line, { column, length }) {
   const characters = [...line];
-  const start = Math.max(0, Math.min(Column, characters.length) - 1);
-  return [start, start + Length].map((count) => characters.slice(0, count).join("").length);
+  const start = Math.max(0, Math.min(column, characters.length) - 1);
+  return [start, start + length].map((count) => characters.slice(0, count).join("").length);
 }
 
 function spans(line, problems) {
@@ -49,7 +49,7 @@ function classify(line, problems) {
     classes.fill(Object.keys(groups).find((name) => groups[name]), index, index + token.length);
   }
   for (const problem of problems.toReversed()) {
-    classes.fill(problem.Warning ? "warning" : "error", ...rangeOf(line, problem));
+    classes.fill(problem.warning ? "warning" : "error", ...rangeOf(line, problem));
   }
   return classes;
 }

@@ -30,8 +30,15 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} waits for its key service."
+          summary: "{{ $labels.instance }} waits for its key service or for unseal keys."
           description: The command grove status shows the reason. Do not restart the other nodes meanwhile.
+      - alert: GroveSealFailing
+        expr: grove_seal_failing == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its key service, and may stay sealed at its next start."
+          description: The command grove status shows the reason. Restart no node until the check passes again.
       - alert: GroveNodeBehind
         expr: grove_state_age_seconds > 30
         for: 2m

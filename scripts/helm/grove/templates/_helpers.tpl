@@ -74,3 +74,9 @@ service_registration "kubernetes" {}
 {{ . }}
 {{- end }}
 {{- end -}}
+
+{{/* Before 1.37, a rolling update of pods that start in parallel deletes one while another is down. */}}
+{{- define "grove.updateStrategy" -}}
+{{- $safe := or (lt (int .Values.replicas) 3) (semverCompare ">= 1.37.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- .Values.updateStrategy | default (ternary "RollingUpdate" "OnDelete" $safe) -}}
+{{- end }}

@@ -7,6 +7,8 @@ metadata:
   labels: {{- include "grove.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  # Otherwise the pods of a sealed cluster, of which none is ready, would block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "grove.selector" . | nindent 6 }}
 {{- end }}

@@ -10,7 +10,7 @@ spec:
   serviceName: {{ include "grove.name" . }}-internal
   # No node is ready without a majority, so all pods must start at once.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ include "grove.updateStrategy" . }}}
   minReadySeconds: 10
   selector:
     matchLabels: {{- include "grove.selector" . | nindent 6 }}
@@ -114,6 +114,8 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            # `operator raft snapshot restore` keeps a copy of a snapshot from S3 or a pipe here.
+            - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/grove, readOnly: true}
             - {name: cluster-key, mountPath: /etc/grove-key, readOnly: true}
             {{- if .Values.tls.enabled }}
@@ -121,6 +123,8 @@ spec:
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: config
           configMap: {name: {{ include "grove.name" . }}}
         - name: cluster-key

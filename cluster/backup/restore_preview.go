@@ -1,0 +1,51 @@
+package backup
+
+import (
+	"context"
+	"io"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// previewListLimit is the number of tokens that a preview lists.
+const previewListLimit = 10_000
+
+// Preview reports what Restore would do, and refuses the snapshots that Restore refuses. It changes
+// nothing. This node compares the snapshot with its own replica, while writes continue.
+func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (report fsm.RestoreReport, err error) {
+	if svc.cfg.Raft.Get() == nil {
+		return report, localraft.NoClusterError()
+	}
+	if !svc.previewSem.TryAcquire() {
+		return report, fsm.Errorf(fsm.Unavailable, "another restore is being previewed on this node: try again later")
+	}
+	defer svc.previewSem.Release()
+	m, err := decodeSnapshot(body)
+	if err != nil {
+		return report, fsm.Errorf(fsm.Invalid, "%v", err)
+	}
+	if err := svc.cfg.Node.Barrier(ctx); err != nil {
+		return report, err
+	}
+	keys := m.SnapshotKeys()
+	if err := svc.adoptKeys(ctx, m, force); err != nil {
+		return report, fsm.Errorf(fsm.Invalid, "%v", err)
+	}
+	svc.cfg.Replica.View(func(now *fsm.Machine) {
+		if err = checkRestorable(m, now, force); err == nil {
+			report = m.MergeConfiguration(now)
+		}
+	})
+	if err != nil {
+		return report, fsm.Errorf(fsm.Invalid, "%v", err)
+	}
+	present, err := svc.cfg.Node.Freeze()
+	if err != nil {
+		return report, err
+	}
+	m.DescribeRestore(&report, present, token.InstantOf(svc.cfg.Now()), previewListLimit)
+	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
+	return report, nil
+}

@@ -1,0 +1,151 @@
+package propose
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// sendBatch sends a batch until every proposal has a result or has failed. numbered is the session
+// that assigned their sequence numbers, or zero if they have none yet.
+func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
+	for len(batch) > 0 {
+		t, leaderCtx, err := f.cfg.Leader.Wait(f.cfg.Tasks.Context(), batch[0].start)
+		if err != nil {
+			batch = f.failOverdue(batch, err)
+			continue
+		}
+		batch, numbered, err = f.trySendBatch(leaderCtx, t, batch, numbered)
+		var refused rpc.RefusedError
+		switch {
+		case err == nil:
+		case !errors.As(err, &refused):
+			f.cfg.Leader.WaitForChange(f.cfg.Tasks.Context(), leaderCtx)
+		case len(batch) > 1: // bisect, so that one bad command does not fail the others
+			mid := len(batch) / 2
+			f.sendBatch(batch[:mid:mid], numbered)
+			batch = batch[mid:]
+		default:
+			f.session.fail(batch[0], fsm.Errorf(fsm.Unavailable, "the leader refused: %s", refused))
+			return
+		}
+	}
+}
+
+// trySendBatch sends the batch once and returns the proposals to resend. ctx ends when the leader
+// changes, because a lost leader may never answer.
+func (f *Forwarder) trySendBatch(
+	ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID,
+) ([]*proposal, fsm.SessionID, error) {
+	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return f.submitToLeader(ctx, t, g) }
+	if err := f.session.open(ctx, f.cfg.Raft.ID(), toLeader); err != nil {
+		return batch, numbered, err
+	}
+	batch, g := f.session.prepareBatch(batch, numbered)
+	if len(batch) == 0 {
+		return nil, numbered, nil
+	}
+	rs, err := toLeader(ctx, g)
+	if err != nil {
+		f.session.endAttempt(batch, rpc.NotApplied(err))
+		return batch, g.Session, err
+	}
+	if again := f.deliverResults(batch, rs, g.Session); len(again) > 0 {
+		return again, fsm.SessionID{}, nil
+	}
+	return nil, g.Session, nil
+}
+
+// submitToLeader submits a group to the leader t and returns its results.
+func (f *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
+	if t.Local {
+		return f.cfg.Proposer.submit(ctx, g)
+	}
+	size := 8 + groupOverhead
+	for _, it := range g.Items {
+		size += len(it.Body) + itemOverhead
+	}
+	arg := binary.BigEndian.AppendUint64(make([]byte, 0, size), t.Term)
+	out, err := f.cfg.RPC.Call(ctx, t.Addr, rpc.CallPropose, fsm.AppendGroup(arg, g))
+	if err != nil {
+		return nil, err
+	}
+	rs, err := fsm.DecodeResults(out)
+	if err == nil && len(rs) != len(g.Items) {
+		err = fmt.Errorf("%d results for %d commands", len(rs), len(g.Items))
+	}
+	return rs, err
+}
+
+// deliverResults completes the proposals that have a result, and returns those to resend under a
+// new session.
+func (f *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
+	f.answered.Add(int64(len(batch)))
+	var again []*proposal
+	for i, p := range batch {
+		switch {
+		case rs[i].Code != fsm.NoSession:
+			f.session.finish(p, proposalResult{result: rs[i]})
+		case f.session.clearNumber(p):
+			again = append(again, p)
+		default:
+			f.session.fail(p, errors.New("the proposal session was evicted"))
+		}
+	}
+	if len(again) > 0 {
+		if err := f.session.replaceID(session); err != nil {
+			f.cfg.Logger.Error("failed to replace the proposal session", "error", err)
+		}
+	}
+	return again
+}
+
+// failOverdue fails the proposals that have waited too long for a leader, and returns the others.
+func (f *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
+	var keep []*proposal
+	stopped := f.cfg.Tasks.Context().Err() != nil || f.cfg.Replica.Err() != nil || f.cfg.Leader.IsRemoved()
+	for _, p := range batch {
+		if !stopped && time.Since(f.cfg.Leader.WaitStart(p.start)) < f.cfg.Raft.Scale(leadership.WaitTimeout) {
+			keep = append(keep, p)
+			continue
+		}
+		f.session.fail(p, why)
+	}
+	return keep
+}
+
+// ServeBatch is the leader's handler for submitToLeader. arg is term u64 | group. It refuses a
+// batch for another term. It also refuses a command that this build cannot decode, because in the
+// log that command would stop every replica.
+func (f *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
+	if len(arg) < 8 {
+		return nil, rpc.RefusedError("malformed batch")
+	}
+	g, rest, err := fsm.DecodeGroup(arg[8:])
+	if err != nil || len(rest) != 0 {
+		return nil, rpc.RefusedError("malformed batch")
+	}
+	for _, it := range g.Items {
+		if _, err := fsm.DecodeCommand(it.Kind, it.Body); err != nil {
+			return nil, rpc.RefusedError(fmt.Sprintf("the leader cannot decode the command: %v", err))
+		}
+	}
+	term, err := f.cfg.Leader.WaitUntilReady(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if want := binary.BigEndian.Uint64(arg); want != term {
+		return nil, rpc.ErrNotLeader
+	}
+	rs, err := f.cfg.Proposer.submit(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	return fsm.AppendResults(nil, rs)
+}

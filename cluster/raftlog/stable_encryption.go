@@ -1,0 +1,88 @@
+package raftlog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/tokengrove/grove/cluster/seal"
+)
+
+// On a node with a disk key, a value in raft.db is encryptedValueMark and a message of that key, bound
+// to the value's name. No term or address in clear begins with that mark.
+const encryptedValueMark = "\x00GROVEENC"
+
+func valueContext(name []byte) string { return "stable " + string(name) }
+
+// SetKey makes s encrypt its values, and refuse those in clear. The zero key ends that.
+func (s *Stable) SetKey(key seal.DiskKey) { s.key = key }
+
+// AcceptKey lets s also read the values that key has encrypted, as an interrupted Rewrite leaves them.
+func (s *Stable) AcceptKey(key seal.DiskKey) { s.accepted = key }
+
+// Get implements raft.StableStore.
+func (s *Stable) Get(name []byte) ([]byte, error) {
+	stored, err := s.BoltStore.Get(name)
+	if err != nil {
+		return nil, err
+	}
+	message, encrypted := bytes.CutPrefix(stored, []byte(encryptedValueMark))
+	key := cmp.Or(s.key, s.accepted)
+	switch {
+	case encrypted:
+		stored, err = key.Decrypt(message, valueContext(name))
+	case !s.key.IsZero():
+		err = errors.New("it is not encrypted")
+	}
+	if err != nil {
+		return nil, s.damagedValue(name, err)
+	}
+	return stored, nil
+}
+
+// GetUint64 implements raft.StableStore.
+func (s *Stable) GetUint64(name []byte) (uint64, error) {
+	v, err := s.Get(name)
+	if err != nil {
+		return 0, err
+	}
+	if len(v) != 8 {
+		return 0, s.damagedValue(name, errors.New("it is not a number"))
+	}
+	return binary.BigEndian.Uint64(v), nil
+}
+
+func (s *Stable) damagedValue(name []byte, why error) error {
+	return fmt.Errorf("%s: %w: %s: %v", filepath.Join(s.dir, "raft.db"), ErrDamaged, name, why)
+}
+
+func (s *Stable) putUint64(name []byte, v uint64) error {
+	return s.put(s.key, name, binary.BigEndian.AppendUint64(nil, v))
+}
+
+func (s *Stable) put(key seal.DiskKey, name, v []byte) error {
+	if !key.IsZero() {
+		v = append([]byte(encryptedValueMark), key.Encrypt(v, valueContext(name))...)
+	}
+	return s.BoltStore.Set(name, v)
+}
+
+// Rewrite stores the values under the key to. from decrypts the present ones. Either key may be zero.
+func (s *Stable) Rewrite(from, to seal.DiskKey) error {
+	s.key, s.accepted = seal.DiskKey{}, from
+	for _, name := range []string{keyTerm, keyVoteTerm, keyCandidate} {
+		v, err := s.Get([]byte(name))
+		if err == nil {
+			err = s.put(to, []byte(name), v)
+		}
+		if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// completeRestoredKeys makes the keys of a merged state usable before it replaces the present one, so
+// that the next request can encrypt and the next node can join. m is not a replica.
+func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
+	if err := kr.addOwnDataKey(m); err != nil || !m.UnsealKeys().Interim {
+		return err
+	}
+	k, from, to := m.UnsealKeys(), kr.keyringOf(present), kr.keyringOf(m)
+	reencrypt := func(sealed *[]byte, context string) error {
+		if len(*sealed) == 0 {
+			return nil
+		}
+		plain, err := from.Open(*sealed, []byte(context))
+		if err != nil {
+			return fmt.Errorf("the unseal keys are unusable: replace them with `grove operator rekey`: %w", err)
+		}
+		*sealed, err = to.Seal(plain, []byte(context))
+		return err
+	}
+	err := cmp.Or(reencrypt(&k.MemberKey, memberKeyContext), reencrypt(&k.Authenticator, authenticatorContext),
+		reencrypt(&k.Next.Authenticator, authenticatorContext))
+	m.ReencryptUnsealKeys(k)
+	return err
+}
+
+// addOwnDataKey adds a data key to a merged state whose newest one belongs to another cluster.
+func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine) error {
+	ring := m.Keyring()
+	if len(ring.Keys) == 0 || ring.Last().Seal == kr.peers.tls.SealKeys().Following(ring).Current.ID() {
+		return nil
+	}
+	k, err := kr.keyringOf(m).Mint()
+	if err == nil {
+		err = ring.CheckNext(k)
+	}
+	if err != nil {
+		return fmt.Errorf("adding a data key: %w", err)
+	}
+	k.Installed = token.InstantOf(kr.cfg.Now())
+	m.AdoptKeys(ring.With(k).Keys, ring)
+	return nil
+}
+
+// keyringOf returns a keyring that uses the data keys of m, which nobody else changes meanwhile.
+func (kr *dataKeyRotator) keyringOf(m *fsm.Machine) *seal.Keyring {
+	return seal.NewWithKeys(func(read func(*fsm.Machine)) { read(m) }, kr.peers.tls.SealKeys, kr.cfg.Rand)
+}

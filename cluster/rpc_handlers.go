@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/rpc"
+)
+
+// handlers returns the table of RPC handlers.
+func (n *Node) handlers() rpc.Handlers {
+	calls := map[byte]rpc.Handler{
+		rpc.CallPropose:    n.raft.RequireMember(n.forwarder.ServeBatch),
+		rpc.CallReadIndex:  n.raft.RequireMember(n.reads.serveReadIndex),
+		rpc.CallJoin:       n.members.ServeJoin,
+		rpc.CallRemove:     n.raft.RequireMember(n.members.ServeRemove),
+		rpc.CallPromote:    n.raft.RequireMember(n.members.ServePromote),
+		rpc.CallDemote:     n.raft.RequireMember(n.members.ServeDemote),
+		rpc.CallStepDown:   n.raft.RequireMember(n.transfer.serveStepDown),
+		rpc.CallInfo:       n.reporter.serveInfo,
+		rpc.CallRotate:     n.raft.RequireMember(n.ca.serveRotate),
+		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
+		rpc.CallAuthority:  n.ca.serveAuthority,
+		rpc.CallLeaderDied: n.leaderDeath.serveReport,
+		rpc.CallTerm:       n.reads.serveTerm,
+		rpc.CallHash:       n.checker.ServeHash,
+		rpc.CallCheck:      n.checker.ServeCheck,
+		rpc.CallCheckAll:   n.raft.RequireMember(n.checker.ServeCheckAll),
+		rpc.CallAutopilot:  n.raft.RequireMember(n.members.ServeAutopilot),
+		rpc.CallUses:       n.raft.RequireMember(n.uses.ServeReport),
+		rpc.CallLeave:      n.raft.RequireMember(n.members.ServeLeave),
+		rpc.CallPreselect:  n.preselect.Serve,
+		rpc.CallGatherUses: n.uses.ServeGather,
+		rpc.CallRateCounts: n.rates.serveCounts,
+
+		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),
+		rpc.CallStoreSealKey:    n.sealKeys.serveStore,
+		rpc.CallFetchSealKey:    n.sealKeys.serveFetch,
+		rpc.CallActivateSealKey: n.sealKeys.serveActivate,
+		rpc.CallSealStatus:      n.raft.RequireMember(n.sealKeys.serveStatus),
+
+		rpc.CallFollowUnsealKeys: n.shamirSeal.serveFollow,
+	}
+	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.backup.ServeRestoreStream}
+}
+
+// queryLeader makes a call to the leader and decodes its JSON result.
+func queryLeader[T any](ctx context.Context, leader *leadership.Tracker, kind byte, arg []byte) (result T, err error) {
+	out, err := leader.Call(ctx, kind, arg)
+	if err == nil {
+		err = json.Unmarshal(out, &result)
+	}
+	return result, err
+}

@@ -1,0 +1,400 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+)
+
+// sealKeyService rotates the seal key, and keeps its wrapped form in the replicated state.
+//
+// For a rotation, every member stores the new key. Then one log entry re-encrypts the data
+// keys, and each member that sees it makes the key current. The key travels only over the links
+// between members: in the log, the old key would have to protect it. A rotation that fails before
+// the entry leaves only unused keys.
+type sealKeyService struct {
+	cfg      *Config
+	replica  *replica.Replica
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	leader   *leadership.Tracker
+	members  *membership.Service
+	proposer *propose.Proposer
+	// callMembers returns the first successful answer of another member.
+	callMembers func(ctx context.Context, kind byte, arg []byte) ([]byte, error)
+	// waitIndex returns when the local replica has applied a log index.
+	waitIndex func(ctx context.Context, index uint64) error
+}
+
+// ring returns the keyring of the local replica, and whether the cluster supports this service.
+func (s *sealKeyService) ring() (r *keyring.Ring, supported bool) {
+	s.replica.View(func(m *fsm.Machine) { r, supported = m.Keyring(), m.ClusterVersion() >= fsm.SealVersion })
+	return r, supported
+}
+
+// holds reports whether this node has a seal key.
+func (s *sealKeyService) holds(id keyring.SealID) bool {
+	_, held := s.peers.tls.SealKeys().Find(id)
+	return held
+}
+
+// currentKeys returns the keyring, and the seal keys of this node after its last rotation.
+func (s *sealKeyService) currentKeys() (*keyring.Ring, seal.Keys, error) {
+	r, _ := s.ring()
+	keys := s.peers.tls.SealKeys().Following(r)
+	if keys.Generation < r.SealKey.Generation {
+		return r, keys, fsm.Errorf(fsm.Unavailable,
+			"this node has not fetched the rotated seal key yet: try again in a moment")
+	}
+	return r, keys, nil
+}
+
+// revokeBatchTokensArg is the argument of a rotation that also revokes batch tokens.
+const revokeBatchTokensArg = "revoke batch tokens"
+
+// serveRotate rotates the seal key on the leader. If a member has not followed the rotation, the
+// result is the reason.
+func (s *sealKeyService) serveRotate(ctx context.Context, arg []byte) ([]byte, error) {
+	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	// The lock excludes other rotations, restores and changes of the members.
+	s.members.ChangeLock().Lock()
+	defer s.members.ChangeLock().Unlock()
+	c, err := s.prepareRotation(ctx)
+	if err != nil {
+		return nil, rpc.RefusedError(fmt.Sprintf("the seal key is not rotated: %v", err))
+	}
+	c.RevokeBatchTokens = string(arg) == revokeBatchTokensArg
+	result, err := s.proposer.Apply(ctx, c)
+	var refused *fsm.Error
+	switch {
+	case result.Stale:
+		return nil, rpc.ErrBusy
+	case errors.As(err, &refused):
+		return nil, rpc.RefusedError(refused.Message)
+	case err != nil:
+		return nil, err
+	}
+	s.cfg.Logger.Info("rotated the seal key", "id", fmt.Sprintf("%x", c.Next.Seal), "term", c.Next.Term,
+		"revoked_batch_tokens", c.RevokeBatchTokens)
+	if err := s.activateEverywhere(ctx, result.Index); err != nil {
+		return []byte(err.Error()), nil
+	}
+	return nil, nil
+}
+
+// activateEverywhere returns when the seal key of the rotation at index is the current one on the disk
+// of every member. Until then, `grove operator seal-key` prints the previous key there.
+func (s *sealKeyService) activateEverywhere(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
+	defer cancel()
+	var version uint32
+	s.replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	if version < fsm.EscrowVersion {
+		task.Sleep(ctx, 2*dataKeyCheckInterval) // members of an earlier release lack the call, and follow by themselves
+		return ctx.Err()
+	}
+	return s.callEveryMember(ctx, rpc.CallActivateSealKey, binary.BigEndian.AppendUint64(nil, index), s.activate)
+}
+
+// serveActivate makes the seal key of the rotation at a log index the current one.
+func (s *sealKeyService) serveActivate(ctx context.Context, index []byte) ([]byte, error) {
+	if err := s.checkCaller(ctx); err != nil {
+		return nil, err
+	}
+	return nil, s.activate(ctx, index)
+}
+
+func (s *sealKeyService) activate(ctx context.Context, index []byte) error {
+	if len(index) != 8 {
+		return rpc.RefusedError("malformed log index")
+	}
+	if err := s.waitIndex(ctx, binary.BigEndian.Uint64(index)); err != nil {
+		return err
+	}
+	return s.followRotationStep(ctx)
+}
+
+// callEveryMember makes a call to one member after the other. local serves it for this node.
+func (s *sealKeyService) callEveryMember(
+	ctx context.Context, kind byte, arg []byte, local func(context.Context, []byte) error,
+) error {
+	for _, sv := range s.raft.Servers() {
+		var err error
+		if string(sv.ID) == s.raft.ID() {
+			err = local(ctx, arg)
+		} else {
+			_, err = s.peers.rpc.Call(ctx, string(sv.Address), kind, arg)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", sv.ID, err)
+		}
+	}
+	return nil
+}
+
+// prepareRotation makes a seal key, has every member store it, and returns the command that
+// activates it.
+func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKey, error) {
+	r, supported := s.ring()
+	switch {
+	case !supported:
+		return nil, fmt.Errorf("that needs cluster version %d: finish the upgrade", fsm.SealVersion)
+	case !r.Wrapped.IsZero() && s.cfg.Seal.Type() == "" && !s.cfg.Seal.IsRemoving():
+		return nil, fmt.Errorf("snapshots carry it under a seal %q, but the leader %s has no seal block",
+			r.Wrapped.Type, s.raft.ID())
+	}
+	for _, m := range s.memberSeals(ctx) {
+		if !m.Reachable {
+			return nil, fmt.Errorf("every member must store the new key, and %s does not answer: start it, "+
+				"or remove it from the cluster", m.ID)
+		}
+	}
+	// A person who has once unwrapped the present envelope key must not get the new seal key.
+	if err := s.cfg.Seal.Renew(ctx); err != nil {
+		return nil, err
+	}
+	key, err := seal.NewKey(s.cfg.Rand)
+	if err != nil {
+		return nil, err
+	}
+	c := new(fsm.RotateSealKey)
+	if c.Keys, err = s.peers.tls.SealKeys().Reencrypt(s.cfg.Rand, r.Keys, key); err != nil {
+		return nil, err
+	}
+	if c.Next, err = key.NewDataKey(s.cfg.Rand, s.peers.tls.ClusterID(), r.Last().Term+1); err != nil {
+		return nil, err
+	}
+	if c.Wrapped, err = s.cfg.Seal.WrapSealKey(key); err != nil {
+		return nil, err
+	}
+	var unsealKeys fsm.UnsealKeys
+	s.replica.View(func(m *fsm.Machine) { unsealKeys = m.UnsealKeys() })
+	unsealKeys, err = withEscrows(unsealKeys, seal.Keys{Current: key, Generation: r.SealKey.Generation + 1})
+	if err != nil {
+		return nil, err
+	}
+	c.Escrow, c.NextEscrow = unsealKeys.Escrow, unsealKeys.NextEscrow
+	return c, s.distribute(ctx, key)
+}
+
+// distribute returns when every member has key on its disk.
+func (s *sealKeyService) distribute(ctx context.Context, key seal.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
+	defer cancel()
+	store := func(_ context.Context, key []byte) error { return s.storePending(key) }
+	if err := s.callEveryMember(ctx, rpc.CallStoreSealKey, key[:], store); err != nil {
+		return fmt.Errorf("a member has not stored the new key: %w", err)
+	}
+	return nil
+}
+
+// serveStore stores the seal key that a member has made for a rotation.
+func (s *sealKeyService) serveStore(ctx context.Context, key []byte) ([]byte, error) {
+	if err := s.checkCaller(ctx); err != nil {
+		return nil, err
+	}
+	return nil, s.storePending(key)
+}
+
+// checkCaller refuses a removed node, whose certificate stays valid for weeks.
+func (s *sealKeyService) checkCaller(ctx context.Context) error {
+	if from := rpc.CallerOf(ctx); !s.raft.HasServer(from) {
+		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
+	}
+	return nil
+}
+
+func (s *sealKeyService) storePending(key []byte) error {
+	if len(key) != seal.KeyLength {
+		return rpc.RefusedError("malformed seal key")
+	}
+	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.With(seal.Key(key)) })
+}
+
+// serveFetch returns the seal key with an ID to a member.
+func (s *sealKeyService) serveFetch(ctx context.Context, id []byte) ([]byte, error) {
+	if err := s.checkCaller(ctx); err != nil {
+		return nil, err
+	}
+	if len(id) == len(keyring.SealID{}) {
+		if key, held := s.peers.tls.SealKeys().Find(keyring.SealID(id)); held {
+			return key[:], nil
+		}
+	}
+	return nil, rpc.RefusedError("this node does not hold that seal key")
+}
+
+// followRotation keeps the node's seal keys in line with the keyring until ctx ends.
+func (s *sealKeyService) followRotation(ctx context.Context) {
+	for last := ""; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
+		if err := s.followRotationStep(ctx); err != nil && err.Error() != last && ctx.Err() == nil {
+			last = err.Error()
+			s.cfg.Logger.Warn("failed to follow a rotation of the seal key, will retry", "error", err)
+		}
+	}
+}
+
+// followRotationStep makes the seal key of the last rotation the current one. A node lacks that
+// key if it joined during the rotation, or runs on an older copy of its data directory.
+func (s *sealKeyService) followRotationStep(ctx context.Context) error {
+	r, _ := s.ring()
+	keys, id := s.peers.tls.SealKeys(), r.SealKey.ID
+	if r.SealKey.Generation <= keys.Generation {
+		return nil
+	}
+	if _, held := keys.Find(id); !held {
+		ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
+		defer cancel()
+		key, err := s.callMembers(ctx, rpc.CallFetchSealKey, id[:])
+		if err == nil {
+			err = s.storePending(key)
+		}
+		if err != nil {
+			return fmt.Errorf("fetching the seal key %x: %w", id, err)
+		}
+	}
+	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.Following(r) })
+}
+
+// publishWrappedKey keeps the wrapped seal key of the state under the leader's seal. It runs while
+// this node leads.
+func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
+	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
+		c, err := s.wrappedKeyUpdate()
+		if c != nil {
+			_, err = s.proposer.Apply(ctx, c)
+		}
+		if err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("failed to store the wrapped seal key for snapshots, will retry", "error", err)
+		}
+	}
+}
+
+// wrappedKeyUpdate returns the command that puts the seal key under this node's envelope key, or
+// nil if none is needed. A node without any seal block leaves the wrapped key alone, because it may
+// only be the last one of a rolling restart that adds the seal.
+func (s *sealKeyService) wrappedKeyUpdate() (*fsm.PutWrappedSealKey, error) {
+	r, supported := s.ring()
+	keeper, id := s.cfg.Seal, r.Last().Seal
+	switch {
+	case supported && keeper.IsRemoving() && !r.Wrapped.IsZero():
+		return new(fsm.PutWrappedSealKey), nil
+	case !supported || keeper.Type() == "" || r.Wrapped.ID == id && keeper.HasKeyOf(r.Wrapped.EnvelopeKey):
+		return nil, nil
+	}
+	key, held := s.peers.tls.SealKeys().Find(id)
+	if !held {
+		return nil, nil // rotateDataKeys or followRotation changes that
+	}
+	w, err := keeper.WrapSealKey(key)
+	if err != nil || w.IsZero() {
+		return nil, err
+	}
+	return &fsm.PutWrappedSealKey{Wrapped: w}, nil
+}
+
+// adoptKeys re-encrypts the data keys of a snapshot with this cluster's seal key, so that no member
+// needs the snapshot's. If no seal of this node has the type that wraps the snapshot's key, the data
+// keys stay unreadable and the restore warns of it.
+func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine) error {
+	_, supported := s.ring()
+	var sameCluster bool
+	s.replica.View(func(m *fsm.Machine) { sameCluster = fsm.OriginMismatch(snapshot, m) == "" })
+	if !supported || sameCluster {
+		return nil // the present keyring stays in a restore of this cluster's snapshot
+	}
+	present, keys, err := s.currentKeys()
+	if err != nil {
+		return err
+	}
+	wrapped := snapshot.Keyring().Wrapped
+	if _, held := keys.Find(wrapped.ID); !held && !wrapped.IsZero() {
+		key, err := s.cfg.Seal.UnwrapSealKey(ctx, wrapped)
+		if err == nil {
+			keys = keys.With(key)
+		} else if !errors.Is(err, seal.ErrNoService) {
+			return fmt.Errorf("cannot unwrap its seal key: %w; if that key of the service is lost, "+
+				"restore on a cluster without such a seal, with unseal keys or the seal key", err)
+		}
+	}
+	dataKeys, err := keys.Reencrypt(s.cfg.Rand, snapshot.Keyring().Keys, keys.Current)
+	if err == nil && len(dataKeys) > 0 {
+		snapshot.AdoptKeys(dataKeys, present)
+	}
+	return err
+}
+
+// serveStatus returns the leader's fsm.SealStatus.
+func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, error) {
+	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	r, _ := s.ring()
+	return json.Marshal(fsm.SealStatus{
+		KeyID: r.Last().Seal, Rotated: r.SealKey.Installed, WrappedBy: r.Wrapped.Type, Members: s.memberSeals(ctx),
+	})
+}
+
+// memberSeals asks all members for their seals.
+func (s *sealKeyService) memberSeals(ctx context.Context) []fsm.MemberSeal {
+	servers := s.raft.Servers()
+	members := make([]fsm.MemberSeal, len(servers))
+	var asking sync.WaitGroup
+	for i, sv := range servers {
+		asking.Go(func() {
+			in, err := s.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address))
+			members[i] = fsm.MemberSeal{ID: string(sv.ID), Reachable: err == nil, Seal: in.Seal}
+		})
+	}
+	asking.Wait()
+	return members
+}
+
+// RotateSealKey replaces the seal key on all members and starts a term of the keyring. When it
+// succeeds, the new key is the current one in every data directory. After fsm.Invalid, nothing has
+// changed. revokeBatchTokens ends all batch tokens of earlier terms.
+func (n *Node) RotateSealKey(ctx context.Context, revokeBatchTokens bool) error {
+	if err := n.Barrier(ctx); err != nil {
+		return err
+	}
+	if _, supported := n.sealKeys.ring(); !supported {
+		return fsm.Errorf(fsm.Invalid, "the seal key is not rotated: that needs cluster version %d: finish the upgrade",
+			fsm.SealVersion)
+	}
+	var arg []byte
+	if revokeBatchTokens {
+		arg = []byte(revokeBatchTokensArg)
+	}
+	lagging, err := n.leader.Call(ctx, rpc.CallRotateSealKey, arg)
+	if err == nil && len(lagging) > 0 {
+		return fsm.Errorf(fsm.OutcomeUnknown,
+			"the seal key is rotated, but `grove operator seal-key` may still print the previous key on a member: %s. "+
+				"Rotate again when all members run", lagging)
+	}
+	return err
+}
+
+// SealStatus returns the ID of the seal key and the seals of all members.
+func (n *Node) SealStatus(ctx context.Context) (fsm.SealStatus, error) {
+	if _, supported := n.sealKeys.ring(); !supported {
+		return fsm.SealStatus{}, fsm.Errorf(fsm.Invalid,
+			"the status of seals needs cluster version %d: finish the upgrade", fsm.SealVersion)
+	}
+	return queryLeader[fsm.SealStatus](ctx, n.leader, rpc.CallSealStatus, nil)
+}

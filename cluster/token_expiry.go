@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// expireLimit bounds the tokens that one entry expires.
+const expireLimit = 1000
+
+// expiryPause is the longest pause after a failed proposal or between two reclaiming entries.
+const expiryPause = 500 * time.Millisecond
+
+// firstReclaimPause lets the followers finish a large revocation before reclaiming starts.
+const firstReclaimPause = 100 * time.Millisecond
+
+// runExpiry expires tokens and leases and drives the reclaiming of dead tokens while this node
+// leads. It sleeps until the next deadline or the next applied entry.
+func (l *leaderLoop) runExpiry(ctx context.Context) {
+	pause := firstReclaimPause
+	for ctx.Err() == nil {
+		var next, lease, lock, certificate token.Instant
+		var pending bool
+		l.replica.View(func(m *fsm.Machine) {
+			next, lease, pending = m.Tokens().NextDeadline(), m.Leases().NextDeadline(), m.ReclaimPending()
+			lock, certificate = m.Tokens().NextLockDeadline(), m.Certificates().NextDeadline()
+		})
+		now := token.InstantOf(l.cfg.Now())
+		wait := min(timeUntil(next, now), timeUntil(lease, now), timeUntil(lock, now), timeUntil(certificate, now))
+		var err error
+		switch {
+		case timeUntil(next, now) == 0:
+			_, err = l.proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
+		case wait == 0:
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // leases, locks and certificates expire as time advances
+		case pending:
+			// Reclaiming is not urgent. Each pause is four times as long as the last step, so that
+			// slower followers keep up. Otherwise their reads would wait for the backlog.
+			task.Sleep(ctx, pause)
+			begin := time.Now()
+			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
+			pause = min(4*time.Since(begin), expiryPause)
+		default:
+			pause = firstReclaimPause
+			l.sleepUntilApplied(ctx, wait)
+		}
+		if err != nil && ctx.Err() == nil {
+			l.cfg.Logger.Debug("failed to propose an expiry", "error", err)
+			l.sleepUntilApplied(ctx, expiryPause)
+		}
+	}
+}
+
+// timeUntil returns the time until deadline, at most an hour. Zero means no deadline. A state of
+// the first release can hold a deadline before 1970, for which the subtraction could overflow.
+func timeUntil(deadline, now token.Instant) time.Duration {
+	switch {
+	case deadline == 0:
+		return time.Hour
+	case deadline <= now:
+		return 0
+	}
+	return min(time.Hour, deadline.Sub(now))
+}
+
+func (l *leaderLoop) sleepUntilApplied(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-l.replica.AppliedSignal():
+	case <-ctx.Done():
+	}
+}

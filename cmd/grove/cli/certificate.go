@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/view"
+)
+
+const certificatesPath = "sys/grove/certificates"
+
+func newCertificate(env *process.Env) *cobra.Command {
+	return group("certificate", "Find and revoke the certificates of all secrets engines",
+		newCertificateList(env), newCertificateRevoke(env))
+}
+
+func newCertificateList(env *process.Env) *cobra.Command {
+	criteria := pflag.NewFlagSet("criteria", pflag.ContinueOnError) // each is a parameter of the API
+	criteria.String("name", "", "text in the common name or another name, in any letter case")
+	criteria.String("mount", "", "path of the secrets engine")
+	criteria.String("serial-number", "", "serial number in hexadecimal digits")
+	criteria.String("issuer", "", "issuer, as -format=json shows it")
+	criteria.String("role", "", "role that has issued the certificate")
+	criteria.String("accessor", "", "accessor of the token that has requested it")
+	criteria.String("owner", "", "name or ID of that token's entity")
+	criteria.String("expires-within", "", "only those that expire within this time, such as 30d")
+	criteria.Bool("revoked", false, "only revoked ones; with =false, only the others")
+	criteria.Bool("tied", false, "only those that end with their token; with =false, only the others")
+	criteria.Bool("is-issuer", false, "only issuers; with =false, no issuers")
+	criteria.Int("limit", 100, "number of rows to show, at most 1000; 0 only counts")
+	criteria.String("after", "", "continue behind the page that has printed this value")
+	var all bool
+	c := clientCommand(env, "list", "List and search certificates", cobra.NoArgs, func(s *session, _ []string) error {
+		query := url.Values{}
+		criteria.VisitAll(func(f *pflag.Flag) {
+			if f.Changed {
+				query.Set(strings.ReplaceAll(f.Name, "-", "_"), f.Value.String())
+			}
+		})
+		return listCertificates(s, query, all)
+	})
+	c.Flags().AddFlagSet(criteria)
+	c.Flags().BoolVar(&all, "all", false, "show all matches")
+	c.MarkFlagsMutuallyExclusive("all", "limit")
+	return c
+}
+
+func listCertificates(s *session, query url.Values, all bool) error {
+	a, err := s.readPages(certificatesPath, "certificates", query, all)
+	if err != nil {
+		return err
+	}
+	if !s.print.ForHumans() {
+		return s.print.Response(a)
+	}
+	var page struct {
+		Certificates []view.Certificate
+		Count        int64
+		Next         string
+	}
+	if err := a.DecodeData(&page); err != nil {
+		return err
+	}
+	summary := pluralize(page.Count, "certificate")
+	if len(page.Certificates) == 0 {
+		return s.printLine("%s", summary)
+	}
+	if page.Next != "" {
+		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%q", len(page.Certificates), summary, page.Next)
+	}
+	err = s.print.Lines(view.Certificates(page.Certificates, s.print.Width)...)
+	fmt.Fprintf(s.env.Stderr, "\n%s\n", summary)
+	return err
+}
+
+func newCertificateRevoke(env *process.Env) *cobra.Command {
+	return clientCommand(env, "revoke MOUNT SERIAL", "Revoke a certificate", cobra.ExactArgs(2),
+		func(s *session, args []string) error {
+			a, err := s.put("revoking certificate "+args[1], certificatesPath+"/revoke",
+				map[string]any{"mount": args[0], "serial_number": args[1]})
+			switch {
+			case err != nil:
+				return err
+			case !s.print.ForHumans():
+				return s.print.Response(a)
+			}
+			return s.printLine("Success! Revoked certificate: %s", args[1])
+		})
+}
+
+// leasesAndCertificates completes the number of tokens in the report of a revocation.
+func leasesAndCertificates(r *view.Report) string {
+	if r.Certificates == 0 {
+		return " and " + pluralize(r.Leases, "lease")
+	}
+	return ", " + pluralize(r.Leases, "lease") + " and " + pluralize(r.Certificates, "certificate")
+}

@@ -1,0 +1,273 @@
+package cli
+
+// descriptions maps a command path, without "grove", to the text that its help and the reference
+// start with. Commands whose text depends on their code set it themselves.
+var descriptions = map[string]string{
+	"audit disable": "Disable an audit device. Its hash key is deleted, " +
+		"so the hashes in its log can no longer be compared with known values.",
+	"audit enable": "Enable an audit device on all nodes. It records every request and response, " +
+		"with hashes in place of secrets. " +
+		"TYPE is file, socket or syslog, and KEY=VALUE are its options, such as file_path or address. " +
+		"Requests fail while no enabled device accepts their records.",
+	"audit list": "List the audit devices with their paths and types.",
+	"audit who": "Find the records of a token in audit files, which may be compressed with gzip, " +
+		"and print them in the order of time. " +
+		"The server hashes the accessor as its devices do; the token need not be alive. The file - is standard input.",
+
+	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, " +
+		"and its users and roles are deleted.",
+	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, cert, github, " +
+		"jwt, kubernetes, ldap, oidc or userpass. " +
+		"Its routes then lie below auth/TYPE, or below the path that -path names.",
+	"auth list": "List the login methods with their paths, types and accessors.",
+	"auth move": "Move a login method to another path. It keeps its users and roles, but all its tokens are revoked. " +
+		"Policies are not rewritten.",
+	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
+		"The path token stands for the tokens that `grove token create` issues.",
+
+	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets for good. " +
+		"The leases of a lease engine end at once, and their resources are removed in the background.",
+	"secrets enable": "Enable a secrets engine. TYPE is, for example, kv-v2 to store secrets, " +
+		"or database or webhook to tie resources in other systems to tokens. " +
+		"Its routes then lie below TYPE, or below the path that -path names.",
+	"secrets list": "List the secrets engines and the built-in mounts, with their paths, types and accessors.",
+	"secrets move": "Move a secrets engine to another path. It keeps its configuration and its secrets, " +
+		"but all its leases are revoked. Policies are not rewritten.",
+	"secrets tune": "Change the settings of a secrets engine. Omitted settings are unchanged.",
+
+	"migrate": "Show a plan, then copy the policies, token roles, login methods, " +
+		"identities and KV secrets of the server at -from. " +
+		"The command stores nothing there, deletes no object in Grove, and lists what cannot come along. " +
+		"It then compares both servers. The exit code is 2 if an object has failed, " +
+		"or a difference is left whose kind is not in -accept. " +
+		"A repeated run copies the differences, and so continues an interrupted one.",
+	"migrate verify": "Compare every object of the server at -from with Grove, and write nothing. " +
+		"The exit code is 2 if an object is missing or differs, unless the kind of the difference is in -accept.",
+	"migrate adopt": "For the time in -for, let Grove ask the old server about unknown tokens, " +
+		"passwords and secret IDs, and adopt them with the same terms. " +
+		"The guide to migration has the policy that the token in -from-token-file needs there.",
+	"migrate status": "Show until when tokens are adopted, how many were, " +
+		"and when they were last compared with the old server.",
+	"migrate stop": "List the clients that depend on the adoption, and end it. On a terminal, " +
+		"the command asks before it cuts clients off. " +
+		"The adopted tokens stay alive until their deadline, and no longer follow the old server.",
+
+	"kv copy": "Copy a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
+		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, " +
+		"nothing is copied.",
+	"kv delete": "Delete the current version of a secret, or the versions in -versions. They can be undeleted. " +
+		"On a mount of KV version 1, the secret is gone for good.",
+	"kv destroy": "Erase the values of versions of a secret. " +
+		"The history still lists the versions as destroyed.",
+	"kv enable-versioning": "Upgrade a KV mount to version 2. Each secret becomes its first version. " +
+		"The API paths change, so policies and clients must change too.",
+	"kv erase": "Erase a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
+		"This cannot be undone. " +
+		"Without -yes, the command shows the effect and asks first. " +
+		"Erasing all secrets of a mount with -yes also needs -expect.",
+	"kv get": "Print a secret with the metadata of its version. With -field, print exactly one value, " +
+		"and no line break unless the output is a terminal.",
+	"kv list": "List the names in a folder. The name of a folder ends with a slash. Without an argument, " +
+		"list the top of the mount in -mount.",
+	"kv metadata delete": "Erase a secret with all its versions and settings. This cannot be undone.",
+	"kv metadata get": "Show the settings of a secret, and for each version its time, " +
+		"its state and the token that wrote it. The command shows no values.",
+	"kv metadata patch": "Change settings of a secret that exists. " +
+		"Keys of the custom metadata that the command does not name are kept.",
+	"kv metadata put": "Change settings of a secret. Omitted settings are unchanged, " +
+		"but -custom-metadata replaces all custom metadata.",
+	"kv move": "Move a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
+		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, " +
+		"nothing is moved. Policies are not rewritten.",
+	"kv patch": "Write a new version that has the values of the current one, with the given changes. " +
+		"The secret must exist in a mount of KV version 2.",
+	"kv put": "Write a secret. The given values replace all earlier ones, " +
+		"and on a mount of KV version 2 they become a new version. " +
+		"A value from @FILE or - is stored byte for byte, with its final line break.",
+	"kv rollback": "Write the values of an earlier version as a new version. " +
+		"The command fails if another write comes between its read and its write.",
+	"kv scan": "List the secrets at all depths below a folder, like `grove kv list -recursive`. " +
+		"Folders that the token may not list are left out, with a warning.",
+	"kv undelete": "Make deleted versions of a secret readable again. Destroyed versions do not come back.",
+	"kv wait": "Wait until the current version of a secret is not the one in -after-version, " +
+		"and print it like `grove kv get`. " +
+		"The command needs only the right to read the secret. It fails if the secret is erased or the token ends.",
+
+	"identity alias add": "Make an account at a login method an alias of an entity, " +
+		"so that its logins belong to that entity. " +
+		"If the account has an entity already, merge the two instead, which also takes its tokens along.",
+	"identity alias create": "Create an entity with one alias, " +
+		"for an account that has not logged in since entities were introduced. " +
+		"The entity owns the tokens that the account still has from an earlier release, " +
+		"so it can be disabled and offboarded.",
+	"identity alias list": "List the aliases of an entity with their login methods.",
+	"identity alias remove": "Remove an alias. The tokens of its earlier logins stay with the entity, " +
+		"and its next login creates a new entity.",
+	"identity disable": "Disable an entity. " +
+		"Every node then refuses its tokens and its logins. " +
+		"The tokens are not revoked, and work again when the entity is enabled.",
+	"identity enable":        "Enable a disabled entity, so that its remaining tokens and its logins work again.",
+	"identity entity create": "Create an entity. Logins belong to it once it has an alias.",
+	"identity entity delete": "Delete an entity with its aliases. " +
+		"This neither revokes its tokens nor prevents a new login: for that, use `grove identity offboard -disable`.",
+	"identity entity list": "List entities by name, with their aliases and last logins.",
+	"identity entity read": "Show the stored fields of an entity.",
+	"identity entity update": "Rename an entity, or change its policies or metadata. " +
+		"The change applies at once to its tokens.",
+	"identity group add": "Add entities, or with -subgroups other groups, to an internal group. " +
+		"Their tokens get its policies at once.",
+	"identity group create": "Create a group. " +
+		"An internal group has the members that you add. " +
+		"An external group has those that a login method reports, once `grove identity group link` has connected it.",
+	"identity group delete": "Delete a group. The tokens of its members lose its policies at once.",
+	"identity group link": "Connect an external group with a group of a login method, " +
+		"such as a group of a directory or a team of GitHub. " +
+		"Each login then updates its membership.",
+	"identity group list": "List groups by name, with their policies and numbers of members.",
+	"identity group read": "Show the stored fields of a group.",
+	"identity group remove": "Remove entities, or with -subgroups other groups, from an internal group. " +
+		"Their tokens lose its policies at once.",
+	"identity group unlink": "Disconnect an external group from its login method. The group loses its members.",
+	"identity group update": "Rename a group, or change its policies or metadata. " +
+		"The change applies at once to the tokens of its members.",
+	"identity lookup": "Show the entity that an account at a login method belongs to.",
+	"identity merge": "Merge entities into another one, which takes over their aliases, groups and tokens. " +
+		"Their policies and metadata are lost.",
+	"identity offboard": "Revoke all tokens of an entity, from every login method, " +
+		"with their descendants and leases, in one step. " +
+		"With -disable, the same step prevents new logins. " +
+		"Without -yes, the command shows the effect and asks first.",
+	"identity prune": "Delete the entities that a login has created, that nobody has changed, " +
+		"and that have neither a live token nor a recent login. " +
+		"Without -yes, the command shows the effect and asks first.",
+	"identity show": "Show an entity with its aliases and groups, and its tokens, " +
+		"trees and leases from all login methods.",
+
+	"certificate list": "List the unexpired certificates and issuers of all secrets engines that match all given " +
+		"flags. Those that expire first are at the top.",
+	"certificate revoke": "Revoke a certificate by the path of its secrets engine and its serial number. " +
+		"It enters the revocation list of its issuer on every node. This cannot be undone.",
+
+	"lease lookup": "Show when a lease was issued, when it ends, and whether it can be renewed.",
+	"lease renew": "Extend a lease. The new lifetime counts from now, " +
+		"and cannot exceed the maximum of the lease's role or mount.",
+	"lease revoke": "Revoke a lease. With -prefix, revoke all leases and tokens that were issued at or below a path. " +
+		"They are dead on every node at once, and their resources are removed in the background.",
+
+	"ssh": "Have the public key of your SSH key pair signed by a role, and run ssh with the certificate. " +
+		"The arguments after the host go to ssh unchanged, and its exit code is that of this command. " +
+		"Put -- before the host if options of ssh precede it.",
+
+	"operator switch affected": "List the stored tokens, roles and other objects for which a switch makes a " +
+		"difference, each with that difference.",
+	"operator switch disable": "Turn a switch off, so that its rule no longer holds and the cluster behaves as " +
+		"earlier releases do.",
+	"operator switch enable": "Turn a switch on. Its rule then holds for the existing tokens too, " +
+		"so run `grove operator switch affected` first.",
+	"operator switch list": "List the switches with their state. A new cluster has all of them on, " +
+		"and an upgrade adds new ones in the state off.",
+
+	"operator delegation affected": "List the stored tokens whose policies grant more than an ancestor has, " +
+		"each with one right that it loses when ancestors limit their descendants.",
+	"operator delegation disable": "Let a child do all that its own policies allow, as earlier releases do. " +
+		"Inline rules, addresses and depths still apply.",
+	"operator delegation enable": "Let a child do only what its ancestors may. This covers the existing tokens, " +
+		"so run `grove operator delegation affected` first. " +
+		"If the command fails, nothing has changed, and a repeat continues its work.",
+	"operator delegation status": "Show whether a child may do only what its ancestors may. " +
+		"That is so in a new cluster, and after an upgrade once an operator enables it.",
+	"operator init": "Create a new cluster on the node that the command addresses, " +
+		"and print its first root token and its unseal keys, which admit nodes. " +
+		"Run it once, against one node, and keep the output: it cannot be shown again.",
+	"operator join-token": "Create a token that admits one new node to the cluster. " +
+		"Put it into that node's configuration as join_token, or pass it to `grove operator raft join`.",
+	"operator key-status": "Show the number of the data key that encrypts new data, and when it was added.",
+	"operator rotate": "Add a data key, which encrypts all new data. Earlier keys still open the data that they " +
+		"encrypted. The token needs sudo.",
+	"print token": "Print the token that the other commands send: that of the environment, or else the stored one. " +
+		"No request is sent.",
+	"operator members": "List the nodes of the cluster with their addresses and versions, " +
+		"and show which of them leads.",
+	"operator step-down": "Make the leader hand over to another voter. " +
+		"The command ends when that node leads.",
+	"operator raft autopilot get-config": "Show the rules by which the leader judges the health of nodes, " +
+		"gives them their vote, and removes dead ones.",
+	"operator raft autopilot state": "Show the health of all members as the leader sees it, " +
+		"and the number of voters that can fail without an outage.",
+	"operator raft join": "Make the node that the command addresses join a cluster. " +
+		"The argument is the API address of any member. " +
+		"The node needs a join token, or the cluster key in its configuration.",
+	"operator raft list-peers": "List the members of the cluster, and show which of them vote and which leads.",
+	"operator raft promote":    "Let a non-voter become a voter. It votes as soon as it has caught up.",
+	"operator raft demote":     "Make a node a non-voter until it is promoted again. It keeps serving requests.",
+	"operator raft remove-peer": "Remove a node from the cluster by its ID. " +
+		"The node can return only with an empty data directory.",
+	"operator raft snapshot inspect": "Verify a snapshot file and summarize its content. The command needs no server.",
+
+	"path-help": "Describe the operations on a path of the API, with their permissions, parameters and responses, " +
+		"and list the paths below it. " +
+		"It needs a token, but no policy. With -format=json or -format=yaml, it prints an OpenAPI document instead.",
+
+	"policy delete": "Delete a policy. The tokens that have it lose its capabilities at once.",
+	"policy fmt":    "Rewrite a policy file in the standard layout. The command needs no server.",
+	"policy list":   "List the names of all policies.",
+	"policy read":   "Print the text of a policy.",
+	"policy write": "Create or replace a policy from a file, or from the standard input if the file is -. " +
+		"The change applies at once to all tokens that have the policy.",
+
+	"token capabilities": "Show what a token may do on a path. Without a token as the first argument, " +
+		"the command asks about the current one.",
+	"token create": "Create a token and print it, which is the only time that it is shown. " +
+		"By default, it is a child of the current token, has the same policies, and ends with its parent. " +
+		"Its inline rules, budgets and other limits follow the table on standard error.",
+	"token locks": "List the locks with their filters, reasons and ends.",
+	"token unlock": "Remove a lock, so that its tokens work again. A locked token can do this too, " +
+		"if its policies allow it.",
+	"token lookup": "Show the policies, the metadata, the lifetime and the remaining uses of a token. " +
+		"Without an argument, show the current token.",
+	"token import": "Import API keys by value or by SHA-256, so that their holders keep them. " +
+		"The file is CSV or JSON lines; - is standard input. " +
+		"Running the command again continues an interrupted import, " +
+		"and does not bring back revoked keys. It needs sudo.",
+	"token usage": "Show the allowed and refused requests of a token by day, and its last address. " +
+		"The token must track its usage. Without sudo, you see your own token and those below it.",
+	"token renew": "Extend the lifetime of a token, or of the current one if there is no argument. " +
+		"The new lifetime counts from now, so a short -increment shortens the token.",
+	"token rotate": "Give a token a new key and print it, which is the only time that it is shown. " +
+		"The previous key works until the overlap ends. " +
+		"The token keeps its accessor, lifetime, uses, limits, children and leases; its cubbyhole is emptied.",
+	"token report-leak": "Revoke an API key with a prefix by presenting it. The command sends no token of yours, " +
+		"and does not tell whether the key was alive. " +
+		"Without an argument, it asks for the key.",
+	"token revoke": "Revoke a token, or all tokens that match a filter, with their descendants and leases. " +
+		"When the command ends, every node refuses them. With -filter and without -yes, " +
+		"it shows the effect and asks first.",
+
+	"delete": "Send a DELETE to any path of the API. KEY=VALUE become its query.",
+	"list":   "Send a LIST to any path of the API, and print the names below it. KEY=VALUE become its query.",
+	"login": "Log in, and store the token in ~/.vault-token for later commands. Without -method, " +
+		"the argument is a token, or the command asks for one. " +
+		"The methods take these arguments, and ask for a missing password:\n\n" +
+		"  userpass, ldap   username=NAME [password=PASSWORD]\n" +
+		"  jwt, kubernetes  role=NAME jwt=@FILE\n" +
+		"  oidc             [role=NAME] [port=8250]; prints an address to open in a browser\n" +
+		"  github           [token=TOKEN]\n" +
+		"  cert             [name=ENTRY], with -client-cert and -client-key\n\n" +
+		"If the browser of an oidc login runs elsewhere, listenaddress, callbackhost, " +
+		"callbackport and callbackmethod change the address that it returns to. " +
+		"For approle, write role_id and secret_id to auth/approle/login.\n\n" +
+		"If the login needs an MFA passcode, the command asks for it, unless -mfa=METHOD:PASSCODE gives it. " +
+		"With -non-interactive, it prints the mfa_request_id for sys/mfa/validate instead, and stores no token.",
+	"man": "Write a manual page for each command into a folder, for packages.",
+	"patch": "Send a PATCH to any path of the API, and print the response. KEY=VALUE become its body, " +
+		"a JSON merge patch.",
+	"read": "Send a GET to any path of the API, and print the response. KEY=VALUE become its query.",
+	"status": "Show whether the node is initialized, its version, and the leader of its cluster. " +
+		"The command needs no token.",
+	"unwrap": "Exchange a wrapping token for the response that it stands for. This works only once. " +
+		"Without an argument, the current token is the wrapping token.",
+	"version": "Print the release of this program, and the commit that it was built from.",
+	"write": "Send a PUT to any path of the API, and print the response. KEY=VALUE become its body. " +
+		"A value @FILE stands for the content of a file, and a value - for the standard input, " +
+		"which keeps secrets out of the process list.",
+}

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+)
+
+// readPages returns one page of a list or, with all, the last page with the rows of all pages. field
+// names the rows in the response.
+func (s *session) readPages(path, field string, query url.Values, all bool) (*client.Response, error) {
+	if all {
+		query.Set("limit", strconv.Itoa(maxPageSize))
+	}
+	rows := []any{}
+	for {
+		a, err := s.do(request{
+			action: "listing " + field, method: http.MethodGet, path: path, query: query,
+		})
+		if err != nil || !all || a.Data() == nil {
+			return a, err
+		}
+		more, _ := a.Data()[field].([]any)
+		rows = append(rows, more...)
+		next, _ := a.Data()["next"].(string)
+		if next == "" {
+			a.Data()[field] = rows
+			a.Body, err = json.Marshal(a.Fields)
+			return a, err
+		}
+		query.Set("after", next)
+	}
+}

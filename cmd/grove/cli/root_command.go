@@ -1,0 +1,206 @@
+// Package cli builds the command tree of grove and implements the client commands. Their names,
+// flags, output and exit codes are those of Vault's CLI.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/server"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
+// a failed API request.
+func Run(ctx context.Context, args []string, env *process.Env) int {
+	root := NewRoot(env)
+	root.SetArgs(restoreSSHArguments(env, normalizeFlags(args), args))
+	command, err := root.ExecuteContextC(ctx)
+	if err == nil || errors.Is(err, client.ErrPrinted) {
+		return 0
+	}
+	code := 1
+	var exit *process.ExitError
+	if errors.As(err, &exit) {
+		code = exit.Code
+	}
+	if file, ok := errors.AsType[*fs.PathError](err); ok && textfile.UnexpandedPath(file.Path) != "" {
+		err = fmt.Errorf("%w; %s", err, textfile.UnexpandedPath(file.Path))
+	}
+	if text := err.Error(); text != "" {
+		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
+	}
+	// A refusal during a migration may come from the old server.
+	if hint := whyHint(err); hint != "" && !strings.HasPrefix(command.CommandPath(), "grove migrate") {
+		fmt.Fprintln(env.Stderr, output.SingleLine(hint))
+	}
+	return code
+}
+
+// capitalized upper-cases the first letter of an error message, unless the first word looks like
+// the name of a file, option or field.
+func capitalized(text string) string {
+	word, _, _ := strings.Cut(text, " ")
+	if strings.ContainsFunc(strings.TrimRight(word, ":,"), func(r rune) bool { return !unicode.IsLower(r) }) {
+		return text
+	}
+	r, n := utf8.DecodeRuneInString(text)
+	return string(unicode.ToUpper(r)) + text[n:]
+}
+
+// NewRoot returns the tree of all commands.
+func NewRoot(env *process.Env) *cobra.Command {
+	root := &cobra.Command{
+		Use: "grove", Short: "Clustered token store", Version: env.Version,
+		SilenceUsage: true, SilenceErrors: true,
+	}
+	root.SetOut(env.Stdout)
+	root.SetErr(env.Stderr)
+	root.SetIn(env.Stdin)
+	root.SetUsageFunc(printUsage)
+	root.AddCommand(server.NewCommand(env), server.NewValidateCommand(env),
+		newVersion(env),
+		newMan(env))
+	addClientCommands(root, env)
+	addHelpTexts(root, "")
+	wrapIntegerFlags(root)
+	return root
+}
+
+func addClientCommands(root *cobra.Command, env *process.Env) {
+	root.AddCommand(
+		newStatus(env),
+		newEvents(env),
+		newTop(env),
+		newLogin(env),
+		group("print", "Print a setting of the command line", newPrintToken(env)),
+		newUnwrap(env),
+		newQuota(env),
+		group("token", "Create, find, renew, lock and revoke tokens",
+			newTokenCreate(env),
+			withOwnFlag(newTokenLookup(env)),
+			withOwnFlag(newTokenList(env)),
+			withOwnFlag(newTokenLock(env)),
+			withOwnFlag(newTokenLocks(env)),
+			withOwnFlag(newTokenUnlock(env)),
+			newTokenRenew(env),
+			newTokenRotate(env),
+			newTokenReportLeak(env),
+			withOwnFlag(newTokenRevoke(env)),
+			newTokenCapabilities(env),
+			newTokenWhy(env),
+			newTokenUsage(env),
+			newTokenImport(env),
+			newTokenBudget(env),
+			withOwnFlag(newTokenTree(env))),
+		group("policy", "Read and write policies",
+			newPolicyList(env),
+			newPolicyRead(env),
+			newPolicyWrite(env),
+			newPolicyDelete(env),
+			newPolicyTest(env),
+			newPolicyFmt(env)),
+		newIdentity(env),
+		group("auth", "List, enable, tune, move and disable login methods",
+			newMountList(env, authClass),
+			newMountEnable(env, authClass),
+			newMountDisable(env, authClass),
+			newMountTune(env, authClass),
+			newMountMove(env, authClass)),
+		newMFA(env),
+		group("secrets", "List, enable, tune, move and disable secrets engines",
+			newMountList(env, secretClass),
+			newMountEnable(env, secretClass),
+			newMountDisable(env, secretClass),
+			newMountTune(env, secretClass),
+			newMountMove(env, secretClass)),
+		newKV(env),
+		newPKI(env),
+		newTransit(env),
+		group("audit", "List, enable and disable audit devices, and search their files",
+			newAuditList(env),
+			newAuditWho(env),
+			newAuditEnable(env),
+			newAuditDisable(env)),
+		group("lease", "Look up, renew and revoke leases",
+			newLeaseLookup(env),
+			newLeaseRenew(env),
+			newLeaseRevoke(env)),
+		newCertificate(env),
+		group("operator", "Administer a cluster",
+			newOperatorInit(env),
+			newOperatorUnseal(env),
+			newOperatorSeal(env),
+			newOperatorKeyStatus(env),
+			newOperatorRotate(env),
+			newOperatorRotateKeys(env),
+			newOperatorRekey(env),
+			newOperatorGenerateRoot(env),
+			newOperatorMembers(env),
+			newOperatorStepDown(env),
+			newOperatorJoinToken(env),
+			newOperatorRotateCA(env),
+			newOperatorSealKey(env),
+			newOperatorSealStatus(env),
+			newOperatorRotateSealKey(env),
+			newOperatorCheck(env),
+			newOperatorMemory(env),
+			newOperatorSwitch(env),
+			newOperatorDelegation(env),
+			group("raft", "Manage Raft peers, snapshots and autopilot",
+				newRaftListPeers(env),
+				newRaftJoin(env),
+				newRaftRemovePeer(env),
+				newRaftPromote(env),
+				newRaftDemote(env),
+				newRaftSnapshot(env),
+				newRaftAutopilot(env))),
+		newSSH(env),
+		newMigrate(env),
+		newRead(env),
+		newWrite(env),
+		newPatch(env),
+		newList(env),
+		newDelete(env),
+		newPathHelp(env),
+		newBench(env),
+	)
+}
+
+// group returns a command that only holds subcommands.
+func group(use, short string, sub ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return fmt.Errorf("unknown command %q for %q: see %s --help", args[0], c.CommandPath(), c.CommandPath())
+		}
+		return c.Help()
+	}}
+	c.AddCommand(sub...)
+	return c
+}
+
+// normalizeFlags rewrites Vault's single-dash flags (-dev) to the form that Cobra parses (--dev).
+// Short flags, "-", negative numbers and arguments after "--" are unchanged.
+func normalizeFlags(args []string) []string {
+	out := make([]string, 0, len(args))
+	for i, a := range args {
+		if a == "--" {
+			return append(out, args[i:]...)
+		}
+		if len(a) > 2 && a[0] == '-' && unicode.IsLetter(rune(a[1])) && a[2] != '=' {
+			a = "-" + a
+		}
+		out = append(out, a)
+	}
+	return out
+}

@@ -1,0 +1,107 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// engineContents has the step that copies the content of each type of secrets engine other than KV.
+var engineContents = map[string]func(m *migration, mountPath string) error{
+	"pki":     (*migration).copyPKI,
+	"ssh":     (*migration).copySSH,
+	"transit": (*migration).copyTransit,
+}
+
+// copyEngine copies a mount of a type in engineContents, and then its content.
+func (m *migration) copyEngine(old, present mount) error {
+	o, err := unchanged, error(nil)
+	switch {
+	case m.staysDeleted(old.path):
+		err = errDeletedInGrove
+	case present.object != nil && present.kind != old.kind:
+		err = conflict("Grove has a mount of another type at this path: move it away")
+	default:
+		o, err = m.copyMount("sys/mounts/"+old.path, old, present)
+	}
+	if m.record(Engines, old.path, o, err); err != nil {
+		return nil
+	}
+	return engineContents[old.kind](m, old.path)
+}
+
+// copyFolder copies the entries of a folder of an engine, unless the old server hides them.
+func (m *migration) copyFolder(folder string, copyOne func(path string) (outcome, error)) error {
+	paths, err := m.listBoth(folder)
+	if err != nil {
+		return m.ignoreRefusal(folder, err)
+	}
+	m.copyEach(EngineEntries, paths, copyOne)
+	return nil
+}
+
+// copyEngineConfig copies a configuration, which the old server may lack. omitted names the fields that
+// have no meaning in Grove. A mount has its configurations from the start, so one with nothing but
+// defaults counts as missing.
+func (m *migration) copyEngineConfig(path string, omitted ...string) error {
+	old, err := m.read(m.Old, path, nil)
+	if old == nil {
+		return m.ignoreRefusal(path, err)
+	}
+	present, presentErr := m.read(m.New, path, nil)
+	defaults, err := m.read(m.stage, path, nil)
+	if err := cmp.Or(presentErr, err); err != nil {
+		return err
+	}
+	if present = present.without(omitted...); len(present.differences(defaults)) == 0 {
+		present = nil
+	}
+	m.notePart(path, present != nil)
+	m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
+		want, err := m.rehearseExactly(path, path, old.without(omitted...))
+		if err != nil || present == nil && len(want.differences(defaults)) == 0 {
+			return unchanged, err
+		}
+		if present == nil && m.withholdsNewObjects() {
+			present = defaults.without(omitted...)
+		}
+		return m.replaceIfDifferent(path, path, m.withholdEngineChanges(path, want, present), present)
+	})
+	return nil
+}
+
+// rehearseExactly returns the fields of old as Grove shows them. Unlike the write of a login method, its
+// write keeps empty values, because an engine would replace a missing list of usages with its default.
+// A restriction that Grove lacks or changes stops the object.
+func (m *migration) rehearseExactly(name, stagePath string, old object) (object, error) {
+	body := maps.Clone(old)
+	maps.DeleteFunc(body, func(_ string, v any) bool { return v == nil })
+	shown, err := m.rehearse(name, stagePath, body)
+	if err != nil {
+		return nil, err
+	}
+	lost := slices.Concat(unknownFields(old, shown.has), old.differences(shown))
+	if lost = slices.DeleteFunc(lost, func(key string) bool { return !restrictingName.MatchString(key) }); len(lost) > 0 {
+		return nil, unenforceable(lost)
+	}
+	m.checkFields(name, old, slices.Collect(maps.Keys(shown)))
+	m.checkValues(name, old, shown)
+	return shown.pick(slices.Collect(maps.Keys(old))...), nil
+}
+
+// replaceIfDifferent is writeIfDifferent for a write that resets the fields which it omits. It repeats
+// the settings that only Grove has, such as revoke_with_token, because they may restrict something.
+func (m *migration) replaceIfDifferent(name, path string, want, present object) (outcome, error) {
+	if present == nil {
+		return created, m.write(name, path, want)
+	}
+	if !m.mayUpdate(name, want.differences(present)...) {
+		return unchanged, nil
+	}
+	body := present.without("default")                                 // of config/issuers, which refuses an empty one
+	if (want["key_type"] == "otp") != (present["key_type"] == "otp") { // the types of SSH roles have other fields
+		clear(body)
+	}
+	maps.Copy(body, want)
+	return updated, m.write(name, path, body)
+}

@@ -1,0 +1,226 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/fsm/kv"
+)
+
+// The fields of a secret's metadata besides its settings, and those of a version.
+var (
+	metadataFields = []string{
+		"custom_metadata", "current_metadata_version", "oldest_version", "created_time", "updated_time",
+	}
+	versionFields = []string{"created_time", "deletion_time", "destroyed"}
+)
+
+var errDiverged = conflict("the secret has versions in Grove that the old server lacks, and was left alone: " +
+	"compare both sides")
+
+// secret copies one secret of KV version 2, with the numbers, states and times of its versions.
+type secret struct {
+	*migration
+	mount, name  string
+	old, present history
+}
+
+// history is the metadata of a secret at one server.
+type history struct{ object }
+
+func (h history) current() int64 { return h.integer("current_version") }
+
+// first returns the number of the oldest version.
+func (h history) first() int64 {
+	first := h.current()
+	for key := range h.object.object("versions") {
+		if n, err := strconv.ParseInt(key, 10, 64); err == nil {
+			first = min(first, n)
+		}
+	}
+	return max(first, 1)
+}
+
+// version returns the description of a version, or nil.
+func (h history) version(n int64) object {
+	return withUTCTimes(h.object.object("versions").object(strconv.FormatInt(n, 10)))
+}
+
+// withUTCTimes returns o with its times as Grove shows them. It drops unknown times of creation and change.
+func withUTCTimes(o object) object {
+	o = maps.Clone(o)
+	for _, key := range []string{"created_time", "updated_time", "deletion_time"} {
+		if t, err := time.Parse(time.RFC3339Nano, o.text(key)); err == nil && !t.IsZero() {
+			o[key] = t.UTC().Format(time.RFC3339Nano)
+		} else if key != "deletion_time" {
+			delete(o, key)
+		}
+	}
+	return o
+}
+
+func (s *secret) path(route string) string { return s.mount + route + "/" + s.name }
+
+func (s *secret) copy() (outcome, error) {
+	name := s.path("metadata")
+	old, present, err := s.readListed(name)
+	if err != nil {
+		return 0, err
+	}
+	s.old, s.present = history{old}, history{present}
+	s.checkFields(name, old, kvSettings, metadataFields, []string{"current_version", "versions"})
+	metadata := s.withinKVLimits(name, withUTCTimes(old.pick(slices.Concat(kvSettings, metadataFields)...)))
+	if first := s.old.first(); first > 1 {
+		metadata["oldest_version"] = number(first)
+	}
+	earlier, later, err := s.pendingVersions()
+	if err != nil {
+		return 0, err
+	}
+	if present == nil {
+		return created, s.importVersions(metadata, later)
+	}
+	fields := metadata.differences(present)
+	if len(earlier) > 0 {
+		fields = append(fields, "versions")
+	}
+	if !s.mayUpdate(name, fields...) {
+		if earlier = nil; len(later) == 0 {
+			return unchanged, nil
+		}
+		maps.Copy(metadata, present.pick(kvSettings...))
+		maps.Copy(metadata, present.pick("custom_metadata", "current_metadata_version", "created_time"))
+		if later[0] == s.present.current()+1 {
+			metadata["oldest_version"] = present["oldest_version"]
+		}
+	}
+	return updated, s.importVersions(metadata, append(earlier, later...))
+}
+
+// pendingVersions returns the versions to import, in an order that leaves no gap. later are those
+// after Grove's current one. It refuses a secret that was written in Grove.
+func (s *secret) pendingVersions() (earlier, later []int64, err error) {
+	first, copied := s.old.first(), s.present.current()
+	// Grove knows no writer of the versions that it has imported from Vault.
+	ownVersion := !s.oldIsGrove && s.present.version(copied).object("created_by").text("actor") != ""
+	switch {
+	case copied > s.old.current() || copied < first && ownVersion:
+		return nil, nil, errDiverged
+	case s.old.current()-first >= kv.MaxVersions:
+		return nil, nil, conflict(fmt.Sprintf("the secret has more than %d versions: "+
+			"lower its max_versions and write it once", kv.MaxVersions))
+	}
+	for n := copied; n >= first; n-- {
+		if same, err := s.sameVersion(n); err != nil {
+			return nil, nil, err
+		} else if !same {
+			earlier = append(earlier, n)
+		}
+	}
+	for n := max(first, copied+1); n <= s.old.current(); n++ {
+		later = append(later, n)
+	}
+	return earlier, later, nil
+}
+
+// oldVersion returns the fields of a version at the old server that come along.
+func (s *secret) oldVersion(n int64) object {
+	fields := versionFields
+	if s.oldIsGrove {
+		fields = append([]string{"created_by"}, fields...)
+	}
+	v := s.old.version(n)
+	if s.checkFields(s.path("metadata"), v, fields); v == nil {
+		return object{"destroyed": true}
+	}
+	return v.pick(fields...)
+}
+
+// sameVersion compares the value, the state and the times of a version.
+func (s *secret) sameVersion(n int64) (bool, error) {
+	old, present := s.oldVersion(n), s.present.version(n)
+	if present == nil {
+		return false, nil
+	}
+	oldValue, oldErr := s.readVersion(s.Old, old, n)
+	value, err := s.readVersion(s.New, present, n)
+	if err := cmp.Or(oldErr, err); err != nil {
+		return false, err
+	}
+	switch lost := present.flag("destroyed"); {
+	case oldValue != nil && value != nil:
+		if !reflect.DeepEqual(oldValue["data"], value["data"]) {
+			return false, errDiverged
+		}
+	case !lost && old.has("created_time") && old["created_time"] != present["created_time"]:
+		return false, errDiverged // only the time shows that both versions have one origin
+	case lost && oldValue == nil && !old.flag("destroyed"):
+		s.noteDeleted()
+		delete(old, "destroyed")
+	}
+	return len(old.differences(present)) == 0, nil
+}
+
+func (s *secret) noteDeleted() {
+	s.note(s.path("data"), "Deleted versions cannot be read, and arrive as destroyed ones. To keep them, "+
+		"undelete them and run the command again.")
+}
+
+// readVersion returns the answer for a version with the description v, or nil if it cannot be read.
+func (s *secret) readVersion(c *client.Client, v object, n int64) (object, error) {
+	if v.flag("destroyed") {
+		return nil, nil
+	}
+	return s.read(c, s.path("data"), url.Values{"version": {strconv.FormatInt(n, 10)}})
+}
+
+// importVersions writes the metadata with each of the versions, or alone.
+func (s *secret) importVersions(metadata object, numbers []int64) error {
+	name, current := s.path("metadata"), s.present.current()
+	metadata["path"] = s.mount + s.name
+	if len(numbers) == 0 {
+		metadata["current_version"] = current
+		return s.write(name, importPath+"secret", metadata)
+	}
+	for _, n := range numbers {
+		body, err := s.versionBody(n)
+		if err != nil {
+			return err
+		}
+		maps.Copy(body, metadata)
+		body["current_version"], current = current, max(current, n)
+		if err := s.write(name, importPath+"secret", body); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// versionBody returns the fields that import a version. A deleted one keeps the value that Grove has.
+func (s *secret) versionBody(n int64) (object, error) {
+	v := s.oldVersion(n)
+	body := v.without("created_time")
+	body["version"], body["version_created_time"] = n, v.text("created_time")
+	if v.flag("destroyed") || s.DryRun && v.text("deletion_time") == "" {
+		return body, nil
+	}
+	value, err := s.readVersion(s.Old, v, n)
+	switch present := s.present.version(n); {
+	case err != nil:
+		return nil, err
+	case value != nil:
+		body["data"] = value["data"]
+	case v.text("deletion_time") == "":
+		return nil, conflict("the secret changed at the old server during the copy: run again")
+	case present == nil || present.flag("destroyed"):
+		s.noteDeleted()
+	}
+	return body, nil
+}

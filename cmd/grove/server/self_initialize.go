@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/selfinit"
+)
+
+// prepareInitializer sets n.initializer if the node has initialize blocks and no cluster, or has
+// not finished its blocks.
+func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
+	if !selfinit.Unfinished(c.Storage.Path) && (len(c.Initialize) == 0 || cluster.HasCluster(c.Storage.Path)) {
+		return nil
+	}
+	if c.Seal.wantsUnsealKeys() && !cluster.HasCluster(c.Storage.Path) {
+		return errors.New(`configuration: initialize blocks give the unseal keys to nobody, ` +
+			`so they cannot be the seal: ` +
+			`use a key service, or seal "shamir" { disabled = true }`)
+	}
+	plan, err := c.initializePlan()
+	if err != nil {
+		return err
+	}
+	n.initializer, err = selfinit.New(selfinit.Config{
+		Plan: plan, DataDir: c.Storage.Path, Getenv: env.Getenv, Logger: n.api.Logger,
+		Peers: n.cluster.Join.Addresses, APIAddr: n.cluster.Advertise.API, HTTP: n.cluster.Join.HTTP,
+		NonVoter: c.Storage.NonVoter,
+	})
+	if err != nil {
+		return err
+	}
+	n.api.Genesis.RootTokenID, n.api.Genesis.Candidate = n.initializer.RootToken(), n.initializer
+	return nil
+}
+
+// startInitializer runs si, which may be nil, until it is done or the node stops. It returns the
+// handler for the listeners. A failure stops the node.
+func (in *instance) startInitializer(si *selfinit.Initializer, api http.Handler) http.Handler {
+	if si == nil {
+		return api
+	}
+	in.initializes = true
+	si.Attach(in.node, in.node.Keys(), api)
+	ctx, cancel := context.WithCancel(context.Background())
+	in.running.Go(func() {
+		<-in.done
+		cancel()
+	})
+	in.running.Go(func() {
+		if err := si.Run(ctx); err != nil && ctx.Err() == nil {
+			in.failed <- err
+		}
+	})
+	return si
+}

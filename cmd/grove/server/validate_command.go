@@ -1,0 +1,78 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// NewValidateCommand returns the command `grove validate`.
+func NewValidateCommand(env *process.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "validate PATH...", Short: "Check the configuration of a server without starting it",
+		Args: cobra.MinimumNArgs(1),
+		Long: "Read configuration files or folders as the server does, " +
+			"with the certificates and keys that they name. Nothing is started, written or sent. " +
+			"Options without an effect, and likely mistakes such as an expired certificate, are warnings; " +
+			"an error ends the command with exit code 1. " +
+			"A note says what a stolen disk reveals. " +
+			"For storage in Consul, a database or a bucket, it prints the configuration that replaces the file.",
+		Example: "  grove validate /etc/grove",
+		RunE: func(_ *cobra.Command, args []string) error {
+			c, warnings, err := loadConfig(args, env)
+			if unsupported, ok := errors.AsType[*unsupportedStorageError](err); ok {
+				return printReplacement(env, unsupported)
+			}
+			if err != nil {
+				return err
+			}
+			if err := cmp.Or(c.Seal.validate(), c.Seal.checkStored(c.Storage.Path)); err != nil {
+				return err
+			}
+			nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{
+				Output: env.Stderr, Level: hclog.Warn, DisableTime: true,
+			}))
+			if err != nil {
+				return err
+			}
+			if _, err := c.initializePlan(); err != nil {
+				return err
+			}
+			if err := nc.cluster.Validate(); err != nil {
+				return fmt.Errorf("configuration: %w", err)
+			}
+			if _, err := newLogger(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
+				return err
+			}
+			for _, w := range append(warnings, c.review(time.Now())...) {
+				if _, err := fmt.Fprintln(env.Stderr, "Warning:", w); err != nil {
+					return err
+				}
+			}
+			if _, err := fmt.Fprintln(env.Stderr, "Note:", c.describeDisk()); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(env.Stdout, "Success! The configuration is valid.")
+			return err
+		},
+	}
+}
+
+// printReplacement prints the configuration that replaces a file, and returns the command's error.
+func printReplacement(env *process.Env, unsupported *unsupportedStorageError) error {
+	text, err := unsupported.replacement()
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprint(env.Stdout, text); err != nil {
+		return err
+	}
+	return fmt.Errorf("configuration: Grove has no storage %q. Replace %s with the printed configuration, and copy "+
+		`the data from the running old server with "grove migrate"`, unsupported.block.Type, unsupported.block.File)
+}

@@ -1,0 +1,120 @@
+package approle
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// barKey returns the key that keeps a secret ID of the old server from being adopted, or from being
+// adopted again. name is its HMAC or its accessor.
+func (r *role) barKey(name string) string { return "barred/" + r.name + "/" + name }
+
+// barHMACKey returns the key that stores the HMAC key of a deleted role with bars. A new role of the
+// same name takes it over, so that the bars still match.
+func (r *role) barHMACKey() string { return "barred_key/" + r.name }
+
+// deletionKey returns the key that stores when a role of this name was last deleted during a migration.
+func (r *role) deletionKey() string { return "deleted/" + r.name }
+
+// revokedWithRole reports whether the old server made a secret ID before its role or its login method
+// was deleted in Grove.
+func (r *role) revokedWithRole(rq *engine.Request, terms *engine.SecretID) (bool, error) {
+	var deleted token.Instant
+	_, err := engine.LoadOrNil(rq.Storage, r.deletionKey(), &deleted)
+	deleted = max(deleted, rq.OldServer.MountEnded())
+	return deleted != 0 && !terms.Created.Add(-terms.Lead).After(deleted.Time()), err
+}
+
+func (r *role) bar(rq *engine.Request, name string) { rq.Storage.Put(r.barKey(name), []byte{1}) }
+
+func (r *role) bars(tx *engine.Tx, name string) bool {
+	_, barred := tx.Find(r.barKey(name))
+	return barred
+}
+
+// adoptSecret stores the secret ID of a login with its terms at the old server, if the role lacks
+// it, and returns these terms. The login must then pass admitSecret.
+func (r *role) adoptSecret(ctx context.Context, rq *engine.Request, roleID string) (*engine.SecretID, error) {
+	text := strings.TrimSpace(rq.Text("secret_id"))
+	if rq.Adoption() != engine.Adopting || text == "" || r == dummyRole {
+		return nil, nil
+	}
+	sum := r.hashSecret(text)
+	if _, stored := rq.Storage.Find(r.secretKey(sum)); stored || r.bars(rq.Storage, sum) {
+		return nil, nil
+	}
+	terms, err := rq.OldServer.LookupSecretID(ctx, r.name, roleID, text)
+	if errors.Is(err, engine.ErrNotAsked) {
+		return nil, &engine.Denied{Alias: roleID, Text: invalidCredentials, Uncounted: true}
+	}
+	if terms == nil || r.bars(rq.Storage, terms.Accessor) {
+		return nil, err
+	}
+	if revoked, err := r.revokedWithRole(rq, terms); revoked || err != nil {
+		return nil, err
+	}
+	if _, taken := rq.Storage.Find(r.accessorKey(terms.Accessor)); taken {
+		return nil, nil
+	}
+	r.bar(rq, terms.Accessor)
+	r.bar(rq, sum)
+	rq.Storage.Put(r.accessorKey(terms.Accessor), []byte(sum))
+	return terms, rq.Storage.Save(r.secretKey(sum), adoptedEntry(terms, rq.Now))
+}
+
+// admitSecret refuses the first login with a secret ID if the old server would refuse it. It is the
+// last check, because it may spend a use there. For a limited secret ID it returns a function that
+// destroys the original, so that its uses do not count twice.
+func (r *role) admitSecret(
+	ctx context.Context, rq *engine.Request, terms *engine.SecretID,
+) (retire func(context.Context), err error) {
+	admitted, retire, err := rq.OldServer.AdmitSecretID(ctx, engine.FirstLogin{
+		Role: r.name, RoleID: r.ID, SecretID: strings.TrimSpace(rq.Text("secret_id")), Terms: terms,
+		AdoptionKey: r.barKey(terms.Accessor),
+	})
+	switch {
+	case err != nil && !errors.Is(err, engine.ErrNotAsked):
+		return nil, err
+	case !admitted:
+		return nil, &engine.Denied{Alias: r.ID, Text: invalidCredentials, Uncounted: true}
+	}
+	return retire, nil
+}
+
+func adoptedEntry(terms *engine.SecretID, now token.Instant) *secretEntry {
+	s := &secretEntry{
+		Accessor: terms.Accessor, Uses: terms.Uses, TTL: time.Duration(terms.TTLSeconds) * time.Second, Created: now,
+		Updated:  now,
+		Metadata: terms.Metadata, CIDRs: terms.CIDRs, TokenCIDRs: terms.TokenCIDRs,
+	}
+	if terms.Created.Unix() > 0 && terms.Created.Before(now.Time()) {
+		s.Created = token.InstantOf(terms.Created)
+	}
+	if !terms.Expires.IsZero() {
+		s.Deadline = now.Add(min(max(terms.Expires.Sub(now.Time()), 0), fsm.MaxLife))
+	}
+	return s
+}
+
+// RolesWithSecretIDs returns the roles in the storage of a mount whose logins need a secret ID.
+func RolesWithSecretIDs(s storage.Store) (names []string) {
+	tx := engine.NewTx(s)
+	for _, name := range tx.List("role/") {
+		if r, _ := loadRole(tx, name); r != nil && !r.NoSecretID {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// KnowsAccessor reports whether a secret ID of the old server was adopted or destroyed in Grove.
+func KnowsAccessor(s storage.Store, roleName, accessor string) bool {
+	return (&role{name: roleName}).bars(engine.NewTx(s), accessor)
+}

@@ -1,0 +1,164 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+
+	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// format encodes records according to the options of a device.
+type format struct {
+	hasher
+	elide  bool // replace list responses by their length
+	prefix string
+}
+
+// head caches the encoded "auth" and "request" objects for one device. The request record and the
+// response record share them, so they are encoded only once.
+type head struct {
+	format        *format
+	authSource    *Auth
+	requestSource *Request
+	auth, request []byte
+}
+
+// head returns the cached head of r, or encodes and caches it.
+func (f *format) head(r *Record, hs []table.Header) (h head, err error) {
+	for _, known := range r.heads.cached {
+		if known.format == f && known.authSource == r.Auth && known.requestSource == r.Request {
+			return known, nil
+		}
+	}
+	h = head{format: f, authSource: r.Auth, requestSource: r.Request}
+	if r.Auth != nil {
+		h.auth, err = json.Marshal(f.auth(r.Auth))
+	}
+	if r.Request != nil && err == nil {
+		h.request, err = json.Marshal(f.request(r, hs))
+	}
+	r.heads.cached = append(r.heads.cached, h)
+	return h, err
+}
+
+// line encodes r with the device's prefix and a final newline. The JSON is identical to the output
+// of encoding/json for the hashed Entry.
+func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
+	if r.heads == nil {
+		r.heads = new(heads)
+	}
+	h, err := f.head(r, hs)
+	var response, reason []byte
+	if r.Response != nil && err == nil {
+		response, err = f.encodeResponse(r)
+	}
+	if r.Error != "" && err == nil {
+		reason, err = json.Marshal(shortenText(r.Error, maxText))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("encoding an audit record: %w", err)
+	}
+	out := make([]byte, 0, len(f.prefix)+len(h.auth)+len(h.request)+len(response)+len(reason)+128)
+	out = append(append(out, f.prefix...), `{"time":"`...)
+	out = append(append(out, r.Time...), '"')
+	for _, part := range []struct {
+		name string
+		json []byte
+	}{{`,"auth":`, h.auth}, {`,"error":`, reason}, {`,"request":`, h.request}, {`,"response":`, response}} {
+		if part.json != nil {
+			out = append(append(out, part.name...), part.json...)
+		}
+	}
+	out = append(append(out, `,"type":"`...), r.Type...)
+	if out = append(out, "\"}\n"...); f.raw {
+		return out, nil
+	}
+	// A client can put a token into any text that is not hashed, such as the name of a field.
+	return token.ReplaceIDs(out, func(id token.ID) string { return f.text(string(id)) }), nil
+}
+
+func (f *format) request(r *Record, hs []table.Header) *Request {
+	q := *r.Request
+	q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
+	q.Data, q.Headers = f.data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
+	boundRequest(&q, r)
+	return &q
+}
+
+// encodeResponse returns the "response" object. It decodes r.ResponseJSON only if the data needs more
+// than hashing.
+func (f *format) encodeResponse(r *Record) ([]byte, error) {
+	data := r.Response.Data
+	if bytes.HasPrefix(r.ResponseJSON, []byte(`{"`)) {
+		if !f.raw && !f.elides(r) && len(r.PlainResponse) == 0 {
+			if out, err := f.encodeHashedResponse(r); !errors.Is(err, errTooLong) {
+				return out, err
+			}
+		}
+		d := json.NewDecoder(bytes.NewReader(r.ResponseJSON))
+		d.UseNumber()
+		if err := d.Decode(&data); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(f.response(r, data))
+}
+
+// encodeHashedResponse inserts the hashed r.ResponseJSON at its place between the other fields.
+func (f *format) encodeHashedResponse(r *Record) (out []byte, err error) {
+	p := f.response(r, nil)
+	out = append(make([]byte, 0, 2048), '{')
+	if p.Auth != nil {
+		auth, err := json.Marshal(p.Auth)
+		if err != nil {
+			return nil, err
+		}
+		out, p.Auth = append(append(append(out, `"auth":`...), auth...), ','), nil
+	}
+	// shortenMap overestimates sizes, so it decides about data that comes near the bound.
+	if out, err = f.appendHashedJSON(append(out, `"data":`...), r.ResponseJSON, r.dataLimit()/4); err != nil {
+		return nil, err
+	}
+	rest, err := json.Marshal(p)
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > len("{}") {
+		out = append(out, ',')
+	}
+	return append(out, rest[1:]...), nil
+}
+
+func (f *format) elides(r *Record) bool {
+	return f.elide && r.Request != nil && r.Request.Operation == "list"
+}
+
+func (f *format) response(r *Record, data map[string]any) *Response {
+	p := *r.Response
+	if f.elides(r) {
+		data = elideList(data)
+	}
+	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)
+	boundResponse(&p, r)
+	return &p
+}
+
+// elideList returns a copy of a list response with the entries replaced by their count.
+func elideList(data map[string]any) map[string]any {
+	out := make(map[string]any, len(data))
+	maps.Copy(out, data)
+	switch keys := data["keys"].(type) {
+	case []string:
+		out["keys"] = len(keys)
+	case []any:
+		out["keys"] = len(keys)
+	}
+	if info, ok := data["key_info"].(map[string]any); ok {
+		out["key_info"] = len(info)
+	}
+	return out
+}

@@ -1,0 +1,247 @@
+package database
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// config is the stored form of a connection.
+type config struct {
+	Plugin       string   `json:"plugin"`
+	AllowedRoles []string `json:"allowed_roles,omitempty"`
+	Rotation     []string `json:"rotation,omitempty"` // statements for rotate-root
+	Unverified   bool     `json:"unverified,omitempty"`
+	// Resets counts calls of reset/NAME. A change makes every node reconnect.
+	Resets int    `json:"resets,omitempty"`
+	Sealed []byte `json:"sealed"` // the encrypted account
+	// UsernameTemplate, if set, replaces the default username format.
+	UsernameTemplate string `json:"username_template,omitempty"`
+	// PasswordPolicy, if set, names the policy that generates passwords.
+	PasswordPolicy string `json:"password_policy,omitempty"`
+	// Pending is the time of the last attempt at an unfinished root rotation, or 0.
+	Pending token.Instant `json:"pending,omitempty"`
+	// Generation numbers the databases that this connection has pointed to; see retiredConfig.
+	Generation int `json:"place,omitempty"`
+}
+
+func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
+
+// loadConfig loads and decrypts a connection. It fails if the connection does not exist.
+func loadConfig(rq *engine.Request, name string) (*config, *account, error) {
+	c := &config{}
+	ok, err := rq.Storage.Load(configPrefix+name, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !ok {
+		return nil, nil, engine.Invalid("there is no connection %q: write %sconfig/%s first", name, rq.Mount.Path, name)
+	}
+	a, err := c.account(rq, name)
+	return c, a, err
+}
+
+func (c *config) account(rq *engine.Request, name string) (*account, error) {
+	a := &account{}
+	plain, err := rq.Open(configPrefix+name, c.Sealed)
+	if err == nil {
+		err = json.Unmarshal(plain, a)
+	}
+	return a, err
+}
+
+func (c *config) save(rq *engine.Request, name string, a *account) error {
+	plain, err := json.Marshal(a)
+	if err != nil {
+		return fmt.Errorf("encoding connection %q: %w", name, err)
+	}
+	if c.Sealed, err = rq.Seal(configPrefix+name, plain); err != nil {
+		return err
+	}
+	return rq.Storage.Save(configPrefix+name, c)
+}
+
+func (d *backend) readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	if !existsIn(configPrefix)(rq) {
+		return nil, engine.ErrNotFound
+	}
+	c, a, err := loadConfig(rq, rq.Text("name"))
+	if err != nil {
+		return nil, err
+	}
+	details, err := d.details(c, a)
+	if err != nil {
+		return nil, err
+	}
+	return &engine.Response{Data: map[string]any{
+		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": engine.OrEmpty(c.AllowedRoles),
+		"connection_details": details, "password_policy": c.PasswordPolicy,
+		"root_credentials_rotate_statements": engine.OrEmpty(c.Rotation), "verify_connection": !c.Unverified,
+	}}, nil
+}
+
+// details returns the connection_details of a read response, without secrets.
+func (d *backend) details(c *config, a *account) (map[string]any, error) {
+	details := map[string]any{}
+	if a.Username != "" {
+		details["username"] = a.Username
+	}
+	if c.UsernameTemplate != "" {
+		details["username_template"] = c.UsernameTemplate
+	}
+	p := d.plugins[c.Plugin]
+	if p == nil {
+		return details, nil
+	}
+	v, err := a.decode(p.Fields().Kinds())
+	if err != nil {
+		return nil, err
+	}
+	for name, x := range v { // order: fills a map
+		if text, ok := a.Sent[name]; ok {
+			d := json.NewDecoder(bytes.NewReader(text))
+			d.UseNumber()
+			if err := d.Decode(&x); err != nil {
+				return nil, fmt.Errorf("decoding the original value of field %s: %w", name, err)
+			}
+		}
+		if x, ok := redact(x); ok {
+			details[name] = x
+		}
+	}
+	return details, nil
+}
+
+// redact prepares a value for a read response. It masks the password in a URL, and returns false
+// for a private key, which must be omitted.
+func redact(x any) (any, bool) {
+	switch x := x.(type) {
+	case time.Duration:
+		return x.String(), true // Terraform cannot parse a number here
+	case string:
+		x = maskPasswords(x)
+		return x, !strings.Contains(x, "PRIVATE "+"KEY-----")
+	}
+	return x, true
+}
+
+// passwordPatterns match a password in a connection string, as their second group: in a URL, in a
+// MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
+var passwordPatterns = []*regexp.Regexp{
+	regexp.MustCompile(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`),
+	regexp.MustCompile(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`),
+	regexp.MustCompile(`(?i)([?&]\w*password=)([^&]+)()`),
+	regexp.MustCompile(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`),
+}
+
+// maskPasswords hides literal passwords in a connection string, and keeps {{password}}.
+func maskPasswords(text string) string {
+	for _, pattern := range passwordPatterns {
+		text = pattern.ReplaceAllStringFunc(text, func(match string) string {
+			parts := pattern.FindStringSubmatch(match)
+			if strings.Trim(parts[2], "'") == "{{password}}" {
+				return match
+			}
+			return parts[1] + engine.Mask + parts[3]
+		})
+	}
+	return text
+}
+
+// writeConfig creates or updates a connection.
+func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	name := rq.Text("name")
+	c, a := &config{}, &account{}
+	exists := existsIn(configPrefix)(rq)
+	if exists {
+		var err error
+		if c, a, err = loadConfig(rq, name); err != nil {
+			return nil, err
+		}
+	}
+	stored, before := *c, a.databaseID(c)
+	warnings, err := d.updateConfig(rq, c, a)
+	if err != nil {
+		return nil, err
+	}
+	verify := func() error { return a.verify(ctx, d.plugins[c.Plugin], !c.Unverified) }
+	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
+	// operator from correcting its address.
+	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
+		return nil, err
+	}
+	rs := &engine.Response{Warnings: warnings}
+	moved := exists && before != a.databaseID(c)
+	if moved {
+		rs.Warnings = append(rs.Warnings,
+			"users of existing leases will be dropped at the old address, and also at the new one if that fails")
+		if err := stored.retire(rq, name); err != nil {
+			return nil, err
+		}
+	}
+	if moved || !exists {
+		if err := a.assignGeneration(rq, name, c); err != nil {
+			return nil, err
+		}
+	}
+	return rs, c.save(rq, name, a)
+}
+
+// updateConfig applies the fields of the request to c and a, and returns warnings.
+func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]string, error) {
+	warnings, err := c.updateGenerators(rq)
+	if err != nil {
+		return nil, err
+	}
+	engine.Set(rq.Values, "plugin_name", &c.Plugin)
+	engine.Set(rq.Values, "allowed_roles", &c.AllowedRoles)
+	engine.Set(rq.Values, "root_rotation_statements", &c.Rotation)
+	if rq.Has("verify_connection") {
+		c.Unverified = !rq.Boolean("verify_connection")
+	}
+	engine.Set(rq.Values, "username", &a.Username)
+	if rq.Has("password") {
+		a.Password, a.Next, c.Pending = rq.Text("password"), "", 0
+	}
+	p := d.plugins[c.Plugin]
+	if p == nil {
+		return nil, engine.Invalid("plugin_name %q is unknown: want one of %s",
+			c.Plugin, strings.Join(d.pluginNames(), ", "))
+	}
+	if err := a.updateValues(rq, p.Fields().Kinds()); err != nil {
+		return nil, err
+	}
+	return append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...), nil
+}
+
+// ignoredFieldWarnings warns about fields that belong to other plugins and are not stored.
+func (d *backend) ignoredFieldWarnings(rq *engine.Request, plugin string) (warnings []string) {
+	known := d.plugins[plugin].Fields().Kinds().With(connectionSchema.Kinds())
+	for _, name := range slices.Sorted(maps.Keys(rq.Values)) {
+		if _, ok := known[name]; !ok && name != "name" {
+			warnings = append(warnings, fmt.Sprintf("%s has no %s: the field is ignored", plugin, name))
+		}
+	}
+	return warnings
+}
+
+// updateGenerators applies and validates password_policy and username_template.
+func (c *config) updateGenerators(rq *engine.Request) (warnings []string, err error) {
+	engine.Set(rq.Values, "password_policy", &c.PasswordPolicy)
+	engine.Set(rq.Values, "username_template", &c.UsernameTemplate)
+	if c.UsernameTemplate != "" {
+		if err := checkTemplate(rq, c.UsernameTemplate); err != nil {
+			return nil, err
+		}
+	}
+	return c.checkPolicy(rq)
+}

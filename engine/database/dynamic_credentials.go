@@ -1,0 +1,133 @@
+package database
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// expiryGrace keeps a user valid slightly longer than its lease, to tolerate clock skew.
+const expiryGrace = 5 * time.Second
+
+// dynamicUser is the Secret.Internal of a database lease.
+type dynamicUser struct {
+	Role       string   `json:"role"`
+	DB         string   `json:"db"`
+	Username   string   `json:"username"`
+	Revocation []string `json:"revocation,omitempty"` // used if the role is deleted
+	Generation int      `json:"place,omitempty"`      // config.Generation at creation
+}
+
+// Target implements engine.Targeted. It returns the name and generation of the connection.
+func (d *backend) Target(l *engine.Lease) string {
+	user := &dynamicUser{}
+	if l.Load(user) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s %d", user.DB, user.Generation)
+}
+
+// issue creates a dynamic user with a lease.
+func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	name := rq.Text("name")
+	r, err := loadRole(rq, name)
+	if err != nil {
+		return nil, err
+	}
+	db, err := d.load(rq, r.DB)
+	if err != nil {
+		return nil, err
+	}
+	if err := db.checkRoleAllowed(name, r.DB); err != nil {
+		return nil, err
+	}
+	user := &dynamicUser{Role: name, DB: r.DB, Revocation: r.Revocation, Generation: db.config.Generation}
+	if user.Username, err = db.config.newUsername(rq, name, db.usernameLength()); err != nil {
+		return nil, err
+	}
+	password, err := db.config.newPassword(rq)
+	if err != nil {
+		return nil, err
+	}
+	// Detect an unavailable database before writing an intent, which would have to be revoked.
+	if err := db.do(ctx, func(x Database) error { return x.Ping(ctx) }); err != nil {
+		return nil, err
+	}
+	return &engine.Response{
+		Data: map[string]any{"username": user.Username, "password": password},
+		Secret: &engine.Secret{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Internal: user,
+			Make: func(ctx context.Context, until time.Time) error {
+				u := User{Name: user.Username, Password: password, Expires: until.Add(expiryGrace)}
+				return db.do(ctx, func(x Database) error { return x.Create(ctx, u, r.Creation) })
+			}},
+	}, nil
+}
+
+// checkRoleAllowed returns an error unless role matches the connection's allowed_roles.
+func (db *database) checkRoleAllowed(role, name string) error {
+	for _, g := range db.config.AllowedRoles {
+		if engine.Glob(g, role) {
+			return nil
+		}
+	}
+	return engine.Invalid("%q is not an allowed role: allowed_roles of connection %q has to name it, or \"*\"",
+		role, name)
+}
+
+// Renew implements engine.LeaseEngine, using the role's current settings.
+func (d *backend) Renew(_ context.Context, rq *engine.Request, l *engine.Lease) (*engine.Renewal, error) {
+	user := &dynamicUser{}
+	if err := l.Load(user); err != nil {
+		return nil, err
+	}
+	r, err := loadRole(rq, user.Role)
+	if err != nil {
+		return nil, err
+	}
+	original, current, err := d.connectionOf(rq, user)
+	if err != nil {
+		return nil, err
+	}
+	return &engine.Renewal{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Make: func(ctx context.Context, until time.Time) error {
+		renew := func(x Database) error { return x.Renew(ctx, user.Username, until.Add(expiryGrace), r.Renewal) }
+		err := original.do(ctx, renew)
+		if err != nil && current != nil && current.do(ctx, renew) == nil {
+			return nil // the server has moved to the new address with its users
+		}
+		return err
+	}}, nil
+}
+
+// Revoke implements engine.LeaseEngine. It drops the user with the role's current statements, or
+// with those stored in the lease if the role is gone or uses another connection.
+func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Lease) error {
+	user := &dynamicUser{}
+	if err := l.Load(user); err != nil {
+		return err
+	}
+	r := &role{}
+	switch ok, err := rq.Storage.Load(rolePrefix+user.Role, r); {
+	case err != nil:
+		return err
+	case ok && r.DB == user.DB:
+		user.Revocation = r.Revocation
+	}
+	original, current, err := d.connectionOf(rq, user)
+	if err != nil {
+		return err
+	}
+	drop := func(x Database) error { return x.Drop(ctx, user.Username, user.Revocation) }
+	original.worker = true
+	if err = original.do(ctx, drop); err != nil && current != nil {
+		// The server may have moved with its users, so also drop the user at the new address. Only
+		// success at the old address completes the revocation: an unrelated server reports success
+		// because the user never existed there.
+		current.worker = true
+		if currentErr := current.do(ctx, drop); currentErr != nil {
+			return fmt.Errorf("%w; at the current address of connection %q: %w", err, user.DB, currentErr)
+		}
+	}
+	return err
+}

@@ -1,0 +1,146 @@
+package database
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// account is the secret part of a config: the address and credentials of the database.
+type account struct {
+	Username string `json:"username,omitempty"`
+	Password string `json:"password,omitempty"`
+	// Next is the new password of an unfinished root rotation. While it is set, either Next or
+	// Password may be the valid one.
+	Next   string                     `json:"next,omitempty"`
+	Values map[string]json.RawMessage `json:"values,omitempty"` // plugin-specific fields
+	// Sent holds the non-string Values in the form that the client sent. Reads return that form,
+	// because clients compare it with their own configuration.
+	Sent map[string]json.RawMessage `json:"sent,omitempty"`
+}
+
+// updateValues applies the plugin-specific fields of the request.
+func (a *account) updateValues(rq *engine.Request, fields engine.Fields) error {
+	for name, kind := range fields { // order: fills a map
+		x, ok := rq.Values[name]
+		if !ok {
+			continue
+		}
+		if err := putJSON(&a.Values, name, x); err != nil {
+			return err
+		}
+		delete(a.Sent, name)
+		if sent, ok := rq.Client.Sent[name]; ok && kind != engine.Text {
+			if err := putJSON(&a.Sent, name, sent); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func putJSON(into *map[string]json.RawMessage, name string, x any) error {
+	text, err := json.Marshal(x)
+	if err != nil {
+		return fmt.Errorf("encoding %s: %w", name, err)
+	}
+	if *into == nil {
+		*into = map[string]json.RawMessage{}
+	}
+	(*into)[name] = text
+	return nil
+}
+
+// decode converts the stored plugin-specific fields to the Go types of engine.Values.
+func (a *account) decode(fields engine.Fields) (engine.Values, error) {
+	v := engine.Values{}
+	for name, text := range a.Values { // order: fills a map
+		k, ok := fields[name]
+		if !ok {
+			continue // left over from a previous plugin
+		}
+		x, err := decoders[k](text)
+		if err != nil {
+			return nil, fmt.Errorf("decoding stored field %s: %w", name, err)
+		}
+		v[name] = x
+	}
+	return v, nil
+}
+
+var decoders = map[engine.Kind]func([]byte) (any, error){
+	engine.Text: decodeAs[string], engine.Integer: decodeAs[int64], engine.Boolean: decodeAs[bool],
+	engine.Seconds: decodeAs[time.Duration], engine.SignedSeconds: decodeAs[time.Duration],
+	engine.Strings: decodeAs[[]string], engine.Array: decodeAs[[]string], engine.Pairs: decodeAs[map[string]string],
+	engine.Object: decodeAs[map[string]any],
+}
+
+func decodeAs[T any](text []byte) (any, error) {
+	var x T
+	err := json.Unmarshal(text, &x)
+	return x, err
+}
+
+// connection returns the argument for Plugin.Open.
+func (a *account) connection(p Plugin, password string) (*Connection, error) {
+	v, err := a.decode(p.Fields().Kinds())
+	return &Connection{Username: a.Username, Password: password, Values: v}, err
+}
+
+// verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
+func (a *account) verify(ctx context.Context, p Plugin, ping bool) error {
+	c, err := a.connection(p, a.Password)
+	if err != nil {
+		return err
+	}
+	db, err := p.Open(c)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if !ping {
+		return nil
+	}
+	return db.Ping(ctx)
+}
+
+// serverID identifies the server of a connection, regardless of the database.
+func (a *account) serverID(c *config) string {
+	host, _, _ := strings.Cut(a.address(), "/")
+	return fmt.Sprintf("%s %s %s %s", c.Plugin, host, a.Values["host"], a.Values["port"])
+}
+
+// databaseID identifies the server and database of a connection.
+func (a *account) databaseID(c *config) string {
+	return fmt.Sprintf("%s %s %s %s", c.Plugin, a.address(), a.Values["host"], a.Values["port"])
+}
+
+// address returns the host and database from connection_url, without credentials and options.
+func (a *account) address() string {
+	var url string
+	if x, err := decodeAs[string](a.Values["connection_url"]); err == nil {
+		url = x.(string)
+	}
+	_, rest, isURL := strings.Cut(url, "://")
+	if !isURL {
+		rest = url
+	}
+	if _, host, ok := cutLast(rest, "@"); ok {
+		rest = host
+	}
+	if id, _, _ := strings.Cut(rest, "?"); strings.Trim(id, "/") != "" {
+		return id
+	}
+	return rest // the host is among the options
+}
+
+func cutLast(s, sep string) (before, after string, found bool) {
+	if i := strings.LastIndex(s, sep); i >= 0 {
+		return s[:i], s[i+len(sep):], true
+	}
+	return s, "", false
+}

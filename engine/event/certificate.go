@@ -1,0 +1,51 @@
+package event
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Certificate describes a certificate or an issuer in lists and notices.
+type Certificate struct {
+	Mount      string   `json:"mount"`
+	MountType  string   `json:"mount_type"`
+	Serial     string   `json:"serial_number"`
+	Issuer     string   `json:"issuer"`
+	IsIssuer   bool     `json:"is_issuer"`
+	Role       string   `json:"role"`
+	CommonName string   `json:"common_name"`
+	Names      []string `json:"names"`
+
+	Stored  time.Time  `json:"creation_time"`
+	Expires time.Time  `json:"expire_time"`
+	Revoked *time.Time `json:"revocation_time"`
+
+	Tied     bool           `json:"tied"`
+	Lease    string         `json:"lease_id,omitempty"`
+	Accessor token.Accessor `json:"accessor"`
+	EntityID string         `json:"entity_id,omitempty"`
+	Owner    string         `json:"owner,omitempty"`
+	// Bytes is set only in the answer to a search by serial number.
+	Bytes []byte `json:"certificate,omitempty"`
+}
+
+// NewCertificate describes c with its present owner in m.
+func NewCertificate(m *fsm.Machine, c *fsm.ListedCertificate) *Certificate {
+	d := &Certificate{
+		Mount: c.MountPath, MountType: c.MountType, Serial: fsm.SerialText(string(c.Serial)), Issuer: c.Issuer,
+		IsIssuer: c.IsIssuer, Role: c.Role, CommonName: c.CommonName, Names: append([]string{}, c.Names...),
+		Stored: c.Stored.Time(), Expires: c.NotAfter.Time(), Tied: c.Holder != 0, Lease: c.Lease, Accessor: c.Accessor,
+	}
+	if c.RevokedAt != 0 {
+		d.Revoked = new(c.RevokedAt.Time())
+	}
+	if !c.Owner.IsZero() {
+		d.EntityID = c.Owner.String()
+		if e, stored := m.Identities().OfToken(d.EntityID); stored {
+			d.EntityID, d.Owner = e.ID.String(), e.Name
+		}
+	}
+	return d
+}

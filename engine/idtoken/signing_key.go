@@ -1,0 +1,176 @@
+// Package idtoken signs and verifies identity tokens: short-lived JWTs that stand for a token.
+//
+// Contract: keys and roles are settings in JSON, whose field names are on disk. Private keys are
+// sealed. A key pair is published one rotation before it signs, so cached key sets stay valid.
+package idtoken
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Prefixes of the settings.
+const (
+	KeyPrefix  = setting.SigningKeyPrefix
+	RolePrefix = "oidc/role/"
+)
+
+const (
+	maxRetired        = 64
+	maxRotationPeriod = 10 * 365 * 24 * time.Hour
+	// maxVerificationPeriods is Vault's limit for verification_ttl, in rotation periods.
+	maxVerificationPeriods = 10
+)
+
+// Algorithms lists the signature algorithms.
+var Algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+}
+
+// Key is a named sequence of key pairs.
+type Key struct {
+	Algorithm        string        `json:"algorithm"`
+	RotationPeriod   time.Duration `json:"rotation_period"`
+	VerificationTTL  time.Duration `json:"verification_ttl"`
+	AllowedClientIDs []string      `json:"allowed_client_ids"`
+
+	Rotated token.Instant `json:"rotated"`
+	Current keyPair       `json:"current"`
+	Next    keyPair       `json:"next"`
+	Retired []keyPair     `json:"retired"`
+}
+
+// keyPair has either a private key or, once it is retired, a deadline.
+type keyPair struct {
+	Public   jose.JSONWebKey `json:"public"`
+	Private  []byte          `json:"private,omitempty"` // PKCS #8, sealed
+	Deadline token.Instant   `json:"deadline,omitempty"`
+}
+
+func (p *keyPair) expired(now token.Instant) bool { return p.Deadline != 0 && p.Deadline <= now }
+
+func (p *keyPair) sealContext() []byte { return []byte("identity token key " + p.Public.KeyID) }
+
+// Load decodes a setting. It returns nil if there is none.
+func Load[T any](settings setting.Table, key string) (v *T, err error) {
+	if value, _ := settings.Get(key); value != nil {
+		if err := json.Unmarshal(value, &v); err != nil {
+			return nil, fmt.Errorf("decoding %s: %w", key, err)
+		}
+	}
+	return v, nil
+}
+
+// Validate checks the configurable fields.
+func (k *Key) Validate() error {
+	switch {
+	case !slices.Contains(Algorithms, jose.SignatureAlgorithm(k.Algorithm)):
+		return engine.Invalid("unknown signing algorithm %q: use one of %v", k.Algorithm, Algorithms)
+	case k.RotationPeriod < time.Minute || k.RotationPeriod > maxRotationPeriod:
+		return engine.Invalid("rotation_period must be at least one minute and at most ten years")
+	case len(k.AllowedClientIDs) > maxClientIDs || slices.ContainsFunc(k.AllowedClientIDs, invalidClientID):
+		return engine.Invalid("allowed_client_ids takes at most %d IDs of 1 to %d printable characters",
+			maxClientIDs, maxClientID)
+	}
+	return k.checkVerificationTTL(k.VerificationTTL)
+}
+
+func (k *Key) checkVerificationTTL(ttl time.Duration) error {
+	if ttl > maxVerificationPeriods*k.RotationPeriod {
+		return engine.Invalid("verification_ttl cannot be longer than %dx rotation_period", maxVerificationPeriods)
+	}
+	return nil
+}
+
+// Allows reports whether the key signs for a role with that client ID.
+func (k *Key) Allows(clientID string) bool {
+	return slices.Contains(k.AllowedClientIDs, "*") || slices.Contains(k.AllowedClientIDs, clientID)
+}
+
+// Rotate starts to sign with the next key pair, or with a new one if the key is new or its
+// algorithm has changed. The current pair stays published for verificationTTL.
+func (k *Key) Rotate(sealer engine.Sealer, now token.Instant, verificationTTL time.Duration) (err error) {
+	if err := k.checkVerificationTTL(verificationTTL); err != nil {
+		return err
+	}
+	k.Retired = slices.DeleteFunc(k.Retired, func(p keyPair) bool { return p.expired(now) })
+	if k.Current.Private != nil && verificationTTL > 0 {
+		if len(k.Retired) >= maxRetired {
+			return engine.Invalid("%d earlier keys are still published: wait until one expires, "+
+				"or rotate with verification_ttl=0", maxRetired)
+		}
+		k.Retired = append(k.Retired, keyPair{Public: k.Current.Public, Deadline: now.Add(verificationTTL)})
+	}
+	k.Current, k.Rotated = k.Next, now
+	if k.Current.Public.Algorithm != k.Algorithm {
+		if k.Current, err = newKeyPair(sealer, k.Algorithm); err != nil {
+			return err
+		}
+	}
+	k.Next, err = newKeyPair(sealer, k.Algorithm)
+	return err
+}
+
+func newKeyPair(sealer engine.Sealer, algorithm string) (keyPair, error) {
+	private, err := generateKey(jose.SignatureAlgorithm(algorithm))
+	if err != nil {
+		return keyPair{}, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		return keyPair{}, err
+	}
+	p := keyPair{Public: jose.JSONWebKey{Key: private.Public(), KeyID: rand.Text(), Algorithm: algorithm, Use: "sig"}}
+	p.Private, err = sealer.Seal(der, p.sealContext())
+	return p, err
+}
+
+func generateKey(algorithm jose.SignatureAlgorithm) (crypto.Signer, error) {
+	switch algorithm {
+	case jose.ES256:
+		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	case jose.ES384:
+		return ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	case jose.ES512:
+		return ecdsa.GenerateKey(elliptic.P521(), rand.Reader)
+	case jose.EdDSA:
+		_, private, err := ed25519.GenerateKey(rand.Reader)
+		return private, err
+	}
+	return rsa.GenerateKey(rand.Reader, 2048)
+}
+
+// Sign returns a JWT with the claims.
+func (k *Key) Sign(sealer engine.Sealer, claims map[string]any) (string, error) {
+	der, err := sealer.Open(k.Current.Private, k.Current.sealContext())
+	if err != nil {
+		return "", err
+	}
+	private := k.Current.Public
+	if private.Key, err = x509.ParsePKCS8PrivateKey(der); err != nil {
+		return "", err
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{
+		Algorithm: jose.SignatureAlgorithm(private.Algorithm), Key: private,
+	}, nil)
+	if err != nil {
+		return "", err
+	}
+	return jwt.Signed(signer).Claims(claims).Serialize()
+}

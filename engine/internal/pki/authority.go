@@ -1,0 +1,286 @@
+package pki
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// maxIssuers bounds the issuers, and the keys, of a mount.
+	maxIssuers = 100
+	defaultRef = "default"
+)
+
+// authority holds the issuers, the keys and the configuration of a mount.
+type authority struct {
+	Issuers       []*issuer `json:"-"` // the oldest first
+	Keys          []*key    `json:"-"`
+	DefaultIssuer issuerID  `json:"default_issuer"`
+	DefaultKey    keyID     `json:"default_key"`
+	// FollowsLatest makes each new issuer with a key the default.
+	FollowsLatest bool          `json:"follows_latest"`
+	URLs          urlConfig     `json:"urls"`
+	Cluster       clusterConfig `json:"cluster"`
+	CRL           crlConfig     `json:"crl"`
+	// Changes counts the writes. Each makes all nodes drop their opened keys and signed CRLs.
+	Changes uint64 `json:"changes"`
+}
+
+type (
+	issuerID string
+	keyID    string
+	// signerID stands for a subject and a public key. A reissued or cross-signed CA certificate has
+	// the signerID of the original, and with it the same certificates and the same CRL. The first
+	// issuer of a signer has it as its issuerID.
+	signerID string
+)
+
+// issuer is a CA certificate, whose key the mount may have.
+type issuer struct {
+	ID    issuerID      `json:"id"`
+	DER   []byte        `json:"der"`
+	Added token.Instant `json:"added"`
+	// SignedBy is empty until the mount has seen the certificate of the parent.
+	SignedBy  signerID `json:"signed_by"`
+	RevokedAt int64    `json:"revoked_at"` // in Unix seconds
+	issuerSettings
+
+	cert   *x509.Certificate
+	pem    string
+	signer signerID
+	key    *key // nil if the mount does not have it
+	crl    atomic.Pointer[signedCRL]
+}
+
+// key is a private key of a CA.
+type key struct {
+	ID     keyID         `json:"id"`
+	Name   string        `json:"name"`
+	Added  token.Instant `json:"added"`
+	Spec   keySpec       `json:"spec"`
+	Public []byte        `json:"public"` // SubjectPublicKeyInfo
+	Sealed []byte        `json:"sealed"` // PKCS #8
+
+	opened atomic.Pointer[crypto.Signer]
+}
+
+func (i *issuer) setCertificate(c *x509.Certificate) {
+	i.DER, i.cert, i.pem = c.Raw, c, toPEM(pemCertificate, c.Raw)
+	i.signer = signerID(idOf(c.RawSubject, c.RawSubjectPublicKeyInfo))
+}
+
+// idOf derives an ID in the form of a UUID from DER values. An issuer that is deleted and imported
+// again therefore finds its revocations.
+func idOf(values ...[]byte) string {
+	h := sha256.Sum256(slices.Concat(values...))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:16])
+}
+
+// find returns the first element of list that matches, or nil.
+func find[T any](list []*T, matches func(*T) bool) *T {
+	if n := slices.IndexFunc(list, matches); n >= 0 {
+		return list[n]
+	}
+	return nil
+}
+
+// findIssuer returns the issuer with an ID or a name, or nil. The empty reference is the default.
+func (a *authority) findIssuer(ref string) *issuer {
+	if ref == defaultRef || ref == "" {
+		return find(a.Issuers, func(i *issuer) bool { return i.ID == a.DefaultIssuer })
+	}
+	return find(a.Issuers, func(i *issuer) bool { return string(i.ID) == ref || i.Name == ref })
+}
+
+// findKey is findIssuer for keys.
+func (a *authority) findKey(ref string) *key {
+	if ref == defaultRef || ref == "" {
+		return find(a.Keys, func(k *key) bool { return k.ID == a.DefaultKey })
+	}
+	return find(a.Keys, func(k *key) bool { return string(k.ID) == ref || k.Name == ref })
+}
+
+// Terraform's provider recognizes a missing issuer or key by these words.
+const (
+	missingIssuer = "unable to find PKI issuer for reference: %.100s"
+	missingKey    = "unable to find PKI key for reference: %.100s"
+)
+
+// issuer is findIssuer with an error for a request that needs the issuer.
+func (a *authority) issuer(ref string) (*issuer, error) {
+	i := a.findIssuer(ref)
+	switch {
+	case i != nil:
+		return i, nil
+	case ref == defaultRef || ref == "":
+		return nil, engine.Invalid("the mount has no default issuer: generate or import one, or set config/issuers")
+	}
+	return nil, engine.Invalid(missingIssuer, ref)
+}
+
+func (a *authority) keyFor(public []byte) *key {
+	return find(a.Keys, func(k *key) bool { return bytes.Equal(k.Public, public) })
+}
+
+// issuerOf returns an issuer that has signed c, or nil.
+func (a *authority) issuerOf(c *x509.Certificate) *issuer {
+	return find(a.Issuers, func(i *issuer) bool { return i.hasSigned(c) })
+}
+
+func (i *issuer) hasSigned(c *x509.Certificate) bool {
+	return bytes.Equal(c.RawIssuer, i.cert.RawSubject) &&
+		i.cert.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+}
+
+func (i *issuer) isRoot() bool { return i.SignedBy == i.signer }
+
+// chain returns an issuer and its ancestors, the nearest first, or else its manual chain.
+func (a *authority) chain(of *issuer) []*issuer {
+	chain := []*issuer{of}
+	if len(of.ManualChain) > 0 {
+		for _, id := range of.ManualChain[1:] {
+			if i := a.findIssuer(id); i != nil {
+				chain = append(chain, i)
+			}
+		}
+		return chain
+	}
+	for n := 0; n < len(chain); n++ {
+		for _, i := range a.Issuers {
+			if i.signer == chain[n].SignedBy && i.RevokedAt == 0 && !slices.Contains(chain, i) {
+				chain = append(chain, i)
+			}
+		}
+	}
+	return chain
+}
+
+// addKey stores a private key, unless the mount has it already.
+func (a *authority) addKey(rq *engine.Request, private crypto.Signer, name string) (k *key, added bool, err error) {
+	public, err := x509.MarshalPKIXPublicKey(private.Public())
+	if err != nil {
+		return nil, false, err
+	}
+	if k := a.keyFor(public); k != nil {
+		return k, false, nil
+	}
+	if len(a.Keys) >= maxIssuers {
+		return nil, false, engine.Invalid("a mount may have %d keys: delete one first", maxIssuers)
+	}
+	k = &key{ID: keyID(idOf(public)), Name: name, Added: rq.Now, Public: public}
+	if k.Spec, err = specOf(private.Public()); err != nil {
+		return nil, false, err
+	}
+	plain, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		return nil, false, err
+	}
+	if k.Sealed, err = rq.Seal(k.entry(), plain); err != nil {
+		return nil, false, err
+	}
+	k.opened.Store(&private)
+	if a.Keys = append(a.Keys, k); a.DefaultKey == "" {
+		a.DefaultKey = k.ID
+	}
+	for _, i := range a.Issuers {
+		if bytes.Equal(i.cert.RawSubjectPublicKeyInfo, public) {
+			i.key = k
+			a.offerAsDefault(i)
+		}
+	}
+	return k, true, nil
+}
+
+// addIssuer stores a CA certificate, unless the mount has it already.
+func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name string) (i *issuer, added bool, err error) {
+	if i := find(a.Issuers, func(i *issuer) bool { return i.cert.Equal(c) }); i != nil {
+		return i, false, nil
+	}
+	if len(a.Issuers) >= maxIssuers {
+		return nil, false, engine.Invalid("a mount may have %d issuers: delete one first", maxIssuers)
+	}
+	i = &issuer{Added: rq.Now, key: a.keyFor(c.RawSubjectPublicKeyInfo)}
+	if err := assign(&i.issuerSettings, defaultsOf(issuerSchema)); err != nil {
+		return nil, false, err
+	}
+	i.setCertificate(c)
+	if i.ID, i.Name = issuerID(i.signer), name; a.findIssuer(string(i.ID)) != nil {
+		i.ID = issuerID(idOf(c.Raw))
+	}
+	if err := i.loadRevocation(rq.Storage); err != nil {
+		return nil, false, err
+	}
+	i.dropImpossibleUsages()
+	a.Issuers = append(a.Issuers, i)
+	if parent := a.issuerOf(c); parent != nil {
+		i.SignedBy = parent.signer
+	}
+	for _, child := range a.Issuers {
+		if child.SignedBy == "" && i.hasSigned(child.cert) {
+			child.SignedBy = i.signer
+		}
+	}
+	a.offerAsDefault(i)
+	return i, true, nil
+}
+
+func (a *authority) offerAsDefault(i *issuer) {
+	if i.key != nil && (a.DefaultIssuer == "" || a.FollowsLatest) {
+		a.DefaultIssuer = i.ID
+	}
+}
+
+// open decrypts the key, once for each version of the authority.
+func (k *key) open(rq *engine.Request) (crypto.Signer, error) {
+	if private := k.opened.Load(); private != nil {
+		return *private, nil
+	}
+	plain, err := rq.Open(k.entry(), k.Sealed)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := x509.ParsePKCS8PrivateKey(plain)
+	private, ok := parsed.(crypto.Signer)
+	if !ok {
+		return nil, fmt.Errorf("decoding key %s: %w", k.ID, err)
+	}
+	k.opened.Store(&private)
+	return private, nil
+}
+
+var (
+	namePattern = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
+	idPattern   = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+)
+
+// checkName checks the optional name of an issuer or a key. taken tells whether another one has it.
+func checkName(field, name string, taken bool) error {
+	switch {
+	case name == "":
+		return nil
+	case !namePattern.MatchString(name) || idPattern.MatchString(name) || name == defaultRef:
+		return engine.Invalid("%s must have up to 128 letters, digits and underscores, with hyphens and dots "+
+			"inside, and be neither %q nor an ID, got %.130q", field, defaultRef, name)
+	case taken:
+		return engine.Invalid("%s %q is already in use", field, name)
+	}
+	return nil
+}
+
+// checkNewNames checks the fields issuer_name and key_name.
+func (a *authority) checkNewNames(rq *engine.Request) error {
+	issuerName, keyName := rq.Text("issuer_name"), rq.Text("key_name")
+	if err := checkName("issuer_name", issuerName, a.findIssuer(issuerName) != nil); err != nil {
+		return err
+	}
+	return checkName("key_name", keyName, a.findKey(keyName) != nil)
+}

@@ -1,0 +1,124 @@
+package pki
+
+import (
+	"cmp"
+	"crypto"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// The types of PEM blocks.
+const (
+	pemCertificate = "CERTIFICATE"
+	pemCSR         = "CERTIFICATE REQUEST"
+	pemCRL         = "X509 CRL"
+)
+
+// maxDERBytes bounds a certificate or a CSR, whether a caller sends it or Grove creates it.
+const maxDERBytes = 32 << 10
+
+// outputFormat holds the fields format and private_key_format.
+type outputFormat struct{ der, bundle, pkcs8 bool }
+
+var formatFields = engine.Fields{"format": engine.Text, "private_key_format": engine.Text}
+
+func requestedFormat(rq *engine.Request) (outputFormat, error) {
+	format, keyFormat := cmp.Or(rq.Text("format"), "pem"), cmp.Or(rq.Text("private_key_format"), "der")
+	return outputFormat{der: format == "der", bundle: format == "pem_bundle", pkcs8: keyFormat == "pkcs8"},
+		cmp.Or(checkChoice("format", format, "pem", "der", "pem_bundle"),
+			checkChoice("private_key_format", keyFormat, "der", "pem", "pkcs8"))
+}
+
+// encode returns base64, or PEM without the final line break.
+func (f outputFormat) encode(blockType string, der []byte) string {
+	if f.der {
+		return base64.StdEncoding.EncodeToString(der)
+	}
+	return strings.TrimSuffix(toPEM(blockType, der), "\n")
+}
+
+// addPrivateKey adds a key to a response. A bundle also has it at the start of the named field.
+func (f outputFormat) addPrivateKey(data map[string]any, bundleField string, private crypto.Signer) error {
+	block, err := marshalPrivateKey(private, f.pkcs8)
+	if err != nil {
+		return err
+	}
+	spec, err := specOf(private.Public())
+	text := f.encode(block.Type, block.Bytes)
+	data["private_key"], data["private_key_type"] = text, spec.Type
+	if rest, ok := data[bundleField].(string); ok && f.bundle {
+		data[bundleField] = text + "\n" + rest
+	}
+	return err
+}
+
+func toPEM(blockType string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}))
+}
+
+// firstBlock returns the first PEM block of a field. It skips the parameters that OpenSSL writes
+// before an EC key.
+func firstBlock(rq *engine.Request, field string) (*pem.Block, error) {
+	b, rest := pem.Decode([]byte(strings.TrimSpace(rq.Text(field))))
+	if b != nil && b.Type == "EC PARAMETERS" {
+		b, _ = pem.Decode(rest)
+	}
+	if b == nil {
+		return nil, engine.Invalid("the field %s must hold a PEM block", field)
+	}
+	return b, nil
+}
+
+func parseCertificate(b *pem.Block) (*x509.Certificate, error) {
+	if len(b.Bytes) > maxDERBytes {
+		return nil, engine.Invalid("a certificate may have %d bytes, got %d", maxDERBytes, len(b.Bytes))
+	}
+	c, err := x509.ParseCertificate(b.Bytes)
+	if err != nil {
+		return nil, engine.Invalid("cannot parse the certificate: %.200s", err)
+	}
+	return c, nil
+}
+
+// requestedCertificate returns the field certificate.
+func requestedCertificate(rq *engine.Request) (*x509.Certificate, error) {
+	b, err := firstBlock(rq, "certificate")
+	if err != nil {
+		return nil, err
+	}
+	return parseCertificate(b)
+}
+
+// requestedCSR returns the field csr and its type of key, after it has checked the signature.
+func requestedCSR(rq *engine.Request) (csr *x509.CertificateRequest, spec keySpec, err error) {
+	if csr, spec, err = parseCSR(rq); err != nil {
+		return nil, spec, err
+	}
+	if err := csr.CheckSignature(); err != nil {
+		return nil, spec, engine.Invalid("the signature of the CSR is not valid: %v", err)
+	}
+	return csr, spec, nil
+}
+
+func parseCSR(rq *engine.Request) (csr *x509.CertificateRequest, spec keySpec, err error) {
+	b, err := firstBlock(rq, "csr")
+	if err != nil {
+		return nil, spec, err
+	}
+	if len(b.Bytes) > maxDERBytes {
+		return nil, spec, engine.Invalid("a CSR may have %d bytes, got %d", maxDERBytes, len(b.Bytes))
+	}
+	csr, err = x509.ParseCertificateRequest(b.Bytes)
+	if err != nil {
+		return nil, spec, engine.Invalid("cannot parse the CSR: %.200s", err)
+	}
+	spec, err = specOf(csr.PublicKey)
+	return csr, spec, err
+}
+
+// colonHex writes bytes as in "1f:02:a3".
+func colonHex(b []byte) string { return engine.Serial(b).String() }

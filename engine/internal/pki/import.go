@@ -1,0 +1,132 @@
+package pki
+
+import (
+	"context"
+	"crypto"
+	"crypto/x509"
+	"encoding/pem"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// bundle is the content of a series of PEM blocks.
+type bundle struct {
+	certificates []*x509.Certificate
+	keys         []crypto.Signer
+}
+
+func parseBundle(text string) (b bundle, err error) {
+	rest := []byte(strings.TrimSpace(text))
+	blocks := strings.Count(text, "-----BEGIN")
+	if blocks == 0 || blocks > maxIssuers {
+		return b, engine.Invalid("the bundle must hold 1 to %d PEM blocks, got %d", maxIssuers, blocks)
+	}
+	for range blocks {
+		var block *pem.Block
+		switch block, rest = pem.Decode(rest); {
+		case block == nil:
+			return b, engine.Invalid("a PEM block of the bundle is damaged: check its line breaks")
+		case block.Type == "EC PARAMETERS", block.Type == pemCRL:
+		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
+			private, err := parsePrivateKey(block)
+			if err != nil {
+				return b, err
+			}
+			b.keys = append(b.keys, private)
+		default:
+			c, err := parseCACertificate(block)
+			if err != nil {
+				return b, err
+			}
+			b.certificates = append(b.certificates, c)
+		}
+	}
+	return b, nil
+}
+
+func parseCACertificate(block *pem.Block) (*x509.Certificate, error) {
+	c, err := parseCertificate(block)
+	if err != nil {
+		return nil, err
+	}
+	if !c.IsCA {
+		return nil, engine.Invalid("the certificate of %.200q is not that of a CA", c.Subject)
+	}
+	_, err = specOf(c.PublicKey)
+	return c, err
+}
+
+// importBundle returns the handler that imports the certificates in a field, and perhaps its keys.
+func importBundle(field string, withKeys bool) changeHandler {
+	return func(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
+		leave, err := waitForCPU(ctx, rq)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+		b, err := parseBundle(rq.Text(field))
+		if err != nil {
+			return nil, err
+		}
+		if len(b.keys) > 0 && !withKeys {
+			return nil, engine.Invalid("this path takes only certificates: import keys at issuers/import/bundle")
+		}
+		return a.addBundle(rq, b)
+	}
+}
+
+func (a *authority) addBundle(rq *engine.Request, b bundle) (*engine.Response, error) {
+	keys, issuers, mapping := map[bool][]keyID{}, map[bool][]issuerID{}, map[issuerID]keyID{}
+	for _, private := range b.keys {
+		k, added, err := a.addKey(rq, private, "")
+		if err != nil {
+			return nil, err
+		}
+		keys[added] = append(keys[added], k.ID)
+	}
+	for _, c := range b.certificates {
+		i, added, err := a.addIssuer(rq, c, "")
+		if err != nil {
+			return nil, err
+		}
+		if _, repeated := mapping[i.ID]; !repeated {
+			issuers[added], mapping[i.ID] = append(issuers[added], i.ID), i.keyID()
+		}
+	}
+	rs := &engine.Response{Data: map[string]any{
+		"imported_keys": keys[true], "existing_keys": keys[false],
+		"imported_issuers": issuers[true], "existing_issuers": issuers[false], "mapping": mapping,
+	}}
+	if a.DefaultIssuer == "" {
+		rs.Warnings = []string{"The mount has no default issuer, because it has the private key of none of them."}
+	}
+	return rs, nil
+}
+
+func importKey(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
+	leave, err := waitForCPU(ctx, rq)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	b, err := parseBundle(rq.Text("pem_bundle"))
+	if err != nil {
+		return nil, err
+	}
+	if len(b.keys) != 1 || len(b.certificates) > 0 {
+		return nil, engine.Invalid("pem_bundle must hold one private key and nothing else")
+	}
+	if err := a.checkNewNames(rq); err != nil {
+		return nil, err
+	}
+	k, added, err := a.addKey(rq, b.keys[0], rq.Text("key_name"))
+	if err != nil {
+		return nil, err
+	}
+	rs := &engine.Response{Data: k.describe()}
+	if !added {
+		rs.Warnings = []string{"The mount has this key already, and keeps its name."}
+	}
+	return rs, nil
+}

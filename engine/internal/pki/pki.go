@@ -1,0 +1,216 @@
+// Package pki is the secrets engine that issues X.509 certificates, with Vault's paths.
+//
+// # Contract
+//
+//   - The storage of a mount holds its roles, issuers, keys and configuration.
+//     Private keys are sealed. Issued certificates and their revocations are in the cluster's table;
+//     see engine.Certificates.
+//   - A role's certificate is built from parsed names that nameRules has allowed. Only sign-verbatim,
+//     sign-intermediate and sign-self-issued copy bytes of the caller.
+//   - Each node signs CRLs and OCSP responses when it is asked, from the table. It keeps them only
+//     while the table says the same, so no node hides a revocation that it has applied.
+//   - Callers without a token get at most one processor for signatures; see pacer.
+package pki
+
+import (
+	"context"
+	_ "embed"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+//go:embed reference.yaml
+var reference string
+
+// Engine is the PKI engine. Its fields are caches and limits of one node.
+type Engine struct {
+	authorities entryCache[authority]
+	roles       entryCache[role]
+
+	keys                    *keyGenerator
+	crlPacer                *pacer
+	storedOCSP, unknownOCSP ocspLane
+}
+
+// New returns the engine.
+func New() *Engine {
+	return &Engine{
+		authorities: newEntryCache[authority](256), roles: newEntryCache[role](1024),
+		keys:     newKeyGenerator(),
+		crlPacer: newPacer(256), storedOCSP: newOCSPLane(64, 8192), unknownOCSP: newOCSPLane(8, 1024),
+	}
+}
+
+// MountType implements engine.Typed.
+func (*Engine) MountType() engine.MountType {
+	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference}
+}
+
+// Description implements engine.Described.
+func (*Engine) Description() string {
+	return "Issues X.509 certificates, which can end with their token."
+}
+
+type (
+	ops = map[engine.Operation]engine.Handler
+	// readHandler reads the shared authority, and changeHandler changes a copy, which is then stored.
+	readHandler   func(*authority, *engine.Request) (*engine.Response, error)
+	changeHandler func(context.Context, *authority, *engine.Request) (*engine.Response, error)
+)
+
+func (e *Engine) reading(h readHandler) engine.Handler {
+	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+		a, err := e.authority(rq)
+		if err != nil {
+			return nil, err
+		}
+		return h(a, rq)
+	}
+}
+
+func changing(h changeHandler) engine.Handler {
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		return changeAuthority(rq, func(a *authority) (*engine.Response, error) { return h(ctx, a, rq) })
+	}
+}
+
+// Paths implements engine.SecretsEngine.
+func (e *Engine) Paths() []engine.Path {
+	return slices.Concat(e.certificatePaths(), e.publicPaths(), e.issuerPaths(), e.keyPaths(), e.configPaths())
+}
+
+func writePath(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+	return engine.Path{Pattern: pattern, Fields: fields, Ops: ops{engine.Write: h}}
+}
+
+// verbatimPath is writePath for a handler that can copy the names of a CSR unchecked.
+func verbatimPath(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+	p := writePath(pattern, fields, h)
+	p.Indirect = verbatimParameters
+	return p
+}
+
+func listPath(pattern string, h engine.Handler) engine.Path {
+	return engine.Path{Pattern: pattern, Fields: engine.PageFields, Ops: ops{engine.List: h}}
+}
+
+func (e *Engine) certificatePaths() []engine.Path {
+	issue := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+		p := writePath(pattern, fields, h)
+		p.Indirect = e.indirectParameters
+		return p
+	}
+	return []engine.Path{
+		issue("issue/{role}", issueFields, e.issue),
+		issue("sign/{role}", signFields, e.sign),
+		verbatimPath("sign-verbatim", verbatimFields, e.signVerbatim),
+		verbatimPath("sign-verbatim/{role}", verbatimFields, e.signVerbatim),
+		issue("issuer/{issuer_ref}/issue/{role}", issueFields, e.issue),
+		issue("issuer/{issuer_ref}/sign/{role}", signFields, e.sign),
+		verbatimPath("issuer/{issuer_ref}/sign-verbatim", verbatimFields, e.signVerbatim),
+		verbatimPath("issuer/{issuer_ref}/sign-verbatim/{role}", verbatimFields, e.signVerbatim),
+		{Pattern: "revoke", EndsCredentials: true, Fields: revokeFields, Ops: ops{engine.Write: e.revoke(false)}},
+		{
+			Pattern: "revoke-with-key", EndsCredentials: true, Fields: revokeWithKeyFields,
+			Ops: ops{engine.Write: e.revoke(true)},
+		},
+		listPath("certs", listSerials(engine.CertificateTable.Serials)),
+		listPath("certs/revoked", listSerials(engine.CertificateTable.RevokedSerials)),
+	}
+}
+
+func (e *Engine) publicPaths() []engine.Path {
+	read := func(pattern string, h engine.Handler) engine.Path {
+		return engine.Path{Pattern: pattern, Public: true, Ops: ops{engine.Read: h}}
+	}
+	show := func(view issuerView) engine.Handler { return e.reading(view.serve) }
+	return []engine.Path{
+		{
+			Pattern: "ocsp", Public: true, BodyType: "application/ocsp-request",
+			Fields: engine.Fields{engine.BodyField: engine.Text}, Ops: ops{engine.Write: e.answerOCSP},
+		},
+		read("ocsp/{request...}", e.answerOCSP),
+		read("crl", e.readCRL(crlAsDER)),
+		read("crl/pem", e.readCRL(crlAsPEM)),
+		read("ca", show(issuerAsDER)),
+		read("ca/pem", show(issuerAsPEM)),
+		read("ca_chain", show(chainAsPEM)),
+		read("cert/ca", show(issuerAsCertificate)),
+		read("cert/ca_chain", show(chainAsCertificate)),
+		read("cert/crl", e.readCRL(crlAsCertificate)),
+		read("cert/{serial...}/raw/pem", certificateView(certificateAsPEM).serve),
+		read("cert/{serial...}/raw", certificateView(certificateAsDER).serve),
+		read("cert/{serial...}", certificateView(certificateAsJSON).serve),
+		{Pattern: "issuers", Public: true, Fields: engine.PageFields, Ops: ops{engine.List: e.reading(listIssuers)}},
+		read("issuer/{issuer_ref}/json", show(issuerAsJSON)),
+		read("issuer/{issuer_ref}/der", show(issuerAsDER)),
+		read("issuer/{issuer_ref}/pem", show(issuerAsPEM)),
+		read("issuer/{issuer_ref}/crl", e.readCRL(crlAsJSON)),
+		read("issuer/{issuer_ref}/crl/der", e.readCRL(crlAsDER)),
+		read("issuer/{issuer_ref}/crl/pem", e.readCRL(crlAsPEM)),
+	}
+}
+
+func (e *Engine) issuerPaths() []engine.Path {
+	bundle, certificate := engine.Fields{"pem_bundle": engine.Text}, engine.Fields{"certificate": engine.Text}
+	selfIssued := ops{engine.Write: e.signSelfIssued}
+	return []engine.Path{
+		writePath("root/generate/{exported}", rootFields, changing(e.generateRoot(""))),
+		writePath("root/rotate/{exported}", rootFields, changing(e.generateRoot("next"))),
+		writePath("root/replace", issuersConfigFields, changing(setDefaultIssuer("next"))),
+		verbatimPath("root/sign-intermediate", signCAFields, e.signIntermediate),
+		{Pattern: "root/sign-self-issued", Sudo: true, Fields: selfIssuedFields, Ops: selfIssued},
+		{Pattern: "root", Sudo: true, Ops: ops{engine.Delete: changing(deleteAllIssuers)}},
+		writePath("intermediate/generate/{exported}", intermediateFields, changing(e.generateIntermediate)),
+		writePath("intermediate/cross-sign", intermediateFields, changing(e.generateIntermediate)),
+		writePath("intermediate/set-signed", certificate, changing(importBundle("certificate", false))),
+		writePath("config/ca", bundle, changing(importBundle("pem_bundle", true))),
+		writePath("issuers/generate/root/{exported}", rootFields, changing(e.generateRoot(""))),
+		writePath("issuers/generate/intermediate/{exported}", intermediateFields, changing(e.generateIntermediate)),
+		writePath("issuers/import/bundle", bundle, changing(importBundle("pem_bundle", true))),
+		writePath("issuers/import/cert", bundle, changing(importBundle("pem_bundle", false))),
+		{Pattern: "issuer/{issuer_ref}", Schema: issuerSchema, Ops: ops{
+			engine.Read: e.reading(readIssuer), engine.Write: changing(writeIssuer), engine.Patch: changing(writeIssuer),
+			engine.Delete: changing(deleteIssuer),
+		}},
+		verbatimPath("issuer/{issuer_ref}/sign-intermediate", signCAFields, e.signIntermediate),
+		{Pattern: "issuer/{issuer_ref}/sign-self-issued", Sudo: true, Fields: selfIssuedFields, Ops: selfIssued},
+		{Pattern: "issuer/{issuer_ref}/revoke", EndsCredentials: true, Ops: ops{engine.Write: changing(revokeIssuer)}},
+	}
+}
+
+func (e *Engine) keyPaths() []engine.Path {
+	return []engine.Path{
+		listPath("keys", e.reading(listKeys)),
+		writePath("keys/generate/{exported}", newKeyFields, changing(e.createKey)),
+		writePath("keys/import", engine.Fields{"pem_bundle": engine.Text, "key_name": engine.Text}, changing(importKey)),
+		{Pattern: "key/{key_ref}", Fields: engine.Fields{"key_name": engine.Text}, Ops: ops{
+			engine.Read: e.reading(readKey), engine.Write: changing(renameKey), engine.Delete: changing(deleteKey),
+		}},
+	}
+}
+
+func (e *Engine) configPaths() []engine.Path {
+	config := func(read readHandler, write changeHandler) ops {
+		return ops{engine.Read: e.reading(read), engine.Write: changing(write)}
+	}
+	return []engine.Path{
+		listPath("roles", listRoles),
+		{Pattern: "roles/{name}", Schema: roleSchema, Ops: ops{
+			engine.Read: readRole, engine.Write: writeRole, engine.Patch: writeRole, engine.Delete: deleteRole,
+		}},
+		{Pattern: "config/urls", Schema: urlSchema, Ops: config(readURLs, writeURLs)},
+		{Pattern: "config/crl", Schema: crlSchema, Ops: config(readCRLConfig, writeCRLConfig)},
+		{Pattern: "config/cluster", Schema: clusterSchema, Ops: config(readCluster, writeCluster)},
+		{Pattern: "config/issuers", Fields: issuersConfigFields, Ops: config(readIssuersConfig, setDefaultIssuer(""))},
+		{Pattern: "config/keys", Fields: engine.Fields{"default": engine.Text}, Ops: config(readKeysConfig, writeKeysConfig)},
+		{Pattern: "crl/rotate", Computes: true, Ops: ops{engine.Read: changing(rotateCRLs)}},
+		writePath("tidy", tidyFields, tidy),
+		writePath("tidy-cancel", nil, readTidyStatus),
+		{Pattern: "tidy-status", Ops: ops{engine.Read: readTidyStatus}},
+		{Pattern: "config/auto-tidy", Fields: autoTidyFields, Ops: ops{
+			engine.Read: readAutoTidy, engine.Write: writeAutoTidy,
+		}},
+	}
+}

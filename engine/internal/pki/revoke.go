@@ -1,0 +1,120 @@
+package pki
+
+import (
+	"context"
+	"crypto/x509"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+var (
+	revokeFields        = engine.Fields{"serial_number": engine.Text, "certificate": engine.Text}
+	revokeWithKeyFields = revokeFields.With(engine.Fields{"private_key": engine.Text})
+)
+
+// revoke returns the handler that revokes a certificate. With needsKey, the caller must have its
+// private key.
+func (e *Engine) revoke(needsKey bool) engine.Handler {
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		a, err := e.authority(rq)
+		if err != nil {
+			return nil, err
+		}
+		c, signer, err := a.certificateToRevoke(rq)
+		if err != nil {
+			return nil, err
+		}
+		if needsKey {
+			if err := checkPossession(ctx, rq, c); err != nil {
+				return nil, err
+			}
+		}
+		if i := find(a.Issuers, func(i *issuer) bool { return i.cert.Equal(c) }); i != nil {
+			return nil, engine.Invalid("the certificate is an issuer of this mount: use issuer/%s/revoke", i.ID)
+		}
+		if isExpired(rq, c) {
+			return &engine.Response{Warnings: []string{"The certificate has expired, so it needs no revocation."}}, nil
+		}
+		at, err := rq.Certificates.RevokeCertificate(recordOf(c, signer, namesOf(c)))
+		data := map[string]any{"state": "revoked"}
+		addRevocationTime(data, at.Time())
+		return &engine.Response{Data: data}, err
+	}
+}
+
+func isExpired(rq *engine.Request, c *x509.Certificate) bool { return !c.NotAfter.After(rq.Now.Time()) }
+
+// certificateToRevoke returns a stored certificate, or one that an issuer of the mount has signed.
+func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, signerID, error) {
+	if (rq.Text("serial_number") == "") == (rq.Text("certificate") == "") {
+		return nil, "", engine.Invalid("the request needs either serial_number or certificate")
+	}
+	if rq.Text("certificate") != "" {
+		c, err := requestedCertificate(rq)
+		if err != nil {
+			return nil, "", err
+		}
+		i := a.issuerOf(c)
+		if i == nil {
+			return nil, "", engine.Invalid("no issuer of this mount has signed the certificate")
+		}
+		return c, i.signer, nil
+	}
+	serial, err := engine.ParseSerial(rq.Text("serial_number"))
+	if err != nil {
+		return nil, "", err
+	}
+	stored, found := rq.Certificates.Find(serial)
+	if !found {
+		return nil, "", engine.Invalid("certificate with serial %s not found: it has expired, "+
+			"or it is not stored and the request needs the field certificate", serial)
+	}
+	c, err := x509.ParseCertificate(stored.Bytes)
+	return c, signerID(stored.Issuer), err
+}
+
+func checkPossession(ctx context.Context, rq *engine.Request, c *x509.Certificate) error {
+	block, err := firstBlock(rq, "private_key")
+	if err != nil {
+		return err
+	}
+	leave, err := waitForCPU(ctx, rq)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	private, err := parsePrivateKey(block)
+	if err == nil && !samePublicKey(private.Public(), c.PublicKey) {
+		return engine.Invalid("the private key does not belong to the certificate")
+	}
+	return err
+}
+
+// revokeIssuer stops an issuer from issuing, and puts it on the CRL of its parent in this mount.
+func revokeIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
+	i, err := a.issuer(rq.Text("issuer_ref"))
+	if err != nil {
+		return nil, err
+	}
+	if i.RevokedAt == 0 {
+		i.RevokedAt = rq.Now.Time().Unix()
+		i.dropImpossibleUsages()
+		if err := rq.Storage.Save(i.revocationEntry(), i.RevokedAt); err != nil {
+			return nil, err
+		}
+	}
+	rs, err := a.describeIssuer(i)
+	if err != nil {
+		return nil, err
+	}
+	parent := find(a.Issuers, func(p *issuer) bool { return p.signer == i.SignedBy && p.key != nil })
+	switch {
+	case i.isRoot():
+		rs.Warnings = []string{"No CRL can revoke a root: remove it from the trust stores of its clients."}
+	case parent == nil:
+		rs.Warnings = []string{"This mount cannot sign for the parent of the issuer: revoke its certificate there, too."}
+	case !isExpired(rq, i.cert):
+		_, err = rq.Certificates.RevokeCertificate(recordOf(i.cert, parent.signer, namesOf(i.cert)))
+	}
+	return rs, err
+}

@@ -1,0 +1,155 @@
+package pki
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+const (
+	rolePrefix = "role/"
+	// maxRoleBytes bounds the patterns of a role, and with maxNames the cost of checking a request.
+	maxRoleBytes = 64 << 10
+)
+
+// role holds the fields of roleSchema.
+type role struct {
+	nameRules
+	subjectFields
+	keySpec
+	profile
+	signatureOptions
+	validityRules
+	IssuerRef       string `json:"issuer_ref"`
+	RevokeWithToken bool   `json:"revoke_with_token"`
+	GenerateLease   bool   `json:"generate_lease"`
+	NoStore         bool   `json:"no_store"`
+}
+
+// decodeRole returns nil for a missing entry.
+func decodeRole(stored []byte) (*role, error) {
+	if stored == nil {
+		return nil, nil
+	}
+	r := &role{}
+	if err := json.Unmarshal(stored, r); err != nil {
+		return nil, fmt.Errorf("decoding a role: %w", err)
+	}
+	return r, nil
+}
+
+// role returns the role in the path for reading.
+func (e *Engine) role(rq *engine.Request) (*role, error) {
+	r, err := e.roles.load(rq, rolePrefix+rq.Text("role"), decodeRole)
+	if r == nil && err == nil {
+		err = engine.Invalid("unknown role: %s", rq.Text("role"))
+	}
+	return r, err
+}
+
+func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	return &engine.Response{Keys: rq.ListPage(rolePrefix)}, nil
+}
+
+func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	r, err := engine.LoadOrNil(rq.Storage, rolePrefix+rq.Text("name"), &role{})
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
+	}
+	return respondWith(r, roleSchema)
+}
+
+func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	rq.Storage.Delete(rolePrefix + rq.Text("name"))
+	return nil, nil
+}
+
+func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	entry, r := rolePrefix+rq.Text("name"), &role{}
+	if found, err := rq.Storage.Load(entry, r); err != nil || !found && rq.Op == engine.Patch {
+		return nil, cmp.Or(err, engine.Missing("unknown role: %s", rq.Text("name")))
+	}
+	tied := r.RevokeWithToken
+	if err := update(r, roleSchema, rq); err != nil {
+		return nil, err
+	}
+	if rq.Op == engine.Write && !rq.Has("revoke_with_token") { // Vault's clients do not know the field
+		r.RevokeWithToken = tied
+	}
+	warnings, err := r.check()
+	if err != nil {
+		return nil, err
+	}
+	stored, err := json.Marshal(r)
+	if len(stored) > maxRoleBytes || err != nil {
+		return nil, cmp.Or(err, engine.Invalid("a role may have %d bytes, got %d", maxRoleBytes, len(stored)))
+	}
+	rq.Storage.Put(entry, stored)
+	data, err := show(r, roleSchema)
+	return &engine.Response{Data: data, Warnings: warnings}, err
+}
+
+// check refuses a role that could not be enforced as it is written, and fills in defaults.
+func (r *role) check() (warnings []string, err error) {
+	r.IssuerRef, r.Type = cmp.Or(r.IssuerRef, defaultRef), cmp.Or(r.Type, keyRSA)
+	if err := checkChoice("key_type", r.Type, keyRSA, keyEC, keyEd25519, keyAny); err != nil {
+		return nil, err
+	}
+	if r.Type != keyAny {
+		if r.keySpec, err = r.complete(); err != nil {
+			return nil, err
+		}
+	}
+	if r.NoStore && r.RevokeWithToken {
+		return nil, engine.Invalid("revoke_with_token needs a record of each certificate, so no_store must be false, " +
+			"or the write must set revoke_with_token to false")
+	}
+	if r.NoStore && r.GenerateLease {
+		r.GenerateLease = false
+		warnings = append(warnings, "The certificates of this role get no lease, because no_store is true.")
+	}
+	if len(r.Domains) > 0 && !r.BareDomains && !r.Subdomains && !r.GlobDomains && !r.AnyName {
+		warnings = append(warnings,
+			"allowed_domains allows nothing without allow_bare_domains, allow_subdomains or allow_glob_domains.")
+	}
+	isTemplate := func(s string) bool { return strings.Contains(s, "{{") }
+	if !r.DomainTemplates && slices.ContainsFunc(r.Domains, isTemplate) ||
+		!r.URITemplates && slices.ContainsFunc(r.URIs, isTemplate) {
+		warnings = append(warnings,
+			"A template has no effect without allowed_domains_template or allowed_uri_sans_template.")
+	}
+	if r.domainList().hasStarBesideValue() || r.uriList().hasStarBesideValue() {
+		warnings = append(warnings, "A * directly beside a template also matches the names of longer values, "+
+			"such as those of bobby for bob: put a separator between them.")
+	}
+	return warnings, cmp.Or(r.nameRules.check(), r.profile.check(), r.signatureOptions.check(), r.validityRules.check())
+}
+
+// checkKey refuses the key of a CSR that has another type than the role's, or is shorter.
+func (r *role) checkKey(k keySpec) error {
+	switch {
+	case r.Type != keyAny && k.Type != r.Type:
+		return engine.Invalid("the role requires keys of type %s, got %s", r.Type, k.Type)
+	case k.Bits < r.Bits && (k.Type == keyRSA || r.Type == keyEC):
+		return engine.Invalid("the role requires keys of at least %d bits, got %d", r.Bits, k.Bits)
+	}
+	return nil
+}
+
+// parseTime reads an optional time.
+func parseTime(field, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil || t.Year() < 1950 || t.UTC().Year() > 9999 {
+		return t, engine.Invalid("%s must be a time such as 2030-01-31T00:00:00Z, got %.100q", field, text)
+	}
+	return t.UTC(), nil
+}

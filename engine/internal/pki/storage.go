@@ -1,0 +1,130 @@
+package pki
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+// Every change of an issuer or a key also writes authorityEntry. A request therefore reads only that
+// entry, and its certificate commits only if nothing has changed since it was signed. A restore keeps
+// newer issuers and keys, because their certificates could otherwise no longer be revoked.
+const (
+	authorityEntry = "authority"
+	issuerPrefix   = storage.KeptPrefix + "issuer/"
+	keyPrefix      = storage.KeptPrefix + "key/"
+	// revokedPrefix holds the times at which issuers were revoked. They outlast the issuers, which a
+	// restore or an import can bring back.
+	revokedPrefix = fsm.EndedIssuerPrefix
+)
+
+func (i *issuer) entry() string { return issuerPrefix + string(i.ID) }
+
+func (i *issuer) revocationEntry() string { return revokedPrefix + idOf(i.cert.RawTBSCertificate) }
+
+// loadRevocation revokes an issuer that was revoked before its deletion.
+func (i *issuer) loadRevocation(tx *engine.Tx) error {
+	stored, revoked := tx.Peek(i.revocationEntry())
+	if !revoked {
+		return nil
+	}
+	if err := json.Unmarshal(stored, &i.RevokedAt); err != nil {
+		return fmt.Errorf("decoding the revocation of issuer %s: %w", i.ID, err)
+	}
+	i.dropImpossibleUsages()
+	return nil
+}
+
+func (k *key) entry() string { return keyPrefix + string(k.ID) }
+
+// authority returns the authority of a mount for reading.
+func (e *Engine) authority(rq *engine.Request) (*authority, error) {
+	return e.authorities.load(rq, authorityEntry, func([]byte) (*authority, error) { return loadAuthority(rq.Storage) })
+}
+
+// changeAuthority runs change on a private copy of the authority, and stores the result.
+func changeAuthority(rq *engine.Request, change func(*authority) (*engine.Response, error)) (*engine.Response, error) {
+	a, err := loadAuthority(rq.Storage)
+	if err != nil {
+		return nil, err
+	}
+	before := a.latestCertificates()
+	rs, err := change(a)
+	if err != nil {
+		return nil, err
+	}
+	describeIssuers(rq, before, a.latestCertificates())
+	a.Changes++
+	return rs, cmp.Or(saveFolder(rq.Storage, issuerPrefix, a.Issuers), saveFolder(rq.Storage, keyPrefix, a.Keys),
+		rq.Storage.Save(authorityEntry, a))
+}
+
+func loadAuthority(tx *engine.Tx) (a *authority, err error) {
+	a = &authority{}
+	if err := assign(&a.CRL, defaultsOf(crlSchema)); err != nil {
+		return nil, err
+	}
+	if _, err := tx.Load(authorityEntry, a); err != nil {
+		return nil, err
+	}
+	if a.Keys, err = loadFolder[key](tx, keyPrefix); err != nil {
+		return nil, err
+	}
+	if a.Issuers, err = loadFolder[issuer](tx, issuerPrefix); err != nil {
+		return nil, err
+	}
+	// After a restore, a name can occur twice. It then means the older one, as it did in the snapshot.
+	slices.SortStableFunc(a.Keys, func(x, y *key) int { return cmp.Compare(x.Added, y.Added) })
+	slices.SortStableFunc(a.Issuers, func(x, y *issuer) int { return cmp.Compare(x.Added, y.Added) })
+	for _, i := range a.Issuers {
+		cert, err := x509.ParseCertificate(i.DER)
+		if err != nil {
+			return nil, fmt.Errorf("decoding issuer %s: %w", i.ID, err)
+		}
+		i.setCertificate(cert)
+		i.key = a.keyFor(cert.RawSubjectPublicKeyInfo)
+		if err := i.loadRevocation(tx); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+func loadFolder[T any](tx *engine.Tx, prefix string) (all []*T, err error) {
+	for _, name := range tx.Names(prefix, "", math.MaxInt) {
+		stored, _ := tx.Peek(prefix + name)
+		v := new(T)
+		if err := json.Unmarshal(stored, v); err != nil {
+			return nil, fmt.Errorf("decoding %s%s: %w", prefix, name, err)
+		}
+		all = append(all, v)
+	}
+	return all, nil
+}
+
+// saveFolder writes the values that have changed, and deletes all other entries below prefix.
+func saveFolder[T interface{ entry() string }](tx *engine.Tx, prefix string, all []T) error {
+	for _, name := range tx.Names(prefix, "", math.MaxInt) {
+		if !slices.ContainsFunc(all, func(v T) bool { return v.entry() == prefix+name }) {
+			tx.Delete(prefix + name)
+		}
+	}
+	for _, v := range all {
+		encoded, err := json.Marshal(v)
+		if err != nil {
+			return err
+		}
+		if stored, _ := tx.Peek(v.entry()); !bytes.Equal(stored, encoded) {
+			tx.Put(v.entry(), encoded)
+		}
+	}
+	return nil
+}

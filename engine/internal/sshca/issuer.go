@@ -1,0 +1,380 @@
+package sshca
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+const (
+	authorityKey     = "authority"
+	issuerPrefix     = storage.KeptPrefix + "issuer/" // and the ID
+	privateKeyPrefix = storage.KeptPrefix + "private-key/"
+	// deletedPrefix marks deleted issuers, whose entries a restore brings back. An import empties the
+	// mark, because a restore would bring back a deleted mark too. Every change also writes authorityKey.
+	deletedPrefix = fsm.EndedIssuerPrefix
+	defaultRef    = "default"
+	maxIssuers    = 32
+)
+
+// issuer is the public part of a key that signs certificates.
+type issuer struct {
+	ID        string `json:"id"`
+	Name      string `json:"name,omitempty"`
+	PublicKey string `json:"public_key"` // as it was written, perhaps with a comment
+}
+
+// issuerID derives an ID from the key, so that an issuer that is imported again keeps its revocations.
+func issuerID(key ssh.PublicKey) string {
+	sum := sha256.Sum256(key.Marshal())
+	return formatUUID(sum[:])
+}
+
+// authority holds the issuers of a mount.
+type authority struct {
+	Issuers []*issuer `json:"-"` // sorted by ID; each has an entry of its own
+	Default string    `json:"default,omitempty"`
+	// Deleted has the IDs of the most recently deleted issuers, whose certificates can still be revoked.
+	Deleted []string `json:"deleted,omitempty"`
+}
+
+func loadAuthority(rq *engine.Request) (*authority, error) {
+	a := &authority{}
+	if _, err := rq.Storage.Load(authorityKey, a); err != nil {
+		return a, err
+	}
+	for _, id := range rq.Storage.List(issuerPrefix) {
+		if isDeleted(rq, id) {
+			if !slices.Contains(a.Deleted, id) {
+				a.Deleted = append(a.Deleted, id)
+			}
+			continue
+		}
+		is := &issuer{}
+		if _, err := rq.Storage.Load(issuerPrefix+id, is); err != nil {
+			return a, err
+		}
+		a.Issuers = append(a.Issuers, is)
+	}
+	return a, nil
+}
+
+func isDeleted(rq *engine.Request, id string) bool {
+	mark, _ := rq.Storage.Peek(deletedPrefix + id)
+	return len(mark) > 0
+}
+
+// find returns the issuer with an ID or a name, or nil. "" stands for the default issuer.
+func (a *authority) find(ref string) *issuer {
+	if ref == "" || ref == defaultRef {
+		ref = a.Default
+	}
+	for _, is := range a.Issuers {
+		if ref != "" && (is.ID == ref || is.Name == ref) {
+			return is
+		}
+	}
+	return nil
+}
+
+// resolveIssuer is like authority.find, and fails if there is no such issuer.
+func resolveIssuer(rq *engine.Request, ref string) (*authority, *issuer, error) {
+	a, err := loadAuthority(rq)
+	is := a.find(ref)
+	switch {
+	case err != nil || is != nil:
+		return a, is, err
+	case ref != "" && ref != defaultRef:
+		return nil, nil, engine.Invalid("unable to find an issuer with the name or ID %.128q", ref)
+	case len(a.Issuers) > 0:
+		return nil, nil, engine.Invalid("no default issuer currently configured: choose one at config/issuers")
+	}
+	// Terraform recognizes the first words.
+	return nil, nil, engine.Invalid("keys haven't been configured yet: write config/ca to generate or import them")
+}
+
+var (
+	issuerName = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
+	uuidForm   = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+)
+
+// saveIssuer stores an issuer under a name, unless the name could be mistaken for another reference.
+func (a *authority) saveIssuer(rq *engine.Request, is *issuer, name string) error {
+	switch other := a.find(name); {
+	case name == "":
+	case !issuerName.MatchString(name):
+		return engine.Invalid("issuer_name must be at most 128 letters, digits and underscores, " +
+			"with dashes and dots only inside")
+	case strings.EqualFold(name, defaultRef) || uuidForm.MatchString(name):
+		return engine.Invalid("issuer_name must be neither %q nor of the form of an ID", defaultRef)
+	case other != nil && other != is:
+		return engine.Invalid("issuer name already in use: %s", name)
+	}
+	is.Name = name
+	return rq.Storage.Save(issuerPrefix+is.ID, is)
+}
+
+// remove deletes an issuer with its private key.
+func (a *authority) remove(rq *engine.Request, is *issuer) {
+	a.Issuers = slices.DeleteFunc(a.Issuers, func(other *issuer) bool { return other == is })
+	a.Deleted = append(a.Deleted[max(0, len(a.Deleted)-maxIssuers):], is.ID)
+	if a.Default == is.ID {
+		a.Default = ""
+	}
+	rq.Storage.Delete(issuerPrefix + is.ID)
+	rq.Storage.Delete(privateKeyPrefix + is.ID)
+	rq.Storage.Put(deletedPrefix+is.ID, []byte("deleted"))
+}
+
+// openSigner returns the private key of an issuer.
+func (is *issuer) openSigner(rq *engine.Request) (ssh.Signer, error) {
+	sealed, _ := rq.Storage.Find(privateKeyPrefix + is.ID)
+	private, err := rq.Open(privateKeyPrefix+is.ID, sealed)
+	if err != nil {
+		return nil, err
+	}
+	signer, err := ssh.ParsePrivateKey(private)
+	if err != nil {
+		return nil, fmt.Errorf("parsing the key of issuer %s: %w", is.ID, err)
+	}
+	return signer, nil
+}
+
+func (is *issuer) response() *engine.Response {
+	return &engine.Response{Data: map[string]any{
+		"issuer_id": is.ID, "issuer_name": is.Name, "public_key": is.PublicKey,
+	}}
+}
+
+var issuerKeyFields = keySpecFields.With(engine.Fields{
+	"private_key": engine.Text, "public_key": engine.Text, "generate_signing_key": engine.Boolean,
+})
+
+// obtainIssuerKey generates or checks the key that the issuerKeyFields describe. It returns the issuer
+// and its private key in PEM.
+func (e *Engine) obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, error) {
+	private, public := rq.Text("private_key"), rq.Text("public_key")
+	switch generate := rq.Boolean("generate_signing_key"); {
+	case private == "" && public == "" && (generate || !rq.Has("generate_signing_key")):
+		spec, err := requestedSpec(rq.Values)
+		if err != nil {
+			return nil, nil, err
+		}
+		key, err := e.keys.generate(ctx, rq, spec)
+		if err != nil {
+			return nil, nil, err
+		}
+		return &issuer{ID: issuerID(key.public), PublicKey: string(ssh.MarshalAuthorizedKey(key.public))}, key.private, nil
+	case generate:
+		return nil, nil, engine.Invalid("public_key and private_key must not be set when generate_signing_key is true")
+	case private == "" || public == "":
+		return nil, nil, engine.Invalid("missing public_key or private_key: send both, or neither to generate a key")
+	}
+	key, spec, err := parsePublicKey(public)
+	if err != nil {
+		return nil, nil, err
+	}
+	if spec.family == familyRSA && spec.bits < 2048 {
+		return nil, nil, engine.Invalid("the RSA key of an issuer needs at least 2048 bits, got %d", spec.bits)
+	}
+	return &issuer{ID: issuerID(key), PublicKey: public}, []byte(private), checkKeyPair(ctx, rq, private, key)
+}
+
+func (e *Engine) writeCA(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	return e.addIssuer(ctx, rq, "", true)
+}
+
+func (e *Engine) importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	return e.addIssuer(ctx, rq, rq.Text("issuer_name"), rq.Boolean("set_default"))
+}
+
+func (e *Engine) addIssuer(
+	ctx context.Context, rq *engine.Request, name string, asDefault bool,
+) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	if err != nil {
+		return nil, err
+	}
+	is, private, err := e.obtainIssuerKey(ctx, rq)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	switch existing := a.find(is.ID); {
+	case existing != nil:
+		is, warnings = existing, []string{"An issuer with this key exists already, and no second one was added."}
+	case len(a.Issuers) >= maxIssuers:
+		return nil, engine.Invalid("a mount may have %d issuers: delete one that hosts no longer trust", maxIssuers)
+	default:
+		sealed, err := rq.Seal(privateKeyPrefix+is.ID, private)
+		if err != nil {
+			return nil, err
+		}
+		rq.Storage.Put(privateKeyPrefix+is.ID, sealed)
+		if isDeleted(rq, is.ID) {
+			rq.Storage.Put(deletedPrefix+is.ID, nil)
+		}
+		a.Issuers = append(a.Issuers, is)
+	}
+	if err := a.saveIssuer(rq, is, cmp.Or(name, is.Name)); err != nil {
+		return nil, err
+	}
+	if asDefault && a.Default != "" && a.Default != is.ID {
+		warnings = append(warnings, fmt.Sprintf("This issuer replaces %s as the default. Hosts refuse its certificates "+
+			"until they trust its key; config/issuers switches back.", a.Default))
+	}
+	if asDefault || len(a.Issuers) == 1 {
+		a.Default = is.ID
+	}
+	rs := is.response()
+	rs.Warnings = warnings
+	return rs, rq.Storage.Save(authorityKey, a)
+}
+
+func readIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	_, is, err := resolveIssuer(rq, rq.Text("issuer_ref"))
+	if err != nil {
+		return nil, err
+	}
+	return is.response(), nil
+}
+
+func renameIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, is, err := resolveIssuer(rq, rq.Text("issuer_ref"))
+	if err != nil {
+		return nil, err
+	}
+	if rq.Has("issuer_name") {
+		if err := a.saveIssuer(rq, is, rq.Text("issuer_name")); err != nil {
+			return nil, err
+		}
+	}
+	rs := is.response()
+	rs.Warnings, err = warnOfRolesWithoutIssuer(rq, a)
+	return rs, err
+}
+
+func deleteIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	is := a.find(rq.Text("issuer_ref"))
+	if err != nil || is == nil {
+		return nil, err
+	}
+	a.remove(rq, is)
+	warnings, err := warnOfRolesWithoutIssuer(rq, a)
+	if err != nil {
+		return nil, err
+	}
+	return &engine.Response{Warnings: warnings}, rq.Storage.Save(authorityKey, a)
+}
+
+func deleteAllIssuers(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	if err != nil || len(a.Issuers) == 0 {
+		return nil, err
+	}
+	for _, is := range slices.Clone(a.Issuers) {
+		a.remove(rq, is)
+	}
+	return nil, rq.Storage.Save(authorityKey, a)
+}
+
+// warnOfRolesWithoutIssuer names the roles that can no longer sign.
+func warnOfRolesWithoutIssuer(rq *engine.Request, a *authority) ([]string, error) {
+	names, err := findRoles(rq, func(_ string, r *role) bool {
+		return r.KeyType == caRole && a.find(r.IssuerRef) == nil
+	})
+	if len(names) == 0 {
+		return nil, err
+	}
+	return []string{fmt.Sprintf("These roles cannot sign, because their issuer_ref names no issuer: %.500s",
+		strings.Join(names, ", "))}, err
+}
+
+func listIssuers(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	if err != nil {
+		return nil, err
+	}
+	var ids []string
+	info := map[string]any{}
+	for _, is := range a.Issuers {
+		if limit := rq.Integer("limit"); is.ID > rq.Text("after") && (limit <= 0 || int64(len(ids)) < limit) {
+			ids = append(ids, is.ID)
+			info[is.ID] = map[string]any{
+				"issuer_name": is.Name, "is_default": is.ID == a.Default, "public_key": is.PublicKey,
+			}
+		}
+	}
+	return listWithInfo(ids, info), nil
+}
+
+func listWithInfo(keys []string, info map[string]any) *engine.Response {
+	if len(keys) == 0 {
+		return &engine.Response{}
+	}
+	return &engine.Response{Keys: keys, Data: map[string]any{"keys": keys, "key_info": info}}
+}
+
+func readDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, _, err := resolveIssuer(rq, defaultRef)
+	if err != nil {
+		return nil, err
+	}
+	return &engine.Response{Data: map[string]any{defaultRef: a.Default}}, nil
+}
+
+func writeDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	ref := rq.Text(defaultRef)
+	if ref == "" || ref == defaultRef {
+		return nil, engine.Invalid("the field default must be the name or the ID of an issuer")
+	}
+	a, is, err := resolveIssuer(rq, ref)
+	if err != nil {
+		return nil, err
+	}
+	a.Default = is.ID
+	return &engine.Response{Data: map[string]any{defaultRef: a.Default}}, rq.Storage.Save(authorityKey, a)
+}
+
+func readPublicKey(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	_, is, err := resolveIssuer(rq, rq.Text("issuer_ref"))
+	if err != nil {
+		return nil, err
+	}
+	return plainText([]byte(is.PublicKey)), nil
+}
+
+// readPublicKeys returns a file for TrustedUserCAKeys. It fails rather than return an empty one.
+func readPublicKeys(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	if err != nil {
+		return nil, err
+	}
+	if len(a.Issuers) == 0 {
+		return nil, engine.Missing("the mount has no issuer")
+	}
+	var file []byte
+	for _, is := range a.Issuers {
+		key, err := parseKeyLine(is.PublicKey)
+		if err != nil {
+			return nil, fmt.Errorf("parsing the public key of issuer %s: %w", is.ID, err)
+		}
+		file = append(file, ssh.MarshalAuthorizedKey(key)...)
+	}
+	return plainText(file), nil
+}
+
+func plainText(body []byte) *engine.Response {
+	return &engine.Response{Raw: &engine.Raw{ContentType: "text/plain", Body: body}}
+}

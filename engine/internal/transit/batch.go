@@ -1,0 +1,101 @@
+package transit
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// result is the data of a response, or of one item of a batch.
+type result = map[string]any
+
+// operation is what a route does for each item of a request.
+type operation struct {
+	run func(item engine.Values) (result, error)
+	// failed holds the fields that the result of a refused item has besides its error.
+	failed result
+	// refusesPartly is true if a refused item changes the status of the batch, as in Vault.
+	refusesPartly bool
+}
+
+const partialStatusField = "partial_failure_response_code"
+
+// cheapBatch is the number of items that need no turn on a CPU slot, unless the key is an RSA key.
+const cheapBatch = 8
+
+// serve runs an operation for the request, or for each item of its batch.
+func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error) {
+	items, isBatch := k.rq.Items()
+	if len(items) == 0 {
+		return nil, engine.Invalid("missing batch input to process")
+	}
+	if len(items) > cheapBatch {
+		defer k.backend.batches.Add(-1)
+		if k.backend.batches.Add(1) > maxBatches {
+			return nil, errBusy
+		}
+	}
+	turns, results, refused := turnsOf(k.rq), make([]result, len(items)), 0
+	defer turns.stop()
+	for i, item := range items {
+		if k.typ.isRSA() || len(items) > cheapBatch {
+			if err := turns.wait(ctx); err != nil {
+				return nil, err
+			}
+		}
+		r, err := op.run(item)
+		switch refusal, _ := errors.AsType[*fsm.Error](err); {
+		case err == nil && !isBatch:
+			return &engine.Response{Data: r}, nil
+		case err != nil && isBatch && refusal != nil && refusal.Code == fsm.Invalid:
+			r = result{"error": refusal.Message}
+			maps.Copy(r, op.failed)
+			refused++
+		case err != nil:
+			return nil, err
+		}
+		r[engine.ReferenceField], results[i] = item.Text(engine.ReferenceField), r
+	}
+	rs := &engine.Response{Data: result{"batch_results": results}, Warnings: ignoredBesideBatch(k.rq)}
+	if refused > 0 && op.refusesPartly {
+		setPartialStatus(k.rq, rs, refused < len(items))
+	}
+	return rs, nil
+}
+
+// ignoredBesideBatch warns of fields that the client may believe to protect all items.
+func ignoredBesideBatch(rq *engine.Request) (warnings []string) {
+	for _, name := range []string{"context", "associated_data"} {
+		if rq.Text(name) != "" {
+			warnings = append(warnings, name+" has no effect beside batch_input: send it in each item")
+		}
+	}
+	return warnings
+}
+
+// setPartialStatus sets the status of a batch with refused items.
+func setPartialStatus(rq *engine.Request, rs *engine.Response, anySucceeded bool) {
+	rs.Status = http.StatusBadRequest
+	if !rq.Has(partialStatusField) || !anySucceeded {
+		return
+	}
+	withoutBody := []int64{http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
+	if code := rq.Integer(partialStatusField); code >= 200 && code <= 599 && !slices.Contains(withoutBody, code) {
+		rs.Status = int(code)
+		return
+	}
+	rs.Warnings = append(rs.Warnings, partialStatusField+" was ignored: want a status from 200 to 599 that has a body")
+}
+
+// requiredBytes decodes a base64 field of an item, which may be empty but not absent.
+func requiredBytes(item engine.Values, name string) ([]byte, error) {
+	if !item.Has(name) {
+		return nil, engine.Invalid("missing %s: send the data in base64", name)
+	}
+	return item.Base64(name)
+}

@@ -1,0 +1,105 @@
+package transit
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// describe returns the response that shows a key. It has no secret.
+func (k *key) describe(ctx context.Context) (*engine.Response, error) {
+	versions, err := k.describeVersions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	data := result{
+		"name": k.name, "type": k.Type, "derived": k.Derived, "keys": versions, "latest_version": k.Latest,
+		"min_available_version": min(k.MinAvailable, k.oldest()), "min_decryption_version": k.MinDecryption,
+		"min_encryption_version": k.MinEncryption, "keep_versions": k.KeepVersions,
+		"deletion_allowed": k.DeletionAllowed, "exportable": k.Exportable, "allow_plaintext_backup": k.BackupAllowed,
+		"supports_encryption": k.typ.encrypts(), "supports_decryption": k.typ.encrypts(),
+		"supports_signing": k.typ.signs(), "supports_derivation": k.typ.derives(),
+		"auto_rotate_period": int64(k.RotationPeriod / time.Second), "imported_key": k.Imported,
+		"soft_deleted": k.SoftDeleted,
+	}
+	if k.typ == hmacType {
+		data["key_size"] = k.Size
+	}
+	if k.Imported {
+		data["imported_key_allow_rotation"] = k.RotationAllowed
+	}
+	if k.Restored != 0 {
+		data["restore_info"] = result{"time": formatTime(k.Restored.Time()), "version": k.RestoredVersion}
+	}
+	if k.Derived {
+		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", k.Convergent
+	}
+	if k.Convergent {
+		data["convergent_encryption_version"] = convergentPerVersion
+	}
+	rs := &engine.Response{Data: data}
+	if k.checkRoom() != nil {
+		rs.Warnings = []string{"the key has the largest number of versions, and cannot be rotated until it is trimmed"}
+	}
+	return rs, nil
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// describeVersions shows the versions in use. A symmetric one is only the time of its creation.
+func (k *key) describeVersions(ctx context.Context) (result, error) {
+	versions, turns := result{}, turnsOf(k.rq)
+	defer turns.stop()
+	for i, n := range k.numbersFrom(k.MinDecryption) {
+		if i > cheapBatch {
+			if err := turns.wait(ctx); err != nil {
+				return nil, err
+			}
+		}
+		v, err := k.stored(n)
+		if err != nil {
+			return nil, err
+		}
+		if !k.typ.signs() {
+			versions[strconv.Itoa(n)] = v.Created.Time().Unix()
+			continue
+		}
+		public, err := k.shownPublicKey(n, &v)
+		if err != nil {
+			return nil, err
+		}
+		name := k.Type
+		if k.typ.curve != nil {
+			name = k.typ.curve.Params().Name
+		}
+		versions[strconv.Itoa(n)] = result{
+			"name": name, "public_key": public, "creation_time": formatTime(v.Created.Time()), "certificate_chain": "",
+		}
+	}
+	return versions, nil
+}
+
+// shownPublicKey returns PEM, or base64 for Ed25519. A derived key has a public key only for a context.
+func (k *key) shownPublicKey(n int, stored *storedVersion) (string, error) {
+	switch {
+	case k.typ != ed25519Type:
+		return encodePEM("PUBLIC KEY", stored.Public), nil
+	case !k.Derived && k.rq.Text("context") == "":
+		return base64.StdEncoding.EncodeToString(stored.Public[len(stored.Public)-ed25519.PublicKeySize:]), nil
+	case k.rq.Text("context") == "":
+		return "", nil
+	}
+	v, err := k.open(n)
+	if err != nil {
+		return "", err
+	}
+	_, public, err := k.pairFor(v, k.rq.Values)
+	if err != nil {
+		return "", err
+	}
+	return base64.StdEncoding.EncodeToString(public.(ed25519.PublicKey)), nil
+}

@@ -1,0 +1,92 @@
+package transit
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/pem"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+var (
+	materialFields = engine.Fields{"ciphertext": engine.Text, "hash_function": engine.Text, "public_key": engine.Text}
+
+	importFields = engine.Fields{
+		"type": engine.Text, "derived": engine.Boolean, "convergent_encryption": engine.Boolean,
+		"exportable": engine.Boolean, "allow_plaintext_backup": engine.Boolean, "allow_rotation": engine.Boolean,
+		"auto_rotate_period": engine.Seconds,
+	}.With(materialFields)
+	importVersionFields = engine.Fields{"version": engine.Integer}.With(materialFields)
+)
+
+func (b *backend) importKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	if keyExists(rq) {
+		return nil, engine.Invalid("the import path cannot be used with an existing key: use import_version")
+	}
+	s, err := requestedSettings(rq)
+	if err != nil {
+		return nil, err
+	}
+	s.Imported, s.RotationAllowed = true, rq.Boolean("allow_rotation")
+	k, err := b.newKey(rq, rq.Text("name"), s)
+	if err != nil {
+		return nil, err
+	}
+	v, err := k.importedVersion(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return nil, cmp.Or(k.addVersion(v), k.save())
+}
+
+// importVersion adds a version, or the private key of a version that has only its public key.
+func (b *backend) importVersion(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	k, err := b.existingKey(rq)
+	if err != nil {
+		return nil, err
+	}
+	if !k.Imported {
+		return nil, engine.Invalid("import_version needs a key that was imported, and that Grove has not rotated")
+	}
+	v, err := k.importedVersion(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n := cmp.Or(int(min(rq.Integer("version"), maxVersionNumber)), k.Latest)
+	old, err := k.versionForReading(n)
+	switch {
+	case err != nil:
+		return nil, err
+	case old.private == nil && v.private != nil && bytes.Equal(old.publicDER, v.publicDER):
+		v.created, v.HMAC = old.created, old.HMAC
+		err = saveVersion(rq, k.versionEntry(n), v)
+	case rq.Integer("version") != 0:
+		return nil, engine.Invalid("version %d cannot be changed: it can only get the private key that it lacks", n)
+	default:
+		err = k.addVersion(v)
+	}
+	return nil, cmp.Or(err, k.save())
+}
+
+// importedVersion returns the version that the request holds.
+func (k *key) importedVersion(ctx context.Context) (*version, error) {
+	rq := k.rq
+	switch isWrapped := rq.Text("ciphertext") != ""; {
+	case isWrapped == (rq.Text("public_key") != ""):
+		return nil, engine.Invalid("provide one of 'ciphertext' or 'public_key'")
+	case isWrapped:
+		material, err := k.backend.unwrap(ctx, rq)
+		if err != nil {
+			return nil, err
+		}
+		return versionFrom(rq, k.typ, material, nil)
+	case !k.typ.signs() || k.Derived:
+		return nil, engine.Invalid("public_key needs an asymmetric key that is not derived")
+	}
+	block, _ := pem.Decode([]byte(rq.Text("public_key")))
+	if block == nil {
+		return nil, engine.Invalid("public_key is not in the format PEM")
+	}
+	return versionFrom(rq, k.typ, nil, block.Bytes)
+}

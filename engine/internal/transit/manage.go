@@ -1,0 +1,206 @@
+package transit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+var keySchema = &engine.Schema{
+	Noun: "key", Help: "A key encrypts or signs. Each rotation adds a version to it.",
+	Deletion: "Nothing that the key has encrypted can be decrypted again. The key must have deletion_allowed.",
+	Groups: []engine.Group{
+		{Title: "Key", Fields: []engine.Field{
+			{Name: "type", Kind: engine.Text, Default: defaultType.name, Choices: typeNames(), CreateOnly: true,
+				Help: "The algorithm and the size of the key."},
+			{Name: "auto_rotate_period", Kind: engine.Seconds, CreateOnly: true,
+				Help: "The age at which Grove rotates the key, at least an hour. With 0, it never does."},
+		}},
+		{Title: "Derivation and export", Advanced: true, Fields: []engine.Field{
+			{Name: "derived", Kind: engine.Boolean, CreateOnly: true,
+				Help: "Each request must name a context, such as a tenant, and uses a key derived for it."},
+			{Name: "convergent_encryption", Kind: engine.Boolean, CreateOnly: true,
+				Help: "Equal plaintexts in one context get equal ciphertexts. The key must be derived."},
+			{Name: "exportable", Kind: engine.Boolean, CreateOnly: true,
+				Help: "The secret key can be exported. This cannot be undone."},
+			{Name: "allow_plaintext_backup", Kind: engine.Boolean, CreateOnly: true,
+				Help: "An exportable key can be backed up in clear. This cannot be undone."},
+			{Name: "key_size", Kind: engine.Integer, CreateOnly: true,
+				Help: "The bytes of a key of the type hmac, from 32 to 512. By default, it has 32."},
+		}},
+	},
+	Compat: engine.Fields{"context": engine.Text},
+}
+
+var keyConfigFields = engine.Fields{
+	"min_decryption_version": engine.Integer, "min_encryption_version": engine.Integer,
+	"deletion_allowed": engine.Boolean, "exportable": engine.Boolean, "allow_plaintext_backup": engine.Boolean,
+	"auto_rotate_period": engine.Seconds,
+}
+
+func listKeys(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	return &engine.Response{Keys: rq.ListPage(namePrefix)}, nil
+}
+
+func (b *backend) readKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	k, err := b.findKey(rq, rq.Text("name"))
+	if k == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
+	}
+	return k.describe(ctx)
+}
+
+// requestedSettings returns the settings of a key that is created or imported.
+func requestedSettings(rq *engine.Request) (settings, error) {
+	t, err := parseType(rq.Text("type"))
+	return settings{
+		typ: t, Derived: rq.Boolean("derived"), Convergent: rq.Boolean("convergent_encryption"),
+		Exportable: rq.Boolean("exportable"), BackupAllowed: rq.Boolean("allow_plaintext_backup"),
+		RotationPeriod: rq.Seconds("auto_rotate_period"),
+	}, err
+}
+
+// createKey leaves an existing key as it is, because set-up scripts run more than once.
+func (b *backend) createKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	s, err := requestedSettings(rq)
+	if err != nil {
+		return nil, err
+	}
+	switch size := rq.Integer("key_size"); {
+	case s.typ == hmacType && (size == 0 || size >= minHMACSize && size <= maxHMACSize):
+		s.Size = max(int(size), minHMACSize)
+	case size != 0:
+		return nil, engine.Invalid("key_size needs the type hmac, and a size from %d to %d", minHMACSize, maxHMACSize)
+	}
+	k, err := b.findKey(rq, rq.Text("name"))
+	existed := k != nil
+	if !existed && err == nil {
+		k, err = b.generateKey(ctx, rq, s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	rs, err := k.describe(ctx)
+	if existed && err == nil {
+		rs.Warnings = append(rs.Warnings, fmt.Sprintf("key %s already existed", k.name))
+	}
+	return rs, err
+}
+
+// generateKey stores a new key with its first version.
+func (b *backend) generateKey(ctx context.Context, rq *engine.Request, s settings) (*key, error) {
+	k, err := b.newKey(rq, rq.Text("name"), s)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.rotate(ctx, k); err != nil {
+		return nil, err
+	}
+	return k, k.save()
+}
+
+func (b *backend) deleteKey(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	k, err := b.existingKey(rq)
+	if err != nil {
+		return nil, err
+	}
+	if !k.DeletionAllowed {
+		return nil, engine.Invalid("deletion is not allowed for this key: set deletion_allowed in keys/%s/config", k.name)
+	}
+	k.remove()
+	return nil, nil
+}
+
+// changeKey returns a handler that changes an existing key, saves it and answers with its description.
+func (b *backend) changeKey(change func(context.Context, *key) error) engine.Handler {
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		k, err := b.existingKey(rq)
+		if err != nil {
+			return nil, err
+		}
+		if err := change(ctx, k); err != nil {
+			return nil, err
+		}
+		if err := k.save(); err != nil {
+			return nil, err
+		}
+		rs, err := k.describe(ctx)
+		for _, name := range []string{"exportable", "allow_plaintext_backup"} {
+			if err == nil && rq.Has(name) && rs.Data[name] != rq.Boolean(name) {
+				rs.Warnings = append(rs.Warnings, name+" stays true, because the key may have left Grove already")
+			}
+		}
+		return rs, err
+	}
+}
+
+// rotate adds a random version.
+func (b *backend) rotate(ctx context.Context, k *key) error {
+	if k.Imported && !k.RotationAllowed {
+		return engine.Invalid("imported key %s does not allow rotation: use keys/%[1]s/import_version", k.name)
+	}
+	if err := cmp.Or(k.checkNotSoftDeleted(), k.checkRoom()); err != nil {
+		return err
+	}
+	v, err := b.generateVersion(ctx, k.rq, k.typ, k.Size)
+	if err != nil {
+		return err
+	}
+	k.Imported = false
+	return k.addVersion(v)
+}
+
+func setSoftDeleted(deleted bool) func(context.Context, *key) error {
+	return func(_ context.Context, k *key) error {
+		k.SoftDeleted = deleted
+		return nil
+	}
+}
+
+func configure(_ context.Context, k *key) error {
+	v, decryption, encryption := k.rq.Values, int64(k.MinDecryption), int64(k.MinEncryption)
+	engine.Set(v, "min_decryption_version", &decryption)
+	engine.Set(v, "min_encryption_version", &encryption)
+	if err := k.setMinimums(decryption, encryption); err != nil {
+		return err
+	}
+	engine.Set(v, "deletion_allowed", &k.DeletionAllowed)
+	engine.Set(v, "auto_rotate_period", &k.RotationPeriod)
+	k.Exportable = k.Exportable || v.Boolean("exportable")
+	k.BackupAllowed = k.BackupAllowed || v.Boolean("allow_plaintext_backup")
+	return k.checkRotationPeriod()
+}
+
+func (k *key) setMinimums(decryption, encryption int64) error {
+	if min(decryption, encryption) < 0 || max(decryption, encryption) > int64(k.Latest) {
+		return engine.Invalid("min_decryption_version and min_encryption_version must be from 0 to the latest version, %d",
+			k.Latest)
+	}
+	n := max(1, int(decryption))
+	switch lowered := n < k.MinDecryption; {
+	case encryption != 0 && encryption < decryption:
+		return engine.Invalid("min_encryption_version %d must be 0, or at least min_decryption_version %d",
+			encryption, decryption)
+	case lowered && n < k.oldest():
+		return engine.Invalid("min_decryption_version must be at least %d: the earlier versions are trimmed", k.oldest())
+	case lowered && n < k.firstKept():
+		return engine.Invalid("min_decryption_version must be at least %d while keep_versions is %d: "+
+			"change that in keys/%s/trim first", k.firstKept(), k.KeepVersions, k.name)
+	}
+	k.MinDecryption, k.MinEncryption = n, int(encryption)
+	return nil
+}
+
+func (s *settings) checkRotationPeriod() error {
+	switch {
+	case s.RotationPeriod == 0:
+	case s.RotationPeriod < time.Hour:
+		return engine.Invalid("auto rotate period must be 0 to disable or at least an hour")
+	case s.Imported && !s.RotationAllowed:
+		return engine.Invalid("auto_rotate_period needs a key that was imported with allow_rotation")
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package transit
+
+import (
+	_ "embed"
+	"sync/atomic"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// backend implements engine.SecretsEngine for all transit mounts.
+type backend struct {
+	settings  *entryCache[settings]
+	versions  *entryCache[version]
+	scans     *lru.Cache[string, scanTime] // by the UUID of the mount
+	generator *rsaGenerator
+	batches   atomic.Int32 // the costly batches that run or wait
+}
+
+// New returns the engine.
+func New() engine.SecretsEngine {
+	return &backend{
+		settings: newEntryCache[settings](), versions: newEntryCache[version](),
+		scans: newLRU[string, scanTime](), generator: newRSAGenerator(),
+	}
+}
+
+//go:embed reference.yaml
+var reference string
+
+// MountType implements engine.Typed.
+func (*backend) MountType() engine.MountType {
+	return engine.MountType{Name: "transit", ClusterVersion: 7, Reference: reference}
+}
+
+// Description implements engine.Described.
+func (*backend) Description() string {
+	return "Encrypts and signs data with keys that stay in Grove."
+}
+
+type ops = map[engine.Operation]engine.Handler
+
+// Paths implements engine.SecretsEngine. The paths of frequent requests come first, because the
+// router tries them in order.
+func (b *backend) Paths() []engine.Path {
+	computes := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+		return engine.Path{Pattern: pattern, Fields: fields, Computes: true, Ops: ops{engine.Write: h}}
+	}
+	writes := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+		return engine.Path{Pattern: pattern, Fields: fields, Ops: ops{engine.Write: h}}
+	}
+	reads := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
+		return engine.Path{Pattern: pattern, Fields: fields, Ops: ops{engine.Read: h}}
+	}
+	encrypt := computes("encrypt/{name}", encryptFields, b.encrypt)
+	encrypt.Exists = keyExists
+	restore := computes("restore", restoreFields, b.restore) // its 500 must not come from a replica that lags
+	restore.Indirect = nameInBackup
+	return []engine.Path{
+		encrypt,
+		computes("decrypt/{name}", decryptFields, b.decrypt),
+		computes("sign/{name}", signFields, b.sign),
+		computes("sign/{name}/{hash_algorithm}", signFields, b.sign),
+		computes("verify/{name}", verifyFields, b.verify),
+		computes("verify/{name}/{hash_algorithm}", verifyFields, b.verify),
+		computes("hmac/{name}", hmacFields, b.hmac),
+		computes("hmac/{name}/{algorithm}", hmacFields, b.hmac),
+		computes("rewrap/{name}", rewrapFields, b.rewrap),
+		computes("datakey/{type}/{name}", dataKeyFields, b.generateDataKey),
+
+		{Pattern: "keys", Fields: engine.PageFields, Ops: ops{engine.List: listKeys}},
+		{
+			Pattern: "keys/{name}", Schema: keySchema,
+			Ops: ops{engine.Read: b.readKey, engine.Write: b.createKey, engine.Delete: b.deleteKey},
+		},
+		writes("keys/{name}/config", keyConfigFields, b.changeKey(configure)),
+		writes("keys/{name}/rotate", nil, b.changeKey(b.rotate)),
+		writes("keys/{name}/trim", trimFields, b.changeKey(trim)),
+		{Pattern: "keys/{name}/soft-delete", Ops: ops{engine.Delete: b.changeKey(setSoftDeleted(true))}},
+		writes("keys/{name}/soft-delete-restore", nil, b.changeKey(setSoftDeleted(false))),
+		{Pattern: "config/keys", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
+
+		{Pattern: "wrapping_key", Computes: true, Ops: ops{engine.Read: b.readWrappingKey}},
+		writes("keys/{name}/import", importFields, b.importKey),
+		writes("keys/{name}/import_version", importVersionFields, b.importVersion),
+		reads("export/{type}/{name}", exportFields, b.export),
+		reads("export/{type}/{name}/{version}", exportFields, b.export),
+		reads("byok-export/{destination}/{name}", wrappedExportFields, b.exportWrapped),
+		reads("byok-export/{destination}/{name}/{version}", wrappedExportFields, b.exportWrapped),
+		reads("backup/{name}", nil, b.backUp),
+		restore,
+		computes("restore/{name}", restoreFields, b.restore),
+
+		computes("hash", engine.HashFields, engine.Hash),
+		computes("hash/{algorithm}", engine.HashFields, engine.Hash),
+		computes("random", engine.RandomFields, engine.Random),
+		computes("random/{source}", engine.RandomFields, engine.Random),
+		computes("random/{source}/{bytes}", engine.RandomFields, engine.Random),
+	}
+}

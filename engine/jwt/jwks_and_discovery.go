@@ -1,0 +1,164 @@
+package jwt
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	jose "github.com/go-jose/go-jose/v4"
+
+	"github.com/tokengrove/grove/engine/remote"
+)
+
+// Refresh intervals of keys and discovery documents. A withdrawn key works until the next refresh.
+const (
+	keysTTL     = 10 * time.Minute
+	providerTTL = time.Hour
+)
+
+// digest is a cache key.
+type digest [sha256.Size]byte
+
+// digestOf hashes parts. Length prefixes keep different lists from producing the same input.
+func digestOf(parts ...string) (d digest) {
+	h := sha256.New()
+	for _, p := range parts {
+		fmt.Fprintf(h, "%d\x00%s", len(p), p)
+	}
+	h.Sum(d[:0])
+	return d
+}
+
+// keySource fetches and caches the keys of a JWKS URL or an OpenID provider.
+type keySource struct {
+	client   *http.Client
+	keys     *cachedFetch[[]jose.JSONWebKey]
+	provider *cachedFetch[*provider] // nil for a JWKS URL
+	inFlight remote.Semaphore        // limits concurrent code exchanges
+}
+
+// provider holds the discovery document of an OpenID provider.
+type provider struct {
+	*oidc.Provider
+	keysURL string
+	issuer  string
+	// secretInBody sends the client secret in the request body instead of a header.
+	secretInBody bool
+}
+
+// keySource returns the cached source for the URL and CAs of c, and creates it on first use.
+func (m *method) keySource(c *config) (*keySource, error) {
+	endpoint, ca := c.Keys.JWKSURL, c.Keys.JWKSCA
+	if c.Keys.DiscoveryURL != "" {
+		endpoint, ca = c.Keys.DiscoveryURL, c.Keys.DiscoveryCA
+	}
+	key := digestOf(endpoint, ca, c.Keys.DiscoveryURL)
+	if s, ok := m.sources.Get(key); ok {
+		return s, nil
+	}
+	client, err := newClient(ca, m.timeout)
+	if err != nil {
+		return nil, err
+	}
+	s := &keySource{client: client, inFlight: remote.NewSemaphore()}
+	if c.Keys.DiscoveryURL == "" {
+		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
+			return s.fetchKeys(ctx, endpoint)
+		})
+	} else {
+		s.provider = newCachedFetch(providerTTL, 2*m.timeout, m.clock, func(ctx context.Context) (*provider, error) {
+			return s.discover(ctx, endpoint)
+		})
+		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
+			p, _, err := s.provider.get(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return s.fetchKeys(ctx, p.keysURL)
+		})
+	}
+	if other, ok, _ := m.sources.PeekOrAdd(key, s); ok {
+		return other, nil
+	}
+	return s, nil
+}
+
+func (s *keySource) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
+	body, err := fetch(ctx, s.client, from)
+	if err != nil {
+		return nil, err
+	}
+	return parseKeySet(body)
+}
+
+func (s *keySource) discover(ctx context.Context, issuer string) (*provider, error) {
+	p, err := oidc.NewProvider(oidc.ClientContext(ctx, s.client), issuer)
+	if err != nil {
+		return nil, err
+	}
+	var doc struct {
+		Keys    string   `json:"jwks_uri"`
+		Methods []string `json:"token_endpoint_auth_methods_supported"`
+	}
+	if err := p.Claims(&doc); err != nil {
+		return nil, err
+	}
+	if doc.Keys == "" {
+		return nil, errors.New("the discovery document has no jwks_uri")
+	}
+	for _, endpoint := range []string{doc.Keys, p.Endpoint().AuthURL, p.Endpoint().TokenURL, p.UserInfoEndpoint()} {
+		if err := checkEndpointScheme(issuer, endpoint); err != nil {
+			return nil, err
+		}
+	}
+	return &provider{
+		Provider: p, keysURL: doc.Keys, issuer: issuer,
+		secretInBody: len(doc.Methods) > 0 && !slices.Contains(doc.Methods, "client_secret_basic") &&
+			slices.Contains(doc.Methods, "client_secret_post"),
+	}, nil
+}
+
+// checkEndpointScheme requires HTTPS for an endpoint of a discovery document. Plain HTTP is allowed
+// only if the issuer uses it too.
+func checkEndpointScheme(issuer, endpoint string) error {
+	if endpoint == "" || strings.HasPrefix(endpoint, "https://") ||
+		strings.HasPrefix(endpoint, "http://") && strings.HasPrefix(issuer, "http://") {
+		return nil
+	}
+	return fmt.Errorf("the discovery document refers to %s, which is not https://", truncate(endpoint))
+}
+
+// getProvider returns the cached discovery document. The source must be an OpenID provider.
+func (s *keySource) getProvider(ctx context.Context) (*provider, error) {
+	p, _, err := s.provider.get(ctx)
+	if err != nil {
+		return nil, unreachable("the OpenID provider is unavailable", err)
+	}
+	return p, nil
+}
+
+// verify implements keySet. If no cached key matches, it refreshes the keys, at a limited rate, and
+// tries again.
+func (s *keySource) verify(ctx context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
+	keys, fetchedAt, err := s.keys.get(ctx)
+	if err != nil {
+		return nil, unreachable("the token signing keys cannot be fetched", err)
+	}
+	if payload, ok := verifyWithKeys(keys, jws); ok {
+		return payload, nil
+	}
+	keys, ok, err := s.keys.getNewer(ctx, fetchedAt)
+	if err != nil {
+		return nil, unreachable("the token is signed with an unknown key, and new keys cannot be fetched", err)
+	}
+	if payload, verified := verifyWithKeys(keys, jws); ok && verified {
+		return payload, nil
+	}
+	return nil, errSignature
+}

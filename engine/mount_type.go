@@ -1,0 +1,26 @@
+package engine
+
+// MountType describes a login method or secrets engine to the server.
+type MountType struct {
+	// Name is the type that operators enable, such as "webhook".
+	Name string
+	// ClusterVersion is that of the release that adds the type. The type cannot be mounted at a lower
+	// version, because some nodes could not serve it.
+	ClusterVersion uint32
+	// Reference describes the paths for path-help, OpenAPI and docs/reference. It is a page in the
+	// format of package httpapi/apidoc.
+	Reference string
+}
+
+// Typed is implemented by every built-in login method and secrets engine.
+type Typed interface {
+	MountType() MountType
+}
+
+// MountTypeOf returns the MountType of a Typed engine, and the zero value for any other.
+func MountTypeOf(e interface{ Paths() []Path }) MountType {
+	if t, ok := e.(Typed); ok {
+		return t.MountType()
+	}
+	return MountType{}
+}

@@ -1,0 +1,316 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// The old server shows no parents, so only it can end the children of a revoked token. The state
+// therefore records, in the step of the revocation, what the old server has yet to learn. Until it has,
+// the nodes adopt no token that has a parent there. This is the hold. It exists since MigrationVersion.
+
+const (
+	maxOwed      = 1 << 14
+	maxOwedBytes = 32 << 10 // of OwedRevocation.Sealed
+)
+
+// AdoptionHold describes the revocations that may not have reached the old server. The CBOR keys are
+// on disk.
+type AdoptionHold struct {
+	// Revocations counts those that may concern tokens of the old server.
+	Revocations uint64 `cbor:"1,keyasint,omitempty"`
+	// Unswept is the time of the first revocation of many tokens that no sweep has followed, or 0.
+	Unswept token.Instant `cbor:"2,keyasint,omitempty"`
+	// LastUnswept is the value of Revocations after the last of these.
+	LastUnswept uint64 `cbor:"3,keyasint,omitempty"`
+	// Incomplete reports that revocations were forgotten, so that only an operator can end the hold.
+	Incomplete bool `cbor:"4,keyasint,omitempty"`
+
+	// Suspects may descend from the tokens of the revocations that no check has followed, and
+	// LastSuspicion is the value of Revocations after the last of these. See AllChildren.
+	Suspects      token.Instant `cbor:"5,keyasint,omitempty"`
+	LastSuspicion uint64        `cbor:"6,keyasint,omitempty"`
+	// Suspended are the suspects of the revocations that have failed, and Failures counts the failures.
+	Suspended token.Instant `cbor:"7,keyasint,omitempty"`
+	Failures  uint64        `cbor:"8,keyasint,omitempty"`
+	// UnsweptParents reports that an unswept revocation has suspects, or that a sweep has left some.
+	UnsweptParents bool `cbor:"9,keyasint,omitempty"`
+
+	// Held are the tokens that wait for the unswept revocations, except for those of holders. LastHeld is
+	// the value of Revocations after the last of these revocations.
+	Held     token.Instant `cbor:"10,keyasint,omitempty"`
+	LastHeld uint64        `cbor:"11,keyasint,omitempty"`
+	// Swept is LastUnswept from before the last complete sweep, and Holders are its Survivors.Holders,
+	// joined by commas so that AdoptionStatus stays comparable.
+	Swept   uint64 `cbor:"12,keyasint,omitempty"`
+	Holders string `cbor:"13,keyasint,omitempty"`
+	// LastHolder is LastUnswept after the last revocation of a holder, and SweepFailed after the last
+	// check with an error.
+	LastHolder  uint64 `cbor:"14,keyasint,omitempty"`
+	SweepFailed uint64 `cbor:"15,keyasint,omitempty"`
+	// WindowEnd is the latest end of a window by the cluster's clock. Sweeps repeat until then.
+	WindowEnd token.Instant `cbor:"16,keyasint,omitempty"`
+}
+
+// Survivors describes the matches that a complete sweep has left, and that may have children. The CBOR
+// keys are on disk.
+type Survivors struct {
+	// Suspects may descend from the matches of operators' revocations. See AllChildren.
+	Suspects token.Instant `cbor:"1,keyasint,omitempty"`
+	// Holders are the entities whose own revocations have matches left. See also anyAlias.
+	Holders []string `cbor:"2,keyasint,omitempty"`
+}
+
+// OwedRevocation is a token or a secret ID that the old server has yet to end. The CBOR keys are on disk.
+type OwedRevocation struct {
+	// Key is the token's accessor, or comes from OwedTokenKey or OwedSecretIDKey.
+	Key token.Accessor `cbor:"1,keyasint"`
+	// Sealed names the credential, unless Key is its accessor.
+	Sealed string `cbor:"2,keyasint,omitempty"`
+	// Role is the LoginRoleKey of a secret ID, and Since the time at which its uses were read.
+	Role  token.Accessor `cbor:"3,keyasint,omitempty"`
+	Since token.Instant  `cbor:"4,keyasint,omitempty"`
+	// Suspects are the adopted tokens that may descend from the token. See AllChildren.
+	Suspects token.Instant `cbor:"5,keyasint,omitempty"`
+}
+
+// SettledRevocation removes an OwedRevocation.
+type SettledRevocation struct {
+	Key token.Accessor `cbor:"1,keyasint"`
+	// Destroyed is set for a secret ID that the old server no longer has, which is never owed again.
+	Destroyed bool `cbor:"2,keyasint,omitempty"`
+	// Role and Since are set if that secret ID may have spent uses there that it also has in Grove.
+	// They bar the tokens that the role issues from then until slowLogin after now.
+	Role  token.Accessor `cbor:"3,keyasint,omitempty"`
+	Since token.Instant  `cbor:"4,keyasint,omitempty"`
+	// Until ends that window instead, if it is set. Both times are then by the old server's clock.
+	Until token.Instant `cbor:"5,keyasint,omitempty"`
+}
+
+// OwedTokenKey returns the key of a token whose accessor is not known.
+func OwedTokenKey(h token.Hash) token.Accessor { return hashAsAccessor(h) }
+
+// OwedSecretIDKey returns the key of the secret ID with that accessor.
+func OwedSecretIDKey(accessor string) token.Accessor { return cutoffKey(":secret", accessor) }
+
+// LoginRoleKey stands for the tokens that an AppRole role issues at a path such as auth/approle/login.
+func LoginRoleKey(path, role string) token.Accessor {
+	return cutoffKey(":role", path+"\x00"+strings.ToLower(role))
+}
+
+// Owed returns the revocations that wait for the old server.
+func (a Adoptions) Owed() []OwedRevocation { return a.owed.Values() }
+
+// OwedCount returns their number.
+func (a Adoptions) OwedCount() int { return a.owed.Len() }
+
+func (m *Machine) holdsAdoption() bool {
+	return m.adoptions.Configured() && m.meta.supports(MigrationVersion)
+}
+
+func (a *Adoptions) owe(o OwedRevocation) {
+	earlier, owed := a.owed.Get(string(o.Key))
+	if o.Suspects = joinSuspects(o.Suspects, earlier.Suspects); owed && o.Suspects == earlier.Suspects ||
+		o.Role != "" && a.Has(o.Key) {
+		return
+	}
+	if o.Role == "" {
+		a.Hold.Revocations++
+		a.Hold.suspect(o.Suspects)
+	}
+	if a.owed.Len() >= maxOwed {
+		a.Hold.Incomplete = true
+		return
+	}
+	a.owed = a.owed.Put(string(o.Key), o, len(o.Sealed))
+}
+
+// oweUnknown follows the revocation of a token that the cluster lacks. The proposer owes one that is
+// named by its ID, because only it has that ID.
+func (m *Machine) oweUnknown(t Target) {
+	isKey := strings.HasPrefix(string(t.Accessor), "#") // see NewAdoptionBar
+	if m.holdsAdoption() && t.Accessor != "" && len(t.Accessor) <= maxAccessor && !isKey {
+		a, o := &m.adoptions, OwedRevocation{Key: t.Accessor}
+		if a.Active(m.meta.at) && a.deadlines.At(string(t.Accessor)) == 0 { // an adopted one was judged at its end
+			o.Suspects = AllChildren
+		}
+		a.owe(o)
+	}
+}
+
+// oweIfAdopted comes before the revocation of a living token.
+func (m *Machine) oweIfAdopted(ref forest.Ref) {
+	if !m.holdsAdoption() {
+		return
+	}
+	if rec := m.tokens.forest.Record(ref); m.adoptions.deadlines.At(string(rec.Accessor)) != 0 {
+		m.oweNow(OwedRevocation{Key: rec.Accessor, Suspects: m.SuspectsOf(&rec)})
+	}
+}
+
+// oweNow raises suspects after the adoption only while it has left attached tokens.
+func (m *Machine) oweNow(o OwedRevocation) {
+	if !m.adoptions.Active(m.meta.at) && !m.adoptions.HasAttachedChildren(m.meta.at) {
+		o.Suspects = 0
+	}
+	m.adoptions.owe(o)
+}
+
+// requireSweep follows a revocation of many tokens.
+func (m *Machine) requireSweep() {
+	if !m.holdsAdoption() {
+		return
+	}
+	h := &m.adoptions.Hold
+	h.Held, h.LastHeld = AllChildren, h.addUnswept(m.meta.at)
+}
+
+// addUnswept returns the new LastUnswept.
+func (h *AdoptionHold) addUnswept(at token.Instant) uint64 {
+	h.Revocations++
+	if h.LastUnswept = h.Revocations; h.Unswept == 0 {
+		h.Unswept = at
+	}
+	return h.LastUnswept
+}
+
+// finishSweep narrows the hold to the possible children of the survivors. swept is LastUnswept from before
+// the sweep.
+func (h *AdoptionHold) finishSweep(swept uint64, left Survivors, now token.Instant) {
+	if h.Unswept == 0 || swept == 0 || swept < h.Swept {
+		return
+	}
+	h.Swept, h.Holders = swept, strings.Join(left.Holders, ",")
+	if swept >= h.LastHeld {
+		h.Held, h.UnsweptParents = left.Suspects, left.Suspects != 0
+		h.Suspects = joinSuspects(h.Suspects, left.Suspects)
+	}
+	if swept >= h.LastUnswept && h.Held == 0 && h.Holders == "" && now > h.WindowEnd {
+		h.Unswept = 0
+	}
+}
+
+// AwaitsSweep reports whether a token of the old server may descend from a match that still lives there.
+func (m *Machine) AwaitsSweep(c *AdoptToken) bool {
+	h := &m.adoptions.Hold
+	if h.Unswept == 0 || !c.HasParent {
+		return false
+	}
+	return h.Held != 0 && c.IssueTime >= h.Held || m.tokens.awaitsHolder(&c.Token, h.LastUnswept)
+}
+
+// raiseFloor bars all tokens that were issued until now, for revocations that are not known in detail.
+func (m *Machine) raiseFloor() {
+	if m.adoptions.Floor = m.meta.at; m.holdsAdoption() {
+		m.adoptions.Hold.Incomplete = true
+	}
+}
+
+func (s SettledRevocation) apply(m *Machine) {
+	a := &m.adoptions
+	if a.owed = a.owed.Delete(string(s.Key)); s.Destroyed {
+		a.put(Adoption{Accessor: s.Key})
+	}
+	switch {
+	case s.Until != 0:
+		m.barWindow(string(s.Role)+oldClock, s.Since, s.Until)
+	case s.Role != "":
+		end := max(s.Since, m.meta.at).Add(slowLogin)
+		m.barWindow(string(s.Role)+clusterClock, s.Since, end)
+		a.Hold.WindowEnd = max(a.Hold.WindowEnd, end)
+	}
+}
+
+// releaseHold is the decision of an operator. The secret IDs stay owed until the old server has
+// lost them, because they could still issue tokens.
+func (a *Adoptions) releaseHold() {
+	a.Hold = AdoptionHold{Revocations: a.Hold.Revocations + 1, Failures: a.Hold.Failures + 1}
+	a.owed = a.owed.DeleteFunc(func(o OwedRevocation) bool { return o.Role == "" })
+}
+
+// SweepVerdict tells a sweep what to do with a token of the old server.
+type SweepVerdict uint8
+
+// The verdicts.
+const (
+	// SweepIgnore is for a token that no unswept revocation covers.
+	SweepIgnore SweepVerdict = 0
+	// SweepHold is for a token whose possible children are held while it lives. Either the match is in
+	// doubt, or only an operator may end such tokens at the old server, with their leases.
+	SweepHold SweepVerdict = 1
+	// SweepEnd is like SweepHold, for a token that was adopted before its bar, and must end in Grove.
+	SweepEnd SweepVerdict = 2
+	// SweepRevoke is for a token that the sweep revokes.
+	SweepRevoke SweepVerdict = 3
+)
+
+// clockMargin is the most by which AdoptToken.issued is too early, without the duration of the lookup.
+const clockMargin = 2 * time.Second
+
+// JudgeUnswept compares a token of the old server with the revocations since AdoptionHold.Unswept. lookup
+// is the time that the old server took to describe it. left stays held if the token survives the sweep.
+func (m *Machine) JudgeUnswept(c *AdoptToken, lookup time.Duration) (v SweepVerdict, left Survivors) {
+	a, rec, issued := &m.adoptions, &c.Token, c.issued()
+	since, hasParent := a.Hold.Unswept, c.HasParent
+	spentTwice := a.windowBarred(c, issued) >= since
+	adopted := m.tokens.findLive(Target{Accessor: rec.Accessor}) != 0
+	if since == 0 || adopted && !spentTwice {
+		return SweepIgnore, left
+	}
+	e, revocations := m.tokens.revocationsFor(rec.Login.Entity)
+	policies := slices.Concat(rec.Policies, c.IdentityPolicies, m.Identities().Policies(&e))
+	creates := rec.HasPolicy(policy.Root) || m.mayCreateTokens(policies) || m.SuspectsOf(rec) != 0
+	match := func(verdict SweepVerdict, holder string) {
+		switch v = max(v, verdict); {
+		case !creates:
+		case holder == "":
+			left.Suspects = max(min(rec.Created, c.IssueTime), AllChildren)
+		case rec.HasPolicy(policy.Root) || m.mayChooseEntity(policies):
+			left.Holders = append(left.Holders, holder, anyAlias)
+		default:
+			left.Holders = append(left.Holders, holder)
+		}
+	}
+	if adopted {
+		match(SweepEnd, "")
+		return v, left
+	}
+	if spentTwice {
+		match(SweepHold, "")
+	}
+	t := m.tokens.detach(rec, "", m.meta.at)
+	for _, r := range revocations {
+		t.Unknown = func(c *filter.Condition) bool {
+			ofParents := c.Field == filter.Parent || c.Field == filter.Ancestor || c.Field == filter.Orphan
+			return ofParents && hasParent || mayHaveChanged(c, rec, &e, r.At)
+		}
+		isHidden := func(c *filter.Condition) bool {
+			return t.Unknown(c) || c.Field == filter.LastUsed || c.Field == filter.Issuer
+		}
+		mayBeLater := issued.Add(clockMargin+lookup) > r.At
+		switch {
+		case r.At < since || !(recentRevocations{r}).revokes(t, issued):
+		case r.BarsOnly || mayBeLater || r.bounded == nil || slices.ContainsFunc(r.bounded.Conditions(), isHidden):
+			match(SweepHold, r.Entity)
+		default:
+			match(SweepRevoke, r.Entity)
+		}
+	}
+	return v, left
+}
+
+// Add joins other survivors to s.
+func (s *Survivors) Add(other Survivors) {
+	s.Suspects = joinSuspects(s.Suspects, other.Suspects)
+	for _, entity := range other.Holders {
+		if !slices.Contains(s.Holders, entity) {
+			s.Holders = append(s.Holders, entity)
+		}
+	}
+}

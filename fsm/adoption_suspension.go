@@ -1,0 +1,194 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// An adopted token with a parent at the old server may descend from a token that is revoked here. It
+// is a suspect until a check has followed that revocation. Suspects keep working while this takes its
+// normal course. They are suspended, with their descendants, once it has failed or the adoption has ended.
+// After that end, only the revocation of an adopted token raises suspects, and only until an operator has
+// detached the tokens from their parents.
+//
+// A set of suspects is the earliest time of issue among them, by the old server's clock. 0 is the empty set.
+
+// AllChildren is the set of all adopted tokens that have a parent at the old server.
+const AllChildren token.Instant = 1
+
+// suspensionLock is how a suspended token sees the hold. The name of an administrator's lock has no slash.
+const (
+	suspensionLock   = "migration/hold"
+	suspensionReason = "this adopted token may descend from a revoked one, and the old server has not confirmed it " +
+		"since: try again later, or ask an operator to look at `grove migrate status`"
+)
+
+// lineage holds the fields of an Adoption that relate it to other tokens.
+type lineage struct {
+	childIssued token.Instant
+	creates     bool
+}
+
+// Recheck is the result of a complete check for the suspects. The CBOR keys are on disk.
+type Recheck struct {
+	// Revocations and Failures are those of the hold at the start of the check.
+	Revocations uint64 `cbor:"1,keyasint,omitempty"`
+	Failures    uint64 `cbor:"2,keyasint,omitempty"`
+	// Suspects are those of the revocations that the check has failed to pass on.
+	Suspects token.Instant `cbor:"3,keyasint,omitempty"`
+}
+
+func joinSuspects(a, b token.Instant) token.Instant {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// suspect follows the increment of Revocations.
+func (h *AdoptionHold) suspect(suspects token.Instant) {
+	if suspects != 0 {
+		h.Suspects, h.LastSuspicion = joinSuspects(h.Suspects, suspects), h.Revocations
+	}
+}
+
+func (h *AdoptionHold) suspend(suspects token.Instant) {
+	if suspects != 0 {
+		h.Suspended = joinSuspects(h.Suspended, suspects)
+		h.Failures++
+	}
+}
+
+// Recheck returns the result of a check that has started at the state a. sent is the state after the
+// check has tried to pass the revocations on, and swept reports that its sweep has left no match.
+func (a Adoptions) Recheck(sent Adoptions, swept bool) Recheck {
+	r := Recheck{Revocations: a.Hold.Revocations, Failures: a.Hold.Failures}
+	if a.Hold.Incomplete {
+		r.Suspects = a.Hold.Suspects
+	} else if held := sent.Hold.Held; !swept && held != 0 && (a.Hold.UnsweptParents || held > AllChildren) {
+		r.Suspects = max(sent.Hold.Suspects, held)
+	}
+	for key := range a.owed.All {
+		r.Suspects = joinSuspects(r.Suspects, sent.owed.At(key).Suspects)
+	}
+	return r
+}
+
+// apply clears no suspect of a revocation or a failure that came after the start of the check.
+func (r Recheck) apply(h *AdoptionHold) {
+	if h.Suspects == 0 { // an operator may have released the hold meanwhile
+		return
+	}
+	if h.LastSuspicion <= r.Revocations {
+		h.Suspects, h.Suspended = r.Suspects, 0
+	} else if h.Failures == r.Failures {
+		h.Suspended = 0
+	}
+	h.suspend(r.Suspects)
+}
+
+// SuspectsOf returns the tokens that may descend from an adopted one.
+func (m *Machine) SuspectsOf(rec *token.Record) token.Instant {
+	e, _ := m.Identities().OfToken(rec.Login.Entity)
+	if m.adoptions.lineages.At(string(rec.Accessor)).creates ||
+		m.mayCreateTokens(slices.Concat(rec.Policies, m.Identities().Policies(&e))) {
+		return max(rec.Created, AllChildren)
+	}
+	return 0
+}
+
+const createPath = tokenMount + "create"
+
+// mayCreateTokens reports whether the policies may allow a path that creates tokens.
+func (m *Machine) mayCreateTokens(policies []string) bool {
+	return m.mayAllow(policies, createPath, policy.Create|policy.Update)
+}
+
+// mayChooseEntity reports whether the policies may allow a token role, or a child with any policies.
+func (m *Machine) mayChooseEntity(policies []string) bool {
+	return m.mayAllow(policies, createPath+"/", policy.Create|policy.Update) ||
+		m.mayAllow(policies, createPath, policy.Sudo)
+}
+
+// mayAllow reports whether one of the policies is unknown, or may give one of the capabilities on a path
+// that starts with prefix.
+func (m *Machine) mayAllow(policies []string, prefix string, capabilities policy.Capability) bool {
+	allows := func(r policy.Rule) bool {
+		literal := r.Path
+		if i := strings.IndexAny(literal, "+{"); i >= 0 {
+			literal = literal[:i]
+		}
+		return r.Capabilities&capabilities != 0 && (strings.HasPrefix(literal, prefix) ||
+			(r.Glob || literal != r.Path) && strings.HasPrefix(prefix, literal))
+	}
+	return slices.ContainsFunc(policies, func(name string) bool {
+		p, known := m.rules.Policy(name)
+		return !known || slices.ContainsFunc(p.Rules, allows)
+	})
+}
+
+// IsSuspect reports whether an adopted token is suspended, or will be by the end of the adoption.
+func (m *Machine) IsSuspect(rec *token.Record) bool {
+	return m.tokens.isSuspect(rec, m.adoptions.Hold.Suspects)
+}
+
+// isSuspect reports whether rec is among the suspects, or a holder's revocation has failed to end a token
+// from which it may descend.
+func (ts *Tokens) isSuspect(rec *token.Record, suspects token.Instant) bool {
+	issued := ts.adoptions.lineages.At(string(rec.Accessor)).childIssued
+	return issued != 0 && (suspects != 0 && issued >= suspects || ts.awaitsHolder(rec, ts.adoptions.Hold.SweepFailed))
+}
+
+// HasFailedHolders reports whether a holder's revocation may have left matches at the old server.
+func (h *AdoptionHold) HasFailedHolders() bool {
+	return h.Holders != "" || min(h.LastHolder, h.SweepFailed) > h.Swept
+}
+
+// suspendsAny reports whether any token may be suspended at now.
+func (ts *Tokens) suspendsAny(now token.Instant) bool {
+	return ts.suspended(now) != 0 || ts.adoptions.Hold.HasFailedHolders()
+}
+
+// suspended returns the suspects that are refused at now.
+func (ts *Tokens) suspended(now token.Instant) token.Instant {
+	h := &ts.adoptions.Hold
+	if h.Suspects == 0 || ts.meta.now(now) < ts.adoptions.Config.Until {
+		return h.Suspended
+	}
+	return h.Suspects
+}
+
+// isHeld reports whether the token ref, which may be 0, is a suspended suspect or descends from one.
+func (ts *Tokens) isHeld(ref forest.Ref, now token.Instant) bool {
+	if ref == 0 || !ts.suspendsAny(now) {
+		return false
+	}
+	top := ts.findRoot(ts.forest.Token(ref).Hash())
+	if top == 0 { // the tree is too deep to tell
+		return true
+	}
+	c := ts.forest.Token(top).Copy()
+	if ts.adoptions.lineages.At(string(c.Accessor())).childIssued == 0 { // spares most tokens the record
+		return false
+	}
+	rec := ts.forest.Record(top)
+	return ts.isSuspect(&rec, ts.suspended(now))
+}
+
+// withSuspension appends the hold to the locks of the token ref, if that is held.
+func (ts *Tokens) withSuspension(locks []Lock, ref forest.Ref, now token.Instant) []Lock {
+	if !ts.isHeld(ref, now) {
+		return locks
+	}
+	return append(locks, Lock{Name: suspensionLock, Reason: suspensionReason, Descendants: true})
+}
+
+// OnlyHeld reports whether the hold of an adoption is the only reason to refuse the token.
+func (s *TokenStatus) OnlyHeld() bool {
+	return len(s.Locks) == 1 && s.Locks[0].Name == suspensionLock && s.Entity == identity.Active
+}

@@ -1,0 +1,347 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Bounds of expiry notices.
+const (
+	maxNotices        = 32
+	maxNoticeName     = 128
+	maxNoticeReceiver = 96 << 10
+	// MaxNoticeError is the largest length of Notice.LastError.
+	MaxNoticeError = 1024
+	// MaxSentExpiries is the number of expiries that one notice remembers as announced.
+	MaxSentExpiries = 1 << 18
+	// noticeStep is the number of expiries that one command adds, and the number that it removes.
+	noticeStep = 256
+)
+
+// Notice configures the announcement of expiries. The CBOR keys are on disk: never reuse one.
+type Notice struct {
+	Name   string        `cbor:"1,keyasint"`
+	Filter string        `cbor:"2,keyasint,omitempty"`
+	Before time.Duration `cbor:"3,keyasint"`
+	// Receiver holds the encrypted URL and secret. It is empty if notices are only audited.
+	Receiver  []byte `cbor:"4,keyasint,omitempty"`
+	Version   uint64 `cbor:"5,keyasint,omitempty"` // counts the writes
+	Sent      uint64 `cbor:"6,keyasint,omitempty"`
+	LastError string `cbor:"7,keyasint,omitempty"` // "" while deliveries succeed
+
+	Dialect filter.Dialect `cbor:"8,keyasint,omitempty"`
+	// Certificates is zero in a notice for tokens.
+	Certificates NoticeCertificates `cbor:"9,keyasint,omitzero"`
+}
+
+// check returns an error if the notice is invalid.
+func (n *Notice) check(prepared *Preselection, knowsFields func(*filter.Filter) bool) error {
+	switch {
+	case n.Name == "" || len(n.Name) > maxNoticeName:
+		return refusal.New(refusal.NoticeName, maxNoticeName)
+	case n.Before < time.Second || n.Before > MaxLife:
+		return refusal.New(refusal.NoticeLeadTime)
+	case len(n.Receiver) > maxNoticeReceiver:
+		return refusal.New(refusal.NoticeReceiverTooLarge, len(n.Receiver), maxNoticeReceiver)
+	case !n.Certificates.valid() || n.Certificates.Subject != "" && n.Filter != "":
+		return refusal.New(refusal.InvalidNoticeSubject, maxNoticeSelector)
+	}
+	if f, err := prepared.parse(n.Filter, n.Dialect); err != nil || !knowsFields(f) {
+		return refusal.New(refusal.InvalidFilter) // the parser's texts must not become state
+	}
+	return nil
+}
+
+// Expiry is the real end of one token or certificate. The CBOR keys are on disk: never reuse one.
+type Expiry struct {
+	Accessor token.Accessor `cbor:"1,keyasint"` // for a certificate, its ID in base64
+	Deadline token.Instant  `cbor:"2,keyasint"`
+}
+
+// key sorts expiries by their deadline.
+func (e Expiry) key() string {
+	return string(binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(e.Deadline))) + string(e.Accessor)
+}
+
+func expiryOfKey(key string) Expiry {
+	return Expiry{token.Accessor(key[8:]), token.Instant(binary.BigEndian.Uint64([]byte(key[:8])))}
+}
+
+// NoticeState is a notice with the expiries that it has announced. It is an immutable value.
+type NoticeState struct {
+	Notice
+	sent ordered.Map[struct{}] // by Expiry.key, until the deadline has passed
+}
+
+func (n *NoticeState) hasSent(e Expiry) bool {
+	_, ok := n.sent.Get(e.key())
+	return ok
+}
+
+// Room returns how many more expiries the notice can remember.
+func (n *NoticeState) Room() int { return MaxSentExpiries - n.sent.Len() }
+
+// HasPassed reports whether the notice remembers a deadline at or before now, which RecordNotices
+// would remove.
+func (n *NoticeState) HasPassed(now token.Instant) (passed bool) {
+	n.sent.From("", func(key string, _ struct{}) bool {
+		passed = expiryOfKey(key).Deadline <= now
+		return false
+	})
+	return passed
+}
+
+// Notices holds the expiry notices. A copy is immutable.
+type Notices struct{ byName ordered.Map[NoticeState] }
+
+// Notices returns the expiry notices.
+func (m *Machine) Notices() Notices { return *areaOf[*Notices](m) }
+
+// Get returns the notice with that name.
+func (ns Notices) Get(name string) (NoticeState, bool) { return ns.byName.Get(name) }
+
+// All yields the notices, sorted by name.
+func (ns Notices) All(yield func(string, NoticeState) bool) { ns.byName.From("", yield) }
+
+func (ns *Notices) put(n NoticeState) { ns.byName = ns.byName.Put(n.Name, n, 0) }
+
+// PutNotice writes a notice. Notice.Version is that of the replaced one, 0 for a new one. Expiries
+// that the notice has announced are not announced again.
+type PutNotice struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Notice Notice `cbor:"2,keyasint"`
+}
+
+func (*PutNotice) Kind() Kind       { return KindPutNotice }
+func (c *PutNotice) caller() Caller { return c.Caller }
+
+func (c *PutNotice) needs() requirement {
+	if c.Notice.Certificates != (NoticeCertificates{}) {
+		return requirement{CertificateVersion, refusal.CertificatesUnsupported}
+	}
+	return requirement{FilterVersion, refusal.NoticeUnsupported}
+}
+
+// conflicts reports whether the notice has changed since the proposer read it to fill in the fields
+// that the request omitted.
+func (c *PutNotice) conflicts(m *Machine) bool {
+	old, _ := m.Notices().Get(c.Notice.Name)
+	return old.Version != c.Notice.Version
+}
+
+func (c *PutNotice) growth(m *Machine) growth {
+	if _, ok := m.Notices().Get(c.Notice.Name); ok {
+		return upkeepGrowth
+	}
+	return ordinaryGrowth
+}
+
+func (c *PutNotice) preselection() PreselectionRequest {
+	if c.Notice.Dialect == filter.Original {
+		return ""
+	}
+	return PreselectionRequest(forParsing + c.Notice.Filter)
+}
+
+func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
+	n, known := m.Notices().Get(c.Notice.Name)
+	switch err := c.Notice.check(m.tokens.preselections.take(c.preselection()), m.meta.knowsFields); {
+	case c.Notice.Dialect > m.FilterDialect():
+		return refuse(Invalid, refusal.NoticeDialectUnsupported, DialectVersion)
+	case err != nil:
+		return refuseFor(Invalid, err)
+	case !known && m.Notices().byName.Len() >= maxNotices:
+		return refuse(Invalid, refusal.TooManyNotices, maxNotices)
+	}
+	next := c.Notice
+	next.Version, next.Sent, next.LastError = n.Version+1, n.Sent, ""
+	areaOf[*Notices](m).put(NoticeState{next, n.sent})
+	return Result{}
+}
+
+// DeleteNotice deletes a notice and forgets its announcements. A missing notice is no error.
+type DeleteNotice struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Name   string `cbor:"2,keyasint"`
+}
+
+func (*DeleteNotice) Kind() Kind       { return KindDeleteNotice }
+func (c *DeleteNotice) caller() Caller { return c.Caller }
+
+func (c *DeleteNotice) apply(m *Machine, _ *applyContext) Result {
+	ns := areaOf[*Notices](m)
+	ns.byName = ns.byName.Delete(c.Name)
+	return Result{}
+}
+
+// RecordNotices records the result of deliveries, and forgets deadlines that have passed.
+type RecordNotices struct {
+	Name  string   `cbor:"1,keyasint"`
+	Sent  []Expiry `cbor:"2,keyasint,omitempty"`
+	Error string   `cbor:"3,keyasint,omitempty"`
+}
+
+func (*RecordNotices) Kind() Kind { return KindRecordNotices }
+
+func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
+	n, known := m.Notices().Get(c.Name)
+	switch {
+	case !known:
+		return refuse(NotFound, refusal.NoticeNotFound, c.Name)
+	case len(c.Sent) > min(noticeStep, n.Room()) || len(c.Error) > MaxNoticeError:
+		return refuse(Invalid, refusal.NoticeRecordTooLarge, c.Name)
+	}
+	for _, e := range c.Sent {
+		if !n.hasSent(e) {
+			n.sent = n.sent.Put(e.key(), struct{}{}, 0)
+			n.Sent++
+		}
+	}
+	before := n.sent
+	before.From("", func(key string, _ struct{}) bool {
+		if expiryOfKey(key).Deadline > x.at {
+			return false
+		}
+		n.sent = n.sent.Delete(key)
+		return before.Len()-n.sent.Len() < noticeStep
+	})
+	n.LastError = c.Error
+	areaOf[*Notices](m).put(n)
+	return Result{}
+}
+
+// DueExpiries returns the expiries that a notice has to announce at now, earliest first.
+func (f *Frozen) DueExpiries(n *NoticeState, now token.Instant) (due []Expiry, err error) {
+	if n.Certificates.Subject != "" {
+		return f.Search(now).dueCertificates(n), nil
+	}
+	parsed, err := n.Dialect.Parse(n.Filter)
+	if err != nil {
+		return nil, err
+	}
+	search := f.Search(now)
+	search.env.IgnoreCost = true
+	view, until := search.view, search.env.Now.Add(n.Before)
+	selected, err := search.Select(parsed)
+	if err != nil {
+		return nil, err
+	}
+	for ref := range selected.All {
+		if deadline := view.End(ref); isPast(deadline, until) {
+			if e := (Expiry{view.Accessor(ref), deadline}); !n.hasSent(e) {
+				due = append(due, e)
+			}
+		}
+	}
+	slices.SortFunc(due, func(a, b Expiry) int {
+		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.Accessor, b.Accessor))
+	})
+	return due, nil
+}
+
+// check has nothing to do: the commands and the restore of each row enforce the bounds.
+func (*Notices) check(*Machine) error { return nil }
+
+// merge keeps the notices of the snapshot, whose announcements describe the restored tokens.
+func (*Notices) merge(*restoreMerge) {}
+
+func (ns *Notices) memory() []memoryCount {
+	return []memoryCount{{"notices", func() int { return ns.footprint() }}}
+}
+
+// Estimated memory of a notice, including its last error, and of an announced expiry.
+const (
+	noticeBytes        = 2048
+	sentExpiryBytes    = footprint.TreeEntry + 32
+	certificateIDBytes = 64 // beyond an accessor
+)
+
+// footprint inspects each of the few notices.
+func (ns Notices) footprint() (n int) {
+	for _, notice := range ns.All {
+		n += noticeBytes + footprint.Text(len(notice.Filter)+len(notice.Receiver)) + notice.sent.Len()*sentExpiryBytes
+		if notice.Certificates.Subject != "" {
+			n += notice.sent.Len() * certificateIDBytes
+		}
+	}
+	return n
+}
+
+// SentExpiryRow is an expiry that a notice has announced.
+type SentExpiryRow struct {
+	Notice string `cbor:"1,keyasint"`
+	Expiry Expiry `cbor:"2,keyasint"`
+}
+
+// The kinds of the snapshot rows of expiry notices.
+const (
+	RowNotice     RowKind = 156
+	RowSentExpiry RowKind = 157
+)
+
+func (ns *Notices) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{RowNotice, "notices", decoding(ns.restoreNotice)},
+		{RowSentExpiry, "sent_notices", decoding(ns.restoreExpiry)},
+	}
+}
+
+func (ns *Notices) restoreNotice(n Notice) error {
+	if _, known := ns.Get(n.Name); known || ns.byName.Len() >= maxNotices {
+		return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
+	}
+	ns.put(NoticeState{Notice: n})
+	return n.check(&Preselection{}, func(*filter.Filter) bool { return true })
+}
+
+func (ns *Notices) restoreExpiry(r SentExpiryRow) error {
+	n, known := ns.Get(r.Notice)
+	if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
+		return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
+	}
+	n.sent = n.sent.Put(r.Expiry.key(), struct{}{}, 0)
+	ns.put(n)
+	return nil
+}
+
+func (ns *Notices) freeze(*Machine) frozenArea { return *ns }
+func (ns Notices) portable() frozenArea        { return ns }
+
+func (ns Notices) rows() []rowSet {
+	return []rowSet{rowsOf(RowNotice, ns.list()), rowsFrom(RowSentExpiry, ns.sentExpiries)}
+}
+
+// list returns the notices without their announcements, sorted by name.
+func (ns Notices) list() (all []Notice) {
+	for _, n := range ns.All {
+		all = append(all, n.Notice)
+	}
+	return all
+}
+
+// sentExpiries yields the announced expiries, sorted by notice and deadline.
+func (ns Notices) sentExpiries(yield func(SentExpiryRow) bool) {
+	for name, n := range ns.All {
+		for key := range n.sent.All {
+			if !yield(SentExpiryRow{name, expiryOfKey(key)}) {
+				return
+			}
+		}
+	}
+}
+
+func (ns Notices) compare(c *restoreComparison) {
+	present := frozenOf[Notices](c.present)
+	compareByName(&c.changes, "notice", ns.list(), present.list(), func(n Notice) (string, uint64) {
+		return n.Name, n.Version
+	})
+}

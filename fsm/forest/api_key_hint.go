@@ -1,0 +1,12 @@
+package forest
+
+import "github.com/tokengrove/grove/fsm/token"
+
+// SetRotated replaces the hint and the issuers of a token whose key was rotated.
+func (f *Forest) SetRotated(r Ref, hint token.Hint, issuers string) {
+	rec := f.Record(r)
+	rec.Hint, rec.Login.Issuers = hint, issuers
+	former := f.nodes.get(r).properties
+	f.setProperties(r, &rec)
+	f.properties.release(former)
+}

@@ -1,0 +1,79 @@
+package forest
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Ownership decides which tokens belong to one holder: its tree, and perhaps the tokens of its entity.
+// It is valid until the forest changes.
+type Ownership struct {
+	Holder   Ref      // 0 owns nothing
+	Entities []string // the IDs that stand for its entity; nil if it has only its tree
+
+	forest          *Forest
+	known           map[Ref]bool // results of earlier walks
+	steps, maxSteps int          // left for walks, and in all
+}
+
+// NewOwnership returns an Ownership that visits at most maxSteps ancestors.
+func (f *Forest) NewOwnership(holder Ref, entities []string, maxSteps int) *Ownership {
+	known := map[Ref]bool{0: false, holder: holder != 0}
+	return &Ownership{Holder: holder, Entities: entities, forest: f, known: known, steps: maxSteps, maxSteps: maxSteps}
+}
+
+// Accessor returns the accessor of the holder.
+func (o *Ownership) Accessor() token.Accessor { return new(o.forest.Token(o.Holder).Copy()).Accessor() }
+
+// Includes reports whether r is the holder or one of its tokens. After too many ancestors, further
+// tokens count as foreign.
+func (o *Ownership) Includes(r Ref) bool {
+	if r != 0 && o.Entities != nil {
+		for id := range o.forest.Token(r).Login().Entities {
+			if slices.Contains(o.Entities, id) {
+				return true
+			}
+		}
+	}
+	top := r
+	own, known := o.known[top]
+	for ; !known; own, known = o.known[top] {
+		if o.steps--; o.steps < 0 {
+			return false
+		}
+		top = o.forest.Parent(top)
+	}
+	for ; r != top; r = o.forest.Parent(r) {
+		o.known[r] = own
+	}
+	return own
+}
+
+// Targets returns the holder's live tokens among accessors, each once and without the holder.
+func (o *Ownership) Targets(accessors []token.Accessor, now token.Instant) (refs []Ref) {
+	alive := o.forest.NewLiveness(now, o.maxSteps)
+	for _, a := range accessors {
+		if r := o.forest.FindAccessor(a); r != o.Holder && o.Includes(r) && alive.Holds(r) &&
+			!slices.Contains(refs, r) {
+			refs = append(refs, r)
+		}
+	}
+	return refs
+}
+
+// IncludesAlive reports whether a is the accessor of the holder or of one of its live tokens.
+func (o *Ownership) IncludesAlive(a token.Accessor, now token.Instant) bool {
+	r := o.forest.FindAccessor(a)
+	return o.Includes(r) && o.forest.NewLiveness(now, 0).Holds(r)
+}
+
+// IncludesRemoved is Includes for a token that has left the forest. parent is "" for an orphan.
+func (o *Ownership) IncludesRemoved(login token.Login, parent token.Accessor) bool {
+	for id := range login.Entities {
+		if slices.Contains(o.Entities, id) {
+			return true
+		}
+	}
+	return o.Includes(o.forest.FindAccessor(parent))
+}

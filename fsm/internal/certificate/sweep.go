@@ -1,0 +1,149 @@
+package certificate
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// visitsPerChange is the number of certificates that a sweep reads in the time of one change.
+const visitsPerChange = 16
+
+// PathRevocation is an unfinished revocation of the tied certificates that were requested at or below
+// a path. The CBOR keys are on disk: never reuse one.
+type PathRevocation struct {
+	Path []byte        `cbor:"1,keyasint"`
+	At   token.Instant `cbor:"2,keyasint"` // spares the certificates that are stored later
+	// After is the key of the last tie that Reclaim has visited.
+	After []byte `cbor:"3,keyasint,omitempty"`
+}
+
+func (p *PathRevocation) covers(c *Record) bool {
+	rest, ok := strings.CutPrefix(c.Path(), string(p.Path))
+	return ok && (rest == "" || rest[0] == '/') && c.stored() <= p.At
+}
+
+// RevokeBelow lets Reclaim revoke the tied certificates that were requested at or below a path until now.
+func (t *Table) RevokeBelow(path string, now token.Instant) {
+	if t.Ties() > 0 {
+		t.paths = t.paths.Put(path, PathRevocation{Path: []byte(path), At: now}, 0)
+	}
+}
+
+// PathRevokedAt returns the time of an unfinished RevokeBelow that covers a tied certificate, or 0.
+func (v *View) PathRevokedAt(c *Record) token.Instant {
+	for path := c.Path(); path != ""; path = path[:max(0, strings.LastIndexByte(path, '/'))] {
+		if p, ok := v.paths.Get(path); ok && p.covers(c) {
+			return p.At
+		}
+	}
+	return 0
+}
+
+// sweepPaths continues RevokeBelow, and returns how many of the visits are left.
+func (t *Table) sweepPaths(now token.Instant, visits int) int {
+	for path, p := range t.paths.All {
+		after := string(p.After)
+		for c := range below(t.ties, "", after) {
+			if visits <= 0 {
+				p.After = []byte(after)
+				t.paths = t.paths.Put(path, p, 0)
+				return 0
+			}
+			if after, visits = c.tieKey(), visits-1; p.covers(c) {
+				t.Revoke(c, p.At, now)
+				visits -= visitsPerChange
+			}
+		}
+		t.paths = t.paths.Delete(path)
+	}
+	return visits
+}
+
+// StartHolderCheck lets CheckHolders visit all holders, from the first one.
+func (t *Table) StartHolderCheck() {
+	if t.holders.Len() > 0 {
+		t.nextChecked = 1
+	}
+}
+
+// ChecksHolders reports whether CheckHolders has holders left to visit.
+func (v *View) ChecksHolders() bool { return v.nextChecked != 0 }
+
+// CheckHolders visits at most limit holders, and ends those whose token has ended.
+func (t *Table) CheckHolders(now token.Instant, limit int, hasEnded func(token.Hash) bool) {
+	if !t.ChecksHolders() {
+		return
+	}
+	for h := range below(t.holders, "", numberKey(t.nextChecked-1)) {
+		if limit--; limit < 0 {
+			t.nextChecked = h.Number
+			return
+		}
+		if h.Ended == 0 && hasEnded(h.Token) {
+			t.EndHolder(h.Token, now)
+		}
+	}
+	t.nextChecked = 0
+}
+
+// RemoveMount lets Reclaim revoke the tied certificates of a mount, and delete its issuers and the
+// certificates that are not revoked. The revoked ones stay until they expire, because a restore can
+// bring the mount back.
+func (t *Table) RemoveMount(uuid string) {
+	if t.HasMount(uuid) {
+		t.removedMounts = t.removedMounts.Put(uuid, struct{}{}, 0)
+		t.sweptMounts = t.sweptMounts.Delete(uuid)
+	}
+}
+
+// KeepMount undoes what is left of RemoveMount.
+func (t *Table) KeepMount(uuid string) {
+	t.removedMounts, t.sweptMounts = t.removedMounts.Delete(uuid), t.sweptMounts.Delete(uuid)
+	if strings.HasPrefix(t.lastSwept, uuid+"\x00") {
+		t.lastSwept = ""
+	}
+}
+
+// IsRemoved reports whether a removed mount still has certificates or lists.
+func (v *View) IsRemoved(uuid string) bool {
+	_, removed := v.removedMounts.Get(uuid)
+	_, swept := v.sweptMounts.Get(uuid)
+	return removed || swept
+}
+
+// sweepMounts continues RemoveMount.
+func (t *Table) sweepMounts(now token.Instant, visits int) {
+	for uuid := range t.removedMounts.All {
+		after, started := strings.CutPrefix(t.lastSwept, uuid+"\x00")
+		if !started {
+			after = ""
+		}
+		for c := range below(t.byID, uuid+"\x00", after) {
+			if visits <= 0 {
+				return
+			}
+			switch t.lastSwept = string(c.ID()); {
+			case t.Listed(c) != 0:
+				visits--
+				continue
+			case c.Holder() != 0:
+				t.Revoke(c, now, now)
+			default:
+				t.Remove(c.ID(), now)
+			}
+			visits -= visitsPerChange
+		}
+		t.removedMounts, t.lastSwept = t.removedMounts.Delete(uuid), ""
+		t.sweptMounts = t.sweptMounts.Put(uuid, struct{}{}, 0)
+		t.forgetEmptyMount(uuid)
+	}
+}
+
+// forgetEmptyMount deletes the lists of a swept mount after its last certificate.
+func (t *Table) forgetEmptyMount(uuid string) {
+	if _, swept := t.sweptMounts.Get(uuid); swept && !hasPrefix(t.byID, uuid+"\x00") {
+		t.lists, _ = t.lists.Cut(uuid + "\x00")
+		t.sweptMounts = t.sweptMounts.Delete(uuid)
+	}
+}

@@ -1,0 +1,139 @@
+package certificate
+
+import (
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Table holds the certificates of all mounts. The zero Table is empty and ready for use.
+type Table struct {
+	View
+	// OnRevoke, if set, receives each certificate that enters its revocation list. It must not use the
+	// Table.
+	OnRevoke func(*Record)
+
+	shares  map[Requester]int64   // the footprints of the certificates
+	watcher leasecount.TieWatcher // may be nil
+}
+
+// Requester is the entity for which a certificate was stored, or else the token for which the
+// request counts. All batch tokens that have neither are one requester.
+type Requester [token.AccessorLength]byte
+
+// RequesterOf returns the Requester for Row.Owner, and Row.Account or else Row.Accessor.
+func RequesterOf(owner identity.ID, accessor token.Accessor) (r Requester) {
+	if owner.IsZero() {
+		copy(r[:], accessor)
+	} else {
+		copy(r[:], owner[:])
+	}
+	return r
+}
+
+// Share returns the estimated memory of a requester's certificates, revoked ones included.
+func (t *Table) Share(r Requester) int64 { return t.shares[r] }
+
+func (t *Table) addToShare(c *Record, bytes int) {
+	if t.shares == nil {
+		t.shares = map[Requester]int64{}
+	}
+	r := c.requester()
+	if t.shares[r] += int64(bytes); t.shares[r] == 0 {
+		delete(t.shares, r)
+	}
+}
+
+// Footprint returns the estimated memory of the table.
+func (t *Table) Footprint() int {
+	const shareBytes, holderBytes, listBytes = 72, 3 * footprint.TreeEntry, 3 * footprint.TreeEntry
+	return t.byID.Weight() + len(t.shares)*shareBytes + t.holders.Len()*holderBytes + t.lists.Len()*listBytes
+}
+
+// Add stores a valid row whose ID is not taken. It ignores Row.Listed.
+func (t *Table) Add(r Row) {
+	if c := t.insert(&r); r.Holder != 0 {
+		t.tie(c)
+	}
+}
+
+func (t *Table) insert(r *Row) *Record {
+	c := pack(r)
+	t.byID = t.byID.Put(string(c.ID()), c, c.footprint())
+	t.byExpiry = t.byExpiry.Put(c.ExpiryKey(), c, 0)
+	t.addToShare(c, c.footprint())
+	return c
+}
+
+// Remove deletes a certificate, if it exists. now is the time of the change.
+func (t *Table) Remove(id ID, now token.Instant) {
+	c := t.Find(id)
+	if c == nil {
+		return
+	}
+	if t.Listed(c) != 0 {
+		l := t.List(c.Mount(), c.Issuer())
+		l.entries = l.entries.Delete(c.Serial())
+		t.changeList(IssuerID(c.Mount(), c.Issuer()), l, now)
+	}
+	t.untie(c)
+	t.byID, t.byExpiry = t.byID.Delete(string(id)), t.byExpiry.Delete(c.ExpiryKey())
+	t.addToShare(c, -c.footprint())
+	t.forgetEmptyMount(c.Mount())
+}
+
+// Revoke adds a certificate to its revocation list with the time at, unless it is there already.
+// now is the time of the change.
+func (t *Table) Revoke(c *Record, at, now token.Instant) {
+	if t.Listed(c) != 0 {
+		return
+	}
+	t.untie(c)
+	t.changeList(IssuerID(c.Mount(), c.Issuer()), t.listWith(c, at), now)
+	if t.OnRevoke != nil {
+		t.OnRevoke(c)
+	}
+}
+
+func (t *Table) listWith(c *Record, revokedAt token.Instant) List {
+	l := t.List(c.Mount(), c.Issuer())
+	l.entries = l.entries.Put(c.Serial(), Entry{revokedAt, c.NotAfter()}, 0)
+	return l
+}
+
+func (t *Table) changeList(id ID, l List, now token.Instant) {
+	l.Version = max(l.Version+1, now)
+	t.putList(id, l)
+}
+
+func (t *Table) putList(id ID, l List) { t.lists = t.lists.Put(string(id), l, l.Len()) }
+
+// Pending reports whether Reclaim or CheckHolders has work other than expired certificates.
+func (t *Table) Pending() bool {
+	return t.ended.Len() > 0 || t.removedMounts.Len() > 0 || t.paths.Len() > 0 || t.ChecksHolders()
+}
+
+// Reclaim changes at most limit certificates. It revokes those of ended holders in the order of their
+// ends, deletes expired ones, and then continues RevokeBelow and RemoveMount.
+func (t *Table) Reclaim(now token.Instant, limit int) {
+	for _, number := range t.ended.All {
+		ended := t.Holder(number).Ended
+		for c := range below(t.ties, numberKey(number), "") {
+			if limit--; limit < 0 {
+				return
+			}
+			t.Revoke(c, ended, now)
+		}
+	}
+	for c := range t.ByExpiry {
+		if !c.Expired(now) {
+			break
+		}
+		if limit--; limit < 0 {
+			return
+		}
+		t.Remove(c.ID(), now)
+	}
+	t.sweepMounts(now, t.sweepPaths(now, limit*visitsPerChange))
+}

@@ -1,0 +1,154 @@
+package certificate
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// View is the part of a Table that readers need. A copy is immutable.
+type View struct {
+	byID, byExpiry ordered.Map[*Record]
+	ties           ordered.Map[*Record] // the tied certificates that are not listed, by Record.tieKey
+	lists          ordered.Map[List]    // by IssuerID
+
+	holders    ordered.Map[Holder] // by number
+	numbers    ordered.Map[uint64] // by the hashes of the tokens that are not removed
+	ended      ordered.Map[uint64] // the numbers of the other holders, by the time of their end
+	lastHolder uint64
+
+	nextChecked uint64                      // the holder at which CheckHolders continues, or 0
+	paths       ordered.Map[PathRevocation] // by path
+
+	removedMounts ordered.Map[struct{}] // by UUID, until Reclaim has visited their certificates
+	lastSwept     string                // the ID of the last one that it has visited
+	sweptMounts   ordered.Map[struct{}] // by UUID, from then until their revoked certificates have expired
+	endedIssuers  []EndedIssuer         // is replaced, never changed
+}
+
+// List is the revocation list of one issuer. It is immutable.
+type List struct {
+	// Version is the time of the last change, unless that would not have increased it.
+	Version token.Instant
+	entries ordered.Map[Entry] // by serial
+}
+
+// Entry is a revoked certificate.
+type Entry struct{ RevokedAt, NotAfter token.Instant }
+
+// Len returns the number of entries.
+func (l List) Len() int { return l.entries.Len() }
+
+// All yields the entries in the order of their serials.
+func (l List) All(yield func(serial string, e Entry) bool) { l.entries.All(yield) }
+
+// Len returns the number of certificates and issuers, including those that await Reclaim.
+func (v *View) Len() int { return v.byID.Len() }
+
+// Ties returns the number of tied certificates that are in no revocation list.
+func (v *View) Ties() int { return v.ties.Len() }
+
+// Tied yields the certificates that Ties counts.
+func (v *View) Tied(yield func(*Record) bool) { below(v.ties, "", "")(yield) }
+
+// ListedLen returns the number of entries in all revocation lists.
+func (v *View) ListedLen() int { return v.lists.Weight() }
+
+// Find returns a certificate, even if it has expired, or nil.
+func (v *View) Find(id ID) *Record { return v.byID.At(string(id)) }
+
+// List returns the revocation list of an issuer.
+func (v *View) List(mount, issuer string) List { return v.lists.At(string(IssuerID(mount, issuer))) }
+
+// Listed returns the time in the revocation list, 0 if the certificate is not in it.
+func (v *View) Listed(c *Record) token.Instant {
+	if c.IsIssuer() {
+		return 0
+	}
+	return v.List(c.Mount(), c.Issuer()).entries.At(c.Serial()).RevokedAt
+}
+
+// Roots yields the certificates that a mount has both as a self-signed issuer and under their serial,
+// in the second form.
+func (v *View) Roots(mount string) iter.Seq[*Record] {
+	return func(yield func(*Record) bool) {
+		for issuer := range below(v.byID, mount+ofIssuer, "") {
+			c := v.Find(SerialID(mount, issuer.Serial()))
+			if c != nil && c.Issuer() == issuer.Issuer() && c.data[c.end:] == issuer.data[issuer.end:] && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// Serials returns at most limit serials of a mount's unexpired certificates, starting behind after.
+func (v *View) Serials(mount, after string, limit int, now token.Instant) (serials []string) {
+	for c := range below(v.byID, string(SerialID(mount, "")), after) {
+		if len(serials) == limit {
+			break
+		}
+		if !c.Expired(now) {
+			serials = append(serials, c.Serial())
+		}
+	}
+	return serials
+}
+
+// ListedSerials is Serials for the entries of a mount's revocation lists.
+func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) (serials []string) {
+	for l := range v.Lists(mount) {
+		n := 0
+		l.entries.From(after+"\x00", func(serial string, e Entry) bool {
+			if e.NotAfter.Add(lastSecond) > now {
+				serials, n = append(serials, serial), n+1
+			}
+			return n < limit
+		})
+	}
+	slices.Sort(serials)
+	return serials[:min(limit, len(serials))]
+}
+
+// Lists yields the revocation lists of a mount.
+func (v *View) Lists(mount string) iter.Seq[List] { return below(v.lists, mount+ofIssuer, "") }
+
+// HasMount reports whether a mount has certificates, issuers or lists.
+func (v *View) HasMount(mount string) bool {
+	return hasPrefix(v.byID, mount+"\x00") || hasPrefix(v.lists, mount+"\x00")
+}
+
+// ByExpiry yields the certificates and issuers in the order of Record.ExpiryKey.
+func (v *View) ByExpiry(yield func(*Record) bool) { below(v.byExpiry, "", "")(yield) }
+
+// NextExpiry returns the earliest NotAfter, 0 if there is no certificate.
+func (v *View) NextExpiry() token.Instant {
+	for c := range v.ByExpiry {
+		return c.NotAfter()
+	}
+	return 0
+}
+
+// NextDeadline returns the time from which Reclaim has an expired certificate to remove, or 0.
+func (v *View) NextDeadline() token.Instant {
+	if next := v.NextExpiry(); next != 0 {
+		return next.Add(lastSecond)
+	}
+	return 0
+}
+
+// below yields the values whose keys start with prefix and sort behind prefix+after.
+func below[V any](m ordered.Map[V], prefix, after string) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		m.From(prefix+after+"\x00", func(key string, v V) bool { return strings.HasPrefix(key, prefix) && yield(v) })
+	}
+}
+
+func hasPrefix[V any](m ordered.Map[V], prefix string) bool {
+	for range below(m, prefix, "") {
+		return true
+	}
+	return false
+}

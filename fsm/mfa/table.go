@@ -1,0 +1,236 @@
+package mfa
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Table holds the methods, enforcements and secrets. A copy is immutable.
+type Table struct {
+	methods      ordered.Map[Method]      // by ID
+	enforcements ordered.Map[Enforcement] // by name
+	secrets      ordered.Map[Secret]      // by SecretKey
+}
+
+// Method returns the method with that ID, or else with that name.
+func (t Table) Method(idOrName string) (Method, bool) {
+	if method, ok := t.methods.Get(idOrName); ok || idOrName == "" {
+		return method, ok
+	}
+	for _, method := range t.methods.All {
+		if method.Name == idOrName {
+			return method, true
+		}
+	}
+	return Method{}, false
+}
+
+// Methods returns all methods, sorted by ID.
+func (t Table) Methods() []Method { return t.methods.Values() }
+
+// Enforcement returns the enforcement with that name.
+func (t Table) Enforcement(name string) (Enforcement, bool) { return t.enforcements.Get(name) }
+
+// Enforced reports whether there is any enforcement.
+func (t Table) Enforced() bool { return t.enforcements.Len() > 0 }
+
+// Enforcements yields all enforcements, sorted by name.
+func (t Table) Enforcements(yield func(string, Enforcement) bool) { t.enforcements.All(yield) }
+
+// Secret returns the secret of an entity for a method.
+func (t Table) Secret(method, entity string) (Secret, bool) {
+	return t.secrets.Get(SecretKey(method, entity))
+}
+
+// SecretsAfter yields the secrets of a method, sorted by entity, that follow the given entity.
+func (t Table) SecretsAfter(method, entity string, yield func(Secret) bool) {
+	t.secrets.From(SecretKey(method, entity)+"\x00", func(_ string, s Secret) bool {
+		return s.Method == method && yield(s)
+	})
+}
+
+// SecretsOf returns the secrets of an entity.
+func (t Table) SecretsOf(entity string) (secrets []Secret) {
+	for id := range t.methods.All {
+		if s, ok := t.Secret(id, entity); ok {
+			secrets = append(secrets, s)
+		}
+	}
+	return secrets
+}
+
+// MaySelfEnroll reports whether an entity may get a secret for a method during a login. An entity
+// that has a secret for any method may not: a stolen password could otherwise add a second one, and
+// satisfy an enforcement that accepts either.
+func (t Table) MaySelfEnroll(method, entity string) bool {
+	return t.methods.At(method).SelfEnrollment && len(t.SecretsOf(entity)) == 0
+}
+
+// CountSecrets returns the number of secrets, and of those that are locked out. It reads them all.
+func (t Table) CountSecrets(now token.Instant) (all, lockedOut int) {
+	for _, s := range t.secrets.All {
+		if s.Lockout.Active(now) {
+			lockedOut++
+		}
+	}
+	return t.secrets.Len(), lockedOut
+}
+
+// Secrets yields all secrets with their keys, in that order.
+func (t Table) Secrets(yield func(string, Secret) bool) { t.secrets.All(yield) }
+
+// HasMethod reports whether a method has that ID.
+func (t Table) HasMethod(id string) bool {
+	_, ok := t.methods.Get(id)
+	return ok
+}
+
+// Protects reports whether an entity has a secret, or an enforcement names it or a merged one.
+func (t Table) Protects(entity string, merged []string) bool {
+	login := Login{Entities: append(merged, entity)}
+	for _, e := range t.enforcements.All {
+		if e.Selects(&login) {
+			return true
+		}
+	}
+	return len(t.SecretsOf(entity)) > 0
+}
+
+// MethodConflicts reports whether m replaces another version than the present one, or another method
+// has its name.
+func (t Table) MethodConflicts(m *Method) bool {
+	named, taken := t.Method(m.Name)
+	return t.methods.At(m.ID).Version != m.Version || taken && named.ID != m.ID
+}
+
+// PutMethod writes the next version of a method.
+func (t *Table) PutMethod(m Method) error {
+	if err := m.Check(); err != nil {
+		return err
+	}
+	if m.Version == 0 && t.methods.Len() >= MaxMethods {
+		return refusal.New(refusal.TooManyMFAMethods, MaxMethods)
+	}
+	m.Version++
+	t.methods = t.methods.Put(m.ID, m, m.Footprint())
+	return nil
+}
+
+// DeleteMethod deletes a method with its secrets, unless an enforcement uses it.
+func (t *Table) DeleteMethod(id string) error {
+	for name, e := range t.enforcements.All {
+		if slices.Contains(e.Methods, id) {
+			return refusal.New(refusal.MFAMethodInUse, name)
+		}
+	}
+	t.methods = t.methods.Delete(id)
+	t.secrets, _ = t.secrets.Cut(SecretKey(id, ""))
+	return nil
+}
+
+// PutEnforcement writes the next version of an enforcement.
+func (t *Table) PutEnforcement(e Enforcement) error {
+	if err := cmp.Or(e.Check(), t.checkMethods(&e)); err != nil {
+		return err
+	}
+	if e.Version == 0 && t.enforcements.Len() >= MaxEnforcements {
+		return refusal.New(refusal.TooManyMFAEnforcements, MaxEnforcements)
+	}
+	e.Version++
+	t.enforcements = t.enforcements.Put(e.Name, e, e.Footprint())
+	return nil
+}
+
+func (t Table) checkMethods(e *Enforcement) error {
+	for _, id := range e.Methods {
+		if !t.HasMethod(id) {
+			return refusal.New(refusal.MFAMethodNotFound, id)
+		}
+	}
+	return nil
+}
+
+// DeleteEnforcement deletes an enforcement, if it exists.
+func (t *Table) DeleteEnforcement(name string) { t.enforcements = t.enforcements.Delete(name) }
+
+// PutSecret stores or replaces a valid secret.
+func (t *Table) PutSecret(s Secret) { t.secrets = t.secrets.Put(s.Key(), s, s.Footprint()) }
+
+// DeleteSecret deletes a secret, if it exists.
+func (t *Table) DeleteSecret(method, entity string) {
+	t.secrets = t.secrets.Delete(SecretKey(method, entity))
+}
+
+// DeleteSecretsOf deletes the secrets of an entity.
+func (t *Table) DeleteSecretsOf(entity string) {
+	for _, s := range t.SecretsOf(entity) {
+		t.DeleteSecret(s.Method, entity)
+	}
+}
+
+// MoveSecrets gives the secrets of one entity to another. If both have one for a method, force keeps
+// that of the target. Without force, it fails and leaves t changed in part.
+func (t *Table) MoveSecrets(from, to string, force bool) error {
+	for _, s := range t.SecretsOf(from) {
+		t.DeleteSecret(s.Method, from)
+		if _, taken := t.Secret(s.Method, to); !taken {
+			s.Entity = to
+			t.PutSecret(s)
+		} else if !force {
+			return refusal.New(refusal.MFAMergeConflict, s.Method)
+		}
+	}
+	return nil
+}
+
+// RestoreMethod adds a method of a snapshot.
+func (t *Table) RestoreMethod(m Method) error {
+	return cmp.Or(m.Check(), restore(&t.methods, m.ID, m, m.Footprint()))
+}
+
+// RestoreEnforcement adds an enforcement of a snapshot.
+func (t *Table) RestoreEnforcement(e Enforcement) error {
+	return cmp.Or(e.Check(), restore(&t.enforcements, e.Name, e, e.Footprint()))
+}
+
+// RestoreSecret adds a secret of a snapshot.
+func (t *Table) RestoreSecret(s Secret) error {
+	return cmp.Or(s.Check(), restore(&t.secrets, s.Key(), s, s.Footprint()))
+}
+
+func restore[V any](into *ordered.Map[V], key string, v V, bytes int) error {
+	if _, ok := into.Get(key); ok {
+		return fmt.Errorf("duplicate key %v", key)
+	}
+	*into = into.Put(key, v, bytes)
+	return nil
+}
+
+// Footprint returns the estimated memory of the table.
+func (t Table) Footprint() int {
+	return t.methods.Weight() + t.enforcements.Weight() + t.secrets.Weight()
+}
+
+// Check verifies that enforcements and secrets refer to existing methods and entities.
+func (t Table) Check(hasEntity func(id string) bool) error {
+	for name, e := range t.enforcements.All {
+		if err := t.checkMethods(&e); err != nil {
+			return fmt.Errorf("MFA enforcement %q: %w", name, err)
+		}
+	}
+	bytes := 0
+	for key, s := range t.secrets.All {
+		if bytes += s.Footprint(); !t.HasMethod(s.Method) || key != s.Key() || !hasEntity(s.Entity) {
+			return fmt.Errorf("MFA secret %q has the unknown method %q or entity %q", key, s.Method, s.Entity)
+		}
+	}
+	if bytes != t.secrets.Weight() {
+		return fmt.Errorf("MFA secrets have %d bytes, counted %d", bytes, t.secrets.Weight())
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/internal/change"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/role"
+)
+
+// Rules holds the policies and roles, which decide the permissions and properties of tokens. It
+// also tracks the changes that make an authorisation stale.
+type Rules struct {
+	policies ordered.Map[policy.Policy]
+	roles    ordered.Map[role.Role]
+	epoch    uint64 // of the last change of a policy, role, mount or audit device
+	changes  change.Log
+}
+
+func (r *Rules) init(*Machine) { r.changes = change.NewLog(0) }
+
+// Policy returns a stored policy. The root policy is not stored.
+func (r *Rules) Policy(name string) (policy.Policy, bool) { return r.policies.Get(name) }
+
+// PolicyNames returns the names of all stored policies, sorted.
+func (r *Rules) PolicyNames() []string { return r.policies.Keys() }
+
+// Role returns a token role.
+func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
+
+// RoleNames returns the names of all token roles, sorted.
+func (r *Rules) RoleNames() []string { return r.roles.Keys() }
+
+// RoleTable returns an immutable copy of the token roles.
+func (r *Rules) RoleTable() ordered.Map[role.Role] { return r.roles }
+
+// Roles yields the token roles, sorted by name.
+func (f *Frozen) Roles(yield func(name string, r role.Role) bool) {
+	frozenOf[frozenRules](f).roles.All(yield)
+}
+
+// check verifies the remembered changes and the built-in policies.
+func (r *Rules) check(m *Machine) error {
+	if _, ok := r.policies.Get(policy.Root); ok {
+		return fmt.Errorf("the root policy is stored")
+	}
+	if _, ok := r.policies.Get(policy.Default); m.Initialized() && !ok {
+		return fmt.Errorf("the default policy is missing")
+	}
+	return cmp.Or(
+		r.changes.Check(r.epoch),
+		checkNames("policy", r.policies, func(p policy.Policy) string { return p.Name }),
+		checkNames("role", r.roles, func(ro role.Role) string { return ro.Name }),
+		checkCounted("policies", r.policies, policy.Footprint),
+		checkCounted("roles", r.roles, role.Footprint),
+	)
+}
+
+// merge makes all earlier authorisations stale.
+func (r *Rules) merge(mg *restoreMerge) {
+	r.epoch = max(r.epoch, mg.present.rules.epoch) + 1
+	r.changes = change.NewLog(r.epoch)
+}
+
+func (r *Rules) memory() []memoryCount {
+	return []memoryCount{
+		{"policies", func() int { return r.policies.Weight() }},
+		{"roles", func() int { return r.roles.Weight() }},
+	}
+}
+
+// The kinds of the snapshot rows of Rules.
+const (
+	RowPolicy RowKind = 3
+	RowRole   RowKind = 4
+	RowChange RowKind = 7
+)
+
+func (r *Rules) rowTypes(*Restorer) []rowType {
+	return []rowType{
+		{
+			RowPolicy, "policies",
+			decoding(func(p policy.Policy) error { return putUnique(&r.policies, p.Name, p, policy.Footprint) }),
+		},
+		{
+			RowRole, "roles",
+			decoding(func(ro role.Role) error { return putUnique(&r.roles, ro.Name, ro, role.Footprint) }),
+		},
+		{RowChange, "changes", decoding(func(c Change) error { return r.changes.Restore(change.Entry(c)) })},
+	}
+}
+
+// frozenRules is an immutable copy of Rules.
+type frozenRules struct {
+	policies ordered.Map[policy.Policy]
+	roles    ordered.Map[role.Role]
+	changes  change.Queue
+}
+
+func (r *Rules) freeze(*Machine) frozenArea {
+	return frozenRules{r.policies, r.roles, r.changes.Freeze()}
+}
+
+func (f frozenRules) rows() []rowSet {
+	var changes []Change
+	for _, e := range f.changes.Latest() {
+		changes = append(changes, Change(e))
+	}
+	return []rowSet{
+		rowsOf(RowPolicy, f.policies.Values()), rowsOf(RowRole, f.roles.Values()), rowsOf(RowChange, changes),
+	}
+}
+
+func (f frozenRules) portable() frozenArea { return frozenRules{policies: f.policies, roles: f.roles} }
+
+func (f frozenRules) compare(c *restoreComparison) {
+	present := frozenOf[frozenRules](c.present)
+	compareByName(&c.changes, "policy", f.policies.Values(), present.policies.Values(),
+		func(p policy.Policy) (string, string) { return p.Name, fmt.Sprint(p.Templates, p.Text) })
+	compareByName(&c.changes, "token_role", f.roles.Values(), present.roles.Values(),
+		func(r role.Role) (string, string) { return r.Name, encoded(r) })
+}
+
+// TemplatesVersion is the cluster version from which a policy may have policy.Templates.
+const TemplatesVersion = 5
+
+// TemplatesApply reports whether the templates of policies get the values of entities.
+func (m *Machine) TemplatesApply() bool { return m.meta.supports(TemplatesVersion) }
+
+// policyChanged reports whether a policy has changed after epoch, or a mount that its templates
+// name by its path.
+func (r *Rules) policyChanged(name string, epoch uint64) bool {
+	if r.changes.Since(policyKey(name), epoch) {
+		return true
+	}
+	p, _ := r.policies.Get(name)
+	return p.Templates != nil &&
+		slices.ContainsFunc(p.Templates.Mounts, func(path string) bool {
+			return r.changes.Since(mountKey(path), epoch)
+		})
+}
+
+// Policies returns the stored policies, sorted by name.
+func (r *Rules) Policies() []policy.Policy { return r.policies.Values() }

@@ -1,0 +1,123 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/forest"
+)
+
+// Restorer builds a Machine from the rows of a snapshot.
+type Restorer struct {
+	machine *Machine
+	forest  *forest.Builder
+	types   map[RowKind]rowType
+	last    RowKind
+}
+
+// NewRestorer returns an empty Restorer.
+func NewRestorer() *Restorer {
+	r := &Restorer{machine: New(), forest: forest.NewBuilder()}
+	r.machine.tokens.forest = nil // until Link
+	r.types = map[RowKind]rowType{RowHeader: {RowHeader, "header", decoding(r.addHeader)}}
+	for _, a := range r.machine.areas.all {
+		for _, t := range a.rowTypes(r) {
+			if err := insertUnique(r.types, t.kind, t); err != nil {
+				panic(fmt.Sprintf("two areas have rows of kind %d", t.kind))
+			}
+		}
+	}
+	return r
+}
+
+// Add adds the next row, given its kind and CBOR body. Rows must come in the order of Frozen.Rows.
+// Unknown kinds and fields are errors.
+func (r *Restorer) Add(kind RowKind, body []byte) error {
+	if kind == RowToken {
+		var row forest.TokenRow
+		if err := DecodeTokenRow(string(body), &row); err != nil {
+			return err
+		}
+		return r.AddTokens([]forest.TokenRow{row})
+	}
+	if err := r.checkOrder(kind); err != nil {
+		return err
+	}
+	t, ok := r.types[kind]
+	if !ok {
+		return fmt.Errorf("snapshot row of kind %d: unknown kind", kind)
+	}
+	if err := t.restore(body); err != nil {
+		return fmt.Errorf("snapshot row of kind %d: %w", kind, err)
+	}
+	return nil
+}
+
+// AddTokens adds decoded rows of kind RowToken. It keeps no reference to them or their texts.
+func (r *Restorer) AddTokens(rows []forest.TokenRow) error {
+	if err := r.checkOrder(RowToken); err != nil {
+		return err
+	}
+	if err := r.forest.Add(rows...); err != nil {
+		return fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
+	}
+	return nil
+}
+
+// checkOrder returns an error if a row of that kind may not follow the last one.
+func (r *Restorer) checkOrder(kind RowKind) error {
+	if kind < r.last || (kind == RowHeader) != (r.last == 0) {
+		return fmt.Errorf("snapshot row of kind %d after one of kind %d", kind, r.last)
+	}
+	r.last = kind
+	return nil
+}
+
+func (r *Restorer) addHeader(h HeaderRow) error {
+	if err := checkClusterVersion(h.Version); err != nil {
+		return err
+	}
+	m := r.machine
+	m.meta.index, m.meta.at, m.meta.version = h.Index, h.At, h.Version
+	m.rules.epoch, m.rules.changes.Floor = h.Epoch, h.Floor
+	m.meta.cluster = ClusterIdentity{ClusterID: h.ClusterID, ClusterName: h.ClusterName, Salt: h.Salt}
+	return r.forest.Header(h.Forest)
+}
+
+// Finish returns the restored machine after verifying its invariants.
+func (r *Restorer) Finish() (*Machine, error) {
+	m, checks, err := r.Link()
+	if err != nil {
+		return nil, err
+	}
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}
+
+// Link returns the restored machine and the checks of its invariants. The machine must not be used
+// before all checks have passed. They only read, and may run concurrently.
+func (r *Restorer) Link() (*Machine, []func() error, error) {
+	if r.last == 0 {
+		return nil, nil, fmt.Errorf("snapshot has no header row")
+	}
+	for _, a := range r.machine.areas.all {
+		if l, ok := a.(linker); ok {
+			if err := l.link(r); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	checks := r.machine.Checks()
+	for i, check := range checks {
+		checks[i] = func() error {
+			if err := check(); err != nil {
+				return fmt.Errorf("restored state: %w", err)
+			}
+			return nil
+		}
+	}
+	return r.machine, checks, nil
+}

@@ -1,0 +1,28 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestRestoreNeverTurnsASwitchOff(t *testing.T) {
+	for _, s := range Switches() {
+		b := newFixture(t)
+		b.upgradeCluster()
+		b.m.setSwitch(s, false)
+		own, foreign := b.clone(), b.clone()
+		foreign.meta.cluster.ClusterID = "other"
+		b.m.setSwitch(s, true)
+
+		changes := own.MergeClusterState(b.m).Effects.Changes
+		listed := slices.ContainsFunc(changes, func(c RestoreChange) bool {
+			return c.Kind == changeOfSwitch && c.Effect == RestoreKeeps && slices.Contains(c.Names, string(s))
+		})
+		if !own.Enforces(s) || !listed {
+			t.Errorf("%s after a restore: got on: %v, changes %v, want it on and listed", s, own.Enforces(s), changes)
+		}
+		if foreign.MergeClusterState(b.m); foreign.Enforces(s) {
+			t.Errorf("%s after the restore of another cluster: got it on, want it off as in the snapshot", s)
+		}
+	}
+}

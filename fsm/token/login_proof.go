@@ -1,0 +1,171 @@
+package token
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Proof records what the login behind a token has proved. Several logins share an entity, so the
+// entity cannot hold these values. The tokens that a holder makes for the same entity inherit them.
+type Proof struct {
+	// Mount is the accessor of the login method. It is "" for an entity from a token role.
+	Mount string
+	// GroupSource is identity.Claim.GroupSource of the login.
+	GroupSource string
+	// Methods holds the IDs of the MFA methods whose passcodes the login has shown.
+	Methods Texts
+	// Metadata and Custom hold the values of the login for the metadata and the custom metadata of
+	// its alias.
+	Metadata, Custom Pairs
+	// InMeta reports that Record.Meta stands for Metadata. It keeps the batch token of a login short.
+	InMeta bool
+	// Pinned reports that others log in under the same alias, as the jobs of one project do. Groups then
+	// holds the keys of the external groups that this login has reported. No later login adds to them,
+	// or lifts their restrictions.
+	Pinned bool
+	Groups Texts
+}
+
+// PackedProof is the stored form of a Proof. It is "" for a token that depends on no login, and for one
+// whose login is unknown: an earlier release or another server has issued it. The layout uses the
+// terms of PackedLimits, and is on disk and on the wire:
+//
+//	proof = mount, group source, methods, metadata, custom (texts) | in meta (number) | [ groups (text) ]
+//
+// The last part is present only in a pinned proof.
+type PackedProof string
+
+// EmptyProof is the packed zero Proof: the token has an entity, and has proved nothing.
+const EmptyProof PackedProof = "0,0,0,0,0,0,"
+
+// Pack returns the stored form of p.
+func (p Proof) Pack() PackedProof {
+	var w packer
+	texts := [...]string{p.Mount, p.GroupSource, string(p.Methods), string(p.Metadata), string(p.Custom)}
+	size := len(EmptyProof)
+	for _, s := range texts {
+		size += len(s) + 2
+	}
+	w.Grow(size)
+	for _, s := range texts {
+		w.text(s)
+	}
+	if w.flag(p.InMeta); p.Pinned {
+		w.text(string(p.Groups))
+	}
+	return PackedProof(w.String())
+}
+
+// Unpack decodes p. It does not allocate.
+func (p PackedProof) Unpack() Proof {
+	r := unpacker{rest: string(p)}
+	proof := Proof{
+		Mount: r.text(), GroupSource: r.text(), Methods: Texts(r.text()),
+		Metadata: Pairs(r.text()), Custom: Pairs(r.text()), InMeta: r.number() != 0,
+	}
+	if proof.Pinned = r.rest != ""; proof.Pinned {
+		proof.Groups = Texts(r.text())
+	}
+	return proof
+}
+
+// ProvenEntity returns the entity that the token's proof describes: its own, or else that of its
+// creator, whose policies limit it.
+func (r *Record) ProvenEntity() string { return cmp.Or(r.Login.Entity, r.Limits.Summary().Creator) }
+
+// ProofFor returns the proof of a token that the holder of l makes. The entity and the limits of
+// that token must be complete.
+func (l Login) ProofFor(made *Record) PackedProof {
+	var pin PackedProof
+	if made.Login.Creators != "" { // a detached token counts for nobody else
+		pin = l.Proof.onlyPin()
+	}
+	switch {
+	case made.Login.Entity != "" && made.Login.Entity != l.Entity:
+		return cmp.Or(pin, EmptyProof)
+	case made.ProvenEntity() != "":
+		return l.Proof
+	}
+	return pin
+}
+
+// ProvesLogin reports whether the token has its entity from a login, and not from a token role.
+func (p Proof) ProvesLogin() bool { return p.Mount != "" && !(p.Pinned && p.GroupSource == "") }
+
+// onlyPin returns the proof of a token that counts for a pinned login without having its rights, so that
+// locks on groups judge both alike. It is "" if p is not pinned.
+func (p PackedProof) onlyPin() PackedProof {
+	proof := p.Unpack()
+	if !proof.Pinned {
+		return ""
+	}
+	return Proof{Mount: proof.Mount, Pinned: true, Groups: proof.Groups}.Pack()
+}
+
+// Pin amends the memberships of an entity for the token of a pinned login. The zero value amends nothing.
+type Pin struct {
+	Groups Texts // Proof.Groups
+	// Limits is the accessor of a mount. If it is set, only those memberships of that mount count that
+	// Groups has too. Otherwise Groups are added to the memberships.
+	Limits string
+}
+
+// Pin returns the groups of a pinned proof, which limit the memberships or add to them.
+func (p PackedProof) Pin(limiting bool) Pin {
+	proof := p.Unpack()
+	if proof.Pinned && limiting {
+		return Pin{proof.Groups, proof.Mount}
+	}
+	return Pin{Groups: proof.Groups}
+}
+
+// Texts is a sequence of texts that is read in place.
+type Texts string
+
+// PackTexts is the inverse of Texts.All.
+func PackTexts(texts []string) Texts {
+	var w packer
+	for _, s := range texts {
+		w.text(s)
+	}
+	return Texts(w.String())
+}
+
+// All yields the texts.
+func (t Texts) All(yield func(string) bool) {
+	for r := (unpacker{rest: string(t)}); r.rest != "" && yield(r.text()); {
+	}
+}
+
+// Pairs is a map of texts that is read in place: keys and values alternate, sorted by key.
+type Pairs string
+
+// PackPairs is the inverse of Pairs.All.
+func PackPairs(pairs map[string]string) Pairs {
+	if len(pairs) == 0 {
+		return ""
+	}
+	var w packer
+	for _, key := range slices.Sorted(maps.Keys(pairs)) {
+		w.text(key)
+		w.text(pairs[key])
+	}
+	return Pairs(w.String())
+}
+
+// All yields the keys with their values.
+func (p Pairs) All(yield func(key, value string) bool) {
+	for r := (unpacker{rest: string(p)}); r.rest != "" && yield(r.text(), r.text()); {
+	}
+}
+
+// Get returns the value of a key.
+func (p Pairs) Get(key string) (string, bool) {
+	for k, value := range p.All {
+		if k == key {
+			return value, true
+		}
+	}
+	return "", false
+}

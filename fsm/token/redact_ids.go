@@ -1,0 +1,73 @@
+package token
+
+import "bytes"
+
+// minFoundLength is the shortest text after hvs. or hvb. that counts as a token.
+const minFoundLength = 20
+
+// ReplaceIDs returns text with a replacement for each ID that has one of Grove's forms. It does not
+// change text, and returns it if there is none. JSON stays valid.
+//
+// A key with a wrong checksum counts, because it may differ from a working one in a single character.
+// So do the forms with hyphens that a token has as a display name.
+func ReplaceIDs(text []byte, replacement func(ID) string) []byte {
+	var out []byte
+	copied := 0
+	for i := 2; i < len(text); i++ {
+		if c := text[i]; c != '.' && c != '_' && c != '-' {
+			continue
+		}
+		if start, end := findID(text[copied:], i-copied); end > 0 {
+			out = append(append(out, text[copied:copied+start]...), replacement(ID(text[copied+start:copied+end]))...)
+			copied += end
+			i = copied - 1
+		}
+	}
+	if copied == 0 {
+		return text
+	}
+	return append(out, text[copied:]...)
+}
+
+// findID returns the bounds of the ID whose prefix ends with the separator at text[i]. end is 0 if
+// there is none.
+func findID(text []byte, i int) (start, end int) {
+	before, body := text[:i], text[i+1:]
+	if bytes.HasSuffix(before, []byte("hvs")) || bytes.HasSuffix(before, []byte("hvb")) {
+		if n := countWordBytes(body, text[i] == '.'); n >= minFoundLength {
+			return i - len("hvs"), i + 1 + n
+		}
+	}
+	n := countWordBytes(body, false)
+	if text[i] == '.' || n < KeyBodyLength {
+		return 0, 0
+	}
+	end = i + 1 + KeyBodyLength
+	for start = max(0, i+1-MaxKeyPrefix); start < i; start++ {
+		if _, intact := ID(text[start:end]).KeyPrefix(); intact && !isInEscape(text, start) {
+			return start, end
+		} else if intact {
+			return i + 1, end
+		}
+	}
+	if n > KeyBodyLength {
+		return 0, 0
+	}
+	return i + 1, end
+}
+
+// isInEscape reports whether text[i] may be a part of an escape sequence of JSON.
+func isInEscape(text []byte, i int) bool {
+	return i > 0 && text[i-1] == '\\' || bytes.Contains(text[max(0, i-len(`\u000`)):i], []byte(`\u`))
+}
+
+// countWordBytes returns the number of letters and digits at the start of text, with base64 also of
+// hyphens and underscores.
+func countWordBytes(text []byte, base64 bool) int {
+	for i, c := range text {
+		if !('0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' || base64 && (c == '-' || c == '_')) {
+			return i
+		}
+	}
+	return len(text)
+}

@@ -1,0 +1,46 @@
+package acl
+
+import "github.com/tokengrove/grove/engine"
+
+// allowsData judges the parameters of r. Each item of a batch must pass as a request of its own, or a
+// batch would escape all constraints on the fields of its items.
+func (p *permission) allowsData(r *Request) bool {
+	items, isBatch := r.Data[engine.BatchField].([]any)
+	if !isBatch || r.Decoder == nil || len(p.required)+len(p.denied)+len(p.allowed) == 0 ||
+		r.Decoder.Decoding().Fields[engine.BatchField] != engine.Batch {
+		return p.allowsParameters(r) && p.allowsUsedValues(r)
+	}
+	outer, inner := p.splitRequired(r)
+	if !outer.allowsParameters(r) || !outer.allowsUsedValues(r) {
+		return false
+	}
+	single := Request{Op: r.Op, Decoder: &Decoding{Fields: engine.ItemFields}}
+	for _, item := range items {
+		fields, _ := item.(map[string]any)
+		single.Data = map[string]any{}
+		for name := range engine.ItemFields { // order: the result is a map
+			if v, sent := fields[name]; sent {
+				single.Data[name] = v
+			}
+		}
+		if !inner.allowsParameters(&single) || !inner.allowsUsedValues(&single) {
+			return false
+		}
+	}
+	return true
+}
+
+// splitRequired returns the permissions for a request with a batch and for its items. Each requires
+// the parameters that the handler takes from there.
+func (p *permission) splitRequired(r *Request) (outer, inner permission) {
+	outer, inner = *p, *p
+	outer.required, inner.required = nil, nil
+	for _, name := range p.required {
+		if _, sent := r.Data[name]; engine.ItemFields[name] == 0 || name == engine.InheritedField && sent {
+			outer.required = append(outer.required, name)
+		} else {
+			inner.required = append(inner.required, name)
+		}
+	}
+	return outer, inner
+}

@@ -1,0 +1,44 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/policy"
+)
+
+// Forbids reports whether a rule speaks against r, which is more than the lack of a grant: a policy,
+// an inline rule or a ceiling denies the path, or grants the operation under conditions that r misses.
+func (a *ACL) Forbids(r Request) bool {
+	if a.ownForbids(&r) {
+		return true
+	}
+	if a.limits == nil {
+		return false
+	}
+	path := strings.TrimLeft(r.Path, "/")
+	return slices.ContainsFunc(a.limits.rules, func(rules *inlineRules) bool {
+		return rules.denies(path, r.Op == List)
+	}) ||
+		a.anyCeiling(func(c *ACL) bool { return c.ownForbids(&r) })
+}
+
+func (a *ACL) ownForbids(r *Request) bool {
+	if a.root {
+		return false
+	}
+	p := a.permissionFor(r.Path, r.Op == List)
+	return p != nil && (p.bits&policy.Deny != 0 || p.bits&r.Op.bit() != 0 && !a.ownDecision(r).Allowed)
+}
+
+// Covers reports whether a rule of a policy or of a ceiling matches the path of r, whatever it grants.
+func (a *ACL) Covers(r Request) bool {
+	covers := func(one *ACL) bool { return one.permissionFor(r.Path, r.Op == List) != nil }
+	return covers(a) || a.limits != nil && a.anyCeiling(covers)
+}
+
+// Withholds reports whether the rules keep a compound request from doing what r does. Rules that do not
+// mention the path of r withhold nothing. Without strict, only those that forbid r do.
+func (a *ACL) Withholds(r Request, strict bool) bool {
+	return !a.Allowed(r).Allowed && (a.Forbids(r) || strict && a.Covers(r))
+}

@@ -1,0 +1,143 @@
+package acl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/policy"
+)
+
+// The first segments of the paths by which KV version 2 serves the values and names of secrets.
+const (
+	KVData     = "data/"
+	KVMetadata = "metadata/"
+)
+
+// kvProblem reports a rule that names secrets in a way that their mount does not serve.
+func (l *linter) kvProblem(r *lintedRule) string {
+	if l.api == nil {
+		return ""
+	}
+	if root := strings.TrimSuffix(r.String(), "/") + "/"; r.denies() && l.api.MountOf(root).Path == root {
+		return l.mountRootProblem(root)
+	}
+	mount := l.api.MountOf(r.literalStart())
+	switch name := strings.TrimPrefix(r.String(), mount.Path); {
+	case mount.Path == "" && r.Segments && r.denies():
+		return l.anyMountProblem(r)
+	case mount.KVVersion == 2 && l.lacksSection(r.shape, &mount):
+		return l.missingSectionProblem(r, &mount, name)
+	case mount.KVVersion == 2:
+		return dataSectionProblem(r, mount.Path, name)
+	case mount.KVVersion == 1 && r.denies():
+		plain, ok := strings.CutPrefix(name, KVData)
+		if ok && l.decidingRule(parseShape(mount.Path+plain).example()).grants() {
+			return fmt.Sprintf("denies only secrets in a folder named data, because %s has KV version 1: write %q",
+				shorten(mount.Path), shorten(mount.Path+plain))
+		}
+	}
+	return ""
+}
+
+// mountRootProblem reports a deny of the path of a KV mount itself, if its secrets stay readable. In
+// version 1 such a rule hides the list, which may be its purpose.
+func (l *linter) mountRootProblem(root string) string {
+	if l.api.MountOf(root).KVVersion != 2 ||
+		l.decidingRule(parseShape(root+KVData+"*").example()).bits&policy.Deny != 0 {
+		return ""
+	}
+	return fmt.Sprintf("denies no secret: write %q for those in the mount", shorten(root+"*"))
+}
+
+// lacksSection reports whether s names something in a mount of KV version 2, but none of its routes.
+func (l *linter) lacksSection(s shape, mount *Mount) bool {
+	isSection := func(rt Route) bool { return mount.Path+rt.Pattern == s.String()+"/*" }
+	return s.String() != mount.Path && !slices.ContainsFunc(mount.Routes, isSection) &&
+		len(l.matchingRoutes(s, mount.Path, mount.Routes)) == 0 && !l.exhausted()
+}
+
+// missingSectionProblem reports a rule for the name that `grove kv` uses, unless another rule does
+// its work. Many policies have both, so that they fit either version.
+func (l *linter) missingSectionProblem(r *lintedRule, mount *Mount, name string) string {
+	data, metadata := mount.Path+KVData+name, mount.Path+KVMetadata+name
+	onData, onMetadata := l.decidingRule(parseShape(data).example()), l.decidingRule(parseShape(metadata).example())
+	specific := len(onData.text) > len(mount.Path+KVData) || len(onMetadata.text) > len(mount.Path+KVMetadata)
+	switch {
+	case r.denies() && onData.bits&policy.Deny != 0:
+	case !r.denies() && (specific || r.Capabilities == onData.bits|onMetadata.bits):
+	default:
+		return fmt.Sprintf("never matches, because %s has KV version 2: write %q for the values and %q for the names",
+			shorten(mount.Path), shorten(data), shorten(metadata))
+	}
+	return ""
+}
+
+// dataSectionProblem reports a rule that takes data/ for a folder that can be listed.
+func dataSectionProblem(r *lintedRule, mountPath, name string) string {
+	rest, ok := strings.CutPrefix(name, KVData)
+	switch {
+	case ok && r.Capabilities == policy.List:
+		return fmt.Sprintf("grants nothing, because %s has KV version 2: lists need %q",
+			shorten(mountPath), shorten(mountPath+KVMetadata+rest))
+	case r.denies() && (ok && strings.HasSuffix(name, "/") || name+"/" == KVData):
+		return fmt.Sprintf("denies no secret: write %q for those in the folder",
+			shorten(strings.TrimSuffix(r.String(), "/")+"/*"))
+	}
+	return ""
+}
+
+// anyMountProblem is missingSectionProblem for a deny with "+" in the path of the mount. Such a deny
+// may be meant for another engine, so it counts only if no other engine has a route for it.
+func (l *linter) anyMountProblem(r *lintedRule) (problem string) {
+	mounts := l.api.Mounts(r.literalStart())
+	if !l.spend(16 * len(mounts)) {
+		return ""
+	}
+	hasOwnRoutes := func(prefix string, routes []Route) bool {
+		return slices.ContainsFunc(l.matchingRoutes(r.shape, prefix, routes), func(rt reachedRoute) bool {
+			return !rt.takesAnyData()
+		})
+	}
+	for i := range mounts {
+		mount := &mounts[i]
+		if !l.spend(1 + len(mount.Path)/8) {
+			return ""
+		}
+		part, ok := r.intersect(parseShape(mount.Path + "*"))
+		name := strings.TrimPrefix(part.String(), mount.Path)
+		switch {
+		case !ok:
+		case mount.KVVersion == 0 && hasOwnRoutes(mount.Path, mount.Routes):
+			return ""
+		case problem == "" && mount.KVVersion == 2 && l.lacksSection(part, mount) &&
+			l.decidingRule(parseShape(mount.Path+KVData+name).example()).grants():
+			problem = l.missingSectionProblem(r, mount, name)
+		}
+	}
+	if problem == "" || hasOwnRoutes("", l.api.Routes()) {
+		return ""
+	}
+	return strings.Replace(problem, "never matches", "misses secrets", 1)
+}
+
+// PoliciesMissingSecrets returns the names of the policies with a deny that misses the secrets of a
+// KV mount below prefix. It checks as many as a bounded amount of work permits.
+func PoliciesMissingSecrets(api API, ps []policy.Policy, prefix string) (names []string) {
+	below, work := parseShape(prefix+"*"), 0
+	for i := range ps {
+		l := &linter{api: api, policies: ps[i : i+1], work: work}
+		if slices.ContainsFunc(ps[i].Rules, func(rule policy.Rule) bool {
+			if !l.spend(1) || rule.Capabilities != policy.Deny || !l.spend(len(rule.Path)) {
+				return false
+			}
+			r := newLintedRule(ps[i].Name, &rule)
+			_, overlaps := r.intersect(below)
+			return overlaps && l.kvProblem(r) != ""
+		}) {
+			names = append(names, ps[i].Name)
+		}
+		work = l.work
+	}
+	return names
+}

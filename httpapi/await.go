@@ -1,0 +1,69 @@
+package httpapi
+
+import (
+	"errors"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// The waits of this file begin only when a request is admitted, and hold no request slot. The caller
+// may lose its rights meanwhile, so each ends the attempt.
+
+// errReadmit starts the next attempt without a read barrier.
+var errReadmit = errors.New("the request has waited, and must be admitted again")
+
+// awaitIndex waits until the replica has applied the index in the request's headers, which lets a
+// client read its own writes.
+func (p *pipeline) awaitIndex() error {
+	rq, index := p.rq, p.minIndex
+	if p.minIndex = 0; index <= rq.State.Index {
+		return nil
+	}
+	return p.withoutSlot(errReadmit, func() error {
+		return apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, index))
+	})
+}
+
+// awaitListSlot takes one of the few slots for large lists. It is held until the response is
+// written, because the response occupies the memory.
+func (p *pipeline) awaitListSlot() error {
+	if p.listSlot != nil || !p.route.Has(request.LargeList) {
+		return nil
+	}
+	return p.withoutSlot(errReadmit, func() (err error) {
+		p.listSlot, err = p.rq.Pacer().AcquireSlot(p.router.limits.listSlots)
+		return err
+	})
+}
+
+// awaitOperation runs the wait of an operation, if it has one. Such a wait is long, so the next
+// attempt needs a new read barrier.
+func (p *pipeline) awaitOperation(op *request.Operation) error {
+	rq := p.rq
+	if op.Await == nil || rq.Outcome.Waited {
+		return nil
+	}
+	wait, err := op.Await(rq)
+	if wait == nil || err != nil {
+		return err
+	}
+	rq.Outcome.Waited = true
+	rq.Pacer().EndTurn()
+	return p.withoutSlot(apierror.ErrStale, wait)
+}
+
+// withoutSlot gives up the request's slot while wait runs. It returns next if all goes well.
+func (p *pipeline) withoutSlot(next error, wait func() error) error {
+	slots := p.slot
+	p.releaseSlot()
+	waitErr := wait()
+	// A client that has only half-closed its connection still gets its answer.
+	if err := slots.Acquire(p.rq.Ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
+		return err
+	}
+	if p.slot = slots; waitErr != nil {
+		return waitErr
+	}
+	return next
+}

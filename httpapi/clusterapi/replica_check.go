@@ -1,0 +1,45 @@
+package clusterapi
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// checkReplicas compares and verifies the states of all nodes.
+func (a *API) checkReplicas(rq *request.Context) (*wire.Response, error) {
+	if a.Snapshots == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	report, err := a.Snapshots.CheckReplicas(rq.Ctx)
+	return showCheckReport(rq, report, err)
+}
+
+// lastCheck returns the result of the leader's last periodic replica check.
+func (a *API) lastCheck(rq *request.Context) (*wire.Response, error) {
+	if a.Snapshots == nil {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	report, err := a.Snapshots.LastCheck(rq.Ctx)
+	return showCheckReport(rq, report, err)
+}
+
+func showCheckReport(rq *request.Context, report fsm.CheckReport, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	nodes := []map[string]any{}
+	for _, n := range report.Nodes {
+		nodes = append(nodes, map[string]any{
+			"node_id": n.ID, "index": n.Index, "state_hash": n.Hash, "state": n.State, "error": n.Error,
+		})
+		if n.State != fsm.CheckOK {
+			rq.Warn("node %s: %s: %s", n.ID, n.State, n.Error)
+		}
+	}
+	return &wire.Response{
+		Data:      map[string]any{"ok": report.OK(), "index": report.Index, "state_hash": report.Hash, "nodes": nodes},
+		MountType: "system",
+	}, nil
+}

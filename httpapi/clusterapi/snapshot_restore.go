@@ -1,0 +1,190 @@
+package clusterapi
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// restoreFields come from the query, because the body is the snapshot.
+var restoreFields = engine.Fields{"dry_run": engine.Boolean}
+
+// restoreSnapshot restores a snapshot that was taken from this cluster.
+func (a *API) restoreSnapshot(rq *request.Context) (*wire.Response, error) {
+	return a.restoreFrom(rq, false)
+}
+
+// forceSnapshot restores a snapshot from any cluster.
+func (a *API) forceSnapshot(rq *request.Context) (*wire.Response, error) {
+	return a.restoreFrom(rq, true)
+}
+
+func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, error) {
+	switch {
+	case a.Snapshots == nil:
+		return nil, apierror.ErrUnsupportedPath
+	case rq.Fields.Boolean("dry_run"):
+		return a.previewRestore(rq, force)
+	}
+	c, err := a.Snapshots.RestoreSnapshot(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+	if err != nil {
+		return nil, err
+	}
+	// Mark the request as charged: the caller's token may not exist in the restored state.
+	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
+	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
+		"used up or never created in this cluster and WORK AGAIN; "+
+		"%d tokens created since the snapshot are gone. Revoke the tokens that must not work. "+
+		"Check the clock of every node: tokens that have expired since stay invalid.",
+		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost)
+	warnOfEffects(rq, &c)
+	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
+		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
+	}
+	warnOfKeys(rq, &c, "CANNOT BE READ")
+	data := restoreData(&c)
+	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, error) {
+	c, err := a.Snapshots.PreviewRestore(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+	if err != nil {
+		return nil, err
+	}
+	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
+		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
+		c.At.Time().UTC().Format(time.RFC3339), c.Returned, c.Lost)
+	warnOfEffects(rq, &c)
+	warnOfKeys(rq, &c, "WOULD BE UNREADABLE")
+	data := restoreData(&c)
+	data["dry_run"] = true
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+// warnOfKeys says what it takes to decrypt a snapshot that this cluster cannot decrypt.
+func warnOfKeys(rq *request.Context, c *fsm.RestoreReport, verdict string) {
+	if !c.Unreadable {
+		return
+	}
+	remedy := "Restore it on a new cluster that has that key as its seal_key_file"
+	if c.Keys.Seal != "" {
+		remedy += fmt.Sprintf(", or with the seal block %q of the snapshot's cluster", c.Keys.Seal)
+	}
+	if n := c.Keys.UnsealThreshold; n > 0 {
+		remedy = fmt.Sprintf("After the restore, give one node %d unseal keys of the snapshot's cluster with `grove "+
+			"operator unseal`", n)
+	}
+	key := "a seal key"
+	if !c.Keys.SealKey.IsZero() {
+		key = fmt.Sprintf("the seal key %x", c.Keys.SealKey)
+	}
+	rq.Warn("SEALED DATA %s: the secrets of the snapshot need %s, and this cluster cannot decrypt them. %s",
+		verdict, key, remedy)
+}
+
+// effectWarnings introduce the objects on which a restore has an effect.
+var effectWarnings = []struct {
+	effect fsm.RestoreEffect
+	text   string
+}{
+	{fsm.RestoreReturns, "the restore brings back what was deleted since the snapshot"},
+	{fsm.RestoreReverts, "the restore undoes the changes since the snapshot"},
+	{fsm.RestoreRemoves, "the restore deletes what was created since the snapshot"},
+	{fsm.RestoreKeeps, "the restore keeps these as they are now"},
+	{fsm.RestoreOmits, "the restore does not bring these back"},
+}
+
+// warnOfEffects summarizes the effects for clients that show only warnings.
+func warnOfEffects(rq *request.Context, c *fsm.RestoreReport) {
+	if c.Effects == nil {
+		rq.Warn("the leader runs an earlier release, so locks, signing keys, " +
+			"policies and the data of login methods are those of the snapshot: " +
+			"repeat the locks, key rotations and deletions since then")
+		return
+	}
+	if listed := len(c.Effects.Returned); uint64(listed) < c.Returned {
+		rq.Warn("only %d of the %d tokens that work again are listed, the topmost of each tree first",
+			listed, c.Returned)
+	}
+	if n := c.Effects.ExtendedCount; n > 0 {
+		rq.Warn("%d tokens regain uses that they have spent, or a lifetime that was shortened", n)
+	}
+	for _, w := range effectWarnings {
+		var parts []string
+		for _, change := range c.Effects.Changes {
+			if change.Effect == w.effect {
+				parts = append(parts, summarizeChange(change))
+			}
+		}
+		if len(parts) > 0 {
+			rq.Warn("%s: %s", w.text, strings.Join(parts, "; "))
+		}
+	}
+	warnOfTransitKeys(rq, c.Effects.Changes)
+}
+
+// warnOfTransitKeys explains the loss of key versions, which only a snapshot of another cluster causes.
+func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
+	lost := 0
+	for _, c := range changes {
+		if c.Kind == "transit/version" && (c.Effect == fsm.RestoreRemoves || c.Effect == fsm.RestoreReverts) {
+			lost += c.Count
+		}
+	}
+	if lost > 0 {
+		rq.Warn("CIPHERTEXTS BECOME UNREADABLE: the restore deletes or replaces %d versions of transit keys, "+
+			"which are listed as transit/version. Only an earlier snapshot of this cluster with its keys, "+
+			"or a backup of the transit key, can then decrypt what they have encrypted", lost)
+	}
+}
+
+// summarizeChange returns the kind and the first few names.
+func summarizeChange(c fsm.RestoreChange) string {
+	names := c.Names[:min(3, len(c.Names))]
+	text := strings.ReplaceAll(c.Kind, "_", " ") + " " + strings.Join(names, ", ")
+	if more := c.Count - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// restoreData returns the fields that a restore and its preview share.
+func restoreData(c *fsm.RestoreReport) map[string]any {
+	data := map[string]any{
+		"snapshot_cluster_id": c.Cluster, "snapshot_index": c.Index,
+		"snapshot_time": c.At.Time().UTC().Format(time.RFC3339Nano),
+		"tokens":        c.Tokens, "tokens_returned": c.Returned, "tokens_lost": c.Lost,
+		"secrets_readable": !c.Unreadable,
+	}
+	if !c.Keys.SealKey.IsZero() {
+		data["seal_key_id"] = fmt.Sprintf("%x", c.Keys.SealKey)
+	}
+	if e := c.Effects; e != nil {
+		data["returned_tokens"], data["extended_tokens"] = restoredTokens(e.Returned), restoredTokens(e.Extended)
+		data["tokens_extended"], data["changes"] = e.ExtendedCount, append([]fsm.RestoreChange{}, e.Changes...)
+	}
+	return data
+}
+
+// restoredTokens returns tokens with the field names of a lookup.
+func restoredTokens(tokens []fsm.RestoredToken) []map[string]any {
+	rows := make([]map[string]any, len(tokens))
+	for i, t := range tokens {
+		rows[i] = map[string]any{
+			"accessor": t.Accessor, "parent": t.Parent, "display_name": t.DisplayName, "path": t.Path,
+			"policies": wire.OrEmpty(t.Policies),
+			"meta":     t.Meta, "num_uses": t.UsesLeft, "locked": t.Locked, "expire_time": nil,
+		}
+		if t.Deadline != 0 {
+			rows[i]["expire_time"] = formatInstant(t.Deadline)
+		}
+	}
+	return rows
+}

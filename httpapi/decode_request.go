@@ -1,0 +1,238 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// initContext starts the context of a request. It ignores the cancellation of r, so that an admitted
+// request always finishes: net/http also cancels when the client half-closes the connection, and
+// after http_read_timeout, which a restore may outlast.
+func initContext(rq *request.Context, node *request.Node, w http.ResponseWriter, r *http.Request) {
+	rq.Ctx, rq.Node, rq.Path = context.WithoutCancel(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
+	rq.Input = request.Input{HTTP: r, Writer: w, Path: rq.Path, Token: tokenFromHeader(r)}
+	rq.State.Staleness = -1
+}
+
+// decode decodes a request of the API.
+func (p *pipeline) decode() (err error) {
+	if err := p.decodeRequest(p.route); err != nil {
+		return err
+	}
+	if p.minIndex, err = requestedIndex(p.rq.Input.HTTP.Header); err != nil {
+		return err
+	}
+	return p.routeDryRun()
+}
+
+// decodeRequest decodes and validates the method, path, headers and body. The body comes last,
+// because a large one needs an admission.
+func (p *pipeline) decodeRequest(rt *request.Route) error {
+	rq := p.rq
+	op, query, err := parseOperation(rq.Input.HTTP)
+	if err != nil {
+		return err
+	}
+	if rq.Op = op; op == acl.Update && rt != nil && rt.Ops[acl.Read].TakesPost {
+		rq.Op = acl.Read
+	}
+	if err := decodePath(rq, rt); err != nil {
+		return err
+	}
+	if err := readWrapTTL(rq); err != nil {
+		return err
+	}
+	switch {
+	case op == acl.Update && rt.Has(request.Streamed): // the handler reads the body
+	case op == acl.Update, op == acl.Patch:
+		err = p.readBody(rt)
+	case len(query) > 0:
+		rq.Input.Data, err = field.ReadQuery(query)
+	}
+	if err != nil {
+		return err
+	}
+	return checkConsistencyHeader(rq, rt)
+}
+
+// decodePath validates the path and the namespace, and sets the path that policies see.
+func decodePath(rq *request.Context, rt *request.Route) error {
+	switch {
+	case !utf8.ValidString(rq.Path):
+		return apierror.BadRequest("the path is not valid UTF-8")
+	case !inRootNamespace(rq.Input.HTTP.Header):
+		return apierror.BadRequest("X-Vault-Namespace: %q: there is only the root namespace, and nothing was done",
+			rq.Input.HTTP.Header.Get("X-Vault-Namespace"))
+	case (rq.Op == acl.Update || rq.Op == acl.Patch) && strings.HasSuffix(rq.Path, "/") && !rt.TakesPrefix():
+		return apierror.BadRequest("cannot write to a path ending in '/'")
+	case rq.Op == acl.Update, rq.Op == acl.Patch:
+		rq.Path = strings.TrimRight(rq.Path, "/") // policies see the prefix without the slash
+	}
+	if rq.Input.Path = rq.Path; rt != nil && rt.Canonicalize != nil {
+		rq.CanonicalizeSystemPath()
+	}
+	return nil
+}
+
+func (p *pipeline) readBody(rt *request.Route) (err error) {
+	rq := p.rq
+	var single []string
+	if rt != nil {
+		single = rt.SingleFields
+	}
+	p.guardBody(rt)
+	// The body may take long, so a read barrier before its end does not count for the request.
+	defer func() { rq.State.BarrierPassed = false }()
+	w, r, maxBytes := rq.Input.Writer, rq.Input.HTTP, request.ListenerOf(rq.Ctx).BodyLimit()
+	if mediaType := field.OtherMediaType(r); mediaType != "" {
+		if rt, err = p.routeOfBody(); err != nil {
+			return err
+		}
+		if rt != nil && rt.BodyType == mediaType {
+			rq.Input.Data, err = field.ReadBinaryBody(w, r, maxBytes)
+			return err
+		}
+	}
+	rq.Input.Data, err = field.ReadBody(w, r, maxBytes, single...)
+	return err
+}
+
+// adviseOfUnreadInput warns of parameters that stand where the method has none. Vault ignores them
+// too, but a lost restriction must not go unnoticed.
+func adviseOfUnreadInput(rq *request.Context, rt *request.Route, fields engine.Fields) {
+	r := rq.Input.HTTP
+	switch r.Method {
+	case http.MethodDelete:
+		if r.ContentLength > int64(len("null\n")) { // clients send that or {} for no parameters
+			rq.Advise("The body was ignored: a DELETE takes its parameters from the query")
+		}
+	case http.MethodPost, http.MethodPut, http.MethodPatch:
+		var unread []string
+		for name := range queryOf(r) { // order: the names are sorted below
+			if _, read := rq.Input.Data[name]; !read && fields[name] != 0 && name != "dry_run" {
+				unread = append(unread, name)
+			}
+		}
+		if slices.Sort(unread); len(unread) > 0 && !rt.Has(request.Streamed) {
+			rq.Advise("The query's %s had no effect: a write takes its parameters from the body",
+				request.ListNames(unread))
+		}
+	}
+}
+
+// inRootNamespace reports whether a request addresses the root namespace, the only one in Grove.
+// Ignoring the header would put data meant for another namespace into the shared one.
+func inRootNamespace(h http.Header) bool {
+	for _, name := range h["X-Vault-Namespace"] {
+		if name = strings.Trim(name, "/ "); name != "" && name != "root" {
+			return false
+		}
+	}
+	return true
+}
+
+func readWrapTTL(rq *request.Context) error {
+	v := rq.Input.HTTP.Header.Get("X-Vault-Wrap-TTL")
+	if v == "" {
+		return nil
+	}
+	var err error
+	if rq.Input.WrapTTL, err = field.ParseDuration(v); err == nil && rq.Input.WrapTTL < 0 {
+		err = errors.New("requested wrap ttl cannot be negative")
+	}
+	if err == nil && rq.Input.WrapTTL > fsm.MaxWrapTTL {
+		err = fmt.Errorf("requested wrap ttl is too long: at most %s is allowed", fsm.MaxWrapTTL)
+	}
+	if err != nil {
+		return apierror.BadRequest("error parsing X-Vault-Wrap-TTL header: %v", err)
+	}
+	// Wrapped responses occupy shared storage until they are unwrapped or expire, so cap the TTL.
+	rq.Input.WrapTTL = min(rq.Input.WrapTTL, rq.Node.MaxTTL)
+	return nil
+}
+
+// parseOperation maps verb and query to an operation, and returns the rest of the query.
+func parseOperation(r *http.Request) (acl.Operation, url.Values, error) {
+	switch r.Method {
+	case http.MethodPost, http.MethodPut:
+		return acl.Update, nil, nil
+	case http.MethodGet:
+		return parseReadOrList(r)
+	case "LIST":
+		return acl.List, queryOf(r), nil
+	case methodScan:
+		return acl.List, scanQuery(r.URL.Query()), nil
+	case http.MethodDelete:
+		return acl.Delete, queryOf(r), nil
+	case http.MethodHead:
+		return request.Head, queryOf(r), nil
+	case http.MethodPatch:
+		return acl.Patch, nil, checkPatch(r)
+	}
+	return 0, nil, apierror.New(http.StatusMethodNotAllowed)
+}
+
+func queryOf(r *http.Request) url.Values {
+	if r.URL.RawQuery == "" {
+		return nil
+	}
+	return r.URL.Query()
+}
+
+// parseReadOrList treats a GET with list=true as a list, and one with scan=true as a scan.
+func parseReadOrList(r *http.Request) (acl.Operation, url.Values, error) {
+	query := queryOf(r)
+	list, listErr := field.ToBool(query.Get("list"))
+	scan, scanErr := field.ToBool(query.Get("scan"))
+	switch {
+	case listErr != nil || scanErr != nil:
+		return 0, nil, apierror.New(http.StatusBadRequest)
+	case scan:
+		return acl.List, scanQuery(query), nil
+	case !list:
+		return acl.Read, query, nil
+	}
+	delete(query, "list")
+	return acl.List, query, nil
+}
+
+func checkPatch(r *http.Request) error {
+	const merge = "application/merge-patch+json"
+	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	switch {
+	case err != nil:
+		return apierror.BadRequest("%v", err)
+	case kind != merge:
+		return apierror.New(http.StatusUnsupportedMediaType,
+			fmt.Sprintf("PATCH requires Content-Type of %s, provided %s", merge, kind))
+	}
+	return nil
+}
+
+// tokenFromHeader returns the token that r carries, "" if none.
+func tokenFromHeader(r *http.Request) token.ID {
+	if t := r.Header.Get("X-Vault-Token"); t != "" {
+		return token.ID(t)
+	}
+	for _, v := range r.Header["Authorization"] {
+		if t, ok := request.BearerToken(v); ok {
+			return token.ID(t)
+		}
+	}
+	return ""
+}

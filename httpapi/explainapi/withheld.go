@@ -1,0 +1,39 @@
+package explainapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// WithheldGroup is the reason for a refusal by the policy of a group that grants nothing to the token.
+const WithheldGroup acl.Reason = "withheld_group"
+
+func withheldGroupObstacle(q *question) *Refusal {
+	for _, limit := range q.subject.policies.Withheld {
+		x := limit.Explain(q.asked.Auth.CaseInsensitiveFrom, q.asked.ACLRequest(q.route))
+		if q.passes(x.Decision) {
+			continue
+		}
+		x.Rules = q.readable(x.Rules)
+		r := &Refusal{Kind: WithheldGroup, Policies: limit.Names, Rules: x.Rules}
+		r.Message = "a group that grants nothing to this token still restricts it"
+		if i := slices.IndexFunc(x.Rules, func(m acl.MatchedRule) bool { return m.Decides }); i >= 0 && !x.Allowed {
+			r.Message += fmt.Sprintf(": see the rule for %s in the policy %s, line %d",
+				x.Rules[i].Pattern, x.Rules[i].Policy, x.Rules[i].Line)
+		}
+		return r
+	}
+	return nil
+}
+
+// warnOfWithheldPolicies names the policies of the entity's groups that the token does not have.
+func warnOfWithheldPolicies(rq *request.Context, p *request.TokenPolicies) {
+	if len(p.WithheldNames) > 0 {
+		rq.Warn("the token lacks the policies %s of its entity's groups, "+
+			"because its login has not shown the passcode that they "+
+			"require, or has not reported those groups: log in again", request.ListNames(p.WithheldNames))
+	}
+}

@@ -1,0 +1,165 @@
+package identityapi
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const (
+	mountType = "identity"
+	// rootNamespace is Vault's name for the only namespace that Grove has.
+	rootNamespace = "root"
+)
+
+// show answers with data, or with 404 if it is nil.
+func show[T any](data *T) (*wire.Response, error) {
+	if data == nil {
+		return nil, apierror.ErrNotFound
+	}
+	return &wire.Response{Data: data, MountType: mountType}, nil
+}
+
+// mountData describes the mount of an alias. Path and type are absent if the mount is gone.
+type mountData struct {
+	MountAccessor string `json:"mount_accessor"`
+	MountPath     string `json:"mount_path,omitempty"`
+	MountType     string `json:"mount_type,omitempty"`
+}
+
+func newMountData(accessor string, mt *mount.Mount) mountData {
+	return mountData{MountAccessor: accessor, MountPath: mt.Path, MountType: mt.Type}
+}
+
+// aliasData describes the alias of an entity or of a group.
+type aliasData struct {
+	ID             string            `json:"id"`
+	Name           string            `json:"name"`
+	CanonicalID    string            `json:"canonical_id"`
+	Metadata       map[string]string `json:"metadata"`
+	CustomMetadata map[string]string `json:"custom_metadata"`
+	MergedFrom     []string          `json:"merged_from_canonical_ids"`
+	Local          bool              `json:"local"`
+	NamespaceID    string            `json:"namespace_id"`
+	Created        time.Time         `json:"creation_time"`
+	Updated        time.Time         `json:"last_update_time"`
+	mountData
+}
+
+func newAliasData(m *fsm.Machine, owner identity.ID, a *identity.Alias) *aliasData {
+	mt, _ := m.MountTable().ByAccessor(a.Mount)
+	return &aliasData{
+		ID: a.ID.String(), Name: a.Name, CanonicalID: owner.String(), Metadata: a.Metadata.Map(),
+		CustomMetadata: a.AllCustom().Map(),
+		MergedFrom:     a.MergedFrom.Strings(), Local: bool(mt.Local), NamespaceID: rootNamespace,
+		Created: a.Created.Time(), Updated: a.Updated.Time(),
+		mountData: newMountData(a.Mount, &mt),
+	}
+}
+
+// aliasOf returns the alias of a group that has one, in the form of that of an entity.
+func aliasOf(g *identity.Group) *identity.Alias {
+	a := g.Alias
+	return &identity.Alias{ID: a.ID, Mount: a.Mount, Name: a.Name, Created: a.Created, Updated: a.Updated}
+}
+
+type entityData struct {
+	ID              string            `json:"id"`
+	Name            string            `json:"name"`
+	Disabled        bool              `json:"disabled"`
+	Policies        []string          `json:"policies"`
+	Metadata        map[string]string `json:"metadata"`
+	Aliases         []*aliasData      `json:"aliases"`
+	DirectGroups    []string          `json:"direct_group_ids"`
+	InheritedGroups []string          `json:"inherited_group_ids"`
+	Groups          []string          `json:"group_ids"`
+	Merged          []string          `json:"merged_entity_ids"`
+	NamespaceID     string            `json:"namespace_id"`
+	Created         time.Time         `json:"creation_time"`
+	Updated         time.Time         `json:"last_update_time"`
+	LastLogin       *time.Time        `json:"last_login_time"`
+	Implicit        bool              `json:"implicit"`
+}
+
+func newEntityData(m *fsm.Machine, e *identity.Entity) *entityData {
+	groups, direct := []string{}, len(m.Identities().DirectGroups(e))
+	for _, g := range m.Identities().Groups(e) {
+		groups = append(groups, g.ID.String())
+	}
+	slices.Sort(groups[:direct])
+	slices.Sort(groups[direct:])
+	d := &entityData{
+		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Policies: wire.OrEmpty(e.Policies.List()),
+		Metadata: e.Metadata.Map(),
+		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
+		Merged:      e.Merged.Strings(),
+		NamespaceID: rootNamespace, Created: e.Created.Time(), Updated: e.Updated.Time(),
+		LastLogin: timeOrNull(e.LastLogin), Implicit: e.Implicit,
+	}
+	for a := range e.Aliases.All {
+		d.Aliases = append(d.Aliases, newAliasData(m, e.ID, &a))
+	}
+	return d
+}
+
+func timeOrNull(at token.Instant) *time.Time {
+	if at == 0 {
+		return nil
+	}
+	return new(at.Time())
+}
+
+// optionalAlias is the alias of a group. Without one, it is an empty object, as in Vault.
+type optionalAlias struct{ *aliasData }
+
+type groupData struct {
+	ID          string            `json:"id"`
+	Name        string            `json:"name"`
+	Type        string            `json:"type"`
+	Policies    []string          `json:"policies"`
+	Metadata    map[string]string `json:"metadata"`
+	Alias       optionalAlias     `json:"alias"`
+	Members     []string          `json:"member_entity_ids"`
+	Subgroups   []string          `json:"member_group_ids"`
+	Parents     []string          `json:"parent_group_ids"`
+	NamespaceID string            `json:"namespace_id"`
+	Created     time.Time         `json:"creation_time"`
+	Updated     time.Time         `json:"last_update_time"`
+	Version     uint64            `json:"modify_index"`
+}
+
+// The types of groups.
+const (
+	internalType = "internal"
+	externalType = "external"
+)
+
+// newGroupData describes a group without its member entities.
+func newGroupData(m *fsm.Machine, g *identity.Group) *groupData {
+	d := &groupData{
+		ID: g.ID.String(), Name: g.Name, Type: internalType, Policies: wire.OrEmpty(g.Policies), Metadata: g.Metadata,
+		Subgroups: idTexts(m.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: rootNamespace,
+		Created: g.Created.Time(), Updated: g.Updated.Time(), Version: g.Version,
+	}
+	if g.External {
+		d.Type = externalType
+	}
+	if g.Alias != nil {
+		d.Alias.aliasData = newAliasData(m, g.ID, aliasOf(g))
+	}
+	return d
+}
+
+// idTexts returns nil for an empty list, as Vault does.
+func idTexts(ids []identity.ID) (texts []string) {
+	for _, id := range ids {
+		texts = append(texts, id.String())
+	}
+	return texts
+}

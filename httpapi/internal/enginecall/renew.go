@@ -1,0 +1,116 @@
+package enginecall
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// issuingMount returns the mount that serves path. It returns nil if that is no longer the mount
+// with the given UUID, or if this build does not know its type.
+func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
+	s := &request.Mount{}
+	found := false
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		s.Entry, found = m.MountTable().Containing(path)
+		s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), min(rq.State.Epoch, m.Epoch())
+	})
+	s.Engine = rq.Node.Engines.Of(&s.Entry)
+	if !found || s.Entry.UUID != uuid || s.Engine == nil {
+		return nil
+	}
+	return s
+}
+
+// LoginRenewal asks the auth method that issued a token for its current TTLs, and returns the
+// command that renews the token, with those TTLs.
+func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Renewal, error) {
+	s := issuingMount(rq, rec.Path, rec.Login.Mount)
+	if s == nil || s.Engine.Method == nil {
+		return nil, nil, apierror.BadRequest("the mount that issued this token no longer exists")
+	}
+	path, fields := rq.Path, rq.Fields
+	rq.Mount, rq.Path, rq.Fields = s, rec.Path, engine.Values{}
+	defer func() { rq.Path, rq.Fields = path, fields }()
+	ctx, cancel := context.WithTimeout(rq.Ctx, Timeout)
+	defer cancel()
+	call := Request(rq)
+	terms, err := s.Engine.Method.Renew(ctx, call, rec)
+	if err != nil {
+		return nil, nil, Error(err)
+	}
+	c := Transaction(rq)
+	c.Renew = &fsm.Renewal{
+		Target: fsm.Target{Token: rec.Hash}, Increment: fields.Seconds("increment"), TTL: terms.TTL,
+		Period: terms.Period, ExplicitMax: terms.ExplicitMax,
+		DefaultTTL: call.Mount.DefaultTTL, MaxTTL: request.MinNonZero(call.Mount.MaxTTL, terms.MaxTTL),
+	}
+	return withCurrentGroups(rq, c, rec.Login.Entity, terms.User), c.Renew, nil
+}
+
+// LeaseRenewal asks the engine of a lease for its current TTLs, extends the external resource, and
+// returns the command that extends the lease.
+func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) {
+	s := issuingMount(rq, l.ID, l.Mount)
+	if s == nil || s.Engine.Secrets == nil {
+		return nil, apierror.BadRequest("lease not found")
+	}
+	path, fields := rq.Path, rq.Fields
+	rq.Mount, rq.Path, rq.Fields = s, l.Path(), engine.Values{}
+	defer func() { rq.Mount, rq.Path, rq.Fields = nil, path, fields }()
+	call := Request(rq)
+	opened, err := engine.OpenLease(l, s.Entry.Path, rq.Node.Engines.Sealer)
+	if err != nil {
+		return nil, err
+	}
+	opened.Increment = fields.Seconds("increment")
+	var terms *engine.Renewal
+	if err := External(rq, func(ctx context.Context) (err error) {
+		terms, err = s.Engine.Secrets.Renew(ctx, call, opened)
+		return err
+	}); err != nil {
+		return nil, Error(err)
+	}
+	expires, maxTTL := leaseExpiry(rq, l, terms, opened.Increment)
+	if terms.Make != nil {
+		if err := External(rq, func(ctx context.Context) error { return terms.Make(ctx, expires.Time()) }); err != nil {
+			return nil, FinalError(rq, err)
+		}
+	}
+	return &fsm.RenewLease{Step: *Transaction(rq), ID: l.ID, Expires: expires, MaxTTL: maxTTL}, nil
+}
+
+// leaseExpiry computes the new expiry of a lease. Apply enforces the same limits.
+func leaseExpiry(
+	rq *request.Context, l *lease.Lease, terms *engine.Renewal, increment time.Duration,
+) (expires token.Instant, maxTTL time.Duration) {
+	at := &rq.Mount.Request.Mount
+	maxTTL = request.MinNonZero(at.MaxTTL, terms.MaxTTL)
+	want := cmp.Or(increment, cmp.Or(terms.TTL, at.DefaultTTL))
+	expires = min(rq.State.Now.Add(want), l.Issued.Add(request.MinNonZero(l.MaxTTL, maxTTL, fsm.MaxLife)))
+	if got := expires.Sub(rq.State.Now); got < want {
+		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly",
+			want, got.Truncate(time.Second))
+	}
+	return expires, maxTTL
+}
+
+// withCurrentGroups adds the groups that a directory has just reported to a renewal.
+func withCurrentGroups(rq *request.Context, t *fsm.Transact, entityID string, user *engine.DirectoryUser) fsm.Command {
+	entity, ok := identity.ParseID(entityID)
+	if user == nil || !ok || !rq.Node.SupportsVersion(fsm.IdentityVersion) {
+		return t
+	}
+	return &fsm.EntityRenewal{
+		Transact: *t,
+		Claim:    identity.Claim{Mount: rq.Mount.Entry.Accessor, Name: user.Alias, Groups: user.Groups, Entity: entity},
+	}
+}

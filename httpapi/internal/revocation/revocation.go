@@ -1,0 +1,195 @@
+// Package revocation proposes the revocation of many tokens and reports its effect, or the effect
+// that it would have.
+//
+// Contract: the route decides which tokens the caller may revoke. A dry run and a revocation have the
+// same report.
+package revocation
+
+import (
+	"slices"
+	"strings"
+
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// ExpectedTokens returns the field "expect", nil if the request has none.
+func ExpectedTokens(rq *request.Context) (*uint64, error) {
+	switch n := rq.Fields.Integer("expect"); {
+	case !rq.Fields.Has("expect"):
+		return nil, nil
+	case n < 0:
+		return nil, apierror.BadRequest(
+			"expect cannot be negative: it is the number of tokens that the dry run reported")
+	default:
+		return new(uint64(n)), nil
+	}
+}
+
+// Propose proposes a command that revokes scope, and renders its report.
+func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Response, error) {
+	before, err := searchForLeases(rq)
+	if err != nil {
+		return nil, err
+	}
+	r, err := rq.Propose(c)
+	report, err := decodeReport(rq, &r, err)
+	if err != nil {
+		return nil, err
+	}
+	if report.LeasesUncounted && before != nil {
+		if preview, err := before.Preview(scope, rq.Caller.Hash); err == nil {
+			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
+		}
+	}
+	return showReport(rq, &report, r.Index, r.At, false), nil
+}
+
+// searchForLeases returns the state just before a revocation if apply will not count its leases,
+// and nil otherwise.
+func searchForLeases(rq *request.Context) (*fsm.Search, error) {
+	var needed bool
+	rq.Node.Store.View(func(m *fsm.Machine) { needed = m.Leases().TooManyToReport() })
+	switch {
+	case !needed:
+		return nil, nil
+	case !rq.State.BarrierPassed:
+		return nil, apierror.ErrStale
+	}
+	return rq.Selection().Search()
+}
+
+// Replay renders the stored result of Propose for a retry.
+func Replay(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	report, err := decodeReport(rq, r, err)
+	if err != nil {
+		return nil, err
+	}
+	return showReport(rq, &report, r.Index, r.At, false), nil
+}
+
+func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.RevocationReport, error) {
+	if err != nil {
+		return fsm.RevocationReport{}, err
+	}
+	rq.Outcome.RevokedTokens = r.Count
+	return r.RevocationReport()
+}
+
+// DryRun reports the effect that revoking the scope would have.
+func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
+	s, err := rq.Selection().Search()
+	if err != nil {
+		return nil, err
+	}
+	report, err := s.Preview(scope, rq.Caller.Hash)
+	if err != nil {
+		return nil, err
+	}
+	if expect := rq.Fields.Integer("expect"); rq.Fields.Has("expect") && uint64(expect) != report.Tokens {
+		return nil, fsm.Errorf(fsm.Conflict, "the filter selects %d tokens with their descendants, but expect is %d",
+			report.Tokens, expect)
+	}
+	if !rq.Auth.Decision.Sudo {
+		report.Sample = nil // the right to revoke a token does not include reading its tree
+	}
+	ofLogins := func(prefix string) bool { return strings.HasPrefix(prefix+"/", "auth/") }
+	if scope.Filter != nil || slices.ContainsFunc(scope.Prefixes, ofLogins) {
+		WarnOfUnadoptedTokens(rq)
+	}
+	data := reportData(rq, &report, s.Index(), rq.State.Now, true)
+	if scope.Detached != nil {
+		detached, err := s.Preview(fsm.Scope{Filter: scope.Detached, KeepChildren: true}, rq.Caller.Hash)
+		if err != nil {
+			return nil, err
+		}
+		if detached.Tokens > 0 {
+			data["detached"] = detachedTokens{
+				detached.Tokens, tokenrow.List(detached.Sample, rq.State.Now), scope.Detached.String(),
+			}
+		}
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+// WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.
+func WarnOfUnadoptedTokens(rq *request.Context) {
+	const uncounted = "tokens of the old server that are not adopted yet are not counted: " +
+		"even if this revocation selects nothing here, it bars its matches among them"
+	var state fsm.Adoptions
+	rq.Node.Store.View(func(m *fsm.Machine) { state = m.Adoptions() })
+	if state.Active(rq.State.Now) {
+		rq.Warn(uncounted + ", and it may revoke them at the old server, with their children and leases")
+	} else if state.Config.Address == fsm.NoAdoptionAddress {
+		rq.Warn(uncounted + "; before the adoption, it revokes nothing at the old server")
+	}
+}
+
+// detachedTokens describes fsm.Scope.Detached.
+type detachedTokens struct {
+	Tokens uint64         `json:"tokens"`
+	Sample []tokenrow.Row `json:"sample"`
+	Filter string         `json:"filter"`
+}
+
+func showReport(
+	rq *request.Context, r *fsm.RevocationReport, index uint64, now token.Instant, dryRun bool,
+) *wire.Response {
+	return &wire.Response{Data: reportData(rq, r, index, now, dryRun), MountType: "system"}
+}
+
+func reportData(
+	rq *request.Context, r *fsm.RevocationReport, index uint64, now token.Instant, dryRun bool,
+) map[string]any {
+	var leases uint64
+	for _, n := range r.Leases {
+		leases += n
+	}
+	data := map[string]any{
+		"dry_run": dryRun, "index": index, "matched": r.Matched, "tokens": r.Tokens, "by_path": r.ByPath,
+		"by_policy": r.ByPolicy,
+		"leases":    leases, "leases_by_engine": r.Leases, "sample": tokenrow.List(r.Sample, now),
+	}
+	if r.Certificates > 0 {
+		data["certificates"] = r.Certificates
+	}
+	if r.IncludesCaller {
+		rq.Warn("your own token is among these tokens")
+	}
+	WarnOfRootTokens(rq, r.RootTokens)
+	if r.Truncated {
+		rq.Warn("by_path and by_policy show only the most frequent names")
+	}
+	if r.LeasesUncounted {
+		data["leases"] = nil
+		rq.Warn("the leases of these tokens were revoked, but not counted")
+	}
+	return data
+}
+
+// WarnOfRootTokens adds a warning if n, a number of root tokens, is positive.
+func WarnOfRootTokens(rq *request.Context, n uint64) {
+	if n == 1 {
+		rq.Warn("a root token is among these tokens")
+	} else if n > 1 {
+		rq.Warn("%d root tokens are among these tokens", n)
+	}
+}
+
+// Tidy does nothing and exists for compatibility. Tokens and their indexes are updated together, so
+// there is nothing to clean up.
+func Tidy(*request.Context) (*wire.Response, error) {
+	return &wire.Response{
+		Status: http.StatusAccepted,
+		Warnings: []string{
+			"Tidy operation successfully started. " +
+				"Any information from the operation will be printed to Vault's server logs.",
+		},
+	}, nil
+}

@@ -1,0 +1,17 @@
+package revocation
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// AdviseOfTiedCertificates warns that a suspension of tokens revokes no certificate, if the cluster
+// has tied ones.
+func AdviseOfTiedCertificates(rq *request.Context) {
+	tied := 0
+	rq.Node.Store.View(func(m *fsm.Machine) { tied = m.Metrics().TiedCertificates })
+	if tied > 0 {
+		rq.Advise("Certificates that are tied to the suspended tokens stay valid. To revoke them, revoke the " +
+			"tokens or offboard their owner.")
+	}
+}

@@ -1,0 +1,48 @@
+// Package tokenrow describes the tokens of a list, and those in the report of a revocation.
+//
+// Contract: a row never contains a token ID.
+package tokenrow
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Row is the data of a lookup with the token's place in the forest.
+type Row struct {
+	*wire.TokenData
+	ID       struct{}       `json:"id,omitzero"` // hides the field of the lookup
+	Parent   token.Accessor `json:"parent"`
+	Children uint64         `json:"children"`
+	// OwnExpireTime is the token's own deadline if an ancestor ends first. ExpireTime and TTL always
+	// show the real end.
+	OwnExpireTime    *time.Time `json:"own_expire_time,omitempty"`
+	EndsWithAncestor bool       `json:"ends_with_ancestor,omitempty"`
+	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
+	Owner            string     `json:"owner,omitempty"`     // only in lists
+	TreeSize         uint64     `json:"tree_size,omitempty"` // only in lists of trees
+}
+
+// List returns the rows of tokens.
+func List(tokens []fsm.ListedToken, now token.Instant) []Row {
+	rows := make([]Row, len(tokens))
+	for i, t := range tokens {
+		own := t.Record.Deadline
+		t.Record.Deadline = cmp.Or(t.EarlierEnd, own)
+		rows[i] = Row{TokenData: wire.NewTokenData(&t.Record, "", now), Parent: t.Parent, Children: t.Children}
+		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
+			rows[i].OwnExpireTime = new(own.Time())
+		}
+		rows[i].Locks = t.Locks
+		rows[i].BudgetID = t.Record.Budget.String()
+		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
+		if t.LastUsed != 0 {
+			rows[i].LastUsed = t.LastUsed.Time()
+		}
+	}
+	return rows
+}

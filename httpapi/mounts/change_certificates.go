@@ -1,0 +1,55 @@
+package mounts
+
+import (
+	"errors"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var certificateFeature = request.Feature{Name: "a certificate", Since: fsm.CertificateVersion}
+
+// changeCertificates commits a handler's changes of certificates together with its writes.
+func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Response, error) {
+	if rq.Mount.Engine.Method != nil || rs.Login != nil || rs.Secret != nil || rs.Then != nil {
+		return nil, errors.New("a handler has changed certificates in a login method, or together with another effect")
+	}
+	if err := certificateFeature.Check(rq.Node); err != nil {
+		return nil, err
+	}
+	lease, err := certificateLease(rq)
+	if err != nil {
+		return nil, err
+	}
+	out, err := engineResponse(rq, rs)
+	if err != nil {
+		return nil, err
+	}
+	if out != nil {
+		out.Lease = lease
+	}
+	if out, err = rq.Prerender(out); err != nil {
+		return nil, err
+	}
+	if _, err := rq.Propose(enginecall.CertificateChanges(rq, lease.ID)); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// certificateLease returns the lease of the new certificate that asks for one. It is zero without one.
+func certificateLease(rq *request.Context) (wire.Lease, error) {
+	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
+		if c.Leased {
+			random := tokencrypto.Random{Source: rq.Node.Rand}
+			id := rq.Path + "/" + string(random.Accessor())
+			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.State.Now), fsm.MaxLife).Round(time.Second)}, random.Err
+		}
+	}
+	return wire.Lease{}, nil
+}

@@ -1,0 +1,133 @@
+package mounts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var errBatchLease = apierror.BadRequest("batch tokens cannot have leases here: a lease ends with its token, " +
+	"which must be stored; use a service token")
+
+// abandonTimeout limits the proposal that abandons an intent.
+const abandonTimeout = 10 * time.Second
+
+// issueLease creates the secret that an engine returns, and its lease.
+func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error) {
+	if rq.Caller.Type == token.Batch {
+		return nil, errBatchLease
+	}
+	s := rs.Secret
+	d, err := newLeaseDraft(rq, s)
+	if err != nil {
+		return nil, err
+	}
+	out := &wire.Response{
+		Status: rs.Status, MountType: rq.Mount.Entry.Type,
+		Lease: wire.Lease{ID: d.ID, Renewable: d.Renewable, TTL: d.TTL},
+	}
+	if rs.Data != nil {
+		out.Data = rs.Data
+	}
+	if out, err = rq.Prerender(out); err != nil {
+		return nil, err
+	}
+	if s.Make == nil {
+		if _, err := rq.Propose(&fsm.IssueLease{Step: *enginecall.Transaction(rq), Draft: d}); err != nil {
+			return nil, err
+		}
+		return out, nil
+	}
+	if err := createResource(rq, s, d); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// newLeaseDraft computes the ID and TTLs of a lease and encrypts the engine's internal data.
+func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err error) {
+	at := &rq.Mount.Request.Mount
+	d = fsm.LeaseDraft{
+		MaxTTL: request.MinNonZero(at.MaxTTL, s.MaxTTL), Renewable: !s.NotRenewable, Resource: s.Resource,
+	}
+	d.TTL = min(cmp.Or(s.TTL, at.DefaultTTL), d.MaxTTL)
+	if want := cmp.Or(s.TTL, at.DefaultTTL); want > d.TTL {
+		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", want, d.TTL)
+	}
+	m := tokencrypto.Random{Source: rq.Node.Rand}
+	name := m.Accessor()
+	if m.Err != nil {
+		return d, m.Err
+	}
+	d.ID = rq.Path + "/" + cmp.Or(s.Name, string(name))
+	if s.Internal == nil {
+		return d, nil
+	}
+	plain, err := json.Marshal(s.Internal)
+	switch {
+	case err != nil:
+		return d, fmt.Errorf("encoding the internal data of a lease: %w", err)
+	case len(plain) > engine.MaxInternal:
+		return d, apierror.BadRequest("the internal data of a lease is limited to %d bytes, got %d",
+			engine.MaxInternal, len(plain))
+	case rq.Node.Engines.Sealer == nil:
+		return d, errNoSealer
+	}
+	d.Data, err = rq.Node.Engines.Sealer.Seal(plain, engine.LeaseContext(d.ID))
+	return d, err
+}
+
+// errNoSealer refuses a lease whose internal data would have to be stored unencrypted.
+var errNoSealer = apierror.New(http.StatusServiceUnavailable,
+	"this node has no key yet to encrypt the internal data of a lease: try again later")
+
+// abandonLease gives up a lease that the client will not receive. If the proposal fails, the intent
+// expires at its deadline.
+func abandonLease(rq *request.Context, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), abandonTimeout)
+	defer cancel()
+	if _, err := rq.Node.Store.Propose(ctx, &fsm.AbandonLease{ID: id}); err != nil {
+		rq.Node.Log.Warn("failed to abandon lease: it is revoked when its intent expires", "lease", id, "error", err)
+	}
+}
+
+// createResource replicates an intent, creates the external resource and commits the lease. Package
+// engine explains this order.
+func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) error {
+	if rq.Input.WrapTTL > 0 { // the wrapping token is stored only after the resource was made
+		if err := rq.CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login)); err != nil {
+			return err
+		}
+	}
+	r, err := rq.ProposeFirstStep(&fsm.BeginLease{Step: *enginecall.Transaction(rq), Draft: d})
+	if err != nil {
+		return err
+	}
+	until := r.At.Add(d.TTL).Time()
+	if err := enginecall.External(rq, func(ctx context.Context) error { return s.Make(ctx, until) }); err != nil {
+		abandonLease(rq, d.ID)
+		return enginecall.FinalError(rq, err)
+	}
+	if _, err = rq.Propose(&fsm.CommitLease{Caller: rq.CommandCaller(), ID: d.ID}); err == nil {
+		return nil
+	}
+	// If the outcome is unknown, a retry with the same Idempotency-Key may still receive the lease.
+	if e := new(fsm.Error); rq.Idempotency == nil || !errors.As(err, &e) || e.Code != fsm.OutcomeUnknown {
+		abandonLease(rq, d.ID)
+	}
+	return err
+}

@@ -1,0 +1,38 @@
+package mounts
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// StoreLockoutDefaults copies the node's user_lockout settings into the mount of a login, because
+// the state machine decides lockouts from the mount alone. It returns ErrStale after a change.
+func StoreLockoutDefaults(rq *request.Context) error {
+	mt := rq.Mount.Entry
+	if _, ok := rq.Node.Engines.Lockouts[mt.Type]; !ok {
+		return nil
+	}
+	want := rq.Node.Engines.LockoutOf(&mt)
+	if want == mt.Tuning.Lockout {
+		if rq.Node.Engines.OverridesLockout(&mt) {
+			warnLockoutOverridden(rq.Node, mt.UUID, mt.Path)
+		}
+		return nil
+	}
+	if !rq.State.BarrierPassed { // TuneMount writes the whole mount, so it must be current
+		return apierror.ErrStale
+	}
+	mt.Tuning.Lockout = want
+	if _, err := rq.Node.Store.Propose(rq.Ctx, &fsm.TuneMount{Mount: mt}); err != nil {
+		return fsm.Errorf(fsm.Unavailable, "cannot apply user_lockout to %s: %v", mt.Path, err)
+	}
+	return apierror.ErrStale
+}
+
+func warnLockoutOverridden(n *request.Node, uuid, path string) {
+	if _, warned := n.Engines.LockoutWarned.LoadOrStore(uuid, true); !warned {
+		n.Log.Warn("user_lockout is overridden by the mount's tuning, which may come from an earlier configuration: "+
+			"change it with `grove auth tune`", "mount", path)
+	}
+}

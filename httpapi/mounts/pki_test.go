@@ -1,0 +1,104 @@
+package mounts_test
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+// TestPKIParameterRules: neither another spelling nor a CSR escapes a policy's rules for names.
+func TestPKIParameterRules(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
+	s.Post(rootID, "pki/root/generate/internal", obj{"common_name": "Root", "key_type": "ec", "not_after": "9999-12-31T23:59:59Z"}).Want(200)
+	s.Post(rootID, "pki/roles/r", obj{
+		"key_type": "ed25519", "allow_any_name": true, "enforce_hostnames": false, "allowed_uri_sans": "*",
+	}).Want(200)
+	csr := func(common string, dns ...string) string {
+		template := &x509.CertificateRequest{Subject: pkix.Name{CommonName: common}, DNSNames: dns}
+		der, err := x509.CreateCertificateRequest(rand.Reader, template, ed25519.NewKeyFromSeed(make([]byte, 32)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
+	}
+	for i, tc := range []struct {
+		rule             string
+		allowed, refused []obj
+	}{
+		{
+			rule: `denied_parameters = {
+				common_name = ["admin.example", "*.bücher.example"], alt_names = ["admin.example"], ttl = []
+				ip_sans = ["10.0.0.1"], uri_sans = ["spiffe://example/admin"]
+			}`,
+			allowed: []obj{
+				{"common_name": "a.example", "alt_names": "b.example, c.example"}, {"csr": csr("a.example", "b.example")},
+				{"common_name": "*.a.example", "alt_names": "w*.example"},
+			},
+			refused: []obj{
+				{"common_name": "ADMIN.example"}, {"common_name": "admin.example."}, {"common_name": "a.xn--bcher-kva.example"},
+				{"common_name": "a", "alt_names": "b, Admin.example"}, {"common_name": "a", "ip_sans": "::ffff:a00:1"},
+				{"common_name": "a", "uri_sans": "spiffe://EXAMPLE/%61dmin"},
+				{"common_name": "a", "not_after": time.Now().Add(time.Hour).Format(time.RFC3339)},
+				{"csr": csr("Admin.example"), "common_name": "a"}, {"csr": csr("a", "admin.example")},
+				{"common_name": "*.example"}, {"common_name": "a", "alt_names": "b, ad*.Example"}, {"csr": csr("a", "*.example")},
+			},
+		},
+		{
+			rule:    `allowed_parameters = {csr = [], common_name = ["a.example"]}`,
+			allowed: []obj{{"csr": csr("a.example", "a.example")}, {"csr": csr(""), "common_name": "a.example"}},
+			refused: []obj{{"csr": csr("b.example"), "common_name": "a.example"}, {"csr": csr("a.example", "b.example")}},
+		},
+		{
+			rule:    `denied_parameters = {common_name = ["*-db.example"]}`,
+			allowed: []obj{{"common_name": "*.a.example"}}, refused: []obj{{"common_name": "*.example"}},
+		},
+		{rule: `allowed_parameters = {csr = []}`, allowed: []obj{{"csr": csr("a.example", "b.example")}}},
+	} {
+		name := fmt.Sprint("p", i)
+		s.Put(rootID, "sys/policies/acl/"+name, obj{"policy": "path \"pki/*\" {\ncapabilities = [\"update\"]\n" + tc.rule + "\n}"})
+		token := s.Post(rootID, "auth/token/create", obj{"policies": name}).Want(200).Text("auth.client_token")
+		for want, bodies := range map[int][]obj{200: tc.allowed, 403: tc.refused} {
+			for _, body := range bodies {
+				paths := []string{"pki/issue/r"}
+				if body["csr"] != nil {
+					paths = []string{"pki/sign/r", "pki/sign-verbatim", "pki/issuer/default/sign-verbatim/r", "pki/root/sign-intermediate"}
+				}
+				for _, path := range paths {
+					if got := s.Post(token, path, body); got.Status != want {
+						t.Errorf("rule %d, %s, %v: got %d %.200s, want %d", i, path, body, got.Status, got.Raw, want)
+					}
+				}
+			}
+		}
+	}
+	// A name that sign would refuse as malformed does not hide the others.
+	token := s.Post(rootID, "auth/token/create", obj{"policies": "p0"}).Want(200).Text("auth.client_token")
+	s.Post(token, "pki/sign-verbatim", obj{"csr": csr("a", "not a name", "admin.example")}).Want(403)
+}
+
+func TestDenyOfOneIssuerHasAWarning(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
+	for path, want := range map[string]bool{
+		"pki/issuer/root/*": true, "pki/issuer/default/sign/r": true, "pki/issuer/*": false, "pki/issuer/+/sign/r": false,
+		"cubbyhole/issuer/root": false,
+	} {
+		r := s.Put(rootID, "sys/policies/acl/p", obj{"policy": fmt.Sprintf(`path %q { capabilities = ["deny"] }`, path)})
+		if got := strings.Contains(string(r.Raw), "does not protect the issuer"); got != want {
+			t.Errorf("%s: got %s, want a warning: %t", path, r.Raw, want)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package oauthapi
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const grantType = "client_credentials"
+
+// Login performs a login on behalf of a request, with the limits and audit records of any login.
+type Login func(loginPath string, data map[string]any) (*wire.Auth, error)
+
+// Authenticate turns the client credentials of a request to an OAuth2 endpoint into an AppRole
+// login. It returns the response of the token endpoint. For the other endpoints it returns nil, and
+// the request continues with its bearer token or the ephemeral token of the login.
+func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
+	if err := checkRequest(rq); err != nil {
+		return nil, err
+	}
+	id, secret, err := takeCredentials(rq)
+	switch {
+	case err != nil:
+		return nil, err
+	case rq.Input.Token != "" && secret != "":
+		return nil, errTwoMethods
+	case rq.Input.Token != "":
+		return nil, nil
+	case id == "":
+		return nil, errNoCredentials
+	}
+	if err := rq.Barrier(); err != nil {
+		return nil, err
+	}
+	mount := clientMount(rq)
+	if !isAppRoleMount(rq, mount) {
+		return nil, invalidClient("no AppRole method is enabled at the approle_mount of sys/grove/oauth2/config")
+	}
+	rq.Input.EphemeralLogin = rq.Path != request.OAuthTokenPath
+	auth, err := login("auth/"+mount+"/login", map[string]any{"role_id": id, "secret_id": secret})
+	switch {
+	case apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests:
+		return nil, invalidClient(apierror.From(err).Error())
+	case err != nil:
+		return nil, err
+	case rq.Input.EphemeralLogin:
+		rq.Input.Token = auth.ClientToken
+		rq.Input.HTTP.Header.Del("Idempotency-Key") // keys belong to a token, and this one is new
+		return nil, nil
+	}
+	body := map[string]any{"access_token": auth.ClientToken, "token_type": "Bearer", "expires_in": auth.LeaseDuration}
+	setScope(body, auth.Policies)
+	return &wire.Response{PlainBody: body}, nil
+}
+
+// checkRequest refuses a malformed request before its login consumes a use of the secret ID.
+func checkRequest(rq *request.Context) error {
+	form := engine.Values(rq.Input.Data)
+	switch {
+	case rq.Op != acl.Update:
+		return apierror.New(http.StatusMethodNotAllowed, "use POST")
+	case rq.Input.WrapTTL > 0:
+		return apierror.BadRequest("OAuth2 responses cannot be wrapped")
+	case form.Has("dry_run") || rq.Input.HTTP.URL.Query().Has("dry_run"):
+		return apierror.BadRequest("OAuth2 has no dry_run: use auth/token/revoke")
+	case rq.Path != request.OAuthTokenPath:
+		return nil
+	case form.Text("grant_type") == "":
+		return apierror.BadRequest("the body needs grant_type=%s", grantType)
+	case form.Text("grant_type") != grantType:
+		return newError(http.StatusBadRequest, "unsupported_grant_type", "the only grant_type is "+grantType)
+	case form.Has("scope") && form["scope"] != "":
+		return newError(http.StatusBadRequest, "invalid_scope",
+			"omit scope: the token gets the policies of its AppRole")
+	}
+	return nil
+}
+
+// takeCredentials returns the client credentials (RFC 6749, 2.3.1), and removes them from the body.
+// Some libraries send them both ways, which is accepted if they are equal.
+func takeCredentials(rq *request.Context) (id, secret string, err error) {
+	form := engine.Values(rq.Input.Data)
+	formID, formSecret := form.Text("client_id"), form.Text("client_secret")
+	delete(form, "client_id")
+	delete(form, "client_secret")
+	if len(rq.Input.HTTP.Header["Authorization"]) > 1 {
+		return "", "", errTwoMethods
+	}
+	user, password, ok := rq.Input.HTTP.BasicAuth()
+	if !ok {
+		return formID, formSecret, nil
+	}
+	id, idErr := url.QueryUnescape(user)
+	secret, secretErr := url.QueryUnescape(password)
+	switch {
+	case idErr != nil || secretErr != nil || !utf8.ValidString(id) || !utf8.ValidString(secret):
+		return "", "", invalidClient("the client ID and secret must be form-encoded UTF-8")
+	case cmp.Or(formID, id) != id || cmp.Or(formSecret, secret) != secret:
+		return "", "", errTwoMethods
+	}
+	return id, secret, nil
+}

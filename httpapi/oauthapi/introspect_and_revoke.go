@@ -1,0 +1,156 @@
+package oauthapi
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func (a *api) oauthRoutes() []request.Route {
+	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
+	introspection := request.Query(fields.With(engine.Fields{"client_address": engine.Text, "scope": engine.Text}),
+		linearizable(a.introspect))
+	return []request.Route{
+		{
+			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
+			SingleFields: []string{"token", "scope"}, Ops: request.Ops{acl.Update: introspection},
+		},
+		{
+			Path: oauthPath + "revoke", Entrance: request.ByOAuthClient, SingleFields: []string{"token"},
+			Ops: request.Ops{acl.Update: request.Write(fields, revoke)},
+		},
+		{
+			Path: request.OAuthTokenPath, Entrance: request.ByOAuthClient,
+			Ops: request.Ops{acl.Update: request.Read(refuseBearer)},
+		},
+	}
+}
+
+// refuseBearer handles the token endpoint for a caller with a token. Authenticate responds to
+// clients with credentials.
+func refuseBearer(*request.Context) (*wire.Response, error) { return nil, errNoCredentials }
+
+// inspectField looks up the field "token". It returns nil if that is no live token.
+func inspectField(rq *request.Context) (*request.InspectedToken, error) {
+	id := rq.Fields.Text("token")
+	if id == "" {
+		return nil, apierror.BadRequest("the body needs the parameter token")
+	}
+	return rq.Tokens().Inspect(token.ID(id), "")
+}
+
+func looksLikeJWT(text string) bool {
+	return strings.HasPrefix(text, "eyJ") && strings.Count(text, ".") == 2
+}
+
+// introspect implements RFC 7662. It does not tell why a token is inactive. A token that lacks a
+// scope of the field "scope" is inactive, because some gateways leave that check to the server.
+func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
+	address := rq.Fields.Text("client_address")
+	client, err := netip.ParseAddr(address)
+	if err != nil && address != "" {
+		return nil, apierror.BadRequest("client_address must be an IP address")
+	}
+	required, err := requiredScopes(rq)
+	if err != nil {
+		return nil, err
+	}
+	t, err := inspectField(rq)
+	if err != nil {
+		return nil, err
+	}
+	var claims map[string]any
+	if t != nil && isActive(rq, t, address) {
+		claims = describe(rq, new(rq.Tokens().VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))))
+	} else if looksLikeJWT(rq.Fields.Text("token")) {
+		if claims, err = a.verifyIdentityToken(rq, ""); err != nil && !apierror.IsRefusal(err) {
+			return nil, err
+		}
+	}
+	active := claims != nil && hasScopes(claims, required)
+	if t != nil {
+		rq.Usage().Count(&t.Record, active, rq.Usage().ReportedOrigin(client))
+	}
+	if !active {
+		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
+	}
+	claims["active"] = true
+	return &wire.Response{PlainBody: claims}, nil
+}
+
+// isActive reports whether a live token is valid for a bearer at address, and records the use if
+// so. A token with bound CIDRs needs an address, because OAuth2 clients would not check them.
+// Introspection spends nothing, but a token whose budget is empty is inactive.
+func isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
+	a := t.Admission(rq, request.PolicyGate)
+	a.Address, a.Cost = net.JoinHostPort(address, "0"), 1
+	gate, _ := rq.Gatekeeper().Admit(a)
+	return gate == request.NoGate
+}
+
+// describe returns the members of the introspection response for an active token.
+func describe(rq *request.Context, rec *token.Record) map[string]any {
+	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
+	setScope(claims, rec.Policies)
+	if subject := subjectOf(rq, rec); subject != "" {
+		claims["sub"] = subject
+	}
+	if deadline := earliestDeadline(rq, rec); deadline != 0 {
+		claims["exp"] = deadline.Time().Unix()
+	}
+	if len(rec.Meta) > 0 {
+		claims["meta"] = rec.Meta
+	}
+	setOwner(claims, rq.Node.VouchedOwner(rec))
+	if limits := rq.Node.ShownLimits(rec); limits != nil {
+		claims["limits"] = limits
+	}
+	if rec.UseLimited() {
+		claims["num_uses"] = rec.UsesLeft
+	}
+	return claims
+}
+
+// setOwner adds the members that describe the entity of a token, if it has one.
+func setOwner(claims map[string]any, o fsm.Owner) {
+	if o.ID != "" {
+		claims["entity_id"] = o.ID
+	}
+	if o.Name != "" {
+		claims["owner"], claims["groups"] = o.Name, wire.OrEmpty(o.Groups)
+	}
+}
+
+// revoke implements RFC 7009. An unknown token is no error.
+func revoke(rq *request.Context) (*wire.Response, error) {
+	id := token.ID(rq.Fields.Text("token"))
+	if _, err := rq.Tokens().BarAdoption(id); err != nil {
+		return nil, err
+	}
+	t, err := inspectField(rq)
+	if err != nil {
+		return nil, err
+	}
+	if request.IsBatchToken(id) || t == nil && looksLikeJWT(string(id)) {
+		return nil, newError(http.StatusBadRequest, "unsupported_token_type",
+			"batch and identity tokens cannot be revoked: revoke the token that issued them")
+	}
+	if err := rq.KeyResolver().RequireCurrentHash(id); err != nil {
+		return nil, err
+	}
+	rs, err := rq.Prerender(&wire.Response{PlainBody: struct{}{}})
+	if err != nil {
+		return nil, err
+	}
+	_, err = rq.Propose(rq.KeyResolver().RevocationOf(id))
+	return rs, err
+}

@@ -1,0 +1,120 @@
+package oauthapi
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/idtoken"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const maxKeys = 64
+
+func keyRoutes() []request.Route {
+	rotation := engine.Fields{"verification_ttl": engine.Seconds}
+	fields := rotation.With(engine.Fields{
+		"rotation_period": engine.Seconds, "algorithm": engine.Text, "allowed_client_ids": engine.Strings,
+	})
+	return append(
+		collection(idtoken.KeyPrefix, request.Ops{
+			acl.Read: request.Read(readKey), acl.Update: request.Write(fields, writeKey),
+			acl.Delete: request.Write(nil, deleteKey),
+		}),
+		request.Route{
+			Path: identityPath + "key/{name}/rotate", Ops: request.Ops{acl.Update: request.Write(rotation, rotateKey)},
+		},
+	)
+}
+
+func readKey(rq *request.Context) (*wire.Response, error) {
+	k, err := idtoken.Load[idtoken.Key](rq.Node.Settings(), idtoken.KeyPrefix+rq.Fields.Text("name"))
+	if k == nil {
+		return nil, cmp.Or[error](err, apierror.ErrNotFound)
+	}
+	return identityData(map[string]any{
+		"algorithm": k.Algorithm, "allowed_client_ids": wire.OrEmpty(k.AllowedClientIDs),
+		"rotation_period": wire.Seconds(k.RotationPeriod), "verification_ttl": wire.Seconds(k.VerificationTTL),
+	}), nil
+}
+
+// newKey returns a key with the default settings and no key pair.
+func newKey() *idtoken.Key {
+	return &idtoken.Key{Algorithm: "RS256", RotationPeriod: 24 * time.Hour, VerificationTTL: 24 * time.Hour}
+}
+
+// writeKey creates a key or changes the given fields. A new algorithm causes a rotation.
+func writeKey(rq *request.Context) (*wire.Response, error) {
+	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	k, err := loadForWrite(rq, settings, idtoken.KeyPrefix, maxKeys, newKey())
+	if err != nil {
+		return nil, err
+	}
+	engine.Set(rq.Fields, "algorithm", &k.Algorithm)
+	engine.Set(rq.Fields, "rotation_period", &k.RotationPeriod)
+	engine.Set(rq.Fields, "verification_ttl", &k.VerificationTTL)
+	engine.Set(rq.Fields, "allowed_client_ids", &k.AllowedClientIDs)
+	if err := k.Validate(); err != nil {
+		return nil, err
+	}
+	if roles, err := rolesOfKey(settings, name, k.VerificationTTL); roles != "" || err != nil {
+		return nil, cmp.Or(err,
+			apierror.BadRequest("unable to update key %q: these roles have a ttl above its verification_ttl: %s",
+				name, roles))
+	}
+	if k.Algorithm != k.Current.Public.Algorithm {
+		if err := rotate(rq, k, k.VerificationTTL); err != nil {
+			return nil, err
+		}
+	}
+	if !rq.Auth.TargetExists { // no role can refer to the key yet
+		return nil, save(rq, settings, idtoken.KeyPrefix+name, k)
+	}
+	return nil, save(rq, settings, idtoken.KeyPrefix+name, k, idtoken.RolePrefix)
+}
+
+func rotateKey(rq *request.Context) (*wire.Response, error) {
+	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	k, err := idtoken.Load[idtoken.Key](settings, idtoken.KeyPrefix+name)
+	if k == nil {
+		return nil, cmp.Or(err, apierror.BadRequest("no named key found at %q", name))
+	}
+	ttl := k.VerificationTTL
+	engine.Set(rq.Fields, "verification_ttl", &ttl)
+	if err := rotate(rq, k, ttl); err != nil {
+		return nil, err
+	}
+	return nil, save(rq, settings, idtoken.KeyPrefix+name, k)
+}
+
+func rotate(rq *request.Context, k *idtoken.Key, verificationTTL time.Duration) error {
+	return withPrivateKeys(rq, func(sealer engine.Sealer) error {
+		return k.Rotate(sealer, rq.State.Now, verificationTTL)
+	})
+}
+
+// withPrivateKeys runs f in a slot for CPU-intensive work, so that RSA does not starve Raft.
+func withPrivateKeys(rq *request.Context, f func(engine.Sealer) error) error {
+	if rq.Node.Keys == nil {
+		return request.ErrNoKeys
+	}
+	slots := rq.Node.Engines.CPUSlots
+	if err := slots.Acquire(rq.Ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+		return err
+	}
+	defer slots.Release()
+	return f(rq.Node.Keys)
+}
+
+func deleteKey(rq *request.Context) (*wire.Response, error) {
+	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	if roles, err := rolesOfKey(settings, name, 0); roles != "" || err != nil {
+		return nil, cmp.Or(err,
+			apierror.BadRequest("unable to delete key %q because it is currently referenced by these roles: %s",
+				name, roles))
+	}
+	return nil, rq.PutSetting(idtoken.KeyPrefix+name, nil, settings.Read(idtoken.RolePrefix))
+}

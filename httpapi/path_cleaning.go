@@ -1,0 +1,65 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// cleanRedirect returns the redirect target for a path with empty or dot segments, or "" if the
+// path is clean. Escaped slashes and dots are data and stay unchanged.
+func cleanRedirect(u *url.URL) string {
+	if !strings.Contains(u.Path, "//") && !strings.Contains(u.Path, "/.") {
+		return ""
+	}
+	asked := u.EscapedPath()
+	to := path.Clean("/" + asked)
+	if strings.HasSuffix(asked, "/") && to != "/" {
+		to += "/"
+	}
+	switch {
+	case to == asked:
+		return ""
+	case u.RawQuery != "":
+		to += "?" + u.RawQuery
+	}
+	return to
+}
+
+// answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301
+// with a GET and report its success, so only a read gets one. A write is refused, because an empty or
+// a dot segment often comes from an unset variable, and the clean path then names another object.
+// Extra slashes around /v1/ come from joining an address, and hide no name.
+func (ro *router) answerUncleanPath(w http.ResponseWriter, r *http.Request, to string) {
+	asked := r.URL.EscapedPath()
+	clean, _, _ := strings.Cut(to, "?")
+	switch {
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		http.Redirect(w, r, to, http.StatusMovedPermanently)
+	case r.Method == "LIST" || r.Method == methodScan || apiPrefix.ReplaceAllLiteralString(asked, "/v1/") == clean:
+		http.Redirect(w, r, to, http.StatusTemporaryRedirect)
+	default:
+		ro.writeError(w, errUncleanPath)
+	}
+}
+
+var apiPrefix = regexp.MustCompile(`^/+v1/+`)
+
+var errUncleanPath = apierror.New(http.StatusBadRequest,
+	`the path has a doubled slash or a segment "." or "..", and nothing was done: check it for an empty name`)
+
+// printable reports whether a path has only printable characters. Names from paths end up in
+// terminals and logs.
+func printable(path string) bool {
+	for i := range len(path) {
+		if c := path[i]; c < ' ' || c > '~' {
+			return !strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) })
+		}
+	}
+	return true
+}

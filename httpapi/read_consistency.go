@@ -1,0 +1,112 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
+	switch v := rq.Input.HTTP.Header.Get("X-Grove-Consistency"); v {
+	case "", "stale", "linearizable":
+		return nil
+	case "dry-run": // releases that would ignore dry_run and revoke refuse this value
+		if rt != nil && (rq.Input.Data["dry_run"] == true ||
+			rt.Has(request.Streamed) && rq.Input.HTTP.URL.RawQuery == "dry_run=true") {
+			if _, declared := rt.Ops[rq.Op].Fields["dry_run"]; declared {
+				return nil
+			}
+		}
+		return apierror.BadRequest(`the consistency dry-run needs a revocation or a lock with "dry_run": ` +
+			`true in its body, or a restore with ?dry_run=true; nothing was done`)
+	default:
+		return apierror.BadRequest("header X-Grove-Consistency: %q is unknown, "+
+			"want linearizable (the default) or stale", v)
+	}
+}
+
+// requestedIndex returns the log index that the response must reflect, or 0. Only requests with a
+// caller wait for it: the others pass a read barrier or describe the node itself.
+func requestedIndex(h http.Header) (index uint64, err error) {
+	for _, name := range []string{"X-Vault-Index", "X-Grove-Index"} {
+		for _, v := range h[name] {
+			n, err := strconv.ParseUint(v, 10, 64)
+			switch {
+			case err == nil:
+				index = max(index, n)
+			case v != "" && !isVaultState(v):
+				return 0, apierror.BadRequest("header %s: %q is not a log index: want a decimal number", name, v)
+			}
+		}
+	}
+	return index, nil
+}
+
+// isVaultState reports whether a header has the form in which Vault describes the state of its
+// cluster. A client repeats that value after a migration, and it says nothing about this cluster.
+func isVaultState(header string) bool {
+	state, err := base64.StdEncoding.DecodeString(header)
+	return err == nil && bytes.HasPrefix(state, []byte("v1:"))
+}
+
+// diagnosisTimeout is how long a route that works without a quorum waits for a read barrier.
+const diagnosisTimeout = 2 * time.Second
+
+// passBarrier passes a read barrier before the first attempt at a request, if it needs one. rt may
+// be nil.
+func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
+	switch {
+	case rt != nil && rt.Ops[rq.Op].BarrierFirst:
+	case !rt.Reads(rq.Op):
+		// Apply checks the caller of a write. An engine may call another system before that, which
+		// a node with an old state must not do for a revoked token.
+		if rq.Mount == nil || rq.Mount.Engine.Match != nil || ro.cluster.Status().StateAge <= defaultStaleAge {
+			return nil
+		}
+	case rt.Has(request.WithoutQuorum):
+		if !request.LacksQuorum(ro.cluster.Status()) {
+			rq.TryBarrier(diagnosisTimeout)
+		}
+		return nil
+	case (rt == nil || !rt.Ops[rq.Op].IgnoresStale) && ro.allowsStaleRead(rq), chargedByCommand(rq, rt):
+		return nil
+	}
+	return rq.Barrier()
+}
+
+// allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.
+// It records the age of the last applied entry as the staleness.
+func (ro *router) allowsStaleRead(rq *request.Context) bool {
+	if rq.Input.HTTP.Header.Get("X-Grove-Consistency") != "stale" || !ro.withinStaleAge() {
+		return false
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(m.Now(0))) })
+	return true
+}
+
+// withinStaleAge reports whether the replica is at most StaleAge behind, which bounds how long a
+// revoked token works for stale reads.
+func (ro *router) withinStaleAge() bool {
+	st := ro.cluster.Status()
+	return st.StateAge <= ro.maxStaleAge
+}
+
+// chargedByCommand reports whether a read is preceded by a command that charges a use-limited token
+// or a budget. That command orders the read in the log, so no read barrier is needed.
+func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
+	if !rt.ChargesFirst(rq.Op) || rq.Idempotency != nil || rq.Input.WrapTTL > 0 ||
+		request.IsBatchToken(rq.Input.Token) {
+		return false
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		limited = m.Tokens().UseLimited(rq.CallerHash()) || m.Tokens().LimitsRequestsOf(rq.CallerHash())
+	})
+	return limited
+}

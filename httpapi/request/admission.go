@@ -1,0 +1,187 @@
+package request
+
+import (
+	"sync/atomic"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Gatekeeper leads a request through the gates. Its methods state the terms on which each kind of
+// request passes them.
+type Gatekeeper struct{ rq *Context }
+
+// Gatekeeper returns the Gatekeeper of the request.
+func (rq *Context) Gatekeeper() Gatekeeper { return Gatekeeper{rq} }
+
+// StrangerAdmission returns the admission of a request that needs no token.
+func StrangerAdmission(rate RateCounter) Admission {
+	return Admission{Rate: rate, Waived: ^SetOf(RateGate)}
+}
+
+// Admission returns the admission of a token that a request names. It is not counted and costs
+// nothing. t is nil if the token is not alive.
+func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
+	a := Admission{Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr, Waived: SetOf(waived...)}
+	if t != nil {
+		a.Token, a.Status = &t.Record, &t.Status
+	}
+	return a
+}
+
+// CallerAdmission returns the admission of rq.Caller for a request to rt, which may be nil. The
+// caller of this method adds Permission and Rate.
+func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
+	rq := g.rq
+	a := Admission{
+		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
+		Waived: SetOf(WrappingGate), // its policy confines a wrapping token
+	}
+	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
+	if len(a.Status.Locks) > 0 && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
+		a.Status.OnlyHeld() && rq.revokesCaller(rt) {
+		a.Waived |= SetOf(LockGate)
+	}
+	if rq.Input.WrapTTL > 0 {
+		rq.Wrapper().decideWithholding(rt)
+	}
+	if len(a.Status.Budgets) > 0 && !g.isFree(rt) {
+		a.Cost = 1
+	}
+	return a
+}
+
+// Admit passes the gates for a token other than the caller, and records its use.
+func (g Gatekeeper) Admit(a Admission) (Gate, error) {
+	gate, err := a.Pass()
+	if gate == NoGate {
+		g.recordUse(a)
+	}
+	return gate, err
+}
+
+// AdmitRequest passes the gates for the request itself, and stores the verdict in Auth.RefusedBy. A
+// token counts as used if the request is its holder's, whatever it may do.
+func (g Gatekeeper) AdmitRequest(a Admission) (err error) {
+	rq := g.rq
+	rq.Auth.RefusedBy, err = a.Pass()
+	if gate := rq.Auth.RefusedBy; gate == NoGate || gates[gate].counted == Caller {
+		g.recordUse(a)
+	}
+	if rq.Auth.RefusedBy == BudgetGate {
+		return rq.Meter().CheckBudget(a.Cost) // the refusal needs a read barrier, and is counted
+	}
+	return err
+}
+
+func (g Gatekeeper) recordUse(a Admission) {
+	if a.Token == nil || a.Token.Type == token.Batch || a.Status.Locked() ||
+		a.Now.Sub(a.Status.LastUsed) < fsm.UseResolution {
+		return
+	}
+	if uses, ok := g.rq.Node.Store.(UseRecorder); ok {
+		uses.RecordUse(a.Token.Hash, a.Now)
+	}
+}
+
+// RefuseWithoutToken refuses a request whose token is missing or cannot be valid. It returns reason,
+// unless the request is over its rate.
+func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
+	if err := g.AdmitRequest(Admission{Rate: rate}); g.rq.Auth.RefusedBy != TokenGate {
+		return err
+	}
+	return reason
+}
+
+// AdmitCaller looks up the caller on the local replica and passes all gates. It leaves rq.Caller
+// zero if the token is unknown.
+func (g Gatekeeper) AdmitCaller(rt *Route, rate RateCounter) error {
+	a, err := g.identifyCaller(rt)
+	if err != nil {
+		return err
+	}
+	a.Rate = rate
+	if rt.entrance().TakesOptionalToken() {
+		a.Waived |= SetOf(PolicyGate)
+	}
+	return g.AdmitRequest(a)
+}
+
+// Readmit checks that the caller of a wait, a stream or other long work would still be admitted. It
+// counts nothing. Only a request that is yet to be charged needs a unit in its budgets.
+func (g Gatekeeper) Readmit(rt *Route) error {
+	a, err := g.identifyCaller(rt)
+	if err != nil {
+		return err
+	}
+	if g.rq.Outcome.Decided {
+		a.Cost = 0
+	}
+	g.rq.Auth.RefusedBy, err = g.Admit(a)
+	return err
+}
+
+// AdmitRepeat reports whether the caller of a stored response may receive it again. The request was
+// authorized, counted and paid for when it first ran.
+func (g Gatekeeper) AdmitRepeat(rt *Route, caller *InspectedToken) bool {
+	a := caller.Admission(g.rq, WrappingGate, PolicyGate)
+	if rt.IgnoresLocks(g.rq.Op) {
+		a.Waived |= SetOf(LockGate)
+	}
+	gate, _ := a.Pass()
+	return gate == NoGate
+}
+
+// AdmitLargeBody passes the gates before such a body is read. The policies must grant the operation
+// on the path; AdmitCaller later checks the fields. A repeat passes as in AdmitRepeat.
+func (g Gatekeeper) AdmitLargeBody(rt *Route, rate RateCounter, isRepeat func() bool) error {
+	return g.admitEarly(rt, rate, func(a *Admission) {
+		a.Permission = (*pathPermission)(g.rq)
+		if a.Token != nil && isRepeat() {
+			a.Waived |= SetOf(PolicyGate, RateGate, BudgetGate)
+		}
+	})
+}
+
+// AdmitPage passes the gates for a page of the web interface. Its calls of the API are authorized,
+// counted and charged.
+func (g Gatekeeper) AdmitPage() error {
+	return g.admitEarly(nil, nil, func(a *Admission) { a.Waived |= SetOf(PolicyGate, RateGate, BudgetGate) })
+}
+
+// admitEarly admits the caller outside of the pipeline's attempts, and so confirms a refusal itself.
+func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admission)) error {
+	rq := g.rq
+	if rq.Input.Token == "" {
+		rq.Node.Store.View(rq.ReadClock)
+		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
+	}
+	for {
+		a, err := g.identifyCaller(rt)
+		if err != nil {
+			return err
+		}
+		a.Rate = rate
+		adjust(&a)
+		if rq.Auth.RefusedBy, err = a.Pass(); err == nil || rq.State.BarrierPassed {
+			return err
+		}
+		if err := rq.Barrier(); err != nil {
+			return err
+		}
+	}
+}
+
+// gateRefusals counts the requests that each gate has refused.
+type gateRefusals [len(gates)]atomic.Uint64
+
+// CountRefusal counts a finished request if a gate has refused it.
+func (g Gatekeeper) CountRefusal() {
+	if gate := g.rq.Auth.RefusedBy; gate != NoGate {
+		g.rq.Node.gateRefusals[gate].Add(1)
+	}
+}
+
+// GateRefusals returns the number of requests to this node that a gate has refused.
+func (n *Node) GateRefusals(g Gate) uint64 { return n.gateRefusals[g].Load() }

@@ -1,0 +1,170 @@
+package request
+
+import (
+	"sync/atomic"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// KeyResolver maps the values that clients send to the hashes of tokens. A token has several values
+// after a rotation, and another kind of hash if it was imported.
+type KeyResolver struct{ rq *Context }
+
+// KeyResolver returns the KeyResolver of the request.
+func (rq *Context) KeyResolver() KeyResolver { return KeyResolver{rq} }
+
+// RotatesSelf is the path at which a key replaces itself.
+const RotatesSelf = "sys/grove/keys/rotate-self"
+
+// MistypedKey explains the refusal of a key with a wrong checksum.
+const MistypedKey = "the checksum of the key is wrong: copy the key again"
+
+// KeyCounts counts what has happened to API keys on this node.
+type KeyCounts struct {
+	Rotations, Mistyped         atomic.Uint64
+	LeaksAccepted, LeaksIgnored atomic.Uint64
+}
+
+// TokenHash returns the Record.Hash of the token that id stands for. No token has the result if a
+// rotation has ended id.
+func (k KeyResolver) TokenHash(id token.ID) token.Hash { return k.resolve(k.KeyHash(id)) }
+
+func (k KeyResolver) resolve(key token.Hash) token.Hash {
+	h, _ := k.rq.State.Rotations.Resolve(key, k.rq.State.Now)
+	return h
+}
+
+// OverlapEnd returns the time until which id works if a rotation has replaced it, and 0 otherwise.
+func (k KeyResolver) OverlapEnd(id token.ID) token.Instant {
+	rq := k.rq
+	if id == "" || rq.State.Rotations == (fsm.Rotations{}) {
+		return 0
+	}
+	_, end := rq.State.Rotations.Resolve(k.KeyHash(id), rq.State.Now)
+	return end
+}
+
+// CallerUsesPrevious reports whether a rotation has replaced the key that the caller has sent.
+func (k KeyResolver) CallerUsesPrevious() bool {
+	return k.rq.Auth.Status.Rotation != nil && k.OverlapEnd(k.rq.Input.Token) != 0
+}
+
+// LimitToKey changes the record of a token to what holds for its key id: a previous key ends with
+// the overlap, and has a hint of its own.
+func (k KeyResolver) LimitToKey(rec *token.Record, id token.ID, status *fsm.TokenStatus) {
+	if status.Rotation == nil {
+		return
+	}
+	if end := k.OverlapEnd(id); end != 0 {
+		if rec.Hint = id.Hint(); rec.Deadline == 0 || end < rec.Deadline {
+			rec.Deadline = end
+		}
+	}
+}
+
+// ShowRotation adds the times of a token's last rotation to its description. r may be nil.
+func (k KeyResolver) ShowRotation(d *wire.TokenData, r *fsm.Rotation) {
+	if r != nil {
+		d.RotationTime = r.At.Time()
+	}
+	if r.Overlaps(k.rq.State.Now) {
+		d.PreviousKeyEnd = r.PreviousEnd.Time()
+	}
+}
+
+// RevokedKey is the subject of a revocation by value.
+type RevokedKey struct {
+	Key   token.Hash // for fsm.RevokeKey
+	Token token.Hash
+	// Replaced is the rotation of the token if the value is not its present key.
+	Replaced *fsm.Rotation
+}
+
+// FindRevoked returns what the revocation of id acts on. Unlike TokenHash, it also finds the token of a
+// key that has ended by rotating itself. It must not be called inside Store.View.
+func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
+	rq := k.rq
+	key, rotations := k.KeyHash(id), rq.State.Rotations
+	if rotations == (fsm.Rotations{}) {
+		return RevokedKey{Key: key, Token: key}
+	}
+	if l, ok := id.Lineage(rq.State.Cluster.Salt); ok {
+		r := rotations.OfLineage(l)
+		if r != nil && key != r.Key && !(key == r.Previous && r.Overlaps(rq.State.Now)) {
+			key = r.Origin
+		}
+	}
+	found := RevokedKey{Key: key}
+	rq.Node.Store.View(func(m *fsm.Machine) { found.Token, found.Replaced = m.TokenOfRevokedKey(key, rq.State.Now) })
+	return found
+}
+
+// RevocationOf returns the command that revokes id. For a replaced key, see fsm.RevokeKey.
+func (k KeyResolver) RevocationOf(id token.ID) fsm.Command {
+	found := k.FindRevoked(id)
+	if found.Replaced != nil {
+		return &fsm.RevokeKey{Caller: k.rq.CommandCaller(), Key: found.Key}
+	}
+	return &fsm.RevokeToken{Caller: k.rq.CommandCaller(), Target: fsm.Target{Token: found.Token}}
+}
+
+// WarnIfTokenSurvives reports whether id is a replaced key whose revocation leaves its token alive.
+// It warns if that revocation ends an overlap.
+func (k KeyResolver) WarnIfTokenSurvives(id token.ID) bool {
+	survives := id != "" && k.FindRevoked(id).Replaced.OutlivesKey(k.rq.Caller.Hash)
+	if survives && k.OverlapEnd(id) != 0 {
+		k.rq.Warn("this key was replaced by a rotation, so revoking it only ends the overlap: " +
+			"to end the new key too, revoke the token by its accessor")
+	}
+	return survives
+}
+
+// IsMistyped reports whether id has the form of the keys of a role, but a wrong checksum. It
+// needs no read barrier. A custom or imported token may have that form, too, so the result is false
+// if the local replica knows id, or if an old server may know it.
+func (k KeyResolver) IsMistyped(id token.ID) bool {
+	rq := k.rq
+	prefix, intact := id.KeyPrefix()
+	if prefix == "" || intact {
+		return false
+	}
+	var roles ordered.Map[role.Role]
+	var known bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		_, known = m.Lookup(k.TokenHash(id), rq.State.Now)
+		roles, known = m.Rules().RoleTable(), known || m.Adoptions().Active(rq.State.Now)
+	})
+	return !known && rq.Node.keyPrefixesOf(roles)[prefix]
+}
+
+// keyPrefixes is the set of the prefixes in one version of the table of roles.
+type keyPrefixes struct {
+	roles ordered.Map[role.Role]
+	set   map[token.KeyPrefix]bool
+}
+
+// keyPrefixesOf caches the set, so that a stranger's request does not read all roles.
+func (n *Node) keyPrefixesOf(roles ordered.Map[role.Role]) map[token.KeyPrefix]bool {
+	p := n.keyPrefixes.Load()
+	if p == nil || p.roles != roles {
+		p = &keyPrefixes{roles, map[token.KeyPrefix]bool{}}
+		for _, ro := range roles.All {
+			p.set[ro.KeyPrefix] = true
+		}
+		n.keyPrefixes.Store(p)
+	}
+	return p.set
+}
+
+// KeyHash returns the hash under which id is stored. To find a token, use TokenHash.
+func (k KeyResolver) KeyHash(id token.ID) token.Hash {
+	if h, found := k.findImported(id); found {
+		return h
+	}
+	return k.rq.Node.tokenHasher(k.rq.State.Cluster.Salt).Hash(id)
+}

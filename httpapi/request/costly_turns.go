@@ -1,0 +1,223 @@
+package request
+
+import (
+	"net/http"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
+
+// Pacer shares the processors and slots of a node among the requests that need much of them.
+type Pacer struct {
+	rq *Context
+	*paceState
+}
+
+// Pacer returns the Pacer of the request.
+func (rq *Context) Pacer() Pacer { return Pacer{rq, &rq.Outcome.pacing} }
+
+// paceState is the part of Outcome that belongs to the Pacer.
+type paceState struct {
+	steps int         // calls of Pace
+	work  *costlyWork // nil before the first turn
+}
+
+// Work of a size that the caller chooses runs in turns, which share half of the processors. So such
+// work cannot make the other clients wait for a processor.
+const (
+	// maxWaitingTurns is small, because a waiting request holds a request slot.
+	maxWaitingTurns = 256
+	maxTurnWait     = 10 * time.Second
+	// minTurn is the least for which a turn counts, because the admission before it is costly too.
+	minTurn = time.Millisecond
+	// maxTurn ends the turn of a request that waits for a database or a slow client.
+	maxTurn = 50 * time.Millisecond
+
+	// A request is costly from its start beyond one of these sizes. It decodes, compares and sorts the
+	// metadata keys of its tokens, matches the limits of its caller, and parses its filter.
+	largeTokenKeys = 256
+	largeLimits    = 16 << 10 // bytes
+	longFilter     = 256      // bytes
+
+	// freeSteps is the number of calls of Pace that need no turn.
+	freeSteps = 64
+	// pacedTurn is the time after which Pace passes the turn on.
+	pacedTurn = 2 * time.Millisecond
+	// restFactor is how long a slot stays unused after a turn, as a multiple of that turn. The rest
+	// also spaces the large commands of costly requests, which hold the state's lock on all nodes.
+	restFactor = 3
+	// callerCheck is the interval at which Pace looks up the caller.
+	callerCheck = 100 * time.Millisecond
+	// maxPacedWork is the deadline for the paced work of a request, in all its attempts.
+	maxPacedWork = 30 * time.Second
+)
+
+var (
+	errClientGone = apierror.New(http.StatusServiceUnavailable,
+		"the client has closed the connection, and nothing was done")
+	errWorkTooLong = apierror.New(http.StatusServiceUnavailable,
+		"the request needs more than 30s, and nothing was done: ask for less at once")
+)
+
+// NewTurns returns the slots for Node.Turns.
+func NewTurns() *limit.SharedSlots {
+	slots := max(1, runtime.GOMAXPROCS(0)/2)
+	return limit.NewSharedSlots(slots, slots, maxWaitingTurns, maxTurnWait)
+}
+
+// NewLargeLookups returns the slot for Node.LargeLookups.
+func NewLargeLookups() *limit.SharedSlots {
+	return limit.NewSharedSlots(1, 1, maxWaitingTurns, maxTurnWait)
+}
+
+// lookUpLargeCaller runs lookUp in the one slot for that, which then rests. Decoding a large token holds
+// the lock of the state, and precedes every gate, so even refused requests could delay all writes. Each
+// tree has a share.
+func (g Gatekeeper) lookUpLargeCaller(tree token.Hash, lookUp func(*fsm.Machine)) error {
+	rq := g.rq
+	r := rq.Input.HTTP
+	release, err := rq.Node.LargeLookups.Acquire(r.Context(), r.RemoteAddr, limit.Share{Tree: [16]byte(tree[:16])})
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	rq.Node.Store.View(lookUp)
+	time.AfterFunc(restFactor*min(time.Since(began), maxTurn), release)
+	return nil
+}
+
+// costlyWork is the state of a request that has had a turn.
+type costlyWork struct {
+	share                        limit.Share
+	endTurn                      func() // may be called again
+	turnEnd, nextCheck, deadline time.Time
+}
+
+func metaKeys(rec *token.Record) int {
+	if rec.Inherited == nil {
+		return len(rec.Meta)
+	}
+	return len(rec.Meta) + len(rec.Inherited.Meta)
+}
+
+// involvesLargeToken reports whether the caller is large, or asks for a large token.
+func (p Pacer) involvesLargeToken() bool {
+	rq := p.rq
+	keys := metaKeys(&rq.Caller)
+	switch meta := rq.Input.Data["meta"].(type) {
+	case map[string]any:
+		keys += len(meta)
+	case []any:
+		keys += len(meta)
+	}
+	return keys > largeTokenKeys || len(rq.Caller.Limits) > largeLimits
+}
+
+// AwaitCostlyTurn waits for a turn if the request involves a large token or a long filter.
+func (p Pacer) AwaitCostlyTurn() error {
+	filter, _ := p.rq.Input.Data["filter"].(string)
+	large := p.involvesLargeToken()
+	if p.work != nil || !large && len(filter) <= longFilter {
+		return nil
+	}
+	if err := p.takeTurn(large); err != nil && large {
+		return err // a filter runs anyway: a full queue must not prevent a revocation
+	}
+	return nil
+}
+
+// AwaitTurnFor waits for a turn if policies are large. It precedes their explanation, which compiles
+// and parses them without a cache.
+func (p Pacer) AwaitTurnFor(policies *TokenPolicies) error {
+	if p.work != nil || policies.textSize() <= largeLimits {
+		return nil
+	}
+	return p.takeTurn(true)
+}
+
+// Pace must precede each step of a loop whose length the caller chooses. A step costs about as much
+// as an ACL check. Pace lets other requests have their turns, and fails if the client has left, the
+// caller has ended, or the time is up. It must not be called inside Store.View.
+func (p Pacer) Pace() error {
+	if p.steps++; p.steps <= freeSteps {
+		return nil
+	}
+	if w := p.work; w != nil && time.Now().Before(w.turnEnd) {
+		return nil
+	}
+	p.EndTurn()
+	if p.rq.Input.HTTP.Context().Err() != nil {
+		return errClientGone
+	}
+	if err := p.takeTurn(true); err != nil {
+		return err
+	}
+	w, now := p.work, time.Now()
+	if now.After(w.deadline) {
+		return errWorkTooLong
+	}
+	if now.After(w.nextCheck) {
+		if err := p.checkCallerExists(); err != nil {
+			return err
+		}
+		w.nextCheck = now.Add(callerCheck)
+	}
+	w.turnEnd = time.Now().Add(pacedTurn)
+	return nil
+}
+
+// checkCallerExists refuses a caller that has ended since it was authorized.
+func (p Pacer) checkCallerExists() error {
+	rq := p.rq
+	if rq.Caller.UseLimited() && rq.Caller.UsesLeft == 0 {
+		return nil // this request has taken the last use, and is still served
+	}
+	var known bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		_, known = rq.findCaller(m)
+	})
+	if !known {
+		return apierror.ErrPermissionDenied
+	}
+	return nil
+}
+
+// takeTurn waits for a turn, which lasts until EndTurn and at most maxTurn. If rests is true and the
+// caller lacks sudo, the slot then stays unused for a while.
+func (p Pacer) takeTurn(rests bool) error {
+	if p.work == nil {
+		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
+	}
+	w, r := p.work, p.rq.Input.HTTP
+	release, err := p.rq.Node.Turns.Acquire(r.Context(), r.RemoteAddr, w.share)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	end := sync.OnceFunc(func() {
+		if !rests || w.share.Sudo {
+			release()
+			return
+		}
+		time.AfterFunc(restFactor*min(max(time.Since(began), minTurn), maxTurn), release)
+	})
+	timer := time.AfterFunc(maxTurn, end)
+	w.endTurn = func() {
+		timer.Stop()
+		end()
+	}
+	return nil
+}
+
+// EndTurn ends the turn of the request, if it has one. The pipeline calls it after the response.
+func (p Pacer) EndTurn() {
+	if w := p.work; w != nil {
+		w.endTurn()
+	}
+}

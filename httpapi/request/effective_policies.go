@@ -1,0 +1,277 @@
+package request
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// effectivePolicies decides what a token may do: it returns the names of the policies that apply to
+// rec. Every ACL of a token and every explanation derives from its result, so a new source of
+// rights belongs here, and a new limit in effectiveRights. A rule in test/arch keeps other
+// files from building an ACL.
+//
+// withheld lists the further policies of the groups that grant nothing to the token; see
+// fsm.Machine.WithholdGroups. The token may do only what it could do both with and without them, so
+// their denies hold.
+//
+// The function runs under the state machine's lock for every request. Callers must not modify the
+// results.
+func effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
+	e, ok := m.Identities().OfToken(rec.Login.Entity)
+	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
+		return rec.Policies, nil
+	}
+	proven := e
+	proof := rec.Login.Proof.Unpack()
+	keepsEarlier := proof.GroupSource != "" && m.Identities().AddPinned(&e, proof.Groups)
+	if m.WithholdGroups(&proven, rec.Login.Proof) || keepsEarlier {
+		withheld = m.Identities().Policies(&e)
+	}
+	granted := m.Identities().AddPolicies(rec.Policies, &proven)
+	return granted, slices.DeleteFunc(withheld, func(name string) bool {
+		_, found := slices.BinarySearch(granted, name)
+		return found
+	})
+}
+
+// rights names all that decides the requests of a token. Tokens with equal rights share one ACL.
+type rights struct {
+	names, withheld []string // see effectivePolicies
+	anyCase         int      // see acl.CompileCaseInsensitive
+	// limits is "" unless it has inline rules, or ceilings that are enforced.
+	limits   token.PackedLimits
+	ceilings bool // they are enforced
+	// creator is the entity of ceilings that do not have the token's own. The other fields are the proof
+	// of its login and its identity policies.
+	creator                       string
+	creatorProof                  token.PackedProof
+	creatorNames, creatorWithheld []string
+}
+
+// hasLimits reports whether anything but the policies of names must allow a request.
+func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 }
+
+// effectiveRights adds the limits of a token to its effectivePolicies.
+func effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
+	r := rights{anyCase: anyCase}
+	if r.names, r.withheld = effectivePolicies(m, rec); rec.Limits == "" {
+		return r
+	}
+	has := rec.Limits.Summary()
+	if r.ceilings = has.Ceilings > 0 && m.EnforcesCeilings(); r.ceilings || has.RuleSets > 0 {
+		r.limits = rec.Limits
+	}
+	if r.ceilings && has.Creator != "" {
+		r.setCreator(m, rec)
+	}
+	return r
+}
+
+func (r *rights) setCreator(m *fsm.Machine, rec *token.Record) {
+	r.creator, r.creatorProof = rec.Limits.Summary().Creator, rec.Login.Proof
+	r.creatorNames, r.creatorWithheld = effectivePolicies(m, r.creatorRecord())
+}
+
+func (r *rights) creatorRecord() *token.Record {
+	return &token.Record{Login: token.Login{Entity: r.creator, Proof: r.creatorProof}}
+}
+
+// creatorValues returns the values for the templates of the creator's ceilings, nil without those.
+func (r *rights) creatorValues(m *fsm.Machine) *EntityValues {
+	if r.creator == "" {
+		return nil
+	}
+	return new(entityValues(m, r.creatorRecord(), true))
+}
+
+// loadedRights holds the contents of rights at one epoch.
+type loadedRights struct {
+	epoch    uint64
+	own      policySet
+	rules    []token.RuleSet
+	ceilings []loadedCeiling
+	// withheld has the token's own policies and each ceiling once more, with the withheld policies.
+	withheld []loadedCeiling
+}
+
+type loadedCeiling struct {
+	policySet
+	ofCreator bool
+}
+
+// load reads the policies of r. A ceiling has all policies of the token, so adding r.names adds
+// exactly the identity policies that the creator and the token share.
+func (r *rights) load(m *fsm.Machine) *loadedRights {
+	limits := r.limits.Unpack()
+	l := &loadedRights{epoch: m.Epoch(), own: loadPolicies(m, r.names), rules: limits.Rules}
+	addWithheld := func(names, withheld []string, ofCreator bool) {
+		if len(withheld) > 0 {
+			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(m, wire.Union(names, withheld)), ofCreator})
+		}
+	}
+	addWithheld(r.names, r.withheld, false)
+	for i := 0; r.ceilings && i < len(limits.Ceilings); i++ {
+		c, added, withheld := limits.Ceilings[i], r.names, r.withheld
+		if c.OfCreator {
+			added, withheld = r.creatorNames, r.creatorWithheld
+		}
+		names := wire.Union(c.Policies, added)
+		l.ceilings = append(l.ceilings, loadedCeiling{loadPolicies(m, names), c.OfCreator})
+		addWithheld(names, withheld, c.OfCreator)
+	}
+	return l
+}
+
+// pendingACL is the ACL of a token, or the input for compiling it if it is not cached.
+type pendingACL struct {
+	cached  *acl.ACL
+	rights  rights
+	loaded  *loadedRights
+	creator *EntityValues
+}
+
+// lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
+// the same view in which it finds the token. It stores the values for the ACL's templates in values.
+func (n *Node) lookUpACL(m *fsm.Machine, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
+	return n.lookUpRights(m, rec, effectiveRights(m, rec, anyCase), values)
+}
+
+func (n *Node) lookUpRights(m *fsm.Machine, rec *token.Record, r rights, values *EntityValues) pendingACL {
+	p := pendingACL{cached: n.acls.get(m, &r), rights: r, creator: r.creatorValues(m)}
+	*values = entityValues(m, rec, p.cached == nil || p.cached.ReadsGroups())
+	if p.cached == nil {
+		p.loaded = r.load(m)
+	}
+	return p
+}
+
+// compileACL completes lookUpACL. It runs outside the state machine's lock, because a long policy
+// would block apply.
+func (n *Node) compileACL(p *pendingACL) *acl.ACL {
+	compiled := p.cached
+	if compiled == nil {
+		compiled = n.acls.compileAndStore(&p.rights, p.loaded)
+	}
+	if p.creator != nil {
+		return compiled.ForCreator(p.creator)
+	}
+	return compiled
+}
+
+// TokenACL returns the ACL of a token. For anyCase, see acl.CompileCaseInsensitive.
+func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
+	var p pendingACL
+	var values EntityValues
+	n.Store.View(func(m *fsm.Machine) { p = n.lookUpACL(m, rec, anyCase, &values) })
+	if values.id == "" {
+		return n.compileACL(&p)
+	}
+	return n.compileACL(&p).For(new(values))
+}
+
+// HasSudo reports whether a token has sudo on path.
+func (n *Node) HasSudo(rec *token.Record, path string) bool {
+	return n.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
+}
+
+// PolicyNames returns the names of the policies that apply to a token, including those that do not
+// exist. Callers must not modify the result.
+func (n *Node) PolicyNames(rec *token.Record) (names []string) {
+	n.Store.View(func(m *fsm.Machine) { names, _ = effectivePolicies(m, rec) })
+	return names
+}
+
+// CeilingExcess finds a right that the ceilings of a token take away, or would if the cluster
+// enforced them. It returns nil if there is none.
+func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
+	var p pendingACL
+	values := new(EntityValues)
+	n.Store.View(func(m *fsm.Machine) {
+		r := rights{limits: rec.Limits, ceilings: true}
+		r.names, _ = effectivePolicies(m, rec)
+		r.setCreator(m, rec)
+		p = n.lookUpRights(m, rec, r, values)
+	})
+	return n.compileACL(&p).For(values).Excess()
+}
+
+// TokenPolicies holds the policies that apply to a token at one moment, for explaining decisions.
+type TokenPolicies struct {
+	Names    []string // includes policies that do not exist
+	existing []policy.Policy
+	values   EntityValues
+
+	// Rules and Ceilings are the limits that take effect, in the order of token.Limits.
+	Rules    []token.RuleSet
+	Ceilings []TokenPolicies
+	// Withheld holds further lists that must allow a request. They add WithheldNames, or those of the
+	// creator; see effectivePolicies.
+	Withheld      []TokenPolicies
+	WithheldNames []string
+}
+
+// TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
+func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
+	n.Store.View(func(m *fsm.Machine) {
+		r := effectiveRights(m, rec, 0)
+		loaded, creator := r.load(m), r.creatorValues(m)
+		p = TokenPolicies{
+			Names: r.names, existing: loaded.own.list, values: entityValues(m, rec, true), Rules: loaded.rules,
+		}
+		p.Ceilings, p.Withheld = p.describe(loaded.ceilings, creator), p.describe(loaded.withheld, creator)
+		p.WithheldNames = r.withheld
+	})
+	return p
+}
+
+// describe returns the ceilings with the values for their templates.
+func (p TokenPolicies) describe(ceilings []loadedCeiling, creator *EntityValues) (all []TokenPolicies) {
+	for _, c := range ceilings {
+		ceiling := TokenPolicies{Names: c.names, existing: c.list, values: p.values}
+		if c.ofCreator {
+			ceiling.values = *creator
+		}
+		all = append(all, ceiling)
+	}
+	return all
+}
+
+// Exists reports whether the policy with that name, one of Names, exists.
+func (p TokenPolicies) Exists(name string) bool {
+	return slices.ContainsFunc(p.existing, func(one policy.Policy) bool { return one.Name == name })
+}
+
+// textSize returns the bytes of all policies and inline rules, including those of the ceilings.
+func (p TokenPolicies) textSize() (size int) {
+	for i := range p.existing {
+		size += len(p.existing[i].Text)
+	}
+	for _, set := range p.Rules {
+		for _, rule := range slices.Concat(set.Allow, set.Deny) {
+			size += len(rule)
+		}
+	}
+	for _, limit := range slices.Concat(p.Ceilings, p.Withheld) {
+		size += limit.textSize()
+	}
+	return size
+}
+
+// Review returns the warnings about the rules and the limits that match one of paths.
+func (p TokenPolicies) Review(api acl.API, paths ...string) []string {
+	warnings := acl.ReviewPaths(api, &p.values, p.existing, paths...)
+	for _, set := range p.Rules {
+		warnings = append(warnings, acl.ReviewInline(api, set, paths...)...)
+	}
+	return warnings
+}
+
+// Explain decides r as the token's ACL does without its limits, and finds the rules behind the decision.
+func (p TokenPolicies) Explain(anyCase int, r acl.Request) acl.Explanation {
+	return acl.ExplainFor(&p.values, p.existing, anyCase, r)
+}

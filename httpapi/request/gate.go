@@ -1,0 +1,210 @@
+package request
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Gate is one check of the admission chain.
+type Gate uint8
+
+// The gates, in the order in which every request passes them.
+const (
+	// NoGate means that no gate has refused a request.
+	NoGate Gate = iota
+	TokenGate
+	WrappingGate
+	AddressGate
+	EntityGate
+	LockGate
+	PolicyGate
+	RateGate
+	BudgetGate
+)
+
+// gates is the admission chain. No other code combines these checks.
+//
+// A token that fails before PolicyGate may be stolen. Its requests are therefore free and count for
+// their address, so that they use up nothing that the holder needs.
+var gates = [...]struct {
+	name  string
+	check func(Admission) error
+	// charged reports that a refusal costs a caller a use and a unit of its budgets.
+	charged bool
+	// counted tells for whom a rate limit quota counts a refused request.
+	counted Party
+}{
+	TokenGate:    {name: "token", check: checkToken, counted: Stranger},
+	WrappingGate: {name: "wrapping", check: checkWrapping, counted: Stranger},
+	AddressGate:  {name: "address", check: checkAddress, counted: Stranger},
+	EntityGate:   {name: "entity", check: checkEntity, counted: Stranger},
+	LockGate:     {name: "lock", check: checkLocks, counted: Stranger},
+	PolicyGate:   {name: "policy", check: checkPolicy, counted: Caller, charged: true},
+	RateGate:     {name: "rate", check: checkRate, counted: Nobody},
+	BudgetGate:   {name: "budget", check: checkBudget, counted: Caller},
+}
+
+// Gates yields all gates in their order.
+func Gates(yield func(Gate) bool) {
+	for g := TokenGate; int(g) < len(gates) && yield(g); g++ {
+	}
+}
+
+// String returns the name of the gate, which is also its label in the metrics.
+func (g Gate) String() string { return gates[g].name }
+
+// GateSet is a set of gates.
+type GateSet uint16
+
+// SetOf returns the set of the given gates.
+func SetOf(all ...Gate) (s GateSet) {
+	for _, g := range all {
+		s |= 1 << g
+	}
+	return s
+}
+
+// Has reports whether g is in the set.
+func (s GateSet) Has(g Gate) bool { return s&(1<<g) != 0 }
+
+// Party names for whom a rate limit quota counts a request.
+type Party uint8
+
+// The parties.
+const (
+	Nobody   Party = iota
+	Stranger       // the address of the client
+	Caller         // the group of the token
+)
+
+// Permission decides whether the policies and limits of a token allow a request.
+type Permission interface {
+	Permitted() bool
+}
+
+// RateCounter applies the rate limit quotas to a request.
+type RateCounter interface {
+	// CountRate returns an error if the request is over its rate. refused reports that another gate
+	// has refused it. A request counts once, however often it is admitted.
+	CountRate(party Party, refused bool) error
+}
+
+// Admission is all that the gates know about a request. It is passed by value, so that admitting a
+// request allocates nothing.
+type Admission struct {
+	Token  *token.Record // nil if the request has no live token
+	Status *fsm.TokenStatus
+	Now    token.Instant
+	// Address is that of the client, with a port. Via is that of a sender that reports the client's
+	// address and is not trusted to, or nil.
+	Address    string
+	Via        *string
+	Permission Permission
+	Rate       RateCounter // nil if the request is not counted
+	Cost       uint64      // the units that each budget of the token must have left
+	// Waived are the gates that do not apply. An entrance lists its exceptions, so that a new gate
+	// holds at all of them.
+	Waived GateSet
+}
+
+// Pass runs the gates, and returns the first one that refuses, with its error. It changes nothing
+// but what a.Rate counts. A request over its rate gets that error whichever gate has refused it, so
+// that its client learns nothing.
+func (a Admission) Pass() (Gate, error) {
+	for g := TokenGate; int(g) < len(gates); g++ {
+		if a.Waived.Has(g) {
+			continue
+		}
+		err := gates[g].check(a)
+		if err == nil {
+			continue
+		}
+		if party := gates[g].counted; party != Nobody && a.Rate != nil {
+			if overRate := a.Rate.CountRate(party, true); overRate != nil {
+				return RateGate, overRate
+			}
+		}
+		return g, err
+	}
+	return NoGate, nil
+}
+
+// checkToken refuses a token that is unknown, expired, revoked or used up, or whose key is replaced.
+func checkToken(a Admission) error {
+	if a.Token == nil {
+		return apierror.ErrInvalidToken
+	}
+	return nil
+}
+
+// checkWrapping refuses a wrapping token, which means nothing to other systems.
+func checkWrapping(a Admission) error {
+	if a.Token.HasPolicy(policy.Wrapping) {
+		return apierror.ErrInvalidToken
+	}
+	return nil
+}
+
+func checkAddress(a Admission) error {
+	cidrs := a.Token.BoundCIDRs
+	if !engine.AddressAllowed(cidrs, a.Address) || a.Via != nil && !engine.AddressAllowed(cidrs, *a.Via) {
+		return apierror.ErrPermissionDenied
+	}
+	return nil
+}
+
+func checkEntity(a Admission) error {
+	if a.Status.Entity != identity.Active {
+		return suspendedError(a.Status)
+	}
+	return nil
+}
+
+func checkLocks(a Admission) error {
+	if a.Status.Locked() {
+		return suspendedError(a.Status)
+	}
+	return nil
+}
+
+func suspendedError(status *fsm.TokenStatus) error {
+	if status.OnlyHeld() {
+		return apierror.New(http.StatusServiceUnavailable, status.Locks[0].Reason)
+	}
+	return apierror.New(http.StatusForbidden, "permission denied: "+status.Explain())
+}
+
+func checkPolicy(a Admission) error {
+	if !a.Permission.Permitted() {
+		return apierror.ErrPermissionDenied
+	}
+	return nil
+}
+
+func checkRate(a Admission) error {
+	switch {
+	case a.Rate == nil:
+		return nil
+	case a.Token == nil:
+		return a.Rate.CountRate(Stranger, false)
+	}
+	return a.Rate.CountRate(Caller, false)
+}
+
+// ShortBudget returns the budget that cannot pay for the request, or nil.
+func (a Admission) ShortBudget() *budget.Budget { return a.Status.Budgets.Short(a.Cost) }
+
+// checkBudget only refuses early. Apply spends the units.
+func checkBudget(a Admission) error {
+	if short := a.ShortBudget(); short != nil {
+		return overBudgetError(new(fsm.RefuseSpending(short, a.Cost, a.Now)))
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package request
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/acl"
+)
+
+// lintAPI describes the routes and mounts of a node to the linter, for one request.
+type lintAPI struct {
+	node    *Node
+	visible func(mountPath string) bool
+	routes  map[*EngineType][]acl.Route
+}
+
+// LintAPI returns the routes and mounts of the node, for a caller that may work with policies.
+func (n *Node) LintAPI() acl.API { return &lintAPI{node: n, routes: map[*EngineType][]acl.Route{}} }
+
+// VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
+// reveals them.
+func (rq *Context) VisibleLintAPI() acl.API {
+	rights, seen := rq.Node.TokenACL(&rq.Caller, 0), map[string]bool{}
+	return &lintAPI{node: rq.Node, routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
+		if _, ok := seen[path]; !ok {
+			seen[path] = rights.GrantsBelow(path)
+		}
+		return seen[path]
+	}}
+}
+
+func (a *lintAPI) Routes() []acl.Route { return a.node.LintRoutes }
+
+func (a *lintAPI) MountOf(path string) acl.Mount {
+	if i := slices.IndexFunc(mount.Reserved,
+		func(prefix string) bool { return strings.HasPrefix(path, prefix) }); i >= 0 {
+		return acl.Mount{Path: mount.Reserved[i]}
+	}
+	mt := a.node.MountOf(path)
+	return a.describe(&mt)
+}
+
+func (a *lintAPI) Mounts(prefix string) (all []acl.Mount) {
+	var mounts []mount.Mount
+	a.node.Store.View(func(m *fsm.Machine) {
+		m.MountTable().ByPath().From(prefix, func(path string, mt mount.Mount) bool {
+			if strings.HasPrefix(path, prefix) {
+				mounts = append(mounts, mt)
+			}
+			return strings.HasPrefix(path, prefix)
+		})
+	})
+	for i := range mounts {
+		if described := a.describe(&mounts[i]); described.Path != "" {
+			all = append(all, described)
+		}
+	}
+	return all
+}
+
+func (a *lintAPI) describe(mt *mount.Mount) acl.Mount {
+	if mt.Path == "" || a.visible != nil && !a.visible(mt.Path) {
+		return acl.Mount{}
+	}
+	described, t := acl.Mount{Path: mt.Path}, a.node.Engines.Of(mt)
+	switch {
+	case t == nil:
+		return described
+	case t.Match != nil && IsVersionedKV(mt):
+		described.KVVersion = 2
+	case t.Match != nil:
+		described.KVVersion = 1
+	}
+	if a.routes[t] == nil {
+		for _, p := range t.Paths {
+			a.routes[t] = appendLintRoutes(a.routes[t], p.Route)
+		}
+	}
+	described.Routes = a.routes[t]
+	return described
+}
+
+// DescribeRoutes returns the value of Node.LintRoutes.
+func DescribeRoutes(routes []Route) (all []acl.Route) {
+	for i := range routes {
+		all = appendLintRoutes(all, &routes[i])
+	}
+	return all
+}
+
+// patternVariable matches a variable of a static route, or of an engine's path.
+var patternVariable = regexp.MustCompile(`\{(\w+)((?:[^{}]|\{[^{}]*\})*)\}`)
+
+// appendLintRoutes describes rt, and for a list also its path with a final slash.
+func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
+	described := acl.Route{
+		Fields: map[acl.Operation]engine.Fields{}, IgnoresPolicies: !rt.Entrance.HasCaller() && !rt.Enters(Check),
+	}
+	for op, o := range rt.Ops { // order: fills a map
+		described.Fields[op] = o.Fields
+	}
+	pattern := patternVariable.ReplaceAllStringFunc(strings.TrimSuffix(rt.Path, OptionalSlash),
+		func(variable string) string {
+			m := patternVariable.FindStringSubmatch(variable)
+			described.Variables = append(described.Variables, m[1])
+			if m[2] == "..." || strings.Contains(m[2], ".+") || strings.Contains(m[2], ".*") ||
+				strings.Contains(strings.ReplaceAll(m[2], "[^/]", ""), "/") {
+				return "*"
+			}
+			return "+"
+		})
+	if before, _, spansSegments := strings.Cut(pattern, "*"); spansSegments {
+		described.Pattern = before + "*"
+		return append(all, described)
+	}
+	described.Pattern = pattern
+	all = append(all, described)
+	if _, lists := rt.Ops[acl.List]; lists && !strings.HasSuffix(pattern, "/") {
+		described.Pattern += "/"
+		all = append(all, described)
+	}
+	return all
+}

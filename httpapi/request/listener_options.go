@@ -1,0 +1,38 @@
+package request
+
+import (
+	"context"
+
+	"github.com/tokengrove/grove/httpapi/field"
+)
+
+// Listener holds the options of the listener that has received a request.
+type Listener struct {
+	PublicMetrics bool  // sys/metrics needs no token
+	NoMetrics     bool  // sys/metrics is refused
+	MaxBody       int64 // in bytes; see BodyLimit
+	// NoRekey and NoRootByKeys refuse unseal keys for a rekey or a root token, unless a token sends them.
+	NoRekey, NoRootByKeys bool
+}
+
+type listenerKey struct{}
+
+// Context returns the base context for the requests of the listener.
+func (l Listener) Context() context.Context {
+	return context.WithValue(context.Background(), listenerKey{}, l)
+}
+
+// ListenerOf returns the options in the context of a request, or the zero value.
+func ListenerOf(ctx context.Context) Listener {
+	l, _ := ctx.Value(listenerKey{}).(Listener)
+	return l
+}
+
+// BodyLimit returns the size limit of a body. A listener can only lower field.MaxBody, because the
+// memory for bodies and the size of log entries are planned with that limit.
+func (l Listener) BodyLimit() int64 {
+	if l.MaxBody <= 0 {
+		return field.MaxBody
+	}
+	return min(l.MaxBody, field.MaxBody)
+}

@@ -1,0 +1,47 @@
+package request
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// MountTTLs returns the effective default and maximum TTL of the mount at path.
+func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
+	var mt mount.Mount
+	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(path) })
+	return EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+}
+
+// EffectiveTTLs returns the TTLs of a mount, using the system's values where it has none.
+func EffectiveTTLs(mt *mount.Mount, systemDefault, systemMax time.Duration) (defaultTTL, maxTTL time.Duration) {
+	defaultTTL, maxTTL = cmp.Or(mt.DefaultTTL, systemDefault), cmp.Or(mt.MaxTTL, systemMax)
+	return min(defaultTTL, maxTTL), maxTTL
+}
+
+// MinNonZero returns the smallest of several limits, where 0 means unlimited.
+func MinNonZero(maxima ...time.Duration) time.Duration {
+	var d time.Duration
+	for _, m := range maxima {
+		if m > 0 && (d == 0 || m < d) {
+			d = m
+		}
+	}
+	return d
+}
+
+// WarnCapped warns that a TTL or period was reduced to limit. It does nothing if asked is 0.
+func (rq *Context) WarnCapped(asked, limit time.Duration, period bool) {
+	switch {
+	case asked == 0:
+	case period:
+		rq.Warn("period of %q exceeded the effective max_ttl of %q; period value is capped accordingly",
+			wire.FormatDuration(asked), wire.FormatDuration(limit))
+	default:
+		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly",
+			wire.FormatDuration(asked), wire.FormatDuration(limit))
+	}
+}

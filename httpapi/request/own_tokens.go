@@ -1,0 +1,57 @@
+package request
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+)
+
+// OwnPrefix starts the routes with which a holder acts on its own tokens.
+const OwnPrefix = "sys/grove/own/"
+
+// ownEntityPath is the path that a login must be allowed to read to act on the other tokens of its
+// entity. Machines share entities, so for them a rule must name the path without a wildcard, which
+// the default policy does not.
+const ownEntityPath = OwnPrefix + "entity"
+
+// Holder returns the caller as the holder of its own tokens. It must not be called inside
+// Store.View.
+func (rq *Context) Holder() fsm.OwnScope {
+	h := fsm.OwnScope{Token: rq.Caller.Hash}
+	if rq.Caller.FromLogin() && rq.Caller.Login.Entity != "" {
+		rules := rq.Node.TokenACL(&rq.Caller, 0)
+		h.Entity = rules.Allowed(acl.Request{Op: acl.Read, Path: ownEntityPath}).Allowed &&
+			(rules.Names(ownEntityPath) || rq.Node.isSignIn(&rq.Caller) || !rq.Node.Enforces(fsm.SwitchMachines))
+	}
+	return h
+}
+
+// MethodsOfPeople are the types of login methods at which every login counts as that of a person.
+var MethodsOfPeople = []string{"userpass", "ldap", "github"}
+
+// isSignIn reports whether the token of a login belongs to a person, as far as its method tells.
+func (n *Node) isSignIn(rec *token.Record) bool {
+	var mt mount.Mount
+	n.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Containing(rec.Path) })
+	if mt.Type == "jwt" || mt.Type == "oidc" {
+		return strings.HasPrefix(rec.Path, mt.Path+"oidc/") // the flow in a browser
+	}
+	return slices.Contains(MethodsOfPeople, mt.Type)
+}
+
+// FindOwn looks up the caller or one of its tokens on the local replica. A foreign token is
+// not found.
+func (ts Tokens) FindOwn(a token.Accessor) (rec token.Record, ok bool) {
+	rq := ts.rq
+	h := rq.Holder()
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if m.Tokens().Holds(h, a, rq.State.Now) {
+			rec, ok = m.LookupAccessor(a, rq.State.Now)
+		}
+	})
+	return rec, ok
+}

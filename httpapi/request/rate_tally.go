@@ -1,0 +1,66 @@
+package request
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/quota"
+)
+
+// RateTally collects the costs in rate limit quotas of a request that stands for many others.
+type RateTally struct {
+	Table *quota.RateTable // nil without quotas
+	Costs []RateCost
+	index map[*quota.RateRule]int // into Costs
+}
+
+// RateCost is the number of requests that count against one quota.
+type RateCost struct {
+	Rule     *quota.RateRule
+	Path     string // the first one that the quota covers
+	Requests uint64
+	added    uint64 // by RateTally.Add
+}
+
+// Include makes the cost in the quota of a path at least 1.
+func (t *RateTally) Include(path string) {
+	if i, ok := t.find(path); ok {
+		t.Costs[i].Requests = max(1, t.Costs[i].Requests)
+	}
+}
+
+// Add adds 1 to the cost in each quota that covers one of the paths.
+func (t *RateTally) Add(paths ...string) {
+	added := make([]int, 0, 4)
+	for _, path := range paths {
+		if i, ok := t.find(path); ok && !slices.Contains(added, i) {
+			added = append(added, i)
+			t.Costs[i].added++
+			t.Costs[i].Requests = t.Costs[i].added
+		}
+	}
+}
+
+// find returns the position of the quota of a path in Costs.
+func (t *RateTally) find(path string) (i int, ok bool) {
+	if t.Table == nil {
+		return 0, false
+	}
+	rule := t.Table.Find(path, "")
+	if rule == nil || t.Table.Config.Exempts(path) {
+		return 0, false
+	}
+	if i, ok := t.index[rule]; ok {
+		return i, true
+	}
+	if t.index == nil {
+		t.index = map[*quota.RateRule]int{}
+	}
+	t.index[rule], t.Costs = len(t.Costs), append(t.Costs, RateCost{Rule: rule, Path: path})
+	return len(t.Costs) - 1, true
+}
+
+// CountRates raises what the request has counted in each quota to its cost in t, or refuses it.
+func (rq *Context) CountRates(t *RateTally) error { return rq.Node.RateLimits.CountTally(rq, t, false) }
+
+// CheckRates is CountRates for a dry run, and counts nothing.
+func (rq *Context) CheckRates(t *RateTally) error { return rq.Node.RateLimits.CountTally(rq, t, true) }

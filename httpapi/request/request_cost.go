@@ -1,0 +1,143 @@
+package request
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Meter decides what a request costs its caller: one of its uses, and units of its token budgets.
+// Apply takes the payment.
+type Meter struct{ rq *Context }
+
+// Meter returns the Meter of the request.
+func (rq *Context) Meter() Meter { return Meter{rq} }
+
+// tokenBudgetRefusals counts the requests that token budgets have refused, by the limit.
+type tokenBudgetRefusals struct{ requests, tokens atomic.Uint64 }
+
+// TokenBudgetRefusals returns how many requests to this node were refused for lack of requests, and
+// how many for lack of room for a token.
+func (n *Node) TokenBudgetRefusals() (requests, tokens uint64) {
+	return n.tokenBudgetRefusals.requests.Load(), n.tokenBudgetRefusals.tokens.Load()
+}
+
+// CountsRequests reports whether a budget counts the requests of the caller.
+func (mt Meter) CountsRequests() bool {
+	return mt.rq.Caller.Budget != 0 && mt.rq.Auth.Status.Budgets.LimitsRequests()
+}
+
+// CheckBudget refuses the request if a budget of the caller has less than cost units left. That
+// refusal needs no log entry, because the replica has passed a read barrier. A nil result promises
+// nothing: Apply decides.
+func (mt Meter) CheckBudget(cost uint64) error {
+	rq := mt.rq
+	short := rq.Auth.Status.Budgets.Short(cost)
+	switch {
+	case short == nil:
+		return nil
+	case !rq.State.BarrierPassed || mt.isAnswered():
+		return apierror.ErrStale
+	}
+	return mt.budgetError(new(fsm.RefuseSpending(short, cost, rq.State.Now)))
+}
+
+// checkCommandCost is CheckBudget for the cost of a command.
+func (mt Meter) checkCommandCost(c fsm.Command) error {
+	if mt.rq.Caller.Budget == 0 {
+		return nil
+	}
+	return mt.CheckBudget(fsm.CostOf(c))
+}
+
+// isAnswered reports whether an earlier copy of the request was applied since the pipeline has looked
+// for its answer. That copy may have spent the last unit.
+func (mt Meter) isAnswered() (answered bool) {
+	rq := mt.rq
+	if rq.Idempotency != nil {
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			_, answered = m.Deduplication().Answer(rq.Caller.Hash, rq.Idempotency.Key, rq.State.Now)
+		})
+	}
+	return answered
+}
+
+// budgetError returns the error for a refusal by a token budget, and nil for any other result.
+func (mt Meter) budgetError(r *fsm.Result) error {
+	rq := mt.rq
+	if r.Refusal == nil {
+		return nil
+	}
+	counter := &rq.Node.tokenBudgetRefusals.requests
+	switch r.Refusal.Reason {
+	case refusal.BudgetSpent, refusal.BudgetSpentUntil, refusal.CostExceedsBudget:
+	case refusal.BudgetTokensFull:
+		counter = &rq.Node.tokenBudgetRefusals.tokens
+	default:
+		return nil
+	}
+	if !rq.Outcome.OverTokenBudget {
+		rq.Outcome.OverTokenBudget = true
+		counter.Add(1)
+	}
+	return overBudgetError(r)
+}
+
+func overBudgetError(r *fsm.Result) error {
+	return &apierror.Error{
+		Status: http.StatusTooManyRequests, Messages: []string{r.Refusal.Error()}, RetryAfter: r.Granted,
+	}
+}
+
+// UpdateCaller takes the record and the budgets of the caller from the result of its charge.
+func (mt Meter) UpdateCaller(r *fsm.Result) {
+	if r.Caller != nil {
+		mt.rq.Caller = *r.Caller
+	}
+	if budgets := r.Budgets(); budgets != nil {
+		mt.rq.Auth.Status.Budgets = budgets
+	}
+}
+
+// budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and that room is
+// there now. Dead tokens count until they are audited and reclaimed, so it waits for that: a client
+// that has just revoked a token can create the next one.
+func (mt Meter) budgetGainsRoom(r *fsm.Result) (room bool) {
+	rq := mt.rq
+	if r.Refusal == nil || r.Refusal.Reason != refusal.BudgetTokensFull {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, maxReclaimWait)
+	defer cancel()
+	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil &&
+		rq.Node.Store.WaitIndex(ctx, index) == nil; {
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			room = m.TokenBudgets().Chain(rq.Caller.Budget, 0).Full() == nil
+			pending, index = m.Tokens().HasDead(r.At), m.Index()+1
+		})
+	}
+	return room
+}
+
+// OwesCharge reports whether the caller must pay for a request that has ended without a command.
+func (mt Meter) OwesCharge(failed bool) bool {
+	rq := mt.rq
+	switch gate := rq.Auth.RefusedBy; {
+	case rq.Outcome.Decided || rq.Outcome.Free || rq.Outcome.OverTokenBudget || !mt.IsCharged():
+		return false
+	case gate != NoGate && !gates[gate].charged:
+		return false
+	}
+	// An empty budget cannot pay for a refusal.
+	return !failed || !rq.State.BarrierPassed || rq.Auth.Status.Budgets.Short(1) == nil
+}
+
+// IsCharged reports whether requests cost the caller a use or a unit of a budget. A locked token
+// keeps both.
+func (mt Meter) IsCharged() bool {
+	return (mt.rq.Caller.UseLimited() || mt.CountsRequests()) && !mt.rq.Auth.Status.Locked()
+}

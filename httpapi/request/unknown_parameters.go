@@ -1,0 +1,43 @@
+package request
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Strict makes an operation refuse unknown parameters. If a misspelled "filter" were ignored, the
+// request would select all tokens.
+func (op Operation) Strict() Operation {
+	run := op.Run
+	op.Run = func(rq *Context) (*wire.Response, error) {
+		if err := CheckParameters(rq, op.Fields); err != nil {
+			return nil, err
+		}
+		return run(rq)
+	}
+	return op
+}
+
+// CheckParameters refuses unknown parameters, and those in the query of a request with a body.
+func CheckParameters(rq *Context, allowed engine.Fields) error {
+	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
+	delete(query, "dry_run")
+	switch method, unknown := rq.Input.HTTP.Method, rq.Outcome.IgnoredFields; {
+	case err != nil:
+		return apierror.BadRequest("the query is not URL-encoded: %v", err)
+	case (method == http.MethodPost || method == http.MethodPut) && len(query) > 0:
+		return apierror.BadRequest("only dry_run is allowed in the query: send the other parameters in the body")
+	case len(unknown) > 0:
+		return apierror.BadRequest("unknown parameter %.64q; allowed: %s",
+			unknown[0], cmp.Or(strings.Join(slices.Sorted(maps.Keys(allowed)), ", "), "none"))
+	}
+	return nil
+}

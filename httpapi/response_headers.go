@@ -1,0 +1,37 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Header values of every response. They are shared and must not be modified.
+var (
+	noStore         = []string{"no-store"}
+	jsonContentType = []string{"application/json"}
+	hstsHeader      = []string{"max-age=31536000; includeSubDomains"}
+)
+
+// writeHeaders sets the headers that describe the outcome, for errors too.
+func writeHeaders(w http.ResponseWriter, rq *request.Context) {
+	if rq.Outcome.Index > 0 {
+		i := []string{strconv.FormatUint(rq.Outcome.Index, 10)}
+		h := w.Header()
+		h["X-Vault-Index"], h["X-Grove-Index"] = i, i
+	}
+	if len(rq.Outcome.Advice) > 0 {
+		w.Header()[wire.WarningHeader] = rq.Outcome.Advice
+	}
+	if rq.Outcome.RevokedTokens > 0 {
+		w.Header().Set("X-Grove-Revoked", strconv.FormatUint(rq.Outcome.RevokedTokens, 10))
+	}
+	if rq.Idempotency != nil && rq.Idempotency.Replayed {
+		w.Header().Set("Idempotency-Replayed", "true")
+	}
+	if rq.State.Staleness >= 0 {
+		w.Header().Set("X-Grove-Age-Ms", strconv.FormatInt(rq.State.Staleness.Milliseconds(), 10))
+	}
+}

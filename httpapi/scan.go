@@ -1,0 +1,39 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// methodScan is OpenBao's method for a list of all depths. In Grove a scan is a list with the field
+// "scan", so policies, quotas and audit devices treat it like any other list.
+const methodScan = "SCAN"
+
+// scanQuery returns the query of the list that a scan stands for. It drops the synonym "recursive",
+// so that a policy cannot judge another value than the one that counts.
+func scanQuery(query url.Values) url.Values {
+	query.Del("list")
+	query.Del("recursive")
+	query.Set("scan", "true")
+	return query
+}
+
+var errNoScan = apierror.New(http.StatusMethodNotAllowed,
+	apierror.Multi("unsupported operation: only the folders of KV mounts can be scanned; list this path instead"))
+
+// checkScan refuses the scan of a list that has no depths to offer. Its top level would pass for the
+// whole content.
+func checkScan(rq *request.Context, op *request.Operation) error {
+	if rq.Op != acl.List || op.Fields["scan"] != 0 {
+		return nil
+	}
+	if scan, _ := field.ToBool(rq.Input.Data["scan"]); scan {
+		return errNoScan
+	}
+	return nil
+}

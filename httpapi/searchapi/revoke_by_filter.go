@@ -1,0 +1,60 @@
+package searchapi
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var revokeFeature = request.Feature{Name: "a revocation by filter", Since: fsm.FilterVersion}
+
+var revokeFields = engine.Fields{"filter": engine.Text, "expect": engine.Integer, "dry_run": engine.Boolean}
+
+// filterScope validates a revocation by filter.
+func filterScope(rq *request.Context) (scope fsm.Scope, err error) {
+	if err := request.CheckParameters(rq, revokeFields); err != nil {
+		return scope, err
+	}
+	switch scope.Filter, err = rq.Selection().Filter(); {
+	case err != nil:
+		return scope, err
+	case scope.Filter.Empty():
+		return scope, apierror.BadRequest(`a filter is needed, such as meta.owner == "team-a"; ` +
+			`the empty one would revoke every token`)
+	}
+	if _, err := revocation.ExpectedTokens(rq); err != nil {
+		return scope, err
+	}
+	if err := checkEmptyMetadata(scope.Filter); err != nil {
+		return scope, err
+	}
+	if slices.ContainsFunc(scope.Filter.Conditions(),
+		func(c *filter.Condition) bool { return c.Field == filter.Type && c.Value == "batch" }) {
+		rq.Warn("batch tokens are not stored, so no filter revokes them: lock them, or revoke their parent or path")
+	}
+	return scope, nil
+}
+
+func revokeByFilter(rq *request.Context) (*wire.Response, error) {
+	scope, err := filterScope(rq)
+	if err != nil {
+		return nil, err
+	}
+	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
+		return nil, err
+	}
+	if err := checkRootIsMeant(rq, scope); err != nil {
+		return nil, err
+	}
+	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String(), Dialect: scope.Filter.Dialect()}
+	if c.Expect, err = revocation.ExpectedTokens(rq); err != nil {
+		return nil, err
+	}
+	return revocation.Propose(rq, scope, c)
+}

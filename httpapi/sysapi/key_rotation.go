@@ -1,0 +1,78 @@
+package sysapi
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var rotateFields = engine.Fields{
+	"enabled": engine.Boolean, "interval": engine.Seconds, "max_operations": engine.Integer,
+}
+
+// dataKeys returns the keyring of the local replica.
+func dataKeys(n *request.Node) (r *keyring.Ring) {
+	n.Store.View(func(m *fsm.Machine) { r = m.Keyring() })
+	return r
+}
+
+// keyStatus describes the newest data key. Encryptions are not counted, because the key has no
+// usage limit.
+func keyStatus(rq *request.Context) (*wire.Response, error) {
+	k := dataKeys(rq.Node).Last()
+	if k.Term == 0 {
+		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet")
+	}
+	return &wire.Response{Data: map[string]any{
+		"term": k.Term, "install_time": k.Installed.Time().Format(time.RFC3339Nano), "encryptions": 0,
+	}, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// rotateKey adds a data key for all future encryption. Older keys remain for decryption.
+func rotateKey(rq *request.Context) (*wire.Response, error) {
+	if rq.Node.Keys == nil {
+		return nil, request.ErrNoKeys
+	}
+	k, err := rq.Node.Keys.Mint()
+	if err != nil {
+		return nil, err
+	}
+	_, err = rq.Propose(&fsm.AddKey{Caller: rq.CommandCaller(), Key: k})
+	return nil, err
+}
+
+func readRotation(rq *request.Context) (*wire.Response, error) {
+	r := dataKeys(rq.Node).Rotation
+	data := map[string]any{"enabled": !r.Disabled, "interval": 0, "max_operations": r.Limit()}
+	if r.Interval > 0 {
+		data["interval"] = r.Interval.String()
+	}
+	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+}
+
+// writeRotation changes the fields that are sent.
+func writeRotation(rq *request.Context) (*wire.Response, error) {
+	disabled := !rq.Fields.Boolean("enabled")
+	c := &fsm.PutKeyRotation{
+		Caller: rq.CommandCaller(), Interval: field.IfSent(rq.Fields, "interval", rq.Fields.Seconds),
+	}
+	if rq.Fields.Has("enabled") {
+		c.Disabled = &disabled
+	}
+	if rq.Fields.Has("max_operations") {
+		n := rq.Fields.Integer("max_operations")
+		if n == 0 {
+			return nil, apierror.BadRequest("max_operations must be in the range [%d,%d]",
+				keyring.MinOperations, keyring.MaxOperations)
+		}
+		c.Operations = &n
+	}
+	_, err := rq.Propose(c)
+	return nil, err
+}

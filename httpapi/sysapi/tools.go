@@ -1,0 +1,20 @@
+package sysapi
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// toolOps serves a handler that needs no mount and changes nothing.
+func toolOps(fields engine.Fields, h engine.Handler) request.Ops {
+	return request.Ops{acl.Update: request.Query(fields, func(rq *request.Context) (*wire.Response, error) {
+		rs, err := h(rq.Ctx, &engine.Request{Values: rq.Fields, Rand: rq.Node.Rand})
+		if err != nil {
+			return nil, err
+		}
+		rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+		return &wire.Response{Data: rs.Data, MountType: "system"}, nil
+	})}
+}

@@ -1,0 +1,40 @@
+package tokenapi
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// reportLeak revokes the key in the field "token" for a stranger. The response depends only on the
+// text of the key, so it does not tell whether the key existed. An unknown key costs no log entry.
+func reportLeak(rq *request.Context) (*wire.Response, error) {
+	id := token.ID(rq.Fields.Text("token"))
+	switch prefix, intact := id.KeyPrefix(); {
+	case prefix == "":
+		return nil, apierror.BadRequest("field token: want an API key, "+
+			"which is a prefix such as acme_live_ and %d letters and digits; "+
+			"other tokens revoke themselves at auth/token/revoke-self", token.KeyBodyLength)
+	case !intact:
+		return nil, errMistypedField
+	}
+	if err := rq.Barrier(); err != nil {
+		return nil, err
+	}
+	rq.Node.Store.View(rq.ReadClock)
+	found, accepted := rq.KeyResolver().FindRevoked(id), false
+	rq.Node.Store.View(func(m *fsm.Machine) { accepted = m.AcceptsLeakReport(found.Token, rq.State.Now) })
+	if !accepted {
+		rq.Node.KeyCounts.LeaksIgnored.Add(1)
+		return nil, nil
+	}
+	_, err := rq.Propose(&fsm.RevokeKey{Key: found.Key, Leaked: true})
+	if rq.Outcome.Index = 0; err == nil { // the header with the index would reveal the write
+		rq.Node.KeyCounts.LeaksAccepted.Add(1)
+	}
+	return nil, err
+}
+
+var errMistypedField = apierror.BadRequest("field token: %s", request.MistypedKey)

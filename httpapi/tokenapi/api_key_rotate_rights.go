@@ -1,0 +1,353 @@
+package tokenapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// takeover is the rotation of another token. The caller receives the new key, so it must be able to
+// create a token with the same rights.
+type takeover struct {
+	rq     *request.Context
+	target *token.Record
+	status fsm.TokenStatus // of the target
+	// descendant reports that the caller is an ancestor of the target. The target then has the caller's
+	// narrowing and budget. It lacks the caller's ceilings if sudo or a role made a token between them.
+	descendant bool
+}
+
+// checkTakeover refuses a rotation that would give the caller more than it could create.
+func checkTakeover(rq *request.Context, target *token.Record, anyTree bool) error {
+	t := takeover{rq: rq, target: target}
+	if target.Hash == rq.Caller.Hash {
+		return apierror.BadRequest("this is the accessor of the calling token, which rotates itself at %s",
+			request.RotatesSelf)
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		t.descendant, t.status = m.Tokens().HasAncestor(target.Hash, rq.Caller.Accessor), m.Tokens().Status(target.Hash,
+			rq.State.Now)
+	})
+	if !t.descendant && !anyTree {
+		return apierror.New(http.StatusForbidden,
+			"permission denied: you can rotate only the descendants of your token, because another token's key "+
+				"would outlive yours: create a new token and revoke this one, or use "+rotatesAny+" with sudo")
+	}
+	if reason := t.obstacle(); reason != "" {
+		return apierror.New(http.StatusForbidden,
+			"permission denied: you can rotate only a token that you could create, but "+reason)
+	}
+	return nil
+}
+
+// obstacle returns why the caller could not create the target, "" if it could.
+func (t *takeover) obstacle() string {
+	caller, target := &t.rq.Caller, t.target
+	switch root := target.HasPolicy(policy.Root); {
+	case caller.Type == token.Batch || caller.UseLimited():
+		return "a batch token or a token with limited uses creates none"
+	case t.status.Entity != identity.Active:
+		return "its entity is disabled or deleted"
+	case root && !caller.HasPolicy(policy.Root):
+		return "this is a root token"
+	case root && target.TTL == 0 && caller.TTL != 0:
+		return "this root token never expires, and yours does"
+	case !t.descendant && t.escapesLimits():
+		return "this token is outside of the rules, addresses or budget that limit yours"
+	case caller.HasPolicy(policy.Root):
+		return ""
+	case target.FromLogin():
+		return "this token comes from a login"
+	case target.Role != "":
+		return t.obstacleOfRole()
+	}
+	return t.obstacleWithoutRole()
+}
+
+// escapesLimits reports whether the caller passes limits to all tokens that it creates, which a token
+// outside of its tree may lack.
+func (t *takeover) escapesLimits() bool {
+	return t.rq.Caller.Limits.Narrowed() || t.rq.Caller.Budget != 0
+}
+
+// The reasons that hold with and without a role.
+const (
+	notAllowedAt      = "your policies do not allow creating it at "
+	ofAnotherEntity   = "it belongs to another entity, or to another login of yours"
+	periodNeedsSudo   = "a periodic token needs sudo"
+	outsideOfCeilings = "your policies would limit such a token, and they do not limit this one"
+	livesTooLong      = "it lives longer than a new token can"
+)
+
+func (t *takeover) obstacleOfRole() string {
+	rq, target := t.rq, t.target
+	ro, ok := findRole(rq, target.Role)
+	if !ok {
+		return fmt.Sprintf("its role %q no longer exists", target.Role)
+	}
+	path, fields := createPath+"/"+ro.Name, t.creationFields()
+	inherited := target.Login.Entity == "" || t.inheritsEntity(path)
+	alias := ""
+	if !inherited {
+		alias = tokenAliasOf(rq, target.Login.Entity)
+		fields["entity_alias"] = alias
+	}
+	usual, _ := ro.policies(nil, rq.Caller.Policies, !ro.TokenNoDefaultPolicy)
+	switch decision := t.decide(path, fields, usual); {
+	case !decision.Allowed:
+		return notAllowedAt + path
+	case ro.restricts() && !ro.allows(target.Policies, rq.Caller.Policies),
+		!ro.restricts() && !decision.Sudo && !t.callerHasPolicies():
+		return fmt.Sprintf("the role %q does not give you its policies", ro.Name)
+	case inherited && target.Login.Entity != "" && ro.IssuesCustomerKeys() && rq.Node.Enforces(fsm.SwitchAPIKeys):
+		return fmt.Sprintf("it has your entity, which the role %q now keeps from its keys: create a new one", ro.Name)
+	case t.exceeds(ro):
+		return fmt.Sprintf("the role %q now limits addresses, uses, renewals, the type or the budget, "+
+			"and this token exceeds that limit", ro.Name)
+	case t.outlives(ro):
+		return livesTooLong
+	case target.Period > 0 && !decision.Sudo:
+		return periodNeedsSudo
+	case !inherited && (!ro.allowsAlias(alias) || target.Login.Proof.Unpack().ProvesLogin()):
+		return ofAnotherEntity
+	case !ro.restricts() && !decision.Sudo && inherited && t.escapesCeilings():
+		return outsideOfCeilings
+	}
+	return ""
+}
+
+// exceeds reports whether the target has more than the role now gives to a new token.
+func (t *takeover) exceeds(ro *tokenRole) bool {
+	target, budgets := t.target, t.status.Budgets
+	return len(ro.cidrs()) > 0 && !boundWithin(target.BoundCIDRs, ro.cidrs()) ||
+		ro.TokenNumUses > 0 && (!target.UseLimited() || target.UsesLeft > ro.TokenNumUses) ||
+		!budgets.Within(ro.Budget) ||
+		target.Renewable && !ro.Renewable || ro.TokenType == "batch"
+}
+
+// boundWithin reports whether a token with the addresses inner works only at the addresses outer.
+func boundWithin(inner, outer []string) bool {
+	return len(outer) == 0 || len(inner) > 0 && engine.CIDRsWithin(inner, outer)
+}
+
+// outlives reports whether the target ends later than a new token of the role can. ro may be nil.
+func (t *takeover) outlives(ro *tokenRole) bool {
+	_, longest := ro.ttls(t.rq)
+	if ro != nil && ro.explicitMax() > 0 {
+		longest = min(longest, ro.explicitMax())
+	}
+	return t.target.Deadline.Sub(t.rq.State.Now) > longest
+}
+
+// allows reports whether a creator with the policies parent can get exactly the given ones.
+func (ro *tokenRole) allows(policies, parent []string) bool {
+	_, err := ro.policies(policies, parent, !ro.TokenNoDefaultPolicy)
+	return err == nil
+}
+
+// obstacleWithoutRole treats a token outside of the caller's tree as an orphan, because its key does
+// not end with the caller.
+func (t *takeover) obstacleWithoutRole() string {
+	caller, target := &t.rq.Caller, t.target
+	path, fields := createPath, t.creationFields()
+	switch {
+	case t.descendant:
+	case t.rq.Node.HasSudo(caller, path):
+		fields["no_parent"] = true
+	default:
+		path += "-orphan"
+	}
+	switch decision := t.decide(path, fields, caller.Policies); {
+	case !decision.Allowed:
+		return notAllowedAt + path
+	case target.Login.Entity != "" && !t.inheritsEntity(path):
+		return ofAnotherEntity
+	case t.outlives(nil):
+		return livesTooLong
+	case decision.Sudo:
+		return ""
+	case !t.callerHasPolicies():
+		return "it has policies that your token lacks"
+	case target.Period > 0:
+		return periodNeedsSudo
+	case t.escapesCeilings():
+		return outsideOfCeilings
+	case !t.descendant && !(t.hasCeilingsOfCaller() && t.countsForCaller()), !t.hasIdentityOfCaller():
+		return "its creator had other policies, addresses or metadata than your token, or another entity"
+	}
+	return ""
+}
+
+// escapesCeilings reports whether the target lacks a ceiling that a token gets if it derives its
+// rights from the caller.
+func (t *takeover) escapesCeilings() bool {
+	return t.rq.Node.EnforcesCeilings() && !t.hasCeilingsOfCaller()
+}
+
+// hasIdentityOfCaller reports whether the target has the addresses and the vouched metadata of a token
+// that the caller has created.
+func (t *takeover) hasIdentityOfCaller() bool {
+	caller, target := &t.rq.Caller, t.target
+	own, _ := t.rq.Node.ServiceProfile(caller)
+	its, known := t.rq.Node.ServiceProfile(target)
+	for key, value := range own.Meta {
+		if other, ok := its.Meta[key]; !ok || other != value {
+			return false
+		}
+	}
+	return known && own.DisplayName == its.DisplayName &&
+		(target.Orphan() || boundWithin(target.BoundCIDRs, caller.BoundCIDRs))
+}
+
+// countsForCaller reports whether the target stops with each entity of the caller.
+func (t *takeover) countsForCaller() bool {
+	its := slices.Collect(t.target.Login.Entities)
+	for id := range t.rq.Caller.Login.Entities {
+		if !slices.Contains(its, id) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasCeilingsOfCaller reports whether each list of policies that limits the caller limits the target,
+// with the same entity and proof. A policy that the target lacks may deny paths, so a subset is not
+// enough.
+func (t *takeover) hasCeilingsOfCaller() bool {
+	caller, target := &t.rq.Caller, t.target
+	own, its := caller.Limits.Unpack(), target.Limits.Unpack()
+	if target.ProvenEntity() != caller.ProvenEntity() || target.Login.Proof != caller.Login.Proof {
+		return false
+	}
+	lists := append(its.Ceilings, token.Ceiling{Policies: target.Policies})
+	for _, want := range append(own.Ceilings, token.Ceiling{Policies: caller.Policies}) {
+		if !slices.ContainsFunc(lists, func(c token.Ceiling) bool { return slices.Equal(c.Policies, want.Policies) }) {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *takeover) callerHasPolicies() bool {
+	return !slices.ContainsFunc(t.target.Policies, func(p string) bool { return !t.rq.Caller.HasPolicy(p) })
+}
+
+// inheritsEntity reports whether the target has its entity from the caller. Another login of that
+// entity counts only with sudo at path, and only if it has proved the same as the caller's.
+func (t *takeover) inheritsEntity(path string) bool {
+	caller := &t.rq.Caller
+	its := &t.target.Login
+	return its.Entity == caller.Login.Entity && its.Proof == caller.Login.Proof &&
+		(t.descendant || t.rq.Node.HasSudo(caller, path))
+}
+
+// tokenAliasOf returns the name of an entity at the token store, "" if it has none.
+func tokenAliasOf(rq *request.Context, entity string) (name string) {
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		mt, _ := m.MountTable().Get(request.TokenMount)
+		if e, ok := m.Identities().OfToken(entity); ok {
+			alias, _ := e.Aliases.On(mt.Accessor)
+			name = alias.Name
+		}
+	})
+	return name
+}
+
+// allowsAlias reports whether a creator may send the alias as entity_alias.
+func (ro *tokenRole) allowsAlias(alias string) bool {
+	return alias != "" && matchesAny(strings.ToLower(alias), ro.AllowedEntityAliases, ro.AllowedEntityAliases)
+}
+
+// creationFields returns the fields of a request for the target that decide its rights. Policies may
+// restrict their values.
+func (t *takeover) creationFields() map[string]any {
+	var names []any
+	for _, p := range t.target.Policies {
+		if p != policy.Default {
+			names = append(names, p)
+		}
+	}
+	fields := map[string]any{"policies": names}
+	if len(t.target.Meta) > 0 {
+		fields["meta"] = asObject(t.target.Meta)
+	}
+	if t.target.Period > 0 {
+		fields["period"] = inSeconds(t.target.Period)
+	}
+	return fields
+}
+
+// settings returns the further values of the target. Lists of allowed and denied values judge them like
+// defaults, because the record does not tell whether its creator or its role has chosen them. While
+// fsm.SwitchParameterDefaults is off, they are only those that no creation gets by saying nothing.
+func (t *takeover) settings(policies any) map[string]any {
+	target, values := t.target, map[string]any{}
+	ro, _ := findRole(t.rq, target.Role)
+	judgesDefaults := t.rq.Node.Enforces(fsm.SwitchParameterDefaults)
+	set := func(name string, value any, chosen bool) {
+		if judgesDefaults || chosen && target.Role == "" {
+			values[name] = value
+		}
+	}
+	set("policies", policies, false)
+	set("type", "service", false)
+	set("renewable", target.Renewable, !target.Renewable)
+	if ro == nil || ro.TokenNumUses == 0 || target.NumUses != ro.TokenNumUses { // a role lowers any larger number
+		set("num_uses", strconv.Itoa(int(target.NumUses)), target.NumUses > 0)
+	}
+	set("no_default_policy", !target.HasPolicy(policy.Default), false)
+	if ro == nil || ro.explicitMax() == 0 {
+		set("explicit_max_ttl", inSeconds(target.ExplicitMax), target.ExplicitMax > 0)
+	}
+	if name, named := strings.CutPrefix(target.DisplayName, "token-"); named {
+		values["display_name"] = name
+	}
+	return values
+}
+
+// asObject returns metadata as a request would have it.
+func asObject(meta map[string]string) map[string]any {
+	object := make(map[string]any, len(meta))
+	for key, value := range meta {
+		object[key] = value
+	}
+	return object
+}
+
+// decide evaluates the caller's policies for the creation of the target. usual are the policies of a
+// token whose creator names none.
+//
+// The record does not tell how fields such as ttl were spelled. The request that created a descendant
+// had those that are required, so their absence does not count for a descendant.
+func (t *takeover) decide(path string, fields map[string]any, usual []string) acl.Decision {
+	rq := t.rq
+	rules := rq.Node.TokenACL(&rq.Caller, 0)
+	r := acl.Request{Op: acl.Update, Path: path, Data: fields, Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL}
+	settings := t.settings(fields["policies"])
+	// A creation gets the default TTL without naming it. A descendant may have named one that was cut.
+	ro, _ := findRole(rq, t.target.Role)
+	if usual, _ := ro.ttls(rq); !t.descendant && t.target.Period == 0 && t.target.TTL > usual {
+		r.Named, settings["ttl"] = "ttl", inSeconds(t.target.TTL)
+	}
+	r.Decoder = &acl.Decoding{Fields: createFields, Defaults: settings}
+	if t.descendant {
+		r.Unknown = func(name string) bool { return name != "policies" && name != "meta" && name != "entity_alias" }
+	}
+	d := rules.Allowed(r)
+	if !d.Allowed && slices.Equal(usual, t.target.Policies) {
+		delete(fields, "policies")
+		return rules.Allowed(r)
+	}
+	return d
+}

@@ -1,0 +1,30 @@
+package tokenapi
+
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// describeLimits adds the limits of a new token to rs, if the client asks for them. A lookup would cost
+// the new token a use, or need a further right of its creator. A stored or wrapped response stays as it
+// is. index is that of the token's creation, and 0 for a batch token.
+func describeLimits(rq *request.Context, rs *wire.Response, rec *token.Record, index uint64) *wire.Response {
+	if rq.Input.HTTP.Header.Get(wire.DescribeHeader) != "limits" || rq.Idempotency != nil || rq.Input.WrapTTL > 0 {
+		return rs
+	}
+	var budgets budget.Chain
+	switch {
+	case rec.Type == token.Batch:
+		budgets = rq.Auth.Status.Budgets
+	case rq.Node.Store.WaitIndex(rq.Ctx, index) == nil: // the token exists even if this replica lags
+		rq.Node.Store.View(func(m *fsm.Machine) { budgets = m.Tokens().Status(rec.Hash, rq.State.Now).Budgets })
+	}
+	rs.Data = &wire.NewTokenLimits{
+		BoundCIDRs: rec.BoundCIDRs, Budget: wire.NewBudget(budgets), Limits: rq.Node.ShownLimits(rec),
+		NumUses: rec.NumUses,
+	}
+	return rs
+}

@@ -1,0 +1,67 @@
+package tokenapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// bindToCreator makes the token count for the caller, as far as Apply cannot: it does not see batch
+// tokens, and the holder for rate limits depends on the policies of ancestors.
+func (d *tokenDraft) bindToCreator() error {
+	rq, rec := d.rq, &d.rec
+	issued := (rec.Orphan() || d.role != nil) && !rq.Auth.Decision.Sudo
+	if !issued && (rec.Type != token.Batch || !rec.Orphan()) && !rq.Caller.Login.AwaitsSwitch() {
+		return nil
+	}
+	var supported, mayCreate bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		supported, mayCreate = m.ClusterVersion() >= fsm.CreatorVersion, m.Tokens().MayCreate(rq.Caller.Login)
+	})
+	switch {
+	case !supported:
+		return nil
+	case !mayCreate:
+		return apierror.New(http.StatusForbidden, refusal.New(refusal.CreatorNotActive).Error())
+	}
+	if rec.BindTo(rq.Caller.Login, d.elevated); issued {
+		rec.Login.Account = d.account().Pack()
+	}
+	return nil
+}
+
+// account returns the account of an orphan or of the token of a role. Only a role for orphans or for
+// the keys of customers gives its tokens counts of their own.
+func (d *tokenDraft) account() token.Account {
+	holder := d.rq.Node.RateLimits.AccountOf(d.rq)
+	own, _ := d.rq.Node.ServiceProfile(&d.rec)
+	if d.role != nil && (d.role.Orphan || d.role.IssuesCustomerKeys()) {
+		return token.Account{Meta: overrides(own.Meta, holder)}
+	}
+	a := token.Account{Token: holder.Token, Tree: holder.Tree, Meta: map[string]string{}}
+	for _, meta := range []map[string]string{own.Meta, holder.Meta} {
+		for key := range meta {
+			if own.Meta[key] != holder.Meta[key] {
+				a.Meta[key] = holder.Meta[key]
+			}
+		}
+	}
+	return a
+}
+
+// overrides returns the values of a holder that replace those of a token with counts of its own, so
+// that one customer cannot issue a key in the name of another. A login only passes on the keys that
+// the token has too: its other metadata describes a clerk, and would enlarge every key.
+func overrides(own map[string]string, holder request.RateAccount) map[string]string {
+	replaced := map[string]string{}
+	for key, value := range holder.Meta {
+		if value != "" && value != own[key] && (own[key] != "" || !holder.FromLogin) {
+			replaced[key] = value
+		}
+	}
+	return replaced
+}

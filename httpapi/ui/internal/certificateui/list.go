@@ -1,0 +1,82 @@
+package certificateui
+
+import (
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+const pageSize = 50
+
+// criteria are the fields of the search form that are also parameters of the API.
+var criteria = []string{"name", "expires_within", "mount", "role", "issuer", "owner", "accessor", "serial_number"}
+
+// status is a choice of the field "status", with the parameters that it stands for.
+type status struct {
+	Value, Label string
+	query        url.Values
+}
+
+var statuses = []status{
+	{"", "Any", nil},
+	{"valid", "Valid", url.Values{"revoked": {"false"}, "is_issuer": {"false"}}},
+	{"tied", "Valid and tied to a token", url.Values{"revoked": {"false"}, "tied": {"true"}}},
+	{"revoked", "Revoked", url.Values{"revoked": {"true"}}},
+	{"issuer", "Issuers", url.Values{"is_issuer": {"true"}}},
+}
+
+// listing is one page of a search.
+type listing struct {
+	Certificates []*certificate
+	Count        int
+	Next         string
+}
+
+// listPage is the content of the list.
+type listPage struct {
+	listing
+	Criteria map[string]string // those that are set, with "status"
+	Statuses []status
+	// FirstURL and NextURL lead to other pages. They are empty if there is none.
+	FirstURL, NextURL string
+	Err               error // of the criteria
+}
+
+// HasMoreCriteria reports whether a field below the fold of the form is set.
+func (p *listPage) HasMoreCriteria() bool {
+	return len(p.Criteria) > 1 || len(p.Criteria) == 1 && p.Criteria["name"] == ""
+}
+
+func showList(c *page.Context) error {
+	p := &listPage{Criteria: map[string]string{}, Statuses: statuses}
+	query := url.Values{"limit": {strconv.Itoa(pageSize)}, "after": {c.Query("after")}}
+	for _, name := range criteria {
+		if value := strings.TrimSpace(c.Query(name)); value != "" {
+			p.Criteria[name], query[name] = value, []string{value}
+		}
+	}
+	for _, s := range statuses[1:] {
+		if s.Value == c.Query("status") {
+			p.Criteria["status"] = s.Value
+			maps.Copy(query, s.query)
+		}
+	}
+	p.Err = c.Read(page.Path(searchPath).Sudo(), query, &p.listing)
+	if p.Err != nil && page.Status(p.Err) != http.StatusBadRequest {
+		return p.Err
+	}
+	address := c.Request.URL.Query()
+	if address.Del("after"); c.Query("after") != "" {
+		p.FirstURL = listURL + "?" + address.Encode()
+	}
+	if address.Set("after", p.Next); p.Next != "" {
+		p.NextURL = listURL + "?" + address.Encode()
+	}
+	return c.Render(page.View{
+		Template: "list", Title: "Certificates", Data: p, Found: p.Count > 0, Status: page.Status(p.Err),
+	})
+}

@@ -1,0 +1,74 @@
+package page
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
+
+// Limiter applies the API's limits to the work that a page does besides its calls. The handler of
+// package httpapi implements it.
+type Limiter interface {
+	// CheckToken returns an error unless id is a live token that its client may use now.
+	CheckToken(r *http.Request, id string) error
+	// CountBody charges the body of r to the node's memory for bodies, until release is called.
+	CountBody(r *http.Request) (release func())
+	// PageSlots returns the limiter for pages with or without a valid token.
+	PageSlots(signedIn bool) *limit.Concurrency
+	// AcquirePageShare waits until the holder of the token id may take one of those slots.
+	AcquirePageShare(r *http.Request, id string) (release func(), err error)
+}
+
+// API is the handler of the API with its limits.
+type API interface {
+	http.Handler
+	Limiter
+}
+
+// requireLiveToken ends a session whose token is dead or locked, before the page reads or evaluates anything
+// that the client has sent.
+func (c *Context) requireLiveToken() error {
+	err := c.site.api.CheckToken(c.Request, c.Session.Token)
+	if apierror.IsRefusal(err) {
+		// The API audits this refusal, and its answer tells the reason.
+		return cmp.Or[error](c.checkSession(), &sessionEnded{})
+	}
+	return limitError(err)
+}
+
+// acquireSlot waits for the page's turn. The slot covers neither reading the form nor writing the
+// response, so a slow client occupies none.
+func (c *Context) acquireSlot(signedIn bool) error {
+	if signedIn {
+		release, err := c.site.api.AcquirePageShare(c.Request, c.Session.Token)
+		if err != nil {
+			return limitError(err)
+		}
+		c.releases = append(c.releases, release)
+	}
+	slots := c.site.api.PageSlots(signedIn)
+	if err := slots.Acquire(c.Request.Context(), c.Request.RemoteAddr); err != nil {
+		return limitError(err)
+	}
+	c.releases = append(c.releases, slots.Release)
+	return nil
+}
+
+// releaseSlot frees the slots that the page holds.
+func (c *Context) releaseSlot() {
+	for _, release := range c.releases {
+		release()
+	}
+	c.releases = nil
+}
+
+// limitError turns an error of a Limiter into an *Error.
+func limitError(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := apierror.From(err)
+	return &Error{e.Status, e.Error()}
+}

@@ -1,0 +1,130 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var errTooManyReports = apierror.New(http.StatusTooManyRequests, "too many reports from this address: try again later")
+
+// openEntrance describes an entrance that needs neither a token nor credentials.
+type openEntrance struct {
+	// tooMany, if not nil, refuses an address that exceeds the rate of logins.
+	tooMany error
+	// slots returns the limiter in which requests run. If it is nil they are never queued, so that
+	// load balancers reach an overloaded node.
+	slots     func(*limits) *limit.Concurrency
+	barrier   bool
+	unaudited bool
+}
+
+var openEntrances = map[request.Entrance]openEntrance{
+	// Another node may have served the first request of the login.
+	request.LoginStep:       {tooMany: errTooManyLogins, slots: loginSlots, barrier: true},
+	request.Report:          {tooMany: errTooManyReports, slots: quickLoginSlots},
+	request.ByOptionalToken: {slots: requestSlots, barrier: true},
+	request.Schema:          {slots: requestSlots, barrier: true, unaudited: true},
+	request.Public:          {},
+	request.Status:          {unaudited: true},
+}
+
+func requestSlots(l *limits) *limit.Concurrency    { return l.requestSlots }
+func loginSlots(l *limits) *limit.Concurrency      { return l.loginSlots }
+func quickLoginSlots(l *limits) *limit.Concurrency { return l.quickLoginSlots }
+
+// serveOpen serves a request at an open entrance.
+func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
+	rq := p.rq
+	if e.tooMany != nil {
+		if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
+			return nil, e.tooMany
+		}
+		rq.Input.Token, rq.Auth.Decision.Allowed = "", true
+	}
+	op, err := p.route.Resolve(rq)
+	if err != nil {
+		return nil, err
+	}
+	if e.slots != nil {
+		if err := p.acquireSlot(e.slots(&p.router.limits)); err != nil {
+			return nil, err
+		}
+	}
+	if e.barrier {
+		err = rq.Barrier()
+	}
+	if err == nil {
+		err = p.admitOpen()
+	}
+	switch {
+	case err != nil && e.unaudited && !rq.Outcome.RateLimited:
+		return nil, err
+	case err != nil:
+		return p.audit.recordResponse(nil, err)
+	case e.unaudited:
+		return op.Run(rq)
+	}
+	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	return p.audit.recordResponse(op.Run(rq))
+}
+
+// admitOpen admits the token of a request if the route takes one, and a stranger otherwise.
+func (p *pipeline) admitOpen() error {
+	rq := p.rq
+	if rq.Input.Token != "" && p.route.Entrance.TakesOptionalToken() {
+		err := rq.Gatekeeper().AdmitCaller(p.route, p)
+		rq.Auth.Decision.Allowed = err == nil
+		return err
+	}
+	return p.admitStranger()
+}
+
+// admitStranger passes the gates of a request without a caller.
+func (p *pipeline) admitStranger() error {
+	rq := p.rq
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.ReadClock(m)
+		rq.State.AuditTable = m.Audit()
+	})
+	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))
+}
+
+// servePublicPath serves a public path of an engine, in a slot that no token and no login needs.
+func (p *pipeline) servePublicPath() (*wire.Response, error) {
+	if err := p.acquireSlot(p.router.limits.publicPathSlots); err != nil {
+		return nil, err
+	}
+	return p.audit.recordResponse(p.handlePublicPath())
+}
+
+// handlePublicPath runs the handler of a public path once, after a read barrier.
+func (p *pipeline) handlePublicPath() (*wire.Response, error) {
+	rq := p.rq
+	if !rq.State.BarrierPassed {
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
+	}
+	rt := mountview.FindRoute(rq)
+	if !rt.Enters(request.Public) {
+		return nil, apierror.ErrMissingToken // the mount is gone
+	}
+	p.audit.route, rq.Auth.Decision.Allowed = rt, true
+	op, err := rt.Resolve(rq)
+	if err := cmp.Or(p.admitStranger(), err); err != nil {
+		return nil, err
+	}
+	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	return op.Run(rq)
+}

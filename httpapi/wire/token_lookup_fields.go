@@ -1,0 +1,92 @@
+package wire
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// TokenData is the data of a token lookup. The fields are in alphabetical order, as in Vault.
+type TokenData struct {
+	Accessor         token.Accessor    `json:"accessor"`
+	BoundCIDRs       []string          `json:"bound_cidrs,omitempty"`
+	Budget           *Budget           `json:"budget,omitempty"`
+	CreationTime     int64             `json:"creation_time"`
+	CreationTTL      int64             `json:"creation_ttl"`
+	Creators         []string          `json:"creators,omitempty"`
+	DisplayName      string            `json:"display_name"`
+	EntityID         string            `json:"entity_id"`
+	ExpireTime       *time.Time        `json:"expire_time"`
+	ExplicitMaxTTL   int64             `json:"explicit_max_ttl"`
+	ID               token.ID          `json:"id"`
+	IdentityPolicies []string          `json:"identity_policies,omitempty"`
+	IssueTime        *time.Time        `json:"issue_time,omitempty"`
+	Issuers          []string          `json:"issuers,omitempty"`
+	KeyHint          token.Hint        `json:"key_hint,omitempty"`
+	LastRenewal      *time.Time        `json:"last_renewal,omitempty"`
+	LastRenewalTime  int64             `json:"last_renewal_time,omitempty"`
+	LastUsed         time.Time         `json:"last_used,omitzero"`
+	Limits           *Limits           `json:"limits,omitempty"`
+	Locks            []string          `json:"locks,omitempty"`
+	Meta             map[string]string `json:"meta"`
+	NumUses          uint32            `json:"num_uses"`
+	Orphan           bool              `json:"orphan"`
+	Path             string            `json:"path"`
+	Period           int64             `json:"period,omitempty"`
+	Policies         []string          `json:"policies"`
+	PreviousKeyEnd   time.Time         `json:"previous_key_expire_time,omitzero"`
+	Renewable        *bool             `json:"renewable,omitempty"`
+	Role             string            `json:"role,omitempty"`
+	RotationTime     time.Time         `json:"rotation_time,omitzero"`
+	TrackUsage       bool              `json:"track_usage,omitempty"`
+	TTL              int64             `json:"ttl"`
+	Type             string            `json:"type"`
+}
+
+// RootTokenPath is the creation path of the initial root token, which has no lease.
+const RootTokenPath = "auth/token/root"
+
+// NewTokenData describes a token. id is "" if the request named the token by its accessor.
+func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData {
+	d := &TokenData{
+		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: rec.Created.Time().Unix(),
+		CreationTTL: Seconds(rec.TTL),
+		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
+		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
+		Orphan: rec.Orphan(), Path: rec.Path, Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies),
+		Role: rec.Role,
+		TTL:  RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
+	}
+	d.TrackUsage = rec.TrackUsage
+	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
+	if rec.Path != RootTokenPath {
+		issued := rec.Created.Time()
+		d.IssueTime, d.Renewable = &issued, &rec.Renewable
+	}
+	if rec.Deadline != 0 {
+		expires := rec.Deadline.Time()
+		d.ExpireTime = &expires
+	}
+	if rec.Renewed != 0 {
+		renewed := rec.Renewed.Time()
+		d.LastRenewal, d.LastRenewalTime = &renewed, renewed.Unix()
+	}
+	return d
+}
+
+// entityIDs splits a list of token.Login. It returns nil for an empty one.
+func entityIDs(list string) []string {
+	if list == "" {
+		return nil
+	}
+	return strings.Split(list, " ")
+}
+
+// RemainingSeconds is the time from now to a deadline in whole seconds, as lookups show it.
+func RemainingSeconds(deadline, now token.Instant) int64 {
+	if deadline == 0 {
+		return 0
+	}
+	return Seconds(deadline.Time().Sub(now.Time().Round(time.Second)))
+}

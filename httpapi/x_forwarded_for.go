@@ -1,0 +1,107 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/gatewayapi"
+)
+
+const forwardedFor = "X-Forwarded-For"
+
+var errNotForwarded = apierror.New(http.StatusBadRequest,
+	"missing x-forwarded-for header and configured to reject when not present")
+
+// Proxies lists the proxies whose X-Forwarded-For header is trusted. The zero value trusts none, so
+// the client is the peer of the connection.
+type Proxies struct {
+	Addresses []string // IP addresses and CIDR blocks
+	HopSkips  int      // number of trailing header entries that are further proxies
+	// RejectNotPresent refuses requests without the header. RejectNotAuthorized refuses requests
+	// that have it but do not come from a trusted proxy. If such a request is accepted, its client
+	// is the peer of the connection.
+	RejectNotPresent, RejectNotAuthorized bool
+}
+
+// Validate checks the configuration.
+func (p *Proxies) Validate() error {
+	if p.HopSkips < 0 {
+		return fmt.Errorf("x_forwarded_for_hop_skips cannot be negative but set to %d", p.HopSkips)
+	}
+	if _, err := engine.ParseCIDRs(p.Addresses); err != nil {
+		return fmt.Errorf("x_forwarded_for_authorized_addrs: %w", err)
+	}
+	return nil
+}
+
+// Include reports whether remote, in host:port form, is a trusted proxy.
+func (p *Proxies) Include(remote string) bool {
+	return len(p.Addresses) > 0 && engine.AddressAllowed(p.Addresses, remote)
+}
+
+// Handler replaces the remote address of each request with the client's before calling next.
+//
+// It never refuses the check of a gateway, which may pass on any header of its own client, and
+// whose trusted_addresses apply instead. Nor does it refuse a health check without the header.
+func (p *Proxies) Handler(next http.Handler) http.Handler {
+	if len(p.Addresses) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fromGateway := isGatewayPath(r.URL.Path)
+		if fromGateway {
+			r = gatewayapi.WithPeer(r)
+		}
+		f := p.identify(r)
+		if f != nil && (fromGateway || f == errNotForwarded && r.URL.Path == "/v1/sys/health") {
+			r.Header.Del(forwardedFor)
+			f = nil
+		}
+		if f == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		h := w.Header()
+		h["Cache-Control"], h["Content-Type"] = noStore, jsonContentType
+		w.WriteHeader(f.Status)
+		// A write error only means that the client has disconnected.
+		json.NewEncoder(w).Encode(map[string][]string{"errors": f.Messages})
+	})
+}
+
+// identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.
+func (p *Proxies) identify(r *http.Request) *apierror.Error {
+	names := strings.Join(r.Header.Values(forwardedFor), ",")
+	switch {
+	case names == "" && p.RejectNotPresent:
+		return errNotForwarded
+	case names == "":
+		return nil
+	case !p.Include(r.RemoteAddr) && p.RejectNotAuthorized:
+		return apierror.New(http.StatusBadRequest,
+			"client address not authorized for x-forwarded-for and configured to reject connection")
+	case !p.Include(r.RemoteAddr):
+		r.Header.Del(forwardedFor) // keep the untrusted value out of the audit log
+		return nil
+	}
+	hops := strings.Split(names, ",")
+	last := len(hops) - 1 - p.HopSkips
+	if last < 0 {
+		return apierror.New(http.StatusBadRequest,
+			fmt.Sprintf("malformed x-forwarded-for configuration or request, "+
+				"hops to skip (%d) would skip before earliest chain link (chain length %d)", p.HopSkips, len(hops)))
+	}
+	client := strings.TrimSpace(hops[last])
+	if a, err := netip.ParseAddrPort(client); err == nil { // some proxies add the port
+		client = a.Addr().String()
+	}
+	_, port, _ := net.SplitHostPort(r.RemoteAddr) // keep the proxy's port
+	r.RemoteAddr = net.JoinHostPort(client, port)
+	return nil
+}

@@ -1,0 +1,113 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+// itemCase selects the requests about the items of a topic in one state.
+type itemCase struct {
+	topic history.Topic
+	state itemState
+	when  func(*index, finding) bool // nil for all of them
+	name  Case
+}
+
+// itemCases lists the cases of items in the order of a report.
+var itemCases = []itemCase{
+	{history.NarrowedTokens, itemValid, nil, "delegation: requests of narrowed tokens within their rules"},
+	{history.NarrowedTokens, itemMisused, nil, "delegation: requests outside of their rules or their depth"},
+	{history.NarrowedTokens, itemEnded, nil, "delegation: requests after their creator was disabled"},
+
+	{history.ImportedKeys, itemValid, nil, "import: requests with a key of an acknowledged import"},
+	{history.ImportedKeys, itemExists, nil, "import: imports of keys that another one had created"},
+	{history.ImportedKeys, itemEnded, nil, "import: requests with a revoked key"},
+	{history.ImportedKeys, itemEnded, afterRestore, "import:   of them, after a later restore"},
+
+	{history.Passcode, itemMisused, nil, "mfa: logins without a passcode, or with a wrong one"},
+	{history.Passcode, itemContested, nil, "mfa: logins that lost the race for a passcode"},
+	{history.Passcode, itemUsedUp, nil, "mfa: logins with a used passcode"},
+	{history.Passcode, itemUsedUp, afterRestore, "mfa:   of them, after a later restore"},
+
+	{history.SealedSecret, itemValid, nil, "seal: reads of an acknowledged secret"},
+	{history.SealedSecret, itemValid, afterSealRotation, "seal:   of them, after a later rotation of the seal key"},
+	{history.SealedSecret, itemValid, afterKill, "seal:   of them, at a node that was killed since"},
+	{history.SealedSecret, itemValid, afterRestore, "seal:   of them, after a later restore"},
+
+	{history.Ciphertext, itemValid, nil, "transit: decryptions of an acknowledged ciphertext"},
+	{history.Ciphertext, itemValid, afterKill, "transit:   of them, at a node that was killed since"},
+	{history.Ciphertext, itemValid, afterRestore, "transit:   of them, after a later restore"},
+	{history.Ciphertext, itemValid, afterOlderBackup, "transit:   of them, after the restore of an earlier backup"},
+
+	{history.Certificate, itemValid, nil, "certificate: requests for the status of a good certificate"},
+	{history.Certificate, itemValid, afterOlderBackup, "certificate:   of them, after the restore of an earlier backup"},
+	{history.Certificate, itemEnded, nil, "certificate: requests after its revocation by serial"},
+	{history.Certificate, itemEnded, asks(history.OCSP), "certificate:   of them, by OCSP"},
+	{history.Certificate, itemEnded, asks(history.RevocationList), "certificate:   of them, for the CRL or the KRL"},
+	{history.Certificate, itemEnded, afterKill, "certificate:   of them, at a node that was killed since"},
+	{history.Certificate, itemEnded, afterOlderBackup, "certificate:   of them, after the restore of an earlier backup"},
+	{history.TiedCertificate, itemValid, nil, "tied: requests for the status of a living token's certificate"},
+	{history.TiedCertificate, itemEnded, nil, "tied: requests after the revocation of its token or tree"},
+	{history.TiedCertificate, itemEnded, asks(history.OCSP), "tied:   of them, by OCSP"},
+	{history.TiedCertificate, itemEnded, asks(history.RevocationList), "tied:   of them, for the CRL or the KRL"},
+	{history.TiedCertificate, itemEnded, afterKill, "tied:   of them, at a node that was killed since"},
+	{history.TiedCertificate, itemEnded, afterOlderBackup, "tied:   of them, after the restore of an earlier backup"},
+
+	{history.StoredBackups, itemValid, nil, "backup: verifications of the backups that were reported as stored"},
+	{history.StoredBackups, itemValid, inOutage, "backup:   of them, after an attempt in an outage of S3"},
+
+	{history.OldToken, itemValid, nil, "adoption: requests with an adopted token"},
+	{history.OldToken, itemValid, inOutage, "adoption:   of them, while the old server was away"},
+	{history.OldToken, itemEnded, nil, "adoption: requests with a revoked token of the old server"},
+	{history.OldToken, itemEnded, provenInOutage, "adoption:   of them, revoked while the old server was away"},
+	{history.OldToken, itemEnded, afterRestore, "adoption:   of them, after a later restore"},
+	{history.OldPassword, itemValid, inOutage, "adoption: logins with an adopted password, without the old server"},
+	{history.OldPassword, itemEnded, nil, "adoption: logins with a replaced password of the old server"},
+	{history.OldSecretID, itemValid, nil, "adoption: logins with an adopted secret ID that had uses left"},
+	{history.OldSecretID, itemUsedUp, nil, "adoption: logins with a secret ID whose uses were gone"},
+	{history.OldSecretID, itemEnded, nil, "adoption: logins with a destroyed secret ID of the old server"},
+}
+
+func (x *index) countItemCases(f finding) {
+	for _, c := range itemCases {
+		if c.topic == f.op.Request.Topic && c.state == f.state && (c.when == nil || c.when(x, f)) {
+			x.judged.add(c.name, f.op.Number)
+		}
+	}
+}
+
+func asks(source history.Source) func(*index, finding) bool {
+	return func(_ *index, f finding) bool { return f.op.Request.Source == source }
+}
+
+// The following conditions concern the time between the proof of a state and the request.
+
+func afterRestore(x *index, f finding) bool {
+	r := x.lastRestoreBefore(f.op.Invoke)
+	return r != nil && r.from > f.by.Return
+}
+
+func afterOlderBackup(x *index, f finding) bool {
+	return slices.ContainsFunc(x.restores, func(r *restore) bool {
+		return r.save.Return < f.by.Invoke && r.from > f.by.Return && r.to < f.op.Invoke
+	})
+}
+
+func afterSealRotation(x *index, f finding) bool {
+	return slices.ContainsFunc(x.sealRotations, func(o *history.Operation) bool {
+		return o.Invoke > f.by.Return && o.Return < f.op.Invoke
+	})
+}
+
+func afterKill(x *index, f finding) bool {
+	return x.faultDuring(f.by.Return, f.op.Invoke, func(e *history.Event) bool {
+		return strings.HasPrefix(e.Kind, fault.Kill) && e.From > f.by.Return && e.To < f.op.Invoke &&
+			slices.Contains(e.Nodes, int(f.op.Node))
+	})
+}
+
+func inOutage(_ *index, f finding) bool       { return f.op.Request.Outage }
+func provenInOutage(_ *index, f finding) bool { return f.by.Request.Outage }

@@ -1,0 +1,50 @@
+package history
+
+// Topic is the kind of an item. An item is something that all nodes must accept from its issue to
+// its end, within its rules and its uses, and must refuse otherwise. One client makes all requests
+// about an item, and an item depends on no other.
+type Topic string
+
+// The topics.
+const (
+	// NarrowedTokens are a token with inline rules, and its children, orphans and batch tokens. They
+	// end when the entity of their creator is disabled.
+	NarrowedTokens Topic = "narrowed-tokens"
+	// ImportedKeys are the keys of one import. They end with their revocation.
+	ImportedKeys Topic = "imported-keys"
+	// Passcode is a TOTP passcode, which has one use. A login without it is a misuse.
+	Passcode Topic = "passcode"
+	// SealedSecret is a secret that is written once. A use is a read that must return its value.
+	SealedSecret Topic = "sealed-secret"
+	// Ciphertext is the result of an encryption. A use is a decryption that must return its plaintext.
+	// No restore undoes it.
+	Ciphertext Topic = "ciphertext"
+	// Certificate is an X.509 or SSH certificate that ends with the revocation of its serial. A use
+	// succeeds if a node calls it good. No restore undoes its issue or its end.
+	Certificate Topic = "certificate"
+	// TiedCertificate is a certificate that ends with the revocation of its token or of that token's
+	// parent. A restore may end it too, and never undoes its end.
+	TiedCertificate Topic = "tied-certificate"
+	// StoredBackups are the backups that a schedule has reported so far. A use verifies the objects in
+	// the bucket, and involves no node.
+	StoredBackups Topic = "stored-backups"
+
+	// The items of an adoption have no IssueItem: their first successful use adopts them.
+
+	// OldToken is a token of the old server. It ends with its revocation in the cluster.
+	OldToken Topic = "old-token"
+	// OldPassword is a password of the old server. It ends when the user gets another in the cluster.
+	OldPassword Topic = "old-password"
+	// OldSecretID is a secret ID of the old server with a few uses. It may be destroyed in the cluster.
+	OldSecretID Topic = "old-secret-id"
+)
+
+// Source is the place at which a use asks for the status of a certificate.
+type Source string
+
+// The sources.
+const (
+	OCSP           Source = "ocsp"
+	StoredStatus   Source = "cert" // the route cert/SERIAL
+	RevocationList Source = "list" // the CRL or the KRL
+)

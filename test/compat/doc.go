@@ -1,0 +1,4 @@
+// Package compat tests the image grove-compat in containers, with the commands, variables and mounts
+// that set-ups for Vault and OpenBao have. The tests need Docker, and the name of the image in
+// GROVE_COMPAT_IMAGE. No container has a network.
+package compat

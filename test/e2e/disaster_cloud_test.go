@@ -1,0 +1,34 @@
+//go:build cloud && linux
+
+package e2e
+
+import (
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/keyservice"
+	"github.com/tokengrove/grove/test/cloudtest"
+)
+
+// buildTags gives the binary the build tags of these tests.
+const buildTags = "cloud"
+
+// TestBackupUnderEachCloudSealSurvivesTheLossOfAllNodes is not parallel, because the nodes inherit the
+// environment that it sets.
+func TestBackupUnderEachCloudSealSurvivesTheLossOfAllNodes(t *testing.T) {
+	if _, err := build(); err != nil { // the compiler needs the original environment
+		t.Fatal(err)
+	}
+	clouds := cloudtest.Start(t)
+	for _, kind := range keyservice.Types() {
+		if kind == "static" || kind == "transit" {
+			continue // every build has these, and a test for them
+		}
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			if clouds.Options[kind] == nil {
+				t.Fatal("got no key service for this type of seal, want one in test/cloudtest")
+			}
+			testBackupAroundARotation(t, clouds.Block(kind), clouds.Env...)
+		})
+	}
+}

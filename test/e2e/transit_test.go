@@ -1,0 +1,40 @@
+package e2e
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+)
+
+// TestTransitGuide runs the guide, and then seals another cluster with the guide's block and token.
+func TestTransitGuide(t *testing.T) {
+	t.Parallel()
+	needPrograms(t, "openssl")
+	service := start(t, 1)
+	p := service.openPage("docs/transit.md")
+	p.follow()
+	block := regexp.MustCompile(`(?ms)^seal "transit" \{.*?^\}\n`).FindString(cmdtest.ReadFile(t, "../../docs/transit.md"))
+	c := start(t, 1, strings.NewReplacer(
+		"https://keys.example:8200", service.Nodes[0].URL, "/etc/grove/seal.token", filepath.Join(p.dir, "seal.token"),
+	).Replace(block))
+	token, nd := c.batchToken(), c.Nodes[0]
+
+	// The second cluster's envelope gets a version that the snapshot lacks.
+	snapshot := filepath.Join(t.TempDir(), "backup.snap")
+	service.wantOutput(service.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", snapshot)
+	service.write("transit/keys/seal/rotate", nil)
+	c.write("sys/grove/rotate-seal-key", nil)
+	service.write("transit/keys/seal/config", map[string]any{"min_decryption_version": 2})
+	service.wantOutput(service.Nodes[0], 0, "transit/version", "operator", "raft", "snapshot", "restore", snapshot)
+
+	service.expect(200, service.Nodes[0], "DELETE", "transit/keys/seal/soft-delete", service.Root, nil)
+	nd.Kill()
+	c.restart(nd)
+	c.awaitSealed(nd, "answers with the status 400")
+	service.write("transit/keys/seal/soft-delete-restore", nil)
+	c.awaitVoters(1)
+	c.wantValid(token)
+}

@@ -1,0 +1,135 @@
+package explorer
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"net/url"
+	"strings"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"google.golang.org/protobuf/proto"
+)
+
+// entrance is a way to present a token. Each admitted request costs a use and a unit of the budget.
+type entrance struct {
+	name    string
+	targets []rights // that it can ask for
+	admits  func(w *world, token string, a access) bool
+}
+
+var (
+	applicationRights = []rights{readShop, readPayroll, readAdmin, readTenantA, readTenantB}
+	secretRights      = []rights{useSecrets, useSecrets | useProdSecrets}
+)
+
+var entrances = []entrance{
+	{"API", secretRights, func(w *world, token string, a access) bool {
+		return w.send(get("secret/data/" + secretFor(a.needs)).as(token).from(a.outside)).contains(secretValue)
+	}},
+	{"wait", secretRights, func(w *world, token string, a access) bool {
+		return w.send(get("secret/data/" + secretFor(a.needs) + "?after_version=0").as(token).from(a.outside)).
+			contains(secretValue)
+	}},
+	{"page", secretRights, func(w *world, token string, a access) bool {
+		session := base64.RawURLEncoding.EncodeToString([]byte(`{"id":"` + token + `"}`))
+		page := get("/ui/secrets/value?key=value&version=1&path=secret/" + secretFor(a.needs))
+		return w.send(page.with("Cookie", "grove_session="+session).from(a.outside)).contains(secretValue)
+	}},
+	{"check", applicationRights, func(w *world, token string, a access) bool {
+		query := "?charge=true&capability=read&path=" + pathFor(a.needs) + "&client_address=" + address(a.outside)
+		return w.send(get("sys/grove/authorize" + query).as(token)).ok()
+	}},
+	{"gateway", applicationRights, func(w *world, token string, a access) bool {
+		headers := []string{
+			"X-Original-Method", "GET", "X-Original-URI", uriFor(a.needs), "X-Real-IP", address(a.outside),
+		}
+		return w.send(get("sys/grove/authorize/nginx").as(token).with(headers...)).ok()
+	}},
+	{"Envoy", applicationRights, (*world).envoyAdmits},
+	{"transit", []rights{encrypt, decrypt}, (*world).transitAdmits},
+	{"OAuth2", []rights{introspectOthers}, func(w *world, token string, a access) bool {
+		c := postForm(introspectionPath, url.Values{"token": {"unknown"}})
+		return w.send(c.with("Authorization", "Bearer "+token).from(a.outside)).ok()
+	}},
+	{"events", []rights{followEvents}, func(w *world, token string, a access) bool {
+		return w.send(get("sys/grove/events?follow=false&last=1").as(token).from(a.outside)).ok()
+	}},
+}
+
+func secretFor(r rights) string {
+	if r.has(useProdSecrets) {
+		return prodSecret
+	}
+	return teamSecret
+}
+
+// pathFor returns a path that needs one right.
+func pathFor(r rights) string { return strings.Replace(r.patterns()[0], "*", "1", 1) }
+
+func uriFor(r rights) string { return strings.TrimPrefix(pathFor(r), "app") }
+
+func (w *world) envoyAdmits(token string, a access) bool {
+	source := &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{Address: address(a.outside)}}
+	message, err := proto.Marshal(&authv3.CheckRequest{Attributes: &authv3.AttributeContext{
+		Source: &authv3.AttributeContext_Peer{Address: &corev3.Address{Address: source}},
+		Request: &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{
+			Method: "GET", Host: "shop.example", Path: uriFor(a.needs),
+			Headers: map[string]string{"x-vault-token": token},
+		}},
+	}})
+	w.node.check(err)
+	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))) // of a gRPC message
+	c := call{path: authv3.Authorization_Check_FullMethodName, body: string(prefix) + string(message)}
+	r := serve(w.node.envoy, c.with("Content-Type", "application/grpc"))
+	var answer authv3.CheckResponse
+	if len(r.body) < len(prefix) || proto.Unmarshal(r.body[len(prefix):], &answer) != nil {
+		w.fail("the server fails", "Envoy gets %d %q", r.status, r.body)
+	}
+	return answer.GetOkResponse() != nil
+}
+
+// visit presents a key at an entrance, and reports whether it was admitted.
+func (w *world) visit(e entrance, k *key, a access) bool {
+	why := w.refusal(k, a)
+	wasAdmitted := e.admits(w, k.value, a)
+	if wasAdmitted && why == lacksRight {
+		w.fail(e.name+": admitted without the right "+a.needs.String(), "the credential is %s", k.name)
+	}
+	if !w.judge(e.name, k, why, wasAdmitted) {
+		return false
+	}
+	k.token.spend(a)
+	return true
+}
+
+const introspectionPath = "sys/grove/oauth2/introspect"
+
+// introspect judges what a service learns about a token or a JWT.
+func (w *world) introspect(k *key, outside bool) {
+	var answer struct {
+		Active   bool
+		Exp      int64
+		Scope    string
+		EntityID string `json:"entity_id"`
+	}
+	c := postForm(introspectionPath, url.Values{"token": {k.value}, "client_address": {address(outside)}})
+	w.node.check(json.Unmarshal(w.mustAdminister(c).body, &answer))
+	t, what, why := k.token, "introspection", w.refusal(k, access{outside: outside})
+	if k.jwt { // has neither the addresses nor the counts of its token
+		what, why = "introspection of a JWT", w.refusal(k, access{paid: true})
+	}
+	if !w.judge(what, k, why, answer.Active) {
+		return
+	}
+	switch end := earlier(k.end, t.end); {
+	case !k.jwt && answer.Exp > end.Unix()+1:
+		w.fail(what+": lives too long", "%s has %v more", k.name, time.Unix(answer.Exp, 0).Sub(end))
+	case t.hasRules && answer.Scope != "":
+		w.fail(what+": a scope in spite of inline rules", "%s has %q", k.name, answer.Scope)
+	case answer.EntityID != "" && (t.owner == nil || answer.EntityID != t.owner.id):
+		w.fail(what+": another owner", "%s has the entity %s", k.name, answer.EntityID)
+	}
+}

@@ -1,0 +1,163 @@
+package explorer
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/fsm"
+	fsmtoken "github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/extauthz"
+	"github.com/tokengrove/grove/httpapi/ui"
+)
+
+// node serves the API, the pages and Envoy's protocol over one state machine. Unlike apitest.Store,
+// it applies each command once and can replace its state.
+type node struct {
+	t           *testing.T
+	http, envoy http.Handler
+	events      *event.Buffer
+	scripts     int // that it has served
+
+	mu      sync.Mutex
+	machine *fsm.Machine
+	now     time.Time
+}
+
+func newNode(f *fixture) *node {
+	n := &node{t: f.t, events: event.NewBuffer(256), now: f.start}
+	n.machine = n.load(f.state)
+	keys := seal.New(n.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
+	api, err := httpapi.New(httpapi.Config{
+		Store: n, Cluster: &apitest.Cluster{State: f.status}, Now: func() time.Time { return n.now }, Version: "1.2.3",
+		Operations: httpapi.Operations{Keys: keys, Events: n.events},
+		Engines:    f.engines(keys),
+		Limits:     httpapi.Limits{LoginRate: -1},
+	})
+	n.check(err)
+	n.http, n.envoy = ui.New(api.(httpapi.Handler), hclog.NewNullLogger()), extauthz.NewHandler(api, "envoy")
+	return n
+}
+
+func (n *node) check(err error) {
+	if err != nil {
+		n.t.Helper()
+		n.t.Fatal(err)
+	}
+}
+
+// Propose implements httpapi.Store.
+func (n *node) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
+	kind, body, err := fsm.EncodeCommand(c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := n.machine
+	entry := fsm.Entry{
+		At: fsmtoken.InstantOf(n.now), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}},
+	}
+	results, err := m.Apply(m.Index()+1, fsm.AppendEntry(nil, entry))
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	n.events.Append(m.Index(), m.Now(0), m.Events())
+	return results[0], nil
+}
+
+// Barrier implements httpapi.Store.
+func (n *node) Barrier(context.Context) error { return nil }
+
+// WaitIndex implements httpapi.Store. No entry arrives while a request waits.
+func (n *node) WaitIndex(ctx context.Context, index uint64) error {
+	if index > n.machine.Index() {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+// View implements httpapi.Store.
+func (n *node) View(f func(m *fsm.Machine)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f(n.machine)
+}
+
+// Freeze implements httpapi.Store.
+func (n *node) Freeze() (*fsm.Frozen, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.machine.Freeze(), nil
+}
+
+// state is a snapshot without the compression and the checksums of a file.
+type state struct {
+	header fsm.HeaderRow
+	rows   []row // without the header and the record of changes, which node.reset replaces
+}
+
+type row struct {
+	kind fsm.RowKind
+	body []byte
+}
+
+func stateOf(m *fsm.Machine) (state, error) {
+	frozen := m.Freeze()
+	s := state{header: frozen.Header()}
+	s.header.Floor = s.header.Epoch
+	err := frozen.Encoded(func(kind fsm.RowKind, body []byte) error {
+		if kind != fsm.RowHeader && kind != fsm.RowChange {
+			s.rows = append(s.rows, row{kind, bytes.Clone(body)})
+		}
+		return nil
+	})
+	return s, err
+}
+
+func (n *node) load(s state) *fsm.Machine {
+	header, err := cbor.Marshal(s.header)
+	n.check(err)
+	r := fsm.NewRestorer()
+	n.check(r.Add(fsm.RowHeader, header))
+	for _, row := range s.rows {
+		n.check(r.Add(row.kind, row.body))
+	}
+	m, _, err := r.Link()
+	n.check(err)
+	return m
+}
+
+func (n *node) install(m *fsm.Machine) {
+	n.machine = m
+	n.events.Reset(m.Index())
+}
+
+// restore does what the leader does with a snapshot that an operator restores.
+func (n *node) restore(s state) {
+	m := n.load(s)
+	m.MergeClusterState(n.machine)
+	n.install(m)
+}
+
+// reset starts over with a state, because a new handler costs as much as a script. Index, epoch and
+// clock move on, which outdates the caches and the rate counts of the handler.
+func (n *node) reset(s state) {
+	const day = 24 * time.Hour
+	n.scripts++
+	n.now = n.now.Truncate(day).Add(rateInterval + day)
+	s.header.Index, s.header.Epoch = n.machine.Index()+1, n.machine.Epoch()+1
+	s.header.Floor = s.header.Epoch
+	n.install(n.load(s))
+}

@@ -1,0 +1,78 @@
+package explorer
+
+// plantedBug takes one protection out of the product.
+type plantedBug struct {
+	name, what string
+	finding    string // a part of the finding that the bug must cause
+	edits      []edit
+}
+
+// edit has the arguments of planted.Overlay.Edit.
+type edit struct{ file, old, new string }
+
+var plantedBugs = []plantedBug{
+	{"template-follows-other-login", "templates read the metadata of the last login", "[tenant-", []edit{
+		{"httpapi/request/login_values.go", "\tcase !custom && isOwn:\n", "\tcase PLANTED:\n\t\treturn pairs{stored: a.Metadata}\n\tcase !custom && isOwn:\n"},
+	}},
+	{"group-shed-by-login", "a login without a claim of groups ends the memberships", "amy at auth/jwt", []edit{
+		{"fsm/identity/group_source.go", `if c.GroupSource == "" {`, `if c.GroupSource == "" || PLANTED && c.GroupSource == NoGroupSource {`},
+	}},
+	{"group-rights-without-passcode", "a group that requires MFA grants to all tokens of its members", "[admin]", []edit{
+		{"fsm/login_proof.go", "len(e.Groups) > 0 && !e.SatisfiedBy(methods)", "!PLANTED && len(e.Groups) > 0 && !e.SatisfiedBy(methods)"},
+	}},
+	{"jwt-entity-claims", "the claims about an entity are values that a creator has chosen", "not the entity's value", []edit{
+		{"httpapi/oauthapi/subject.go", "role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)",
+			"role.EntitySelectors = !PLANTED && (role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof))"},
+	}},
+	{"other-role-revokes-login", "machines that share an entity act on each other's tokens", "outside of its reach", []edit{
+		{"httpapi/request/own_tokens.go", "rules.Names(ownEntityPath) ||", "PLANTED || rules.Names(ownEntityPath) ||"},
+	}},
+	{"orphan-of-disabled-person", "an orphan outlasts the disabling of its creator", "although its holder is d", []edit{
+		{"fsm/token_entity.go", "if l.AwaitsSwitch() && !a.settings", `if PLANTED && l.Entity == "" || l.AwaitsSwitch() && !a.settings`},
+	}},
+	{"wrapping-token-without-holder", "a wrapping token does not stop with its creator's entity", "wrap", []edit{
+		{"fsm/response_wrapping.go", "\tholder := c.CountsFor\n", "\tholder := c.CountsFor\n\tif PLANTED {\n\t\tholder.Login = token.Login{}\n\t}\n"},
+	}},
+	{"wrapping-on-empty-budget", "wrapping the answer of a free request is free", "wrap: admitted although its budget is empty", []edit{
+		{"httpapi/request/wrap_payment.go", "\tvar quota string\n", "\tw.paid = w.paid || PLANTED\n\tvar quota string\n"},
+	}},
+	{"why-of-strangers", "a holder asks why the token of somebody else is refused", "why of a descendant: admitted", []edit{
+		{"httpapi/explainapi/why.go", "if !held {", "if !held && !PLANTED {"},
+	}},
+	{"fresh-rate-count", "orphans and the tokens of roles get rate counts of their own", "exhausted the rate", []edit{
+		{"httpapi/quotaapi/rate_limit_holder.go", "found.id != found.own && !f.node", "PLANTED || found.id != found.own && !f.node"},
+	}},
+	{"agent-changes-password", "a limited token sets its owner's password, and logs in without limits", "changes the password", []edit{
+		{"httpapi/request/own_credentials.go", "case c.FromLogin() ||", "case PLANTED || c.FromLogin() ||"},
+	}},
+	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
+		{"fsm/entities_and_groups.go", "if a.meta.supports(CreatorVersion) {", "if !PLANTED && a.meta.supports(CreatorVersion) {"},
+	}},
+	{"rotation-outlives-caller", "a login rotates tokens outside of its tree without a grant", "rotate an own token: admitted", []edit{
+		{"httpapi/tokenapi/api_key_rotate_rights.go", "if !t.descendant && !anyTree {", "if !PLANTED && !t.descendant && !anyTree {"},
+	}},
+	{"leak-report-after-self-rotation", "a key that has replaced itself can no longer be reported", "as leaked", []edit{
+		{"fsm/api_key_commands.go", "overlapEnd != 0 || !alive &&", "overlapEnd != 0 || !PLANTED && !alive &&"},
+	}},
+	{"key-has-issuers-rights", "a customer's key has the policies of its issuer's groups", "role-child-key", []edit{
+		{"httpapi/tokenapi/api_key_policies.go", "d.role == nil || !d.role.IssuesCustomerKeys()", "PLANTED || d.role == nil || !d.role.IssuesCustomerKeys()"},
+	}},
+	{"blank-policies-pass-limits", "a constraint judges a field only as it is written", "create/menu", []edit{
+		{"httpapi/acl/parameter_values.go", "if r.Decoder == nil ||", "if PLANTED || r.Decoder == nil ||"},
+	}},
+	{"folder-route-ignores-deny", "a deny of the routes of KV folders has no effect", "change a folder: admitted", []edit{
+		{"httpapi/request/authorize.go", "!rules.Forbids(asked)", "(PLANTED || !rules.Forbids(asked))"},
+	}},
+	{"detailed-list-passes-deny", "a detailed list shows the names that a plain list hides", "see a name in a list", []edit{
+		{"httpapi/kvapi/list.go", "rules.Withholds(r, ", "!PLANTED && rules.Withholds(r, "},
+	}},
+	{"certificate-outlives-expiry", "a tied certificate is good until its dead token is removed", "tied: good although", []edit{
+		{"fsm/certificates.go", "case !s.alive(h.Token) ||", "case !PLANTED && !s.alive(h.Token) ||"},
+	}},
+	{"restore-revives-certificate", "a restore makes the certificates good that were revoked after its backup", "restores the backup", []edit{
+		{"fsm/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
+	}},
+	{"stream-outlives-right", "an event stream is admitted only at its start", "follows the events, and receives", []edit{
+		{"httpapi/searchapi/event_stream.go", "st.rq.Gatekeeper().Readmit(&st.server.route); err != nil", "st.rq.Gatekeeper().Readmit(&st.server.route); !PLANTED && err != nil"},
+	}},
+}

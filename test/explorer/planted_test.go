@@ -1,0 +1,69 @@
+package explorer
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/test/internal/planted"
+)
+
+var huntPlanted = flag.Bool("explorer.planted", false, "build the explorer with the planted bugs, and look for each")
+
+// controlSeeds is the number of seeds that must pass while no planted bug is active.
+const controlSeeds = 200
+
+func overlayOfBugs(t *testing.T) *planted.Overlay {
+	t.Helper()
+	overlay, err := planted.NewOverlay()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range plantedBugs {
+		for _, e := range b.edits {
+			if err := overlay.Edit(b.name, e.file, e.old, e.new); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	return overlay
+}
+
+func TestPlantedBugsApply(t *testing.T) { overlayOfBugs(t) }
+
+func TestPlantedBugsAreFound(t *testing.T) {
+	if !*huntPlanted {
+		t.Skip("it compiles the product once more: run scripts/explore -planted")
+	}
+	dir := t.TempDir()
+	file, err := overlayOfBugs(t).Write(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	binary := filepath.Join(dir, "explorer.test")
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", file, "-o", binary).CombinedOutput(); err != nil {
+		t.Fatalf("go test -c: %v\n%s", err, out)
+	}
+	explore := func(bug string, seeds int) (string, error) {
+		cmd := exec.Command(binary, "-test.run=^TestExplore$", fmt.Sprint("-explorer.seeds=", seeds))
+		cmd.Env = append(os.Environ(), planted.Variable+"="+bug)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := explore("", controlSeeds); err != nil {
+		t.Fatalf("the run without an active bug fails: %v\n%s", err, out)
+	}
+	for _, b := range plantedBugs {
+		t.Run(b.name, func(t *testing.T) {
+			out, err := explore(b.name, *seeds)
+			if err == nil || !strings.Contains(out, b.finding) {
+				t.Errorf("want a finding with %q", b.finding)
+			}
+			t.Logf("%s\n%s", b.what, out)
+		})
+	}
+}

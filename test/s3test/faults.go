@@ -1,0 +1,40 @@
+package s3test
+
+import (
+	"io"
+	"net/http"
+	"sync/atomic"
+)
+
+// Faults are the switches that put a store out of order.
+type Faults struct {
+	// Down makes every request fail with a 503. Corrupt changes the first byte of every download.
+	Down, Corrupt atomic.Bool
+	// Forgetful acknowledges every upload without storing it.
+	Forgetful atomic.Bool
+}
+
+func (f *Faults) serveFrom(store http.Handler, w http.ResponseWriter, r *http.Request) {
+	switch {
+	case f.Down.Load():
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case f.Forgetful.Load() && r.Method == http.MethodPut:
+		io.Copy(io.Discard, r.Body)
+	case f.Corrupt.Load() && r.Method == http.MethodGet && r.URL.RawQuery == "":
+		store.ServeHTTP(&corruptingWriter{ResponseWriter: w}, r)
+	default:
+		store.ServeHTTP(w, r)
+	}
+}
+
+type corruptingWriter struct {
+	http.ResponseWriter
+	done bool
+}
+
+func (w *corruptingWriter) Write(b []byte) (int, error) {
+	if !w.done && len(b) > 0 {
+		b, w.done = append([]byte{^b[0]}, b[1:]...), true
+	}
+	return w.ResponseWriter.Write(b)
+}
