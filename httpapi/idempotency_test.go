@@ -270,3 +270,26 @@ func TestBoundCIDRsOfReplays(t *testing.T) {
 	s.Remote = "192.0.2.9:1"
 	s.ExpectReplay(a, "GET", id, "auth/token/lookup-self", nil, "k")
 }
+
+// TestKeyHoldsWhileReplicaLoads: a restarted node can load its state at any step of a repeated request.
+func TestKeyHoldsWhileReplicaLoads(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	create := func() string {
+		return s.Call("POST", rootID, "auth/token/create", obj{"ttl": "1h"}, apitest.KeyHeader, "k").
+			Want(200).Text("auth.client_token")
+	}
+	want := create()
+	for step := range 12 {
+		s.Store.Restart()
+		views := 0
+		s.Store.BeforeView = func() {
+			if views++; views > step {
+				s.Store.CatchUp()
+			}
+		}
+		if create() != want {
+			t.Errorf("state loaded after %d reads: got a second token, want the first response", step)
+		}
+	}
+}

@@ -154,6 +154,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 		}
 		return nil, sysapi.WrappingTokenError(rq, rt, err)
 	}
+	if rq.Idempotency != nil && !rq.Idempotency.HasKeysFor(rq.State.Cluster.Salt) {
+		return nil, apierror.ErrStale // the replica was still empty when replayResponse looked for the key
+	}
 	if err := p.awaitIndex(); err != nil {
 		return nil, err
 	}

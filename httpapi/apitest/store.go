@@ -31,6 +31,8 @@ type Store struct {
 	ProposeError, BarrierError func() error
 	// BeforePropose runs once, before the next command is applied.
 	BeforePropose func()
+	// BeforeView runs with the lock before each View.
+	BeforeView func()
 	// Log holds the applied commands.
 	Log      []fsm.Command
 	Barriers int
@@ -139,6 +141,9 @@ func (s *Store) WaitIndex(ctx context.Context, index uint64) error {
 func (s *Store) View(f func(m *fsm.Machine)) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
+	if s.BeforeView != nil {
+		s.BeforeView()
+	}
 	f(s.Replica)
 }
 

@@ -46,10 +46,13 @@ type Input struct {
 	Data    map[string]any
 }
 
+// HasKeysFor reports whether Key and Digest were derived with the salt.
+func (k *Request) HasKeysFor(salt token.Salt) bool { return k.secret != nil && k.salt == salt }
+
 // DeriveKeys computes Key and Digest. It recomputes them if the salt has changed, because a node
 // that has just started may not have had the salt at the previous attempt.
 func (k *Request) DeriveKeys(caller token.ID, salt token.Salt, in Input) error {
-	if k.secret != nil && k.salt == salt {
+	if k.HasKeysFor(salt) {
 		return nil
 	}
 	var err error
