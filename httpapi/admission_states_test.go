@@ -162,7 +162,7 @@ func (s *matrixServer) enter(state string) {
 	if enter := tokenStates[state].enter; enter != nil {
 		enter(s)
 	}
-	s.start = s.Store.Index
+	s.Store.View(func(*fsm.Machine) { s.start = s.Store.Index }) // a waiting request may be charged meanwhile
 	clear(s.remaining)
 }
 

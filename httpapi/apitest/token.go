@@ -25,12 +25,14 @@ func (s *Server) TokenWithPolicy(text string, more ...Obj) string {
 	return s.Token(Merged(Obj{"policies": Arr{name}, "no_default_policy": true}, more...))
 }
 
-// Merged sets the fields of more in body, and returns body.
+// Merged returns a new object with the fields of body and more. A later one wins.
 func Merged(body Obj, more ...Obj) Obj {
-	for _, m := range more {
-		maps.Copy(body, m)
+	merged := Obj{}
+	maps.Copy(merged, body)
+	for _, part := range more {
+		maps.Copy(merged, part)
 	}
-	return body
+	return merged
 }
 
 // UsesLeft returns the remaining uses of a token, or -1 if it is dead.

@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -163,7 +164,8 @@ func issuerRotationStep(g *generator) step {
 func (w *world) checkCertificates() {
 	for _, c := range w.certificates {
 		if c.holder != nil && c.revokedFor == admitted {
-			c.revokedFor = w.endOf(c.holder)
+			owner := c.holder.owner
+			c.revokedFor = cmp.Or(w.endOf(c.holder), refuseIf(owner != nil && owner.deleted, ownerDeleted))
 			c.mayBeRevoked = c.mayBeRevoked || !w.isStored(c.holder)
 		}
 		stored := w.mustAdminister(get(c.mount + "/cert/" + c.serial)).envelope()

@@ -31,6 +31,7 @@ var (
 // form returns the address and the values that a browser would post for the page.
 func (r response) form() (action string, values url.Values) {
 	_, content, _ := strings.Cut(r.Body, "<main")
+	content, _, _ = strings.Cut(content, "</main>") // the form of the search follows
 	action, values = r.Path, url.Values{}
 	if m := formAction.FindStringSubmatch(content); m != nil {
 		action = html.UnescapeString(m[1])
