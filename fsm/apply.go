@@ -62,11 +62,24 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	m.tokens.forest.ApplyPrefixRevocations(reclaimStep)
 	sets.Apply(m.meta.markLimit(sets.Len() - unmarked))
 	if !m.audit.defersPurge() {
-		m.tokens.forest.Reclaim(reclaimStep)
+		m.reclaimTokens()
 	}
 	m.leases.table.Reclaim(m.meta.at, leaseStep)
 	m.certificates.reclaim()
 	return results, nil
+}
+
+// holderStep is the number of holders of tied certificates after which an entry stops removing dead
+// tokens. Ending a holder costs many times as much as removing a token.
+const holderStep = 256
+
+// reclaimTokens removes as many dead tokens as one entry may.
+func (m *Machine) reclaimTokens() {
+	forest, certificates := m.tokens.forest, &m.certificates.table
+	floor := certificates.TokenCount() - holderStep
+	for left := reclaimStep; left > 0 && forest.Pending() && certificates.TokenCount() > floor; left -= holderStep {
+		forest.Reclaim(holderStep)
+	}
 }
 
 // Advance records that an entry without commands (a Raft configuration) was passed.

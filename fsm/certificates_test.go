@@ -219,6 +219,28 @@ func TestCertificatesOfALargeTreeAreListedInSteps(t *testing.T) {
 	}
 }
 
+func TestHoldersOfCertificatesAreRemovedInSteps(t *testing.T) {
+	t.Parallel()
+	a := newAuthority(newFixture(t))
+	parent := a.createToken(a.root, nil)
+	var serials []string
+	for i := range 2 * holderStep {
+		serials = append(serials, fmt.Sprintf("%05d", i))
+		holder := a.createToken(parent, func(r *token.Record) {
+			r.Hash, r.Accessor = token.Hash{0xff, byte(i), byte(i >> 8), 1}, token.Accessor(serials[i])
+		})
+		a.mustApply(a.issueTied(holder, serials[i]))
+	}
+	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: parent}})
+	if a.wantRevoked(true, serials...); a.list().Len() != holderStep {
+		t.Errorf("%d entries after the revocation, want %d", a.list().Len(), holderStep)
+	}
+	a.mustApply(&Tick{})
+	if a.list().Len() != len(serials) {
+		t.Errorf("%d entries after the next step, want %d", a.list().Len(), len(serials))
+	}
+}
+
 func TestCertificatesAreListedDuringAnAuditOutage(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newAuditedFixture(t))

@@ -82,9 +82,7 @@ func (m Map[V]) Delete(key string) Map[V] {
 	if _, ok := m.Get(key); !ok {
 		return m
 	}
-	before, rest := m.root.split(key)
-	_, after := rest.split(key + "\x00")
-	return Map[V]{merge(before, after)}
+	return Map[V]{m.root.remove(key)}
 }
 
 // DeleteRange returns a Map without the keys that are ≥ from and < to, in O(log n).

@@ -100,6 +100,17 @@ func (n *node) put(e *node) *node {
 	return n.balanced(n.left, n.right.put(e))
 }
 
+// remove returns the tree without a key that it has.
+func (n *node) remove(key string) *node {
+	switch {
+	case key < n.key:
+		return n.balanced(n.left.remove(key), n.right)
+	case key > n.key:
+		return n.balanced(n.left, n.right.remove(key))
+	}
+	return merge(n.left, n.right)
+}
+
 // split returns the entries before key, and the rest.
 func (n *node) split(key string) (before, rest *node) {
 	if n == nil {

@@ -10,25 +10,32 @@ import (
 
 // The heap may grow by minHeadroom between collections, or by 1/headroomShare of the live heap if
 // that is more. With a fixed percentage, a small heap is collected many times a second, or a large
-// heap doubles. Tokens lie in pages without pointers, so a large heap is cheap to collect.
+// heap doubles. Tokens lie in pages without pointers, so they are cheap to collect. Certificates and
+// secrets have pointers, so each byte to scan earns scanHeadroom bytes, up to the size of the heap
+// and 1/memoryShare of the memory.
 const (
 	minHeadroom   = 96 << 20
 	headroomShare = 8
+	scanHeadroom  = 4
+	memoryShare   = 16
 	minHeap       = 4 << 20 // the runtime's own lower bound
 )
 
 // AdaptGC sets the collector's percentage now and after every collection, until the process ends.
 // A memory limit takes precedence.
-func AdaptGC() {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	debug.SetGCPercent(gcPercent(live[0].Value.Uint64()))
+func AdaptGC() { adaptGC(uint64(Memory())) }
+
+func adaptGC(memory uint64) {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(heap)
+	debug.SetGCPercent(gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64(), memory))
 	// The next collection frees this object. It holds a pointer, so the runtime does not combine
 	// it with other small objects that could keep it alive.
-	runtime.AddCleanup(new(*byte), func(struct{}) { AdaptGC() }, struct{}{})
+	runtime.AddCleanup(new(*byte), adaptGC, memory)
 }
 
-func gcPercent(live uint64) int {
+func gcPercent(live, scannable, memory uint64) int {
 	live = max(live, minHeap)
-	return int(max(minHeadroom, live/headroomShare) * 100 / live)
+	headroom := max(minHeadroom, live/headroomShare, min(scanHeadroom*scannable, live, memory/memoryShare))
+	return int(headroom * 100 / live)
 }

@@ -8,9 +8,19 @@ import (
 )
 
 func TestGCPercent(t *testing.T) {
-	for live, want := range map[uint64]int{0: 2400, 96 << 20: 100, 8 << 30: 12} {
-		if got := gcPercent(live); got != want {
-			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
+	for _, c := range []struct {
+		live, scannable, memory uint64
+		want                    int
+	}{
+		{0, 0, 0, 2400},
+		{96 << 20, 0, 32 << 30, 100},
+		{8 << 30, 0, 32 << 30, 12},
+		{1 << 30, 128 << 20, 32 << 30, 50},
+		{1 << 30, 1 << 30, 32 << 30, 100},
+		{1 << 30, 1 << 30, 4 << 30, 25},
+	} {
+		if got := gcPercent(c.live, c.scannable, c.memory); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
 		}
 	}
 }

@@ -9,12 +9,14 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math/big"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 	tags "golang.org/x/crypto/cryptobyte/asn1"
@@ -105,7 +107,7 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, public crypto.Publ
 func (d *draft) signWith(
 	ctx context.Context, rq *engine.Request, public crypto.PublicKey, parent *x509.Certificate, k *key,
 ) error {
-	if err := cmp.Or(d.signature.check(), d.setSerial(rq.Rand), d.setKeyID(public)); err != nil {
+	if err := cmp.Or(d.signature.check(), d.setSerial(rq.Rand, rq.Now.Time()), d.setKeyID(public)); err != nil {
 		return err
 	}
 	private, err := k.open(rq)
@@ -131,13 +133,18 @@ func (d *draft) signWith(
 	return nil
 }
 
-func (d *draft) setSerial(random io.Reader) error {
+// setSerial draws the serial number. That of a stored certificate has 6 bytes of the time before its
+// 112 random bits, so new certificates are neighbors in the indexes.
+func (d *draft) setSerial(random io.Reader, now time.Time) error {
 	serial := make([]byte, storedSerialBytes)
 	if d.unstored {
 		serial = serial[:unstoredSerialBytes]
 	}
 	if _, err := io.ReadFull(random, serial); err != nil {
 		return fmt.Errorf("generating a serial number: %w", err)
+	}
+	if !d.unstored {
+		copy(serial, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[2:])
 	}
 	serial[0] = serial[0]&0x3f | 0x40 // positive, and of full length
 	d.SerialNumber = new(big.Int).SetBytes(serial)

@@ -27,6 +27,9 @@ func (v *View) Holders(yield func(Holder) bool) { below(v.holders, "", "")(yield
 // HolderCount returns the number of Holders.
 func (v *View) HolderCount() int { return v.holders.Len() }
 
+// TokenCount returns the number of tokens that have ties and are not removed.
+func (v *View) TokenCount() int { return v.numbers.Len() }
+
 // TokensAfter yields the tokens that have ties, are not removed, and have a hash greater than h.
 func (v *View) TokensAfter(h token.Hash, yield func(token.Hash) bool) {
 	v.numbers.From(string(h[:])+"\x00", func(key string, _ uint64) bool { return yield(token.Hash([]byte(key))) })
