@@ -51,7 +51,7 @@ func (f *personFlags) run(s *session, args []string) error {
 	if added.URL != "" { // a repeat cannot show it again
 		err = errors.Join(err, s.printPerson(added, false))
 	}
-	return fmt.Errorf("%w\n\nThe person is not complete. It is safe to repeat the command.", err)
+	return fmt.Errorf("%w\n\nThe person is not complete, and it is safe to repeat the command", err)
 }
 
 // complete validates the flags before anything is written, and asks for the password.

@@ -37,7 +37,7 @@ func (f *policyTestFlags) askWhy(s *session, args []string) error {
 	a, err := s.do(request{action: "asking why", method: http.MethodPost, path: explainapi.WhyPath, body: body})
 	if unexplainedRefusal(err) != nil {
 		return fmt.Errorf("%w\n\nThe token may not even ask. It is bound to other addresses, a rule denies %s, "+
-			"or the server is older than 0.6.0. Its creator can ask with -accessor.", err, explainapi.WhyPath)
+			"or the server is older than 0.6.0. Its creator can ask with -accessor", err, explainapi.WhyPath)
 	} else if err != nil {
 		return err
 	}
