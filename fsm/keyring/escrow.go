@@ -1,5 +1,7 @@
 package keyring
 
+import "slices"
+
 // maxEscrow bounds the two keys of an Escrow together, in bytes.
 const maxEscrow = 4 << 10
 
@@ -30,4 +32,15 @@ func (r *Ring) Needs(id SealID) bool {
 		}
 	}
 	return false
+}
+
+// ForeignSealKeys returns the seal keys, other than that of the newest term, that encrypt data keys.
+// They have come with the snapshots of other clusters.
+func (r *Ring) ForeignSealKeys() (ids []SealID) {
+	for _, k := range r.Keys {
+		if k.Seal != r.Last().Seal && !slices.Contains(ids, k.Seal) {
+			ids = append(ids, k.Seal)
+		}
+	}
+	return ids
 }

@@ -3,9 +3,11 @@ package clusterapi
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -51,6 +53,10 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
 			"and keep the old key for older snapshots")
 	}
+	if a.sealedByKeys(rq) {
+		rq.Warn("if the old seal key may be known to others, also run `grove operator rekey -init`: " +
+			"until then, they can make a data directory that the unseal keys open")
+	}
 	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
 }
 
@@ -66,6 +72,11 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	if snapshotKeys(rq.Node).NeedsSealKey() {
 		rq.Warn("%s", sealKeyWarning)
 	}
+	if a.admissionStatus().Restored {
+		rq.Warn("%s", restoredKeysWarning)
+	} else if foreign := foreignKeysWarning(rq.Node); foreign != "" {
+		rq.Warn("%s", foreign)
+	}
 	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
 }
 
@@ -73,6 +84,17 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 const sealKeyWarning = "another cluster can decrypt the snapshots of this one only with its seal key. " +
 	"Run `grove operator rekey` with a root token to get unseal keys that open them, " +
 	"or keep the output of `grove operator seal-key`"
+
+// foreignKeysWarning names the seal keys that restored secrets need. It returns "" if there are none.
+func foreignKeysWarning(n *request.Node) string {
+	var ids []keyring.SealID
+	n.Store.View(func(m *fsm.Machine) { ids = m.Keyring().ForeignSealKeys() })
+	if len(ids) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("restored secrets need the seal key %x, which neither this cluster nor its unseal keys have: "+
+		"keep that key and the snapshot that you restored", ids)
+}
 
 func snapshotKeys(n *request.Node) (keys fsm.SnapshotKeys) {
 	n.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })

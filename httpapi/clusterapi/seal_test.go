@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"context"
 	"crypto/rand"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/seal"
@@ -46,3 +47,20 @@ func TestRotationRevokesBatchTokensOnRequest(t *testing.T) {
 	s.Get(old, lookup).Want(403)
 	s.Get(young, lookup).Want(200)
 }
+
+func TestRotationAsksForARekeyIfTheKeysAreTheSeal(t *testing.T) {
+	t.Parallel()
+	s, keys := newKeyServer(t, keyring.Escrow{})
+	s.Configure(func(c *httpapi.Config) { c.Seals, c.UnsealKeys = idleSeals{}, keys })
+	for _, keys.sealing = range []bool{false, true} {
+		answer := s.Post(apitest.RootID, "sys/grove/rotate-seal-key", nil).Want(200).Raw
+		if got := strings.Contains(answer, "operator rekey -init"); got != keys.sealing {
+			t.Errorf("asks for a rekey: got %t, want %t in %s", got, keys.sealing, answer)
+		}
+	}
+}
+
+// idleSeals reports rotations without making any.
+type idleSeals struct{ *localSeals }
+
+func (idleSeals) RotateSealKey(context.Context, bool) error { return nil }

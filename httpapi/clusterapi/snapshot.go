@@ -21,9 +21,18 @@ func (a *API) saveSnapshot(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch keys := snapshotKeys(rq.Node); {
-	case a.admissionStatus().Restored:
+	admission := a.admissionStatus()
+	if admission.RekeyUnfinished {
+		rq.Advise("%s", unfinishedRekeyWarning)
+	}
+	switch keys, foreign := snapshotKeys(rq.Node), foreignKeysWarning(rq.Node); {
+	case admission.Restored:
 		rq.Advise("%s", restoredKeysWarning)
+	case foreign != "":
+		rq.Advise("%s", foreign)
+		if keys.NeedsSealKey() {
+			rq.Advise("%s", sealKeyWarning)
+		}
 	case keys.NeedsSealKey():
 		rq.Advise("%s", sealKeyWarning)
 	case keys.Seal != "" && keys.UnsealThreshold == 0:

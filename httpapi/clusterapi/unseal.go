@@ -67,6 +67,11 @@ const admittingKeysNote = "These keys only admit nodes to the cluster. A node ne
 const sealingKeysNote = "These keys unseal a node after each start, admit nodes, and open snapshots. Without them, " +
 	"the data is lost."
 
+// unfinishedRekeyWarning is shown while it is unknown whether anybody has received the new keys.
+const unfinishedRekeyWarning = "a rekey was interrupted, so the old and the new keys both work: " +
+	"give this node the new ones with `grove operator unseal`. If nobody has them, run `grove operator rekey` " +
+	"with -init and the old ones, or with -discard-unfinished"
+
 // restoredKeysWarning is shown while the secrets of a restored snapshot wait for its unseal keys.
 const restoredKeysWarning = "the secrets of a restored snapshot cannot be read yet. Until you give this cluster " +
 	"the unseal keys of that snapshot with `grove operator unseal`, its own snapshots need those keys too"
@@ -157,9 +162,7 @@ func describeAdmission(body map[string]any, st fsm.AdmissionStatus) {
 		body["initialized"] = true
 	}
 	if st.RekeyUnfinished {
-		addWarning(body, "a rekey was interrupted, so the old and the new keys both work: "+
-			"give this node the new ones with `grove operator unseal`. If nobody has them, run `grove operator rekey` "+
-			"with -init and the old ones, or with -discard-unfinished")
+		addWarning(body, unfinishedRekeyWarning)
 	}
 	if st.Restored {
 		addWarning(body, "the secrets of a restored snapshot cannot be read yet: "+

@@ -127,7 +127,17 @@ func TestClusterWithoutUnsealKeysIsWarned(t *testing.T) {
 	c.wantOutput(nd, 0, "grove operator rekey", "operator", "seal-status")
 	c.wantOutput(nd, 0, "save the output of `grove operator seal-key`", "operator", "rotate-seal-key")
 	fresh := start(t, 1)
-	fresh.wantOutput(fresh.Nodes[0], 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
+	nd = fresh.Nodes[0]
+	fresh.wantOutput(nd, 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
+
+	// A rekey after the restore opens none of the restored secrets, so the warning stays.
+	const foreign = "restored secrets need the seal key"
+	fresh.wantOutput(nd, 0, "SEALED DATA CANNOT BE READ", "operator", "raft", "snapshot", "restore", "-force", file)
+	fresh.Root, file = c.Root, filepath.Join(t.TempDir(), "later.snap")
+	fresh.wantOutput(nd, 0, "", "operator", "rekey")
+	fresh.wantOutput(nd, 0, foreign, "operator", "seal-status")
+	fresh.wantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "save", file)
+	fresh.wantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "inspect", file)
 }
 
 func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {

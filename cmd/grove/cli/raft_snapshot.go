@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -211,6 +212,11 @@ func opensWith(m *fsm.Machine) string {
 	}
 	if keys.UnsealThreshold > 0 {
 		text += fmt.Sprintf(", or %d unseal keys", keys.UnsealThreshold)
+	}
+	for _, id := range m.Keyring().ForeignSealKeys() {
+		if !slices.ContainsFunc(m.RestoredUnsealKeys(), func(k fsm.UnsealKeys) bool { return k.Escrow.ID == id }) {
+			text += fmt.Sprintf("; restored secrets need the seal key %x", id)
+		}
 	}
 	for _, earlier := range m.RestoredUnsealKeys() {
 		text += fmt.Sprintf("; restored secrets need %d unseal keys of the cluster that they came from",
