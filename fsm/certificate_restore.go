@@ -77,6 +77,9 @@ func (cs *Certificates) merge(mg *restoreMerge) {
 			continue
 		}
 		revokedAt := present.revokedAt(c)
+		if revokedAt == 0 && c.Holder() != 0 && mg.prolongs(present.view.Holder(c.Holder()).Token) {
+			revokedAt = now
+		}
 		if old := cs.table.Find(c.ID()); old != nil && old.Expired(now) {
 			cs.table.Remove(c.ID(), now) // its serial was used again
 		}
@@ -90,6 +93,15 @@ func (cs *Certificates) merge(mg *restoreMerge) {
 	cs.table.RaiseVersions(present.view, mounts, now)
 	cs.endedLeases = cs.queuedLeases()
 	cs.finishLeases()
+}
+
+// prolongs reports whether the restore lets a present token live longer. Its present deadline may have
+// passed since the last entry, so that nodes have already called its certificates revoked.
+func (mg *restoreMerge) prolongs(h token.Hash) bool {
+	present, restored := mg.present.tokens.forest, mg.restored.tokens.forest
+	before := present.Token(present.Find(h)).EarliestDeadline()
+	after := restored.Token(restored.Find(h)).EarliestDeadline()
+	return before != 0 && (after == 0 || after > before)
 }
 
 // keep adds a certificate that was issued after the snapshot. It returns false if the certificate must

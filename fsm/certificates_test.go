@@ -456,6 +456,23 @@ func TestRestoreKeepsCertificatesAndRevocations(t *testing.T) {
 	a.wantRevoked(true, "old", "new")
 }
 
+func TestRestoreThatProlongsATokenRevokesItsCertificates(t *testing.T) {
+	t.Parallel()
+	a := newAuthority(newFixture(t))
+	parent := a.createToken(a.root, nil)
+	child := a.createToken(parent, nil)
+	a.mustApply(a.issueTied(child, "old"))
+	backup := a.clone()
+	a.mustApplyAll([]Command{
+		&RenewToken{Caller: a.as(a.root), Target: Target{Token: parent}, Increment: time.Minute, MaxTTL: time.Hour},
+		a.issueTied(parent, "new"),
+	})
+	a.at = a.at.Add(2 * time.Minute) // no entry records the expiry
+	a.wantRevoked(true, "old", "new")
+	a.restore(backup, 10)
+	a.wantRevoked(true, "old", "new")
+}
+
 func TestRestoreKeepsTheCertificatesOfANewerMount(t *testing.T) {
 	t.Parallel()
 	b := newFixture(t)

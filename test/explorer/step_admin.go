@@ -247,6 +247,9 @@ func restoreStep(g *generator) step {
 		for _, t := range w.tokens {
 			stored[t] = w.isStored(t)
 		}
+		for _, c := range w.certificates {
+			c.mayBeRevoked = c.mayBeRevoked || w.backup.changesEndOf(c.holder)
+		}
 		w.node.restore(w.snapshot)
 		w.restore(w.backup, stored)
 		clear(w.rates) // the quota is written again

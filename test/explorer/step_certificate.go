@@ -80,7 +80,8 @@ type certificate struct {
 	holder              *token // nil unless it is tied
 	// revokedFor is the first reason for which it must be revoked.
 	revokedFor reason
-	// mayBeRevoked is set once the server has lacked the holder, which can be earlier than in the model.
+	// mayBeRevoked is set once the server has lacked the holder, which can be earlier than in the model,
+	// or a restore has undone a renewal.
 	mayBeRevoked bool
 	ocsp         call // the zero value for SSH
 }
@@ -188,4 +189,14 @@ func (w *world) judgeStatus(what string, c *certificate, good bool) {
 		w.fail(what+": not good, without a cause", "the certificate is %s", c.name)
 	}
 	w.tally.count(what, c.revokedFor, good)
+}
+
+// changesEndOf reports whether the backup has another deadline for t or one of its ancestors.
+func (b *backup) changesEndOf(t *token) bool {
+	for ; t != nil; t = t.parent {
+		if state, ok := b.tokens[t]; ok && !state.end.Equal(t.end) {
+			return true
+		}
+	}
+	return false
 }
