@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 )
 
 // cleanRedirect returns the redirect target for a path with empty or dot segments, or "" if the
@@ -29,6 +30,13 @@ func cleanRedirect(u *url.URL) string {
 		to += "?" + u.RawQuery
 	}
 	return to
+}
+
+// hasSlashesInData reports whether a read needs no token and takes its doubled slashes as data. An
+// OCSP request in base64 is such a read, and a redirect would corrupt it.
+func (ro *router) hasSlashesInData(r *http.Request) bool {
+	asked, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
+	return isAPI && r.Method == http.MethodGet && !strings.Contains(asked, "/.") && mountview.IsPublic(ro.node, asked)
 }
 
 // answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301

@@ -154,7 +154,7 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ro.checks.ServeHTTP(w, r)
 		return
 	}
-	if to := cleanRedirect(r.URL); to != "" {
+	if to := cleanRedirect(r.URL); to != "" && !ro.hasSlashesInData(r) {
 		ro.answerUncleanPath(w, r, to)
 		return
 	}

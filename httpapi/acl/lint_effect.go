@@ -72,7 +72,7 @@ func (l *linter) review(policyName string, rule *policy.Rule) (warnings []string
 	r := newLintedRule(policyName, rule)
 	problems := l.parameterProblems(r)
 	if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.priorityProblem(r), l.twinProblem(r),
-		l.missingRouteProblem(r), l.issuerProblem(r)); why != "" {
+		l.missingRouteProblem(r), l.issuerProblem(r), l.optionalSegmentProblem(r)); why != "" {
 		problems = []string{why}
 	}
 	for _, why := range problems {

@@ -73,3 +73,20 @@ func (l *linter) issuerProblem(r *lintedRule) string {
 	return `does not protect the issuer, because its name, its ID and "default" all reach it: ` +
 		"grant only the paths of the permitted issuers, or move this one to a mount of its own"
 }
+
+// optionalSegmentProblem reports a deny of a route that is also served with one more variable, such as
+// the algorithm after sign/KEY.
+func (l *linter) optionalSegmentProblem(r *lintedRule) string {
+	if !r.denies() || l.api == nil || strings.HasSuffix(r.Path, "*") {
+		return ""
+	}
+	mount := l.api.MountOf(r.literalStart())
+	for _, short := range l.matchingRoutes(r.shape, mount.Path, mount.Routes) {
+		isLonger := func(rt Route) bool { return rt.Pattern == short.Pattern+"/+" }
+		if strings.HasSuffix(short.Pattern, "/+") && slices.ContainsFunc(mount.Routes, isLonger) &&
+			l.decidingRule(r.example()+"/x").grants() {
+			return fmt.Sprintf("leaves %q open, which does the same: deny that path too", shorten(r.Path+"/+"))
+		}
+	}
+	return ""
+}

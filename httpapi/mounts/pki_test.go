@@ -102,3 +102,53 @@ func TestDenyOfOneIssuerHasAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestOCSPRequestKeepsItsDoubledSlashes(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
+	escaped := s.Get("", "pki/ocsp/MEIw%2F%2FAA")
+	s.Get("", "pki/ocsp/MEIw//AA").Want(escaped.Status)
+	for _, path := range []string{"pki//ca", "pki/ocsp/../ca", "pki/roles//r", "cubbyhole/a//b"} {
+		s.Get(rootID, path).Want(301)
+	}
+}
+
+func TestTemplatesThatShareNamesHaveAWarning(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
+	for domains, want := range map[string]bool{
+		"N.example.com,N-x.example.com": true, "*-N-*.example.com": true,
+		"N-x.example.com": false, "N.example.com,N.example.org,*.N.example.net": false,
+	} {
+		r := s.Post(rootID, "pki/roles/r", obj{
+			"allowed_domains":          strings.ReplaceAll(domains, "N", "{{identity.entity.name}}"),
+			"allowed_domains_template": true, "allow_glob_domains": true,
+		}).Want(200)
+		if got := strings.Contains(r.Raw, "two callers the same name"); got != want {
+			t.Errorf("%s: got %s, want a warning: %t", domains, r.Raw, want)
+		}
+	}
+}
+
+func TestDenyThatAnOptionalSegmentEscapesHasAWarning(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/transit", obj{"type": "transit"}).Want(204)
+	for denied, want := range map[string]bool{
+		"sign/k": true, "hmac/k": true, "encrypt/k": false, "sign/k*": false, "sign/k sign/k/+": false,
+	} {
+		policy := `path "transit/*" { capabilities = ["update"] }`
+		for path := range strings.FieldsSeq(denied) {
+			policy += fmt.Sprintf("\npath %q { capabilities = [\"deny\"] }", "transit/"+path)
+		}
+		r := s.Put(rootID, "sys/policies/acl/p", obj{"policy": policy})
+		if got := strings.Contains(r.Raw, "which does the same"); got != want {
+			t.Errorf("%s: got %s, want a warning: %t", denied, r.Raw, want)
+		}
+	}
+}

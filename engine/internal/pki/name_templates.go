@@ -101,6 +101,27 @@ func (l patternList) hasStarBesideValue() bool {
 	})
 }
 
+// mayShareNames reports whether two values can yield the same name. That needs a value between two
+// stars, or two templates of which one has further text in the level of its value.
+func (l patternList) mayShareNames() bool {
+	var templates int
+	var hasAffix bool
+	for _, text := range l.entries {
+		start, end := strings.Index(text, "{{"), strings.LastIndex(text, "}}")
+		if !l.templates || start < 0 || end < start {
+			continue
+		}
+		before, after := text[:start], text[end+len("}}"):]
+		if l.globs && strings.Contains(before, "*") && strings.Contains(after, "*") {
+			return true
+		}
+		templates++
+		hasAffix = hasAffix || before != "" && !strings.HasSuffix(before, l.separator) ||
+			after != "" && !strings.HasPrefix(after, l.separator) && !strings.HasPrefix(after, "@")
+	}
+	return templates > 1 && hasAffix
+}
+
 // refuseName is notAllowed with the reason that a nested value, if there is one, has no effect.
 func refuseName(kind, name, nestedValue string) error {
 	if nestedValue == "" {

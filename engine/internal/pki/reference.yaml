@@ -572,7 +572,7 @@ routes:
   - route: GET ocsp/{request}
     summary: Answers an OCSP request in the path.
     parameters:
-      request: (example <escaped OCSP request>) The request in base64, with its slashes escaped.
+      request: (example <escaped OCSP request>) The request in base64. Its slashes may be escaped.
     content: [application/ocsp-response]
 
   - route: POST tidy

@@ -128,6 +128,10 @@ func (r *role) check() (warnings []string, err error) {
 		warnings = append(warnings, "A * directly beside a template also matches the names of longer values, "+
 			"such as those of bobby for bob: put a separator between them.")
 	}
+	if r.domainList().mayShareNames() || r.uriList().mayShareNames() {
+		warnings = append(warnings, "These templates may give two callers the same name, such as bob-x to bob "+
+			"and bob-x: let each value fill a whole level, with a * on at most one side.")
+	}
 	return warnings, cmp.Or(r.nameRules.check(), r.profile.check(), r.signatureOptions.check(), r.validityRules.check())
 }
 

@@ -13,7 +13,7 @@ parameters:
     EC key 384, 521 or by default 256.
   private_key: The private key to import, in PEM and without a passphrase. No request returns it.
   public_key: The public key of `private_key`.
-  generate_signing_key: Generates the key. That is the default if the request has no keys.
+  generate_signing_key: (default true) Generates the key. In a request with keys, the default is false.
   issuer_name: (example next) A name by which roles and paths can refer to the issuer.
   set_default: Makes the issuer the default one. The first issuer always becomes the default.
   cert_type: (default user) `user` or `host`.

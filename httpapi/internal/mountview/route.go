@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -64,6 +65,24 @@ func matchPath(rq *request.Context) *request.Route {
 		}
 	}
 	return nil
+}
+
+// IsPublic reports whether a mount serves a path without a token.
+func IsPublic(n *request.Node, path string) bool {
+	var entry mount.Mount
+	var found bool
+	n.Store.View(func(m *fsm.Machine) { entry, found = m.MountTable().Containing(path) })
+	if !found {
+		return false
+	}
+	if e := n.Engines.Of(&entry); e != nil {
+		for i := range e.Paths {
+			if p := &e.Paths[i]; p.Pattern.MatchString(path[len(entry.Path):]) {
+				return p.Route.Enters(request.Public)
+			}
+		}
+	}
+	return false
 }
 
 // NoRouteError returns the error for an authorized request whose path has no route.
