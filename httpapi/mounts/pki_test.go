@@ -110,7 +110,12 @@ func TestOCSPRequestKeepsItsDoubledSlashes(t *testing.T) {
 	s.Post(rootID, "sys/mounts/pki", obj{"type": "pki"}).Want(204)
 	escaped := s.Get("", "pki/ocsp/MEIw%2F%2FAA")
 	s.Get("", "pki/ocsp/MEIw//AA").Want(escaped.Status)
-	for _, path := range []string{"pki//ca", "pki/ocsp/../ca", "pki/roles//r", "cubbyhole/a//b"} {
+	s.Post(rootID, "sys/mounts/one", obj{"type": "kv"}).Want(204)
+	s.Post(rootID, "sys/mounts/two", obj{"type": "kv-v2"}).Want(204)
+	for _, path := range []string{
+		"pki//ca", "pki/cert//ca", "pki/ocsp/../ca", "pki/roles//r", "cubbyhole/a//b", "one/a//b", "two/data//a",
+		"identity/entity//a", "auth/token//a", "nowhere//a",
+	} {
 		s.Get(rootID, path).Want(301)
 	}
 }

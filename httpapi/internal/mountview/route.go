@@ -67,22 +67,25 @@ func matchPath(rq *request.Context) *request.Route {
 	return nil
 }
 
-// IsPublic reports whether a mount serves a path without a token.
-func IsPublic(n *request.Node, path string) bool {
+// PublicVariable returns the last variable of a path that a mount serves without a token, or "".
+func PublicVariable(n *request.Node, path string) string {
 	var entry mount.Mount
 	var found bool
 	n.Store.View(func(m *fsm.Machine) { entry, found = m.MountTable().Containing(path) })
 	if !found {
-		return false
+		return ""
 	}
-	if e := n.Engines.Of(&entry); e != nil {
-		for i := range e.Paths {
-			if p := &e.Paths[i]; p.Pattern.MatchString(path[len(entry.Path):]) {
-				return p.Route.Enters(request.Public)
-			}
+	e := n.Engines.Of(&entry)
+	if e == nil || e.Match != nil { // such an engine has no patterns, and no public routes
+		return ""
+	}
+	for i := range e.Paths {
+		p := &e.Paths[i]
+		if m := p.Pattern.FindStringSubmatch(path[len(entry.Path):]); len(m) > 1 && p.Route.Enters(request.Public) {
+			return m[len(m)-1]
 		}
 	}
-	return false
+	return ""
 }
 
 // NoRouteError returns the error for an authorized request whose path has no route.
