@@ -54,7 +54,7 @@ type AdoptionHold struct {
 	// check with an error.
 	LastHolder  uint64 `cbor:"14,keyasint,omitempty"`
 	SweepFailed uint64 `cbor:"15,keyasint,omitempty"`
-	// WindowEnd is the latest end of a window by the cluster's clock. Sweeps repeat until then.
+	// WindowEnd is the latest end of a window, by the cluster's clock. Sweeps repeat until then.
 	WindowEnd token.Instant `cbor:"16,keyasint,omitempty"`
 }
 
@@ -89,7 +89,7 @@ type SettledRevocation struct {
 	// They bar the tokens that the role issues from then until slowLogin after now.
 	Role  token.Accessor `cbor:"3,keyasint,omitempty"`
 	Since token.Instant  `cbor:"4,keyasint,omitempty"`
-	// Until ends that window instead, if it is set. Both times are then by the old server's clock.
+	// Until stands for now, if it is set. Both times are then by the old server's clock.
 	Until token.Instant `cbor:"5,keyasint,omitempty"`
 }
 
@@ -219,7 +219,8 @@ func (s SettledRevocation) apply(m *Machine) {
 	}
 	switch {
 	case s.Until != 0:
-		m.barWindow(string(s.Role)+oldClock, s.Since, s.Until)
+		m.barWindow(string(s.Role)+oldClock, s.Since, s.Until.Add(slowLogin))
+		a.Hold.WindowEnd = max(a.Hold.WindowEnd, m.meta.at.Add(slowLogin))
 	case s.Role != "":
 		end := max(s.Since, m.meta.at).Add(slowLogin)
 		m.barWindow(string(s.Role)+clusterClock, s.Since, end)

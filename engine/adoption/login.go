@@ -150,9 +150,6 @@ func (s *OldServer) AdmitSecretID(ctx context.Context, mount string, l engine.Fi
 	return 1, err
 }
 
-// issueMargin is the time in which the old server issues the token for a use that it has counted.
-const issueMargin = 250 * time.Millisecond
-
 // maxSpentUses is the most uses of an original that Grove spends itself.
 const maxSpentUses = 10
 
@@ -162,7 +159,7 @@ const maxSpentUses = 10
 // A destruction does not tell how many uses were left. Grove therefore spends few uses itself, which proves
 // that no other login has one, however slow it is. Of many uses it spends one, which tells the time of the
 // old server. A lookup then shows the uses that others have spent until then, and all later tokens of the
-// role are barred until the destruction.
+// role are barred until the slowest login from before the destruction has ended.
 func (s *OldServer) RetireSecretID(
 	ctx context.Context, o fsm.OwedRevocation, r Revocation, roleID string, uses uint32,
 ) (fsm.SettledRevocation, error) {
@@ -186,7 +183,7 @@ func (s *OldServer) RetireSecretID(
 		done.Role, done.Since = o.Role, o.Since
 	default:
 		done.Role, done.Since = o.Role, token.InstantOf(own.IssueTime).Add(time.Nanosecond)
-		done.Until = done.Since.Add(s.now().Sub(began) + issueMargin)
+		done.Until = done.Since.Add(s.now().Sub(began))
 	}
 	return done, err
 }

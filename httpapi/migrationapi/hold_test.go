@@ -1,6 +1,7 @@
 package migrationapi_test
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -245,7 +246,7 @@ func TestLoginJustBeforeTheDestructionGivesNoToken(t *testing.T) {
 			}
 		}
 		appRoleLogin(p.Server, roleID, id).Want(200)
-		p.advance(time.Second)
+		p.advance(2 * time.Minute)
 	}
 	p.before = nil
 	for _, id := range twice {
@@ -258,14 +259,17 @@ func TestLoginJustBeforeTheDestructionGivesNoToken(t *testing.T) {
 
 func TestSlowLoginAtTheOldServerCountsNoUseTwice(t *testing.T) {
 	// The old server counts the use of a login during one of Grove's requests, and issues the token later.
-	for _, during := range []string{"/login", "/destroy"} {
-		t.Run(during, func(t *testing.T) {
+	for _, c := range []struct {
+		during string
+		uses   int
+	}{{"/login", 3}, {"/destroy", 3}, {"/login", 20}, {"/destroy", 20}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			p, roleID, _ := newMergedRolePair(t)
-			id, _ := p.oldSecretID(obj{"num_uses": 3})
+			id, _ := p.oldSecretID(obj{"num_uses": c.uses})
 			other, _ := p.oldSecretID(nil)
 			var stored, counted bool
 			p.before = func(r *http.Request) {
-				if stored = stored || strings.HasSuffix(r.URL.Path, "/login"); stored && strings.HasSuffix(r.URL.Path, during) {
+				if stored = stored || strings.HasSuffix(r.URL.Path, "/login"); stored && strings.HasSuffix(r.URL.Path, c.during) {
 					p.before = nil
 					use := appRoleLogin(p.old, roleID, id)
 					if counted = use.Status == 200; counted {
