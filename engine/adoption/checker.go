@@ -89,7 +89,7 @@ func (c *Checker) state() (a fsm.Adoptions, now token.Instant) {
 func (c *Checker) Check(ctx context.Context) error {
 	a, now := c.state()
 	outcome := new(fsm.UpdateAdopted)
-	recheck, left, err := c.check(ctx, a, now)
+	recheck, left, err := c.check(ctx, a)
 	if err == nil {
 		outcome.Checked, outcome.Recheck = now, recheck
 	}
@@ -101,7 +101,7 @@ func (c *Checker) Check(ctx context.Context) error {
 }
 
 // check returns the suspects that are left, why a revocation is left, and why a token was not checked.
-func (c *Checker) check(ctx context.Context, a fsm.Adoptions, now token.Instant) (r fsm.Recheck, left, err error) {
+func (c *Checker) check(ctx context.Context, a fsm.Adoptions) (r fsm.Recheck, left, err error) {
 	old, err := Open(a.Config, c.Keys, c.Now)
 	if err == nil {
 		defer old.Close()
@@ -114,35 +114,41 @@ func (c *Checker) check(ctx context.Context, a fsm.Adoptions, now token.Instant)
 	if left = errors.Join(unsent, unswept); a.Hold.Incomplete {
 		left = errors.Join(left, ErrIncomplete)
 	}
-	sent, _ := c.state() // with the tokens that were adopted during the sweep
-	return a.Recheck(sent, unswept == nil), left, c.checkAll(ctx, old, sent, now)
+	sent, _ := c.state()
+	return a.Recheck(sent, unswept == nil), left, old.checkAll(ctx, c.Store, false)
 }
 
-// checkAll continues after a token that the old server fails to describe, so that one damaged token
-// does not hide the revocations of the others. It ends if a whole batch fails.
-func (c *Checker) checkAll(ctx context.Context, old *OldServer, a fsm.Adoptions, now token.Instant) (failure error) {
+// checkAll makes the living adopted tokens follow the old server. It continues after a token that the old
+// server fails to describe, so that one damaged token does not hide the revocations of the others. It ends
+// if a whole batch fails.
+func (s *OldServer) checkAll(ctx context.Context, store Store, onlySuspects bool) (failure error) {
+	var a fsm.Adoptions
+	store.View(func(m *fsm.Machine) { a = m.Adoptions() })
 	var batch []fsm.Adoption
 	for e := range a.All {
-		var alive bool
-		c.Store.View(func(m *fsm.Machine) { _, alive = m.LookupAccessor(e.Accessor, now) })
-		if !alive {
+		var wanted bool
+		store.View(func(m *fsm.Machine) {
+			rec, alive := m.LookupAccessor(e.Accessor, m.Now(token.InstantOf(s.now())))
+			wanted = alive && (!onlySuspects || m.IsSuspect(&rec))
+		})
+		if !wanted {
 			continue
 		}
 		if batch = append(batch, e); len(batch) == fsm.MaxAdoptionChanges {
-			answered, err := c.checkBatch(ctx, old, batch)
+			answered, err := s.checkBatch(ctx, store, batch)
 			if batch, failure = batch[:0], cmp.Or(failure, err); !answered {
 				return failure
 			}
 		}
 	}
-	_, err := c.checkBatch(ctx, old, batch)
+	_, err := s.checkBatch(ctx, store, batch)
 	return cmp.Or(failure, err)
 }
 
 // checkBatch reports whether the old server has answered at all, and the first error.
-func (c *Checker) checkBatch(ctx context.Context, old *OldServer, batch []fsm.Adoption) (answered bool, err error) {
+func (s *OldServer) checkBatch(ctx context.Context, store Store, batch []fsm.Adoption) (answered bool, err error) {
 	tokens, errs := make([]*Token, len(batch)), make([]error, len(batch))
-	inParallel(len(batch), func(i int) { tokens[i], errs[i] = old.LookupAccessor(ctx, batch[i].Accessor) })
+	inParallel(len(batch), func(i int) { tokens[i], errs[i] = s.LookupAccessor(ctx, batch[i].Accessor) })
 	var update fsm.UpdateAdopted
 	for i, e := range batch {
 		switch {
@@ -159,7 +165,7 @@ func (c *Checker) checkBatch(ctx context.Context, old *OldServer, batch []fsm.Ad
 		answered = true
 	}
 	if len(update.Changes) > 0 {
-		err = cmp.Or(Propose(ctx, c.Store, &update), err)
+		err = cmp.Or(Propose(ctx, store, &update), err)
 	}
 	return answered, err
 }

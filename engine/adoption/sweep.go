@@ -27,6 +27,9 @@ func (s *OldServer) Sweep(ctx context.Context, store Store) error {
 		return nil
 	}
 	survivors, left, err := s.revokeMatches(ctx, store)
+	if err == nil && hold.HasFailedHolders() {
+		err = s.checkAll(ctx, store, true) // the true children must end before the sweep lifts their suspension
+	}
 	if err != nil {
 		return fmt.Errorf("searching the old server for revoked tokens: %w", err)
 	}

@@ -138,6 +138,25 @@ func TestHolderRevocationCoversDescendantsWithAnotherEntity(t *testing.T) {
 	}
 }
 
+func TestSweepEndsSuspendedChildrenBeforeItLiftsTheSuspension(t *testing.T) {
+	p := newUserPair(t)
+	session, _ := p.oldBob()
+	child := p.oldChild(session)
+	p.Get(child, lookupSelf).Want(200)
+	p.advance(time.Minute)
+	holder := p.Login("people", "pw").Want(200).Text("auth.client_token")
+	p.Post(holder, ownRevoke, obj{"filter": `path contains "people" and not (path contains "token")`}).Want(200)
+	p.down.Store(true)
+	if p.check() == nil {
+		t.Fatal("the check has succeeded without the old server")
+	}
+	p.Get(child, lookupSelf).Want(503)
+
+	p.down.Store(false)
+	p.Get(p.oldChild(session), lookupSelf).Want(403) // sweeps, and no check follows
+	p.Get(child, lookupSelf).Want(403)
+}
+
 func TestDisablingWarnsOfDescendantsThatOnlyAnOffboardingEnds(t *testing.T) {
 	p := newUserPair(t)
 	session, entity := p.oldBob()
