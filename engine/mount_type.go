@@ -10,6 +10,8 @@ type MountType struct {
 	// Reference describes the paths for path-help, OpenAPI and docs/reference. It is a page in the
 	// format of package httpapi/apidoc.
 	Reference string
+	// Certificates reports that the type stores certificates, of whose expiry a notice can warn.
+	Certificates bool
 }
 
 // Typed is implemented by every built-in login method and secrets engine.

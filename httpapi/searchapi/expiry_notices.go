@@ -137,12 +137,8 @@ func updateNoticeSubject(rq *request.Context, c *fsm.NoticeCertificates) error {
 		c.Subject = ""
 	}
 	if path := strings.Trim(rq.Fields.Text("mount"), "/"); path != "" {
-		var exists bool
 		c.Mount = path + "/"
-		rq.Node.Store.View(func(m *fsm.Machine) { _, exists = m.MountTable().Get(c.Mount) })
-		if !exists {
-			rq.Warn("no secrets engine is mounted at %.128q, so nothing is announced until there is one", c.Mount)
-		}
+		warnUnlessCertificateMount(rq, c.Mount)
 	} else if rq.Fields.Has("mount") {
 		c.Mount = ""
 	}
@@ -153,6 +149,18 @@ func updateNoticeSubject(rq *request.Context, c *fsm.NoticeCertificates) error {
 		return nil
 	}
 	return certificateNoticeFeature.Check(rq.Node)
+}
+
+// warnUnlessCertificateMount does not judge the engine of an embedding program, which has no type name.
+func warnUnlessCertificateMount(rq *request.Context, path string) {
+	mt := rq.Node.MountOf(path)
+	switch t := rq.Node.Engines.Of(&mt); {
+	case mt.Path != path:
+		rq.Warn("no secrets engine is mounted at %.128q, so nothing is announced until there is one", path)
+	case t == nil || t.Match != nil || t.MountType.Name != "" && !t.MountType.Certificates:
+		rq.Warn("the mount %.128q has the type %s and stores no certificates, so nothing is announced: "+
+			"name a mount of the type pki or ssh", path, mt.Type)
+	}
 }
 
 func deleteNotice(rq *request.Context) (*wire.Response, error) {

@@ -161,6 +161,25 @@ func TestNoticeWithoutURLIsAudited(t *testing.T) {
 	}
 }
 
+func TestNoticeWarnsOfAMountWithoutCertificates(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	for _, mountType := range []string{"kv", "transit", "pki", "ssh"} {
+		s.Post(rootID, "sys/mounts/"+mountType, obj{"type": mountType}).Want(204)
+	}
+	for mount, want := range map[string]string{
+		"kv": "stores no certificates", "transit": "stores no certificates", "cubbyhole": "stores no certificates",
+		"other": "no secrets engine", "pki/issue": "no secrets engine", "pki": "", "ssh/": "",
+	} {
+		r := s.Post(rootID, noticePath, obj{"before": "3d", "subject": "certificates", "mount": mount}).Want(200)
+		got := fmt.Sprint(r.At("warnings"))
+		if !strings.Contains(got, want) || want == "" && strings.Contains(got, "mount") {
+			t.Errorf("mount %s: got the warnings %s, want %q", mount, got, want)
+		}
+	}
+}
+
 func TestNoticeConfiguration(t *testing.T) {
 	t.Parallel()
 	const url = "https://hooks.invalid/private-path" // never called: no notifier runs

@@ -44,7 +44,7 @@ func New() *Engine {
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference}
+	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference, Certificates: true}
 }
 
 // Description implements engine.Described.

@@ -28,7 +28,7 @@ func New() *Engine { return &Engine{keys: newKeyGenerator()} }
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "ssh", ClusterVersion: 7, Reference: reference}
+	return engine.MountType{Name: "ssh", ClusterVersion: 7, Reference: reference, Certificates: true}
 }
 
 // Description implements engine.Described.
