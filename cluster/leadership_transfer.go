@@ -123,8 +123,10 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, e
 // probeCandidate returns the report of s. An unreachable server is reported as ineligible.
 func (lt *leaderTransfer) probeCandidate(ctx context.Context, s raft.Server) nodeinfo.Info {
 	in, err := lt.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
-	if err != nil || in.Member.ID != string(s.ID) {
-		in = nodeinfo.Info{IneligibleReason: "does not answer"}
+	if err != nil {
+		in = nodeinfo.Info{IneligibleReason: fmt.Sprintf("does not answer (%v)", err)}
+	} else if in.Member.ID != string(s.ID) {
+		in = nodeinfo.Info{IneligibleReason: "does not answer (another node has its address)"}
 	}
 	in.Member.ID, in.Member.ClusterAddr = string(s.ID), string(s.Address)
 	return in

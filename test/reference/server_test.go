@@ -96,7 +96,8 @@ type response struct {
 	body        []byte
 }
 
-// send sends a request. It repeats it after a 503, which means that the request had no effect.
+// send sends a request. It repeats it after the answers of a busy cluster that mean that the request had no
+// effect: a 503, and a step-down whose successor was too slow.
 func (n *node) send(t *testing.T, method, path string, header http.Header, body []byte) response {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
@@ -115,7 +116,9 @@ func (n *node) send(t *testing.T, method, path string, header http.Header, body 
 		if err != nil {
 			t.Fatalf("%s %s: %v", method, path, err)
 		}
-		if r.status != http.StatusServiceUnavailable || time.Now().After(deadline) {
+		busy := r.status == http.StatusServiceUnavailable ||
+			r.status == http.StatusBadRequest && bytes.Contains(r.body, []byte("leadership was not transferred"))
+		if !busy || time.Now().After(deadline) {
 			return r
 		}
 	}

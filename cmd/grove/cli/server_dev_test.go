@@ -48,7 +48,13 @@ func TestDevCluster(t *testing.T) {
 			t.Errorf("status of %s:\n%s", addr, got)
 		}
 	}
-	mustRun(t, b, s.root, "operator", "step-down")
+	eventually(t, "a step-down", func() bool { // the leader stays if its successor is slow
+		r := runWithRetry(t, map[string]string{"VAULT_ADDR": b, "VAULT_TOKEN": s.root}, "operator", "step-down")
+		if r.code != 0 && !strings.Contains(r.errOut, "leadership was not transferred") {
+			t.Fatalf("step-down: %+v", r)
+		}
+		return r.code == 0
+	})
 	mustRun(t, c, s.root, "write", "auth/token/roles/r", "allowed_policies=default")
 	if got := mustRun(t, a, s.root, "list", "auth/token/roles"); got != "Keys\n----\nr\n" {
 		t.Errorf("roles: %q", got)

@@ -216,6 +216,9 @@ func (d *devCluster) listener(i int) listenerBlock {
 	return l
 }
 
+// devProbeTimeout is long, because nodes in one process never fail alone, but a busy machine delays them.
+const devProbeTimeout = 10 * time.Second
+
 func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 	name, c := fmt.Sprintf("node%d", i+1), *d.config
 	c.Storage = &storageBlock{
@@ -247,6 +250,7 @@ func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 	for j := range n.listeners {
 		n.listeners[j].latch = d.latch
 	}
+	n.cluster.Tune.ProbeTimeout = devProbeTimeout
 	n.fitMemory(tuning.Memory() / int64(d.flags.devNodes)) // the nodes share this process
 	if i > 0 {
 		n.cluster.Join.Addresses, n.cluster.Join.HTTP.Transport = []string{d.apis[0]}, d.latch
