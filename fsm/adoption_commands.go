@@ -183,8 +183,9 @@ type UpdateAdopted struct {
 	Unsent token.Accessor `cbor:"9,keyasint,omitempty"`
 	// Recheck comes with Checked.
 	Recheck Recheck `cbor:"10,keyasint,omitzero"`
-	// Survivors comes with Swept.
-	Survivors Survivors `cbor:"11,keyasint,omitzero"`
+	// Survivors and SweepStart come with Swept.
+	Survivors  Survivors     `cbor:"11,keyasint,omitzero"`
+	SweepStart token.Instant `cbor:"12,keyasint,omitempty"`
 }
 
 func (*UpdateAdopted) Kind() Kind { return KindUpdateAdopted }
@@ -219,7 +220,7 @@ func (c *UpdateAdopted) updateBars(m *Machine) {
 	for _, s := range c.Settled {
 		s.apply(m)
 	}
-	a.Hold.finishSweep(c.Swept, c.Survivors, m.meta.at)
+	a.Hold.finishSweep(c.Swept, c.Survivors, min(c.SweepStart, m.meta.at))
 	if c.Error != "" {
 		a.Hold.SweepFailed = a.Hold.LastUnswept
 	}

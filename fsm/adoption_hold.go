@@ -54,8 +54,10 @@ type AdoptionHold struct {
 	// check with an error.
 	LastHolder  uint64 `cbor:"14,keyasint,omitempty"`
 	SweepFailed uint64 `cbor:"15,keyasint,omitempty"`
-	// WindowEnd is the latest end of a window, by the cluster's clock. Sweeps repeat until then.
+	// WindowEnd is the latest end of a window, by the cluster's clock. Sweeps repeat until one starts after it.
 	WindowEnd token.Instant `cbor:"16,keyasint,omitempty"`
+	// SweepStart is the start of the last complete sweep.
+	SweepStart token.Instant `cbor:"17,keyasint,omitempty"`
 }
 
 // Survivors describes the matches that a complete sweep has left, and that may have children. The CBOR
@@ -181,17 +183,17 @@ func (h *AdoptionHold) addUnswept(at token.Instant) uint64 {
 }
 
 // finishSweep narrows the hold to the possible children of the survivors. swept is LastUnswept from before
-// the sweep.
-func (h *AdoptionHold) finishSweep(swept uint64, left Survivors, now token.Instant) {
-	if h.Unswept == 0 || swept == 0 || swept < h.Swept {
+// the sweep. A sweep that a later one has overtaken does not count.
+func (h *AdoptionHold) finishSweep(swept uint64, left Survivors, start token.Instant) {
+	if h.Unswept == 0 || swept == 0 || swept < h.Swept || swept == h.Swept && start < h.SweepStart {
 		return
 	}
-	h.Swept, h.Holders = swept, strings.Join(left.Holders, ",")
+	h.Swept, h.SweepStart, h.Holders = swept, start, strings.Join(left.Holders, ",")
 	if swept >= h.LastHeld {
 		h.Held, h.UnsweptParents = left.Suspects, left.Suspects != 0
 		h.Suspects = joinSuspects(h.Suspects, left.Suspects)
 	}
-	if swept >= h.LastUnswept && h.Held == 0 && h.Holders == "" && now > h.WindowEnd {
+	if swept >= h.LastUnswept && h.Held == 0 && h.Holders == "" && !h.hasOpenWindow() {
 		h.Unswept = 0
 	}
 }
@@ -203,6 +205,16 @@ func (m *Machine) AwaitsSweep(c *AdoptToken) bool {
 		return false
 	}
 	return h.Held != 0 && c.IssueTime >= h.Held || m.tokens.awaitsHolder(&c.Token, h.LastUnswept)
+}
+
+// hasOpenWindow reports whether a window may have barred tokens that were issued after the last sweep.
+func (h *AdoptionHold) hasOpenWindow() bool { return h.WindowEnd != 0 && h.SweepStart <= h.WindowEnd }
+
+// NeedsNewSweep reports whether a token of the old server may descend from one that a window bars, and
+// that is newer than the last sweep.
+func (m *Machine) NeedsNewSweep(c *AdoptToken) bool {
+	h := &m.adoptions.Hold
+	return c.HasParent && h.hasOpenWindow() && c.issued().Add(windowMargin) >= h.SweepStart
 }
 
 // raiseFloor bars all tokens that were issued until now, for revocations that are not known in detail.

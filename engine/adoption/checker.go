@@ -45,7 +45,8 @@ type Checker struct {
 }
 
 // Run starts a check in each check interval, until ctx ends. It starts one earlier after a revocation,
-// which may have ended adopted children at the old server, and when suspended tokens only wait for a check.
+// which may have ended adopted children at the old server, when suspended tokens only wait for a check, and
+// at the end of the adoption.
 func (c *Checker) Run(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -61,7 +62,8 @@ func (c *Checker) Run(ctx context.Context) {
 		needed := a.Active(now) ||
 			(a.Checked < a.Config.Until || a.Hold.Suspects != 0) && a.Active(now.Add(-finalCheckTime))
 		arrived := a.Hold.Suspended != 0 && a.OwedCount() == 0 && a.Hold.Held == 0 && !a.Hold.Incomplete
-		early := (a.Hold.Revocations != followed || arrived) && now >= rested
+		ended := started < a.Config.Until && !a.Active(now)
+		early := (a.Hold.Revocations != followed || arrived || ended) && now >= rested
 		if !needed || !early && now.Sub(started) < a.Config.CheckInterval {
 			continue
 		}

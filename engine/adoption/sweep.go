@@ -22,7 +22,8 @@ const releaseWarning = "after a release, the children that revoked tokens have a
 // those that certainly match. It narrows the hold to the possible children of the matches that are left.
 func (s *OldServer) Sweep(ctx context.Context, store Store) error {
 	var hold fsm.AdoptionHold
-	store.View(func(m *fsm.Machine) { hold = m.Adoptions().Hold })
+	var start token.Instant
+	store.View(func(m *fsm.Machine) { hold, start = m.Adoptions().Hold, m.Now(token.InstantOf(s.now())) })
 	if hold.Unswept == 0 {
 		return nil
 	}
@@ -33,7 +34,7 @@ func (s *OldServer) Sweep(ctx context.Context, store Store) error {
 	if err != nil {
 		return fmt.Errorf("searching the old server for revoked tokens: %w", err)
 	}
-	err = Propose(ctx, store, &fsm.UpdateAdopted{Swept: hold.LastUnswept, Survivors: left})
+	err = Propose(ctx, store, &fsm.UpdateAdopted{Swept: hold.LastUnswept, Survivors: left, SweepStart: start})
 	if len(survivors) == 0 {
 		return err
 	}
@@ -105,4 +106,10 @@ func unlessUnknown(err error) error {
 		return nil
 	}
 	return err
+}
+
+// NeedsNewSweep reports whether t may descend from a barred token that is newer than the last sweep.
+func (t *Token) NeedsNewSweep(store Store) (needs bool) {
+	store.View(func(m *fsm.Machine) { needs = m.NeedsNewSweep(t.describe(token.Hash{})) })
+	return needs
 }

@@ -1,12 +1,14 @@
 package migrationapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -27,17 +29,24 @@ var errHeld = apierror.New(http.StatusServiceUnavailable,
 	"this token of the old server may stem from a credential that is revoked here, but not yet there: "+
 		"try again later, or ask an operator to look at `grove migrate status`")
 
-// sweeper lets the requests of a node try one sweep for each revocation.
+var errUnswept = errors.New("it may descend from a barred token that still lives at the old server")
+
+// sweeper lets the requests of a node share their sweeps.
 type sweeper struct {
-	mu    sync.Mutex
-	tried uint64 // fsm.AdoptionHold.LastUnswept
-	err   error
+	starts atomic.Uint64
+	mu     sync.Mutex
+	tried  uint64 // fsm.AdoptionHold.LastUnswept
+	err    error
 }
 
-func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer, last uint64) error {
+// sweep tries one sweep for each revocation. With fresh, that sweep must also start after the call.
+func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer, fresh bool) error {
+	state, _ := readState(rq.Node)
+	last, starts := state.Hold.LastUnswept, s.starts.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tried < last {
+	if s.tried < last || fresh && s.starts.Load() == starts {
+		s.starts.Add(1)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), sweepWait)
 		defer cancel()
 		s.tried, s.err = last, old.Sweep(ctx, rq.Node.Store)
@@ -79,15 +88,19 @@ func (a *API) lookupForAdoption(
 // sweepIfNeeded passes a read barrier, because the destruction of a secret ID may just have called for a sweep.
 func (a *API) sweepIfNeeded(rq *request.Context, old *adoption.OldServer, t *adoption.Token) error {
 	store := rq.Node.Store
-	if err := store.Barrier(rq.Ctx); err != nil || !t.AwaitsSweep(store) {
+	if err := store.Barrier(rq.Ctx); err != nil {
 		return err
 	}
-	state, _ := readState(rq.Node)
-	left := a.sweeper.sweep(rq, old, state.Hold.LastUnswept)
-	if left != nil && store.Barrier(rq.Ctx) == nil && !t.AwaitsSweep(store) { // the sweep has narrowed the hold
+	fresh := t.NeedsNewSweep(store)
+	if !fresh && !t.AwaitsSweep(store) {
 		return nil
 	}
-	return left
+	left := a.sweeper.sweep(rq, old, fresh)
+	// The state decides, because a sweep may narrow the hold, and another node's may widen it.
+	if store.Barrier(rq.Ctx) == nil && !t.AwaitsSweep(store) && (fresh && left == nil || !t.NeedsNewSweep(store)) {
+		return nil
+	}
+	return cmp.Or(left, errUnswept)
 }
 
 // refuseHeld answers for a token under the hold. One that is barred in any case is refused for good.

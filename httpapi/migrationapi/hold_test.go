@@ -286,12 +286,30 @@ func TestSlowLoginAtTheOldServerCountsNoUseTwice(t *testing.T) {
 			slow := appRoleLogin(p.old, roleID, other).Want(200).Text("auth.client_token")
 			child := p.oldChild(slow)
 			p.Get(slow, lookupSelf).Want(403)
+			p.Get(child, lookupSelf).Refused(503, held) // the last sweep is older than both
 			if p.check() == nil {
 				t.Error("the check has ended the hold, although the token lives at the old server")
 			}
 			p.Get(child, lookupSelf).Refused(503, held)
 		})
 	}
+}
+
+func TestOpenWindowHoldsOnlyTheChildrenOfBarredTokens(t *testing.T) {
+	p, roleID, _ := newMergedRolePair(t)
+	id, _ := p.oldSecretID(obj{"num_uses": 20})
+	other, _ := p.oldSecretID(nil)
+	appRoleLogin(p.Server, roleID, id).Want(200)
+	p.advance(time.Second)
+	p.Get(p.oldToken(obj{"no_parent": false}), lookupSelf).Want(200) // this node's sweep finds nothing
+
+	p.advance(time.Second)
+	child := p.oldChild(appRoleLogin(p.old, roleID, other).Want(200).Text("auth.client_token"))
+	p.advance(2 * time.Minute)
+	if p.check() == nil {
+		t.Error("the check has ended the hold, although the barred token lives at the old server")
+	}
+	p.Get(child, lookupSelf).Refused(503, held)
 }
 
 func TestNodeThatStopsBeforeTheDestructionCountsNoUseTwice(t *testing.T) {

@@ -25,7 +25,8 @@ const (
 		"see `grove migrate stop -dry-run`"
 	childrenStayAttached = "Adopted tokens that had a parent at the old server end at their present deadlines, even " +
 		"periodic ones, and the revocation of an adopted token suspends those that may descend from it. " +
-		"`grove migrate stop -detach` lets them outlive their parents"
+		"They outlive a parent that expires or is revoked at the old server, so replace them. " +
+		"`grove migrate stop -detach` lets them outlive their parents in every case"
 	parentsUnknown = "The adoption has ended, so this revocation does not reach the old server. Adopted tokens " +
 		"that descend from a token there work until their deadlines: `grove migrate stop -dry-run` lists them"
 	disabledOnlyHere = "Tokens of the old server that descend from this entity's, but have another entity, keep " +

@@ -2,6 +2,7 @@ package migrationapi_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,6 +156,15 @@ func TestSweepEndsSuspendedChildrenBeforeItLiftsTheSuspension(t *testing.T) {
 	p.down.Store(false)
 	p.Get(p.oldChild(session), lookupSelf).Want(403) // sweeps, and no check follows
 	p.Get(child, lookupSelf).Want(403)
+}
+
+func TestAdoptedHolderIsWarnedThatItsFilterMissesTheOldServer(t *testing.T) {
+	p := newUserPair(t)
+	session, _ := p.oldBob()
+	got := p.Post(session, ownRevoke, obj{"filter": `meta.job == "x"`}).Want(200).At("warnings")
+	if !strings.Contains(fmt.Sprint(got), "Log in at Grove") {
+		t.Errorf("got the warnings %v, want one that advises a login", got)
+	}
 }
 
 func TestDisablingWarnsOfDescendantsThatOnlyAnOffboardingEnds(t *testing.T) {

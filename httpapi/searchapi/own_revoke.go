@@ -53,9 +53,16 @@ func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
 	if !rq.Fields.Has("filter") || rq.Fields.Has("below") || !rq.Tokens().InMigration() {
 		return ""
 	}
-	var holdsEntity bool
-	rq.Node.Store.View(func(m *fsm.Machine) { holdsEntity = m.Tokens().HoldsEntity(holder) })
+	var holdsEntity, adopted bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		rec, alive := m.Lookup(holder.Token, rq.State.Now)
+		holdsEntity, adopted = m.Tokens().HoldsEntity(holder), alive && m.Adoptions().Has(rec.Accessor)
+	})
 	if !holdsEntity {
+		if adopted {
+			rq.Warn("An adopted token holds only the tokens that it has created in Grove, so this revocation reaches " +
+				"no token of the old server. Log in at Grove to revoke those of your entity.")
+		}
 		return ""
 	}
 	if rq.Fields.Boolean("dry_run") {

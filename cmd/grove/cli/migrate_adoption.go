@@ -183,8 +183,9 @@ func (s *session) describeDependents(detach bool) (list string, anyCutOff, compl
 	} else if data.Parentless.Count > 0 {
 		describe("Adopted tokens with an unknown parent, which are suspended when an adopted token that may be their "+
 			"ancestor is revoked", data.Parentless)
-		b.WriteString("  Give their holders tokens of Grove, and revoke each with grove token revoke -accessor.\n" +
-			"  Or let them outlive their parents with grove migrate stop -detach.\n")
+		b.WriteString("  They work until their deadlines, even if a parent expires or is revoked at the old server.\n" +
+			"  Give their holders tokens of Grove, and revoke each with grove token revoke -accessor.\n" +
+			"  Or let them outlive their parents in every case with grove migrate stop -detach.\n")
 	}
 	for _, reason := range data.Unchecked {
 		fmt.Fprintf(&b, "Not checked: %s\n", output.SingleLine(reason))
