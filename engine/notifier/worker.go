@@ -84,7 +84,8 @@ func (w *worker) runRound(ctx context.Context, name string) {
 		w.cfg.Log("failed to send expiry notices", "notice", name, "error", err)
 		w.backOff(err)
 	}
-	if text := errorText(err); text != w.notice.LastError {
+	// Only a delivery clears an error. A deadline that has passed unannounced must not.
+	if text := errorText(err); text != w.notice.LastError && (err != nil || w.notice.Sent > n.Sent) {
 		w.record(ctx, nil, text)
 	}
 }

@@ -56,8 +56,9 @@ var (
 		Noun: "secrets engine",
 		Help: "A secrets engine stores secrets (KV), " +
 			"or ties resources in other systems to the lifetime of a token.",
-		Deletion: "A KV mount loses all its secrets. The leases of any other engine end, " +
-			"their resources are revoked, and its configuration and roles are deleted.",
+		Deletion: "A KV mount loses all its secrets. A transit mount loses its keys, so that nothing decrypts " +
+			"their ciphertexts. A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +
+			"Leases end, their resources are revoked, and the configuration and the roles are deleted.",
 	}, lifetimeGroup, auditGroup)
 )
 

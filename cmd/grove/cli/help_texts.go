@@ -26,6 +26,8 @@ var descriptions = map[string]string{
 		"The path token stands for the tokens that `grove token create` issues.",
 
 	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets for good. " +
+		"A transit mount loses its keys, so that nothing decrypts their ciphertexts. " +
+		"A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +
 		"The leases of a lease engine end at once, and their resources are removed in the background.",
 	"secrets enable": "Enable a secrets engine. TYPE is, for example, kv-v2 to store secrets, " +
 		"or database or webhook to tie resources in other systems to tokens. " +

@@ -40,7 +40,19 @@ func (a *authority) latestCertificates() map[signerID]*x509.Certificate {
 	return latest
 }
 
-// describeIssuers tells the cluster of the changes in latestCertificates, for its notices of expiry.
+// watchedCertificates is latestCertificates, with the default issuer's own certificate for its signer:
+// issuing stops when that one expires.
+func (a *authority) watchedCertificates() map[signerID]*x509.Certificate {
+	watched := a.latestCertificates()
+	for _, i := range a.Issuers {
+		if i.ID == a.DefaultIssuer && i.RevokedAt == 0 {
+			watched[i.signer] = i.cert
+		}
+	}
+	return watched
+}
+
+// describeIssuers tells the cluster of the changes in watchedCertificates, for its notices of expiry.
 func describeIssuers(rq *engine.Request, before, after map[signerID]*x509.Certificate) {
 	for _, signer := range slices.Sorted(maps.Keys(before)) {
 		if after[signer] == nil {

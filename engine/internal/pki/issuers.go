@@ -92,7 +92,8 @@ func (a *authority) signingIssuer(rq *engine.Request, ref string) (*issuer, erro
 	case i.RevokedAt != 0:
 		return nil, engine.Invalid("issuer %s is revoked", i.ID)
 	case !i.can(usageIssuing):
-		return nil, engine.Invalid("the usage of issuer %s does not include %s", i.ID, usageIssuing)
+		return nil, engine.Invalid("the usage of issuer %s does not include %s: add it, or choose "+
+			"another issuer in the role or in config/issuers", i.ID, usageIssuing)
 	case rq.Now.Time().After(i.cert.NotAfter):
 		return nil, engine.Invalid("issuer %s has expired at %s", i.ID, i.cert.NotAfter.Format(time.RFC3339))
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math/big"
 	"net/http"
 	"slices"
@@ -106,6 +107,21 @@ func TestOCSPCallsTheCertificatesOfARevokedIssuerRevoked(t *testing.T) {
 	m.certify("root/generate/existing", values{"common_name": "Root", "issuer_name": "again"})
 	m.Write("issuer/default/revoke", nil)
 	m.wantOCSP(other, m.root, ocsp.Good)
+}
+
+func TestNoticesWatchTheDefaultIssuerOfARenewedCA(t *testing.T) {
+	m := newMount(t)
+	wantWatched := func(c *x509.Certificate) {
+		t.Helper()
+		watched := slices.Collect(maps.Values(m.Certificates.Issuers))
+		if len(watched) != 1 || watched[0].Serial != engine.SerialOf(c.SerialNumber) {
+			t.Errorf("got %d watched issuers, want only %s", len(watched), serialOf(c))
+		}
+	}
+	short := m.certify("root/generate/existing", values{"common_name": "Root", "issuer_name": "short", "ttl": "1h"})
+	wantWatched(m.root)
+	m.Write("config/issuers", values{"default": "short"})
+	wantWatched(short)
 }
 
 func TestRoleWriteKeepsRevokeWithToken(t *testing.T) {

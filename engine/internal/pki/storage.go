@@ -56,12 +56,12 @@ func changeAuthority(rq *engine.Request, change func(*authority) (*engine.Respon
 	if err != nil {
 		return nil, err
 	}
-	before := a.latestCertificates()
+	before := a.watchedCertificates()
 	rs, err := change(a)
 	if err != nil {
 		return nil, err
 	}
-	describeIssuers(rq, before, a.latestCertificates())
+	describeIssuers(rq, before, a.watchedCertificates())
 	a.Changes++
 	return rs, cmp.Or(saveFolder(rq.Storage, issuerPrefix, a.Issuers), saveFolder(rq.Storage, keyPrefix, a.Keys),
 		rq.Storage.Save(authorityEntry, a))
