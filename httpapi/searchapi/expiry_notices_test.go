@@ -134,6 +134,19 @@ func TestNoticeIsRetriedWithTheSameID(t *testing.T) {
 	}
 }
 
+func TestNoticeKeepsTheErrorOfAnUnannouncedExpiry(t *testing.T) {
+	s, rc := newNoticeServer(t)
+	rc.mu.Lock()
+	rc.refuse = "token-refused"
+	rc.mu.Unlock()
+	prodToken(s.Server, "refused", "10m")
+	s.RunNotifierUntil(func(n *fsm.NoticeState) bool { return n.LastError != "" })
+	s.Clock = s.Clock.Add(time.Hour)
+	polls := 0 // each lets the notifier run some rounds
+	s.RunNotifierUntil(func(*fsm.NoticeState) bool { polls++; return polls > 20 })
+	s.Get(rootID, noticePath).Is("data.sent", 0).Is("data.last_error", "the receiver answered 500, want 2xx")
+}
+
 func TestNoticeNeedsPermissionForPrivateAddresses(t *testing.T) {
 	s, _ := newNoticeServer(t)
 	own := s.Get(rootID, noticePath).Text("data.url")
