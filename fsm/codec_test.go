@@ -100,7 +100,7 @@ var laterFields = map[reflect.Type][]string{
 
 	reflect.TypeFor[ConfigureAdoption](): {"ReleaseHold", "Detach"},
 	reflect.TypeFor[AdoptToken]():        {"Lead", "IssueTime", "HasParent"},
-	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors"},
+	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors", "SweepStart"},
 
 	reflect.TypeFor[CreateToken](): {"Budgets"},
 	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator"},
@@ -262,6 +262,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&RevokeOwn{Unadopted: "f"}, "\x04\x61f"},
 		{&RevokeOwn{UsedUp: []token.Accessor{"a"}}, "\x05\x81\x61a"},
 		{&UpdateAdopted{Survivors: Survivors{7, []string{"e"}}}, "\x0b\xa2\x01\x07\x02\x81\x61e"},
+		{&UpdateAdopted{SweepStart: 7}, "\x0c\x07"},
 		{&ConfigureAdoption{ReleaseHold: true}, "\x03\xf5"},
 		{&ConfigureAdoption{Detach: true}, "\x04\xf5"},
 		{&AdoptToken{Lead: 7}, "\x03\x07"},
