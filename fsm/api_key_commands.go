@@ -164,6 +164,8 @@ func (md *metadata) checkKeyFields(ro *role.Role) (r Result, ok bool) {
 		return refuse(Invalid, refusal.KeysUnsupported, KeyVersion), false
 	case ro.KeyActsForCreator && !md.supports(KeyRightsVersion):
 		return refuse(Invalid, refusal.KeysUnsupported, KeyRightsVersion), false
+	case (ro.KeyPlan != "" || ro.KeyKnownCustomersOnly) && !md.supports(CustomerVersion):
+		return refuse(Invalid, refusal.CustomersUnsupported, CustomerVersion), false
 	case ro.KeyPrefix != "" && !ro.KeyPrefix.Valid():
 		return refuse(Invalid, refusal.InvalidKeyPrefix), false
 	}

@@ -46,6 +46,8 @@ type ImportedKey struct {
 	Entity      string            `cbor:"5,keyasint,omitempty"`
 	// Expires is an end that no renewal moves. If it is 0, the key has the TTL of the template.
 	Expires token.Instant `cbor:"6,keyasint,omitempty"`
+	// Customer is as in CreateToken.
+	Customer token.BudgetID `cbor:"11,keyasint,omitempty"`
 }
 
 // ImportKeys creates tokens for the keys of another system, in order.
@@ -124,6 +126,7 @@ func (m *Machine) PreviewImport(k *ImportedKey, revive bool, now token.Instant) 
 // create makes one token, with all the checks and effects of CreateToken.
 func (c *ImportKeys) create(m *Machine, x *applyContext, k *ImportedKey) Result {
 	create := c.Template
+	create.Customer = k.Customer
 	rec := &create.Token
 	rec.Hash, rec.Accessor, rec.DisplayName, rec.Meta, rec.Login.Entity = k.Hash, k.Accessor, k.DisplayName,
 		k.Meta, k.Entity

@@ -121,8 +121,8 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
 		return false
 	}
-	if b.Budget != 0 && !m.tokens.budgets.table.Has(b.Budget) {
-		return false // an orphan must not outlive its budget, which ends with its last service token
+	if b.Budget != 0 && !m.tokens.budgets.admitsBatchToken(b) {
+		return false // an orphan must not outlive its budget
 	}
 	if b.Parent == "" {
 		return true

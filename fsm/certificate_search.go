@@ -140,15 +140,16 @@ const maxNoticeSelector = 256
 // NoticeCertificates selects the certificates of a notice, as CertificateQuery does. The CBOR keys are
 // on disk: never reuse one.
 type NoticeCertificates struct {
-	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates or NoticeOfIssuers
+	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, NoticeOfIssuers or NoticeOfCustomers
 	Mount   string `cbor:"2,keyasint,omitempty"`
 	Role    string `cbor:"3,keyasint,omitempty"`
 	Name    string `cbor:"4,keyasint,omitempty"`
 }
 
 func (n NoticeCertificates) valid() bool {
-	return n == NoticeCertificates{} || (n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
-		max(len(n.Mount), len(n.Role), len(n.Name)) <= maxNoticeSelector
+	return n == NoticeCertificates{} || n == NoticeCertificates{Subject: NoticeOfCustomers} ||
+		(n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
+			max(len(n.Mount), len(n.Role), len(n.Name)) <= maxNoticeSelector
 }
 
 // dueCertificates is DueExpiries for a notice of certificates or issuers. It leaves out revoked ones.
@@ -180,7 +181,10 @@ func (m *Machine) ExpiringCertificate(e Expiry, now token.Instant) (ListedCertif
 
 // NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.
 func (m *Machine) NextExpiry(n *Notice) token.Instant {
-	if n.Certificates.Subject != "" {
+	switch n.Certificates.Subject {
+	case NoticeOfCustomers:
+		return 1 // a low budget is due at once
+	case NoticeOfCertificates, NoticeOfIssuers:
 		return m.certificates.table.NextExpiry()
 	}
 	return m.tokens.NextDeadline()

@@ -78,6 +78,7 @@ func (c *CreateToken) appendFields(b []byte) ([]byte, bool) {
 		w.Uint(2, c.Budgets[i].Tokens)
 		w.Uint(3, uint64(c.Budgets[i].Refill))
 	})
+	w.Uint(11, uint64(c.Customer))
 	return w.Finish()
 }
 
@@ -94,6 +95,8 @@ func (c *CreateToken) readFields(r *cbor.Reader) {
 			for n := r.MapsHead(); n > 0 && r.OK(); n-- {
 				c.Budgets = append(c.Budgets, readBudgetLimits(r))
 			}
+		case 11:
+			c.Customer = token.BudgetID(r.Uint(math.MaxUint64))
 		default:
 			r.Fail()
 		}

@@ -102,8 +102,9 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[AdoptToken]():        {"Lead", "IssueTime", "HasParent"},
 	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors", "SweepStart"},
 
-	reflect.TypeFor[CreateToken](): {"Budgets"},
-	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator"},
+	reflect.TypeFor[CreateToken](): {"Budgets", "Customer"},
+	reflect.TypeFor[ImportedKey](): {"Customer"},
+	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator", "KeyPlan", "KeyKnownCustomersOnly"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.
@@ -245,6 +246,9 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&PutPolicy{Policy: policy.Policy{Templates: &policy.Templates{AllowSlashes: true, Mounts: []string{"m"}}}}, "\x04\xa2\x01\xf5\x02\x81\x61m"},
 		{&CreateToken{Token: token.Record{Limits: "0,0,1,0,0,"}}, "\x18\x1c\x6a0,0,1,0,0,"},
 		{&PutRole{Role: role.Role{KeyActsForCreator: true}}, "\x18\x32\xf5"},
+		{&PutRole{Role: role.Role{KeyPlan: "p", KeyKnownCustomersOnly: true}}, "\x18\x33\x61p\x18\x34\xf5"},
+		{&CreateToken{Customer: 7}, "\x0b\x07"},
+		{&ImportKeys{Keys: []ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},
 		{&TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},
 		{&TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ListedType: "kv"}}}, "\x0e\x62kv"},
 		{&PutEntityAlias{Change: identity.AliasChange{NewID: identity.ID{7}}}, "\x09\x50\x07"},

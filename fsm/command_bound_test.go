@@ -187,6 +187,13 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindResizeBudget, func(c *largeState) Command {
 		return &ResizeBudget{Caller: c.as(c.root), ID: c.createBudgets().Budget, Reset: true}
 	}},
+	{KindPutPlan, func(c *largeState) Command { return &PutPlan{Caller: c.as(c.root), Name: "free"} }},
+	{KindDeletePlan, func(c *largeState) Command { return &DeletePlan{Caller: c.as(c.root), Name: "free"} }},
+	{KindPutCustomer, func(c *largeState) Command {
+		c.applyEntry(&PutPlan{Caller: c.as(c.root), Name: "pro"})
+		return &PutCustomer{Caller: c.as(c.root), ID: 1, Name: "acme", Plan: "pro"}
+	}},
+	{KindDeleteCustomer, func(c *largeState) Command { return &DeleteCustomer{Caller: c.as(c.root), ID: 1, Name: "acme"} }},
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},

@@ -101,6 +101,11 @@ const (
 	KindSpendBudget  Kind = 310
 	KindResizeBudget Kind = 311
 
+	KindPutPlan        Kind = 312
+	KindDeletePlan     Kind = 313
+	KindPutCustomer    Kind = 314
+	KindDeleteCustomer Kind = 315
+
 	KindPutSetting Kind = 165
 
 	KindPutRateQuota    Kind = 320
@@ -223,6 +228,11 @@ var commandTypes = map[Kind]func() Command{
 
 	KindSpendBudget:  func() Command { return new(SpendBudget) },
 	KindResizeBudget: func() Command { return new(ResizeBudget) },
+
+	KindPutPlan:        func() Command { return new(PutPlan) },
+	KindDeletePlan:     func() Command { return new(DeletePlan) },
+	KindPutCustomer:    func() Command { return new(PutCustomer) },
+	KindDeleteCustomer: func() Command { return new(DeleteCustomer) },
 
 	KindRotateSealKey:     func() Command { return new(RotateSealKey) },
 	KindPutWrappedSealKey: func() Command { return new(PutWrappedSealKey) },

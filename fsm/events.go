@@ -35,7 +35,7 @@ func EventTypes() []EventType {
 	return []EventType{
 		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked,
 		EventTokenUnlocked,
-		EventBudgetExhausted, EventBudgetChanged,
+		EventBudgetLow, EventBudgetExhausted, EventBudgetChanged,
 		EventTokenRotated, EventKeyRevoked,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventCertificateIssued, EventCertificateRevoked,
@@ -78,6 +78,9 @@ type EventDetail struct {
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
 
+	Customer string `json:"customer,omitempty"`
+	Plan     string `json:"plan,omitempty"`
+
 	Serial   string `json:"serial_number,omitempty"`
 	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
 
@@ -88,7 +91,7 @@ type EventDetail struct {
 func (e *Event) Size() int {
 	if d := e.Detail; d != nil {
 		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy) +
-			len(d.Serial) + len(d.IssuedAt)
+			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan)
 	}
 	return e.Token.Size()
 }

@@ -60,14 +60,22 @@ func (ts *Tokens) spend(chain budget.Chain, cost uint64, x *applyContext) {
 	ts.budgets.table.Spend(chain, cost)
 	ts.budgets.spent += cost
 	for i := range chain {
-		if b := &chain[i]; b.Limits.Requests > 0 && b.RequestsLeft() == 0 {
-			e := Event{Type: EventBudgetExhausted, Detail: &EventDetail{Budget: b.ID.String()}}
-			if x.caller != 0 {
-				e.Token = ts.forest.Token(x.caller).Copy()
-			}
-			ts.meta.events.add(e)
+		b := &chain[i]
+		if b.Plan != 0 && ts.budgets.table.MarkLow(b) {
+			ts.addSpendingEvent(EventBudgetLow, b.ID, x)
+		}
+		if b.Limits.Requests > 0 && b.RequestsLeft() == 0 {
+			ts.addSpendingEvent(EventBudgetExhausted, b.ID, x)
 		}
 	}
+}
+
+func (ts *Tokens) addSpendingEvent(typ EventType, id token.BudgetID, x *applyContext) {
+	e := ts.budgets.event(typ, id)
+	if x.caller != 0 {
+		e.Token = ts.forest.Token(x.caller).Copy()
+	}
+	ts.meta.events.add(e)
 }
 
 // describeSpender returns the result of a read that was paid for. It has all that a lookup of the

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,7 +18,7 @@ const TokenBudgetVersion = 6
 // The events of token budgets.
 const (
 	EventBudgetExhausted EventType = "budget.exhausted" // a request has spent the last unit
-	EventBudgetChanged   EventType = "budget.changed"   // by ResizeBudget
+	EventBudgetChanged   EventType = "budget.changed"   // by an operator
 )
 
 // TokenBudgets bounds the requests and the living tokens of trees (P12). A token stores the ID of
@@ -117,10 +118,14 @@ func (b *TokenBudgets) checkLimits(l budget.Limits) (r Result, ok bool) {
 
 // checkRoom returns a refusal and false if the budget id or an enclosing one admits no further token.
 func (b *TokenBudgets) checkRoom(id token.BudgetID) (r Result, ok bool) {
-	if full := b.Chain(id, 0).Full(); full != nil {
-		return refuse(TooMany, refusal.BudgetTokensFull, full.ID, full.Limits.Tokens), false
+	full := b.Chain(id, 0).Full()
+	if full == nil {
+		return r, true
 	}
-	return r, true
+	if a, ok := b.Account(full.ID, 0); ok {
+		return refuse(TooMany, refusal.CustomerKeysFull, a.Name, full.ID, a.Plan.MaxKeys, a.Plan.Name), false
+	}
+	return refuse(TooMany, refusal.BudgetTokensFull, full.ID, full.Limits.Tokens), false
 }
 
 // ResizeBudget changes the limits of a budget. A nil field keeps its value. Lower limits end no
@@ -146,6 +151,8 @@ func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
 		return refuse(NotFound, refusal.BudgetNotFound, c.ID)
 	case slices.ContainsFunc(b.Chain(x.budget, 0), func(own budget.Budget) bool { return own.ID == c.ID }):
 		return refuse(Invalid, refusal.OwnBudget, c.ID)
+	case chain[0].Plan != 0:
+		return refuse(Invalid, refusal.BudgetOfCustomer, c.ID, b.table.Customer(c.ID).Name)
 	}
 	l := chain[0].Limits
 	setIfPresent(&l.Requests, c.Requests)
@@ -158,13 +165,13 @@ func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
 		return r
 	}
 	b.table.Resize(c.ID, l, c.Reset, x.at)
-	m.meta.events.add(Event{Type: EventBudgetChanged, More: true, Detail: &EventDetail{Budget: c.ID.String()}})
+	m.meta.events.add(b.event(EventBudgetChanged, c.ID))
 	return Result{}
 }
 
 // link counts the tokens of a snapshot.
 func (b *TokenBudgets) link(r *Restorer) error {
-	if err := b.table.CheckChains(); err != nil {
+	if err := cmp.Or(b.table.CheckChains(), b.table.CheckCustomers()); err != nil {
 		return err
 	}
 	for id := range r.machine.tokens.forest.BudgetMembers {
@@ -177,14 +184,17 @@ func (b *TokenBudgets) check(m *Machine) error {
 	if b.Len() > 0 && !m.meta.supports(TokenBudgetVersion) {
 		return fmt.Errorf("token budgets at cluster version %d", m.meta.version)
 	}
-	if err := b.table.CheckChains(); err != nil {
+	if b.table.NumPlans() > 0 && !m.meta.supports(CustomerVersion) {
+		return fmt.Errorf("plans at cluster version %d", m.meta.version)
+	}
+	if err := cmp.Or(b.table.CheckChains(), b.table.CheckCustomers()); err != nil {
 		return err
 	}
 	return b.table.CheckTokens(m.tokens.forest.BudgetMembers)
 }
 
 // merge keeps the present limits and spent requests of the budgets that still exist, so that a
-// restore refills none of them.
+// restore refills none of them. It keeps all plans and customers, whose usage may not be billed yet.
 func (b *TokenBudgets) merge(mg *restoreMerge) {
 	if !mg.preview {
 		b.table.KeepFrom(&mg.present.tokens.budgets.table)
@@ -192,21 +202,32 @@ func (b *TokenBudgets) merge(mg *restoreMerge) {
 }
 
 func (b *TokenBudgets) memory() []memoryCount {
-	return []memoryCount{{"token_budgets", b.table.Footprint}}
+	return []memoryCount{{"token_budgets", b.table.Footprint}, {"customers", b.table.CustomerFootprint}}
 }
 
-// RowTokenBudget is the kind of the snapshot rows of token budgets.
-const RowTokenBudget RowKind = 145
+// The kinds of the snapshot rows of token budgets.
+const (
+	RowTokenBudget RowKind = 145
+	RowPlan        RowKind = 146
+	RowCustomer    RowKind = 147
+)
 
 func (b *TokenBudgets) rowTypes(*Restorer) []rowType {
-	return []rowType{{RowTokenBudget, "token_budgets", decoding(b.table.Restore)}}
+	return []rowType{
+		{RowTokenBudget, "token_budgets", decoding(b.table.Restore)},
+		{RowPlan, "plans", decoding(b.table.RestorePlan)},
+		{RowCustomer, "customers", decoding(b.table.RestoreCustomer)},
+	}
 }
 
 // frozenBudgets is an immutable copy of the token budgets.
 type frozenBudgets struct{ budget.Frozen }
 
 func (b *TokenBudgets) freeze(*Machine) frozenArea { return frozenBudgets{b.table.Freeze()} }
-func (f frozenBudgets) rows() []rowSet             { return []rowSet{rowsFrom(RowTokenBudget, f.All)} }
+
+func (f frozenBudgets) rows() []rowSet {
+	return []rowSet{rowsFrom(RowTokenBudget, f.All), rowsOf(RowPlan, f.Plans()), rowsFrom(RowCustomer, f.Customers)}
+}
 
 // portable leaves the budgets out, because merge replaces their figures.
 func (frozenBudgets) portable() frozenArea { return nil }

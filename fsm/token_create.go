@@ -36,6 +36,8 @@ type CreateToken struct {
 
 	// Budgets are opened for the token inside the budget of the caller, the outermost first.
 	Budgets []budget.Limits `cbor:"10,keyasint,omitempty"`
+	// Customer is the budget.CustomerID of the name in the metadata, if the role has a plan.
+	Customer token.BudgetID `cbor:"11,keyasint,omitempty"`
 }
 
 func (*CreateToken) Kind() Kind       { return KindCreateToken }
@@ -71,7 +73,7 @@ func (c *CreateToken) apply(m *Machine, x *applyContext) Result {
 		return r
 	}
 	m.tokens.assignProof(&create.Token, x)
-	return m.tokens.budgets.create(&create.Token, x.budget, c.Budgets, func() Result { return create.insert(m, x) })
+	return m.createInBudgets(&create, x)
 }
 
 // insert adds the token. Unlike apply, it accepts the token of a login.

@@ -91,9 +91,10 @@ func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
 	if b.Parent != "" && ts.suspendsAny(now) {
 		locks = ts.withSuspension(locks, ts.forest.FindAccessor(b.Parent), now)
 	}
+	budgets := ts.budgets.Chain(b.Budget, now)
 	return TokenStatus{
 		Locks: locks, Entity: ts.identities.standing(ts.batchLogin(b)),
-		Budgets: ts.budgets.Chain(b.Budget, now),
+		Budgets: budgets, Plan: ts.budgets.table.PlanOf(budgets),
 	}
 }
 

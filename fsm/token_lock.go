@@ -205,6 +205,7 @@ type TokenStatus struct {
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
 	Budgets  budget.Chain      // nil for most tokens
+	Plan     *budget.Plan      // of the customer in Budgets, or nil
 }
 
 // Locked reports whether the token's requests must be refused, because of a lock or its entity.
@@ -225,10 +226,11 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 		return TokenStatus{}
 	}
 	t := ts.forest.Token(ref)
+	budgets := ts.budgets.Chain(payingBudget(t), now)
 	return TokenStatus{
 		Locks: ts.withSuspension(ts.locksOf(ref, now), ref, now), Rotation: ts.rotations.Of(h), LastUsed: t.LastUsed(),
 		Entity:  ts.identities.standing(t.Login()),
-		Budgets: ts.budgets.Chain(payingBudget(t), now),
+		Budgets: budgets, Plan: ts.budgets.table.PlanOf(budgets),
 	}
 }
 

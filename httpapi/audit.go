@@ -84,7 +84,7 @@ func (t *auditTrail) recordRequest(err error) error {
 // It returns an error instead if no device accepts a record.
 func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Response, error) {
 	rq := t.rq
-	if rq.Node.Audit == nil || rq.Outcome.RateLimited && !rq.State.RateTable.Config.Audit {
+	if rq.Node.Audit == nil || rq.Outcome.RateLimited && !rq.RateConfig().Audit {
 		return rs, err
 	}
 	if e := t.enableDeclaredDevices(); e != nil {

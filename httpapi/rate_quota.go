@@ -9,7 +9,7 @@ import (
 // CountRate implements request.RateCounter.
 func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 	rq := p.rq
-	if rq.State.RateTable == nil || rq.Outcome.RateCounted || limit.IsUncounted(rq.Input.HTTP.Context()) {
+	if !quotaapi.HasRates(rq) || rq.Outcome.RateCounted || limit.IsUncounted(rq.Input.HTTP.Context()) {
 		return nil
 	}
 	r := &quotaapi.Request{

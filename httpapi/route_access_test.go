@@ -114,6 +114,15 @@ var accesses = []access{
 	{"POST sys/mfa/validate", `{}`, 400, 400, 400},
 
 	// Token budgets.
+	{"GET sys/grove/plans", ``, 403, 403, 403},
+	{"GET sys/grove/plans/x", ``, 403, 403, 403},
+	{"POST sys/grove/plans/x", `{"requests":1}`, 403, 403, 403},
+	{"DELETE sys/grove/plans/x", ``, 403, 403, 403},
+	{"GET sys/grove/customers", ``, 403, 403, 403},
+	{"GET sys/grove/customers/x", ``, 403, 403, 403},
+	{"POST sys/grove/customers/x", `{"plan":"x"}`, 403, 403, 403},
+	{"DELETE sys/grove/customers/x", ``, 403, 403, 403},
+	{"GET sys/grove/customer-usage", ``, 403, 403, 403},
 	{"GET sys/grove/budgets/self", ``, 403, 404, 404},
 	{"GET sys/grove/budgets/0123456789abcdef", ``, 403, 403, 403},
 	{"POST sys/grove/budgets/0123456789abcdef", `{"requests":1}`, 403, 403, 403},

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
+	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -39,6 +40,7 @@ func routeTable(
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, tokenapi.BudgetRoutes()...)
+	routes = append(routes, customerapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, certificateapi.Routes()...)
 	routes = append(routes, usageapi.Routes()...)

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
+	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -84,6 +85,7 @@ func New(cfg Config) (http.Handler, error) {
 		collectGateMetrics(node, yield)
 		quotaapi.CollectLeaseCountMetrics(node, yield)
 		usageapi.CollectMetrics(node, yield)
+		customerapi.CollectMetrics(node, yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.CPUSlots = cfg.Engines.Sealer, ro.limits.cpuSlots

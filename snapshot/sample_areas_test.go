@@ -24,6 +24,7 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/fsm/usage"
@@ -309,6 +310,22 @@ func sampleUnfinishedWork(t testing.TB) *fsm.Machine {
 		t.Fatal(err)
 	}
 	return m
+}
+
+// sampleCustomers makes a machine with a plan, a role for it, and a customer with a closed month.
+func sampleCustomers(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.CustomerVersion)
+	b.applyEach(
+		&fsm.PutPlan{Name: "free", Requests: new(uint64(5)), MaxKeys: new(uint64(2)), Rate: new(uint64(10))},
+		&fsm.PutRole{Role: role.Role{Name: "keys", KeyPlan: "free", KeyKnownCustomersOnly: true}},
+		&fsm.PutCustomer{ID: 7, Name: "Büro Köln", Plan: "free"},
+	)
+	create := child(12, token.Hash{2, 8}, b.machine.Epoch()).(*fsm.CreateToken)
+	create.Token.Role, create.Token.Meta, create.Customer = "keys", map[string]string{"customer": "Büro Köln"}, 7
+	b.applyEach(create, &fsm.SpendBudget{Caller: b.as(12), Cost: 4})
+	b.at = budget.MonthOf(sampleTime.Time()).End()
+	b.applyEach(&fsm.PutCustomer{ID: 7, Name: "Büro Köln", Plan: "free"})
+	return b.machine
 }
 
 // sampleCertificates makes a machine with an issuer and with tied, leased and revoked certificates.

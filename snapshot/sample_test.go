@@ -21,6 +21,7 @@ type builder struct {
 	t       testing.TB
 	machine *fsm.Machine
 	index   uint64
+	at      token.Instant // of the next entries, if it is after sampleTime
 }
 
 const sampleTime = token.Instant(1_700_000_000_000_000_000)
@@ -37,7 +38,7 @@ func (b *builder) apply(g fsm.Group, cs ...fsm.Command) {
 		g.Items = append(g.Items, fsm.Item{Seq: uint64(i + 1), Kind: k, Body: body})
 	}
 	b.index++
-	rs, err := b.machine.Apply(b.index, fsm.AppendEntry(nil, fsm.Entry{At: sampleTime, Groups: []fsm.Group{g}}))
+	rs, err := b.machine.Apply(b.index, fsm.AppendEntry(nil, fsm.Entry{At: max(b.at, sampleTime), Groups: []fsm.Group{g}}))
 	if err != nil {
 		b.t.Fatal(err)
 	}

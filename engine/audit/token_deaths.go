@@ -182,6 +182,15 @@ func CertificateNoticeRecord(id, notice, mount, serial string, expires time.Time
 		}}}
 }
 
+// CustomerNoticeRecord returns the record of a notice about the low budget of a customer.
+func CustomerNoticeRecord(id, notice, customer string, used, limit uint64) *Record {
+	return &Record{PlainRequest: []string{"notice"},
+		Entry: Entry{Type: "notice", Auth: &Auth{}, Request: &Request{
+			ID: id, Operation: "notify", Path: "sys/grove/customers/" + customer, Namespace: &Namespace{ID: "root"},
+			Data: map[string]any{"notice": notice, "used": used, "requests": limit},
+		}}}
+}
+
 // storedTokenAuth describes a token in a record that no request has caused.
 func storedTokenAuth(t *token.Record) *Auth {
 	auth := &Auth{

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
@@ -27,13 +28,24 @@ type delivery struct {
 	Token  *event.Token `json:"token,omitempty"`
 	// Certificate replaces Token in a notice of certificates or issuers.
 	Certificate *event.Certificate `json:"certificate,omitempty"`
-	Attempt     int                `json:"attempt"` // of this leader, from 1
+	// Customer replaces Token in a notice of customers.
+	Customer *lowCustomer `json:"customer,omitempty"`
+	Attempt  int          `json:"attempt"` // of this leader, from 1
 
 	expiry fsm.Expiry
 	record token.Record
 	parent token.Accessor
 	owner  fsm.Owner
 	err    error
+}
+
+// lowCustomer describes a customer at the time of the delivery.
+type lowCustomer struct {
+	Name       string    `json:"name"`
+	Plan       string    `json:"plan"`
+	Requests   uint64    `json:"requests"`
+	Used       uint64    `json:"used"`
+	RefillTime time.Time `json:"refill_time"`
 }
 
 func (w *worker) newDelivery(name string, e fsm.Expiry) *delivery {
@@ -46,6 +58,9 @@ func (w *worker) newDelivery(name string, e fsm.Expiry) *delivery {
 func (d *delivery) auditRecord() *audit.Record {
 	if c := d.Certificate; c != nil {
 		return audit.CertificateNoticeRecord(d.ID, d.Notice, c.Mount, c.Serial, c.Expires)
+	}
+	if c := d.Customer; c != nil {
+		return audit.CustomerNoticeRecord(d.ID, d.Notice, c.Name, c.Used, c.Requests)
 	}
 	record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
 	record.Auth.SetOwner(d.owner)
@@ -69,9 +84,28 @@ func (w *worker) prepareCertificates(batch []fsm.Expiry) (ds []*delivery) {
 	return ds
 }
 
+// prepareCustomers returns the deliveries for the customers that still exist, until their month ends.
+func (w *worker) prepareCustomers(batch []fsm.Expiry) (ds []*delivery) {
+	now := w.now()
+	w.cfg.Store.View(func(m *fsm.Machine) {
+		for _, e := range batch {
+			a, exists := m.TokenBudgets().Account(token.ParseBudgetID(string(e.Accessor)), now)
+			if exists && a.Budget.RefillAt == e.Deadline {
+				d := w.newDelivery(string(fsm.EventBudgetLow), e)
+				d.Customer = &lowCustomer{a.Name, a.Plan.Name, a.Plan.Requests, a.Budget.Spent, e.Deadline.Time()}
+				ds = append(ds, d)
+			}
+		}
+	})
+	return ds
+}
+
 // prepare returns the deliveries for the tokens that are still alive and have the same deadline.
 func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
-	if w.notice.Certificates.Subject != "" {
+	switch w.notice.Certificates.Subject {
+	case fsm.NoticeOfCustomers:
+		return w.prepareCustomers(batch)
+	case fsm.NoticeOfCertificates, fsm.NoticeOfIssuers:
 		return w.prepareCertificates(batch)
 	}
 	now := w.now()

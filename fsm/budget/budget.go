@@ -2,7 +2,8 @@
 // are unrelated to the memory budget of package fsm.
 //
 // Contract: a Table has no clock, lock or goroutine. A budget may lie inside another one, and
-// everything that it counts also counts there. A budget exists as long as it has tokens.
+// everything that it counts also counts there. A budget exists as long as it has tokens, unless it
+// is that of a customer.
 package budget
 
 import (
@@ -98,10 +99,15 @@ type Budget struct {
 	// that was lowered.
 	Spent    uint64        `cbor:"4,keyasint,omitempty"`
 	RefillAt token.Instant `cbor:"5,keyasint,omitempty"`
+	// Plan is set in the budget of a customer, and then determines Limits.
+	Plan PlanID `cbor:"6,keyasint,omitempty"`
 	// Tokens counts the stored tokens, including those of enclosed budgets and dead ones that are
 	// not reclaimed yet. It is derived from the tokens of a snapshot.
 	Tokens uint64 `cbor:"-"`
 }
+
+// countsRequests also holds for a customer whose plan has no limit.
+func (b *Budget) countsRequests() bool { return b.Limits.Requests > 0 || b.RefillAt != 0 }
 
 // RequestsLeft returns the rest of a budget that limits requests.
 func (b *Budget) RequestsLeft() uint64 { return b.Limits.Requests - min(b.Spent, b.Limits.Requests) }

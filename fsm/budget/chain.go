@@ -12,7 +12,16 @@ type Chain []Budget
 
 // LimitsRequests reports whether one of the budgets counts requests.
 func (c Chain) LimitsRequests() bool {
-	return slices.ContainsFunc(c, func(b Budget) bool { return b.Limits.Requests > 0 })
+	return slices.ContainsFunc(c, func(b Budget) bool { return b.countsRequests() })
+}
+
+// Customer returns the budget of the customer that the chain belongs to, or nil. A decoded chain
+// has none.
+func (c Chain) Customer() *Budget {
+	if len(c) == 0 || c[len(c)-1].Plan == 0 {
+		return nil
+	}
+	return &c[len(c)-1]
 }
 
 // LimitsTokens reports whether one of the budgets has a limit of living tokens.

@@ -7,17 +7,18 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 const (
-	// pageSize budgets of 64 bytes fill a size class of the Go allocator.
-	pageSize = 64
+	// pageSize budgets of 72 bytes nearly fill a size class of the Go allocator.
+	pageSize = 56
 	// budgetBytes is the estimated memory of a budget with its entry in the index.
 	budgetBytes = 104
 )
 
-// Table holds all budgets. The zero value is empty.
+// Table holds all budgets, with the customers and their plans. The zero value is empty.
 //
 // The budgets fill the slots from 0 without gaps, in pages that Freeze shares and the writer copies
 // before its first write. Spending therefore allocates nothing. The slots differ between replicas,
@@ -26,6 +27,10 @@ type Table struct {
 	slots map[token.BudgetID]int
 	pages []*[pageSize]Budget
 	owned []bool // by page: no frozen copy refers to it
+
+	plans         planSet
+	customers     ordered.Map[*Customer] // by customerKey
+	planCustomers map[PlanID]int         // derived
 }
 
 // Len returns the number of budgets.
@@ -63,6 +68,7 @@ func (t *Table) AppendChain(c Chain, id token.BudgetID, now token.Instant) Chain
 			break
 		}
 		c, id = append(c, *b), b.Parent
+		t.plans.resolve(&c[len(c)-1])
 		c[len(c)-1].refill(now)
 	}
 	return c
@@ -72,9 +78,12 @@ func (t *Table) AppendChain(c Chain, id token.BudgetID, now token.Instant) Chain
 // It updates the chain, too.
 func (t *Table) Spend(c Chain, cost uint64) {
 	for i := range c {
-		if b := &c[i]; b.Limits.Requests > 0 {
-			b.Spent += cost
+		if b := &c[i]; b.countsRequests() {
+			b.Spent = min(b.Spent+cost, MaxLimit) // a count without a limit must not overflow
 			stored := t.edit(t.slots[b.ID])
+			if b.Plan != 0 {
+				t.closeMonth(stored, b.RefillAt)
+			}
 			stored.Spent, stored.RefillAt = b.Spent, b.RefillAt
 		}
 	}
@@ -116,18 +125,18 @@ func (t *Table) remove(id token.BudgetID) {
 }
 
 // CountTokens adds delta tokens to a budget and the enclosing ones, and removes those that have no
-// token afterwards.
+// token and no customer afterwards.
 func (t *Table) CountTokens(id token.BudgetID, delta int) {
 	for id != 0 && t.Has(id) {
 		b := t.edit(t.slots[id])
 		b.Tokens += uint64(delta)
-		if id = b.Parent; b.Tokens == 0 {
+		if id = b.Parent; b.Tokens == 0 && b.Plan == 0 {
 			t.remove(b.ID)
 		}
 	}
 }
 
-// Resize gives an existing budget other limits. The requests of the present period stay spent,
+// Resize changes the limits of a budget without a plan. The requests of the present period stay spent,
 // unless reset is true or requests are no longer limited.
 func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instant) {
 	b := t.edit(t.slots[id])
@@ -139,21 +148,25 @@ func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instan
 }
 
 // KeepFrom takes the limits and the spent requests from present, for the budgets that both tables
-// have.
+// have. It also takes all plans and customers.
 func (t *Table) KeepFrom(present *Table) {
+	t.keepCustomers(present)
 	for slot := range t.Len() {
-		if p := present.find(t.at(slot).ID); p != nil {
+		if p := present.find(t.at(slot).ID); p != nil && p.Plan == 0 {
 			b := t.edit(slot)
 			b.Limits, b.Spent, b.RefillAt = p.Limits, p.Spent, p.RefillAt
 		}
 	}
 }
 
-// Restore adds a row of a snapshot. Call CheckChains after the last one.
+// Restore adds a row of a snapshot. Call CheckChains and CheckCustomers after the last one.
 func (t *Table) Restore(b Budget) error {
-	if b.ID == 0 || t.Has(b.ID) || !b.Limits.Valid() || (b.RefillAt == 0) != (b.Limits.Refill == Never) {
+	if b.ID == 0 || t.Has(b.ID) || b.Plan == 0 && !b.Limits.Valid() || (b.RefillAt == 0) != (b.Limits.Refill == Never) {
 		return fmt.Errorf("the budget %q is invalid or listed twice", b.ID)
 	}
+	plan := b.Plan
+	b.Plan = 0
+	t.setPlan(&b, plan)
 	t.add(b)
 	return nil
 }
@@ -184,7 +197,7 @@ func (t *Table) CheckTokens(members func(yield func(token.BudgetID) bool)) error
 		}
 	}
 	for slot, n := range counts {
-		if b := t.at(slot); n == 0 || n != b.Tokens {
+		if b := t.at(slot); n == 0 && b.Plan == 0 || n != b.Tokens {
 			return fmt.Errorf("the budget %s has %d tokens and counts %d", b.ID, n, b.Tokens)
 		}
 	}
@@ -195,28 +208,40 @@ func (t *Table) CheckTokens(members func(yield func(token.BudgetID) bool)) error
 type Frozen struct {
 	pages []*[pageSize]Budget
 	count int
+
+	plans     planSet
+	customers ordered.Map[*Customer]
 }
 
 // Freeze returns an immutable copy in O(pages). It must run on the writer.
 func (t *Table) Freeze() Frozen {
 	clear(t.owned)
-	return Frozen{slices.Clone(t.pages), t.Len()}
+	return Frozen{slices.Clone(t.pages), t.Len(), t.plans, t.customers}
 }
 
 // All yields the budgets in the order of their IDs.
 func (f Frozen) All(yield func(Budget) bool) {
-	type entry struct {
-		id   token.BudgetID
-		slot int
-	}
-	order := make([]entry, f.count)
-	for slot := range order {
-		order[slot] = entry{f.pages[slot/pageSize][slot%pageSize].ID, slot}
-	}
-	slices.SortFunc(order, func(a, b entry) int { return cmp.Compare(a.id, b.id) })
-	for _, e := range order {
-		if !yield(f.pages[e.slot/pageSize][e.slot%pageSize]) {
+	for _, e := range f.sorted(func(*Budget) bool { return true }) {
+		b := *e.budget
+		if f.plans.resolve(&b); !yield(b) {
 			return
 		}
 	}
+}
+
+// sortEntry repeats the ID, so that sorting does not read the pages.
+type sortEntry struct {
+	id     token.BudgetID
+	budget *Budget
+}
+
+// sorted returns the stored budgets that match, in the order of their IDs.
+func (f Frozen) sorted(match func(*Budget) bool) (order []sortEntry) {
+	for slot := range f.count {
+		if b := &f.pages[slot/pageSize][slot%pageSize]; match(b) {
+			order = append(order, sortEntry{b.ID, b})
+		}
+	}
+	slices.SortFunc(order, func(a, b sortEntry) int { return cmp.Compare(a.id, b.id) })
+	return order
 }

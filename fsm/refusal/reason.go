@@ -338,6 +338,24 @@ const (
 	CallerWithoutBudget Reason = 1334
 )
 
+// Plans and customers.
+const (
+	CustomersUnsupported Reason = 1335
+	InvalidPlan          Reason = 1336
+	TooManyPlans         Reason = 1337
+	PlanNotFound         Reason = 1338
+	PlanInUse            Reason = 1339
+	InvalidCustomer      Reason = 1340
+	SimilarCustomer      Reason = 1341
+	UnknownCustomer      Reason = 1342
+	KeyLeavesBudget      Reason = 1343
+	CustomerKeysFull     Reason = 1344
+	CustomerHasKeys      Reason = 1345
+	CustomerHasUsage     Reason = 1346
+	CallerIsCustomer     Reason = 1347
+	BudgetOfCustomer     Reason = 1348
+)
+
 // API keys.
 const (
 	KeysUnsupported       Reason = 1400

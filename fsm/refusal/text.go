@@ -353,6 +353,24 @@ var texts = map[Reason]string{
 	OwnBudget:           "a token cannot change the budget %s, because it is in that budget: use a token outside of it",
 	CallerWithoutBudget: "the token has no budget to spend",
 
+	CustomersUnsupported: "plans and customers need cluster version %d: finish the upgrade of all servers first",
+	InvalidPlan: "invalid plan: its name has up to 64 lower-case letters, digits, dots, hyphens and underscores, " +
+		"warn_percent is at most 100, and rate_interval is between 1s and 24h",
+	TooManyPlans:    "a cluster can have at most %d plans",
+	PlanNotFound:    "no plan is named %q: create it at sys/grove/plans",
+	PlanInUse:       "the plan %q still has customers (%d): move them to another plan first",
+	InvalidCustomer: "the name of a customer has 1 to %d bytes",
+	SimilarCustomer: "the name %q is too similar to that of the customer %q: use that spelling, or another name",
+	UnknownCustomer: "the role %q issues keys only to existing customers, and none is named %q",
+	KeyLeavesBudget: "a key of the role %q would leave the budget of your token: " +
+		"a token with a budget can issue such keys only to its own customer",
+	CustomerKeysFull: "the customer %q (budget %s) has reached the limit of %d keys of the plan %q: revoke one first",
+	CustomerHasKeys:  "the customer %q (budget %s) still has keys (%d): revoke them first",
+	CustomerHasUsage: "the customer %q has recorded usage, which would be missing from all months: " +
+		"keep it without keys, or delete it with erase_usage",
+	CallerIsCustomer: "the token of a customer cannot change plans or customers",
+	BudgetOfCustomer: "the budget %s belongs to the customer %q: change its plan instead",
+
 	KeysUnsupported: "key prefixes and rotations need cluster version %d: " +
 		"finish the upgrade of all servers first",
 	InvalidKeyPrefix:      "the prefix of the key is invalid",
@@ -417,5 +435,6 @@ var texts = map[Reason]string{
 	CertificatesFull: "the unexpired certificates take %s, but may have only half of the memory budget, and revoking " +
 		"frees none: raise the memory budget, use a role with no_store, or wait until some expire",
 	InvalidNoticeSubject: "a notice has the subject tokens and may have a filter, or has the subject certificates or " +
-		"issuers and may have a mount, role and certificate_name of up to %d bytes",
+		"issuers and may have a mount, role and certificate_name of up to %d bytes, " +
+		"or has the subject customers and none of these",
 }

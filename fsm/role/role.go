@@ -39,6 +39,10 @@ type Role struct {
 	KeyDisableLeakReports bool          `cbor:"23,keyasint,omitempty"`
 	// KeyActsForCreator gives the keys the entity and the policies of their creator, like other tokens.
 	KeyActsForCreator bool `cbor:"50,keyasint,omitempty"`
+	// KeyPlan puts each key into the budget of the customer that its metadata names. An unknown customer
+	// is created on this plan, unless KeyKnownCustomersOnly is set.
+	KeyPlan               string `cbor:"51,keyasint,omitempty"`
+	KeyKnownCustomersOnly bool   `cbor:"52,keyasint,omitempty"`
 
 	// Budget is opened for each token of the role.
 	Budget     budget.Limits `cbor:"30,keyasint,omitzero"`
@@ -47,7 +51,8 @@ type Role struct {
 
 // HasKeyFields reports whether one of the fields for API keys is set.
 func (r *Role) HasKeyFields() bool {
-	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports || r.KeyActsForCreator
+	return r.KeyPrefix != "" || r.KeyTTL != 0 || r.KeyMaxTTL != 0 || r.KeyDisableLeakReports || r.KeyActsForCreator ||
+		r.KeyPlan != ""
 }
 
 // IssuesCustomerKeys reports whether the role issues API keys for others than their creator.
@@ -68,7 +73,7 @@ const roleBytes = 576
 
 // Footprint returns the estimated memory of a role.
 func Footprint(r Role) int {
-	return roleBytes + footprint.Texts(r.Name, r.Name, r.PathSuffix, r.TokenType, string(r.KeyPrefix)) +
+	return roleBytes + footprint.Texts(r.Name, r.Name, r.PathSuffix, r.TokenType, string(r.KeyPrefix), r.KeyPlan) +
 		footprint.Lists(
 			r.AllowedPolicies, r.DisallowedPolicies, r.AllowedPoliciesGlob, r.DisallowedPoliciesGlob,
 			r.AllowedEntityAliases, r.TokenBoundCIDRs, r.BoundCIDRs)

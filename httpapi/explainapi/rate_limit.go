@@ -18,14 +18,18 @@ func (q *question) CountRate(_ request.Party, refused bool) error {
 	if refused {
 		return nil
 	}
-	name, wait := q.rq.Node.RateLimits.Exhausted(q.asked, q.route)
+	name, isPlan, wait := q.rq.Node.RateLimits.Exhausted(q.asked, q.route)
 	if name == "" {
 		return nil
+	}
+	source := "rate limit quota"
+	if isPlan {
+		source = "rate of the plan"
 	}
 	q.rateWait = wait
 	q.refusal = &Refusal{
 		Kind: RateLimit, Name: name,
-		Message: fmt.Sprintf("the rate limit quota %q admits no further request for %s", name, wait),
+		Message: fmt.Sprintf("the %s %q admits no further request for %s", source, name, wait),
 	}
 	return errors.New(q.refusal.Message)
 }

@@ -21,6 +21,8 @@ const (
 	TokenBudgets
 	TokenBudgetSpent
 	TokenBudgetRefusals
+	Customers
+	CustomerRateRefusals
 	Secrets
 	SecretVersions
 	SecretWaits
@@ -178,6 +180,14 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_token_budget_refusals_total", Type: Counter, Labels: []string{"limit"},
 		Help:    "Requests to this node that a token budget has refused.",
 		Details: "The limit is `requests` or `tokens`.",
+	},
+	Customers: {
+		Name: "grove_customers", Type: Gauge, Labels: []string{"plan"},
+		Help: "Customers on each plan.",
+	},
+	CustomerRateRefusals: {
+		Name: "grove_customer_rate_refusals_total", Type: Counter,
+		Help: "Requests to this node that the rate of a plan has refused.",
 	},
 	Secrets: {
 		Name: "grove_kv_secrets", Type: Gauge,

@@ -35,7 +35,8 @@ func (l *Limiter) takeCosts(rq *request.Context, own *Request, t *request.RateTa
 		if cost.Requests <= counted {
 			continue
 		}
-		group, allowance := l.groupOf(rq, own, cost.Rule)
+		m := match{rule: cost.Rule, path: cost.Path}
+		group, allowance := l.groupOf(rq, own, m)
 		v := l.windows.Peek(group, allowance)
 		if take || !v.Allowed { // a request beyond the limit starts the block
 			v = l.windows.TakeMany(group, allowance, cost.Requests-counted)
@@ -47,7 +48,7 @@ func (l *Limiter) takeCosts(rq *request.Context, own *Request, t *request.RateTa
 			return apierror.ErrStale
 		case !v.Allowed:
 			setHeaders(rq, allowance.Requests, v)
-			return explainCost(l.refuse(rq, match{cost.Rule, cost.Path}), cost.Requests)
+			return explainCost(l.refuse(rq, m), cost.Requests)
 		case take:
 			rq.Outcome.RatesCounted[cost.Rule.ID] = cost.Requests
 		}

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
@@ -25,11 +27,13 @@ type Peers interface {
 	ShareRateCounts(pending <-chan struct{}, collect func() []byte, merge func([]byte) error)
 }
 
-// Limiter enforces the rate limit quotas on one node. It is safe for concurrent use.
+// Limiter enforces the rate limit quotas and the rates of plans on one node. It is safe for concurrent use.
 type Limiter struct {
 	node    *request.Node
 	windows *limit.Windows
 	holders *holderFinder
+
+	planRefusals atomic.Uint64
 
 	mu       sync.Mutex
 	refusals map[string]uint64 // by the name of the quota
@@ -41,7 +45,7 @@ func NewLimiter(node *request.Node, peers Peers) *Limiter {
 	l.windows = limit.NewWindows(node.Now, func() func(uint64) bool {
 		var t *quota.RateTable
 		node.Store.View(func(m *fsm.Machine) { t = m.RateTable() })
-		return t.Has
+		return func(id uint64) bool { return id == customerQuota || t.Has(id) }
 	})
 	if peers != nil {
 		peers.ShareRateCounts(l.windows.Pending(), l.windows.Collect, l.windows.Merge)
@@ -65,10 +69,11 @@ type Request struct {
 	MayRetry bool
 }
 
-// match is a quota with the path to which it applies.
+// match is a quota with the path to which it applies, or the plan of the caller.
 type match struct {
 	rule *quota.RateRule
 	path string
+	plan *budget.Plan
 }
 
 // appendMatches appends the distinct quotas of r.
@@ -78,7 +83,7 @@ func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
 		own = nil
 	}
 	if own != nil && len(r.Applications) == 0 {
-		return append(matches, match{own, r.Path})
+		return append(matches, match{rule: own, path: r.Path})
 	}
 	for _, path := range r.Applications {
 		rule := t.FindInMount(path, "")
@@ -87,20 +92,20 @@ func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
 		}
 		if rule != nil && !t.Config.Exempts(path) &&
 			!slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
-			matches = append(matches, match{rule, path})
+			matches = append(matches, match{rule: rule, path: path})
 		}
 	}
 	return matches
 }
 
-// Count counts a request against its quotas in rq.State.RateTable, and reports whether it had any
+// Count counts a request against its quotas and the plan of its caller, and reports whether it had any
 // and was admitted. The error is a 429, or apierror.ErrStale if r.MayRetry is set.
 func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err error) {
-	var buffer [2]match
+	var buffer [3]match
 	var tightest limit.Verdict
 	var tightestLimit uint64
-	for _, m := range r.appendMatches(buffer[:0], rq.State.RateTable) {
-		group, allowance := l.groupOf(rq, r, m.rule)
+	for _, m := range l.allMatches(buffer[:0], rq, r) {
+		group, allowance := l.groupOf(rq, r, m)
 		v := l.windows.Take(group, allowance)
 		switch {
 		case !v.Allowed && r.MayRetry && !rq.State.BarrierPassed:
@@ -119,20 +124,25 @@ func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err erro
 }
 
 // Exhausted implements request.RateLimits.
-func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name string, retryAfter time.Duration) {
-	if asked.State.RateTable == nil || NeverLimited(asked, rt) {
-		return "", 0
+func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name string, isPlan bool, retryAfter time.Duration) {
+	if !HasRates(asked) || NeverLimited(asked, rt) {
+		return "", false, 0
 	}
 	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero()}
 	if asked.Mount == nil && strings.HasPrefix(r.Path, quota.Applications) {
 		r.Path, r.Applications = policycheck.Route, []string{r.Path}
 	}
-	for _, m := range r.appendMatches(nil, asked.State.RateTable) {
-		if v := l.windows.Peek(l.groupOf(asked, r, m.rule)); !v.Allowed {
-			return m.rule.Name, time.Duration(wholeSeconds(v.Reset)) * time.Second
+	for _, m := range l.allMatches(nil, asked, r) {
+		v := l.windows.Peek(l.groupOf(asked, r, m))
+		switch wait := time.Duration(wholeSeconds(v.Reset)) * time.Second; {
+		case v.Allowed:
+		case m.plan != nil:
+			return m.plan.Name, true, wait
+		default:
+			return m.rule.Name, false, wait
 		}
 	}
-	return "", 0
+	return "", false, 0
 }
 
 // AccountOf implements request.RateLimits.
@@ -144,8 +154,12 @@ func (l *Limiter) AccountOf(rq *request.Context) request.RateAccount {
 	}
 }
 
-// groupOf returns the group of a request under a quota, and the allowance of that group.
-func (l *Limiter) groupOf(rq *request.Context, r *Request, rule *quota.RateRule) (limit.Group, limit.Allowance) {
+// groupOf returns the group of a request under a quota or a plan, and the allowance of that group.
+func (l *Limiter) groupOf(rq *request.Context, r *Request, m match) (limit.Group, limit.Allowance) {
+	if m.plan != nil {
+		return customerGroup(rq, m.plan)
+	}
+	rule := m.rule
 	g := limit.Group{Quota: rule.ID}
 	a := limit.Allowance{Requests: rule.Limit, Interval: rule.Interval, Block: rule.Block}
 	if rule.Holder != "" && r.Authenticated {
@@ -160,10 +174,13 @@ func (l *Limiter) groupOf(rq *request.Context, r *Request, rule *quota.RateRule)
 }
 
 func (l *Limiter) refuse(rq *request.Context, m match) error {
+	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed = true, false
+	if m.plan != nil {
+		return l.refuseByPlan(m.plan)
+	}
 	l.mu.Lock()
 	l.refusals[m.rule.Name]++
 	l.mu.Unlock()
-	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed = true, false
 	if rq.State.RateTable.Config.Audit {
 		rq.Warn("refused by the rate limit quota %q", m.rule.Name) // an error sends no warnings to the client
 	}
@@ -181,5 +198,6 @@ func (l *Limiter) CollectMetrics(yield func(metric.Metric)) {
 		yield(metric.Metric{ID: metric.RateQuotaRefusals, LabelValue: q.Name, Value: float64(kept[q.Name])})
 	}
 	l.refusals = kept
+	yield(metric.Metric{ID: metric.CustomerRateRefusals, Value: float64(l.planRefusals.Load())})
 	yield(metric.Metric{ID: metric.RateQuotaOverflows, Value: float64(l.windows.Overflows())})
 }

@@ -3,16 +3,18 @@ package request
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // RateLimits tells how the rate limit quotas of this node would treat a request.
 type RateLimits interface {
-	// Exhausted returns the name of the quota that would refuse a request now, or "". It counts
+	// Exhausted returns the name of the quota or plan that would refuse a request now, or "". It counts
 	// nothing. asked has the operation, the path, the state, and a caller with its token if the
 	// request counts for its holder. rt may be nil.
-	Exhausted(asked *Context, rt *Route) (name string, retryAfter time.Duration)
+	Exhausted(asked *Context, rt *Route) (name string, isPlan bool, retryAfter time.Duration)
 	// AccountOf returns the account for which the requests of the caller count with fsm.SwitchCreators on.
 	AccountOf(rq *Context) RateAccount
 	// CountTally serves Context.CountRates and Context.CheckRates.
@@ -26,4 +28,14 @@ type RateAccount struct {
 	Token, Tree token.Accessor // see token.Account
 	Meta        map[string]string
 	FromLogin   bool
+}
+
+// RateConfig returns the settings of all rate limits. The rates of plans need them without a RateTable.
+func (rq *Context) RateConfig() quota.Config {
+	if t := rq.State.RateTable; t != nil {
+		return t.Config
+	}
+	var c quota.Config
+	rq.Node.Store.View(func(m *fsm.Machine) { c = m.RateQuotas().Config() })
+	return c
 }

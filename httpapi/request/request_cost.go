@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -75,7 +77,7 @@ func (mt Meter) budgetError(r *fsm.Result) error {
 	counter := &rq.Node.tokenBudgetRefusals.requests
 	switch r.Refusal.Reason {
 	case refusal.BudgetSpent, refusal.BudgetSpentUntil, refusal.CostExceedsBudget:
-	case refusal.BudgetTokensFull:
+	case refusal.BudgetTokensFull, refusal.CustomerKeysFull:
 		counter = &rq.Node.tokenBudgetRefusals.tokens
 	default:
 		return nil
@@ -105,10 +107,19 @@ func (mt Meter) UpdateCaller(r *fsm.Result) {
 
 // budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and that room is
 // there now. Dead tokens count until they are audited and reclaimed, so it waits for that: a client
-// that has just revoked a token can create the next one.
+// that has just revoked a token can create the next one, or delete its customer.
 func (mt Meter) budgetGainsRoom(r *fsm.Result) (room bool) {
 	rq := mt.rq
-	if r.Refusal == nil || r.Refusal.Reason != refusal.BudgetTokensFull {
+	id, hasRoom := rq.Caller.Budget, func(c budget.Chain) bool { return c.Full() == nil }
+	switch {
+	case r.Refusal == nil:
+		return false
+	case r.Refusal.Reason == refusal.CustomerHasKeys:
+		id = token.ParseBudgetID(r.Refusal.Args[1])
+		hasRoom = func(c budget.Chain) bool { return len(c) == 0 || c[0].Tokens == 0 }
+	case r.Refusal.Reason == refusal.CustomerKeysFull:
+		id = token.ParseBudgetID(r.Refusal.Args[1])
+	case r.Refusal.Reason != refusal.BudgetTokensFull:
 		return false
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, maxReclaimWait)
@@ -116,7 +127,7 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) (room bool) {
 	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil &&
 		rq.Node.Store.WaitIndex(ctx, index) == nil; {
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			room = m.TokenBudgets().Chain(rq.Caller.Budget, 0).Full() == nil
+			room = hasRoom(m.TokenBudgets().Chain(id, 0))
 			pending, index = m.Tokens().HasDead(r.At), m.Index()+1
 		})
 	}

@@ -21,7 +21,7 @@ func (w Wrapper) decideWithholding(rt *Route) {
 	}
 	var quota string
 	if !rq.Outcome.RateCounted {
-		quota, _ = rq.Node.RateLimits.Exhausted(rq, rt)
+		quota, _, _ = rq.Node.RateLimits.Exhausted(rq, rt)
 	}
 	budgets := rq.Auth.Status.Budgets
 	full := budgets.Full() != nil && rq.Node.SupportsVersion(fsm.CreatorVersion) // a wrapping token needs a place

@@ -49,6 +49,8 @@ type keyImport struct {
 	results []wire.ImportResult
 	keys    []fsm.ImportedKey // those that the local replica would import
 	rows    []int             // the index in results of each of them
+
+	customers map[token.BudgetID]string // the names that the keys have used so far
 }
 
 func importKeys(rq *request.Context) (*wire.Response, error) {
@@ -130,7 +132,7 @@ func (im *keyImport) readKeys() error {
 	if !ok || len(list) > fsm.MaxImportedKeys {
 		return apierror.BadRequest("field keys: want a list of at most %d objects", fsm.MaxImportedKeys)
 	}
-	im.results = make([]wire.ImportResult, len(list))
+	im.results, im.customers = make([]wire.ImportResult, len(list)), map[token.BudgetID]string{}
 	size, seen := 0, make(map[token.Hash]bool, len(list))
 	for i, item := range list {
 		key, err := im.readKey(item)

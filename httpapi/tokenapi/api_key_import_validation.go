@@ -56,7 +56,11 @@ func (im *keyImport) readKey(item any) (key fsm.ImportedKey, err error) {
 	if key.Entity, err = im.entityOf(in.Owner); err != nil {
 		return key, err
 	}
-	return key, im.authorizeKey(&in, &key)
+	if err := im.authorizeKey(&in, &key); err != nil {
+		return key, err
+	}
+	key.Customer, err = im.customerOfKey(key.Meta)
+	return key, err
 }
 
 func decodeImportKey(item any) (in wire.ImportKey, ok bool) {

@@ -132,7 +132,7 @@ func (t *takeover) exceeds(ro *tokenRole) bool {
 	target, budgets := t.target, t.status.Budgets
 	return len(ro.cidrs()) > 0 && !boundWithin(target.BoundCIDRs, ro.cidrs()) ||
 		ro.TokenNumUses > 0 && (!target.UseLimited() || target.UsesLeft > ro.TokenNumUses) ||
-		!budgets.Within(ro.Budget) ||
+		!budgets.Within(ro.Budget) || ro.KeyPlan != "" && budgets.Customer() == nil ||
 		target.Renewable && !ro.Renewable || ro.TokenType == "batch"
 }
 

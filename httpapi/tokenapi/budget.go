@@ -55,7 +55,22 @@ func readOwnBudget(rq *request.Context) (*wire.Response, error) {
 	if len(rq.Auth.Status.Budgets) == 0 {
 		return nil, apierror.New(http.StatusNotFound, "the token has no budget")
 	}
-	return &wire.Response{Data: wire.NewBudget(rq.Auth.Status.Budgets), MountType: "system"}, nil
+	return showBudgets(rq, rq.Auth.Status.Budgets), nil
+}
+
+// showBudgets describes a chain that is not empty, with the customer of its outermost budget.
+func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
+	d := wire.NewBudget(chain)
+	outermost := d
+	for outermost.Parent != nil {
+		outermost = outermost.Parent
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if a, ok := m.TokenBudgets().Account(chain[len(chain)-1].ID, rq.State.Now); ok {
+			outermost.Customer, outermost.Plan = a.Name, a.Plan.Name
+		}
+	})
+	return &wire.Response{Data: d, MountType: "system"}
 }
 
 func readBudget(rq *request.Context) (*wire.Response, error) {
@@ -68,7 +83,7 @@ func readBudget(rq *request.Context) (*wire.Response, error) {
 	if len(chain) == 0 {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: wire.NewBudget(chain), MountType: "system"}, nil
+	return showBudgets(rq, chain), nil
 }
 
 func resizeBudget(rq *request.Context) (*wire.Response, error) {

@@ -47,7 +47,8 @@ type tokenDraft struct {
 	// The effective limits include those of the role, which the record does not store.
 	period, explicitMax time.Duration
 
-	budgets []budget.Limits // to open, the outermost first
+	budgets  []budget.Limits // to open, the outermost first
+	customer token.BudgetID  // 0 unless the role has a plan
 }
 
 // draftToken describes the token that a request to path asks for, without its ID. The checks run in
@@ -74,6 +75,9 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
 	d, err := draftToken(rq, rq.Path, ro, orphan)
 	if err != nil {
+		return nil, err
+	}
+	if err := d.chooseCustomer(); err != nil {
 		return nil, err
 	}
 	if d.rec.Type == token.Batch {
@@ -105,7 +109,9 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 }
 
 func (d *tokenDraft) command() *fsm.CreateToken {
-	return &fsm.CreateToken{Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets}
+	return &fsm.CreateToken{
+		Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets, Customer: d.customer,
+	}
 }
 
 // createWrapped renders the response before it proposes. This is safe because apply changes none of

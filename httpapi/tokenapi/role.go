@@ -139,8 +139,8 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 		ro.Role = role.Role{Name: rq.Fields.Text("role_name"), Renewable: true, TokenType: "default-service"}
 	}
 	for _, step := range []func(*request.Context, *tokenRole) error{
-		setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyFields, setTimes,
-		setRoleBudget, setUsageTracking,
+		setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyPlan, setKeyFields,
+		setTimes, setRoleBudget, setUsageTracking,
 	} {
 		if err := step(rq, ro); err != nil {
 			return nil, err

@@ -29,6 +29,11 @@ var keyGroup = engine.Group{Title: "API keys", Fields: []engine.Field{
 		Help: "Lifetime of a key whose creator asks for none. By default, that of auth/token."},
 	{Name: "key_max_ttl", Kind: engine.Seconds,
 		Help: "Longest lifetime of a key, with its renewals. It replaces the limit of auth/token for this role."},
+	{Name: "key_plan", Kind: engine.Text,
+		Help: "All keys with the same value of the metadata key customer share one budget and one rate. " +
+			"A new customer gets this plan."},
+	{Name: "key_known_customers_only", Kind: engine.Boolean,
+		Help: "Refuse a key for a customer that does not exist, instead of creating that customer."},
 	{Name: "key_disable_leak_reports", Kind: engine.Boolean,
 		Help: "Ignore the reports with which anyone who has found a key with a prefix can revoke it."},
 	{Name: "key_acts_for_creator", Kind: engine.Boolean,
@@ -80,6 +85,9 @@ func (ro *tokenRole) showKeyFields(data map[string]any) {
 	if ro.HasKeyFields() {
 		data["key_prefix"], data["key_disable_leak_reports"] = string(ro.KeyPrefix), ro.KeyDisableLeakReports
 		data["key_ttl"], data["key_max_ttl"] = wire.Seconds(ro.KeyTTL), wire.Seconds(ro.KeyMaxTTL)
+	}
+	if ro.KeyPlan != "" {
+		data["key_plan"], data["key_known_customers_only"] = ro.KeyPlan, ro.KeyKnownCustomersOnly
 	}
 	if ro.KeyActsForCreator {
 		data["key_acts_for_creator"] = true

@@ -16,6 +16,9 @@ type Budget struct {
 	Tokens       uint64     `json:"tokens,omitempty"`
 	TokensLeft   *uint64    `json:"tokens_left,omitempty"`
 	Parent       *Budget    `json:"parent,omitempty"` // the enclosing budget
+	// Only the routes of budgets name the customer and its plan.
+	Customer string `json:"customer,omitempty"`
+	Plan     string `json:"plan,omitempty"`
 }
 
 // NewBudget describes the nearest budget of a chain with the enclosing ones. It returns nil for an
@@ -29,7 +32,7 @@ func NewBudget(chain budget.Chain) *Budget {
 	if d.Requests > 0 {
 		d.RequestsLeft = new(b.RequestsLeft())
 	}
-	if b.RefillAt != 0 {
+	if b.RefillAt != 0 && d.Requests > 0 {
 		d.Refill, d.RefillTime = b.Limits.Refill.String(), new(b.RefillAt.Time())
 	}
 	if d.Tokens > 0 {
@@ -60,6 +63,14 @@ func (w *jsonWriter) budget(b *Budget) {
 	if b.Parent != nil {
 		w.name("parent")
 		w.budget(b.Parent)
+	}
+	if b.Customer != "" {
+		w.name("customer")
+		w.text(b.Customer)
+	}
+	if b.Plan != "" {
+		w.name("plan")
+		w.text(b.Plan)
 	}
 	w.end('}')
 }

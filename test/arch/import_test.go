@@ -136,8 +136,8 @@ var libraries = map[string][]string{
 	"github.com/go-ldap/ldap": {"engine/ldap"},
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
-	// File encodings; names as directories fold them; decomposed accents in policies.
-	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport"},
+	// File encodings; names as directories fold them; decomposed accents in policies; similar names.
+	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
 	// The timer slack.

@@ -15,6 +15,7 @@ func TestGuides(t *testing.T) {
 		"docs/quotas.md":          nil,
 		"docs/budgets.md":         nil,
 		"docs/certificates.md":    nil,
+		"docs/customers.md":       nil,
 		"docs/creators.md":        nil,
 		"docs/delegation.md":      nil,
 		"docs/switches.md":        nil,

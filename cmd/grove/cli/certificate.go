@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -36,13 +35,7 @@ func newCertificateList(env *process.Env) *cobra.Command {
 	criteria.String("after", "", "continue behind the page that has printed this value")
 	var all bool
 	c := clientCommand(env, "list", "List and search certificates", cobra.NoArgs, func(s *session, _ []string) error {
-		query := url.Values{}
-		criteria.VisitAll(func(f *pflag.Flag) {
-			if f.Changed {
-				query.Set(strings.ReplaceAll(f.Name, "-", "_"), f.Value.String())
-			}
-		})
-		return listCertificates(s, query, all)
+		return listCertificates(s, queryOfFlags(criteria), all)
 	})
 	c.Flags().AddFlagSet(criteria)
 	c.Flags().BoolVar(&all, "all", false, "show all matches")

@@ -150,6 +150,16 @@ var examples = map[string]string{
 	"certificate list":   "grove certificate list -name=example.com -expires-within=30d -revoked=false",
 	"certificate revoke": "grove certificate revoke pki 3f:0a:91:5c",
 
+	"customer delete":      "grove customer delete initech",
+	"customer list":        "grove customer list -min-used-percent=80 -sort=-used_percent",
+	"customer plan delete": "grove customer plan delete trial",
+	"customer plan list":   "grove customer plan list",
+	"customer plan read":   "grove customer plan read pro",
+	"customer plan write":  "grove customer plan write pro requests=100000 max_keys=10 rate=20",
+	"customer read":        "grove customer read initech",
+	"customer usage":       "grove customer usage -month=previous -csv",
+	"customer write":       "grove customer write initech plan=pro",
+
 	"lease renew":  "grove lease renew database/creds/app/NQsGPYMXUxOH4h1yE8Tqn2TZ",
 	"lease revoke": "grove lease revoke -prefix database/creds/app",
 

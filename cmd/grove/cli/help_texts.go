@@ -150,6 +150,13 @@ var descriptions = map[string]string{
 	"certificate revoke": "Revoke a certificate by the path of its secrets engine and its serial number. " +
 		"It enters the revocation list of its issuer on every node. This cannot be undone.",
 
+	"customer delete":      "Delete a customer that has no keys. To keep its usage, revoke its keys and leave it in place.",
+	"customer plan delete": "Delete a plan. Move its customers to another plan first, and change the roles that have it.",
+	"customer plan read":   "Show the limits of a plan and the number of its customers. A limit of 0 is none.",
+	"customer read":        "Show the plan and the budget of a customer, and its requests in each of the last 24 months.",
+	"customer usage": "Show the requests of every customer in one month, with its last plan in that month. " +
+		"The figures of a closed month are final.",
+
 	"lease lookup": "Show when a lease was issued, when it ends, and whether it can be renewed.",
 	"lease renew": "Extend a lease. The new lifetime counts from now, " +
 		"and cannot exceed the maximum of the lease's role or mount.",

@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 )
@@ -33,4 +36,15 @@ func (s *session) readPages(path, field string, query url.Values, all bool) (*cl
 		}
 		query.Set("after", next)
 	}
+}
+
+// queryOfFlags returns the flags that the user has given as parameters of the API.
+func queryOfFlags(flags *pflag.FlagSet) url.Values {
+	query := url.Values{}
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed {
+			query.Set(strings.ReplaceAll(f.Name, "-", "_"), f.Value.String())
+		}
+	})
+	return query
 }

@@ -114,7 +114,7 @@ func (t quotaType) newRead(env *process.Env) *cobra.Command {
 func (t quotaType) newWrite(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "write NAME KEY=VALUE…", "Create or change a "+t.noun,
 		quotaNameArg(math.MaxInt16), func(s *session, args []string) error {
-			return s.writeQuotaFields(t.path(args[0]), args[1:], "Success! Wrote "+t.noun+": "+args[0])
+			return s.writeFields(t.path(args[0]), args[1:], "Success! Wrote "+t.noun+": "+args[0])
 		})
 	c.Long = "Create or change a " + t.noun + ". " + t.keys
 	return c
@@ -136,7 +136,7 @@ func newQuotaConfig(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "config [KEY=VALUE…]", "Show or change the settings of all rate limits",
 		cobra.ArbitraryArgs, func(s *session, args []string) error {
 			if len(args) > 0 {
-				return s.writeQuotaFields(quotasPath+"config", args, "Success! Changed the settings of rate limits")
+				return s.writeFields(quotasPath+"config", args, "Success! Changed the settings of rate limits")
 			}
 			a, err := s.get("reading the settings of rate limits", quotasPath+"config")
 			if err != nil {
@@ -150,8 +150,8 @@ func newQuotaConfig(env *process.Env) *cobra.Command {
 	return c
 }
 
-// writeQuotaFields writes KEY=VALUE arguments, and prints a message of success.
-func (s *session) writeQuotaFields(path string, args []string, success string) error {
+// writeFields writes KEY=VALUE arguments, and prints a message of success.
+func (s *session) writeFields(path string, args []string, success string) error {
 	fields, err := s.parseFields(args)
 	if err != nil {
 		return err

@@ -86,6 +86,7 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 		group("print", "Print a setting of the command line", newPrintToken(env)),
 		newUnwrap(env),
 		newQuota(env),
+		newCustomer(env),
 		group("token", "Create, find, renew, lock and revoke tokens",
 			newTokenCreate(env),
 			withOwnFlag(newTokenLookup(env)),

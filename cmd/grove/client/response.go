@@ -143,14 +143,16 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
 		return nil, process.Exit(2, fmt.Errorf("reading the response: %w", err))
 	}
-	isJSON := a.decode()
+	isJSON, isCSV := a.decode(), strings.HasPrefix(resp.Header.Get("Content-Type"), "text/csv")
 	a.noEffect = client.IsGroveUnavailable(resp, a.Body)
 	switch {
 	case a.leavesOutcomeOpen(method):
 		return a, process.Exit(2, fmt.Errorf("%w\n\n%s", a.apiError(method, target), proxyErrorHint))
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
-	case !isJSON:
+	case isCSV && len(a.Body) == MaxResponseBytes:
+		return nil, process.Exit(2, fmt.Errorf("%s %s: the file has more than %d bytes", method, target, MaxResponseBytes))
+	case !isJSON && !isCSV:
 		return nil, process.Exit(2,
 			fmt.Errorf("%s %s: the response is not a JSON object: is this a Grove server?", method, target))
 	}

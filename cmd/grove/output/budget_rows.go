@@ -6,6 +6,9 @@ import "fmt"
 func BudgetRows(budget map[string]any) (rows []Row) {
 	for key := "budget"; budget != nil; key = "outer_budget" {
 		rows = append(rows, Row{key, budget["id"]})
+		if budget["customer"] != nil {
+			rows = append(rows, Row{"customer", budget["customer"]}, Row{"plan", budget["plan"]})
+		}
 		for _, limit := range []string{"requests", "tokens"} {
 			if budget[limit] != nil {
 				rows = append(rows, Row{

@@ -26,7 +26,8 @@ routes:
   - route: POST sys/grove/budgets/{id}
     summary: Changes the limits of a budget.
     description: Omitted limits keep their values, and unknown parameters are refused. A lower limit
-      ends no token. The caller must not be in the budget itself.
+      ends no token. The caller must not be in the budget itself. The budget of a
+      [customer](customers.md) is refused, because its plan has the limits.
     parameters:
       requests: The number of requests. 0 removes this limit.
       refill: One of `never`, `hour`, `day` and `month`. The requests that were spent stay spent until
@@ -48,3 +49,6 @@ objects:
       tokens: (integer; optional) The number of living tokens.
       tokens_left: (integer; optional) The number of further tokens that can be created.
       parent: (object; optional) The enclosing budget, with the same fields. Its limits apply too.
+      customer: (string; optional) The [customer](customers.md) whose budget this is. Lookups of tokens
+        omit it.
+      plan: (string; optional) The plan of that customer.

@@ -5,6 +5,7 @@ pages:
   - tokens
   - api-keys
   - budgets
+  - customers
   - usage
   - wrapping
   - policies

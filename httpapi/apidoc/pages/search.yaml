@@ -165,9 +165,11 @@ routes:
     parameters:
       name: (example prod) The name of the notice.
       filter: Selects the tokens. By default, all tokens are announced.
-      before: (required; type duration) How long before its expiry a token or a certificate is announced.
-      subject: (default tokens) One of `tokens`, [`certificates` and `issuers`](../certificates.md#expiry-notices).
-        Only a notice of tokens may have a `filter`, and only the others the next three parameters.
+      before: (type duration) How long before its expiry a token or a certificate is announced. Every
+        subject but `customers` needs it.
+      subject: (default tokens) One of `tokens`, [`certificates` and `issuers`](../certificates.md#expiry-notices),
+        and [`customers`](../customers.md#warn-before-the-limit). Only a notice of tokens may have a
+        `filter`, and only one of certificates or issuers the next three parameters.
       mount: Selects the certificates or issuers of the secrets engine at this path.
       role: Selects the certificates of this role.
       certificate_name: Selects the certificates or issuers that have this text in one of their names.
@@ -338,7 +340,8 @@ objects:
         `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `certificate.issued`,
         `certificate.revoked`, `policy.changed`,
-        `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded` and `leader.changed`.
+        `budget.low`, `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded` and
+        `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has
         `narrowed` if a creator has given it inline rules, addresses or a depth.
@@ -353,7 +356,9 @@ objects:
         excludes their descendants.
       serial_number: (string; optional) The serial number of a certificate.
       request_path: (string; optional) The path of the request that has stored that certificate.
-      budget: (string; optional) The ID of the token budget that is exhausted or was changed.
+      budget: (string; optional) The ID of the token budget that is low, exhausted or changed.
+      customer: (string; optional) The [customer](../customers.md) of that budget.
+      plan: (string; optional) The plan of that customer, or the plan that was written.
       prefix: (string; optional) The prefix of a revocation.
       filter: (string; optional) The filter of a revocation or a lock.
       lock: (string; optional) The name of the lock.

@@ -203,6 +203,8 @@ routes:
       key_ttl: (seconds; optional) The default lifetime of the keys, or 0.
       key_max_ttl: (seconds; optional) The longest lifetime of the keys, or 0.
       key_acts_for_creator: (boolean; optional) Present if the keys inherit from their creator.
+      key_plan: (string; optional) The plan of new [customers](../customers.md), if the role has one.
+      key_known_customers_only: (boolean; optional) Whether such a role refuses unknown customers.
       key_disable_leak_reports: (boolean; optional) Whether reports of leaked keys are ignored.
       track_usage: (string; optional) Whether new tokens count their requests, unless it is `auto`.
 

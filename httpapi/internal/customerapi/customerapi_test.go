@@ -1,0 +1,308 @@
+package customerapi_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+type obj = apitest.Obj
+
+const (
+	root      = apitest.RootID
+	plans     = "sys/grove/plans/"
+	customers = "sys/grove/customers"
+	usage     = "sys/grove/customer-usage"
+	keyRole   = "auth/token/roles/keys"
+	issuePath = "auth/token/create/keys"
+	ownBudget = "sys/grove/budgets/self"
+)
+
+// shop has the plans free and pro, and a role whose keys may do everything. Its clock shows 08:00 UTC on
+// 15 January 2027.
+type shop struct{ *apitest.Server }
+
+func newShop(t *testing.T) shop { return openShop(apitest.NewLockServer(t)) }
+
+func openShop(s *apitest.Server) shop {
+	s.Put(root, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "sudo"] }`}).Want(204)
+	s.Post(root, plans+"free", obj{"requests": 10}).Want(204)
+	s.Post(root, plans+"pro", nil).Want(204)
+	s.Post(root, keyRole, obj{"allowed_policies": "all", "orphan": true, "key_plan": "free", "key_ttl": "9000h", "key_max_ttl": "9000h"}).Want(204)
+	return shop{s}
+}
+
+func customerPath(name string) string { return customers + "/" + url.PathEscape(name) }
+
+func (s shop) issue(creator, customer string) *apitest.Response {
+	s.Helper()
+	return s.Post(creator, issuePath, obj{"meta": obj{"customer": customer}})
+}
+
+func (s shop) key(customer string) string {
+	s.Helper()
+	return s.issue(root, customer).Want(200).Text("auth.client_token")
+}
+
+func (s shop) check(key string, cost int) *apitest.Response {
+	s.Helper()
+	return s.Post(key, "sys/grove/authorize", obj{"path": "app/shop", "capability": "read", "cost": cost})
+}
+
+func (s shop) customer(name string) *apitest.Response {
+	s.Helper()
+	return s.Get(root, customerPath(name)).Want(200)
+}
+
+func (s shop) wantList(query string, want ...string) (next string) {
+	s.Helper()
+	page := s.Get(root, customers+"?"+query).Want(200)
+	var got []string
+	for _, c := range page.At("data.customers").([]any) {
+		got = append(got, c.(obj)["name"].(string))
+	}
+	if strings.Join(got, ",") != strings.Join(want, ",") {
+		s.Errorf("%s: got %q, want %q", query, got, want)
+	}
+	return page.Text("data.next")
+}
+
+func TestKeysShareABudgetThatOutlivesThem(t *testing.T) {
+	s := newShop(t)
+	first, second := s.key("Büro Köln"), s.key("Büro Köln")
+	s.check(first, 6).Want(200)
+	s.check(second, 4).Want(200)
+	s.check(first, 1).Refused(429, "0 of 10 requests left")
+	s.check(s.key("other"), 1).Want(200)
+	s.Get(first, ownBudget).Is("data.customer", "Büro Köln").Is("data.plan", "free")
+	s.customer("Büro Köln").Is("data.exhausted", true).Is("data.low", true).Is("data.keys", 2)
+
+	for _, key := range []string{first, second} {
+		s.Post(key, "auth/token/revoke-self", nil).Want(204)
+	}
+	third := s.key("Büro Köln")
+	s.check(third, 1).Want(429)
+	s.Post(root, plans+"free", obj{"requests": 11}).Want(204)
+	s.check(third, 1).Want(200)
+	s.Post(root, customerPath("Büro Köln"), obj{"plan": "pro"}).Want(204)
+	s.check(third, 100).Want(200)
+	s.Get(third, "auth/token/lookup-self").Want(200)
+	s.customer("Büro Köln").Is("data.used", 112).Is("data.exhausted", false)
+}
+
+func TestHolderCannotLeaveItsCustomer(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, "auth/token/roles/plain", obj{"orphan": true}).Want(204)
+	key, claim := s.key("acme"), obj{"meta": obj{"customer": "other"}}
+	s.key("other")
+	s.Post(root, customerPath("acme"), obj{"plan": "pro"}).Want(204)
+	for name, made := range map[string]*apitest.Response{
+		"child":        s.Post(key, "auth/token/create", claim),
+		"orphan":       s.Post(key, "auth/token/create-orphan", claim),
+		"orphan batch": s.Post(key, "auth/token/create-orphan", apitest.Merged(claim, obj{"type": "batch"})),
+		"other role":   s.Post(key, "auth/token/create/plain", claim),
+		"own role":     s.issue(key, "acme"),
+	} {
+		if got := s.Get(made.Want(200).Text("auth.client_token"), ownBudget).Text("data.customer"); got != "acme" {
+			t.Errorf("%s: the customer is %q, want acme", name, got)
+		}
+	}
+	s.issue(key, "other").Refused(400, "would leave the budget")
+	s.issue(key, "new").Refused(400, "would leave the budget")
+	s.Post(key, plans+"pro", obj{"requests": 0}).Refused(400, "token of a customer")
+	s.Post(key, customerPath("other"), obj{"plan": "pro"}).Refused(400, "token of a customer")
+
+	limited := s.ChildOf(key, obj{"budget_requests": 2})
+	s.Get(s.issue(limited, "acme").Want(200).Text("auth.client_token"), ownBudget).
+		Is("data.requests_left", 1).Is("data.parent.customer", "acme")
+	s.issue(s.Token(obj{"policies": "all", "budget_requests": 9}), "acme").Refused(400, "would leave the budget")
+	s.Post(root, "sys/grove/budgets/"+s.customer("acme").Text("data.budget_id"), obj{"reset": true}).Refused(400, "change its plan")
+
+	accessor := s.Get(key, "auth/token/lookup-self").Text("data.accessor")
+	rotated := s.Post(root, "sys/grove/keys/rotate", obj{"accessor": accessor}).Want(200).Text("auth.client_token")
+	s.Get(rotated, ownBudget).Is("data.customer", "acme")
+}
+
+func TestRoleWithAPlan(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, issuePath, nil).Refused(400, "add customer=NAME")
+	s.Post(root, issuePath, obj{"type": "batch", "meta": obj{"customer": "acme"}}).Refused(400, "cannot be batch")
+	s.Post(root, keyRole, obj{"key_plan": "missing"}).Refused(400, "no plan is named")
+	s.Delete(root, plans+"free").Refused(400, "token role")
+
+	s.Post(root, keyRole, obj{"key_known_customers_only": true}).Want(204)
+	s.Get(root, keyRole).Is("data.key_plan", "free").Is("data.key_known_customers_only", true)
+	s.issue(root, "acme").Refused(400, "only to existing customers")
+	s.Post(root, customerPath("acme"), obj{"plan": "pro"}).Want(204)
+	s.Get(s.key("acme"), ownBudget).Is("data.plan", "pro")
+	s.Delete(root, plans+"pro").Refused(400, "still has customers")
+
+	s.Post(root, keyRole, obj{"key_plan": ""}).Want(200)
+	s.Put(root, "sys/policies/acl/all", obj{"policy": `path "auth/token/create/keys" { capabilities = ["update"] }`}).Want(204)
+	earlier := s.key("acme")
+	if got := s.Post(root, keyRole, obj{"key_plan": "free"}).Want(200).Raw; !strings.Contains(string(got), "existing keys") {
+		t.Errorf("no warning of the existing keys: %s", got)
+	}
+	s.issue(earlier, "other").Refused(400, "another customer in its metadata")
+}
+
+func TestImportedKeysJoinTheirCustomers(t *testing.T) {
+	s := newShop(t)
+	s.key("acme")
+	var keys []obj
+	for i, customer := range []string{"acme", "", "ACME", "new", "New"} {
+		keys = append(keys, obj{"key": strings.Repeat("abcdefgh", 4+i), "meta": obj{"customer": customer}})
+	}
+	results := s.Post(root, "sys/grove/key-import/keys", obj{"keys": keys}).Want(200).At("data.results").([]any)
+	for i, invalid := range []bool{false, true, true, false, true} {
+		if got := results[i].(obj); (got["status"] == "invalid") != invalid {
+			t.Errorf("key %d: got %v, want invalid: %v", i, got, invalid)
+		}
+	}
+	s.customer("acme").Is("data.keys", 2)
+	s.Get(keys[3]["key"].(string), ownBudget).Is("data.customer", "new")
+}
+
+func TestLimitOfKeys(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, plans+"free", obj{"max_keys": 1}).Want(204)
+	key := s.key("acme")
+	s.issue(root, "acme").Refused(429, "limit of 1 keys")
+	s.Post(key, "auth/token/create", nil).Refused(429, "limit of 1 keys")
+	s.Post(key, "auth/token/revoke-self", nil).Want(204)
+	s.key("acme")
+}
+
+func TestNames(t *testing.T) {
+	s := newShop(t)
+	for _, name := range []string{"Büro Köln", "Mærsk A/S", "50% off? #1", "株式会社"} {
+		s.key(name)
+		s.customer(name).Is("data.name", name)
+	}
+	for name, want := range map[string]string{
+		"BÜRO KÖLN": "too similar", "Ｂüro Köln": "too similar", "Bu\u0308ro Köln": "NFC", " ": "space", "acme ": "space",
+		"a  b": "space", "a\u00a0b": "printable", "a\u200bb": "printable", "a\nb": "printable", "..": "URL", "a/": "URL",
+		"/": "URL", strings.Repeat("a", 129): "128 bytes",
+	} {
+		s.issue(root, name).Refused(400, want)
+	}
+	s.Get(root, customerPath("büro köln")).Refused(404, "Büro Köln")
+	s.Delete(root, customerPath("büro köln")).Refused(400, "too similar")
+}
+
+func TestInvalidPlans(t *testing.T) {
+	s := newShop(t)
+	for _, body := range []obj{
+		{"requests": ""}, {"requests": nil}, {"requests": -1}, {"request": 5}, {"warn_percent": 101}, {"rate_interval": "25h"}, {"rate_interval": 0},
+	} {
+		s.Post(root, plans+"free", body).Want(400)
+	}
+	s.Post(root, plans+"Free", nil).Want(400)
+	s.Get(root, plans+"free").Is("data.requests", 10).Is("data.warn_percent", 80)
+}
+
+func TestKeysShareARate(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, plans+"free", obj{"rate": 2, "rate_interval": "1m"}).Want(204)
+	first, second, other := s.key("acme"), s.key("acme"), s.key("other")
+	s.check(first, 1).Want(200)
+	s.Get(second, "auth/token/lookup-self").Want(200)
+	s.check(second, 1).Refused(429, `the plan "free" allows 2 requests`).HasHeader("Retry-After", "60")
+	s.customer("acme").Is("data.used", 2)
+
+	s.Post(root, "sys/quotas/rate-limit/shop", obj{"path": "app/*", "rate": 1, "interval": "1h", "group_by": "none"}).Want(204)
+	s.check(first, 1).Refused(429, "the plan") // and leaves the quota's request to others
+	s.check(other, 1).Want(200)
+	s.check(other, 1).Refused(429, "quota") // and leaves the plan's request
+	s.Get(other, ownBudget).Want(200)
+
+	s.Post(second, "auth/token/revoke-self", nil).Want(204)
+	s.Clock = s.Clock.Add(time.Minute)
+	s.Get(first, ownBudget).Want(200)
+}
+
+func TestList(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, customerPath("d"), obj{"plan": "pro"}).Want(204)
+	for name, cost := range map[string]int{"a": 1, "B": 10, "c": 8, "d": 50} {
+		s.check(s.key(name), cost).Want(200)
+	}
+	s.wantList("", "a", "B", "c", "d")
+	s.wantList("exhausted=true", "B")
+	s.wantList("exhausted=false&plan=free", "a", "c")
+	s.wantList("min_used_percent=80&sort=-used_percent", "B", "c")
+	s.wantList("search=b", "B")
+	s.wantList("sort=-used&after="+s.wantList("sort=-used&limit=2", "d", "B"), "c", "a")
+	for _, query := range []string{"plan=", "plan=missing", "exhausted=", "sort=used", "after=x", "plans=free"} {
+		s.Get(root, customers+"?"+query).Want(400)
+	}
+}
+
+func TestUsageOfAMonth(t *testing.T) {
+	s := newShop(t)
+	key := s.key("=1+1")
+	s.check(key, 3).Want(200)
+	s.key("Idle, Inc.")
+	s.Get(root, usage).Is("data.month", "2027-01").Is("data.closed", false).Is("data.requests", 3)
+
+	s.Clock = time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC)
+	s.Get(root, usage+"?month=previous").Is("data.closed", false) // the leader's clock may be behind
+	s.Post(root, customerPath("=1+1"), obj{"plan": "pro"}).Want(204)
+	s.check(key, 20).Want(200)
+	s.key("later")
+	want := "\ufeffcustomer,plan,month,requests,closed\r\n'=1+1,free,2027-01,3,true\r\n\"Idle, Inc.\",free,2027-01,0,true\r\n"
+	if got := s.Get(root, usage+"?month=2027-01&format=csv").Want(200).Raw; string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	s.customer("=1+1").Is("data.months", []obj{
+		{"month": "2027-01", "plan": "free", "requests": 3}, {"month": "2027-02", "plan": "pro", "requests": 20},
+	})
+	for _, query := range []string{"month=2027-03", "month=2025-01", "month=2027-1", "month=", "format=xml"} {
+		s.Get(root, usage+"?"+query).Want(400)
+	}
+}
+
+func TestDeletionLosesNoUsageSilently(t *testing.T) {
+	s := newShop(t)
+	key := s.key("acme")
+	s.Delete(root, customerPath("acme")).Refused(400, "still has keys")
+	batch := s.Post(key, "auth/token/create-orphan", obj{"type": "batch"}).Want(200).Text("auth.client_token")
+	s.Post(key, "auth/token/revoke-self", nil).Want(204)
+	s.Delete(root, customerPath("acme")).Refused(400, "recorded usage")
+	s.check(batch, 1).Want(200)
+	s.Delete(root, customerPath("acme")+"?erase_usage=true").Want(204)
+	s.Clock = s.Clock.Add(time.Second)
+	s.key("acme")
+	s.customer("acme").Is("data.used", 0)
+	s.check(batch, 1).Want(401)
+}
+
+func TestNoticeOfLowBudgets(t *testing.T) {
+	audited := apitest.NewAuditedServer(t)
+	audited.RaiseClusterVersion()
+	s, bodies := openShop(audited.Server), make(chan obj, 8)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var body obj
+		json.NewDecoder(r.Body).Decode(&body)
+		bodies <- body
+	}))
+	defer receiver.Close()
+	s.Post(root, "sys/grove/notices/n", obj{"subject": "customers", "filter": `role == "keys"`}).Want(400)
+	s.Post(root, "sys/grove/notices/n", obj{"subject": "customers", "url": receiver.URL, "allowed_urls": receiver.URL}).Want(200)
+	s.check(s.key("calm"), 7).Want(200)
+	for i, name := range []string{"acme", "initech"} {
+		s.check(s.key(name), 8).Want(200)
+		audited.RunNotifierUntil(func(n *fsm.NoticeState) bool { return n.Sent > uint64(i) })
+		body := <-bodies
+		if c := body["customer"].(obj); body["event"] != "budget.low" || c["name"] != name || c["used"] != 8.0 || len(bodies) > 0 {
+			t.Errorf("got %v and %d more, want only budget.low of %s", body, len(bodies), name)
+		}
+	}
+}

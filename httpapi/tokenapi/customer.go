@@ -1,0 +1,98 @@
+package tokenapi
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/customername"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+var keyPlanFeature = request.Feature{Name: "field key_plan", Since: fsm.CustomerVersion}
+
+// setKeyPlan sets the fields with which a role issues keys to customers.
+func setKeyPlan(rq *request.Context, ro *tokenRole) error {
+	before := ro.KeyPlan
+	engine.Set(rq.Fields, "key_plan", &ro.KeyPlan)
+	ro.KeyKnownCustomersOnly = ro.KeyKnownCustomersOnly && ro.KeyPlan != ""
+	engine.Set(rq.Fields, "key_known_customers_only", &ro.KeyKnownCustomersOnly)
+	var planExists, roleExists bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		planExists = m.TokenBudgets().Plan(ro.KeyPlan) != nil
+		_, roleExists = m.Rules().Role(ro.Name)
+	})
+	switch {
+	case ro.KeyPlan == "" && ro.KeyKnownCustomersOnly:
+		return apierror.BadRequest("field key_known_customers_only needs key_plan")
+	case ro.KeyPlan == before:
+	case ro.KeyPlan == "":
+		rq.Warn("without key_plan, the new keys of this role belong to no customer: no plan limits or counts them")
+	case keyPlanFeature.Missing(rq.Node):
+		return keyPlanFeature.Refusal()
+	case !planExists:
+		return apierror.BadRequest("field key_plan: no plan is named %.64q: create it at sys/grove/plans", ro.KeyPlan)
+	case before != "":
+		rq.Advise("Only new customers get the plan %q: existing ones keep theirs", ro.KeyPlan)
+	case roleExists:
+		rq.Warn("the existing keys of this role belong to no customer, so no plan limits or counts them: " +
+			"replace them with new keys")
+	}
+	return nil
+}
+
+// chooseCustomer names the customer of a new token. An import does that for each of its keys.
+func (d *tokenDraft) chooseCustomer() (err error) {
+	if d.customer, err = d.customerOf(d.rec.Meta); err != nil {
+		return apierror.BadRequest("%v", err)
+	}
+	return nil
+}
+
+// customerOf returns the budget of the customer that the metadata of a key names, and 0 if the role
+// has no plan. Apply refuses a creator that is in another budget. One that is in none may still be the
+// key of a customer, from before its role had a plan.
+func (d *tokenDraft) customerOf(meta map[string]string) (token.BudgetID, error) {
+	if d.role == nil || d.role.KeyPlan == "" {
+		return 0, nil
+	}
+	name := meta[budget.CustomerKey]
+	if name == "" {
+		return 0, fmt.Errorf("the role %q has a plan, so each key needs the name of its customer in the metadata: "+
+			"add customer=NAME", d.role.Name)
+	}
+	if rq := d.rq; rq.Caller.Budget == 0 && !rq.Auth.Decision.Sudo {
+		creator, _ := rq.Node.ServiceProfile(&rq.Caller)
+		if own := creator.Meta[budget.CustomerKey]; own != "" && own != name {
+			return 0, errors.New("your token has another customer in its metadata, and can issue keys only to that one")
+		}
+	}
+	return customername.ID(name)
+}
+
+// customerOfKey is customerOf with the checks of Apply, so that a refused key is one invalid row and
+// does not end the import. A dry run reports it, too.
+func (im *keyImport) customerOfKey(meta map[string]string) (token.BudgetID, error) {
+	id, err := im.template.customerOf(meta)
+	if id == 0 {
+		return 0, err
+	}
+	name := meta[budget.CustomerKey]
+	if first, seen := im.customers[id]; seen && first != name {
+		return 0, errors.New("an earlier key has another spelling of this customer")
+	}
+	var ok bool
+	im.rq.Node.Store.View(func(m *fsm.Machine) {
+		_, ok = m.TokenBudgets().CheckCustomerKey(&im.template.role.Role, im.rq.Caller.Budget, id, name)
+	})
+	if !ok { // the refusal would quote a value
+		return 0, errors.New("the customer is spelled differently, is unknown to a role with " +
+			"key_known_customers_only, or is outside of the budget of your token")
+	}
+	im.customers[id] = name
+	return id, nil
+}
