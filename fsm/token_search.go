@@ -51,7 +51,7 @@ func (f *Frozen) Search(now token.Instant) *Search {
 	s.version, s.certificates = f.header.Version, frozenOf[frozenCertificates](f).view
 	s.env.Owners = frozenOwners(s.identities, s.version, nil, locks)
 	s.holderLocks = frozenOf[holderLocks](f)
-	s.env.LockedTrees = s.holderLocks.tops(now)
+	s.env.LockedTrees, s.env.Counter = s.holderLocks.tops(now), frozenCounter(f, now)
 	return s
 }
 

@@ -56,6 +56,18 @@ func (c Chain) Short(cost uint64) (short *Budget) {
 	return short
 }
 
+// Tightest returns the requests that all budgets still allow, and the largest spent percentage of a
+// limit. The percentage is rounded down, so it is 100 only if no request is left.
+func (c Chain) Tightest() (left, percent uint64) {
+	left = MaxLimit
+	for i := range c {
+		if b, limit := &c[i], c[i].Limits.Requests; limit > 0 {
+			left, percent = min(left, b.RequestsLeft()), max(percent, 100*min(b.Spent, limit)/limit)
+		}
+	}
+	return left, percent
+}
+
 // Full returns the nearest budget that admits no further token, or nil.
 func (c Chain) Full() *Budget {
 	for i := range c {

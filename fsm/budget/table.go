@@ -219,6 +219,15 @@ func (t *Table) Freeze() Frozen {
 	return Frozen{slices.Clone(t.pages), t.Len(), t.plans, t.customers}
 }
 
+// Index returns a Table of the copy, which must only be read. It visits every budget.
+func (f Frozen) Index() *Table {
+	t := &Table{slots: make(map[token.BudgetID]int, f.count), pages: f.pages}
+	for slot := range f.count {
+		t.slots[t.at(slot).ID] = slot
+	}
+	return t
+}
+
 // All yields the budgets in the order of their IDs.
 func (f Frozen) All(yield func(Budget) bool) {
 	for _, e := range f.sorted(func(*Budget) bool { return true }) {

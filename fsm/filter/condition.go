@@ -3,6 +3,8 @@ package filter
 import (
 	"errors"
 	"regexp"
+
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Condition is the test of one field. A list satisfies it if one element does, and a boolean field
@@ -14,6 +16,7 @@ type Condition struct {
 	Key      string // of MetaValue
 	Operator string
 	Value    string
+	Budget   token.BudgetID // the Value of the field Budget
 
 	dialect Dialect
 	bounds  Range // relative to origin
@@ -50,6 +53,10 @@ func (c *Condition) compile(fieldType string) (negated bool, err error) {
 	switch {
 	case c.ReadsOwners():
 		return c.compileOwner()
+	case c.Field.IsCount():
+		return false, c.compileCount()
+	case c.Field == Budget:
+		return false, c.compileBudget()
 	case c.Operator == Matches:
 		return false, c.compilePattern()
 	case fieldType == "list" && c.Operator == IsEmpty:

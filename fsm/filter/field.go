@@ -33,6 +33,15 @@ const (
 	Owner       Field = 19
 	Group       Field = 20
 	Issuer      Field = 21
+	Budget      Field = 28 // only in lists
+
+	// The counts; see Field.IsCount.
+	BudgetLeft    Field = 22
+	BudgetUsed    Field = 23
+	RequestsToday Field = 24
+	RequestsMonth Field = 25
+	RefusedToday  Field = 26
+	RefusedMonth  Field = 27
 )
 
 // The operators of a Condition, besides the comparisons of order. Negations are not part of it.
@@ -108,6 +117,13 @@ func Fields() []FieldInfo {
 		},
 		{"renewable", nil, "boolean", equal, "the token can be renewed", Renewable},
 		{"locked", nil, "boolean", equal, "a lock suspends the token", Locked},
+		{"budget_id", nil, "text", equal, "lists only: ID of its budget or of an enclosing one", Budget},
+		{"budget_left", nil, "number", optional, "lists only: requests that all its budgets still allow", BudgetLeft},
+		{"budget_used", nil, "number", optional, "lists only: spent percentage of its fullest budget", BudgetUsed},
+		{"requests_today", nil, "number", optional, "lists only: allowed requests today (UTC)", RequestsToday},
+		{"requests_month", nil, "number", optional, "lists only: allowed requests in this month", RequestsMonth},
+		{"refused_today", nil, "number", optional, "lists only: refused requests today (UTC)", RefusedToday},
+		{"refused_month", nil, "number", optional, "lists only: refused requests in this month", RefusedMonth},
 	}
 }
 

@@ -6,7 +6,8 @@
 // Contract: a Filter is immutable and safe for concurrent use. Parsing and evaluation are
 // deterministic and bounded, and the caller supplies the time. Log entries and snapshots contain
 // filters as text, so a change of their meaning needs a new Dialect, and a new field needs a new
-// cluster version, below which Apply treats it as invalid.
+// cluster version, below which Apply treats it as invalid. The fields of budgets and usage never
+// reach the log: only ParseForList accepts them.
 package filter
 
 import (

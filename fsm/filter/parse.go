@@ -35,6 +35,7 @@ type parser struct {
 	offset           int
 	placeholders     map[string]placeholder
 	groups, patterns int
+	forList          bool // the fields of budgets and usage are allowed
 }
 
 // placeholder is a value, possibly with a comparison of order, or a parsed group.
@@ -47,8 +48,13 @@ type placeholder struct {
 func Parse(text string) (*Filter, error) { return Current.Parse(text) }
 
 // Parse parses a filter of this dialect.
-func (d Dialect) Parse(text string) (*Filter, error) {
-	p := parser{filter: &Filter{text: text, dialect: d}, placeholders: map[string]placeholder{}}
+func (d Dialect) Parse(text string) (*Filter, error) { return d.parse(text, false) }
+
+// ParseForList is Parse for a filter that only shows tokens, and may therefore read budgets and usage.
+func (d Dialect) ParseForList(text string) (*Filter, error) { return d.parse(text, true) }
+
+func (d Dialect) parse(text string, forList bool) (*Filter, error) {
+	p := parser{filter: &Filter{text: text, dialect: d}, placeholders: map[string]placeholder{}, forList: forList}
 	var err error
 	switch {
 	case d > Current:
@@ -234,6 +240,10 @@ func (p *parser) compileMatch(m *grammar.MatchExpression) (*expression, error) {
 	info, err := findField(selector)
 	if err != nil {
 		return nil, err
+	}
+	if (info.field.IsCount() || info.field == Budget) && !p.forList {
+		return nil, fmt.Errorf("the field %s works only in lists: list the tokens, and name them by their accessors",
+			info.Name)
 	}
 	operator := operators[m.Operator]
 	c := &Condition{

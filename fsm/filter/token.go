@@ -20,6 +20,9 @@ type Token struct {
 	TrackedSince      token.Instant // see IdleSince
 	Locked            bool
 	Owners            Owners // needed if the filter ReadsOwners
+	// Only a filter for a list needs Count, which may return NoCount, and InBudget.
+	Count    func(Field) int64
+	InBudget func(token.BudgetID) bool
 	// Unknown, if it is set, names the conditions that count in favour of a match of a bounded filter.
 	Unknown func(*Condition) bool
 
@@ -86,8 +89,10 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 		return c.Range(now).Contains(IdleSince(t.LastUsed, rec.Created, t.TrackedSince, now))
 	case Locked:
 		return t.Locked
+	case Budget:
+		return t.InBudget(c.Budget)
 	}
-	return false
+	return c.Field.IsCount() && c.Range(now).Contains(t.Count(c.Field))
 }
 
 func (t *Token) matchName(c *Condition, name string) bool {

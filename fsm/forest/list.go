@@ -38,8 +38,8 @@ const maxSortText = 256
 // Position is the place of a token in a sorted list. It means the same on all replicas, and remains
 // valid after the token's death.
 type Position struct {
-	Number int64  // a time, or the first bytes of an accessor
-	Text   string // "" in a list that is sorted by a time
+	Number int64  // a time, a count, or the first bytes of an accessor
+	Text   string // "" in a list that is sorted by a time or a count
 	Seq    uint64 // the creation number, which breaks ties
 }
 
@@ -48,7 +48,7 @@ type Query struct {
 	Filter *filter.Filter
 	Text   *TextSearch // may be nil
 	Single bool        // only tokens without a parent and without children
-	// Sort is Created, Expires, LastUsed, DisplayName, Path or Accessor.
+	// Sort is Created, Expires, LastUsed, DisplayName, Path, Accessor or a count.
 	Sort       filter.Field
 	Descending bool
 	After      *Position // nil for the first page
@@ -74,7 +74,7 @@ type ListEntry struct {
 
 // List returns a page and the number of matches on all pages, in one scan.
 func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, err error) {
-	p := pageBuilder{view: c, query: &q}
+	p := pageBuilder{view: c, query: &q, counter: env.Counter}
 	p.best = smallest[ListEntry]{
 		limit: q.Limit, compare: func(a, b ListEntry) int { return q.Compare(a.Position, b.Position) },
 	}
@@ -118,10 +118,11 @@ func (first blockTest) and(second blockTest) blockTest {
 
 // pageBuilder collects the tokens of a page. It rejects most tokens without reading a text.
 type pageBuilder struct {
-	view  *LiveView
-	query *Query
-	best  smallest[ListEntry]
-	texts []textRank // by the index of the properties or the path
+	view    *LiveView
+	query   *Query
+	counter Counter
+	best    smallest[ListEntry]
+	texts   []textRank // by the index of the properties or the path
 }
 
 // textRank caches how an interned text compares with the two ends of the page: the cursor and the
@@ -154,7 +155,11 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 		}
 		at.Number = int64(a[0])<<16 | int64(a[1])<<8 | int64(a[2])
 	default:
-		at.Number = int64(p.view.detail(r).terms.created)
+		if q.Sort.IsCount() {
+			at.Number = filter.CountOrder(q.Sort, p.counter.Count(p.view.metering(r, n), q.Sort))
+		} else {
+			at.Number = int64(p.view.detail(r).terms.created)
+		}
 	}
 	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) ||
 		q.After != nil && q.precedes(at.Number, q.After.Number) {

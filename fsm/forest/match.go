@@ -21,6 +21,7 @@ type Environment struct {
 	// LockedTrees yields the tops of the trees that holders have locked. It is nil if there are none.
 	// Only scans read it.
 	LockedTrees iter.Seq[Ref]
+	Counter     Counter // only the scans of lists read it
 	// IgnoreCost lets a scan in the original dialect continue beyond maxScanCost. Commands must not
 	// set it.
 	IgnoreCost bool

@@ -215,6 +215,13 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 // compileField calls where in each case, so that the compiler inlines the predicate.
 func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 	v, bounds := m.view, c.Range(env.Now)
+	if c.Field.IsCount() {
+		return func(b block, open uint64) uint64 {
+			return b.where(open, func(r Ref, n *node) bool {
+				return bounds.Contains(env.Counter.Count(v.metering(r, n), c.Field))
+			})
+		}
+	}
 	switch c.Field {
 	case filter.Accessor:
 		return func(b block, open uint64) uint64 {
@@ -256,6 +263,8 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 		return m.compileAncestry(c)
 	case filter.Locked:
 		return m.compileLocks(env)
+	case filter.Budget:
+		return m.compileProperties(c, func(p *properties) bool { return env.Counter.InBudget(p.budget(), c.Budget) })
 	case filter.Owner, filter.Group, filter.Issuer:
 		return m.compileProperties(c, func(p *properties) bool { return c.MatchLogin(env.Owners, p.decodeLogin()) })
 	}

@@ -97,6 +97,15 @@ func (h History) On(day Day) Counts {
 	return Counts{}
 }
 
+// Since returns the requests of a day and all later ones.
+func (h History) Since(day Day) (sum Counts) {
+	first, _ := h.find(day)
+	for _, d := range h.Days[first:] {
+		sum = sum.Plus(d.Counts)
+	}
+	return sum
+}
+
 func (h History) find(day Day) (position int, found bool) {
 	return slices.BinarySearchFunc(h.Days, day, func(d DayCounts, day Day) int { return cmp.Compare(d.Day, day) })
 }

@@ -32,8 +32,14 @@ func (h History) Pack() Packed {
 
 // Unpack is the inverse of Pack. The empty Packed is the zero History.
 func (p Packed) Unpack() (h History) {
-	if p == "" {
-		return h
+	p.UnpackInto(&h)
+	return h
+}
+
+// UnpackInto is Unpack, but overwrites h and reuses the memory of its days.
+func (p Packed) UnpackInto(h *History) {
+	if *h = (History{Days: h.Days[:0]}); p == "" {
+		return
 	}
 	rest := []byte(p)
 	number := func() uint64 {
@@ -51,5 +57,4 @@ func (p Packed) Unpack() (h History) {
 	for len(rest) > 0 {
 		h.Days = append(h.Days, DayCounts{DayOf(h.Last) - Day(number()), Counts{number(), number()}})
 	}
-	return h
 }

@@ -15,12 +15,17 @@ func (rq *Context) Selection() Selection { return Selection{rq} }
 
 // Filter parses the field "filter" in the dialect that all servers know, so a list shows the tokens
 // that a lock or revocation would select.
-func (s Selection) Filter() (*filter.Filter, error) {
+func (s Selection) Filter() (*filter.Filter, error) { return s.parse(filter.Dialect.Parse) }
+
+// ListFilter is Filter for a request that only shows tokens. It also accepts their counts.
+func (s Selection) ListFilter() (*filter.Filter, error) { return s.parse(filter.Dialect.ParseForList) }
+
+func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, error)) (*filter.Filter, error) {
 	rq := s.rq
 	var dialect filter.Dialect
 	rq.Node.Store.View(func(m *fsm.Machine) { dialect = m.FilterDialect() })
 	// The current dialect comes first, because only it bounds the work of parsing.
-	f, err := filter.Parse(rq.Fields.Text("filter"))
+	f, err := parse(filter.Current, rq.Fields.Text("filter"))
 	if err == nil {
 		if err := s.checkOwners(f); err != nil {
 			return nil, err
@@ -32,7 +37,7 @@ func (s Selection) Filter() (*filter.Filter, error) {
 		} else if differs != nil {
 			rq.Warn("until the upgrade of all servers is finished, %v", differs)
 		}
-		f, err = dialect.Parse(f.String())
+		f, err = parse(dialect, f.String())
 	}
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)

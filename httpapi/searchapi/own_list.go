@@ -3,13 +3,11 @@ package searchapi
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -21,7 +19,7 @@ const maxCursorText = 256
 // readOwnMatches returns the caller's tokens that match the field "filter", within the tree that
 // another field names.
 func readOwnMatches(rq *request.Context, treeField string) (*ownSet, []*ownToken, error) {
-	f, err := parseOwnFilter(rq)
+	f, err := parseOwnFilter(rq, filter.Current.ParseForList)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -48,7 +46,7 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 	if matches, err = withText(rq, matches); err != nil {
 		return nil, err
 	}
-	page, next := ownPage(matches, q)
+	page, next := ownPage(rq, matches, q)
 	return &wire.Response{MountType: "system", Data: map[string]any{
 		"tokens": s.rows(page), "keys": accessorsOf(page), "count": len(matches),
 		"complete": s.complete, "next": encodeCursor(order, next),
@@ -56,13 +54,9 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 }
 
 func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err error) {
-	name, descending := strings.CutPrefix(order, "-")
-	field, ok := sortFields[name]
-	if !ok {
-		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; "+
-			"a leading - reverses the order", order)
+	if q.Sort, q.Descending, err = decodeOrder(order); err != nil {
+		return q, err
 	}
-	q.Sort, q.Descending = field, descending
 	if q.Limit, err = paging.Standard.Read(rq.Fields); err != nil {
 		return q, err
 	}
@@ -71,15 +65,15 @@ func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err erro
 }
 
 // ownPage sorts the matches, and returns one page and the cursor of the next one.
-func ownPage(matches []*ownToken, q forest.Query) ([]*ownToken, *forest.Position) {
+func ownPage(rq *request.Context, matches []*ownToken, q forest.Query) ([]*ownToken, *forest.Position) {
 	page := paging.Collector[forest.Position, *ownToken]{Limit: q.Limit, After: q.After, Compare: q.Compare}
 	for _, t := range matches {
-		page.Add(t.position(q.Sort), t)
+		page.Add(t.position(rq, q.Sort), t)
 	}
 	return page.Values()
 }
 
-func (t *ownToken) position(sort filter.Field) forest.Position {
+func (t *ownToken) position(rq *request.Context, sort filter.Field) forest.Position {
 	at := forest.Position{Seq: t.Seq}
 	switch sort {
 	case filter.Expires:
@@ -92,8 +86,10 @@ func (t *ownToken) position(sort filter.Field) forest.Position {
 		at.Text = t.record.DisplayName
 	case filter.Path:
 		at.Text = t.record.Path
-	default:
+	case filter.Created:
 		at.Number = int64(t.record.Created)
+	default:
+		at.Number = filter.CountOrder(sort, countOf(rq, &t.record, sort))
 	}
 	at.Text = at.Text[:min(len(at.Text), maxCursorText)]
 	return at

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
@@ -86,7 +87,7 @@ func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token
 		})
 		return selected, nil
 	}
-	f, err := parseOwnFilter(rq)
+	f, err := parseOwnFilter(rq, filter.Parse)
 	if err != nil {
 		return nil, err
 	}

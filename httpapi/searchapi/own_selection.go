@@ -54,7 +54,7 @@ func selectOwnTokens(rq *request.Context) (sel ownSelection, err error) {
 }
 
 func matchOwnTokens(rq *request.Context) (*ownSet, []*ownToken, error) {
-	f, err := parseOwnFilter(rq)
+	f, err := parseOwnFilter(rq, filter.Parse)
 	if err != nil {
 		return nil, nil, err
 	}

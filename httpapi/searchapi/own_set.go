@@ -81,8 +81,8 @@ func (s *ownSet) warnIfIncomplete() {
 
 // parseOwnFilter parses the field "filter". Unlike Selection.Filter, it does not reveal which entities
 // and groups exist.
-func parseOwnFilter(rq *request.Context) (*filter.Filter, error) {
-	f, err := filter.Parse(rq.Fields.Text("filter"))
+func parseOwnFilter(rq *request.Context, parse func(string) (*filter.Filter, error)) (*filter.Filter, error) {
+	f, err := parse(rq.Fields.Text("filter"))
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
@@ -100,6 +100,8 @@ func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
 			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince,
 			Owners:      owners,
 			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
+			Count:       func(field filter.Field) int64 { return countOf(s.rq, &t.record, field) },
+			InBudget:    func(id token.BudgetID) bool { return inBudget(s.rq, &t.record, id) },
 			Locked:      readsLocks && len(s.statusOf(t).Locks) > 0,
 		}
 		if t.parent != nil {
@@ -149,7 +151,7 @@ func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
 			listed.EarlierEnd = t.End
 		}
 		rows[i] = tokenrow.List([]fsm.ListedToken{listed}, s.rq.State.Now)[0]
-		rows[i].Budget = wire.NewBudget(status.Budgets)
+		rows[i].Budget, rows[i].Counts = wire.NewBudget(status.Budgets), countsOf(s.rq, &t.record)
 	}
 	return rows
 }

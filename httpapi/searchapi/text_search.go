@@ -10,7 +10,6 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -92,14 +91,6 @@ func withText(rq *request.Context, tokens []*ownToken) ([]*ownToken, error) {
 		}
 		return words != text.All()
 	}), nil
-}
-
-// withOwners adds the present names of the entities to rows.
-func withOwners(rq *request.Context, rows []tokenrow.Row) []tokenrow.Row {
-	for i := range rows {
-		rows[i].Owner = ownerName(rq, rows[i].EntityID)
-	}
-	return rows
 }
 
 // ownerName returns "" if the ID stands for no stored entity.

@@ -19,7 +19,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
-	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -91,7 +90,7 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{
-		"tokens": withOwners(rq, tokenrow.List(page.Tokens, rq.State.Now)), "keys": keys, "count": page.Count,
+		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count,
 		"index":    s.Index(),
 		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
 	}}, nil
@@ -118,15 +117,27 @@ var sortFields = map[string]filter.Field{
 	"last_used": filter.LastUsed, "display_name": filter.DisplayName, "path": filter.Path, "accessor": filter.Accessor,
 }
 
-func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err error) {
+func decodeOrder(order string) (field filter.Field, descending bool, err error) {
 	name, descending := strings.CutPrefix(order, "-")
-	field, ok := sortFields[name]
-	if !ok {
-		return q, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path or accessor; "+
-			"a leading - reverses the order", order)
+	if field, ok := sortFields[name]; ok {
+		return field, descending, nil
 	}
-	q.Sort, q.Descending, q.Single = field, descending, rq.Fields.Boolean("single")
-	if q.Filter, err = rq.Selection().Filter(); err != nil {
+	names := "created, expires, last_used, display_name, path, accessor"
+	for _, info := range countFields {
+		if info.Name == name {
+			return info.Field(), descending, nil
+		}
+		names += ", " + info.Name
+	}
+	return 0, false, apierror.BadRequest("sort %.64q: want one of %s; a leading - reverses the order", order, names)
+}
+
+func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err error) {
+	if q.Sort, q.Descending, err = decodeOrder(order); err != nil {
+		return q, err
+	}
+	q.Single = rq.Fields.Boolean("single")
+	if q.Filter, err = rq.Selection().ListFilter(); err != nil {
 		return q, err
 	}
 	if q.Limit, err = paging.Standard.Read(rq.Fields); err != nil {
@@ -137,7 +148,7 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 		q.After, err = decodeCursor(order, after)
 		return q, err
 	}
-	q.Descending = !descending
+	q.Descending = !q.Descending
 	if q.After, err = decodeCursor(order, before); err != nil || after != "" {
 		return q, apierror.BadRequest("before: want the value of previous from a page with sort=%s, and no after",
 			order)

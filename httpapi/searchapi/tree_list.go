@@ -11,7 +11,6 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -65,7 +64,7 @@ func listTrees(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, keys := withOwners(rq, tokenrow.List(o.Branches, rq.State.Now)), make([]token.Accessor, len(o.Branches))
+	rows, keys := listRows(rq, o.Branches), make([]token.Accessor, len(o.Branches))
 	for i := range rows {
 		rows[i].TreeSize, keys[i] = o.Sizes[i], rows[i].Accessor
 	}

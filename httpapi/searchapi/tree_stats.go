@@ -74,7 +74,7 @@ func tokenTreeStats(rq *request.Context, path string, limit int) (stats forest.T
 	if path != "" {
 		scope.Prefixes = []string{path}
 	} else if scope.Accessor == "" {
-		if scope.Filter, err = rq.Selection().Filter(); err != nil {
+		if scope.Filter, err = rq.Selection().ListFilter(); err != nil {
 			return stats, err
 		}
 	}

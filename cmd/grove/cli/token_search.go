@@ -54,7 +54,8 @@ func newTokenList(env *process.Env) *cobra.Command {
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", "select tokens (default: all)")
 	fl.StringVar(&f.sort, "sort", "",
-		"created (default), expires, last_used, display_name, path or accessor; a leading - reverses")
+		"created (default), expires, last_used, display_name, path, accessor, or a field of budgets or usage "+
+			"such as budget_used; a leading - reverses")
 	fl.IntVar(&f.limit, "limit", 100, "number of tokens to show, at most 1000; 0 only counts")
 	fl.StringVar(&f.after, "after", "", "continue after this cursor of an earlier list")
 	fl.BoolVar(&f.all, "all", false, "show all matching tokens")
@@ -74,7 +75,7 @@ A token or an accessor alone selects that token.
 Operators: == != < <= > >= in, contains, matches, is empty; and, or, not. Fields:
 `)
 	for _, f := range filter.Fields() {
-		fmt.Fprintf(&b, "\n  %-13s %s", f.Name, f.Help)
+		fmt.Fprintf(&b, "\n  %-14s %s", f.Name, f.Help)
 	}
 	return b.String()
 }
@@ -102,7 +103,7 @@ func (f *listFlags) run(s *session, args []string) error {
 	if page.Next != "" {
 		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%s", len(page.Tokens), summary, page.Next)
 	}
-	err = s.print.Lines(view.Tokens(page.Tokens, time.Now(), s.print.Width)...)
+	err = s.print.Lines(view.TokensWithCounts(page.Tokens, f.filter+" "+f.sort, time.Now(), s.print.Width)...)
 	fmt.Fprintf(s.env.Stderr, "\n%s\n", output.SingleLine(summary))
 	return err
 }

@@ -26,10 +26,27 @@ type Token struct {
 	LastUsed    time.Time `json:"last_used"`
 	Locks       []string
 	Limits      *wire.Limits
+	Counts      map[string]int64
 }
 
 // Tokens returns a table of tokens.
 func Tokens(tokens []Token, now time.Time, width int) []output.Line {
+	return TokensWithCounts(tokens, "", now, width)
+}
+
+// countColumns are the counts that a table can show. The usual ones appear if a token has them.
+var countColumns = []struct {
+	field, head, unit string
+	usual             bool
+}{
+	{"budget_used", "Budget Used", "%", true}, {"budget_left", "Budget Left", "", true},
+	{"requests_month", "Month", "", true}, {"requests_today", "Today", "", false},
+	{"refused_month", "Refused Month", "", false}, {"refused_today", "Refused Today", "", false},
+}
+
+// TokensWithCounts is Tokens with a column for each count that a query names. These columns follow
+// the name, so that a narrow terminal keeps them.
+func TokensWithCounts(tokens []Token, query string, now time.Time, width int) []output.Line {
 	rows := make([][]string, len(tokens))
 	for i, t := range tokens {
 		if len(t.Locks) > 0 {
@@ -41,11 +58,28 @@ func Tokens(tokens []Token, now time.Time, width int) []output.Line {
 		}
 	}
 	heads := []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}
-	if slices.ContainsFunc(tokens, func(t Token) bool { return t.KeyHint != "" }) {
-		const column = 2
-		heads = slices.Insert(heads, column, "Key")
-		for i, t := range tokens {
-			rows[i] = slices.Insert(rows[i], column, cmp.Or(keyCell(t.KeyHint, width), "n/a"))
+	// addColumn omits a column without a value.
+	addColumn := func(before, head string, cell func(Token) string) {
+		if slices.ContainsFunc(tokens, func(t Token) bool { return cell(t) != "" }) {
+			column := slices.Index(heads, before)
+			heads = slices.Insert(heads, column, head)
+			for i, t := range tokens {
+				rows[i] = slices.Insert(rows[i], column, cmp.Or(cell(t), "n/a"))
+			}
+		}
+	}
+	addColumn("Expires", "Key", func(t Token) string { return keyCell(t.KeyHint, width) })
+	for _, c := range countColumns {
+		cell := func(t Token) string {
+			if n, ok := t.Counts[c.field]; ok {
+				return fmt.Sprint(n, c.unit)
+			}
+			return ""
+		}
+		if strings.Contains(query, c.field) {
+			addColumn("Expires", c.head, cell)
+		} else if c.usual {
+			addColumn("Metadata", c.head, cell)
 		}
 	}
 	lines := output.FitTable(width, heads, rows)

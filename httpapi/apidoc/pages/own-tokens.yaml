@@ -19,8 +19,8 @@ routes:
     parameters:
       filter: Selects the tokens. By default, all are listed.
       search: A [plain text](../search.md#plain-text) that the tokens must have.
-      sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path` and
-        `accessor`. A leading `-` reverses the order.
+      sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path`,
+        `accessor` and the [counts](../search.md#budgets-and-usage). A leading `-` reverses the order.
       limit: (default 100) The size of the page, at most 1,000. With 0, the tokens are only counted.
       after: The `next` of the previous page, which must have the same `sort`.
     data:

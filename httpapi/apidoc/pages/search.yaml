@@ -17,8 +17,8 @@ routes:
       its body does the same, and needs the same capabilities.
     parameters:
       filter: Selects the tokens. By default, all are listed.
-      sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path` and
-        `accessor`. A leading `-` reverses the order.
+      sort: (default created) One of `created`, `expires`, `last_used`, `display_name`, `path`,
+        `accessor` and the [counts](../search.md#budgets-and-usage). A leading `-` reverses the order.
       limit: (default 100) The size of the page, at most 1,000. With 0, the tokens are only counted.
       after: The `next` of the previous page, which must have the same `sort`.
       before: The `previous` of the following page, to go back.
@@ -220,7 +220,8 @@ routes:
     parameters:
       types: The types of events, such as `token.revoked`, or whole families, such as `token`. By
         default, all are sent.
-      filter: Hides the events of other tokens. It cannot use `ancestor`, `last_used` or `locked`.
+      filter: Hides the events of other tokens. It cannot use `ancestor`, `last_used`, `locked` or
+        the fields of budgets and usage.
         Events with `more` pass every filter.
       after: The ID of the last event that the client has, or a log index. The header
         `Last-Event-ID` takes precedence.
@@ -254,7 +255,9 @@ objects:
         `ttl` then show the end of that ancestor.
       own_expire_time: (time; optional) The token's own deadline in that case.
       budget_id: (string; optional) The ID of its nearest [budget](budgets.md). Only a lookup has the
-        figures of the budget.
+        limits of the budget.
+      counts: (object; optional) In a list, the [counts](../search.md#budgets-and-usage) that the token has,
+        such as `budget_left` and `requests_month`.
       owner: (string; optional) In a list, the name of the token's entity.
       tree_size: (integer; optional) In a list of trees, the number of tokens in the branch,
         including this one.

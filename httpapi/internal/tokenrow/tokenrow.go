@@ -25,6 +25,8 @@ type Row struct {
 	BudgetID         string     `json:"budget_id,omitempty"` // a lookup has its figures
 	Owner            string     `json:"owner,omitempty"`     // only in lists
 	TreeSize         uint64     `json:"tree_size,omitempty"` // only in lists of trees
+	// Counts has the figures of budgets and usage under their names in filters. Only lists set it.
+	Counts map[string]int64 `json:"counts,omitempty"`
 }
 
 // List returns the rows of tokens.

@@ -23,7 +23,15 @@ func readCriteria(c *page.Context) criteria {
 func (cr criteria) Any() bool { return cr != criteria{} }
 
 // OnlyFilter reports whether an action on the filter would reach exactly the listed tokens.
-func (cr criteria) OnlyFilter() bool { return cr.Filter != "" && cr == criteria{Filter: cr.Filter} }
+func (cr criteria) OnlyFilter() bool {
+	return cr.Filter != "" && cr == criteria{Filter: cr.Filter} && !cr.ReadsCounts()
+}
+
+// ReadsCounts reports whether a filter that a list has accepted is refused by the actions.
+func (cr criteria) ReadsCounts() bool {
+	_, err := filter.Parse(cr.Filter)
+	return err != nil
+}
 
 // pairs returns the names and values of the parameters, which pages and the API share.
 func (cr criteria) pairs(more ...string) []string {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/csv"
 	"maps"
+	"math"
 	"net/http"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -33,9 +35,17 @@ var errExportTooLarge = page.Errorf(http.StatusBadRequest,
 
 // exportTokens sends all matches of a search as CSV.
 func exportTokens(c *page.Context) error {
-	tokens, err := readAllTokens(c, readCriteria(c), cmp.Or(c.Query("sort"), "-created"))
+	order := cmp.Or(c.Query("sort"), "-created")
+	field, descending := strings.CutPrefix(order, "-")
+	if isCount(field) {
+		order = "created" // counts change between two pages, which would repeat or miss tokens
+	}
+	tokens, err := readAllTokens(c, readCriteria(c), order)
 	if err != nil {
 		return err
+	}
+	if isCount(field) {
+		sortByCount(tokens, field, descending)
 	}
 	c.SendFile("tokens-"+time.Now().UTC().Format("20060102-150405")+".csv", "text/csv; charset=utf-8",
 		formatCSV(tokens))
@@ -60,6 +70,21 @@ func readAllTokens(c *page.Context, wanted criteria, sort string) (all []token, 
 			return all, nil
 		}
 	}
+}
+
+// sortByCount puts the tokens without the count last.
+func sortByCount(tokens []token, field string, descending bool) {
+	rank := func(t token) int64 {
+		switch n, ok := t.Counts[field]; {
+		case !ok:
+			return math.MaxInt64
+		case descending:
+			return -n
+		default:
+			return n
+		}
+	}
+	slices.SortStableFunc(tokens, func(a, b token) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
 // textSize estimates the memory of the texts that the creator of a token can choose.
@@ -98,6 +123,20 @@ var exportColumns = []exportColumn{
 	{name: "parent", value: func(t token) string { return t.Parent }},
 	{name: "children", value: func(t token) string { return strconv.Itoa(t.Children) }, number: true},
 	{name: "locks", value: func(t token) string { return strings.Join(t.Locks, ", ") }},
+	{name: "budget_id", value: func(t token) string { return t.BudgetID }},
+}
+
+// countColumns returns a column for each count. The cell of a token without the count is empty.
+func countColumns() (columns []exportColumn) {
+	for _, info := range filter.CountFields() {
+		columns = append(columns, exportColumn{name: info.Name, number: true, value: func(t token) string {
+			if n, ok := t.Counts[info.Name]; ok {
+				return strconv.FormatInt(n, 10)
+			}
+			return ""
+		}})
+	}
+	return columns
 }
 
 func formatTime(t *time.Time) string {
@@ -137,7 +176,7 @@ func metaColumns(tokens []token) (columns []exportColumn) {
 }
 
 func formatCSV(tokens []token) []byte {
-	columns := slices.Concat(exportColumns, metaColumns(tokens))
+	columns := slices.Concat(exportColumns, countColumns(), metaColumns(tokens))
 	file := bytes.NewBufferString(byteOrderMark)
 	w, cells := csv.NewWriter(file), make([]string, len(columns))
 	w.UseCRLF = true

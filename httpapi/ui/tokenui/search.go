@@ -76,6 +76,7 @@ func (s *search) ExactFilters() []string { return exactFilters(s.Criteria.Text, 
 type row struct {
 	token
 	PolicyLine, MetaLine string
+	Search               *search
 }
 
 // ShortPath omits the start that the paths of most tokens share.
@@ -97,7 +98,7 @@ func (s *search) Row(t token) row {
 			others = append(others, pair)
 		}
 	}
-	return row{t, strings.Join(t.ownPolicies(), ", "), strings.Join(append(found, others...), ", ")}
+	return row{t, strings.Join(t.ownPolicies(), ", "), strings.Join(append(found, others...), ", "), s}
 }
 
 // column is the heading of a column by which the table can be sorted.
@@ -106,7 +107,8 @@ type column struct {
 	Order             string // the value of aria-sort, "" if the table is sorted by another column
 }
 
-// Column returns the heading for a field. Its link reverses an ascending order.
+// Column returns the heading for a field. Its link reverses the order, and starts with the largest
+// value of a count.
 func (s *search) Column(label, field, class string) column {
 	col := column{Label: label, Class: class}
 	switch s.Sort {
@@ -114,9 +116,22 @@ func (s *search) Column(label, field, class string) column {
 		col.Order, field = "ascending", "-"+field
 	case "-" + field:
 		col.Order = "descending"
+	default:
+		if isCount(field) {
+			field = "-" + field
+		}
 	}
 	col.URL = s.Criteria.URL(s.URL, "sort", field)
 	return col
+}
+
+func isCount(field string) bool {
+	return slices.ContainsFunc(filter.CountFields(), func(info filter.FieldInfo) bool { return info.Name == field })
+}
+
+// Has reports whether a listed token has a count.
+func (s *search) Has(field string) bool {
+	return slices.ContainsFunc(s.List.Tokens, func(t token) bool { return t.Count(field) != nil })
 }
 
 // Values returns values of the listed tokens by field, in JSON, for completion.

@@ -22,6 +22,8 @@ type token struct {
 	BudgetID string `json:"budget_id"`
 	Owner    string `json:"owner"`
 	TreeSize int    `json:"tree_size"` // only in a list of trees
+	// Counts has the figures of budgets and usage, by their names in filters. Only lists set it.
+	Counts map[string]int64 `json:"counts"`
 	// If an ancestor ends first, lists and lineages show that end as ExpireTime.
 	EndsWithAncestor bool       `json:"ends_with_ancestor"`
 	OwnExpireTime    *time.Time `json:"own_expire_time"`
@@ -76,6 +78,14 @@ func (t token) SomePolicies() excerpt { return newExcerpt(t.Limits.PolicyLabels(
 // Descendants returns the number of tokens below the token. Without the size of its tree, that is
 // the number of its children.
 func (t token) Descendants() int { return max(t.Children, t.TreeSize-1) }
+
+// Count returns a figure of Counts, nil if the token lacks it.
+func (t token) Count(field string) *int64 {
+	if n, ok := t.Counts[field]; ok {
+		return &n
+	}
+	return nil
+}
 
 // listQuery selects a page of tokens. The default order is oldest first.
 type listQuery struct {
