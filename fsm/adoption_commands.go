@@ -122,7 +122,7 @@ func (c *AdoptToken) check(m *Machine, rec *token.Record) (r Result, ok bool) {
 		r = refuse(Forbidden, refusal.AdoptionEnded)
 	case rec.HasPolicy(policy.Root) || rec.UseLimited() || rec.Deadline <= now || rec.Deadline.Sub(now) > MaxLife ||
 		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "" ||
-		rec.TrackUsage:
+		rec.TrackUsage || rec.FullName != "":
 		r = refuse(Forbidden, refusal.NotAdoptable)
 	case a.Has(rec.Accessor) || a.Bars(rec.Hash) || m.revokedBeforeAdoption(c, rec, min(c.issued(), now)):
 		r = refuse(Forbidden, refusal.AdoptionBarred)

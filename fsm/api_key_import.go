@@ -48,6 +48,7 @@ type ImportedKey struct {
 	Expires token.Instant `cbor:"6,keyasint,omitempty"`
 	// Customer is as in CreateToken.
 	Customer token.BudgetID `cbor:"11,keyasint,omitempty"`
+	FullName string         `cbor:"7,keyasint,omitempty"`
 }
 
 // ImportKeys creates tokens for the keys of another system, in order.
@@ -130,6 +131,7 @@ func (c *ImportKeys) create(m *Machine, x *applyContext, k *ImportedKey) Result 
 	rec := &create.Token
 	rec.Hash, rec.Accessor, rec.DisplayName, rec.Meta, rec.Login.Entity = k.Hash, k.Accessor, k.DisplayName,
 		k.Meta, k.Entity
+	rec.FullName = k.FullName
 	if k.Expires != 0 {
 		rec.TTL, rec.ExplicitMax = k.Expires.Sub(x.at), k.Expires.Sub(x.at)
 	}

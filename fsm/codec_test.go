@@ -73,7 +73,8 @@ func fill(v reflect.Value, n *int) {
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[RevokeOwn]():    {"Unadopted", "UsedUp"},
-	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage"},
+	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName"},
+	reflect.TypeFor[ImportedKey]():  {"FullName"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators", "Proof", "Issuers", "Account", "Bound"},
@@ -267,6 +268,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&RevokeOwn{UsedUp: []token.Accessor{"a"}}, "\x05\x81\x61a"},
 		{&UpdateAdopted{Survivors: Survivors{7, []string{"e"}}}, "\x0b\xa2\x01\x07\x02\x81\x61e"},
 		{&UpdateAdopted{SweepStart: 7}, "\x0c\x07"},
+		{&CreateToken{Token: token.Record{FullName: "ö"}}, "\x18\x32\x62ö"},
+		{&ImportKeys{Keys: []ImportedKey{{FullName: "ö"}}}, "\x07\x62ö"},
 		{&ConfigureAdoption{ReleaseHold: true}, "\x03\xf5"},
 		{&ConfigureAdoption{Detach: true}, "\x04\xf5"},
 		{&AdoptToken{Lead: 7}, "\x03\x07"},

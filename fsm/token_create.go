@@ -21,6 +21,9 @@ const (
 	MaxLargeTokens = 256 << 20 // all large tokens; the last one may exceed it
 )
 
+// FullNameVersion is the cluster version from which a token keeps its token.Record.FullName.
+const FullNameVersion = 7
+
 // tokenMount is the path of the token store.
 const tokenMount = "auth/token/"
 
@@ -93,6 +96,9 @@ func (c *CreateToken) insert(m *Machine, x *applyContext) Result {
 	}
 	if rec.TrackUsage && !m.meta.supports(UsageVersion) {
 		return refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
+	}
+	if !m.meta.supports(FullNameVersion) {
+		rec.FullName = ""
 	}
 	if r, ok := m.tokens.checkPrivileges(c, x); !ok {
 		return r

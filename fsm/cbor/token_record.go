@@ -42,6 +42,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	w.Uint(30, uint64(rec.Budget))
 	w.Text(32, string(rec.Hint))
 	w.Bool(34, rec.TrackUsage)
+	w.Text(50, rec.FullName)
 	w.EndMap(outer)
 }
 
@@ -105,6 +106,8 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.Hint = token.Hint(r.Text())
 		case 34:
 			rec.TrackUsage = r.Bool()
+		case 50:
+			rec.FullName = r.Text()
 		default:
 			r.ok = false
 		}

@@ -12,11 +12,11 @@ import (
 //
 //	flags byte | type byte | long accessor | policies | display name | role | meta |
 //	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited |
-//	hint | login
+//	hint | full name | login
 //
-// limits, inherited and hint are present if their flags are set. inherited consists of a display name
-// and meta. The login is optional; see appendLogin. Texts and lists start with their length as a
-// uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
+// limits, inherited, hint and full name are present if their flags are set. inherited consists of a
+// display name and meta. The login is optional; see appendLogin. Texts and lists start with their length
+// as a uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
 type properties struct {
 	text   string
@@ -34,6 +34,7 @@ const (
 	flagHint      = 1 << 5
 
 	flagTrackUsage = 1 << 6
+	flagFullName   = 1 << 7
 )
 
 // LargeProperties is the size in bytes above which the properties of a token count as large.
@@ -115,6 +116,7 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags |= bit(rec.Limits != "") * flagLimits
 	flags |= bit(rec.Hint != "") * flagHint
 	flags |= bit(rec.TrackUsage) * flagTrackUsage
+	flags |= bit(rec.FullName != "") * flagFullName
 	b = append(b, byte(flags), byte(rec.Type))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
@@ -138,6 +140,9 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	}
 	if rec.Hint != "" {
 		b = appendText(b, string(rec.Hint))
+	}
+	if rec.FullName != "" {
+		b = appendText(b, rec.FullName)
 	}
 	if rec.Login.IsZero() {
 		return b
@@ -212,6 +217,9 @@ func (p *properties) copyTo(rec *token.Record) {
 	}
 	if flags&flagHint != 0 {
 		rec.Hint = token.Hint(d.text())
+	}
+	if flags&flagFullName != 0 {
+		rec.FullName = d.text()
 	}
 	rec.Login = d.login()
 }

@@ -126,6 +126,15 @@ func (p *properties) login() decoder {
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
 	}
+	d := p.afterHint()
+	if p.text[0]&flagFullName != 0 {
+		d.text()
+	}
+	return d
+}
+
+// afterHint returns a decoder whose next text is the full name, if there is one.
+func (p *properties) afterHint() decoder {
 	d := p.afterInherited()
 	if p.text[0]&flagHint != 0 {
 		d.text()

@@ -2,8 +2,8 @@ package forest
 
 import "github.com/tokengrove/grove/fsm/filter"
 
-// TextSearch selects the tokens that have all words of a text: in their display name, role, values
-// of metadata, key hint or owner's name, or at the start of their accessor.
+// TextSearch selects the tokens that have all words of a text: in their names, role, values of
+// metadata, key hint or owner's name, or at the start of their accessor.
 type TextSearch struct {
 	Text *filter.Text
 	// InOwner returns the words in the name of the entity with that ID.
@@ -40,6 +40,10 @@ func (s *TextSearch) wordsIn(p *properties) filter.WordSet {
 	if p.text[0]&flagHint != 0 {
 		d = p.afterInherited()
 		words |= s.Text.InKeyHint(d.text())
+	}
+	if p.text[0]&flagFullName != 0 {
+		d = p.afterHint()
+		words |= s.Text.In(d.text())
 	}
 	if entity := p.decodeLogin().Entity; entity != "" {
 		words |= s.InOwner(entity)

@@ -40,6 +40,9 @@ type Record struct {
 	Hint Hint `cbor:"32,keyasint,omitempty"`
 	// TrackUsage makes the nodes count the token's requests by day.
 	TrackUsage bool `cbor:"34,keyasint,omitempty"`
+	// FullName is set if DisplayName, which has only ASCII characters, has lost letters of the chosen
+	// name. It is only shown to people.
+	FullName string `cbor:"50,keyasint,omitempty"`
 }
 
 // Orphan reports whether the token has no parent.
@@ -67,7 +70,7 @@ func (r *Record) Size() int {
 	for k, v := range r.Meta { // order: a sum
 		n += len(k) + len(v)
 	}
-	n += len(r.Limits)
+	n += len(r.Limits) + len(r.FullName)
 	for _, c := range r.BoundCIDRs {
 		n += len(c)
 	}

@@ -143,7 +143,7 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 		branches = append(branches, wire.Subtree{
 			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
 			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies,
-			Tokens: uint64(t.size),
+			Tokens: uint64(t.size), FullName: d.FullName,
 		})
 	}
 	return &wire.Response{MountType: "system", Data: map[string]any{

@@ -85,7 +85,7 @@ func withText(rq *request.Context, tokens []*ownToken) ([]*ownToken, error) {
 	return slices.DeleteFunc(tokens, func(t *ownToken) bool {
 		rec := &t.record
 		words := text.In(rec.DisplayName) | text.In(rec.Role) | text.In(ownerName(rq, rec.Login.Entity))
-		words |= text.Starting([]byte(rec.Accessor)) | text.InKeyHint(string(rec.Hint))
+		words |= text.Starting([]byte(rec.Accessor)) | text.InKeyHint(string(rec.Hint)) | text.In(rec.FullName)
 		for _, value := range rec.Meta {
 			words |= text.In(value)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -24,6 +25,28 @@ func logInBob(s *apitest.Server, method, entityName string) string {
 	entity := s.Login(method, "pw").Want(200).Text("auth.entity_id")
 	s.Post(rootID, "identity/entity/id/"+entity, obj{"name": entityName}).Want(204)
 	return entity
+}
+
+func TestNamesKeepTheirLetters(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	for name, want := range map[string]struct{ display, full any }{
+		"Büro Köln":         {"token-B-ro-K-ln", "token-Büro Köln"},
+		"東京":                {"token--", "token-東京"},
+		"Ö\x1b[2J\u202e\nx": {"token----2J--x", "token-Ö-[2J--x"},
+		"ci job_1":          {"token-ci-job-1", nil},
+	} {
+		id := s.Token(obj{"display_name": name, "policies": "default", "budget_requests": 9})
+		s.Get(id, "auth/token/lookup-self").Want(200).Is("data.display_name", want.display).Is("data.full_name", want.full)
+		s.Get(id, "sys/grove/own/tokens?search=%C3%B6").Want(200).Is("data.count", strings.Count(strings.ToLower(name), "ö"))
+	}
+	s.Store.Restart()
+	s.Get(rootID, "sys/grove/tokens?search="+url.QueryEscape("KÖLN büro")).Want(200).Is("data.count", 1)
+
+	old := apitest.NewServer(t)
+	old.Apply(&fsm.SetClusterVersion{Version: fsm.FullNameVersion - 1})
+	old.Get(old.Token(obj{"display_name": "Köln"}), "auth/token/lookup-self").Want(200).Is("data.full_name", nil)
+	old.WantNotInLog("Köln")
 }
 
 func TestSearchFindsPlainText(t *testing.T) {

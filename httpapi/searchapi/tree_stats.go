@@ -50,8 +50,8 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 		accessors[b.Record.Hash] = rec.Accessor
 		branches[i] = wire.Subtree{
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
-			ExpireTime: rec.ExpireTime,
-			Parent:     accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
+			ExpireTime: rec.ExpireTime, FullName: rec.FullName,
+			Parent: accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
 		}
 	}
 	data := map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}

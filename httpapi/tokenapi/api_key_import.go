@@ -144,7 +144,7 @@ func (im *keyImport) readKeys() error {
 			continue
 		}
 		seen[key.Hash] = true
-		if size += len(key.DisplayName) + pairsSize(key.Meta); size > maxImportBytes {
+		if size += len(key.DisplayName) + len(key.FullName) + pairsSize(key.Meta); size > maxImportBytes {
 			return apierror.BadRequest("field keys: the names and metadata have more than %d bytes: "+
 				"send fewer keys at once", maxImportBytes)
 		}

@@ -46,7 +46,7 @@ func (im *keyImport) readKey(item any) (key fsm.ImportedKey, err error) {
 	if in.Key != "" { // lists and audit records show the name
 		in.Name = strings.ReplaceAll(in.Name, in.Key, "key")
 	}
-	key.DisplayName, key.Meta = displayNameOf(in.Name), in.Meta
+	key.DisplayName, key.FullName, key.Meta = displayNameOf(in.Name), fullNameOf(im.rq, in.Name), in.Meta
 	if key.Hash, err = im.hashOf(&in); err != nil {
 		return key, err
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -256,6 +257,21 @@ func displayNameOf(name string) string {
 	return strings.TrimSuffix(notInDisplayNames.ReplaceAllString("token-"+name, "-"), "-")
 }
 
+// fullNameOf returns the display name with the letters that displayNameOf replaces, or "" if there are
+// none. It keeps the prefix, so that no holder can name a token like one of a login.
+func fullNameOf(rq *request.Context, name string) string {
+	isLost := func(r rune) bool { return r > unicode.MaxASCII && unicode.In(r, unicode.L, unicode.M, unicode.N) }
+	if !strings.ContainsFunc(name, isLost) || !rq.Node.SupportsVersion(fsm.FullNameVersion) {
+		return ""
+	}
+	return "token-" + strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return '-'
+		}
+		return r
+	}, strings.TrimSpace(name))
+}
+
 // maxNameWords bounds the look-ups of withoutLiveToken.
 const maxNameWords = 4
 
@@ -281,7 +297,8 @@ func (d *tokenDraft) applyNames() error {
 	if meta := rq.Fields.Pairs("meta"); len(meta) > 0 {
 		rec.Meta = maps.Clone(meta)
 	}
-	rec.DisplayName = displayNameOf(withoutLiveToken(rq, rq.Fields.Text("display_name")))
+	name := withoutLiveToken(rq, rq.Fields.Text("display_name"))
+	rec.DisplayName, rec.FullName = displayNameOf(name), fullNameOf(rq, name)
 	if d.id = token.ID(rq.Fields.Text("id")); d.id != "" && !rq.Auth.Decision.Sudo {
 		return apierror.BadRequest("root or sudo privileges required to specify token id")
 	}

@@ -278,6 +278,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	w.time(d.ExpireTime)
 	w.name("explicit_max_ttl")
 	w.int(d.ExplicitMaxTTL)
+	if d.FullName != "" {
+		w.name("full_name")
+		w.text(d.FullName)
+	}
 	w.name("id")
 	w.text(string(d.ID))
 	if len(d.IdentityPolicies) > 0 {

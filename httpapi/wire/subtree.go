@@ -13,6 +13,7 @@ type Subtree struct {
 	CreationTime int64          `json:"creation_time"`
 	DisplayName  string         `json:"display_name"`
 	ExpireTime   *time.Time     `json:"expire_time"`
+	FullName     string         `json:"full_name,omitempty"`
 	Parent       token.Accessor `json:"parent"` // "" at the top of a listed tree
 	Path         string         `json:"path"`
 	Policies     []string       `json:"policies"`

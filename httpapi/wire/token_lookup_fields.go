@@ -19,6 +19,7 @@ type TokenData struct {
 	EntityID         string            `json:"entity_id"`
 	ExpireTime       *time.Time        `json:"expire_time"`
 	ExplicitMaxTTL   int64             `json:"explicit_max_ttl"`
+	FullName         string            `json:"full_name,omitempty"`
 	ID               token.ID          `json:"id"`
 	IdentityPolicies []string          `json:"identity_policies,omitempty"`
 	IssueTime        *time.Time        `json:"issue_time,omitempty"`
@@ -58,7 +59,7 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 		Role: rec.Role,
 		TTL:  RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
 	}
-	d.TrackUsage = rec.TrackUsage
+	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
 	if rec.Path != RootTokenPath {
 		issued := rec.Created.Time()

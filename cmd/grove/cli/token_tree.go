@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,12 +34,15 @@ type branch struct {
 	Accessor    string
 	Children    int64
 	DisplayName string     `json:"display_name"`
+	FullName    string     `json:"full_name"`
 	ExpireTime  *time.Time `json:"expire_time"`
 	Parent      string     // the parent's accessor; "" if the parent is not listed
 	Path        string
 	Tokens      int64
 	subBranches []*branch // listed children
 }
+
+func (b *branch) name() string { return cmp.Or(b.FullName, b.DisplayName) }
 
 // treeFlags are the flags of `grove token tree`.
 type treeFlags struct {
@@ -200,7 +204,7 @@ func (b *branch) String() string {
 	if b.ExpireTime != nil {
 		until = ", until " + b.ExpireTime.Format(time.RFC3339)
 	}
-	return fmt.Sprintf("%s: %s, from %s%s  %s", b.DisplayName, pluralize(b.Tokens, "token"), b.Path, until, b.Accessor)
+	return fmt.Sprintf("%s: %s, from %s%s  %s", b.name(), pluralize(b.Tokens, "token"), b.Path, until, b.Accessor)
 }
 
 func pluralize(n int64, what string) string {

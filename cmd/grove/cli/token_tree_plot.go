@@ -70,7 +70,7 @@ func (p *treePlot) box(b *branch, left, right, top float64) {
 		right--
 	}
 	p.Rect(drawing.Point{X: left, Y: top}, drawing.Point{X: right, Y: top + plotLevel - 1}, p.color(b.Path))
-	for _, text := range []string{b.DisplayName + ": " + pluralize(b.Tokens, "token"), b.DisplayName} {
+	for _, text := range []string{b.name() + ": " + pluralize(b.Tokens, "token"), b.name()} {
 		if drawing.TextWidth(text)+8 < right-left {
 			p.Text(drawing.Point{X: left + 4, Y: top + plotBaseline}, text)
 			return

@@ -51,7 +51,7 @@ func (t *treeTable) add(trunks []string, bs []*branch, all, tokens int64) {
 			end = *b.ExpireTime
 		}
 		t.rows = append(t.rows, []string{
-			t.label(trunks, twig+b.DisplayName), fmt.Sprint(b.Tokens), b.Accessor, view.Expiry(end, t.now), b.Path,
+			t.label(trunks, twig+b.name()), fmt.Sprint(b.Tokens), b.Accessor, view.Expiry(end, t.now), b.Path,
 		})
 		t.add(append(trunks, trunk), b.subBranches, b.Children, b.Tokens-1)
 	}

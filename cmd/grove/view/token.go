@@ -18,6 +18,7 @@ import (
 type Token struct {
 	Accessor    string
 	DisplayName string `json:"display_name"`
+	FullName    string `json:"full_name"`
 	KeyHint     string `json:"key_hint"`
 	Path        string
 	Policies    []string
@@ -49,7 +50,7 @@ var countColumns = []struct {
 func TokensWithCounts(tokens []Token, query string, now time.Time, width int) []output.Line {
 	rows := make([][]string, len(tokens))
 	for i, t := range tokens {
-		if len(t.Locks) > 0 {
+		if t.DisplayName = cmp.Or(t.FullName, t.DisplayName); len(t.Locks) > 0 {
 			t.DisplayName = "(locked) " + t.DisplayName
 		}
 		rows[i] = []string{

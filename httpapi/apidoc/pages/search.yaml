@@ -23,7 +23,7 @@ routes:
       after: The `next` of the previous page, which must have the same `sort`.
       before: The `previous` of the following page, to go back.
       search: Up to eight words, or one phrase in double quotes. A token must have each word in its
-        display name, its role, a value of its metadata or the name of its owner, in any letter case,
+        display name or full name, its role, a value of its metadata or the name of its owner, in any letter case,
         in its `key_hint`, or at the start of its accessor. A text that is or looks like a token is
         refused.
       for_url: Refuses the request if a word of `filter` or `search` is a live token. Send it in a
@@ -301,6 +301,7 @@ objects:
       tokens: (integer) The number of tokens in the branch, including this one.
       children: (integer) The number of direct children.
       display_name: (string) The display name of the token.
+      full_name: (string; optional) Its name with the letters that the display name has lost.
       path: (string) Its source path.
       policies: (list of string) Its policies.
       creation_time: (integer) The time of its creation, in seconds since 1970.

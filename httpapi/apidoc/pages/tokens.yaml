@@ -50,7 +50,7 @@ routes:
       max_depth: (type integer) The number of generations that may follow the token, orphans included.
         With 0, it cannot create tokens. By default, there is no limit.
       display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces
-        characters other than letters and digits by dashes.
+        characters other than ASCII letters and digits by dashes. `full_name` keeps other letters.
       meta: Metadata for searches, audit records and applications. Gateways, introspection and
         identity tokens show the creator's value for a key that the creator has too, unless the
         request has `sudo` or uses a role.
@@ -268,6 +268,7 @@ objects:
     fields:
       accessor: (string) The public name of the token. A batch token has none.
       display_name: (string) The name for lists and audit records.
+      full_name: (string; optional) The [name with its letters](../tokens.md#names), if `display_name` has lost some.
       path: (string) The source path, at which the token was created, such as
         `auth/userpass/login/amy`.
       role: (string; optional) The token role that created it.

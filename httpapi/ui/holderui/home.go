@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -53,13 +54,17 @@ func showHome(c *page.Context) (err error) {
 	})
 }
 
-// searchFilter selects the tokens whose name or accessor contains a text.
-func searchFilter(text string) string {
-	if text == "" {
-		return ""
+// searchQuery selects the tokens whose name or accessor contains a text, newest first.
+func searchQuery(text string, pairs ...string) url.Values {
+	query := parameters(append(pairs, "sort", "-created")...)
+	switch {
+	case strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
+		query.Set("search", `"`+text+`"`) // no filter reads the full name
+	case text != "":
+		query.Set("filter", fmt.Sprintf("display_name matches %q or accessor contains %q",
+			"(?i)"+regexp.QuoteMeta(strings.ReplaceAll(text, " ", "-")), text))
 	}
-	return fmt.Sprintf("display_name matches %q or accessor contains %q",
-		"(?i)"+regexp.QuoteMeta(strings.ReplaceAll(text, " ", "-")), text)
+	return query
 }
 
 // findOwnTokens implements page.Finder for users who may not search all tokens.
@@ -69,7 +74,7 @@ func findOwnTokens(c *page.Context, text string) (matches []page.Match, err erro
 		return nil, nil
 	}
 	var list struct{ Tokens []*tokenRow }
-	query := parameters("filter", searchFilter(text), "sort", "-created", "limit", strconv.Itoa(page.MaxMatches))
+	query := searchQuery(text, "limit", strconv.Itoa(page.MaxMatches))
 	err = c.Read(page.Path(ownTokensPath), query, &list)
 	for _, t := range list.Tokens {
 		matches = append(matches, page.Match{
@@ -86,8 +91,7 @@ func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) 
 		Complete bool
 		Next     string
 	}
-	query := parameters("filter", searchFilter(search), "below", below, "sort", "-created", "limit", tokensPerPage,
-		"after", c.Query("after"))
+	query := searchQuery(search, "below", below, "limit", tokensPerPage, "after", c.Query("after"))
 	if err := c.Read(page.Path(ownTokensPath), query, &list); page.Status(err) == http.StatusNotFound {
 		return nil, page.Errorf(http.StatusNotFound, "None of your live tokens has this accessor.")
 	} else if err != nil {

@@ -31,7 +31,7 @@ type tokenRow struct {
 type rowActions struct{ Rotate, Lock, Unlock, Revoke bool }
 
 // Name returns a text for links and titles.
-func (t *tokenRow) Name() string { return cmp.Or(t.DisplayName, "token") }
+func (t *tokenRow) Name() string { return cmp.Or(t.FullName, t.DisplayName, "token") }
 
 // ShortAccessor returns enough of the accessor to tell tokens of one name apart.
 func (t *tokenRow) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }

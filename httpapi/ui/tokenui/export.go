@@ -90,7 +90,7 @@ func sortByCount(tokens []token, field string, descending bool) {
 // textSize estimates the memory of the texts that the creator of a token can choose.
 func (t token) textSize() int {
 	const perText = 16
-	size := len(t.DisplayName) + len(t.Path)
+	size := len(t.DisplayName) + len(t.FullName) + len(t.Path)
 	for key, value := range t.Meta {
 		size += len(key) + len(value) + 2*perText
 	}
@@ -123,6 +123,7 @@ var exportColumns = []exportColumn{
 	{name: "parent", value: func(t token) string { return t.Parent }},
 	{name: "children", value: func(t token) string { return strconv.Itoa(t.Children) }, number: true},
 	{name: "locks", value: func(t token) string { return strings.Join(t.Locks, ", ") }},
+	{name: "full_name", value: token.Name},
 	{name: "budget_id", value: func(t token) string { return t.BudgetID }},
 }
 

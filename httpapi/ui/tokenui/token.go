@@ -32,7 +32,7 @@ type token struct {
 }
 
 // Name returns a text for links and titles.
-func (t token) Name() string { return cmp.Or(t.DisplayName, "token") }
+func (t token) Name() string { return cmp.Or(t.FullName, t.DisplayName, "token") }
 
 // ShortAccessor returns enough of the accessor to tell tokens of one name apart.
 func (t token) ShortAccessor() string { return t.Accessor[:min(len(t.Accessor), 8)] }
