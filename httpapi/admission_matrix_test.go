@@ -79,7 +79,7 @@ var (
 	revocations = []string{
 		"POST auth/token/revoke", "POST sys/leases/revoke", "POST sys/revoke", "POST sys/grove/tokens/revoke",
 		"POST sys/grove/own/tokens/revoke", "POST sys/grove/oauth2/revoke", "POST sys/grove/entities/x/offboard",
-		"POST sys/grove/certificates/revoke", "DELETE sys/auth/", "DELETE sys/mounts/",
+		"POST sys/grove/certificates/revoke", "POST sys/grove/keys/revoke-previous", "DELETE sys/auth/", "DELETE sys/mounts/",
 	}
 	// renewals pass an empty budget, and cost no unit.
 	renewals = []string{"POST auth/token/renew-self"}

@@ -49,6 +49,7 @@ var accesses = []access{
 	{"POST sys/grove/keys/rotate-self", `{"reissue":true}`, 403, 403, 400},
 	{"POST sys/grove/keys/rotate", `{}`, 403, 403, 403},
 	{"POST sys/grove/own/tokens/x/rotate", `{}`, 403, 404, 404},
+	{"POST sys/grove/keys/revoke-previous", `{}`, 403, 403, 403},
 	{"POST sys/grove/keys/report-leak", `{}`, 400, 400, 400},
 
 	// Tokens.

@@ -38,6 +38,9 @@ func KeyRoutes() []request.Route {
 		{Path: request.OwnPrefix + "tokens/{accessor:[^/]+}/rotate", Ops: request.Ops{
 			acl.Update: request.Write(rotateFields, rotateOwn).Needs(keyFeature),
 		}},
+		{Path: "sys/grove/keys/revoke-previous", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.Write(accessorField, revokePrevious).Needs(keyFeature),
+		}},
 		{Path: "sys/grove/keys/report-leak", Entrance: request.Report, Ops: request.Ops{
 			acl.Update: request.Query(tokenField, reportLeak), // it has no caller to charge
 		}},

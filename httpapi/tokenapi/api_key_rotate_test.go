@@ -25,6 +25,25 @@ func accessorOf(s *apitest.Server, id string) string {
 	return s.Post(rootID, "auth/token/lookup", obj{"token": id}).Want(200).Text("data.accessor")
 }
 
+func TestPreviousKeyEndsByTheAccessor(t *testing.T) {
+	const revokePrevious = "sys/grove/keys/revoke-previous"
+	s := newKeyServer(t)
+	old, accessor := newKey(s, obj{"ttl": "10h"})
+	body := obj{"accessor": accessor}
+	s.Post(rootID, revokePrevious, body).Refused(400, "no previous key")
+	key := rotateAsRoot(s, accessor)
+	s.Post(s.TokenWithPolicy(`path "sys/grove/keys/*" { capabilities = ["update"] }`), revokePrevious, body).Want(403)
+	s.Get(old, lookupSelf).Want(200)
+	s.Post(rootID, revokePrevious, body).Want(204)
+	s.Get(old, lookupSelf).Want(403)
+	s.Post(rootID, revokePrevious, body).Refused(400, "no previous key")
+
+	next := s.Post(key, rotateSelf, nil).Want(200).Text("auth.client_token")
+	s.Post(rootID, revokePrevious, body).Refused(400, "has rotated itself")
+	s.Get(key, lookupSelf).Want(200)
+	s.Get(next, lookupSelf).Want(200)
+}
+
 func TestRotationKeepsTheToken(t *testing.T) {
 	s := newKeyServer(t)
 	old, accessor := newKey(s, obj{"ttl": "10h", "meta": obj{"customer": "acme"}})

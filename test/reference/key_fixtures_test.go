@@ -13,6 +13,9 @@ func prepareAPIKeys(l *lab) {
 		return l.call(l.T, l.caller, "POST auth/token/create/customer", object{"ttl": "720h", "meta": object{"customer": "acme"}})
 	}
 	l.values["<accessor of a key>"] = func() string { return newKey().at("auth", "accessor") }
+	l.values["<accessor of a rotated key>"] = func() string {
+		return l.asRoot("POST sys/grove/keys/rotate", object{"accessor": newKey().at("auth", "accessor")}).at("auth", "accessor")
+	}
 	l.values["<leaked key>"] = func() string { return newKey().at("auth", "client_token") }
 	l.before["POST sys/grove/keys/rotate"] = func() { l.caller = l.last["POST sys/grove/keys/rotate-self"].at("auth", "client_token") }
 }

@@ -52,6 +52,15 @@ routes:
       404: None of the caller's live tokens has this accessor.
     example: {overlap: 24h}
 
+  - route: POST sys/grove/keys/revoke-previous
+    summary: Ends the overlap of a rotation, so that only the new key works.
+    parameters:
+      accessor: (required) The accessor of the token.
+    errors:
+      400: The token has no previous key that still works, or it has rotated itself.
+      403: No live token has this accessor.
+    example: {accessor: <accessor of a rotated key>}
+
   - route: POST sys/grove/keys/report-leak
     summary: Revokes an API key for anyone who has found it.
     description: The response is the same whether or not the key was alive, and whether or not its

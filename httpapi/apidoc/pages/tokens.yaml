@@ -278,9 +278,9 @@ objects:
         [detached](../creators.md#detached-tokens) the token with `sudo` or a role. It outlives them.
       key_hint: (string; optional) The prefix and the last four characters of an
         [API key](../api-keys.md).
-      rotation_time: (time; optional) The time of the last rotation. Lists omit it.
+      rotation_time: (time; optional) The time of the last rotation. A holder's list omits it.
       previous_key_expire_time: (time; optional) The end of the overlap of that rotation, while it is
-        running. Lists omit it.
+        running. A holder's list omits it.
       type: (string) Either `service` or `batch`.
       policies: (list of string) The token's own policies.
       meta: (map of string or null) The metadata.
