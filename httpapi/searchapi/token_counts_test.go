@@ -13,7 +13,9 @@ import (
 func newCountedServer(t *testing.T) (s *apitest.Server, parent string) {
 	s = apitest.NewLockServer(t)
 	s.Clock = time.Date(2027, 1, 30, 8, 0, 0, 0, time.UTC)
-	parent = s.TokenWithPolicy(`path "auth/token/create" { capabilities = ["update"] }`, obj{"display_name": "parent", "ttl": "240h"})
+	parent = s.TokenWithPolicy(`path "auth/token/create" { capabilities = ["update"] }
+path "auth/token/lookup-self" { capabilities = ["read"] }
+path "sys/grove/own/*" { capabilities = ["read", "update"] }`, obj{"display_name": "parent", "ttl": "240h"})
 	child := func(creator, name string, body obj, requests int) string {
 		id := s.ChildOf(creator, apitest.Merged(body, obj{"display_name": name, "ttl": "200h"}))
 		for range requests {
