@@ -122,14 +122,15 @@ func decodeOrder(order string) (field filter.Field, descending bool, err error) 
 	if field, ok := sortFields[name]; ok {
 		return field, descending, nil
 	}
-	names := "created, expires, last_used, display_name, path, accessor"
+	var names []string
 	for _, info := range countFields {
 		if info.Name == name {
 			return info.Field(), descending, nil
 		}
-		names += ", " + info.Name
+		names = append(names, info.Name)
 	}
-	return 0, false, apierror.BadRequest("sort %.64q: want one of %s; a leading - reverses the order", order, names)
+	return 0, false, apierror.BadRequest("sort %.64q: want created, expires, last_used, display_name, path, accessor "+
+		"or a count (%s); a leading - reverses the order", order, strings.Join(names, ", "))
 }
 
 func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err error) {
