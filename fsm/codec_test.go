@@ -74,7 +74,6 @@ func fill(v reflect.Value, n *int) {
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[RevokeOwn]():    {"Unadopted", "UsedUp"},
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName"},
-	reflect.TypeFor[ImportedKey]():  {"FullName"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators", "Proof", "Issuers", "Account", "Bound"},
@@ -104,7 +103,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors", "SweepStart"},
 
 	reflect.TypeFor[CreateToken](): {"Budgets", "Customer"},
-	reflect.TypeFor[ImportedKey](): {"Customer"},
+	reflect.TypeFor[ImportedKey](): {"Customer", "FullName"},
 	reflect.TypeFor[role.Role]():   {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator", "KeyPlan", "KeyKnownCustomersOnly"},
 }
 

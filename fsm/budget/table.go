@@ -219,9 +219,9 @@ func (t *Table) Freeze() Frozen {
 	return Frozen{slices.Clone(t.pages), t.Len(), t.plans, t.customers}
 }
 
-// Index returns a Table of the copy, which must only be read. It visits every budget.
+// Index returns a Table for reading the chains of the copy. It visits every budget.
 func (f Frozen) Index() *Table {
-	t := &Table{slots: make(map[token.BudgetID]int, f.count), pages: f.pages}
+	t := &Table{slots: make(map[token.BudgetID]int, f.count), pages: f.pages, plans: f.plans}
 	for slot := range f.count {
 		t.slots[t.at(slot).ID] = slot
 	}
