@@ -3,17 +3,16 @@ package tokenui
 import (
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"maps"
 	"math"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/httpapi/internal/spreadsheet"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -25,9 +24,6 @@ const (
 	// maxMetaColumns is the number of metadata keys with a column of their own.
 	maxMetaColumns = 30
 )
-
-// byteOrderMark makes Excel read the file as UTF-8.
-const byteOrderMark = "\ufeff"
 
 var errExportTooLarge = page.Errorf(http.StatusBadRequest,
 	"An export has at most %s tokens and %d MiB. Narrow the search, or run grove token list -all -format=json.",
@@ -47,7 +43,7 @@ func exportTokens(c *page.Context) error {
 	if isCount(field) {
 		sortByCount(tokens, field, descending)
 	}
-	c.SendFile("tokens-"+time.Now().UTC().Format("20060102-150405")+".csv", "text/csv; charset=utf-8",
+	c.SendFile("tokens-"+time.Now().UTC().Format("20060102-150405")+".csv", spreadsheet.ContentType,
 		formatCSV(tokens))
 	return nil
 }
@@ -178,9 +174,8 @@ func metaColumns(tokens []token) (columns []exportColumn) {
 
 func formatCSV(tokens []token) []byte {
 	columns := slices.Concat(exportColumns, countColumns(), metaColumns(tokens))
-	file := bytes.NewBufferString(byteOrderMark)
-	w, cells := csv.NewWriter(file), make([]string, len(columns))
-	w.UseCRLF = true
+	file := new(bytes.Buffer)
+	w, cells := spreadsheet.NewWriter(file), make([]string, len(columns))
 	for i, col := range columns {
 		cells[i] = textCell(col.name)
 	}
@@ -197,25 +192,5 @@ func formatCSV(tokens []token) []byte {
 	return file.Bytes()
 }
 
-var (
-	// staysText matches the cells that no spreadsheet converts: those that start with a letter, times
-	// in RFC 3339, UUIDs and accessors.
-	staysText = regexp.MustCompile(
-		`^(?:$|\pL|\d{4}-\d\d-\d\dT[\d:]{8}Z$|[[:xdigit:]]{8}(?:-[[:xdigit:]]+){4}$|[[:alnum:]]{24}$)`)
-	// convertedAnyway matches the exceptions: numbers, truth values and dates such as "Mar 1".
-	convertedAnyway = regexp.MustCompile(`(?i)^(?:\d+(?:e\d+)?|true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-./, ]*\d[-./,\d ]*)$`)
-	// innerFormula matches the start of a formula in a spreadsheet that splits lines at semicolons.
-	innerFormula = regexp.MustCompile(`;([\s"]*[-+=@])`)
-)
-
-// textCell marks a text with an apostrophe where a spreadsheet would take it for a formula, a number
-// or a date. Invisible characters and line breaks become their code points.
-func textCell(text string) string {
-	if text = page.Plain(text); strings.Contains(text, ";") {
-		text = innerFormula.ReplaceAllString(text, ";'$1")
-	}
-	if !staysText.MatchString(text) || convertedAnyway.MatchString(text) {
-		return "'" + text
-	}
-	return text
-}
+// textCell also replaces invisible characters and line breaks with their code points.
+func textCell(text string) string { return spreadsheet.Text(page.Plain(text)) }

@@ -31,7 +31,7 @@ func TestExportKeepsAllMetadata(t *testing.T) {
 	for i := range maxMetaColumns {
 		many.Meta[fmt.Sprintf("k%02d", i)] = "v"
 	}
-	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(string(formatCSV([]token{many, one})), byteOrderMark))).ReadAll()
+	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(string(formatCSV([]token{many, one})), "\ufeff"))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}
