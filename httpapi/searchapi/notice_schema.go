@@ -17,14 +17,14 @@ var NoticeSchema = &engine.Schema{
 				Help: `Selects the tokens, such as "prod" in policies. Without a filter, all are announced.`,
 			},
 			{
-				Name: "before", Kind: engine.Text, Format: engine.Duration, Required: true,
-				Help: "How long before its end a token or a certificate is announced.",
+				Name: "before", Kind: engine.Text, Format: engine.Duration,
+				Help: "How long before its end a token or a certificate is announced. Only a notice of customers needs none.",
 			},
 		}},
 		{Title: "Certificates", Fields: []engine.Field{
 			{
 				Name: "subject", Kind: engine.Text, Default: tokenSubject,
-				Choices: []string{tokenSubject, fsm.NoticeOfCertificates, fsm.NoticeOfIssuers},
+				Choices: []string{tokenSubject, fsm.NoticeOfCertificates, fsm.NoticeOfIssuers, fsm.NoticeOfCustomers},
 				Help:    "What the notice announces. Only a notice of tokens may have a filter.",
 			},
 			{Name: "mount", Kind: engine.Text, Help: "Selects the certificates or issuers of this secrets engine."},
