@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
@@ -40,6 +41,7 @@ func families() []page.Family {
 		overview.Family(),
 		holderui.Family(),
 		tokenui.Family(),
+		customerui.Family(),
 		secrets.Family(),
 		leaseui.Family(),
 		certificateui.Family(),

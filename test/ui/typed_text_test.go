@@ -131,6 +131,8 @@ func (s *server) createOneOfEach() {
 	s.api("POST", "identity/group", obj{"name": "staff", "member_entity_ids": members})
 	s.api("POST", "sys/grove/gateways/shop", obj{"preset": "nginx"})
 	s.api("POST", "auth/token/roles/keys", obj{})
+	s.api("POST", "sys/grove/plans/free", obj{})
+	s.api("POST", "sys/grove/customers/acme", obj{"plan": "free"})
 	for range 2 {
 		s.api("POST", "secret/data/shop/database", obj{"data": obj{"user": "shop"}})
 	}
@@ -149,6 +151,7 @@ func TestTypedTokensStayOutOfAddresses(t *testing.T) {
 	forms, count := crawlForms(u), 0
 	for _, name := range []string{
 		"/ui/policies[search]", "/ui/gateways[search]", "/ui/token-roles[search]", "/ui/leases[search]", "/ui/quotas[search]",
+		"/ui/api-keys[search]", "/ui/api-keys/leak[key]",
 		"/ui/entities[search]", "/ui/groups/ID[search]", "/ui/entities/ID/merge[from]", "/ui/entities/prune[unused_for]", "/ui/home[search]",
 		"/ui/secrets[path]", "/ui/secrets[search]", "/ui/secrets/change[to]", "/ui/secrets/compare[from to]", "/ui/tokens/revoke[filter]",
 	} {

@@ -34,7 +34,8 @@ func readTarget(c *page.Context) (target, error) {
 		return target{Filter: newFilterBox(c.Query("filter")), back: c.Query("back")}, nil
 	}
 	l, err := readLineage(c, accessor)
-	return target{Token: &l.Token, Filter: filterBox{Text: condition("accessor", "==", accessor)}}, err
+	box := filterBox{Text: condition("accessor", "==", accessor)}
+	return target{Token: &l.Token, Filter: box, back: c.Query("back")}, err
 }
 
 // URL returns the address of the page that shows the tokens.
@@ -56,7 +57,7 @@ func (t target) BackURL() string {
 // ActionURL returns the address of an action on the tokens.
 func (t target) ActionURL(name string) string {
 	if t.Token != nil {
-		return link(tokensURL+"/"+name, "accessor", t.Token.Accessor)
+		return link(tokensURL+"/"+name, "accessor", t.Token.Accessor, "back", t.back)
 	}
 	return link(tokensURL+"/"+name, "filter", t.Filter.Text, "back", t.back)
 }

@@ -63,7 +63,7 @@ func (r revocation) apply(c *page.Context, t target, expect *int) error {
 	next := t.BackURL()
 	if !c.Can(needSearch) {
 		next = page.HolderHome
-	} else if t.Token != nil {
+	} else if t.Token != nil && t.back == "" {
 		next = tokensURL
 	}
 	revoked := page.Count(e.Tokens, "token", "tokens")

@@ -129,6 +129,6 @@ func (p *rotationPage) rotate(c *page.Context, need page.Permission) error {
 	return c.RenderSecret(page.Secret{
 		Title: "New key of " + t.Name(), Values: []page.SecretValue{{Label: "Key", Value: answer.Auth.Key}},
 		Facts:    []page.Fact{{Label: "Accessor", Text: t.Accessor}, {Label: "Previous key", Text: fate}},
-		Warnings: rs.Warnings, Next: p.Target.URL(),
+		Warnings: rs.Warnings, Next: p.Target.BackURL(),
 	})
 }

@@ -1,0 +1,83 @@
+package customerui
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+func pathOfCustomer(name string) page.APIPath {
+	return page.Path(customersPath).JoinNested(name).Sudo()
+}
+
+// key is a token of a customer.
+type key struct {
+	wire.TokenData
+	Counts map[string]int64 `json:"counts"`
+}
+
+// Name omits the prefix that Grove gives to every chosen name.
+func (k key) Name() string {
+	if name, chosen := strings.CutPrefix(cmp.Or(k.FullName, k.DisplayName), "token-"); chosen && name != "" {
+		return name
+	}
+	return "Unnamed key"
+}
+
+// customerPage is the dot of customer.html.
+type customerPage struct {
+	wire.Customer
+	Chart   *chart      // nil without requests
+	Plans   []wire.Plan // nil if the user may not change the plan
+	Tokens  []key
+	KeysErr error // the user may not list tokens
+	Pager   pager
+
+	CanIssue, CanRotate, CanEndPrevious, CanRevoke bool
+}
+
+func showCustomer(c *page.Context) error {
+	p, path := &customerPage{CanIssue: canIssue(c)}, pathOfCustomer(c.Query("name"))
+	if err := c.Read(path, nil, &p.Customer); err != nil {
+		return err
+	}
+	can := c.CanEach(page.Need(path.String(), "update", "sudo"), page.Need("sys/grove/keys/rotate", "update", "sudo"),
+		page.Need(previousPath, "update", "sudo"), page.Need("auth/token/revoke-accessor", "update"))
+	p.Chart, p.CanRotate, p.CanEndPrevious, p.CanRevoke = newChart(p.Months, p.Requests), can[1], can[2], can[3]
+	var plansErr error
+	if can[0] {
+		p.Plans, plansErr = listPlans(c)
+	}
+	var list struct {
+		Tokens []key
+		Count  int
+		Next   string
+	}
+	p.KeysErr = c.Read(page.Path(tokensPath).Sudo(), url.Values{
+		"filter": {p.KeyFilter()}, "sort": {"-created"}, "limit": {pageSize}, "after": {c.Query("after")},
+	}, &list)
+	if err := unlessForbidden(plansErr, p.KeysErr); err != nil {
+		return err
+	}
+	p.Tokens, p.Pager = list.Tokens, newPager(c, len(list.Tokens), list.Count, list.Next)
+	return render(c, page.View{Template: "customer", Title: p.Name, Data: p})
+}
+
+// KeyFilter returns the filter that selects the tokens of the customer.
+func (p *customerPage) KeyFilter() string { return fmt.Sprintf("budget_id == %q", p.BudgetID) }
+
+func changePlan(c *page.Context) error {
+	name, plan := c.Query("name"), c.Form("plan")
+	// The write would create a customer that was deleted meanwhile.
+	if err := c.Read(pathOfCustomer(name), nil, nil); err != nil {
+		return err
+	}
+	if err := c.Write(pathOfCustomer(name), map[string]any{"plan": plan}, nil); err != nil {
+		return err
+	}
+	return c.RedirectWithFlash(urlOfCustomer(name), fmt.Sprintf("The customer has the plan %s now.", plan))
+}

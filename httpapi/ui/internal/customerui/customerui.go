@@ -1,0 +1,109 @@
+// Package customerui has the pages "API keys": customers with their keys and usage, plans, and the
+// roles that issue the keys.
+//
+// Contract: the API validates all values. The keys of a customer are the tokens of its budget, and
+// never those that name it in their metadata, which a holder can choose.
+package customerui
+
+import (
+	"cmp"
+	"embed"
+	"html/template"
+	"net/http"
+	"net/url"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Addresses of pages.
+const (
+	listURL     = "/ui/api-keys"
+	customerURL = listURL + "/customer"
+	plansURL    = listURL + "/plans"
+)
+
+// Paths of the API.
+const (
+	customersPath = "sys/grove/customers"
+	plansPath     = "sys/grove/plans"
+	usagePath     = "sys/grove/customer-usage"
+	rolesPath     = "auth/token/roles"
+	createPath    = "auth/token/create"
+	tokensPath    = "sys/grove/tokens"
+	previousPath  = "sys/grove/keys/revoke-previous"
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	f := page.Family{
+		Name: "customerui", Files: files, Funcs: template.FuncMap{"customerURL": urlOfCustomer},
+		Links: []page.Link{{
+			Group: page.CustomersGroup, Label: "API keys", URL: listURL, Icon: "token",
+			Needs: page.Need(customersPath, "read", "sudo"), Find: findCustomers,
+		}},
+		Routes: []page.Route{
+			{Pattern: "GET " + listURL, Handle: showList},
+			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
+			{Pattern: "GET " + listURL + "/usage", Handle: exportUsage},
+			{Pattern: "GET " + customerURL, Handle: showCustomer},
+			{Pattern: "POST " + customerURL, Handle: changePlan},
+			{Pattern: "GET " + plansURL, Handle: showPlans},
+			{Pattern: "POST " + plansURL + "/delete", Handle: deletePlan},
+		},
+	}
+	for _, form := range []page.Route{
+		{Pattern: listURL + "/issue", Handle: issueKey},
+		{Pattern: listURL + "/previous", Handle: endPreviousKey},
+		{Pattern: listURL + "/leak", Handle: reportLeak},
+		{Pattern: plansURL + "/edit", Handle: editPlan},
+		{Pattern: plansURL + "/role", Handle: createRole},
+	} {
+		f.Routes = append(f.Routes,
+			page.Route{Pattern: "GET " + form.Pattern, Handle: form.Handle},
+			page.Route{Pattern: "POST " + form.Pattern, Handle: form.Handle})
+	}
+	return f
+}
+
+func urlOfCustomer(name string) string { return customerURL + "?name=" + url.QueryEscape(name) }
+
+func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }
+
+// render shows a page below the list of customers.
+func render(c *page.Context, v page.View) error {
+	if v.Assets = []string{"customers.css"}; v.Template != "list" && v.Template != "plans" {
+		v.Crumbs = append([]page.Crumb{{Label: "API keys", URL: listURL}}, v.Crumbs...)
+	}
+	return c.Render(v)
+}
+
+// pager links to other pages of a list. A link is empty if there is no such page.
+type pager struct {
+	Shown, Count      int
+	FirstURL, NextURL string
+}
+
+// newPager takes the criteria from the address, which a posted search has not reached.
+func newPager(c *page.Context, shown, count int, next string) pager {
+	p, query := pager{Shown: shown, Count: count}, c.Request.URL.Query()
+	if query.Del("after"); c.Query("after") != "" {
+		p.FirstURL = c.Request.URL.Path + "?" + query.Encode()
+	}
+	if query.Set("after", next); next != "" {
+		p.NextURL = c.Request.URL.Path + "?" + query.Encode()
+	}
+	return p
+}
+
+// unlessForbidden returns nil for a refusal, after which a page omits a part.
+func unlessForbidden(errs ...error) error {
+	for i, err := range errs {
+		if page.Status(err) == http.StatusForbidden {
+			errs[i] = nil
+		}
+	}
+	return cmp.Or(errs...)
+}
