@@ -76,8 +76,8 @@ func restrictedSamples(t *testing.T) entries {
 	at, _ := url.Parse(stub.URL)
 	ca := testservices.NewAuthority(t, "test", time.Now())
 	samples := entries{
-		"key_prefix": "sample_",
-		"cidr_list":  "10.0.0.0/8", "exclude_cidr_list": "10.9.0.0/16", "allowed_user_key_lengths": "{\n  \"rsa\": [\n    4096\n  ]\n}",
+		"key_prefix": "sample_", "key_plan": "free",
+		"cidr_list": "10.0.0.0/8", "exclude_cidr_list": "10.9.0.0/16", "allowed_user_key_lengths": "{\n  \"rsa\": [\n    4096\n  ]\n}",
 		"token_type": "service", "token_bound_cidrs": "10.0.0.0/8", "secret_id_bound_cidrs": "10.0.0.0/8",
 		"required_extensions": "1.2.3:x", "crl": ca.Revoke(), "jwt_supported_algs": "ES256", "oidc_response_types": "code",
 		"tls_min_version": "tls13", "tls_max_version": "tls13", "userfilter": "(sample={{.Username}})", "groupfilter": "(a={{.UserDN}})",
@@ -149,6 +149,7 @@ func newFormCase(schema *engine.Schema, variant string, samples entries) formCas
 func TestEveryFormKeepsItsValues(t *testing.T) {
 	t.Parallel()
 	samples, s := restrictedSamples(t), startServer(t)
+	s.api("POST", "sys/grove/plans/"+samples["key_plan"], obj{})
 	u := s.signIn(s.Root)
 	for _, area := range []struct{ url, table, prefix string }{{"/ui/login-methods", "auth", "auth/"}, {"/ui/lease-engines", "mounts", ""}} {
 		enable := readSchema[*engine.Schema](s, area.table)
