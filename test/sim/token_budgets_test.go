@@ -16,9 +16,10 @@ import (
 
 // modelBudget keeps every payment, and counts those of the present period when it is asked.
 type modelBudget struct {
-	id       token.BudgetID
-	limits   budget.Limits
-	payments []token.Instant // one for each unit
+	id             token.BudgetID
+	limits         budget.Limits
+	payments       []token.Instant // one for each unit
+	customer, plan string          // "" unless it is the budget of a customer
 }
 
 func (b *modelBudget) spent(now token.Instant) (n uint64) {
@@ -45,6 +46,9 @@ type budgetRun struct {
 	r       *rand.Rand
 	tokens  []*budgetedToken // the first is the root token
 	results map[fsm.Code]int
+
+	plans     map[string]budget.Limits
+	customers map[string]*modelBudget
 }
 
 func TestTokenBudgetsAgreeWithAModel(t *testing.T) {
@@ -69,6 +73,9 @@ func (b *budgetRun) simulate(steps int) error {
 	}
 	b.tokens = []*budgetedToken{{modelToken: *b.model.tokens[b.gen.root]}}
 	if err := b.applyAndCompare(&fsm.SetClusterVersion{Version: fsm.ClusterVersion}, 0); err != nil {
+		return err
+	}
+	if err := b.definePlans(); err != nil {
 		return err
 	}
 	for range steps {
@@ -130,7 +137,7 @@ func (b *budgetRun) pay(n *budgetedToken, cost uint64, use bool) fsm.Code {
 		}
 	}
 	for _, mb := range n.budgets {
-		if mb.limits.Requests > 0 {
+		if mb.limits.Requests > 0 || mb.customer != "" {
 			mb.payments = append(mb.payments, slices.Repeat([]token.Instant{b.model.at}, int(cost))...)
 		}
 	}
@@ -157,6 +164,13 @@ func (b *budgetRun) create(creator *budgetedToken, caller fsm.Caller) (fsm.Comma
 		Hash: hashOf(number), Accessor: accessorOf(number), Type: token.Service, Path: "auth/token/create", Policies: []string{policy.Root},
 	}}
 	n := &budgetedToken{budgets: creator.budgets}
+	var customer *modelBudget
+	if b.r.IntN(4) == 0 || len(creator.budgets) == 0 && b.r.IntN(3) == 0 {
+		if customer = b.issueToCustomer(c); len(n.budgets) == 0 {
+			n.budgets = []*modelBudget{customer}
+		}
+	}
+	outer := n.budgets
 	if b.r.IntN(4) != 0 {
 		c.Token.Parent, n.parent = caller.Token, &creator.modelToken
 	}
@@ -170,13 +184,16 @@ func (b *budgetRun) create(creator *budgetedToken, caller fsm.Caller) (fsm.Comma
 		}
 		c.Budgets, n.budgets = append(c.Budgets, l), append([]*modelBudget{{limits: l}}, n.budgets...)
 	}
-	tooDeep := len(n.budgets) > budget.MaxDepth
-	full := slices.ContainsFunc(creator.budgets, func(mb *modelBudget) bool { return mb.limits.Tokens > 0 && b.living(mb) >= mb.limits.Tokens })
+	invalid := len(n.budgets) > budget.MaxDepth || customer != nil && !slices.Contains(outer, customer)
+	full := slices.ContainsFunc(outer, func(mb *modelBudget) bool { return mb.limits.Tokens > 0 && b.living(mb) >= mb.limits.Tokens })
 	switch {
-	case full && !tooDeep || b.pay(creator, 1, false) != 0:
+	case full && !invalid || b.pay(creator, 1, false) != 0:
 		return c, fsm.TooMany
-	case tooDeep:
+	case invalid:
 		return c, fsm.Invalid
+	}
+	if customer != nil {
+		b.customers[customer.customer] = customer
 	}
 	n.rec = c.Token
 	n.rec.UsesLeft = n.rec.NumUses
@@ -204,6 +221,9 @@ func (b *budgetRun) useOnce(n *budgetedToken, caller fsm.Caller) (fsm.Command, f
 }
 
 func (b *budgetRun) resize(mb *modelBudget) (fsm.Command, fsm.Code) {
+	if mb.customer != "" {
+		return b.changePlan(mb), 0
+	}
 	c := &fsm.ResizeBudget{Caller: fsm.Caller{Token: b.gen.root, Epoch: b.machine.Epoch()}, ID: mb.id, Reset: b.r.IntN(4) == 0}
 	mb.limits.Requests, mb.limits.Tokens = 1+b.r.Uint64N(20), b.r.Uint64N(6)
 	c.Requests, c.Tokens = &mb.limits.Requests, &mb.limits.Tokens
@@ -264,8 +284,11 @@ func (b *budgetRun) compareBudgets() error {
 			existing[mb] = true
 		}
 	}
+	for _, mb := range b.customers {
+		existing[mb] = true
+	}
 	if got := b.machine.TokenBudgets().Len(); got != len(existing) {
 		return fmt.Errorf("%d budgets, want %d", got, len(existing))
 	}
-	return nil
+	return b.compareMonths()
 }
