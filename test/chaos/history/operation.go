@@ -77,7 +77,7 @@ const (
 
 	// SpendBudget is a request that costs Request.Cost. The status is 429 if the budget lacks it.
 	SpendBudget Kind = 27
-	// ManageBudget creates the first token of the budget, or cleans up after all other operations.
+	// ManageBudget creates the customer or the first tokens of the budget, or cleans up after all other operations.
 	ManageBudget Kind = 28
 
 	// The following kinds concern the lease count quota Request.ID, and have no Token.

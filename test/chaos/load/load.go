@@ -113,7 +113,7 @@ func (l *Load) setup() []request {
 			body: map[string]any{"allowed_policies": "chaos", "renewable": true},
 		})
 	}
-	return slices.Concat(requests, delegationSetup, importSetup, l.adoptionSetup(), l.backupSetup(),
+	return slices.Concat(requests, delegationSetup, importSetup, customerSetup, l.adoptionSetup(), l.backupSetup(),
 		certificateSetup(l.keyPrefix))
 }
 

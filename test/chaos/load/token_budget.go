@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -16,6 +17,14 @@ type tokenBudget struct {
 	limit   int32
 	tokens  []string // the first one has opened the budget
 	service []string // those of them that can be revoked
+}
+
+// customerSetup makes a role for the keys of customers. It creates none, so a key has the intended plan.
+var customerSetup = []request{
+	{method: "POST", path: "sys/grove/plans/unused", body: map[string]any{}},
+	{method: "POST", path: "auth/token/roles/customer", body: map[string]any{
+		"allowed_policies": "chaos", "orphan": true, "key_plan": "unused", "key_known_customers_only": true,
+	}},
 }
 
 // spendBudgets opens one small budget after the other, and spends it on all nodes at once, until ctx
@@ -48,7 +57,8 @@ func (c *client) budgetOp(k history.Kind, b *tokenBudget, cost int32) history.Op
 }
 
 // openBudget creates the first token, and from it a child, an orphan with a larger budget of its own,
-// and a batch token. It reports whether the first one exists.
+// and a batch token. Every second budget is that of a customer with two keys. It reports whether the
+// first token exists.
 func (c *client) openBudget(b *tokenBudget) bool {
 	create := func(o history.Operation, path, creator string, body map[string]any) {
 		body["policies"], body["ttl"] = []string{"chaos"}, "2h"
@@ -60,8 +70,15 @@ func (c *client) openBudget(b *tokenBudget) bool {
 			}
 		}
 	}
-	create(c.budgetOp(history.ManageBudget, b, 0), "auth/token/create-orphan",
-		c.cfg.Root, map[string]any{"budget_requests": b.limit})
+	manage := c.budgetOp(history.ManageBudget, b, 0)
+	mayRefill := time.Now().UTC().Add(time.Hour).Day() == 1 // the checker knows no months
+	if name := fmt.Sprint(c.keyPrefix, b.id); c.rand.IntN(2) == 0 || mayRefill {
+		create(manage, "auth/token/create-orphan", c.cfg.Root, map[string]any{"budget_requests": b.limit})
+	} else if c.addCustomer(b, name) {
+		for range 2 {
+			create(manage, "auth/token/create/customer", c.cfg.Root, map[string]any{"meta": map[string]string{"customer": name}})
+		}
+	}
 	if len(b.tokens) == 0 {
 		return false
 	}
@@ -70,6 +87,17 @@ func (c *client) openBudget(b *tokenBudget) bool {
 	create(spend, "auth/token/create-orphan", b.tokens[0], map[string]any{"budget_requests": 1000})
 	create(spend, "auth/token/create", b.tokens[0], map[string]any{"type": "batch"})
 	return true
+}
+
+// addCustomer reports whether the customer certainly exists, on a plan with the limit of b.
+func (c *client) addCustomer(b *tokenBudget, name string) bool {
+	write := func(path string, body map[string]any) bool {
+		a := request{method: http.MethodPost, path: path, token: c.cfg.Root, body: body}
+		return c.moveOnFailure(c.home, c.record(c.budgetOp(history.ManageBudget, b, 0), a, c.home)).outcome == history.Applied
+	}
+	plan := fmt.Sprint("requests-", b.limit)
+	return write("sys/grove/plans/"+plan, map[string]any{"requests": b.limit}) &&
+		write("sys/grove/customers/"+name, map[string]any{"plan": plan})
 }
 
 // spendingRequest returns a read, a read that accepts a stale answer, or a check with a cost.
