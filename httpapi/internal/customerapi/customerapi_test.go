@@ -216,6 +216,9 @@ func TestKeysShareARate(t *testing.T) {
 	s.Get(second, "auth/token/lookup-self").Want(200)
 	s.check(second, 1).Refused(429, `the plan "free" allows 2 requests`).HasHeader("Retry-After", "60")
 	s.customer("acme").Is("data.used", 2)
+	s.Post(root, "sys/grove/explain", obj{"token": first, "path": "app/shop", "capability": "read"}).Want(200).
+		Is("data.refused_by.kind", "rate_limit").Is("data.refused_by.name", "free")
+	s.OpenShop().ThroughGateway(first, "GET", "/orders").Want(429)
 
 	s.Post(root, "sys/quotas/rate-limit/shop", obj{"path": "app/*", "rate": 1, "interval": "1h", "group_by": "none"}).Want(204)
 	s.check(first, 1).Refused(429, "the plan") // and leaves the quota's request to others
