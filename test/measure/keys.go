@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -23,14 +24,14 @@ func measureKeys(ctx context.Context, l *lab) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	importTime, err := l.importKeys(ctx, c)
+	if err := writeKeyRole(ctx, c, "keys", map[string]any{}); err != nil {
+		return nil, err
+	}
+	importTime, err := l.importKeys(ctx, c, "keys", 4)
 	if err != nil {
 		return nil, err
 	}
-	imported := &userCluster{Cluster: c}
-	for i := range activeKeys {
-		imported.users = append(imported.users, user{name: "key", token: foreignKey(i * (l.size / activeKeys))})
-	}
+	imported := l.importedUsers(c)
 	ordinary, err := createKeyUsers(ctx, c, false)
 	if err != nil {
 		return nil, err
@@ -65,28 +66,43 @@ func measureKeys(ctx context.Context, l *lab) (*table, error) {
 
 func foreignKey(n int) string { return fmt.Sprintf("sk_live_%032d", n) }
 
-// importKeys returns the milliseconds that `grove token import` takes.
-func (l *lab) importKeys(ctx context.Context, c *grovetest.Cluster) (float64, error) {
-	for path, body := range map[string]map[string]any{
-		"sys/policies/acl/keys": {"policy": `path "app/users/*" { capabilities = ["read"] }`},
-		"auth/token/roles/keys": {"allowed_policies": "keys", "orphan": true},
-	} {
-		if r, err := c.Nodes[0].Call(ctx, http.MethodPost, path, c.Root, body); err != nil ||
-			r.Status != http.StatusNoContent {
-			return 0, fmt.Errorf("writing %s: status %d, %v", path, r.Status, err)
-		}
+// importedUsers returns activeKeys of the imported keys, evenly spread.
+func (l *lab) importedUsers(c *grovetest.Cluster) *userCluster {
+	imported := &userCluster{Cluster: c}
+	for i := range activeKeys {
+		imported.users = append(imported.users, user{name: "key", token: foreignKey(i * (l.size / activeKeys))})
 	}
+	return imported
+}
+
+func writeAsRoot(ctx context.Context, c *grovetest.Cluster, path string, body map[string]any) error {
+	if r, err := c.Nodes[0].Call(ctx, http.MethodPost, path, c.Root, body); err != nil || r.Status != http.StatusNoContent {
+		return fmt.Errorf("writing %s: status %d, %v", path, r.Status, err)
+	}
+	return nil
+}
+
+// writeKeyRole writes a role for orphans that pass checkFolder, with further fields.
+func writeKeyRole(ctx context.Context, c *grovetest.Cluster, name string, fields map[string]any) error {
+	fields["allowed_policies"], fields["orphan"] = "keys", true
+	return errors.Join(
+		writeAsRoot(ctx, c, "sys/policies/acl/keys", map[string]any{"policy": `path "app/users/*" { capabilities = ["read"] }`}),
+		writeAsRoot(ctx, c, "auth/token/roles/"+name, fields))
+}
+
+// importKeys returns the milliseconds that `grove token import` takes.
+func (l *lab) importKeys(ctx context.Context, c *grovetest.Cluster, role string, perCustomer int) (float64, error) {
 	name := filepath.Join(l.dir, "keys.csv")
-	if err := writeKeyFile(name, l.size); err != nil {
+	if err := writeKeyFile(name, l.size, perCustomer); err != nil {
 		return 0, err
 	}
 	return timed(func() error {
-		_, err := output(l.client(ctx, targetOf(c), "token", "import", "-role=keys", name))
+		_, err := output(l.client(ctx, targetOf(c), "token", "import", "-role="+role, name))
 		return err
 	})
 }
 
-func writeKeyFile(name string, keys int) error {
+func writeKeyFile(name string, keys, perCustomer int) error {
 	file, err := os.Create(name)
 	if err != nil {
 		return err
@@ -95,7 +111,7 @@ func writeKeyFile(name string, keys int) error {
 	w := bufio.NewWriter(file)
 	fmt.Fprintln(w, "sha256,name,meta.customer")
 	for i := range keys {
-		fmt.Fprintf(w, "%x,key-%d,%d\n", sha256.Sum256([]byte(foreignKey(i))), i, i/4)
+		fmt.Fprintf(w, "%x,key-%d,%d\n", sha256.Sum256([]byte(foreignKey(i))), i, i/perCustomer)
 	}
 	return w.Flush()
 }

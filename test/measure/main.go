@@ -29,7 +29,7 @@ type experiment struct {
 }
 
 // longExperiments run only if the caller names them.
-var longExperiments = []string{"elections", "size", "identities"}
+var longExperiments = []string{"elections", "size", "identities", "customers"}
 
 const performancePage = "docs/performance.md"
 
@@ -50,6 +50,7 @@ var experiments = []experiment{
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
 	{"keys", performancePage, measureKeys},
+	{"customers", performancePage, measureCustomers},
 	{"idle", performancePage, measureIdle},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},
