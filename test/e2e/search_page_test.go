@@ -114,6 +114,9 @@ func TestSearchPage(t *testing.T) {
 		}
 	}
 
+	contains(p.run("near the limit"), "0 tokens")
+	contains(p.run("busiest keys"), "Accessor")
+
 	events := eventsPage.start("grove events")
 	c.await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
 
