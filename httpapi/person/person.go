@@ -165,14 +165,20 @@ func (a *addition) findEntity() error {
 	if err := a.api(http.MethodPost, "identity/lookup/entity", alias, &a.entity); err != nil {
 		return err
 	}
+	hasAccount := a.accountPath != "" && !a.needsAccount
+	// An interrupted run leaves an entity that it has not named yet.
+	unfinished := generatedName.MatchString(a.entity.Name) && a.entity.LastLogin == nil && !hasAccount
 	switch e := a.entity; {
 	case named.ID != "" && named.ID != e.ID:
 		return refuse("the entity %q exists, and does not have the account %s:%s: choose another name, or "+
 			"add that account as its alias first if it is the same person", named.Name, a.Method, a.Account)
+	case e.ID == "" && hasAccount:
+		return refuse("the account %s:%s exists, and its holder would get the new rights: choose another account, or "+
+			"create the entity %q with that alias first if it is the same person", a.Method, a.Account, a.Name)
 	case e.ID == "":
-	case named.ID == "" && !generatedName.MatchString(e.Name):
-		return refuse("the account %s:%s belongs to the entity %q: choose another account, or use that name",
-			a.Method, a.Account, e.Name)
+	case named.ID == "" && !unfinished:
+		return refuse("the account %s:%s belongs to the entity %q: choose another account, or rename that entity "+
+			"first if it is the same person", a.Method, a.Account, e.Name)
 	case e.Disabled:
 		return refuse("the entity %q is disabled: choose another name and account, or enable it first if it is "+
 			"the same person", e.Name)

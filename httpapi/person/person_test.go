@@ -87,6 +87,10 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	}
 	s.Post(root, "identity/entity/name/left", obj{"disabled": true}).Want(204)
 	s.Delete(root, "auth/userpass/users/gone").Want(204)
+	for _, name := range []string{"sam", "kim"} {
+		s.Post(root, "auth/userpass/users/"+name, obj{"password": "pw"}).Want(204)
+	}
+	s.Post("", "auth/userpass/login/sam", obj{"password": "pw"}).Want(200)
 	for want, r := range map[string]person.Request{
 		"is empty":             {Name: " "},
 		"no login method":      {Name: "amy", Method: "ldap"},
@@ -99,6 +103,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"no MFA method":        {Name: "amy", Passcodes: "phone"},
 		"does not have the":    {Name: "Admin"},
 		"belongs to the":       {Name: "amy", Account: "Here"},
+		"rename that entity":   {Name: "Sam Newhire", Account: "sam"},
+		"its holder would get": {Name: "Kim Newhire", Account: "kim"},
 		"is disabled":          {Name: "left"},
 		"has logged in before": {Name: "gone"},
 	} {
