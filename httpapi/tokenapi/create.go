@@ -3,6 +3,7 @@ package tokenapi
 import (
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -50,6 +51,8 @@ type tokenDraft struct {
 
 	budgets  []budget.Limits // to open, the outermost first
 	customer token.BudgetID  // 0 unless the role has a plan
+	// ownCustomer is the name of the creator's customer, if the role has no plan.
+	ownCustomer string
 }
 
 // draftToken describes the token that a request to path asks for, without its ID. The checks run in
@@ -63,7 +66,7 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 		d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
 		d.bindToCreator,
-		d.inheritProof, d.chooseUsageTracking,
+		d.inheritProof, d.chooseUsageTracking, d.inheritCustomer,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -281,9 +284,9 @@ func withoutLiveToken(rq *request.Context, name string) string {
 	if len(name) < request.MinKeyLength || !notInDisplayNames.MatchString(name) {
 		return name
 	}
-	words := strings.Fields(name)
+	words := slices.DeleteFunc(strings.Fields(name), func(word string) bool { return len(word) < request.MinKeyLength })
 	for _, word := range words[:min(len(words), maxNameWords)] {
-		if len(word) >= request.MinKeyLength && rq.Tokens().IsLive(word) {
+		if rq.Tokens().IsLive(word) {
 			rq.Warn("the display name has the value of a token, and was left out")
 			return ""
 		}

@@ -3,6 +3,7 @@ package tokenapi
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -45,6 +46,37 @@ func setKeyPlan(rq *request.Context, ro *tokenRole) error {
 	return nil
 }
 
+// inheritCustomer puts the customer of the creator into the metadata. Applications, locks and revocations
+// then find it in all tokens of that customer, also in orphans.
+func (d *tokenDraft) inheritCustomer() error {
+	rq := d.rq
+	if rq.Caller.Budget == 0 || d.role != nil && d.role.KeyPlan != "" {
+		return nil
+	}
+	var chain budget.Chain
+	read := func(m *fsm.Machine) {
+		if chain = m.TokenBudgets().Chain(rq.Caller.Budget, 0); chain.Customer() != nil {
+			account, _ := m.TokenBudgets().Account(chain.Customer().ID, 0)
+			d.ownCustomer = account.Name
+		}
+	}
+	if rq.Node.Store.View(read); len(chain) == 0 { // the replica may lag behind a batch token
+		if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+			return err
+		}
+		rq.Node.Store.View(read)
+	}
+	if _, given := d.rec.Meta[budget.CustomerKey]; d.ownCustomer != "" && !given {
+		meta := map[string]string{budget.CustomerKey: d.ownCustomer}
+		maps.Copy(meta, d.rec.Meta)
+		d.rec.Meta = meta
+	}
+	if _, err := d.customerOf(d.rec.Meta); err != nil {
+		return apierror.BadRequest("%v", err)
+	}
+	return nil
+}
+
 // chooseCustomer names the customer of a new token. An import does that for each of its keys.
 func (d *tokenDraft) chooseCustomer() (err error) {
 	if d.customer, err = d.customerOf(d.rec.Meta); err != nil {
@@ -57,10 +89,14 @@ func (d *tokenDraft) chooseCustomer() (err error) {
 // has no plan. Apply refuses a creator that is in another budget. One that is in none may still be the
 // key of a customer, from before its role had a plan.
 func (d *tokenDraft) customerOf(meta map[string]string) (token.BudgetID, error) {
+	name := meta[budget.CustomerKey]
 	if d.role == nil || d.role.KeyPlan == "" {
+		if d.ownCustomer != "" && name != d.ownCustomer {
+			return 0, fmt.Errorf("your token belongs to the customer %q, so its tokens need that value in the "+
+				"metadata key customer", d.ownCustomer)
+		}
 		return 0, nil
 	}
-	name := meta[budget.CustomerKey]
 	if name == "" {
 		return 0, fmt.Errorf("the role %q has a plan, so each key needs the name of its customer in the metadata: "+
 			"add customer=NAME", d.role.Name)

@@ -103,13 +103,17 @@ func TestHolderCannotLeaveItsCustomer(t *testing.T) {
 	key, claim := s.key("acme"), obj{"meta": obj{"customer": "other"}}
 	s.key("other")
 	s.Post(root, customerPath("acme"), obj{"plan": "pro"}).Want(204)
+	for _, path := range []string{"create", "create-orphan", "create/plain"} {
+		s.Post(key, "auth/token/"+path, claim).Refused(400, "belongs to the customer")
+	}
 	for name, made := range map[string]*apitest.Response{
-		"child":        s.Post(key, "auth/token/create", claim),
-		"orphan":       s.Post(key, "auth/token/create-orphan", claim),
-		"orphan batch": s.Post(key, "auth/token/create-orphan", apitest.Merged(claim, obj{"type": "batch"})),
-		"other role":   s.Post(key, "auth/token/create/plain", claim),
+		"child":        s.Post(key, "auth/token/create", nil),
+		"orphan":       s.Post(key, "auth/token/create-orphan", obj{"meta": obj{"job": "x"}}),
+		"orphan batch": s.Post(key, "auth/token/create-orphan", obj{"type": "batch"}),
+		"other role":   s.Post(key, "auth/token/create/plain", nil),
 		"own role":     s.issue(key, "acme"),
 	} {
+		made.Is("auth.metadata.customer", "acme")
 		if got := s.Get(made.Want(200).Text("auth.client_token"), ownBudget).Text("data.customer"); got != "acme" {
 			t.Errorf("%s: the customer is %q, want acme", name, got)
 		}
@@ -128,6 +132,28 @@ func TestHolderCannotLeaveItsCustomer(t *testing.T) {
 	accessor := s.Get(key, "auth/token/lookup-self").Text("data.accessor")
 	rotated := s.Post(root, "sys/grove/keys/rotate", obj{"accessor": accessor}).Want(200).Text("auth.client_token")
 	s.Get(rotated, ownBudget).Is("data.customer", "acme")
+}
+
+func TestLockOfACustomerCoversItsOrphans(t *testing.T) {
+	s := newShop(t)
+	key := s.key("acme")
+	var orphans []string
+	for _, body := range []obj{{}, {"type": "batch"}} {
+		orphans = append(orphans, s.Post(key, "auth/token/create-orphan", body).Want(200).Text("auth.client_token"))
+	}
+	s.Post(root, "sys/grove/locks/acme", obj{"filter": `meta.customer == "acme"`})
+	for _, orphan := range orphans {
+		s.Get(orphan, "auth/token/lookup-self").Refused(403, "lock")
+	}
+}
+
+func TestOneCheckCannotInflateTheBill(t *testing.T) {
+	s := newShop(t)
+	key := s.key("acme")
+	s.Post(root, customerPath("acme"), obj{"plan": "pro"}).Want(204)
+	s.check(key, 1000).Want(200)
+	s.check(key, 1001).Refused(400, "at most 1000")
+	s.customer("acme").Is("data.used", 1000)
 }
 
 func TestRoleWithAPlan(t *testing.T) {
@@ -189,6 +215,7 @@ func TestNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"BÜRO KÖLN": "too similar", "Ｂüro Köln": "too similar", "Bu\u0308ro Köln": "NFC", " ": "space", "acme ": "space",
 		"a  b": "space", "a\u00a0b": "printable", "a\u200bb": "printable", "a\nb": "printable", "..": "URL", "a/": "URL",
+		"a\u034f": "printable", "a\ufe0f": "printable", "\u3164": "printable",
 		"/": "URL", strings.Repeat("a", 129): "128 bytes",
 	} {
 		s.issue(root, name).Refused(400, want)

@@ -26,7 +26,7 @@ func ID(name string) (token.BudgetID, error) {
 	switch {
 	case name == "" || len(name) > budget.MaxCustomerName:
 		return 0, fmt.Errorf("the name of a customer has 1 to %d bytes", budget.MaxCustomerName)
-	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
+	case !utf8.ValidString(name) || strings.ContainsFunc(name, isInvisible):
 		return 0, errors.New("the name of a customer has only printable characters and plain spaces")
 	case strings.Join(strings.Fields(name), " ") != name:
 		return 0, errors.New("the name of a customer has no space at its start or end, and no doubled space")
@@ -37,4 +37,11 @@ func ID(name string) (token.BudgetID, error) {
 			"write a letter and its accent as one character")
 	}
 	return budget.CustomerID(norm.NFKC.String(cases.Fold().String(norm.NFKC.String(name)))), nil
+}
+
+// isInvisible also covers the fillers and selectors that Unicode counts as printable.
+func isInvisible(r rune) bool {
+	const blankBraille = '\u2800'
+	return !unicode.IsPrint(r) || r == blankBraille ||
+		unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 }
