@@ -276,7 +276,10 @@ func fullNameOf(rq *request.Context, name string) string {
 }
 
 // maxNameWords bounds the look-ups of withoutLiveToken.
-const maxNameWords = 4
+const maxNameWords = 8
+
+// keyLike matches a generated token without the punctuation around it.
+var keyLike = regexp.MustCompile(`\w[\w.-]*[\w-]`)
 
 // withoutLiveToken returns name, or "" if one of its words is a token that audit devices would not
 // recognize in a display name.
@@ -284,7 +287,9 @@ func withoutLiveToken(rq *request.Context, name string) string {
 	if len(name) < request.MinKeyLength || !notInDisplayNames.MatchString(name) {
 		return name
 	}
-	words := slices.DeleteFunc(strings.Fields(name), func(word string) bool { return len(word) < request.MinKeyLength })
+	words := slices.Concat(strings.Fields(name), keyLike.FindAllString(name, -1))
+	words = slices.DeleteFunc(words, func(word string) bool { return len(word) < request.MinKeyLength })
+	slices.SortStableFunc(words, func(a, b string) int { return len(b) - len(a) }) // keys are long
 	for _, word := range words[:min(len(words), maxNameWords)] {
 		if rq.Tokens().IsLive(word) {
 			rq.Warn("the display name has the value of a token, and was left out")

@@ -107,11 +107,11 @@ func TestHolderCannotLeaveItsCustomer(t *testing.T) {
 		s.Post(key, "auth/token/"+path, claim).Refused(400, "belongs to the customer")
 	}
 	for name, made := range map[string]*apitest.Response{
-		"child":        s.Post(key, "auth/token/create", nil),
-		"orphan":       s.Post(key, "auth/token/create-orphan", obj{"meta": obj{"job": "x"}}),
-		"orphan batch": s.Post(key, "auth/token/create-orphan", obj{"type": "batch"}),
-		"other role":   s.Post(key, "auth/token/create/plain", nil),
-		"own role":     s.issue(key, "acme"),
+		"child":      s.Post(key, "auth/token/create", nil),
+		"orphan":     s.Post(key, "auth/token/create-orphan", obj{"meta": obj{"job": "x"}}),
+		"batch":      s.Post(key, "auth/token/create", obj{"type": "batch"}),
+		"other role": s.Post(key, "auth/token/create/plain", nil),
+		"own role":   s.issue(key, "acme"),
 	} {
 		made.Is("auth.metadata.customer", "acme")
 		if got := s.Get(made.Want(200).Text("auth.client_token"), ownBudget).Text("data.customer"); got != "acme" {
@@ -137,13 +137,20 @@ func TestHolderCannotLeaveItsCustomer(t *testing.T) {
 func TestLockOfACustomerCoversItsOrphans(t *testing.T) {
 	s := newShop(t)
 	key := s.key("acme")
-	var orphans []string
-	for _, body := range []obj{{}, {"type": "batch"}} {
-		orphans = append(orphans, s.Post(key, "auth/token/create-orphan", body).Want(200).Text("auth.client_token"))
-	}
+	s.Post(key, "auth/token/create-orphan", obj{"type": "batch"}).Refused(400, "no orphan batch tokens")
+	orphan := s.Post(key, "auth/token/create-orphan", nil).Want(200).Text("auth.client_token")
 	s.Post(root, "sys/grove/locks/acme", obj{"filter": `meta.customer == "acme"`})
-	for _, orphan := range orphans {
-		s.Get(orphan, "auth/token/lookup-self").Refused(403, "lock")
+	s.Get(orphan, "auth/token/lookup-self").Refused(403, "lock")
+}
+
+func TestNameOfATokenKeepsNoLiveKey(t *testing.T) {
+	s := newShop(t)
+	key := s.key("acme")
+	for _, name := range []string{
+		"Schlüsselverwaltung Geschäftsführung Überwachungsdienst Zahlungsverkehr KEY", "Köln (KEY)", "Köln Key=KEY", "Köln KEY.",
+	} {
+		named := s.Token(obj{"display_name": strings.Replace(name, "KEY", key, 1)})
+		s.Get(named, "auth/token/lookup-self").Is("data.display_name", "token")
 	}
 }
 
@@ -303,15 +310,13 @@ func TestDeletionLosesNoUsageSilently(t *testing.T) {
 	s := newShop(t)
 	key := s.key("acme")
 	s.Delete(root, customerPath("acme")).Refused(400, "still has keys")
-	batch := s.Post(key, "auth/token/create-orphan", obj{"type": "batch"}).Want(200).Text("auth.client_token")
+	s.check(key, 1).Want(200)
 	s.Post(key, "auth/token/revoke-self", nil).Want(204)
 	s.Delete(root, customerPath("acme")).Refused(400, "recorded usage")
-	s.check(batch, 1).Want(200)
 	s.Delete(root, customerPath("acme")+"?erase_usage=true").Want(204)
 	s.Clock = s.Clock.Add(time.Second)
 	s.key("acme")
 	s.customer("acme").Is("data.used", 0)
-	s.check(batch, 1).Want(401)
 }
 
 func TestNoticeOfLowBudgets(t *testing.T) {
