@@ -211,8 +211,6 @@ type Response struct {
 	// Refusal is sent to the client instead of the response, but the writes are still committed.
 	// Only a second Then may set it.
 	Refusal error
-	// AfterLogin runs once the writes of a Login are committed.
-	AfterLogin func(ctx context.Context)
 	// Raw is a complete response body for a browser. It overrides Data and Keys.
 	Raw *Raw
 }

@@ -40,19 +40,28 @@ type OldServer interface {
 	// LookupSecretID returns the terms of a secret ID, and consumes none of its uses. It returns nil
 	// unless the role has that secret ID and that role ID.
 	LookupSecretID(ctx context.Context, role, roleID, secretID string) (*SecretID, error)
-	// AdmitSecretID reports whether the old server gives a token for a secret ID that it has. The check
-	// may spend one use there. For a limited one, it returns a function that destroys the original after
-	// the login. If that fails or is never called, a later check destroys the original of an adopted one.
-	AdmitSecretID(ctx context.Context, first FirstLogin) (admitted bool, destroy func(context.Context), err error)
+	// AdmitSecretID reports whether the old server gives a token for a secret ID that it has. It consumes
+	// none of its uses.
+	AdmitSecretID(ctx context.Context, l AppRoleLogin, limited bool) (bool, error)
+	// SpendUses consumes up to most uses of a secret ID, and fewer if that takes long. The result also
+	// holds after an error. A refusal of the old server is no error.
+	SpendUses(ctx context.Context, l AppRoleLogin, most uint32) (SpentUses, error)
+
+	// Begin starts a transaction on the present storage of the mount, apart from that of the request.
+	Begin() *Tx
+	// Commit applies a transaction at once, and waits until Begin shows the outcome. It returns ErrStartOver
+	// after a conflict. After any other error, the transaction may or may not be applied.
+	Commit(ctx context.Context, tx *Tx) error
 }
 
-// FirstLogin is the login that adopts a secret ID.
-type FirstLogin struct {
-	Role, RoleID, SecretID string
-	Terms                  *SecretID
-	// AdoptionKey is a key that the login writes to the storage of its mount, and that stays there.
-	AdoptionKey string
-}
+// AppRoleLogin holds the credentials of a login, and the name of their role.
+type AppRoleLogin struct{ Role, RoleID, SecretID string }
+
+// SpentUses counts the uses that Grove has consumed at the old server, and those that it may still get there.
+type SpentUses struct{ Spent, Left uint32 }
+
+// ErrStartOver makes a request run its handler again, on the present state.
+var ErrStartOver = errors.New("the storage of the mount has changed")
 
 // ErrNotAsked reports that a client has guessed too often, or that the old server cannot check a
 // password now. The login fails like one with wrong credentials, so that the client does not learn

@@ -205,7 +205,7 @@ func (a *Adoptions) merge(mg *restoreMerge) {
 		*a = present
 		a.revocations = a.revocations[:len(a.revocations):len(a.revocations)]
 		for e := range saved.All {
-			if !a.Has(e.Accessor) && !isWindowKey(e.Accessor) { // a present window or the floor covers a saved one
+			if !a.Has(e.Accessor) {
 				a.put(e)
 			}
 		}

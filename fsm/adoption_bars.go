@@ -48,9 +48,6 @@ func (m *Machine) revokedBeforeAdoption(c *AdoptToken, rec *token.Record, issued
 	if !m.meta.supports(MigrationVersion) {
 		return a.revocations.revokes(t, issued)
 	}
-	if a.windowBarred(c, issued) != 0 {
-		return true
-	}
 	e, revocations := m.tokens.revocationsFor(rec.Login.Entity)
 	return slices.ContainsFunc(revocations, func(r RecentRevocation) bool {
 		t.Unknown = func(c *filter.Condition) bool { return mayHaveChanged(c, rec, &e, r.At) }

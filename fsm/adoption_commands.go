@@ -171,8 +171,8 @@ type UpdateAdopted struct {
 	Error   string        `cbor:"3,keyasint,omitempty"`
 
 	// Since MigrationVersion.
-	Owed    []OwedRevocation    `cbor:"4,keyasint,omitempty"`
-	Settled []SettledRevocation `cbor:"5,keyasint,omitempty"`
+	Owed    []OwedRevocation `cbor:"4,keyasint,omitempty"`
+	Settled []token.Accessor `cbor:"5,keyasint,omitempty"` // the keys of owed revocations that have arrived
 	// Swept is AdoptionHold.LastUnswept from before a complete sweep.
 	Swept uint64 `cbor:"6,keyasint,omitempty"`
 	// Own bars the IDs of tokens that the cluster had before the first copy. An ID may have been chosen
@@ -183,9 +183,8 @@ type UpdateAdopted struct {
 	Unsent token.Accessor `cbor:"9,keyasint,omitempty"`
 	// Recheck comes with Checked.
 	Recheck Recheck `cbor:"10,keyasint,omitzero"`
-	// Survivors and SweepStart come with Swept.
-	Survivors  Survivors     `cbor:"11,keyasint,omitzero"`
-	SweepStart token.Instant `cbor:"12,keyasint,omitempty"`
+	// Survivors come with Swept.
+	Survivors Survivors `cbor:"11,keyasint,omitzero"`
 }
 
 func (*UpdateAdopted) Kind() Kind { return KindUpdateAdopted }
@@ -217,10 +216,10 @@ func (c *UpdateAdopted) updateBars(m *Machine) {
 	for _, o := range c.Owed {
 		m.oweNow(o)
 	}
-	for _, s := range c.Settled {
-		s.apply(m)
+	for _, key := range c.Settled {
+		a.owed = a.owed.Delete(string(key))
 	}
-	a.Hold.finishSweep(c.Swept, c.Survivors, min(c.SweepStart, m.meta.at))
+	a.Hold.finishSweep(c.Swept, c.Survivors)
 	if c.Error != "" {
 		a.Hold.SweepFailed = a.Hold.LastUnswept
 	}

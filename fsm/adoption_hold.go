@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -54,10 +55,6 @@ type AdoptionHold struct {
 	// check with an error.
 	LastHolder  uint64 `cbor:"14,keyasint,omitempty"`
 	SweepFailed uint64 `cbor:"15,keyasint,omitempty"`
-	// WindowEnd is the latest end of a window, by the cluster's clock. Sweeps repeat until one starts after it.
-	WindowEnd token.Instant `cbor:"16,keyasint,omitempty"`
-	// SweepStart is the start of the last complete sweep.
-	SweepStart token.Instant `cbor:"17,keyasint,omitempty"`
 }
 
 // Survivors describes the matches that a complete sweep has left, and that may have children. The CBOR
@@ -69,42 +66,18 @@ type Survivors struct {
 	Holders []string `cbor:"2,keyasint,omitempty"`
 }
 
-// OwedRevocation is a token or a secret ID that the old server has yet to end. The CBOR keys are on disk.
+// OwedRevocation is a token that the old server has yet to end. The CBOR keys are on disk.
 type OwedRevocation struct {
-	// Key is the token's accessor, or comes from OwedTokenKey or OwedSecretIDKey.
+	// Key is the token's accessor, or comes from OwedTokenKey.
 	Key token.Accessor `cbor:"1,keyasint"`
-	// Sealed names the credential, unless Key is its accessor.
+	// Sealed names the token, unless Key is its accessor.
 	Sealed string `cbor:"2,keyasint,omitempty"`
-	// Role is the LoginRoleKey of a secret ID, and Since the time at which its uses were read.
-	Role  token.Accessor `cbor:"3,keyasint,omitempty"`
-	Since token.Instant  `cbor:"4,keyasint,omitempty"`
 	// Suspects are the adopted tokens that may descend from the token. See AllChildren.
 	Suspects token.Instant `cbor:"5,keyasint,omitempty"`
 }
 
-// SettledRevocation removes an OwedRevocation.
-type SettledRevocation struct {
-	Key token.Accessor `cbor:"1,keyasint"`
-	// Destroyed is set for a secret ID that the old server no longer has, which is never owed again.
-	Destroyed bool `cbor:"2,keyasint,omitempty"`
-	// Role and Since are set if that secret ID may have spent uses there that it also has in Grove.
-	// They bar the tokens that the role issues from then until slowLogin after now.
-	Role  token.Accessor `cbor:"3,keyasint,omitempty"`
-	Since token.Instant  `cbor:"4,keyasint,omitempty"`
-	// Until stands for now, if it is set. Both times are then by the old server's clock.
-	Until token.Instant `cbor:"5,keyasint,omitempty"`
-}
-
 // OwedTokenKey returns the key of a token whose accessor is not known.
 func OwedTokenKey(h token.Hash) token.Accessor { return hashAsAccessor(h) }
-
-// OwedSecretIDKey returns the key of the secret ID with that accessor.
-func OwedSecretIDKey(accessor string) token.Accessor { return cutoffKey(":secret", accessor) }
-
-// LoginRoleKey stands for the tokens that an AppRole role issues at a path such as auth/approle/login.
-func LoginRoleKey(path, role string) token.Accessor {
-	return cutoffKey(":role", path+"\x00"+strings.ToLower(role))
-}
 
 // Owed returns the revocations that wait for the old server.
 func (a Adoptions) Owed() []OwedRevocation { return a.owed.Values() }
@@ -118,14 +91,11 @@ func (m *Machine) holdsAdoption() bool {
 
 func (a *Adoptions) owe(o OwedRevocation) {
 	earlier, owed := a.owed.Get(string(o.Key))
-	if o.Suspects = joinSuspects(o.Suspects, earlier.Suspects); owed && o.Suspects == earlier.Suspects ||
-		o.Role != "" && a.Has(o.Key) {
+	if o.Suspects = joinSuspects(o.Suspects, earlier.Suspects); owed && o.Suspects == earlier.Suspects {
 		return
 	}
-	if o.Role == "" {
-		a.Hold.Revocations++
-		a.Hold.suspect(o.Suspects)
-	}
+	a.Hold.Revocations++
+	a.Hold.suspect(o.Suspects)
 	if a.owed.Len() >= maxOwed {
 		a.Hold.Incomplete = true
 		return
@@ -184,16 +154,16 @@ func (h *AdoptionHold) addUnswept(at token.Instant) uint64 {
 
 // finishSweep narrows the hold to the possible children of the survivors. swept is LastUnswept from before
 // the sweep. A sweep that a later one has overtaken does not count.
-func (h *AdoptionHold) finishSweep(swept uint64, left Survivors, start token.Instant) {
-	if h.Unswept == 0 || swept == 0 || swept < h.Swept || swept == h.Swept && start < h.SweepStart {
+func (h *AdoptionHold) finishSweep(swept uint64, left Survivors) {
+	if h.Unswept == 0 || swept == 0 || swept < h.Swept {
 		return
 	}
-	h.Swept, h.SweepStart, h.Holders = swept, start, strings.Join(left.Holders, ",")
+	h.Swept, h.Holders = swept, strings.Join(left.Holders, ",")
 	if swept >= h.LastHeld {
 		h.Held, h.UnsweptParents = left.Suspects, left.Suspects != 0
 		h.Suspects = joinSuspects(h.Suspects, left.Suspects)
 	}
-	if swept >= h.LastUnswept && h.Held == 0 && h.Holders == "" && !h.hasOpenWindow() {
+	if swept >= h.LastUnswept && h.Held == 0 && h.Holders == "" {
 		h.Unswept = 0
 	}
 }
@@ -207,16 +177,6 @@ func (m *Machine) AwaitsSweep(c *AdoptToken) bool {
 	return h.Held != 0 && c.IssueTime >= h.Held || m.tokens.awaitsHolder(&c.Token, h.LastUnswept)
 }
 
-// hasOpenWindow reports whether a window may have barred tokens that were issued after the last sweep.
-func (h *AdoptionHold) hasOpenWindow() bool { return h.WindowEnd != 0 && h.SweepStart <= h.WindowEnd }
-
-// NeedsNewSweep reports whether a token of the old server may descend from one that a window bars, and
-// that is newer than the last sweep.
-func (m *Machine) NeedsNewSweep(c *AdoptToken) bool {
-	h := &m.adoptions.Hold
-	return c.HasParent && h.hasOpenWindow() && c.issued().Add(windowMargin) >= h.SweepStart
-}
-
 // raiseFloor bars all tokens that were issued until now, for revocations that are not known in detail.
 func (m *Machine) raiseFloor() {
 	if m.adoptions.Floor = m.meta.at; m.holdsAdoption() {
@@ -224,27 +184,10 @@ func (m *Machine) raiseFloor() {
 	}
 }
 
-func (s SettledRevocation) apply(m *Machine) {
-	a := &m.adoptions
-	if a.owed = a.owed.Delete(string(s.Key)); s.Destroyed {
-		a.put(Adoption{Accessor: s.Key})
-	}
-	switch {
-	case s.Until != 0:
-		m.barWindow(string(s.Role)+oldClock, s.Since, s.Until.Add(slowLogin))
-		a.Hold.WindowEnd = max(a.Hold.WindowEnd, m.meta.at.Add(slowLogin))
-	case s.Role != "":
-		end := max(s.Since, m.meta.at).Add(slowLogin)
-		m.barWindow(string(s.Role)+clusterClock, s.Since, end)
-		a.Hold.WindowEnd = max(a.Hold.WindowEnd, end)
-	}
-}
-
-// releaseHold is the decision of an operator. The secret IDs stay owed until the old server has
-// lost them, because they could still issue tokens.
+// releaseHold is the decision of an operator.
 func (a *Adoptions) releaseHold() {
 	a.Hold = AdoptionHold{Revocations: a.Hold.Revocations + 1, Failures: a.Hold.Failures + 1}
-	a.owed = a.owed.DeleteFunc(func(o OwedRevocation) bool { return o.Role == "" })
+	a.owed = ordered.Map[OwedRevocation]{}
 }
 
 // SweepVerdict tells a sweep what to do with a token of the old server.
@@ -257,10 +200,8 @@ const (
 	// SweepHold is for a token whose possible children are held while it lives. Either the match is in
 	// doubt, or only an operator may end such tokens at the old server, with their leases.
 	SweepHold SweepVerdict = 1
-	// SweepEnd is like SweepHold, for a token that was adopted before its bar, and must end in Grove.
-	SweepEnd SweepVerdict = 2
 	// SweepRevoke is for a token that the sweep revokes.
-	SweepRevoke SweepVerdict = 3
+	SweepRevoke SweepVerdict = 2
 )
 
 // clockMargin is the most by which AdoptToken.issued is too early, without the duration of the lookup.
@@ -271,9 +212,7 @@ const clockMargin = 2 * time.Second
 func (m *Machine) JudgeUnswept(c *AdoptToken, lookup time.Duration) (v SweepVerdict, left Survivors) {
 	a, rec, issued := &m.adoptions, &c.Token, c.issued()
 	since, hasParent := a.Hold.Unswept, c.HasParent
-	spentTwice := a.windowBarred(c, issued) >= since
-	adopted := m.tokens.findLive(Target{Accessor: rec.Accessor}) != 0
-	if since == 0 || adopted && !spentTwice {
+	if since == 0 || m.tokens.findLive(Target{Accessor: rec.Accessor}) != 0 {
 		return SweepIgnore, left
 	}
 	e, revocations := m.tokens.revocationsFor(rec.Login.Entity)
@@ -289,13 +228,6 @@ func (m *Machine) JudgeUnswept(c *AdoptToken, lookup time.Duration) (v SweepVerd
 		default:
 			left.Holders = append(left.Holders, holder)
 		}
-	}
-	if adopted {
-		match(SweepEnd, "")
-		return v, left
-	}
-	if spentTwice {
-		match(SweepHold, "")
 	}
 	t := m.tokens.detach(rec, "", m.meta.at)
 	for _, r := range revocations {

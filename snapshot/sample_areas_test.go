@@ -90,10 +90,10 @@ func sampleTokenControls(t testing.TB) *fsm.Machine {
 // sampleAdoptionHold makes a machine whose revocations wait for the old server.
 func sampleAdoptionHold(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, 7)
-	secretID := fsm.OwedRevocation{Key: "@secret", Sealed: "sealed", Role: "@role", Since: sampleTime}
+	byID := fsm.OwedRevocation{Key: fsm.OwedTokenKey(token.Hash{9}), Sealed: "sealed"}
 	b.applyEach(
 		&fsm.ConfigureAdoption{Config: fsm.AdoptionConfig{Address: fsm.NoAdoptionAddress}},
-		&fsm.UpdateAdopted{Owed: []fsm.OwedRevocation{secretID}, OwnBarred: true},
+		&fsm.UpdateAdopted{Owed: []fsm.OwedRevocation{byID}, OwnBarred: true},
 		&fsm.RevokeToken{Target: fsm.Target{Accessor: "unknown"}},
 		&fsm.RevokePrefix{Prefix: "auth/old"},
 	)
@@ -129,8 +129,7 @@ func sampleSuspension(t testing.TB) *fsm.Machine {
 	)
 	b.applyEach(
 		&fsm.RevokeOwn{Caller: fsm.Caller{Token: login.Hash, Epoch: b.caller().Epoch}, Entity: true, Unadopted: `role == "ci"`},
-		&fsm.UpdateAdopted{Settled: []fsm.SettledRevocation{{Key: "@secret", Destroyed: true, Role: "@role", Since: sampleTime}}},
-		&fsm.UpdateAdopted{Swept: 3, Survivors: fsm.Survivors{Suspects: sampleTime, Holders: []string{amy.String()}}},
+		&fsm.UpdateAdopted{Swept: 2, Survivors: fsm.Survivors{Suspects: sampleTime, Holders: []string{amy.String()}}},
 		&fsm.UpdateAdopted{Error: "the old server is down"},
 		&fsm.ConfigureAdoption{Detach: true},
 	)

@@ -46,7 +46,7 @@ type Checker struct {
 
 // Run starts a check in each check interval, until ctx ends. It starts one earlier after a revocation,
 // which may have ended adopted children at the old server, when suspended tokens only wait for a check, and
-// at the end of the adoption.
+// at the end of the adoption. After that end it checks only the attached tokens.
 func (c *Checker) Run(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -64,7 +64,15 @@ func (c *Checker) Run(ctx context.Context) {
 		arrived := a.Hold.Suspended != 0 && a.OwedCount() == 0 && a.Hold.Held == 0 && !a.Hold.Incomplete
 		ended := started < a.Config.Until && !a.Active(now)
 		early := (a.Hold.Revocations != followed || arrived || ended) && now >= rested
-		if !needed || !early && now.Sub(started) < a.Config.CheckInterval {
+		due := now.Sub(started) >= a.Config.CheckInterval
+		if !needed && due && a.HasAttachedChildren(now) {
+			started = now
+			if err := c.CheckChildren(ctx); err != nil && ctx.Err() == nil {
+				c.Log("failed to check at the old server whether the parents of adopted tokens still live: "+
+					"replace the tokens that `grove migrate stop -dry-run` lists, or detach them", "error", err)
+			}
+		}
+		if !needed || !early && !due {
 			continue
 		}
 		started = now
@@ -104,26 +112,54 @@ func (c *Checker) Check(ctx context.Context) error {
 
 // check returns the suspects that are left, why a revocation is left, and why a token was not checked.
 func (c *Checker) check(ctx context.Context, a fsm.Adoptions) (r fsm.Recheck, left, err error) {
-	old, err := Open(a.Config, c.Keys, c.Now)
-	if err == nil {
-		defer old.Close()
-		_, err = old.LookupSelf(ctx)
-	}
+	old, err := c.connect(ctx, a.Config)
 	if err != nil {
-		return r, nil, fmt.Errorf("%w: %w", errNotChecked, err)
+		return r, nil, err
 	}
+	defer old.Close()
 	unsent, unswept := old.SendOwed(ctx, c.Store, c.Keys, a.Owed(), retryTime), old.Sweep(ctx, c.Store)
 	if left = errors.Join(unsent, unswept); a.Hold.Incomplete {
 		left = errors.Join(left, ErrIncomplete)
 	}
 	sent, _ := c.state()
-	return a.Recheck(sent, unswept == nil), left, old.checkAll(ctx, c.Store, false)
+	return a.Recheck(sent, unswept == nil), left, old.checkAll(ctx, c.Store, everyToken)
 }
+
+// CheckChildren asks about the adopted tokens that must not outlive their parents at the old server. It
+// changes nothing there, and does not count as a check.
+func (c *Checker) CheckChildren(ctx context.Context) error {
+	a, _ := c.state()
+	old, err := c.connect(ctx, a.Config)
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	return old.checkAll(ctx, c.Store, func(m *fsm.Machine, rec *token.Record) bool {
+		return m.Adoptions().IsAttached(rec.Accessor)
+	})
+}
+
+// connect verifies Grove's token, without which the old server would seem to have lost all others.
+func (c *Checker) connect(ctx context.Context, config fsm.AdoptionConfig) (*OldServer, error) {
+	old, err := Open(config, c.Keys, c.Now)
+	if err == nil {
+		if _, err = old.LookupSelf(ctx); err == nil {
+			return old, nil
+		}
+		old.Close()
+	}
+	return nil, fmt.Errorf("%w: %w", errNotChecked, err)
+}
+
+// selection chooses the tokens of a check.
+type selection func(*fsm.Machine, *token.Record) bool
+
+func everyToken(*fsm.Machine, *token.Record) bool { return true }
 
 // checkAll makes the living adopted tokens follow the old server. It continues after a token that the old
 // server fails to describe, so that one damaged token does not hide the revocations of the others. It ends
 // if a whole batch fails.
-func (s *OldServer) checkAll(ctx context.Context, store Store, onlySuspects bool) (failure error) {
+func (s *OldServer) checkAll(ctx context.Context, store Store, selects selection) (failure error) {
 	var a fsm.Adoptions
 	store.View(func(m *fsm.Machine) { a = m.Adoptions() })
 	var batch []fsm.Adoption
@@ -131,7 +167,7 @@ func (s *OldServer) checkAll(ctx context.Context, store Store, onlySuspects bool
 		var wanted bool
 		store.View(func(m *fsm.Machine) {
 			rec, alive := m.LookupAccessor(e.Accessor, m.Now(token.InstantOf(s.now())))
-			wanted = alive && (!onlySuspects || m.IsSuspect(&rec))
+			wanted = alive && selects(m, &rec)
 		})
 		if !wanted {
 			continue

@@ -2,8 +2,8 @@ package adoption
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // ErrSecondFactor is the answer that a password or a secret ID alone gives no token.
@@ -44,13 +42,6 @@ func (s *OldServer) CheckPassword(ctx context.Context, mount, user, password str
 
 // login logs in, and revokes the token at once.
 func (s *OldServer) login(ctx context.Context, path string, credentials map[string]string) error {
-	return s.loginAnd(ctx, path, credentials, func(token.ID) {})
-}
-
-// loginAnd is like login, but calls inspect with the token before its revocation.
-func (s *OldServer) loginAnd(
-	ctx context.Context, path string, credentials map[string]string, inspect func(token.ID),
-) error {
 	answer, err := s.withToken("").post(ctx, escapePath(path), credentials)
 	if errors.Is(err, errInvalid) || errors.Is(err, ErrForbidden) || errors.Is(err, errNotFound) {
 		if bytes.Contains(answer, []byte("source address")) {
@@ -72,7 +63,6 @@ func (s *OldServer) loginAnd(
 	case body.Auth.Token == "":
 		return ErrSecondFactor
 	}
-	inspect(token.ID(body.Auth.Token))
 	_, _ = s.withToken(body.Auth.Token).post(ctx, "auth/token/revoke-self", nil) // otherwise it expires, and nobody has its ID
 	return nil
 }
@@ -82,8 +72,8 @@ func rolePath(mount, role string) string { return escapePath(mount + "role/" + r
 // isMissing reports the answers about a role or a secret ID that the old server lacks.
 func isMissing(err error) bool { return errors.Is(err, errInvalid) || errors.Is(err, errNotFound) }
 
-// SecretID returns the terms of a secret ID, or nil if the role lacks it.
-func (s *OldServer) SecretID(ctx context.Context, mount, role, secretID string) (*engine.SecretID, error) {
+// readSecretID returns the terms of a secret ID, or nil if the role lacks it.
+func (s *OldServer) readSecretID(ctx context.Context, mount, role, secretID string) (*engine.SecretID, error) {
 	payload, err := json.Marshal(map[string]string{"secret_id": secretID})
 	if err != nil {
 		return nil, err
@@ -107,12 +97,12 @@ func (s *OldServer) SecretID(ctx context.Context, mount, role, secretID string) 
 	return body.Data, nil
 }
 
-// LookupSecretID is like SecretID. It also returns nil if the role has another role ID, because it is
+// LookupSecretID is like readSecretID. It also returns nil if the role has another role ID, because it is
 // then not the original of Grove's role.
 func (s *OldServer) LookupSecretID(
 	ctx context.Context, mount, role, roleID, secretID string,
 ) (*engine.SecretID, error) {
-	terms, err := s.SecretID(ctx, mount, role, secretID)
+	terms, err := s.readSecretID(ctx, mount, role, secretID)
 	if terms == nil {
 		return nil, err
 	}
@@ -125,67 +115,64 @@ func (s *OldServer) LookupSecretID(
 	return terms, nil
 }
 
-// AdmitSecretID returns ErrLoginRefused unless the old server gives a token for a secret ID that it
-// has. A lookup does not tell that, and a login does. But a login spends a use, which racing first
-// logins would lose, and fails from Grove's address if the secret ID is bound to others. In these
-// cases AdmitSecretID reads the gates of the login instead. It returns the uses that it has spent.
-func (s *OldServer) AdmitSecretID(ctx context.Context, mount string, l engine.FirstLogin) (spent uint32, err error) {
-	role, roleID, secretID := l.Role, l.RoleID, l.SecretID
-	if l.Terms.Uses > 0 {
-		// An original that cannot be destroyed would keep its uses. Nobody has this random secret ID.
-		if err := s.Revoke(ctx, Revocation{Mount: mount, Role: role, SecretID: rand.Text()}); err != nil {
-			return 0, fmt.Errorf("a secret ID with limited uses is only adopted if Grove may destroy it: %w", err)
-		}
-		if err := s.inspectGates(ctx, mount, roleID); !errors.Is(err, errGatesHidden) {
-			return 0, err
-		}
-	}
-	err = s.login(ctx, mount+"login", map[string]string{"role_id": roleID, "secret_id": secretID})
-	if errors.Is(err, errAddress) {
-		if err = s.inspectGates(ctx, mount, roleID); errors.Is(err, errGatesHidden) {
-			err = fmt.Errorf("%w from Grove's address, and %w", ErrLoginRefused, err)
-		}
-		return 0, err
-	}
-	return 1, err
+func (s *OldServer) loginAs(ctx context.Context, mount string, l engine.AppRoleLogin) error {
+	return s.login(ctx, mount+"login", map[string]string{"role_id": l.RoleID, "secret_id": l.SecretID})
 }
 
-// maxSpentUses is the most uses of an original that Grove spends itself.
-const maxSpentUses = 10
-
-// RetireSecretID destroys the original r of an adopted secret ID, which should have that many uses. The
-// result bars the tokens that may stem from a use that Grove also counts.
-//
-// A destruction does not tell how many uses were left. Grove therefore spends few uses itself, which proves
-// that no other login has one, however slow it is. Of many uses it spends one, which tells the time of the
-// old server. A lookup then shows the uses that others have spent until then, and all later tokens of the
-// role are barred until the slowest login from before the destruction has ended.
-func (s *OldServer) RetireSecretID(
-	ctx context.Context, o fsm.OwedRevocation, r Revocation, roleID string, uses uint32,
-) (fsm.SettledRevocation, error) {
-	done, began := fsm.SettledRevocation{Key: o.Key, Destroyed: true}, s.now()
-	var own *Token // stays nil if the login or the lookup fails
-	path, credentials := r.Mount+"login", map[string]string{"role_id": roleID, "secret_id": r.SecretID}
-	if uses > maxSpentUses {
-		_ = s.loginAnd(ctx, path, credentials, func(id token.ID) { own, _ = s.Lookup(ctx, id) })
-	} else {
-		for uses > 0 && s.login(ctx, path, credentials) == nil {
-			uses--
+// AdmitSecretID returns ErrLoginRefused unless the old server gives a token for a secret ID that it
+// has. A lookup does not tell that, and a login does. But a login fails from Grove's address if the secret
+// ID is bound to others, and may spend a use even if it fails. In these cases AdmitSecretID reads the gates
+// of the login instead. A limited secret ID passes hidden gates, because SpendUses logs in with it.
+func (s *OldServer) AdmitSecretID(ctx context.Context, mount string, l engine.AppRoleLogin, limited bool) error {
+	if !limited {
+		if err := s.loginAs(ctx, mount, l); !errors.Is(err, errAddress) {
+			return err
 		}
 	}
-	terms, err := s.SecretID(ctx, r.Mount, r.Role, r.SecretID)
-	if err == nil {
-		err = s.Revoke(ctx, r)
+	switch err := s.inspectGates(ctx, mount, l.RoleID); {
+	case !errors.Is(err, errGatesHidden):
+		return err
+	case !limited:
+		return fmt.Errorf("%w from Grove's address, and %w", ErrLoginRefused, err)
+	}
+	return nil
+}
+
+// Bounds of one call of SpendUses.
+const (
+	maxSpentUses = 256
+	spendingTime = 3 * time.Second
+)
+
+// SpendUses logs in with a limited secret ID, of whose uses the old server has at most that many. Only
+// a login proves that no other client has a use: a destruction does not tell how many were left, and a
+// lookup may be outdated by then. The result also holds after an error.
+func (s *OldServer) SpendUses(
+	ctx context.Context, mount string, l engine.AppRoleLogin, most uint32,
+) (uses engine.SpentUses, err error) {
+	uses.Left = most
+	countLeft := func() error {
+		terms, err := s.LookupSecretID(ctx, mount, l.Role, l.RoleID, l.SecretID)
+		if err == nil {
+			uses.Left = min(uses.Left, cmp.Or(terms, new(engine.SecretID)).Uses)
+		}
+		return err
+	}
+	err = countLeft() // a login with a used-up secret ID would count towards the lockout of its role
+	for end := s.now().Add(spendingTime); err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && s.now().Before(end); {
+		if err = s.loginAs(ctx, mount, l); err == nil {
+			uses.Spent, uses.Left = uses.Spent+1, uses.Left-1
+		}
 	}
 	switch {
-	case terms == nil && uses == 0: // Grove has spent all uses itself
-	case terms == nil || own == nil || own.IssueTime.IsZero() || terms.Uses != uses-1:
-		done.Role, done.Since = o.Role, o.Since
-	default:
-		done.Role, done.Since = o.Role, token.InstantOf(own.IssueTime).Add(time.Nanosecond)
-		done.Until = done.Since.Add(s.now().Sub(began))
+	case errors.Is(err, errAddress): // Vault spends a use on each such attempt, so there must be no second one
+		uses.Left = 0
+		err = fmt.Errorf("%w from Grove's address, so a secret ID of %srole/%s with limited uses is not adopted: "+
+			"issue a new one in Grove", ErrLoginRefused, mount, l.Role)
+	case errors.Is(err, ErrLoginRefused), errors.Is(err, ErrSecondFactor):
+		_ = countLeft() // otherwise the next call corrects the number
 	}
-	return done, err
+	return uses, err
 }
 
 // SecretIDAccessors lists the accessors of the secret IDs of a role, which the old server may lack.

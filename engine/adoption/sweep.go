@@ -22,19 +22,19 @@ const releaseWarning = "after a release, the children that revoked tokens have a
 // those that certainly match. It narrows the hold to the possible children of the matches that are left.
 func (s *OldServer) Sweep(ctx context.Context, store Store) error {
 	var hold fsm.AdoptionHold
-	var start token.Instant
-	store.View(func(m *fsm.Machine) { hold, start = m.Adoptions().Hold, m.Now(token.InstantOf(s.now())) })
+	store.View(func(m *fsm.Machine) { hold = m.Adoptions().Hold })
 	if hold.Unswept == 0 {
 		return nil
 	}
 	survivors, left, err := s.revokeMatches(ctx, store)
 	if err == nil && hold.HasFailedHolders() {
-		err = s.checkAll(ctx, store, true) // the true children must end before the sweep lifts their suspension
+		// The true children must end before the sweep lifts their suspension.
+		err = s.checkAll(ctx, store, (*fsm.Machine).IsSuspect)
 	}
 	if err != nil {
 		return fmt.Errorf("searching the old server for revoked tokens: %w", err)
 	}
-	err = Propose(ctx, store, &fsm.UpdateAdopted{Swept: hold.LastUnswept, Survivors: left, SweepStart: start})
+	err = Propose(ctx, store, &fsm.UpdateAdopted{Swept: hold.LastUnswept, Survivors: left})
 	if len(survivors) == 0 {
 		return err
 	}
@@ -83,10 +83,7 @@ func (s *OldServer) sweepOne(ctx context.Context, store Store, accessor token.Ac
 	var verdict fsm.SweepVerdict
 	lookup := s.now().Sub(asked)
 	store.View(func(m *fsm.Machine) { verdict, left = m.JudgeUnswept(t.describe(token.Hash{}), lookup) })
-	switch {
-	case verdict == fsm.SweepEnd:
-		return left, Propose(ctx, store, &fsm.UpdateAdopted{Changes: []fsm.AdoptionChange{{Accessor: accessor}}})
-	case verdict != fsm.SweepRevoke || slices.Contains(t.Policies, policy.Root):
+	if verdict != fsm.SweepRevoke || slices.Contains(t.Policies, policy.Root) {
 		return left, nil
 	}
 	if err = s.Revoke(ctx, Revocation{Accessor: accessor}); errors.Is(err, ErrForbidden) {
@@ -106,10 +103,4 @@ func unlessUnknown(err error) error {
 		return nil
 	}
 	return err
-}
-
-// NeedsNewSweep reports whether t may descend from a barred token that is newer than the last sweep.
-func (t *Token) NeedsNewSweep(store Store) (needs bool) {
-	store.View(func(m *fsm.Machine) { needs = m.NeedsNewSweep(t.describe(token.Hash{})) })
-	return needs
 }

@@ -40,58 +40,59 @@ func (r *role) bars(tx *engine.Tx, name string) bool {
 }
 
 // adoptSecret stores the secret ID of a login with its terms at the old server, if the role lacks
-// it, and returns these terms. The login must then pass admitSecret.
-func (r *role) adoptSecret(ctx context.Context, rq *engine.Request, roleID string) (*engine.SecretID, error) {
+// it. The login must then pass admitSecret.
+func (r *role) adoptSecret(ctx context.Context, rq *engine.Request, roleID string) (adopted bool, err error) {
 	text := strings.TrimSpace(rq.Text("secret_id"))
 	if rq.Adoption() != engine.Adopting || text == "" || r == dummyRole {
-		return nil, nil
+		return false, nil
 	}
 	sum := r.hashSecret(text)
 	if _, stored := rq.Storage.Find(r.secretKey(sum)); stored || r.bars(rq.Storage, sum) {
-		return nil, nil
+		return false, nil
 	}
 	terms, err := rq.OldServer.LookupSecretID(ctx, r.name, roleID, text)
 	if errors.Is(err, engine.ErrNotAsked) {
-		return nil, &engine.Denied{Alias: roleID, Text: invalidCredentials, Uncounted: true}
+		return false, r.refusalOrError(err)
 	}
 	if terms == nil || r.bars(rq.Storage, terms.Accessor) {
-		return nil, err
+		return false, err
 	}
 	if revoked, err := r.revokedWithRole(rq, terms); revoked || err != nil {
-		return nil, err
+		return false, err
 	}
 	if _, taken := rq.Storage.Find(r.accessorKey(terms.Accessor)); taken {
-		return nil, nil
+		return false, nil
 	}
 	r.bar(rq, terms.Accessor)
 	r.bar(rq, sum)
 	rq.Storage.Put(r.accessorKey(terms.Accessor), []byte(sum))
-	return terms, rq.Storage.Save(r.secretKey(sum), adoptedEntry(terms, rq.Now))
+	return true, rq.Storage.Save(r.secretKey(sum), adoptedEntry(terms, rq.Now))
 }
 
-// admitSecret refuses the first login with a secret ID if the old server would refuse it. It is the
-// last check, because it may spend a use there. For a limited secret ID it returns a function that
-// destroys the original, so that its uses do not count twice.
-func (r *role) admitSecret(
-	ctx context.Context, rq *engine.Request, terms *engine.SecretID,
-) (retire func(context.Context), err error) {
-	admitted, retire, err := rq.OldServer.AdmitSecretID(ctx, engine.FirstLogin{
-		Role: r.name, RoleID: r.ID, SecretID: strings.TrimSpace(rq.Text("secret_id")), Terms: terms,
-		AdoptionKey: r.barKey(terms.Accessor),
-	})
-	switch {
-	case err != nil && !errors.Is(err, engine.ErrNotAsked):
-		return nil, err
-	case !admitted:
-		return nil, &engine.Denied{Alias: r.ID, Text: invalidCredentials, Uncounted: true}
+// admitSecret refuses the first login with a secret ID if the old server would refuse it.
+func (r *role) admitSecret(ctx context.Context, rq *engine.Request, s *secretEntry) error {
+	if admitted, err := rq.OldServer.AdmitSecretID(ctx, r.oldLogin(rq), s.Uses > 0); !admitted {
+		return r.refusalOrError(err)
 	}
-	return retire, nil
+	return nil
+}
+
+func (r *role) oldLogin(rq *engine.Request) engine.AppRoleLogin {
+	return engine.AppRoleLogin{Role: r.name, RoleID: r.ID, SecretID: strings.TrimSpace(rq.Text("secret_id"))}
+}
+
+// refusalOrError ends a login that the old server has not admitted. err is nil if it has refused.
+func (r *role) refusalOrError(err error) error {
+	if err != nil && !errors.Is(err, engine.ErrNotAsked) {
+		return err
+	}
+	return &engine.Denied{Alias: strings.TrimSpace(r.ID), Text: invalidCredentials, Uncounted: true}
 }
 
 func adoptedEntry(terms *engine.SecretID, now token.Instant) *secretEntry {
 	s := &secretEntry{
-		Accessor: terms.Accessor, Uses: terms.Uses, TTL: time.Duration(terms.TTLSeconds) * time.Second, Created: now,
-		Updated:  now,
+		Accessor: terms.Accessor, Uses: terms.Uses, Unmoved: terms.Uses,
+		TTL: time.Duration(terms.TTLSeconds) * time.Second, Created: now, Updated: now,
 		Metadata: terms.Metadata, CIDRs: terms.CIDRs, TokenCIDRs: terms.TokenCIDRs,
 	}
 	if terms.Created.Unix() > 0 && terms.Created.Before(now.Time()) {
@@ -114,7 +115,15 @@ func RolesWithSecretIDs(s storage.Store) (names []string) {
 	return names
 }
 
-// KnowsAccessor reports whether a secret ID of the old server was adopted or destroyed in Grove.
+// KnowsAccessor reports whether a secret ID of the old server was adopted with all its uses, or destroyed
+// in Grove.
 func KnowsAccessor(s storage.Store, roleName, accessor string) bool {
-	return (&role{name: roleName}).bars(engine.NewTx(s), accessor)
+	r, tx := &role{name: roleName}, engine.NewTx(s)
+	var entry secretEntry
+	if sum, stored := tx.Find(r.accessorKey(accessor)); stored {
+		if _, err := tx.Load(r.secretKey(string(sum)), &entry); err != nil {
+			return false
+		}
+	}
+	return entry.Unmoved == 0 && r.bars(tx, accessor)
 }

@@ -36,7 +36,7 @@ func login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, err
 	}
 	s := new(secretEntry)
-	var adopted *engine.SecretID
+	var adopted bool
 	if !r.NoSecretID {
 		if adopted, err = r.adoptSecret(ctx, rq, id); err != nil {
 			return nil, err
@@ -49,8 +49,11 @@ func login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		return nil, addressError(rq, "role")
 	}
 	rs, err := r.loginResponse(s, generated && !r.NoSecretID)
-	if err == nil && adopted != nil {
-		rs.AfterLogin, err = r.admitSecret(ctx, rq, adopted)
+	if err == nil && adopted {
+		err = r.admitSecret(ctx, rq, s)
+	}
+	if err == nil {
+		err = r.consumeUse(ctx, rq, s)
 	}
 	if err != nil {
 		return nil, err
@@ -119,14 +122,13 @@ func findByRoleID(rq *engine.Request, id string) (*role, error) {
 	return r, err
 }
 
-// authenticate validates the secret ID of the request and consumes one use of it.
+// authenticate validates the secret ID of the request.
 func authenticate(rq *engine.Request, r *role, id string) (*secretEntry, error) {
 	text := strings.TrimSpace(rq.Text("secret_id"))
 	if text == "" { // the same error for dummyRole
 		return nil, engine.Invalid("missing secret_id")
 	}
-	sum := r.hashSecret(text)
-	s, err := r.loadSecret(rq, sum)
+	s, err := r.loadSecret(rq, r.hashSecret(text))
 	switch {
 	case err != nil:
 		return nil, err
@@ -143,14 +145,18 @@ func authenticate(rq *engine.Request, r *role, id string) (*secretEntry, error) 
 	case !engine.AddressAllowed(s.CIDRs, rq.Client.Address):
 		return nil, addressError(rq, "secret ID")
 	}
-	return s, r.consumeUse(rq, sum, s)
+	return s, nil
 }
 
 // consumeUse decrements the uses of a limited secret ID, and deletes it after the last one.
-func (r *role) consumeUse(rq *engine.Request, sum string, s *secretEntry) error {
-	switch s.Uses {
-	case 0:
+func (r *role) consumeUse(ctx context.Context, rq *engine.Request, s *secretEntry) error {
+	if s.Uses == 0 {
 		return nil
+	}
+	sum := r.hashSecret(rq.Text("secret_id"))
+	switch s.Uses {
+	case s.Unmoved:
+		return r.moveUses(ctx, rq, sum, s)
 	case 1:
 		r.deleteSecret(rq, sum, s)
 		return nil

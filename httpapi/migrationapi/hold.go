@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -33,20 +31,17 @@ var errUnswept = errors.New("it may descend from a barred token that still lives
 
 // sweeper lets the requests of a node share their sweeps.
 type sweeper struct {
-	starts atomic.Uint64
-	mu     sync.Mutex
-	tried  uint64 // fsm.AdoptionHold.LastUnswept
-	err    error
+	mu    sync.Mutex
+	tried uint64 // fsm.AdoptionHold.LastUnswept
+	err   error
 }
 
-// sweep tries one sweep for each revocation. With fresh, that sweep must also start after the call.
-func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer, fresh bool) error {
+// sweep tries one sweep for each revocation.
+func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer) error {
 	state, _ := readState(rq.Node)
-	last, starts := state.Hold.LastUnswept, s.starts.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tried < last || fresh && s.starts.Load() == starts {
-		s.starts.Add(1)
+	if last := state.Hold.LastUnswept; s.tried < last {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), sweepWait)
 		defer cancel()
 		s.tried, s.err = last, old.Sweep(ctx, rq.Node.Store)
@@ -54,8 +49,8 @@ func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer, fresh bool
 	return s.err
 }
 
-// lookupForAdoption describes a token after the revocations that may end it with a parent, or bar it
-// with its secret ID. held is the reason if they cannot be completed now.
+// lookupForAdoption describes a token after the revocations that may end it with a parent.
+// held is the reason if they cannot be completed now.
 func (a *API) lookupForAdoption(
 	rq *request.Context, old *adoption.OldServer, id token.ID,
 ) (t *adoption.Token, held, err error) {
@@ -63,20 +58,16 @@ func (a *API) lookupForAdoption(
 	if t, err = old.LookupForAdoption(rq.Ctx, id); err != nil {
 		return nil, nil, err
 	}
-	owed, hold := state.Owed(), state.Hold
-	if t.Orphan {
-		role := fsm.LoginRoleKey(t.Path, t.Meta["role_name"])
-		owed = slices.DeleteFunc(owed, func(o fsm.OwedRevocation) bool { return o.Role != role })
-		hold = fsm.AdoptionHold{}
-	}
 	switch {
-	case hold.Incomplete:
+	case t.Orphan:
+		return t, nil, nil
+	case state.Hold.Incomplete:
 		return t, adoption.ErrIncomplete, nil
-	case len(owed) == 0 && hold.Unswept == 0:
+	case state.OwedCount() == 0 && state.Hold.Unswept == 0:
 		return t, nil, nil
 	}
-	held = old.SendOwed(rq.Ctx, rq.Node.Store, rq.Node.Keys, owed, revocationWait)
-	if held == nil && !t.Orphan {
+	held = old.SendOwed(rq.Ctx, rq.Node.Store, rq.Node.Keys, state.Owed(), revocationWait)
+	if held == nil {
 		held = a.sweepIfNeeded(rq, old, t)
 	}
 	if held == nil {
@@ -85,19 +76,18 @@ func (a *API) lookupForAdoption(
 	return t, held, err
 }
 
-// sweepIfNeeded passes a read barrier, because the destruction of a secret ID may just have called for a sweep.
+// sweepIfNeeded returns an error while t may descend from a match that lives at the old server.
 func (a *API) sweepIfNeeded(rq *request.Context, old *adoption.OldServer, t *adoption.Token) error {
 	store := rq.Node.Store
 	if err := store.Barrier(rq.Ctx); err != nil {
 		return err
 	}
-	fresh := t.NeedsNewSweep(store)
-	if !fresh && !t.AwaitsSweep(store) {
+	if !t.AwaitsSweep(store) {
 		return nil
 	}
-	left := a.sweeper.sweep(rq, old, fresh)
+	left := a.sweeper.sweep(rq, old)
 	// The state decides, because a sweep may narrow the hold, and another node's may widen it.
-	if store.Barrier(rq.Ctx) == nil && !t.AwaitsSweep(store) && (fresh && left == nil || !t.NeedsNewSweep(store)) {
+	if store.Barrier(rq.Ctx) == nil && !t.AwaitsSweep(store) {
 		return nil
 	}
 	return cmp.Or(left, errUnswept)

@@ -3,7 +3,6 @@ package migrationapi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -13,6 +12,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
+
+var usesFeature = request.Feature{Name: "the adoption of a secret ID with limited uses", Since: fsm.MigrationVersion}
 
 // Logins implements request.Adopter.
 func (a *API) Logins(rq *request.Context) engine.OldServer { return logins{a, rq} }
@@ -66,64 +67,71 @@ func (l logins) LookupSecretID(ctx context.Context, role, roleID, secretID strin
 	return terms, err
 }
 
-func (l logins) AdmitSecretID(
-	ctx context.Context, first engine.FirstLogin,
-) (admitted bool, destroy func(context.Context), err error) {
-	mount := l.rq.Mount.Entry.Path
-	var spent uint32
-	admitted, err = l.ask(ctx, []string{first.RoleID, first.SecretID}, func(old *adoption.OldServer) (_ bool, err error) {
-		spent, err = old.AdmitSecretID(ctx, mount, first)
-		return true, err
-	})
-	if !admitted || first.Terms.Uses == 0 {
-		return admitted, nil, err
-	}
-	// The destruction is owed before the login, because this node may stop right after it.
-	o := fsm.OwedRevocation{
-		Key: fsm.OwedSecretIDKey(first.Terms.Accessor), Role: fsm.LoginRoleKey(mount+"login", first.Role),
-		Since: l.rq.State.Now,
-	}
-	r := adoption.Revocation{Mount: mount, Role: first.Role, SecretID: first.SecretID, AdoptionKey: first.AdoptionKey}
-	if err := owe(l.rq, o, r); err != nil {
-		return false, nil, err
-	}
-	return true, func(ctx context.Context) { l.destroySecretID(ctx, o, r, first.RoleID, first.Terms.Uses-spent) }, nil
-}
-
-// destroySecretID destroys the original of an adopted secret ID, which should have that many uses.
-func (l logins) destroySecretID(
-	ctx context.Context, o fsm.OwedRevocation, r adoption.Revocation, roleID string, uses uint32,
-) {
-	n := l.rq.Node
-	var settled fsm.SettledRevocation
-	old, err := l.api.oldServer(n)
-	if err == nil {
-		settled, err = old.RetireSecretID(ctx, o, r, roleID, uses)
-	}
-	if err != nil {
-		const problem = "an adopted secret ID keeps its uses at the old server until it is destroyed there"
-		l.rq.Advise(problem)
-		l.api.count(resultFailed, fmt.Errorf("%srole/%s: %s: %w", r.Mount, r.Role, problem, err))
-		n.Log.Warn(problem, "mount", r.Mount, "role", r.Role, "error", err)
-		return
-	}
-	l.api.storeSettled(ctx, n, settled)
-}
-
-// ask is API.ask for the credentials of a login. It remembers a refusal for a short time.
-func (l logins) ask(
-	ctx context.Context, credentials []string, question func(*adoption.OldServer) (bool, error),
-) (bool, error) {
-	rq := l.rq
-	if !rq.State.BarrierPassed { // the cluster may have the credentials by now
-		return false, apierror.ErrStale
-	}
-	key := rq.KeyResolver().KeyHash(token.ID(rq.Mount.Entry.UUID + "\x00" + strings.Join(credentials, "\x00")))
-	if l.api.refused.has(key, rq.Node.Now()) {
+func (l logins) AdmitSecretID(ctx context.Context, login engine.AppRoleLogin, limited bool) (bool, error) {
+	if limited && usesFeature.Missing(l.rq.Node) { // a node of an earlier release would admit all stored uses
+		l.api.report(usesFeature.Refusal())
 		return false, nil
 	}
-	known, err := l.api.ask(ctx, rq, func(old *adoption.OldServer) (bool, error) {
-		known, err := question(old)
+	return l.ask(ctx, []string{login.RoleID, login.SecretID}, func(old *adoption.OldServer) (bool, error) {
+		return true, old.AdmitSecretID(ctx, l.rq.Mount.Entry.Path, login, limited)
+	})
+}
+
+func (l logins) SpendUses(ctx context.Context, login engine.AppRoleLogin, most uint32) (engine.SpentUses, error) {
+	uses := engine.SpentUses{Left: most}
+	_, err := l.askOnce(ctx, []string{login.RoleID, login.SecretID}, func(old *adoption.OldServer) (_ bool, err error) {
+		uses, err = old.SpendUses(ctx, l.rq.Mount.Entry.Path, login, most)
+		return uses.Spent > 0, err
+	})
+	return uses, err
+}
+
+func (l logins) Begin() (tx *engine.Tx) {
+	l.rq.Node.Store.View(func(m *fsm.Machine) { tx = engine.NewTx(m.MountTable().Storage(l.rq.Mount.Entry.UUID)) })
+	return tx
+}
+
+func (l logins) Commit(ctx context.Context, tx *engine.Tx) error {
+	store, mount := l.rq.Node.Store, l.rq.Mount.Entry
+	c := &fsm.Transact{Mount: mount.Path, UUID: mount.UUID}
+	store.View(func(m *fsm.Machine) { c.Caller.Epoch = m.Epoch() })
+	tx.Into(c)
+	r, err := store.Propose(ctx, c)
+	if err == nil {
+		err = store.Barrier(ctx)
+	}
+	switch {
+	case err != nil:
+		return fsm.Errorf(fsm.Unavailable, "the login has issued no token: %v", err)
+	case r.Stale:
+		return engine.ErrStartOver
+	}
+	return r.Err()
+}
+
+// question reports whether the old server knows a credential.
+type question func(*adoption.OldServer) (bool, error)
+
+// ask is like askOnce, for an answer that holds only with the entries that the login has read.
+func (l logins) ask(ctx context.Context, credentials []string, q question) (bool, error) {
+	if !l.rq.State.BarrierPassed { // the cluster may have the credentials by now
+		return false, apierror.ErrStale
+	}
+	known, err := l.askOnce(ctx, credentials, q)
+	if err == nil {
+		err = l.requireUnchanged(ctx)
+	}
+	return known && err == nil, err
+}
+
+// askOnce is API.ask for the credentials of a login. It remembers a refusal for a short time.
+func (l logins) askOnce(ctx context.Context, credentials []string, q question) (bool, error) {
+	key := l.rq.KeyResolver().KeyHash(token.ID(l.rq.Mount.Entry.UUID + "\x00" + strings.Join(credentials, "\x00")))
+	if l.api.refused.has(key, l.rq.Node.Now()) {
+		return false, nil
+	}
+	known, err := l.api.ask(ctx, l.rq, func(old *adoption.OldServer) (bool, error) {
+		known, err := q(old)
 		if errors.Is(err, adoption.ErrSecondFactor) || errors.Is(err, adoption.ErrLoginRefused) ||
 			errors.Is(err, adoption.ErrForbidden) { // trying again does not help
 			l.api.report(err)
@@ -131,23 +139,17 @@ func (l logins) ask(
 		}
 		return known, err
 	})
-	switch {
-	case errors.Is(err, errTooManyGuesses):
+	if errors.Is(err, errTooManyGuesses) {
 		return false, engine.ErrNotAsked
-	case err != nil:
-		return known, err
 	}
-	if err := l.requireUnchanged(ctx); err != nil {
-		return false, err
+	if err == nil && !known {
+		l.api.refused.add(key, l.rq.Node.Now())
 	}
-	if !known {
-		l.api.refused.add(key, rq.Node.Now())
-	}
-	return known, nil
+	return known, err
 }
 
 // requireUnchanged makes a login start over if the adoption has ended, or the entries that it has read
-// have changed. Another request may have adopted the secret ID and destroyed the original since this
+// have changed. Another request may have adopted the secret ID and spent the original since this
 // one's read barrier.
 func (l logins) requireUnchanged(ctx context.Context) error {
 	store, mount := l.rq.Node.Store, l.rq.Mount

@@ -25,10 +25,11 @@ const (
 		"see `grove migrate stop -dry-run`"
 	childrenStayAttached = "Adopted tokens that had a parent at the old server end at their present deadlines, even " +
 		"periodic ones, and the revocation of an adopted token suspends those that may descend from it. " +
-		"They outlive a parent that expires or is revoked at the old server, so replace them. " +
+		"They end with their parents only while Grove can ask the old server, so replace them before you shut it " +
+		"down or revoke Grove's token there. " +
 		"`grove migrate stop -detach` lets them outlive their parents in every case"
 	parentsUnknown = "The adoption has ended, so this revocation does not reach the old server. Adopted tokens " +
-		"that descend from a token there work until their deadlines: `grove migrate stop -dry-run` lists them"
+		"that descend from a token there work until you revoke it there: `grove migrate stop -dry-run` lists them"
 	disabledOnlyHere = "Tokens of the old server that descend from this entity's, but have another entity, keep " +
 		"working. During the adoption, an offboarding ends them"
 	childrenSurvive = "The revocation does not reach the old server. Children that the token has there " +
@@ -163,18 +164,15 @@ func adviseUnsent(rq *request.Context) {
 }
 
 // oweToken stores the revocation of a token that the cluster lacks. Package fsm stores all others itself.
-func oweToken(rq *request.Context, id token.ID, suspects token.Instant) error {
-	r := adoption.Revocation{Token: id}
-	return owe(rq, fsm.OwedRevocation{Key: owedKey(rq, r), Suspects: suspects}, r)
-}
-
-func owe(rq *request.Context, o fsm.OwedRevocation, r adoption.Revocation) (err error) {
+func oweToken(rq *request.Context, id token.ID, suspects token.Instant) (err error) {
 	switch {
 	case holdFeature.Missing(rq.Node):
 		return nil
 	case rq.Node.Keys == nil:
 		return request.ErrNoKeys
 	}
+	r := adoption.Revocation{Token: id}
+	o := fsm.OwedRevocation{Key: owedKey(rq, r), Suspects: suspects}
 	if o.Sealed, err = r.Seal(rq.Node.Keys); err != nil {
 		return err
 	}
@@ -184,22 +182,18 @@ func owe(rq *request.Context, o fsm.OwedRevocation, r adoption.Revocation) (err 
 	return nil
 }
 
-// settle records that the old server has ended tokens.
+// settle records that the old server has ended tokens. It only reports a failure, because the next check
+// repeats what is still owed.
 func (a *API) settle(rq *request.Context, revocations ...adoption.Revocation) {
-	var settled []fsm.SettledRevocation
-	for _, r := range revocations {
-		settled = append(settled, fsm.SettledRevocation{Key: owedKey(rq, r)})
-	}
-	a.storeSettled(rq.Ctx, rq.Node, settled...)
-}
-
-// storeSettled only reports a failure, because the next check repeats what is still owed.
-func (a *API) storeSettled(ctx context.Context, n *request.Node, settled ...fsm.SettledRevocation) {
-	if holdFeature.Missing(n) {
+	if holdFeature.Missing(rq.Node) {
 		return
 	}
-	for batch := range slices.Chunk(settled, fsm.MaxAdoptionChanges) {
-		if err := adoption.Propose(ctx, n.Store, &fsm.UpdateAdopted{Settled: batch}); err != nil {
+	for batch := range slices.Chunk(revocations, fsm.MaxAdoptionChanges) {
+		c := new(fsm.UpdateAdopted)
+		for _, r := range batch {
+			c.Settled = append(c.Settled, owedKey(rq, r))
+		}
+		if err := adoption.Propose(rq.Ctx, rq.Node.Store, c); err != nil {
 			a.report(err)
 		}
 	}

@@ -48,40 +48,15 @@ func (p *pair) restrictOperator(rules string) {
 	p.start()
 }
 
-func TestLimitedSecretIDNeedsTheRightToDestroyIt(t *testing.T) {
-	p, roleID := newRolePair(t)
-	p.restrictOperator("")
-	id, _ := p.oldSecretID(obj{"num_uses": 1})
-	appRoleLogin(p.Server, roleID, id).Want(400)
-	appRoleLogin(p.old, roleID, id).Want(200)
-}
-
 func TestCheckByLoginCostsNoUseAndLeavesNoToken(t *testing.T) {
 	p, roleID := newRolePair(t)
-	p.restrictOperator(`path "auth/m/role/r/secret-id/destroy" { capabilities = ["update"] }`)
+	p.restrictOperator("")
 	tokens := p.old.Get(root, "auth/token/accessors?list=true").At("data.keys")
 	id, _ := p.oldSecretID(obj{"num_uses": 2})
 	for _, status := range []int{200, 200, 400} {
 		appRoleLogin(p.Server, roleID, id).Want(status)
 	}
 	p.old.Get(root, "auth/token/accessors?list=true").Is("data.keys", tokens)
-	appRoleLogin(p.old, roleID, id).Want(400)
-}
-
-func TestFailedDestructionIsRepeated(t *testing.T) {
-	p, roleID := newRolePair(t)
-	id, _ := p.oldSecretID(obj{"num_uses": 1})
-	destructions := 0
-	p.before = func(r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/destroy") {
-			destructions++
-		}
-		p.down.Store(destructions == 2 && strings.HasSuffix(r.URL.Path, "/destroy")) // the first tests the right
-	}
-	appRoleLogin(p.Server, roleID, id).Want(200).Advises("keeps its uses")
-	if err := p.check(); err != nil {
-		t.Fatal(err)
-	}
 	appRoleLogin(p.old, roleID, id).Want(400)
 }
 
@@ -117,23 +92,28 @@ func TestChangeInGroveDuringAFirstLoginStopsIt(t *testing.T) {
 			p.Post(root, role+"/secret-id/destroy", obj{"secret_id": id}).Want(204)
 		},
 		"destruction by accessor": func(p *pair, _, accessor string) {
-			p.Post(root, role+"/secret-id-accessor/destroy", obj{"secret_id_accessor": accessor}).Want(200)
+			p.Post(root, role+"/secret-id-accessor/destroy", obj{"secret_id_accessor": accessor}) // warns unless it is stored
 		},
 		"deletion of the role": func(p *pair, _, _ string) { p.Delete(root, role).Want(204) },
 		"end of the adoption":  func(p *pair, _, _ string) { p.Delete(root, adoptionPath).Want(204) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			p, roleID := newRolePair(t)
-			id, accessor := p.oldSecretID(nil)
-			p.before = func(r *http.Request) {
-				if strings.HasSuffix(r.URL.Path, "/login") { // the last question
-					p.before = nil
-					change(p, id, accessor)
+		for kind, terms := range map[string]obj{"unlimited": {}, "limited": {"num_uses": 3}} {
+			if name == "end of the adoption" && kind == "limited" {
+				continue // the old server no longer has the uses, so they stay
+			}
+			t.Run(name+", "+kind, func(t *testing.T) {
+				p, roleID := newRolePair(t)
+				id, accessor := p.oldSecretID(terms)
+				p.before = func(r *http.Request) {
+					if strings.HasSuffix(r.URL.Path, "/login") { // the last question
+						p.before = nil
+						change(p, id, accessor)
+					}
 				}
-			}
-			for range 2 {
-				appRoleLogin(p.Server, roleID, id).Want(400)
-			}
-		})
+				for range 2 {
+					appRoleLogin(p.Server, roleID, id).Want(400)
+				}
+			})
+		}
 	}
 }

@@ -214,7 +214,7 @@ func TestRevocationOfAnUnadoptedParentAfterTheAdoptionWarnsWhileChildrenLive(t *
 		f.Post(root, "auth/token/revoke-accessor", obj{"accessor": f.accessor}).Advises(warning...)
 		f.Post(root, "sys/grove/tokens/revoke", obj{"filter": `accessor == "` + f.accessor + `"`}).Advises(warning...)
 	}
-	revokeInEachWay("work until their deadlines")
+	revokeInEachWay("work until you revoke it there")
 	f.Post(root, "auth/token/revoke", obj{"token": f.Token(nil)}).Advises()
 	f.want(200, f.younger)
 	f.advance(21 * time.Hour)
@@ -287,4 +287,28 @@ func TestMatchThatIsLeftStopsOnlyItsPossibleChildren(t *testing.T) {
 	}
 	f.want(503, adoptedChild, f.oldChild(match))
 	f.want(200, earlier, f.older, f.younger)
+}
+
+func TestChildEndsWithItsParentAfterTheAdoptionUnlessItIsDetached(t *testing.T) {
+	for path, status := range map[string]int{adoptionPath: 403, detach: 200} {
+		t.Run(path, func(t *testing.T) {
+			f := newFamily(t)
+			f.Delete(root, path)
+			for _, id := range []string{f.parent, f.orphan} {
+				f.old.Post(root, "auth/token/revoke", obj{"token": id}).Want(204)
+			}
+			checker := &adoption.Checker{Store: f.Store, Keys: f.Keys, Now: f.Store.Now}
+			if err := checker.CheckChildren(f.Context()); err != nil {
+				t.Fatal(err)
+			}
+			f.want(status, f.child)
+			f.want(200, f.younger, f.orphan)
+
+			f.old.Post(root, "auth/token/revoke", obj{"token": f.operator}).Want(204)
+			if checker.CheckChildren(f.Context()) == nil {
+				t.Error("got no error from a check with a revoked token")
+			}
+			f.want(200, f.younger)
+		})
+	}
 }

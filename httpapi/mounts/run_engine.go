@@ -36,11 +36,7 @@ func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 	case !call.Certificates.Changes.IsEmpty():
 		return changeCertificates(rq, rs)
 	case rs.Login != nil:
-		out, err := finishLogin(rq, rs.Login)
-		if err == nil && rs.AfterLogin != nil {
-			rs.AfterLogin(context.WithoutCancel(ctx))
-		}
-		return out, err
+		return finishLogin(rq, rs.Login)
 	case rs.Secret != nil && rq.Mount.Engine.Secrets == nil && rq.Mount.Engine.Method == nil:
 		return nil, errors.New("an engine without leases has returned a Secret")
 	case rs.Secret != nil:

@@ -175,7 +175,7 @@ func (s *session) describeDependents(detach bool) (list string, anyCutOff, compl
 		data.Suspended)
 	describe("Tokens of the old server that were not adopted", data.Tokens)
 	describe("Users whose password was not adopted", data.Users)
-	describe("Secret IDs that were not adopted", data.SecretIDs)
+	describe("Secret IDs that were not adopted, or have uses left at the old server", data.SecretIDs)
 	if cutsOff := anyCutOff; detach || data.Detached {
 		describe("Detached tokens, which keep working when their unknown parent is revoked, and remain renewable "+
 			"if they are periodic", data.Parentless)
@@ -183,7 +183,7 @@ func (s *session) describeDependents(detach bool) (list string, anyCutOff, compl
 	} else if data.Parentless.Count > 0 {
 		describe("Adopted tokens with an unknown parent, which are suspended when an adopted token that may be their "+
 			"ancestor is revoked", data.Parentless)
-		b.WriteString("  They work until their deadlines, even if a parent expires or is revoked at the old server.\n" +
+		b.WriteString("  They end with their parents only while Grove can ask the old server.\n" +
 			"  Give their holders tokens of Grove, and revoke each with grove token revoke -accessor.\n" +
 			"  Or let them outlive their parents in every case with grove migrate stop -detach.\n")
 	}

@@ -49,7 +49,8 @@ routes:
 
   - route: DELETE sys/grove/migration/adoption
     summary: Ends the adoption now.
-    description: The adopted tokens stay alive. The leader checks them one last time.
+    description: The adopted tokens stay alive. The leader checks them one last time, and then only those
+      that had a parent.
     parameters:
       detach: Lets the adopted tokens outlive their parents at the old server, also if the adoption has
         ended before. The [guide](../migration.md#tokens-with-a-parent) says what holds without it.

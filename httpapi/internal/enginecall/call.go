@@ -73,6 +73,8 @@ func Transaction(rq *request.Context) *fsm.Transact {
 func Error(err error) error {
 	var e *fsm.Error
 	switch {
+	case errors.Is(err, engine.ErrStartOver):
+		return apierror.ErrStale
 	case errors.Is(err, context.DeadlineExceeded):
 		return apierror.New(http.StatusServiceUnavailable, "the engine's external service did not answer in time")
 	case !errors.As(err, &e):

@@ -63,10 +63,9 @@ func (s *oldServer) handler() http.Handler {
 		oldApps + "/login": func(oldRequest) oldAnswer {
 			return oldAnswer{"auth": {"client_token": "s.login"}}
 		},
-		oldUsers + "/login/{user}":     checkOldPassword,
-		oldRole + "/role-id":           func(oldRequest) oldAnswer { return oldAnswer{"data": {"role_id": "app"}} },
-		oldRole + "/secret-id/lookup":  describeOldSecretID,
-		oldRole + "/secret-id/destroy": func(oldRequest) oldAnswer { return oldAnswer{} },
+		oldUsers + "/login/{user}":    checkOldPassword,
+		oldRole + "/role-id":          func(oldRequest) oldAnswer { return oldAnswer{"data": {"role_id": "app"}} },
+		oldRole + "/secret-id/lookup": describeOldSecretID,
 	} {
 		mux.HandleFunc("/v1/"+path, func(w http.ResponseWriter, r *http.Request) {
 			q := oldRequest{user: r.PathValue("user")}

@@ -1,0 +1,106 @@
+package approle
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// A use of an adopted secret ID counts in Grove only after Grove has spent it at the old server, so no
+// race and no crash lets a client have it at both. One login at a time moves uses. If several did, one
+// could find the original used up while another has not yet stored its share.
+
+const (
+	// moveTime is how long a login keeps others from moving uses. Only a failed node needs all of it.
+	moveTime = 15 * time.Second
+	// moveWait is how long a login waits for the move of another.
+	moveWait = 5 * time.Second
+	movePoll = 20 * time.Millisecond
+)
+
+// moveUses fetches uses for a secret ID that has none left in Grove. It never returns nil: the login
+// either fails or starts over, so that a later refusal of the login loses no use.
+func (r *role) moveUses(ctx context.Context, rq *engine.Request, sum string, s *secretEntry) error {
+	switch {
+	case rq.Now < s.MoveEnds:
+		return r.waitForMove(ctx, rq, sum, s.MoveEnds)
+	case rq.Adoption() != engine.Adopting:
+		return r.refusalOrError(nil)
+	}
+	s.MoveEnds = rq.Now.Add(moveTime)
+	if err := rq.Storage.Save(r.secretKey(sum), s); err != nil {
+		return err
+	}
+	// A client that hangs up must not take the uses along.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTime)
+	defer cancel()
+	if err := rq.OldServer.Commit(ctx, rq.Storage); err != nil {
+		return err
+	}
+	spending, cancel := context.WithTimeout(ctx, moveTime/2)
+	defer cancel()
+	uses, failure := rq.OldServer.SpendUses(spending, r.oldLogin(rq), s.Unmoved)
+	if err := r.finishMove(ctx, rq, sum, s.MoveEnds, uses); err != nil {
+		return err
+	}
+	if uses.Spent == 0 {
+		return r.refusalOrError(failure)
+	}
+	return engine.ErrStartOver
+}
+
+// loadMoving returns the entry of a secret ID while the move with that deadline is unfinished, or else nil.
+func (r *role) loadMoving(tx *engine.Tx, sum string, ends token.Instant) (*secretEntry, error) {
+	s, err := engine.LoadOrNil(tx, r.secretKey(sum), new(secretEntry))
+	if s == nil || s.MoveEnds != ends {
+		return nil, err
+	}
+	return s, nil
+}
+
+// finishMove stores the spent uses. It may repeat a commit whose outcome is unknown, because the first
+// success ends the move.
+func (r *role) finishMove(
+	ctx context.Context, rq *engine.Request, sum string, ends token.Instant, uses engine.SpentUses,
+) error {
+	for {
+		tx := rq.OldServer.Begin()
+		s, err := r.loadMoving(tx, sum, ends)
+		if s == nil {
+			return err
+		}
+		if s.Uses, s.Unmoved, s.MoveEnds = uses.Spent+uses.Left, uses.Left, 0; s.Uses == 0 {
+			tx.Delete(r.accessorKey(s.Accessor))
+			tx.Delete(r.secretKey(sum))
+		} else if err := tx.Save(r.secretKey(sum), s); err != nil {
+			return err
+		}
+		if err = rq.OldServer.Commit(ctx, tx); err == nil || !pause(ctx) {
+			return err
+		}
+	}
+}
+
+func (r *role) waitForMove(ctx context.Context, rq *engine.Request, sum string, ends token.Instant) error {
+	ctx, cancel := context.WithTimeout(ctx, moveWait)
+	defer cancel()
+	for pause(ctx) {
+		if s, err := r.loadMoving(rq.OldServer.Begin(), sum, ends); s == nil {
+			return cmp.Or(err, engine.ErrStartOver)
+		}
+	}
+	return engine.Unreachable("another login is fetching the uses of this secret ID from the old server: try again")
+}
+
+// pause returns false if ctx has ended.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(movePoll):
+		return true
+	}
+}
