@@ -121,14 +121,15 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
 		return false
 	}
-	if b.Budget != 0 && !m.tokens.budgets.admitsBatchToken(b) {
+	if b.Budget != 0 && !m.tokens.budgets.table.Has(b.Budget) {
 		return false // an orphan must not outlive its budget
 	}
 	if b.Parent == "" {
 		return true
 	}
 	ref := m.tokens.forest.FindAccessor(b.Parent)
-	return ref != 0 && m.tokens.forest.Alive(ref, now)
+	// A child that is older than the JoinCustomer of its parent must not escape the customer's budget.
+	return ref != 0 && m.tokens.forest.Alive(ref, now) && (b.Budget != 0 || m.tokens.forest.Token(ref).Budget() == 0)
 }
 
 // StateVersion returns the number of restores and the current log index.

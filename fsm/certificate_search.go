@@ -140,14 +140,19 @@ const maxNoticeSelector = 256
 // NoticeCertificates selects the certificates of a notice, as CertificateQuery does. The CBOR keys are
 // on disk: never reuse one.
 type NoticeCertificates struct {
-	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, NoticeOfIssuers or NoticeOfCustomers
+	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, NoticeOfIssuers, NoticeOfCustomers or NoticeOfBudgets
 	Mount   string `cbor:"2,keyasint,omitempty"`
 	Role    string `cbor:"3,keyasint,omitempty"`
 	Name    string `cbor:"4,keyasint,omitempty"`
 }
 
+// OfLowBudgets reports whether the notice announces low budgets, which are due at once.
+func (n NoticeCertificates) OfLowBudgets() bool {
+	return n.Subject == NoticeOfCustomers || n.Subject == NoticeOfBudgets
+}
+
 func (n NoticeCertificates) valid() bool {
-	return n == NoticeCertificates{} || n == NoticeCertificates{Subject: NoticeOfCustomers} ||
+	return n == NoticeCertificates{} || n.OfLowBudgets() && n == NoticeCertificates{Subject: n.Subject} ||
 		(n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
 			max(len(n.Mount), len(n.Role), len(n.Name)) <= maxNoticeSelector
 }
@@ -182,7 +187,7 @@ func (m *Machine) ExpiringCertificate(e Expiry, now token.Instant) (ListedCertif
 // NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.
 func (m *Machine) NextExpiry(n *Notice) token.Instant {
 	switch n.Certificates.Subject {
-	case NoticeOfCustomers:
+	case NoticeOfCustomers, NoticeOfBudgets:
 		return 1 // a low budget is due at once
 	case NoticeOfCertificates, NoticeOfIssuers:
 		return m.certificates.table.NextExpiry()

@@ -77,6 +77,8 @@ func (c *CreateToken) appendFields(b []byte) ([]byte, bool) {
 		w.Uint(1, c.Budgets[i].Requests)
 		w.Uint(2, c.Budgets[i].Tokens)
 		w.Uint(3, uint64(c.Budgets[i].Refill))
+		w.Uint(4, uint64(c.Budgets[i].WarnPercent))
+		w.Uint(5, uint64(c.Budgets[i].KeptPeriods))
 	})
 	w.Uint(11, uint64(c.Customer))
 	return w.Finish()
@@ -112,6 +114,10 @@ func readBudgetLimits(r *cbor.Reader) (l budget.Limits) {
 			l.Tokens = r.Uint(math.MaxUint64)
 		case 3:
 			l.Refill = budget.Refill(r.Uint(math.MaxUint8))
+		case 4:
+			l.WarnPercent = uint8(r.Uint(math.MaxUint8))
+		case 5:
+			l.KeptPeriods = uint8(r.Uint(math.MaxUint8))
 		default:
 			r.Fail()
 		}

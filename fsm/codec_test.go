@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -101,6 +102,8 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[ConfigureAdoption](): {"ReleaseHold", "Detach"},
 	reflect.TypeFor[AdoptToken]():        {"Lead", "IssueTime", "HasParent"},
 	reflect.TypeFor[UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors"},
+
+	reflect.TypeFor[ResizeBudget](): {"WarnPercent", "KeptPeriods"},
 
 	reflect.TypeFor[CreateToken](): {"Budgets", "Customer"},
 	reflect.TypeFor[ImportedKey](): {"Customer", "FullName"},
@@ -247,6 +250,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&CreateToken{Token: token.Record{Limits: "0,0,1,0,0,"}}, "\x18\x1c\x6a0,0,1,0,0,"},
 		{&PutRole{Role: role.Role{KeyActsForCreator: true}}, "\x18\x32\xf5"},
 		{&PutRole{Role: role.Role{KeyPlan: "p", KeyKnownCustomersOnly: true}}, "\x18\x33\x61p\x18\x34\xf5"},
+		{&CreateToken{Budgets: []budget.Limits{{WarnPercent: 8, KeptPeriods: 9}}}, "\x0a\x81\xa2\x04\x08\x05\x09"},
+		{&ResizeBudget{WarnPercent: new(uint8(1)), KeptPeriods: new(uint8(2))}, "\x07\x01\x08\x02"},
 		{&CreateToken{Customer: 7}, "\x0b\x07"},
 		{&ImportKeys{Keys: []ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},
 		{&TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},

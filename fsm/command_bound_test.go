@@ -193,6 +193,11 @@ var workCases = append(mfaWorkCases(), []workCase{
 		c.applyEntry(&PutPlan{Caller: c.as(c.root), Name: "pro"})
 		return &PutCustomer{Caller: c.as(c.root), ID: 1, Name: "acme", Plan: "pro"}
 	}},
+	{KindJoinCustomer, func(c *largeState) Command {
+		key := c.createCommand(c.root, func(rec *token.Record) { rec.Policies, rec.TTL = []string{"default"}, time.Hour })
+		c.applyEntry(key)
+		return &JoinCustomer{Caller: c.as(c.root), Key: key.Token.Accessor, ID: 2, Name: "joined", Plan: "pro"}
+	}},
 	{KindDeleteCustomer, func(c *largeState) Command { return &DeleteCustomer{Caller: c.as(c.root), ID: 1, Name: "acme"} }},
 	{KindRenewToken, func(c *largeState) Command {
 		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}

@@ -105,6 +105,7 @@ const (
 	KindDeletePlan     Kind = 313
 	KindPutCustomer    Kind = 314
 	KindDeleteCustomer Kind = 315
+	KindJoinCustomer   Kind = 316
 
 	KindPutSetting Kind = 165
 
@@ -233,6 +234,7 @@ var commandTypes = map[Kind]func() Command{
 	KindDeletePlan:     func() Command { return new(DeletePlan) },
 	KindPutCustomer:    func() Command { return new(PutCustomer) },
 	KindDeleteCustomer: func() Command { return new(DeleteCustomer) },
+	KindJoinCustomer:   func() Command { return new(JoinCustomer) },
 
 	KindRotateSealKey:     func() Command { return new(RotateSealKey) },
 	KindPutWrappedSealKey: func() Command { return new(PutWrappedSealKey) },

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -17,11 +16,7 @@ import (
 // CustomerVersion is the cluster version from which plans, customers and Role.KeyPlan exist.
 const CustomerVersion = 7
 
-// EventBudgetLow reports the first request of a month that finds a customer at the warning share of
-// its plan.
-const EventBudgetLow EventType = "budget.low"
-
-// NoticeOfCustomers is the subject of a notice that announces each EventBudgetLow.
+// NoticeOfCustomers is the subject of a notice that announces each EventBudgetLow of a customer.
 const NoticeOfCustomers = "customers"
 
 var needsCustomers = requirement{CustomerVersion, refusal.CustomersUnsupported}
@@ -52,13 +47,6 @@ func (b *TokenBudgets) event(typ EventType, id token.BudgetID) Event {
 		d.Customer, d.Plan = a.Name, a.Plan.Name
 	}
 	return Event{Type: typ, More: typ == EventBudgetChanged, Detail: d}
-}
-
-// admitsBatchToken reports whether the budget that a batch token was issued in still exists. A customer
-// that was deleted and created again has the same ID.
-func (b *TokenBudgets) admitsBatchToken(t *BatchToken) bool {
-	c := b.table.Customer(t.Budget)
-	return b.table.Has(t.Budget) && (c == nil || c.Created <= t.Created)
 }
 
 // checkName returns a refusal and false if no customer can have that name with the budget id.
@@ -139,6 +127,7 @@ type PutPlan struct {
 	Rate         *uint64        `cbor:"5,keyasint,omitempty"`
 	RateInterval *time.Duration `cbor:"6,keyasint,omitempty"`
 	WarnPercent  *uint64        `cbor:"7,keyasint,omitempty"`
+	MaxCost      *uint64        `cbor:"8,keyasint,omitempty"`
 }
 
 func (*PutPlan) Kind() Kind         { return KindPutPlan }
@@ -167,6 +156,7 @@ func (c *PutPlan) apply(m *Machine, x *applyContext) Result {
 	setIfPresent(&p.Rate, c.Rate)
 	setIfPresent(&p.RateInterval, c.RateInterval)
 	setIfPresent(&p.WarnPercent, c.WarnPercent)
+	setIfPresent(&p.MaxCost, c.MaxCost)
 	if !p.Valid() {
 		return refuse(Invalid, refusal.InvalidPlan)
 	}
@@ -268,15 +258,4 @@ func (c *DeleteCustomer) apply(m *Machine, x *applyContext) Result {
 		b.table.DeleteCustomer(c.ID)
 	}
 	return Result{}
-}
-
-// dueCustomers is DueExpiries for a notice of customers. The deadline is the end of the month, so each
-// customer is announced once in it.
-func (f *Frozen) dueCustomers(n *NoticeState, now token.Instant) (due []Expiry) {
-	for c := range frozenOf[frozenBudgets](f).Customers {
-		if c.LowUntil > max(f.header.At, now) {
-			due = append(due, Expiry{token.Accessor(c.ID.String()), c.LowUntil})
-		}
-	}
-	return slices.DeleteFunc(due, n.hasSent)
 }

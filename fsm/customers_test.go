@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -164,5 +165,73 @@ func TestRestoreLosesNoUsage(t *testing.T) {
 		b.wantUsage("acme", budget.Usage{Month: first + 1, Plan: "large", Requests: 9})
 		b.wantUsage("later", budget.Usage{Month: first + 1, Plan: "free", Requests: 4})
 		b.wantUsage("deleted", budget.Usage{Month: first, Plan: "free"})
+	}
+}
+
+// createPlainKey creates a token that belongs to no customer.
+func (b *fixture) createPlainKey(creator token.Hash, meta map[string]string, limits ...budget.Limits) *token.Record {
+	b.Helper()
+	c := b.createCommand(creator, func(rec *token.Record) {
+		rec.Policies, rec.Meta, rec.TTL = []string{"default"}, meta, 5*365*24*time.Hour
+	})
+	c.Budgets = limits
+	return b.mustApply(c).Token
+}
+
+func joinCommand(key *token.Record, customer string) *JoinCustomer {
+	return &JoinCustomer{Key: key.Accessor, ID: budget.CustomerID(customer), Name: customer, Plan: "free"}
+}
+
+func TestKeyJoinsACustomerWithItsTree(t *testing.T) {
+	b := newCustomerFixture(t)
+	key := b.createPlainKey(b.root, map[string]string{"team": "a"})
+	child := b.createPlainKey(key.Hash, nil, budget.Limits{Requests: 2})
+	batch := &BatchToken{Parent: key.Accessor, Created: b.at, TTL: time.Hour}
+	if !b.m.BatchAlive(batch, b.at) {
+		t.Fatal("the batch child is dead before its parent has joined")
+	}
+	for _, want := range []uint64{2, 0} {
+		if got := b.mustApply(joinCommand(key, "acme")).Count; got != want {
+			t.Errorf("%d tokens have joined, want %d", got, want)
+		}
+	}
+	b.snapshotAndRestore()
+	if b.m.BatchAlive(batch, b.at) {
+		t.Error("the batch child lives on outside of the customer's budget")
+	}
+	if rec, _ := b.m.Lookup(key.Hash, b.at); rec.Meta["team"] != "a" || rec.Meta[budget.CustomerKey] != "acme" {
+		t.Errorf("metadata %v, want the team and the customer", rec.Meta)
+	}
+	b.spend(child.Hash, 2)
+	b.wantRefused(TooMany, "0 of 2", &SpendBudget{Caller: b.as(child.Hash), Cost: 1})
+	b.spend(key.Hash, 3)
+	b.wantRefused(TooMany, "0 of 5", &SpendBudget{Caller: b.as(key.Hash), Cost: 1})
+}
+
+func TestRefusedJoinChangesNothing(t *testing.T) {
+	b := newCustomerFixture(t)
+	b.mustApply(&PutPlan{Name: "free", MaxKeys: new(uint64(1))})
+	taken, parent := b.createPlainKey(b.root, nil), b.createPlainKey(b.root, nil, budget.Limits{Requests: 9})
+	b.mustApply(joinCommand(taken, "other"))
+	child, plain := b.createPlainKey(parent.Hash, nil), b.createPlainKey(b.root, nil)
+	root, _ := b.m.Lookup(b.root, b.at)
+	deep := b.createPlainKey(b.root, nil, slices.Repeat([]budget.Limits{{Requests: 1}}, budget.MaxDepth)...)
+
+	b.wantRefused(Invalid, "another customer", joinCommand(taken, "acme"))
+	b.wantRefused(Invalid, "in its metadata", joinCommand(b.createPlainKey(b.root, map[string]string{"customer": "x"}), "acme"))
+	b.wantRefused(Invalid, "outside of this key's tree", joinCommand(child, "acme"))
+	b.wantRefused(Invalid, "would have 2 keys", joinCommand(parent, "acme"))
+	b.wantRefused(Invalid, "root token", joinCommand(&root, "acme"))
+	b.wantRefused(Invalid, "nested budgets", joinCommand(deep, "acme"))
+	b.wantRefused(Invalid, "name the plan", &JoinCustomer{Key: plain.Accessor, ID: 1, Name: "acme"})
+	for i := range maxJoiningTokens {
+		b.mustApply(b.createCommand(plain.Hash, func(rec *token.Record) {
+			rec.Hash, rec.Accessor = token.Hash{byte(i), 9, 9}, token.Accessor(fmt.Sprint("child-", i))
+			rec.Policies, rec.TTL = []string{"default"}, time.Hour
+		}))
+	}
+	b.wantRefused(Invalid, "revoke some", joinCommand(plain, "acme"))
+	if got := b.m.TokenBudgets().CustomersOn("free"); got != 1 {
+		t.Errorf("%d customers, want 1", got)
 	}
 }

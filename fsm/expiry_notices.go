@@ -48,7 +48,7 @@ func (n *Notice) check(prepared *Preselection, knowsFields func(*filter.Filter) 
 	switch {
 	case n.Name == "" || len(n.Name) > maxNoticeName:
 		return refusal.New(refusal.NoticeName, maxNoticeName)
-	case n.Before < time.Second && n.Certificates.Subject != NoticeOfCustomers || n.Before < 0 || n.Before > MaxLife:
+	case n.Before < time.Second && !n.Certificates.OfLowBudgets() || n.Before < 0 || n.Before > MaxLife:
 		return refusal.New(refusal.NoticeLeadTime)
 	case len(n.Receiver) > maxNoticeReceiver:
 		return refusal.New(refusal.NoticeReceiverTooLarge, len(n.Receiver), maxNoticeReceiver)
@@ -125,7 +125,7 @@ func (*PutNotice) Kind() Kind       { return KindPutNotice }
 func (c *PutNotice) caller() Caller { return c.Caller }
 
 func (c *PutNotice) needs() requirement {
-	if c.Notice.Certificates.Subject == NoticeOfCustomers {
+	if c.Notice.Certificates.OfLowBudgets() {
 		return needsCustomers
 	}
 	if c.Notice.Certificates != (NoticeCertificates{}) {
@@ -225,8 +225,8 @@ func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
 // DueExpiries returns the expiries that a notice has to announce at now, earliest first.
 func (f *Frozen) DueExpiries(n *NoticeState, now token.Instant) (due []Expiry, err error) {
 	switch n.Certificates.Subject {
-	case NoticeOfCustomers:
-		return f.dueCustomers(n, now), nil
+	case NoticeOfCustomers, NoticeOfBudgets:
+		return f.dueBudgets(n, now), nil
 	case NoticeOfCertificates, NoticeOfIssuers:
 		return f.Search(now).dueCertificates(n), nil
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -59,9 +60,15 @@ func (ts *Tokens) spend(chain budget.Chain, cost uint64, x *applyContext) {
 	}
 	ts.budgets.table.Spend(chain, cost)
 	ts.budgets.spent += cost
+	caller := func() token.Accessor {
+		if x.caller == 0 {
+			return ""
+		}
+		return token.Accessor(strings.Clone(string(ts.forest.Record(x.caller).Accessor))) // it shares the token's texts
+	}
 	for i := range chain {
 		b := &chain[i]
-		if b.Plan != 0 && ts.budgets.table.MarkLow(b) {
+		if ts.budgets.table.MarkLow(b, caller) {
 			ts.addSpendingEvent(EventBudgetLow, b.ID, x)
 		}
 		if b.Limits.Requests > 0 && b.RequestsLeft() == 0 {

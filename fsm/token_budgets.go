@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,8 +14,17 @@ import (
 // TokenBudgetVersion is the cluster version from which tokens and token roles can have budgets.
 const TokenBudgetVersion = 6
 
+// BudgetHistoryVersion is the cluster version from which a budget can warn and keep closed periods.
+const BudgetHistoryVersion = 7
+
+// NoticeOfBudgets is the subject of a notice that announces each EventBudgetLow of a budget without a plan.
+const NoticeOfBudgets = "budgets"
+
 // The events of token budgets.
 const (
+	// EventBudgetLow reports the first request of a period that finds a budget at its warning share.
+	EventBudgetLow EventType = "budget.low"
+
 	EventBudgetExhausted EventType = "budget.exhausted" // a request has spent the last unit
 	EventBudgetChanged   EventType = "budget.changed"   // by an operator
 )
@@ -40,6 +48,11 @@ func (m *Machine) TokenBudgets() *TokenBudgets { return &m.tokens.budgets }
 // budget.
 func (b *TokenBudgets) Chain(id token.BudgetID, now token.Instant) budget.Chain {
 	return b.table.AppendChain(nil, id, b.meta.now(now))
+}
+
+// History returns the history of a budget as it is at now, and false if it has none.
+func (b *TokenBudgets) History(id token.BudgetID, now token.Instant) (budget.History, bool) {
+	return b.table.History(id, b.meta.now(now))
 }
 
 // Len returns the number of budgets.
@@ -110,6 +123,10 @@ func (b *TokenBudgets) checkLimits(l budget.Limits) (r Result, ok bool) {
 	switch {
 	case !l.IsZero() && !b.meta.supports(TokenBudgetVersion):
 		return refuse(Invalid, refusal.BudgetsUnsupported, TokenBudgetVersion), false
+	case l.HasHistory() && !b.meta.supports(BudgetHistoryVersion):
+		return refuse(Invalid, refusal.BudgetsUnsupported, BudgetHistoryVersion), false
+	case l.HasHistory() && !l.Valid():
+		return refuse(Invalid, refusal.InvalidBudgetHistory, budget.MaxKeptPeriods), false
 	case !l.Valid():
 		return refuse(Invalid, refusal.InvalidTokenBudget, uint64(budget.MaxLimit)), false
 	}
@@ -137,10 +154,20 @@ type ResizeBudget struct {
 	Tokens   *uint64        `cbor:"4,keyasint,omitempty"`
 	Refill   *budget.Refill `cbor:"5,keyasint,omitempty"`
 	Reset    bool           `cbor:"6,keyasint,omitempty"` // forgets the spent requests
+
+	WarnPercent *uint8 `cbor:"7,keyasint,omitempty"`
+	KeptPeriods *uint8 `cbor:"8,keyasint,omitempty"`
 }
 
 func (*ResizeBudget) Kind() Kind       { return KindResizeBudget }
 func (c *ResizeBudget) caller() Caller { return c.Caller }
+
+func (c *ResizeBudget) growth(*Machine) growth {
+	if c.WarnPercent == nil && c.KeptPeriods == nil {
+		return noGrowth
+	}
+	return ordinaryGrowth
+}
 
 // apply refuses a caller that is in the budget itself, whatever its policies: it would escape.
 func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
@@ -161,6 +188,8 @@ func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
 		l.Refill = budget.Never
 	}
 	setIfPresent(&l.Refill, c.Refill)
+	setIfPresent(&l.WarnPercent, c.WarnPercent)
+	setIfPresent(&l.KeptPeriods, c.KeptPeriods)
 	if r, ok := b.checkLimits(l); !ok {
 		return r
 	}
@@ -171,7 +200,7 @@ func (c *ResizeBudget) apply(m *Machine, x *applyContext) Result {
 
 // link counts the tokens of a snapshot.
 func (b *TokenBudgets) link(r *Restorer) error {
-	if err := cmp.Or(b.table.CheckChains(), b.table.CheckCustomers()); err != nil {
+	if err := b.table.CheckLinks(); err != nil {
 		return err
 	}
 	for id := range r.machine.tokens.forest.BudgetMembers {
@@ -184,10 +213,13 @@ func (b *TokenBudgets) check(m *Machine) error {
 	if b.Len() > 0 && !m.meta.supports(TokenBudgetVersion) {
 		return fmt.Errorf("token budgets at cluster version %d", m.meta.version)
 	}
+	if b.table.NumHistories() > 0 && !m.meta.supports(BudgetHistoryVersion) {
+		return fmt.Errorf("histories of budgets at cluster version %d", m.meta.version)
+	}
 	if b.table.NumPlans() > 0 && !m.meta.supports(CustomerVersion) {
 		return fmt.Errorf("plans at cluster version %d", m.meta.version)
 	}
-	if err := cmp.Or(b.table.CheckChains(), b.table.CheckCustomers()); err != nil {
+	if err := b.table.CheckLinks(); err != nil {
 		return err
 	}
 	return b.table.CheckTokens(m.tokens.forest.BudgetMembers)
@@ -207,9 +239,10 @@ func (b *TokenBudgets) memory() []memoryCount {
 
 // The kinds of the snapshot rows of token budgets.
 const (
-	RowTokenBudget RowKind = 145
-	RowPlan        RowKind = 146
-	RowCustomer    RowKind = 147
+	RowTokenBudget   RowKind = 145
+	RowPlan          RowKind = 146
+	RowCustomer      RowKind = 147
+	RowBudgetHistory RowKind = 148
 )
 
 func (b *TokenBudgets) rowTypes(*Restorer) []rowType {
@@ -217,6 +250,7 @@ func (b *TokenBudgets) rowTypes(*Restorer) []rowType {
 		{RowTokenBudget, "token_budgets", decoding(b.table.Restore)},
 		{RowPlan, "plans", decoding(b.table.RestorePlan)},
 		{RowCustomer, "customers", decoding(b.table.RestoreCustomer)},
+		{RowBudgetHistory, "budget_histories", decoding(b.table.RestoreHistory)},
 	}
 }
 
@@ -226,7 +260,30 @@ type frozenBudgets struct{ budget.Frozen }
 func (b *TokenBudgets) freeze(*Machine) frozenArea { return frozenBudgets{b.table.Freeze()} }
 
 func (f frozenBudgets) rows() []rowSet {
-	return []rowSet{rowsFrom(RowTokenBudget, f.All), rowsOf(RowPlan, f.Plans()), rowsFrom(RowCustomer, f.Customers)}
+	return []rowSet{
+		rowsFrom(RowTokenBudget, f.All), rowsOf(RowPlan, f.Plans()), rowsFrom(RowCustomer, f.Customers),
+		rowsFrom(RowBudgetHistory, f.Histories),
+	}
+}
+
+// dueBudgets is DueExpiries for a notice of customers or budgets. The deadline is the end of the period, so
+// each budget is announced once in it.
+func (f *Frozen) dueBudgets(n *NoticeState, now token.Instant) (due []Expiry) {
+	add := func(id token.BudgetID, lowUntil token.Instant) {
+		if lowUntil > max(f.header.At, now) {
+			due = append(due, Expiry{token.Accessor(id.String()), lowUntil})
+		}
+	}
+	if budgets := frozenOf[frozenBudgets](f); n.Certificates.Subject == NoticeOfCustomers {
+		for c := range budgets.Customers {
+			add(c.ID, c.LowUntil)
+		}
+	} else {
+		for h := range budgets.Histories {
+			add(h.ID, h.LowUntil)
+		}
+	}
+	return slices.DeleteFunc(due, n.hasSent)
 }
 
 // portable leaves the budgets out, because merge replaces their figures.

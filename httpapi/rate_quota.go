@@ -14,6 +14,7 @@ func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 	}
 	r := &quotaapi.Request{
 		Path: rq.Path, Role: p.loginRole, Authenticated: party == request.Caller, MayRetry: p.retries,
+		Question: quotaapi.IsQuestion(rq, p.audit.route),
 	}
 	switch check := p.audit.check; {
 	case check != nil:

@@ -123,6 +123,7 @@ var accesses = []access{
 	{"GET sys/grove/customers/x", ``, 403, 403, 403},
 	{"POST sys/grove/customers/x", `{"plan":"x"}`, 403, 403, 403},
 	{"DELETE sys/grove/customers/x", ``, 403, 403, 403},
+	{"POST sys/grove/customer-keys", `{"accessor":"x"}`, 403, 403, 403},
 	{"GET sys/grove/customer-usage", ``, 403, 403, 403},
 	{"GET sys/grove/budgets/self", ``, 403, 404, 404},
 	{"GET sys/grove/budgets/0123456789abcdef", ``, 403, 403, 403},

@@ -311,7 +311,8 @@ func sampleUnfinishedWork(t testing.TB) *fsm.Machine {
 	return m
 }
 
-// sampleCustomers makes a machine with a plan, a role for it, and a customer with a closed month.
+// sampleCustomers makes a machine with a plan, a role for it, a customer with a closed month, and a
+// key whose budget has a history.
 func sampleCustomers(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, fsm.CustomerVersion)
 	b.applyEach(
@@ -321,6 +322,7 @@ func sampleCustomers(t testing.TB) *fsm.Machine {
 	)
 	create := child(12, token.Hash{2, 8}, b.machine.Epoch()).(*fsm.CreateToken)
 	create.Token.Role, create.Token.Meta, create.Customer = "keys", map[string]string{"customer": "Büro Köln"}, 7
+	create.Budgets = []budget.Limits{{Requests: 4, Refill: budget.Daily, WarnPercent: 50, KeptPeriods: 3}}
 	b.applyEach(create, &fsm.SpendBudget{Caller: b.as(12), Cost: 4})
 	b.at = budget.MonthOf(sampleTime.Time()).End()
 	b.applyEach(&fsm.PutCustomer{ID: 7, Name: "Büro Köln", Plan: "free"})

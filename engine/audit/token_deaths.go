@@ -182,11 +182,11 @@ func CertificateNoticeRecord(id, notice, mount, serial string, expires time.Time
 		}}}
 }
 
-// CustomerNoticeRecord returns the record of a notice about the low budget of a customer.
-func CustomerNoticeRecord(id, notice, customer string, used, limit uint64) *Record {
+// BudgetNoticeRecord is NoticeRecord for the low budget or customer that the API has at path.
+func BudgetNoticeRecord(id, notice, path string, used, limit uint64) *Record {
 	return &Record{PlainRequest: []string{"notice"},
 		Entry: Entry{Type: "notice", Auth: &Auth{}, Request: &Request{
-			ID: id, Operation: "notify", Path: "sys/grove/customers/" + customer, Namespace: &Namespace{ID: "root"},
+			ID: id, Operation: "notify", Path: path, Namespace: &Namespace{ID: "root"},
 			Data: map[string]any{"notice": notice, "used": used, "requests": limit},
 		}}}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -30,7 +31,9 @@ type delivery struct {
 	Certificate *event.Certificate `json:"certificate,omitempty"`
 	// Customer replaces Token in a notice of customers.
 	Customer *lowCustomer `json:"customer,omitempty"`
-	Attempt  int          `json:"attempt"` // of this leader, from 1
+	// Budget is set in a notice of budgets. Token then is the one whose request has made it low.
+	Budget  *lowBudget `json:"budget,omitempty"`
+	Attempt int        `json:"attempt"` // of this leader, from 1
 
 	expiry fsm.Expiry
 	record token.Record
@@ -41,11 +44,25 @@ type delivery struct {
 
 // lowCustomer describes a customer at the time of the delivery.
 type lowCustomer struct {
-	Name       string    `json:"name"`
-	Plan       string    `json:"plan"`
+	Name string `json:"name"`
+	Plan string `json:"plan"`
+	spending
+}
+
+// lowBudget describes the budget of a tree of tokens at the time of the delivery.
+type lowBudget struct {
+	ID string `json:"id"`
+	spending
+}
+
+type spending struct {
 	Requests   uint64    `json:"requests"`
 	Used       uint64    `json:"used"`
 	RefillTime time.Time `json:"refill_time"`
+}
+
+func spendingOf(b *budget.Budget) spending {
+	return spending{b.Limits.Requests, b.Spent, b.RefillAt.Time()}
 }
 
 func (w *worker) newDelivery(name string, e fsm.Expiry) *delivery {
@@ -60,7 +77,10 @@ func (d *delivery) auditRecord() *audit.Record {
 		return audit.CertificateNoticeRecord(d.ID, d.Notice, c.Mount, c.Serial, c.Expires)
 	}
 	if c := d.Customer; c != nil {
-		return audit.CustomerNoticeRecord(d.ID, d.Notice, c.Name, c.Used, c.Requests)
+		return audit.BudgetNoticeRecord(d.ID, d.Notice, "sys/grove/customers/"+c.Name, c.Used, c.Requests)
+	}
+	if b := d.Budget; b != nil {
+		return audit.BudgetNoticeRecord(d.ID, d.Notice, "sys/grove/budgets/"+b.ID, b.Used, b.Requests)
 	}
 	record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
 	record.Auth.SetOwner(d.owner)
@@ -92,11 +112,47 @@ func (w *worker) prepareCustomers(batch []fsm.Expiry) (ds []*delivery) {
 			a, exists := m.TokenBudgets().Account(token.ParseBudgetID(string(e.Accessor)), now)
 			if exists && a.Budget.RefillAt == e.Deadline {
 				d := w.newDelivery(string(fsm.EventBudgetLow), e)
-				d.Customer = &lowCustomer{a.Name, a.Plan.Name, a.Plan.Requests, a.Budget.Spent, e.Deadline.Time()}
+				d.Customer = &lowCustomer{a.Name, a.Plan.Name, spendingOf(&a.Budget)}
 				ds = append(ds, d)
 			}
 		}
 	})
+	return ds
+}
+
+// prepareBudgets returns the deliveries for the budgets that still exist, until their period ends.
+func (w *worker) prepareBudgets(batch []fsm.Expiry) (ds []*delivery) {
+	now := w.now()
+	w.cfg.Store.View(func(m *fsm.Machine) {
+		for _, e := range batch {
+			id := token.ParseBudgetID(string(e.Accessor))
+			if chain := m.TokenBudgets().Chain(id, now); len(chain) > 0 && chain[0].RefillAt == e.Deadline {
+				d := w.newDelivery(string(fsm.EventBudgetLow), e)
+				d.Budget, ds = &lowBudget{id.String(), spendingOf(&chain[0])}, append(ds, d)
+				history, _ := m.TokenBudgets().History(id, now)
+				if rec, alive := m.LookupAccessor(history.LowBy, now); alive {
+					d.readToken(m, rec, now)
+				}
+			}
+		}
+	})
+	return w.describeTokens(ds)
+}
+
+// readToken keeps a token with its parent and its owner for describeTokens.
+func (d *delivery) readToken(m *fsm.Machine, rec token.Record, now token.Instant) {
+	parent, _ := m.Lookup(rec.Parent, now)
+	d.record, d.parent, d.owner = rec, parent.Accessor, m.Owner(rec.Login.Entity).Brief()
+}
+
+// describeTokens must not be called inside Store.View.
+func (w *worker) describeTokens(ds []*delivery) []*delivery {
+	for _, d := range ds {
+		if d.record.Accessor != "" {
+			d.Token = event.NewToken(new(w.cfg.Vouched(&d.record)), d.parent)
+			d.Token.Owner = d.owner
+		}
+	}
 	return ds
 }
 
@@ -105,6 +161,8 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 	switch w.notice.Certificates.Subject {
 	case fsm.NoticeOfCustomers:
 		return w.prepareCustomers(batch)
+	case fsm.NoticeOfBudgets:
+		return w.prepareBudgets(batch)
 	case fsm.NoticeOfCertificates, fsm.NoticeOfIssuers:
 		return w.prepareCertificates(batch)
 	}
@@ -116,17 +174,12 @@ func (w *worker) prepare(batch []fsm.Expiry) (ds []*delivery) {
 				continue
 			}
 			rec.Deadline = e.Deadline // an ancestor may end first
-			parent, _ := m.Lookup(rec.Parent, now)
 			d := w.newDelivery("token.expiring", e)
-			d.record, d.parent, d.owner = rec, parent.Accessor, m.Owner(rec.Login.Entity).Brief()
+			d.readToken(m, rec, now)
 			ds = append(ds, d)
 		}
 	})
-	for _, d := range ds {
-		d.Token = event.NewToken(new(w.cfg.Vouched(&d.record)), d.parent)
-		d.Token.Owner = d.owner
-	}
-	return ds
+	return w.describeTokens(ds)
 }
 
 // deliver calls the receiver, if there is one, and audits the successful deliveries. It returns

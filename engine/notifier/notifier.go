@@ -1,5 +1,5 @@
 // Package notifier announces the expiries of tokens, certificates and issuers while this node leads.
-// It also announces the low budgets of customers, whose deadline is the end of their month.
+// It also announces low budgets, whose deadline is the end of their period.
 //
 // A notice announces each deadline of each matching token once. Deliveries are recorded in the
 // replicated state after they succeed, so a new leader continues with the others. It repeats those

@@ -66,7 +66,14 @@ type Limits struct {
 	Requests uint64 `cbor:"1,keyasint,omitempty"`
 	Tokens   uint64 `cbor:"2,keyasint,omitempty"`
 	Refill   Refill `cbor:"3,keyasint,omitempty"` // of Requests
+	// WarnPercent is the share of Requests at which the budget is reported as low, once in a period.
+	WarnPercent uint8 `cbor:"4,keyasint,omitempty"`
+	// KeptPeriods is the number of closed periods with requests that stay readable.
+	KeptPeriods uint8 `cbor:"5,keyasint,omitempty"`
 }
+
+// HasHistory reports whether a budget with these limits has a History.
+func (l Limits) HasHistory() bool { return l.WarnPercent > 0 || l.KeptPeriods > 0 }
 
 // IsZero reports whether l sets no limit.
 func (l Limits) IsZero() bool { return l == Limits{} }
@@ -84,9 +91,11 @@ func (l Limits) ExceedsRequests(outer Limits) bool {
 		(outer.Refill == Never || l.Refill != Never && l.Refill <= outer.Refill)
 }
 
-// Valid reports whether the limits are in range, and a refill has requests to refill.
+// Valid reports whether the limits are in range, a refill has requests to refill, and a history has
+// periods.
 func (l Limits) Valid() bool {
-	return max(l.Requests, l.Tokens) <= MaxLimit && l.Refill <= Monthly && (l.Refill == Never || l.Requests > 0)
+	return max(l.Requests, l.Tokens) <= MaxLimit && l.Refill <= Monthly && (l.Refill == Never || l.Requests > 0) &&
+		l.WarnPercent <= 100 && l.KeptPeriods <= MaxKeptPeriods && (l.Refill != Never || !l.HasHistory())
 }
 
 // Budget is the size and the consumption of one budget. It has no pointers. The CBOR keys are on

@@ -87,15 +87,15 @@ func (a *Account) HasUsage() bool {
 
 func (a *Account) months() []Usage { return append(slices.Clip(a.Closed), a.open) }
 
-// customerKey sorts like the ID.
-func customerKey(id token.BudgetID) string {
+// keyOf returns a key that sorts like the ID.
+func keyOf(id token.BudgetID) string {
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], uint64(id))
 	return string(b[:])
 }
 
 // Customer returns the customer whose budget has that ID, or nil.
-func (t *Table) Customer(id token.BudgetID) *Customer { return t.customers.At(customerKey(id)) }
+func (t *Table) Customer(id token.BudgetID) *Customer { return t.customers.At(keyOf(id)) }
 
 // Account returns the customer whose budget has that ID, as it is at now.
 func (t *Table) Account(id token.BudgetID, now token.Instant) (a Account, ok bool) {
@@ -112,7 +112,7 @@ func (t *Table) NumCustomers() int { return t.customers.Len() }
 func (t *Table) CustomerFootprint() int { return t.customers.Weight() + len(t.plans)*planBytes }
 
 func (t *Table) putCustomer(c Customer) {
-	t.customers = t.customers.Put(customerKey(c.ID), &c, customerBytes+footprint.Text(len(c.Name)))
+	t.customers = t.customers.Put(keyOf(c.ID), &c, customerBytes+footprint.Text(len(c.Name)))
 }
 
 // setPlan changes the plan of a stored budget. Either plan may be 0.
@@ -146,7 +146,7 @@ func (t *Table) ChangePlan(id token.BudgetID, plan string, now token.Instant) {
 func (t *Table) DeleteCustomer(id token.BudgetID) {
 	t.setPlan(t.edit(t.slots[id]), 0)
 	t.remove(id)
-	t.customers = t.customers.Delete(customerKey(id))
+	t.customers = t.customers.Delete(keyOf(id))
 }
 
 // closeMonth moves the count of a customer's stored budget to its closed months, if it is older than
@@ -161,8 +161,8 @@ func (t *Table) closeMonth(b *Budget, refillAt token.Instant) {
 	b.Spent, b.RefillAt = 0, refillAt
 }
 
-// MarkLow reports whether the current budget b of a customer is low for the first time in its month.
-func (t *Table) MarkLow(b *Budget) bool {
+// markCustomerLow is MarkLow for the budget of a customer.
+func (t *Table) markCustomerLow(b *Budget) bool {
 	if !t.plans[b.Plan].IsLow(b.Spent) {
 		return false
 	}
@@ -206,9 +206,9 @@ func (t *Table) RestoreCustomer(c Customer) error {
 	return nil
 }
 
-// CheckCustomers verifies that the budgets with a plan are those of the customers, and that their
+// checkCustomers verifies that the budgets with a plan are those of the customers, and that their
 // months are in order.
-func (t *Table) CheckCustomers() error {
+func (t *Table) checkCustomers() error {
 	counts, total := map[PlanID]int{}, 0
 	for slot := range t.Len() {
 		b := t.at(slot)

@@ -41,23 +41,25 @@ type Plan struct {
 	RateInterval time.Duration `cbor:"5,keyasint"`
 	// WarnPercent is the share of Requests from which a budget is low; 0 means never.
 	WarnPercent uint64 `cbor:"6,keyasint,omitempty"`
+	// MaxCost is the largest cost of one check, at least 1. The holder of a key can state a cost, too.
+	MaxCost uint64 `cbor:"7,keyasint"`
 }
 
 // NewPlan returns a plan without limits.
-func NewPlan(name string) Plan { return Plan{Name: name, RateInterval: time.Second, WarnPercent: 80} }
+func NewPlan(name string) Plan {
+	return Plan{Name: name, RateInterval: time.Second, WarnPercent: 80, MaxCost: 1}
+}
 
 var planName = regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,63}$`)
 
 // Valid reports whether the name and the numbers are within their bounds.
 func (p *Plan) Valid() bool {
-	return planName.MatchString(p.Name) && max(p.Requests, p.MaxKeys, p.Rate) <= MaxLimit && p.WarnPercent <= 100 &&
-		p.RateInterval >= time.Second && p.RateInterval <= MaxRateInterval
+	return planName.MatchString(p.Name) && max(p.Requests, p.MaxKeys, p.Rate, p.MaxCost) <= MaxLimit &&
+		p.MaxCost > 0 && p.WarnPercent <= 100 && p.RateInterval >= time.Second && p.RateInterval <= MaxRateInterval
 }
 
 // IsLow reports whether spent requests have reached the share of the warning.
-func (p *Plan) IsLow(spent uint64) bool {
-	return p.Requests > 0 && p.WarnPercent > 0 && spent*100 >= p.Requests*p.WarnPercent
-}
+func (p *Plan) IsLow(spent uint64) bool { return isLow(spent, p.Requests, p.WarnPercent) }
 
 // planSet is immutable, like its plans.
 type planSet map[PlanID]*Plan

@@ -28,8 +28,9 @@ type Table struct {
 	pages []*[pageSize]Budget
 	owned []bool // by page: no frozen copy refers to it
 
+	histories     ordered.Map[*History] // by keyOf
 	plans         planSet
-	customers     ordered.Map[*Customer] // by customerKey
+	customers     ordered.Map[*Customer] // by keyOf
 	planCustomers map[PlanID]int         // derived
 }
 
@@ -37,7 +38,7 @@ type Table struct {
 func (t *Table) Len() int { return len(t.slots) }
 
 // Footprint returns the estimated memory of all budgets.
-func (t *Table) Footprint() int { return t.Len() * budgetBytes }
+func (t *Table) Footprint() int { return t.Len()*budgetBytes + t.histories.Weight() }
 
 // Has reports whether the budget exists.
 func (t *Table) Has(id token.BudgetID) bool { return t.find(id) != nil }
@@ -83,6 +84,9 @@ func (t *Table) Spend(c Chain, cost uint64) {
 			stored := t.edit(t.slots[b.ID])
 			if b.Plan != 0 {
 				t.closeMonth(stored, b.RefillAt)
+			} else if b.Limits.HasHistory() && stored.RefillAt != b.RefillAt {
+				h, _ := t.History(b.ID, stored.RefillAt)
+				t.putHistory(h, b.Limits)
 			}
 			stored.Spent, stored.RefillAt = b.Spent, b.RefillAt
 		}
@@ -96,6 +100,7 @@ func (t *Table) Open(first token.Accessor, parent token.BudgetID, l Limits, now 
 	for {
 		if id := token.BudgetID(binary.BigEndian.Uint64(sum[:])); id != 0 && !t.Has(id) {
 			t.add(Budget{ID: id, Parent: parent, Limits: l, RefillAt: l.Refill.After(now)})
+			t.putHistory(History{ID: id}, l)
 			return id
 		}
 		sum = sha256.Sum256(sum[:])
@@ -116,6 +121,7 @@ func (t *Table) add(b Budget) {
 // remove moves the last budget into the slot of the budget id.
 func (t *Table) remove(id token.BudgetID) {
 	slot, last := t.slots[id], t.Len()-1
+	t.histories = t.histories.Delete(keyOf(id))
 	moved := *t.at(last)
 	t.slots[moved.ID], *t.edit(slot) = slot, moved
 	delete(t.slots, id)
@@ -136,30 +142,45 @@ func (t *Table) CountTokens(id token.BudgetID, delta int) {
 	}
 }
 
-// Resize changes the limits of a budget without a plan. The requests of the present period stay spent,
-// unless reset is true or requests are no longer limited.
-func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instant) {
+// Enclose puts an outermost budget without a plan into the budget parent.
+func (t *Table) Enclose(id, parent token.BudgetID) {
 	b := t.edit(t.slots[id])
-	b.refill(now)
-	b.Limits, b.RefillAt = l, l.Refill.After(now)
-	if reset || l.Requests == 0 {
-		b.Spent = 0
-	}
+	b.Parent = parent
+	t.CountTokens(parent, int(b.Tokens))
 }
 
-// KeepFrom takes the limits and the spent requests from present, for the budgets that both tables
-// have. It also takes all plans and customers.
+// Resize changes the limits of a budget without a plan. The requests of the present period stay spent,
+// unless reset is true or requests are no longer limited. A history counts them in spite of a reset.
+func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instant) {
+	h, _ := t.History(id, now)
+	b := t.edit(t.slots[id])
+	b.refill(now)
+	if h.LowUntil == b.RefillAt && h.LowUntil != 0 {
+		h.LowUntil = l.Refill.After(now) // the period goes on until another time
+	}
+	h.ID, b.Limits, b.RefillAt = id, l, l.Refill.After(now)
+	if reset || l.Requests == 0 {
+		h.Forgiven, b.Spent = min(h.Forgiven+b.Spent, MaxLimit), 0
+	}
+	t.putHistory(h, l)
+}
+
+// KeepFrom takes the limits, the spent requests and the history from present, for the budgets that
+// both tables have. It also takes all plans and customers.
 func (t *Table) KeepFrom(present *Table) {
 	t.keepCustomers(present)
 	for slot := range t.Len() {
 		if p := present.find(t.at(slot).ID); p != nil && p.Plan == 0 {
 			b := t.edit(slot)
 			b.Limits, b.Spent, b.RefillAt = p.Limits, p.Spent, p.RefillAt
+			h, _ := present.History(p.ID, 0)
+			h.ID = p.ID
+			t.putHistory(h, p.Limits)
 		}
 	}
 }
 
-// Restore adds a row of a snapshot. Call CheckChains and CheckCustomers after the last one.
+// Restore adds a row of a snapshot. Call CheckLinks after the last one.
 func (t *Table) Restore(b Budget) error {
 	if b.ID == 0 || t.Has(b.ID) || b.Plan == 0 && !b.Limits.Valid() || (b.RefillAt == 0) != (b.Limits.Refill == Never) {
 		return fmt.Errorf("the budget %q is invalid or listed twice", b.ID)
@@ -169,6 +190,11 @@ func (t *Table) Restore(b Budget) error {
 	t.setPlan(&b, plan)
 	t.add(b)
 	return nil
+}
+
+// CheckLinks verifies how the budgets, customers and histories refer to each other.
+func (t *Table) CheckLinks() error {
+	return cmp.Or(t.CheckChains(), t.checkCustomers(), t.checkHistories())
 }
 
 // CheckChains verifies that every budget lies in fewer than MaxDepth others, which exist.
@@ -209,6 +235,7 @@ type Frozen struct {
 	pages []*[pageSize]Budget
 	count int
 
+	histories ordered.Map[*History]
 	plans     planSet
 	customers ordered.Map[*Customer]
 }
@@ -216,7 +243,7 @@ type Frozen struct {
 // Freeze returns an immutable copy in O(pages). It must run on the writer.
 func (t *Table) Freeze() Frozen {
 	clear(t.owned)
-	return Frozen{slices.Clone(t.pages), t.Len(), t.plans, t.customers}
+	return Frozen{slices.Clone(t.pages), t.Len(), t.histories, t.plans, t.customers}
 }
 
 // Index returns a Table for reading the chains of the copy. It visits every budget.

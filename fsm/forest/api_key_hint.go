@@ -6,7 +6,5 @@ import "github.com/tokengrove/grove/fsm/token"
 func (f *Forest) SetRotated(r Ref, hint token.Hint, issuers string) {
 	rec := f.Record(r)
 	rec.Hint, rec.Login.Issuers = hint, issuers
-	former := f.nodes.get(r).properties
-	f.setProperties(r, &rec)
-	f.properties.release(former)
+	f.replaceProperties(r, &rec)
 }

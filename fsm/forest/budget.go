@@ -1,6 +1,7 @@
 package forest
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -40,6 +41,17 @@ func (p *properties) budget() token.BudgetID {
 // Budget returns the token's nearest budget, 0 if it has none.
 func (t Token) Budget() token.BudgetID {
 	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).budget()
+}
+
+// SetCustomer replaces the metadata of a token, and gives it the budget id unless it has one.
+func (f *Forest) SetCustomer(r Ref, id token.BudgetID, meta map[string]string) {
+	rec := f.Record(r)
+	hadBudget := rec.Budget != 0
+	rec.Meta, rec.Budget = meta, cmp.Or(rec.Budget, id)
+	f.replaceProperties(r, &rec)
+	if !hadBudget {
+		f.countInBudget(r, 1)
+	}
 }
 
 // OnBudget sets a callback that receives 1 for every inserted token with a budget, and -1 for every

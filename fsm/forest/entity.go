@@ -39,7 +39,5 @@ func (f *Forest) InheritEntities() (changed int) {
 func (f *Forest) setLogin(r Ref, l token.Login) {
 	rec := f.Record(r)
 	rec.Login = l
-	former := f.nodes.get(r).properties
-	f.setProperties(r, &rec)
-	f.properties.release(former)
+	f.replaceProperties(r, &rec)
 }

@@ -113,6 +113,13 @@ func (f *Forest) setProperties(r Ref, rec *token.Record) {
 	}
 }
 
+// replaceProperties is setProperties for a stored token.
+func (f *Forest) replaceProperties(r Ref, rec *token.Record) {
+	former := f.nodes.get(r).properties
+	f.setProperties(r, rec)
+	f.properties.release(former)
+}
+
 // remove deletes a token that has no children.
 func (f *Forest) remove(r Ref) {
 	n := f.nodes.mutable(r)

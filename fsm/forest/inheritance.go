@@ -61,7 +61,5 @@ func (t Token) UnsettledChildren(after Ref, limit int, visit func(Token) bool) (
 func (f *Forest) Settle(r Ref, inherited *token.Inherited) {
 	rec := f.Record(r)
 	rec.Settled, rec.Inherited = true, inherited
-	former := f.nodes.get(r).properties
-	f.setProperties(r, &rec)
-	f.properties.release(former)
+	f.replaceProperties(r, &rec)
 }

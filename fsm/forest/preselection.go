@@ -132,7 +132,11 @@ func (p *Preselection) suspects(f *Forest, after *LiveView) refSet {
 		set.add(r)
 		return true
 	})
-	addDifferences(set, before.nodes.pages, after.nodes.pages, func(a, b *node) bool { return *a != *b })
+	addDifferences(set, before.nodes.pages, after.nodes.pages, func(a, b *node) bool {
+		// Properties that were replaced twice may have returned to their first slot.
+		return *a != *b ||
+			a.properties != 0 && before.properties.at(a.properties).text != after.properties.at(b.properties).text
+	})
 	if p.reads(filter.NumUses) {
 		addDifferences(set, before.nodes.details.pages, after.nodes.details.pages, func(a, b *detail) bool {
 			return a.usesLeft != b.usesLeft

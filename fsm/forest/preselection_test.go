@@ -120,6 +120,21 @@ func describeRevocation(f *Forest, s *Revocation) map[string]any {
 	}
 }
 
+func TestPreselectionSeesPropertiesThatReturnToTheirSlot(t *testing.T) {
+	t.Parallel()
+	f, env := New(), Environment{Now: 1, TrackedSince: 1}
+	r := mustInsert(t, f, plainRecord(0, "p", 0), 0)
+	p := NewPreselection(f, mustParseFilter(t, `meta.customer == "acme"`), env, 2, 1)
+	if err := p.Scan(func() {}); err != nil {
+		t.Fatal(err)
+	}
+	f.SetCustomer(r, 7, map[string]string{"customer": "acme"})
+	f.SetRotated(r, "", "issuer")
+	if revoked := p.Update(f, f.LiveView(1), env); revoked == nil || !revoked.Has(r) {
+		t.Error("the update has missed the token that matches now")
+	}
+}
+
 func TestUpdatedPreselectionEqualsAFullScan(t *testing.T) {
 	t.Parallel()
 	seeds, updated := 5000, 0

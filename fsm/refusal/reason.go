@@ -354,6 +354,14 @@ const (
 	CustomerHasUsage     Reason = 1346
 	CallerIsCustomer     Reason = 1347
 	BudgetOfCustomer     Reason = 1348
+
+	InvalidBudgetHistory Reason = 1349
+	CustomerNeedsPlan    Reason = 1740
+	TooManyJoiningKeys   Reason = 1741
+	JoiningTreeTooLarge  Reason = 1742
+	KeyOfAnotherCustomer Reason = 1743
+	TokenIsNoKey         Reason = 1744
+	JoiningBudgetShared  Reason = 1745
 )
 
 // API keys.

@@ -355,7 +355,7 @@ var texts = map[Reason]string{
 
 	CustomersUnsupported: "plans and customers need cluster version %d: finish the upgrade of all servers first",
 	InvalidPlan: "invalid plan: its name has up to 64 lower-case letters, digits, dots, hyphens and underscores, " +
-		"warn_percent is at most 100, and rate_interval is between 1s and 24h",
+		"max_cost is at least 1, warn_percent is at most 100, and rate_interval is between 1s and 24h",
 	TooManyPlans:    "a cluster can have at most %d plans",
 	PlanNotFound:    "no plan is named %q: create it at sys/grove/plans",
 	PlanInUse:       "the plan %q still has customers (%d): move them to another plan first",
@@ -370,6 +370,17 @@ var texts = map[Reason]string{
 		"keep it without keys, or delete it with erase_usage",
 	CallerIsCustomer: "the token of a customer cannot change plans or customers",
 	BudgetOfCustomer: "the budget %s belongs to the customer %q: change its plan instead",
+
+	InvalidBudgetHistory: "a budget that warns or keeps periods needs requests and a refill, warn_percent is at " +
+		"most 100, and kept_periods at most %d: set both to 0 to end the refills",
+	CustomerNeedsPlan:   "no customer is named %q: create it first, or name the plan of a new customer",
+	TooManyJoiningKeys:  "the customer %q would have %d keys, and the plan %q allows %d",
+	JoiningTreeTooLarge: "a key joins a customer with its descendants, which may be %d tokens with %d bytes: revoke some",
+	KeyOfAnotherCustomer: "the token %s belongs to another customer, or has another one in its metadata: " +
+		"replace it with a new key",
+	TokenIsNoKey: "the token %s cannot join a customer: it is a root token, a wrapping token or your own",
+	JoiningBudgetShared: "the budget %s also has tokens outside of this key's tree, for which the customer would " +
+		"pay: revoke them, or replace the key with a new one",
 
 	KeysUnsupported: "key prefixes and rotations need cluster version %d: " +
 		"finish the upgrade of all servers first",
@@ -436,5 +447,5 @@ var texts = map[Reason]string{
 		"frees none: raise the memory budget, use a role with no_store, or wait until some expire",
 	InvalidNoticeSubject: "a notice has the subject tokens and may have a filter, or has the subject certificates or " +
 		"issuers and may have a mount, role and certificate_name of up to %d bytes, " +
-		"or has the subject customers and none of these",
+		"or has the subject customers or budgets and none of these",
 }

@@ -16,9 +16,6 @@ import (
 // does not depend on "charge", so that no existing gateway or service lets a budget go uncounted.
 const defaultCost = 1
 
-// maxCustomerCost bounds what one check adds to a bill, because the holder of a key can send it too.
-const maxCustomerCost = 1000
-
 // readCost takes the cost from the fields of a service.
 func (c *Check) readCost(fields engine.Values) error {
 	if !fields.Has("cost") {
@@ -45,9 +42,10 @@ func (c *Check) findReceipt() bool {
 func (c *Check) spendBudget() error {
 	rq := c.rq
 	command := &fsm.SpendBudget{Caller: rq.CommandCaller(), Cost: c.cost, Use: c.charge && rq.Caller.UseLimited()}
-	switch {
-	case c.cost > maxCustomerCost && rq.Auth.Status.Budgets.Customer() != nil:
-		return apierror.BadRequest("cost: a check with the key of a customer costs at most %d", maxCustomerCost)
+	switch plan := rq.Auth.Status.Plan; {
+	case plan != nil && c.cost > plan.MaxCost:
+		return apierror.BadRequest("cost: the plan %q allows at most %d for one check: raise its max_cost",
+			plan.Name, plan.MaxCost)
 	case !command.Use && (c.cost == 0 || !rq.Meter().CountsRequests()):
 		return nil
 	case c.requestID != "":

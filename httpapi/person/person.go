@@ -125,6 +125,9 @@ func (a *addition) findMethod() error {
 	switch a.accessor = m.Accessor; {
 	case !ok:
 		return refuse("no login method has the path %q: enable it first", a.Method)
+	case m.Type == "token" || m.Type == "approle":
+		return refuse("the login method %q has the type %s, at which no person has an account: "+
+			"choose one such as userpass, ldap or oidc", a.Method, m.Type)
 	case m.Type != "userpass" && a.Password != "":
 		return refuse("the login method %q has the type %s, which stores no passwords", a.Method, m.Type)
 	case m.Type != "userpass":

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/engine/registry"
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/person"
 )
@@ -17,6 +19,8 @@ const root = apitest.RootID
 
 func newServer(t *testing.T) (*apitest.Server, person.API) {
 	s := apitest.NewLockServer(t)
+	s.Configure(func(c *httpapi.Config) { c.Engines.Methods["github"] = registry.Methods()["github"] })
+	s.Post(root, "sys/auth/github", obj{"type": "github"}).Want(204)
 	s.Post(root, "sys/auth/userpass", obj{"type": "userpass"}).Want(204)
 	s.Post(root, "identity/group", obj{"name": "team", "policies": "team"}).Want(200)
 	s.Post(root, "identity/group", obj{"name": "directory", "type": "external"}).Want(200)
@@ -94,7 +98,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	for want, r := range map[string]person.Request{
 		"is empty":             {Name: " "},
 		"no login method":      {Name: "amy", Method: "ldap"},
-		"stores no passwords":  {Name: "amy", Method: "token", Password: "pw"},
+		"no person has":        {Name: "amy", Method: "token"},
+		"stores no passwords":  {Name: "amy", Method: "github", Password: "pw"},
 		"name of an account":   {Name: "amy", Account: "here/password"},
 		"more than 72 bytes":   {Name: "amy", Password: strings.Repeat("a", 73)},
 		"no group is named":    {Name: "amy", Groups: []string{"team", "teem"}},

@@ -48,7 +48,7 @@ func (l *Limiter) takeCosts(rq *request.Context, own *Request, t *request.RateTa
 			return apierror.ErrStale
 		case !v.Allowed:
 			setHeaders(rq, allowance.Requests, v)
-			return explainCost(l.refuse(rq, m), cost.Requests)
+			return explainCost(l.refuse(rq, own, m), cost.Requests)
 		case take:
 			rq.Outcome.RatesCounted[cost.Rule.ID] = cost.Requests
 		}

@@ -61,6 +61,8 @@ type Request struct {
 	Applications []string
 	// Authenticated reports that the caller is valid for this client, whatever it may do.
 	Authenticated bool
+	// Question reports that the request only asks about its token, and costs no unit of a budget.
+	Question bool
 	// Client is the address for which a gateway asks, or zero. See limit.AddressID.
 	Client        netip.Addr
 	ClientTrusted bool
@@ -112,7 +114,7 @@ func (l *Limiter) Count(rq *request.Context, r *Request) (counted bool, err erro
 			return false, apierror.ErrStale
 		case !v.Allowed:
 			setHeaders(rq, allowance.Requests, v)
-			return false, l.refuse(rq, m)
+			return false, l.refuse(rq, r, m)
 		case !counted || v.Remaining < tightest.Remaining:
 			counted, tightest, tightestLimit = true, v, allowance.Requests
 		}
@@ -128,7 +130,7 @@ func (l *Limiter) Exhausted(asked *request.Context, rt *request.Route) (name str
 	if !HasRates(asked) || NeverLimited(asked, rt) {
 		return "", false, 0
 	}
-	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero()}
+	r := &Request{Path: asked.Path, Authenticated: !asked.Caller.Hash.IsZero(), Question: IsQuestion(asked, rt)}
 	if asked.Mount == nil && strings.HasPrefix(r.Path, quota.Applications) {
 		r.Path, r.Applications = policycheck.Route, []string{r.Path}
 	}
@@ -157,7 +159,7 @@ func (l *Limiter) AccountOf(rq *request.Context) request.RateAccount {
 // groupOf returns the group of a request under a quota or a plan, and the allowance of that group.
 func (l *Limiter) groupOf(rq *request.Context, r *Request, m match) (limit.Group, limit.Allowance) {
 	if m.plan != nil {
-		return customerGroup(rq, m.plan)
+		return customerGroup(rq, r, m.plan)
 	}
 	rule := m.rule
 	g := limit.Group{Quota: rule.ID}
@@ -173,10 +175,10 @@ func (l *Limiter) groupOf(rq *request.Context, r *Request, m match) (limit.Group
 	return g, a
 }
 
-func (l *Limiter) refuse(rq *request.Context, m match) error {
+func (l *Limiter) refuse(rq *request.Context, r *Request, m match) error {
 	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed = true, false
 	if m.plan != nil {
-		return l.refuseByPlan(m.plan)
+		return l.refuseByPlan(r, m.plan)
 	}
 	l.mu.Lock()
 	l.refusals[m.rule.Name]++

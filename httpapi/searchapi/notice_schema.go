@@ -18,14 +18,16 @@ var NoticeSchema = &engine.Schema{
 			},
 			{
 				Name: "before", Kind: engine.Text, Format: engine.Duration,
-				Help: "How long before its end a token or a certificate is announced. Only a notice of customers needs none.",
+				Help: "How long before its end a token or a certificate is announced. Customers and budgets need none.",
 			},
 		}},
 		{Title: "Certificates", Fields: []engine.Field{
 			{
 				Name: "subject", Kind: engine.Text, Default: tokenSubject,
-				Choices: []string{tokenSubject, fsm.NoticeOfCertificates, fsm.NoticeOfIssuers, fsm.NoticeOfCustomers},
-				Help:    "What the notice announces. Only a notice of tokens may have a filter.",
+				Choices: []string{
+					tokenSubject, fsm.NoticeOfCertificates, fsm.NoticeOfIssuers, fsm.NoticeOfCustomers, fsm.NoticeOfBudgets,
+				},
+				Help: "What the notice announces. Only a notice of tokens may have a filter.",
 			},
 			{Name: "mount", Kind: engine.Text, Help: "Selects the certificates or issuers of this secrets engine."},
 			{Name: "role", Kind: engine.Text, Help: "Selects the certificates of this role."},

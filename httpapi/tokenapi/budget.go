@@ -16,8 +16,8 @@ import (
 
 var budgetFeature = request.Feature{Name: "token budgets", Plural: true, Since: fsm.TokenBudgetVersion}
 
-// The fields of a budget are requests, tokens and refill. They have these prefixes at
-// auth/token/create and in a role.
+// The fields of a budget are requests, tokens, refill, warn_percent and kept_periods. They have these
+// prefixes at auth/token/create and in a role.
 const (
 	createBudgetPrefix = "budget_"
 	roleBudgetPrefix   = "token_budget_"
@@ -30,10 +30,19 @@ var roleBudgetGroup = engine.Group{Title: "Budget", Fields: []engine.Field{
 		Help: "The requests are refilled at the start of each hour, day or month, in UTC."},
 	{Name: "token_budget_tokens", Kind: engine.Integer,
 		Help: "Living tokens that each token and the tokens that it creates may number together. 0 sets no limit."},
+	{Name: "token_budget_warn_percent", Kind: engine.Integer,
+		Help: "The share of the requests that causes the event budget.low, once between two refills. 0 turns that off."},
+	{Name: "token_budget_kept_periods", Kind: engine.Integer,
+		Help: "The number of closed periods whose requests stay readable, at most 100."},
 }}
 
 var resizeFields = engine.Fields{
 	"requests": engine.Integer, "tokens": engine.Integer, "refill": engine.Text, "reset": engine.Boolean,
+	"warn_percent": engine.Integer, "kept_periods": engine.Integer,
+}
+
+var historyFeature = request.Feature{
+	Name: "the warnings and closed periods of budgets", Plural: true, Since: fsm.BudgetHistoryVersion,
 }
 
 // BudgetRoutes returns the routes below sys/grove/budgets.
@@ -58,16 +67,22 @@ func readOwnBudget(rq *request.Context) (*wire.Response, error) {
 	return showBudgets(rq, rq.Auth.Status.Budgets), nil
 }
 
-// showBudgets describes a chain that is not empty, with the customer of its outermost budget.
+// showBudgets describes a chain that is not empty, with the history of its nearest budget and the
+// customer of its outermost one.
 func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
-	d := wire.NewBudget(chain)
-	outermost := d
+	l := chain[0].Limits
+	d := &wire.BudgetWithHistory{Budget: *wire.NewBudget(chain), WarnPercent: l.WarnPercent, KeptPeriods: l.KeptPeriods}
+	outermost := &d.Budget
 	for outermost.Parent != nil {
 		outermost = outermost.Parent
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		if a, ok := m.TokenBudgets().Account(chain[len(chain)-1].ID, rq.State.Now); ok {
 			outermost.Customer, outermost.Plan = a.Name, a.Plan.Name
+		}
+		history, _ := m.TokenBudgets().History(chain[0].ID, rq.State.Now)
+		for _, p := range history.Closed {
+			d.Periods = append(d.Periods, wire.BudgetPeriod{End: p.End.Time(), Requests: p.Requests})
 		}
 	})
 	return &wire.Response{Data: d, MountType: "system"}
@@ -98,11 +113,15 @@ func resizeBudget(rq *request.Context) (*wire.Response, error) {
 	}
 	c.Requests, c.Tokens, c.Refill = ifSent(rq, "requests", l.Requests), ifSent(rq, "tokens", l.Tokens), ifSent(rq,
 		"refill", l.Refill)
+	c.WarnPercent, c.KeptPeriods = ifSent(rq, "warn_percent", l.WarnPercent), ifSent(rq, "kept_periods", l.KeptPeriods)
+	const fields = "requests, tokens, refill, warn_percent, kept_periods or reset"
 	switch unknown := rq.Outcome.IgnoredFields; {
 	case len(unknown) > 0:
-		return nil, apierror.BadRequest("unknown field %.64q: want requests, tokens, refill or reset", unknown[0])
-	case c.Requests == nil && c.Tokens == nil && c.Refill == nil && !c.Reset:
-		return nil, apierror.BadRequest("nothing to change: send requests, tokens, refill or reset")
+		return nil, apierror.BadRequest("unknown field %.64q: want %s", unknown[0], fields)
+	case *c == fsm.ResizeBudget{Caller: c.Caller, ID: id}:
+		return nil, apierror.BadRequest("nothing to change: send %s", fields)
+	case (c.WarnPercent != nil || c.KeptPeriods != nil) && historyFeature.Missing(rq.Node):
+		return nil, historyFeature.Refusal()
 	}
 	if _, err = rq.Propose(c); err == nil {
 		adviseOfOuterBudget(rq, id)
@@ -144,7 +163,18 @@ func readLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 		*f.limit = uint64(n)
 	}
 	if l.Requests == 0 {
-		l.Refill = budget.Never
+		*l = budget.Limits{Tokens: l.Tokens}
+	}
+	for _, f := range []struct {
+		name  string
+		value *uint8
+		most  int64
+	}{{prefix + "warn_percent", &l.WarnPercent, 100}, {prefix + "kept_periods", &l.KeptPeriods, budget.MaxKeptPeriods}} {
+		if n := rq.Fields.Integer(f.name); n < 0 || n > f.most || rq.Input.Data[f.name] == "" {
+			return apierror.BadRequest("field %s: want a number from 0 to %d", f.name, f.most)
+		} else if rq.Fields.Has(f.name) {
+			*f.value = uint8(n)
+		}
 	}
 	if name := prefix + "refill"; rq.Fields.Text(name) != "" {
 		var known bool
@@ -159,12 +189,17 @@ func readLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 	for _, name := range rq.Outcome.IgnoredFields {
 		if strings.Contains(strings.ToLower(name), "budget") { // ignoring it would create a token without a limit
-			return apierror.BadRequest("unknown field %.64q: want %srequests, %[2]stokens or %[2]srefill", name, prefix)
+			return apierror.BadRequest("unknown field %.64q: want %srequests, %[2]stokens, %[2]srefill, "+
+				"%[2]swarn_percent or %[2]skept_periods", name, prefix)
 		}
 	}
 	switch err := readLimits(rq, prefix, l); {
 	case err != nil:
 		return err
+	case l.HasHistory() && l.Refill == budget.Never:
+		return apierror.BadRequest("fields %swarn_percent and %[1]skept_periods need %[1]srefill", prefix)
+	case l.HasHistory() && historyFeature.Missing(rq.Node):
+		return historyFeature.Refusal()
 	case !l.Valid():
 		return apierror.BadRequest("field %srefill needs %[1]srequests", prefix)
 	case !l.IsZero() && budgetFeature.Missing(rq.Node):
@@ -214,7 +249,7 @@ func (d *tokenDraft) capByRole(asked budget.Limits) budget.Limits {
 			"raise it for this token with `grove token budget`", d.role.Name)
 	}
 	if asked.ExceedsRequests(ofRole) {
-		asked.Requests, asked.Refill = 0, budget.Never
+		asked = budget.Limits{Tokens: asked.Tokens}
 	}
 	if asked.Exceeds(ofRole) {
 		asked.Tokens = 0
@@ -262,5 +297,8 @@ func (ro *tokenRole) showBudget(data map[string]any) {
 	if l := ro.Budget; !l.IsZero() {
 		data["token_budget_requests"], data["token_budget_tokens"], data["token_budget_refill"] = l.Requests, l.Tokens,
 			l.Refill.String()
+	}
+	if l := ro.Budget; l.HasHistory() {
+		data["token_budget_warn_percent"], data["token_budget_kept_periods"] = l.WarnPercent, l.KeptPeriods
 	}
 }

@@ -20,6 +20,7 @@ import (
 var createFields = engine.Fields{
 	"id": engine.Text, "display_name": engine.Text, "policies": engine.Array, "meta": engine.Pairs,
 	"budget_requests": engine.Integer, "budget_tokens": engine.Integer, "budget_refill": engine.Text,
+	"budget_warn_percent": engine.Integer, "budget_kept_periods": engine.Integer,
 	"no_parent": engine.Boolean, "no_default_policy": engine.Boolean,
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,

@@ -41,7 +41,7 @@ func setKeyPlan(rq *request.Context, ro *tokenRole) error {
 		rq.Advise("Only new customers get the plan %q: existing ones keep theirs", ro.KeyPlan)
 	case roleExists:
 		rq.Warn("the existing keys of this role belong to no customer, so no plan limits or counts them: " +
-			"replace them with new keys")
+			"add them with `grove customer add-keys`")
 	}
 	return nil
 }

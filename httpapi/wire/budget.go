@@ -21,6 +21,20 @@ type Budget struct {
 	Plan     string `json:"plan,omitempty"`
 }
 
+// BudgetWithHistory is a Budget in the routes of budgets. The further fields describe the nearest one.
+type BudgetWithHistory struct {
+	Budget
+	WarnPercent uint8          `json:"warn_percent,omitempty"`
+	KeptPeriods uint8          `json:"kept_periods,omitempty"`
+	Periods     []BudgetPeriod `json:"periods,omitempty"`
+}
+
+// BudgetPeriod is a closed period of a budget.
+type BudgetPeriod struct {
+	End      time.Time `json:"end"`
+	Requests uint64    `json:"requests"`
+}
+
 // NewBudget describes the nearest budget of a chain with the enclosing ones. It returns nil for an
 // empty chain.
 func NewBudget(chain budget.Chain) *Budget {

@@ -14,6 +14,7 @@ type Plan struct {
 	Rate         uint64 `json:"rate"`
 	RateInterval int64  `json:"rate_interval"`
 	WarnPercent  uint64 `json:"warn_percent"`
+	MaxCost      uint64 `json:"max_cost"`
 	Customers    int    `json:"customers"`
 }
 
@@ -54,9 +55,36 @@ type CustomerMonth struct {
 
 // CustomerPage is one page of the list of customers.
 type CustomerPage struct {
-	Customers []Customer `json:"customers"`
-	Count     int        `json:"count"`
-	Next      string     `json:"next"`
+	Customers []Customer     `json:"customers"`
+	Count     int            `json:"count"`
+	Next      string         `json:"next"`
+	Totals    CustomerTotals `json:"totals"`
+}
+
+// NearPercent is the used share from which CustomerTotals counts a customer as near its limit.
+const NearPercent = 80
+
+// CustomerTotals counts all customers, whatever a list selects.
+type CustomerTotals struct {
+	All       int `json:"all"`
+	Near      int `json:"near_limit"`
+	Exhausted int `json:"exhausted"`
+}
+
+// Add counts a customer.
+func (t *CustomerTotals) Add(a *budget.Account) {
+	if t.All++; a.UsedPercent() >= NearPercent {
+		t.Near++
+	}
+	if a.Exhausted() {
+		t.Exhausted++
+	}
+}
+
+// JoinedKey is the result of adding an existing key to a customer.
+type JoinedKey struct {
+	Customer string `json:"customer"`
+	Tokens   uint64 `json:"tokens"`
 }
 
 // CustomerUsage is the usage of all customers in one month.

@@ -74,7 +74,6 @@ func (p *page) follow() {
 // followUntil is follow for the examples before the first one that contains words, if these are not empty.
 func (p *page) followUntil(words string) {
 	p.t.Helper()
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	for _, example := range p.examples {
 		if p.used[example] {
 			continue
@@ -83,9 +82,16 @@ func (p *page) followUntil(words string) {
 			return
 		}
 		p.used[example] = true
-		p.runScript(resultChecks + checkedCommand.ReplaceAllStringFunc(example, func(line string) string {
-			m := checkedCommand.FindStringSubmatch(line)
-			return m[2] + " " + quote(m[1]) + " " + quote(m[3])
-		}))
+		p.runChecked(example)
 	}
+}
+
+// runChecked runs one example, and checks the results that its comments state.
+func (p *page) runChecked(example string) {
+	p.t.Helper()
+	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	p.runScript(resultChecks + checkedCommand.ReplaceAllStringFunc(example, func(line string) string {
+		m := checkedCommand.FindStringSubmatch(line)
+		return m[2] + " " + quote(m[1]) + " " + quote(m[3])
+	}))
 }

@@ -56,7 +56,7 @@ func TestRecipesPage(t *testing.T) {
 	login := c.expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
 	amy := c.expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
 		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),
-		"mfa_payload":    map[string]any{"app": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
+		"mfa_payload":    map[string]any{"team": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
 	}).Text("auth", "client_token")
 	for folder, status := range map[string]int{"shared": 200, "home/amy": 200, "home/bob": 403} {
 		c.expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
@@ -68,6 +68,9 @@ func TestRecipesPage(t *testing.T) {
 	c.expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
 	run("# Daily", 200, "device")
 	run("# Device lost", 401, "device")
+
+	p.run("# Create a token for one agent")
+	p.runChecked(p.example("# Work as the agent"))
 
 	p.run("# Set up tasks")
 	run("# Start a task", 200, "task", "agent")

@@ -12,3 +12,11 @@ func prepareBudgets(l *lab) {
 	other := l.call(l.T, create("web"), "GET sys/grove/budgets/self", nil).at("data", "id")
 	l.values["<budget ID>"] = func() string { return other }
 }
+
+func prepareCustomers(l *lab) {
+	l.values["<accessor of an earlier key>"] = func() string {
+		accessor := l.asRoot("POST auth/token/create", object{"policies": []string{"web"}, "ttl": "1h"}).at("auth", "accessor")
+		l.undo("POST auth/token/revoke-accessor", object{"accessor": accessor})
+		return accessor
+	}
+}

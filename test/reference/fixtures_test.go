@@ -28,6 +28,7 @@ var fixtures = map[string]func(*lab){
 	"own-tokens":     prepareOwnTokens,
 	"owners":         prepareOwners,
 	"engine-pki":     preparePKI,
+	"customers":      prepareCustomers,
 	"budgets":        prepareBudgets,
 	"engine-ssh":     prepareSSH,
 	"certificates":   prepareCertificates,

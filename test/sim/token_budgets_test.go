@@ -19,6 +19,7 @@ type modelBudget struct {
 	id             token.BudgetID
 	limits         budget.Limits
 	payments       []token.Instant // one for each unit
+	forgiven       []token.Instant // the payments before a reset
 	customer, plan string          // "" unless it is the budget of a customer
 }
 
@@ -30,6 +31,20 @@ func (b *modelBudget) spent(now token.Instant) (n uint64) {
 		}
 	}
 	return n
+}
+
+// closedPeriods groups all payments by the end of their period.
+func (b *modelBudget) closedPeriods(now token.Instant) (closed []budget.Period) {
+	for _, at := range slices.Concat(b.forgiven, b.payments) {
+		switch end := b.limits.Refill.After(at); {
+		case end > now:
+		case len(closed) > 0 && closed[len(closed)-1].End == end:
+			closed[len(closed)-1].Requests++
+		default:
+			closed = append(closed, budget.Period{End: end, Requests: 1})
+		}
+	}
+	return closed[max(0, len(closed)-int(b.limits.KeptPeriods)):]
 }
 
 // budgetedToken is a token of the model with all its budgets, the nearest first.
@@ -182,6 +197,9 @@ func (b *budgetRun) create(creator *budgetedToken, caller fsm.Caller) (fsm.Comma
 		if l.Tokens > 0 && b.r.IntN(2) == 0 {
 			l = budget.Limits{Tokens: l.Tokens}
 		}
+		if l.Refill != budget.Never {
+			l.WarnPercent, l.KeptPeriods = uint8(b.r.IntN(2)*50), uint8(b.r.IntN(3))
+		}
 		c.Budgets, n.budgets = append(c.Budgets, l), append([]*modelBudget{{limits: l}}, n.budgets...)
 	}
 	invalid := len(n.budgets) > budget.MaxDepth || customer != nil && !slices.Contains(outer, customer)
@@ -228,7 +246,7 @@ func (b *budgetRun) resize(mb *modelBudget) (fsm.Command, fsm.Code) {
 	mb.limits.Requests, mb.limits.Tokens = 1+b.r.Uint64N(20), b.r.Uint64N(6)
 	c.Requests, c.Tokens = &mb.limits.Requests, &mb.limits.Tokens
 	if c.Reset {
-		mb.payments = nil
+		mb.forgiven, mb.payments = append(mb.forgiven, mb.payments...), nil
 	}
 	return c, 0
 }
@@ -280,6 +298,10 @@ func (b *budgetRun) compareBudgets() error {
 			}
 			if got := chain[j]; got.ID != mb.id || !existing[mb] && (got.Limits != mb.limits || got.Spent != mb.spent(now) || got.Tokens != b.living(mb)) {
 				return fmt.Errorf("token %d has the budget %+v, want %s with %+v, %d spent and %d tokens", i, got, mb.id, mb.limits, mb.spent(now), b.living(mb))
+			}
+			h, _ := b.machine.TokenBudgets().History(mb.id, now)
+			if want := mb.closedPeriods(now); !slices.Equal(h.Closed, want) {
+				return fmt.Errorf("the budget %s has the closed periods %v, want %v", mb.id, h.Closed, want)
 			}
 			existing[mb] = true
 		}

@@ -139,14 +139,33 @@ func TestKeysOfACustomer(t *testing.T) {
 	u.get(customer).want(200, "This customer has no key")
 }
 
+func TestAddingAKeyAndDeletingACustomer(t *testing.T) {
+	t.Parallel()
+	s, key, first := startWithCustomer(t, "acme")
+	const join, deletion = "/ui/api-keys/customer/join?name=acme", "/ui/api-keys/customer/delete?name=acme"
+	u, earlier := s.signIn(s.Root), s.createChild(s.Root, obj{"policies": []string{"shop"}, "display_name": "earlier"})
+	u.post(join, url.Values{"accessor": {earlier.id}}).want(404).wantNo(earlier.id)
+	u.post(join, url.Values{"accessor": {earlier.accessor}}).want(200, "belongs to this customer now", ">earlier<")
+	u.get("/ui/api-keys?plan=gone").want(400, "want the name of a plan").wantNo("No customers yet")
+
+	s.wantWorking(key, true)
+	u.get(deletion).want(200, "still has 2 keys").wantNo(`id="confirm"`)
+	for _, accessor := range []string{first, earlier.accessor} {
+		s.api("POST", "auth/token/revoke-accessor", obj{"accessor": accessor})
+	}
+	u.post(deletion, nil).want(400, "has made 1 request")
+	u.post(deletion, url.Values{"erase_usage": {"on"}}).want(200, "The customer is deleted", "No customers yet")
+}
+
 func TestFormsOfPlansAndKeyRoles(t *testing.T) {
 	t.Parallel()
 	s, _, _ := startWithCustomer(t, "acme")
 	u := s.signIn(s.Root)
 	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"free"}}).want(409, "This name is taken")
 	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"trial"}, "requests": {"many"}}).want(400, "trial")
-	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"trial"}, "rate": {"5"}}).want(200, "5 in 1 s")
-	u.submit(u.get("/ui/api-keys/plans/edit?name=trial").want(200, "Delete this"), entries{"requests": "7000"}).want(200, "7,000", "5 in 1 s")
+	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"trial"}, "rate": {"5"}}).want(200, "5 a second")
+	u.get("/ui/api-keys/customer?name=acme").want(200, "trial (5 a second)", "free (1,000 a month)")
+	u.submit(u.get("/ui/api-keys/plans/edit?name=trial").want(200, "Delete this"), entries{"requests": "7000"}).want(200, "7,000", "5 a second")
 	u.post("/ui/api-keys/plans/delete?name=trial", nil).want(200, "Deleted the plan trial")
 	u.get("/ui/api-keys/plans/edit?name=free").want(200).wantNo("Delete this")
 
@@ -183,6 +202,6 @@ path "sys/grove/customers*" { capabilities = ["read"] }`))
 
 	support := s.signIn(s.tokenWithPolicy(`path "sys/grove/customers*" { capabilities = ["read", "sudo"] }`))
 	support.get("/ui/api-keys").want(200, "acme").wantNo("This month", "All plans", "Issue a key")
-	support.get("/ui/api-keys/customer?name=acme").want(200, "sudo on sys/grove/tokens").wantNo("Change the plan", "Süd", "Issue a key")
+	support.get("/ui/api-keys/customer?name=acme").want(200, "sudo on sys/grove/tokens").wantNo("Change the plan", "Süd", "Issue a key", "Delete…", "Add an existing")
 	support.post("/ui/api-keys/customer?name=acme", url.Values{"plan": {"free"}}).want(403)
 }

@@ -13,7 +13,9 @@ func TestTokenBudgetPages(t *testing.T) {
 	root := s.signIn(s.Root)
 	root.get("/ui/tokens/"+key.accessor).want(200, "10,000 of 10,000 left", "0 of 1 left", "Exhausted", "refill every", form)
 	root.get(form).want(200, `value="10000"`, "selected>month")
-	root.post(form, url.Values{"requests": {"500"}, "refill": {"never"}, "tokens": {"0"}}).want(200, "500 of 500 left", "do not refill")
+	history := url.Values{"requests": {"500"}, "refill": {"day"}, "tokens": {"0"}, "warn_percent": {"75"}, "kept_periods": {"31"}}
+	root.post(form, history).want(200, `value="75"`, `value="31"`)
+	root.post(form, url.Values{"requests": {"500"}, "refill": {"never"}, "tokens": {"0"}, "warn_percent": {"0"}, "kept_periods": {"0"}}).want(200, "500 of 500 left", "do not refill")
 	root.post(form, url.Values{"requests": {""}, "refill": {"never"}, "tokens": {"0"}}).want(400, "want a number")
 
 	holder := s.signIn(key.id)

@@ -21,6 +21,7 @@ const (
 
 func newCustomer(env *process.Env) *cobra.Command {
 	return group("customer", "Manage the customers of API keys, their plans and their usage",
+		newCustomerSetup(env), newCustomerIssue(env), newCustomerAddKeys(env),
 		newCustomerList(env), newCustomerRead(env), newCustomerWrite(env), newCustomerDelete(env), newCustomerUsage(env),
 		group("plan", "List, read, write and delete plans",
 			newPlanList(env), newPlanRead(env), newPlanWrite(env), newPlanDelete(env)))
@@ -178,7 +179,8 @@ func newPlanList(env *process.Env) *cobra.Command {
 		}
 		return s.printColumns(a.Data()["plans"], []column{
 			{"Name", "name"}, {"Requests", "requests"}, {"Max Keys", "max_keys"}, {"Rate", "rate"},
-			{"Seconds", "rate_interval"}, {"Warn Percent", "warn_percent"}, {"Customers", "customers"},
+			{"Seconds", "rate_interval"}, {"Max Cost", "max_cost"}, {"Warn Percent", "warn_percent"},
+			{"Customers", "customers"},
 		})
 	})
 	c.Long = "List the plans with their limits and the number of their customers. A limit of 0 is none."
@@ -203,7 +205,7 @@ func newPlanWrite(env *process.Env) *cobra.Command {
 	c.Long = "Create a plan, or change the given keys for all its customers at once. Each customer may make " +
 		"requests=N in a month, have max_keys=N keys, and make rate=N requests in rate_interval=DURATION, which is " +
 		"1s by default. A limit of 0 is none. warn_percent is the share of the requests that causes the event " +
-		"budget.low, 80 by default."
+		"budget.low, 80 by default. max_cost is the largest cost of one check, 1 by default."
 	return c
 }
 

@@ -100,6 +100,7 @@ var examples = map[string]string{
 	"secrets move":    "grove secrets move database pg",
 	"secrets tune":    "grove secrets tune -max-lease-ttl=24h database",
 
+	"identity add-team":      "grove identity add-team sales -issuer=Example",
 	"identity add-person":    "grove identity add-person amy -group=team -passcodes=app",
 	"identity alias add":     "grove identity alias add amy ldap amy.adams",
 	"identity alias create":  "grove identity alias create ldap bob",
@@ -150,6 +151,9 @@ var examples = map[string]string{
 	"certificate list":   "grove certificate list -name=example.com -expires-within=30d -revoked=false",
 	"certificate revoke": "grove certificate revoke pki 3f:0a:91:5c",
 
+	"customer add-keys":    `grove customer add-keys -filter='role == "api-key"' -plan=free`,
+	"customer issue":       "grove customer issue acme initech",
+	"customer setup":       "grove customer setup shop -plan=free=1000 -plan=pro=100000",
 	"customer delete":      "grove customer delete initech",
 	"customer list":        "grove customer list -min-used-percent=80 -sort=-used_percent",
 	"customer plan delete": "grove customer plan delete trial",

@@ -43,6 +43,7 @@ func newIdentity(env *process.Env) *cobra.Command {
 			newGroupRemove(env),
 			newGroupLink(env),
 			newGroupUnlink(env)),
+		newIdentityAddTeam(env),
 		newIdentityAddPerson(env),
 		newIdentityLookup(env),
 		newIdentityMerge(env),

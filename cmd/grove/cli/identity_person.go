@@ -17,7 +17,7 @@ import (
 type personFlags struct {
 	person.Request
 	askPassword bool
-	changed     func(flag string) bool
+	command     *cobra.Command
 }
 
 func newIdentityAddPerson(env *process.Env) *cobra.Command {
@@ -33,7 +33,7 @@ func newIdentityAddPerson(env *process.Env) *cobra.Command {
 	fl.StringArrayVar(&f.Groups, "group", nil, "internal group to join; repeatable")
 	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method for which to generate a key")
 	fl.BoolVar(&f.askPassword, "ask-password", false, "read the password from the terminal or from standard input")
-	f.changed = fl.Changed
+	f.command = c
 	return c
 }
 
@@ -57,10 +57,8 @@ func (f *personFlags) run(s *session, args []string) error {
 // complete validates the flags before anything is written, and asks for the password.
 func (f *personFlags) complete(s *session, name string) error {
 	f.Name = name
-	for flag, value := range map[string]string{"account": f.Account, "method": f.Method, "passcodes": f.Passcodes} {
-		if f.changed(flag) && value == "" {
-			return fmt.Errorf("-%s is empty", flag)
-		}
+	if err := refuseEmptyFlags(f.command, "account", "method", "passcodes"); err != nil {
+		return err
 	}
 	switch {
 	case s.client.WrapTTL != "":

@@ -8,7 +8,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
-// TestIdentityCommands runs a script. A line with the mark "!" must fail.
 func TestIdentityCommands(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)
@@ -16,10 +15,7 @@ func TestIdentityCommands(t *testing.T) {
 		s.CreateBob(method)
 		s.Login(method, "pw").Want(200)
 	}
-	server := httptest.NewServer(s.Handler)
-	defer server.Close()
-	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
-	for line := range strings.Lines(`entity update staff:bob -name=../bob -metadata=a=1 -metadata=b=2 -policy=p → Updated entity: ../bob
+	runScript(t, s, "identity", `entity update staff:bob -name=../bob -metadata=a=1 -metadata=b=2 -policy=p → Updated entity: ../bob
 entity update ../bob -name=bob -metadata=a= -policy= → Updated entity: bob
 entity read bob -field=metadata → map[b:2]
 entity read bob -field=policies → []
@@ -56,6 +52,7 @@ group unlink lab:ops → Unlinked group: ext
 !group unlink ext → not linked
 group delete ext → Deleted group: ext
 !add-person dana → No login method has the path "userpass"
+!add-person dana -method=token → no person has an account
 !add-person dana -method=lab -passcodes= → -passcodes is empty
 !add-person dana -method=lab -field=password → use -format=json
 !add-person dana -method=lab -ask-password → password is empty
@@ -77,10 +74,26 @@ entity delete bob → Deleted entity: bob
 !prune -yes → -unused-for is needed
 !prune -unused-for=90d -method= -yes → No login method
 prune -unused-for=90d -method=lab -dry-run → Would delete 0 entities
-prune -unused-for=90d -yes → Deleted 0 entities`) {
+prune -unused-for=90d -yes → Deleted 0 entities
+!add-team Sales → lower-case letters
+!add-team shop → the group shop exists with other settings
+!add-team cubbyhole → the KV engine cubbyhole exists with other settings
+add-team sales → Created the login enforcement sales
+add-team sales → Kept the login enforcement sales
+add-team hr → Kept the login method userpass
+add-person eve -group=sales -passcodes=sales → otpauth://totp/sales:eve`)
+}
+
+// runScript runs lines of the form "ARGUMENTS → PART OF THE OUTPUT" as root. A line with the mark "!" must fail.
+func runScript(t *testing.T, s *apitest.Server, group, script string) {
+	t.Helper()
+	server := httptest.NewServer(s.Handler)
+	defer server.Close()
+	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
+	for line := range strings.Lines(script) {
 		command, want, _ := strings.Cut(strings.TrimSpace(line), " → ")
 		command, fails := strings.CutPrefix(command, "!")
-		r := runCLI(t.Context(), vars, "", strings.Fields("identity "+command)...)
+		r := runCLI(t.Context(), vars, "", strings.Fields(group+" "+command)...)
 		if (r.code != 0) != fails || !strings.Contains(r.out+r.errOut, want) {
 			t.Errorf("%s: got %+v, want failure %v and %q", command, r, fails, want)
 		}

@@ -18,10 +18,11 @@ const budgetsPath = "sys/grove/budgets/"
 
 // budgetFlags are the limits of a token budget. The flags have the names of the API's fields.
 type budgetFlags struct {
-	flags            *pflag.FlagSet
-	prefix           string
-	requests, tokens uint64
-	refill           string
+	flags                    *pflag.FlagSet
+	prefix                   string
+	requests, tokens         uint64
+	refill                   string
+	warnPercent, keptPeriods uint8
 }
 
 // addBudgetFlags declares the flags with a prefix, which may be empty.
@@ -31,14 +32,19 @@ func addBudgetFlags(flags *pflag.FlagSet, prefix string) *budgetFlags {
 	flags.StringVar(&f.refill, prefix+"refill", "",
 		"refill the requests of the budget: never, hour, day or month (UTC)")
 	flags.Uint64Var(&f.tokens, prefix+"tokens", 0, "living tokens of the budget, including the first one; 0: unlimited")
+	flags.Uint8Var(&f.warnPercent, prefix+"warn-percent", 0, "share of the requests that causes budget.low; needs a refill")
+	flags.Uint8Var(&f.keptPeriods, prefix+"kept-periods", 0, "closed periods that stay readable; needs a refill")
 	return f
 }
 
 // addTo sets the fields of the flags that the user has given.
 func (f *budgetFlags) addTo(body map[string]any) {
-	for name, value := range map[string]any{"requests": f.requests, "refill": f.refill, "tokens": f.tokens} {
+	for name, value := range map[string]any{
+		"requests": f.requests, "refill": f.refill, "tokens": f.tokens,
+		"warn-percent": f.warnPercent, "kept-periods": f.keptPeriods,
+	} {
 		if f.flags.Changed(f.prefix + name) {
-			body[strings.ReplaceAll(f.prefix, "-", "_")+name] = value
+			body[strings.ReplaceAll(f.prefix+name, "-", "_")] = value
 		}
 	}
 }
@@ -80,7 +86,11 @@ func newTokenBudget(env *process.Env) *cobra.Command {
 			case !s.print.ForHumans():
 				return s.print.Object(a.Data(), nil)
 			}
-			return s.print.Object(a.Data(), output.BudgetRows(a.Data()))
+			if err := s.print.Object(a.Data(), output.BudgetRows(a.Data())); err != nil || a.Data()["periods"] == nil {
+				return err
+			}
+			fmt.Fprintln(s.env.Stdout)
+			return s.printColumns(a.Data()["periods"], []column{{"End of Period", "end"}, {"Requests", "requests"}})
 		})
 	c.Long = "Show the requests and the living tokens that a budget has left, with those of the enclosing budgets. " +
 		"A token may always see its own budget, which costs nothing. Other budgets and all changes need sudo. " +

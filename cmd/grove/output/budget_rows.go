@@ -21,6 +21,11 @@ func BudgetRows(budget map[string]any) (rows []Row) {
 				key + "_refill", fmt.Sprintf("every %v, next at %v", budget["refill"], budget["refill_time"]),
 			})
 		}
+		for _, setting := range []string{"warn_percent", "kept_periods"} {
+			if budget[setting] != nil {
+				rows = append(rows, Row{key + "_" + setting, budget[setting]})
+			}
+		}
 		budget, _ = budget["parent"].(map[string]any)
 	}
 	return rows

@@ -41,7 +41,7 @@ var countColumns = []struct {
 	usual             bool
 }{
 	{"budget_used", "Budget Used", "%", true}, {"budget_left", "Budget Left", "", true},
-	{"requests_month", "Month", "", true}, {"requests_today", "Today", "", false},
+	{"requests_month", "Month (Approx.)", "", true}, {"requests_today", "Today", "", false},
 	{"refused_month", "Refused Month", "", false}, {"refused_today", "Refused Today", "", false},
 }
 

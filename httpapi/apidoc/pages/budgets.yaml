@@ -13,6 +13,9 @@ routes:
     permission: It needs no policy.
     data:
       +: token_budget
+      warn_percent: (integer; optional) The share of the requests that causes a warning.
+      kept_periods: (integer; optional) The number of closed periods that stay readable.
+      periods: (list of budget_period; optional) The closed periods with requests, the oldest first.
     errors:
       404: The token has no budget.
 
@@ -20,6 +23,9 @@ routes:
     summary: Reads a budget.
     data:
       +: token_budget
+      warn_percent: (integer; optional) The share of the requests that causes a warning.
+      kept_periods: (integer; optional) The number of closed periods that stay readable.
+      periods: (list of budget_period; optional) The closed periods with requests, the oldest first.
     errors:
       404: No budget has this ID.
 
@@ -33,6 +39,10 @@ routes:
       refill: One of `never`, `hour`, `day` and `month`. The requests that were spent stay spent until
         the first refill.
       tokens: The number of living tokens. 0 removes this limit.
+      warn_percent: The share of the requests that causes a [warning](../budgets.md#warnings-and-closed-periods).
+        0 turns that off.
+      kept_periods: The number of closed periods that stay readable, at most 100. A lower number erases the
+        oldest ones.
       reset: Forgets the requests that were spent.
     errors:
       404: No budget has this ID.
@@ -52,3 +62,8 @@ objects:
       customer: (string; optional) The [customer](customers.md) whose budget this is. Lookups of tokens
         omit it.
       plan: (string; optional) The plan of that customer.
+  - name: budget_period
+    summary: A closed period of a budget.
+    fields:
+      end: (time) The start of the next period.
+      requests: (integer) The requests that were spent in it, including those before a reset.

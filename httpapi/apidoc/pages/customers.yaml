@@ -19,6 +19,9 @@ routes:
       rate_interval: (default 1s) The interval of the rate, at most 24 hours.
       warn_percent: (default 80) The share of `requests` that causes the event `budget.low`. With 0,
         there is no such event.
+      max_cost: (default 1) The largest `cost` of one check. The holder of a key can state it too, if it
+        reaches Grove's API.
+      customers: It is ignored, so that a client can write back the plan that it has read.
     example: {requests: 100000, max_keys: 5, rate: 20}
 
   - route: GET sys/grove/plans/{name}
@@ -75,7 +78,24 @@ routes:
       customers: (list of customer) The customers.
       count: (integer) The number of matches on all pages.
       next: (string) The value of `after` for the next page, or an empty text on the last one.
+      totals: (customer_totals) The numbers of all customers, whatever the parameters select.
     example: {plan: pro, sort: -used_percent}
+
+  - route: POST sys/grove/customer-keys
+    summary: Adds an existing key to a customer.
+    description: The key and its descendants then spend the budget of the customer, and have its name in
+      their metadata. They [cannot leave it again](../customers.md#add-existing-keys). A repeat changes nothing.
+    parameters:
+      accessor: (required) The accessor of the key.
+      customer: The name of the customer. For the key of a role, the default is `customer` in its metadata.
+      plan: The plan of a customer that does not exist yet. Without it, such a customer is refused.
+    data:
+      customer: (string) The name of the customer.
+      tokens: (integer) The number of tokens that have joined. It is 0 for a key that the customer had already.
+    errors:
+      400: The key has another customer, shares a budget with tokens outside of its tree, or exceeds `max_keys`.
+      404: No living token has this accessor.
+    example: {accessor: <accessor of an earlier key>, customer: globex, plan: pro}
 
   - route: GET sys/grove/customer-usage
     summary: Reads the requests of all customers in one month.
@@ -110,7 +130,14 @@ objects:
       rate: (integer) The requests in `rate_interval`.
       rate_interval: (seconds) The interval of the rate.
       warn_percent: (integer) The share of the requests from which a budget is low.
+      max_cost: (integer) The largest cost of one check.
       customers: (integer) The number of customers on the plan.
+  - name: customer_totals
+    summary: The numbers of all customers.
+    fields:
+      all: (integer) All customers.
+      near_limit: (integer) Those that have used at least 80 percent of their requests.
+      exhausted: (integer) Those without requests left.
   - name: customer
     summary: A customer in the running month.
     fields:

@@ -26,7 +26,7 @@ routes:
       charge: Consumes one use of a use-limited token if the request is allowed.
       cost: (default 1) The units that an allowed request takes from the [budget](../budgets.md) of the
         token, also without `charge`. With 0, the check is free and ignores the budget. For the key of a
-        [customer](../customers.md), it is at most 1,000.
+        [customer](../customers.md), it is at most the `max_cost` of the plan.
       request_id: An ID of the service's own request, of up to 255 bytes. A repetition within 30
         seconds consumes no further use.
       client_address: The IP address of the service's client. A token that is bound to networks must

@@ -166,9 +166,10 @@ routes:
       name: (example prod) The name of the notice.
       filter: Selects the tokens. By default, all tokens are announced.
       before: (type duration) How long before its expiry a token or a certificate is announced. Every
-        subject but `customers` needs it.
+        subject but `customers` and `budgets` needs it.
       subject: (default tokens) One of `tokens`, [`certificates` and `issuers`](../certificates.md#expiry-notices),
-        and [`customers`](../customers.md#warn-before-the-limit). Only a notice of tokens may have a
+        [`customers`](../customers.md#warn-before-the-limit) and
+        [`budgets`](../budgets.md#warnings-and-closed-periods). Only a notice of tokens may have a
         `filter`, and only one of certificates or issuers the next three parameters.
       mount: Selects the certificates or issuers of the secrets engine at this path.
       role: Selects the certificates of this role.

@@ -40,6 +40,10 @@ routes:
         and all tokens that it creates. The creator's own budget applies too.
       budget_refill: (default never) With `hour`, `day` or `month`, the requests are refilled at the
         start of each such period, in UTC.
+      budget_warn_percent: (default 0) The share of the requests that causes a
+        [warning](../budgets.md#warnings-and-closed-periods), once in a period. It needs `budget_refill`.
+      budget_kept_periods: (default 0) The number of closed periods that stay readable, at most 100. It
+        needs `budget_refill`.
       budget_tokens: (default 0) Limits the living tokens of the budget, including this one.
       allow: Inline rules such as `read,list:secret/metadata/ci/*`. The token and all tokens that it
         makes may do only what one of them and their policies allow, and look up, renew and revoke
@@ -197,6 +201,8 @@ routes:
       token_num_uses: (integer; optional) The number of uses, if the role limits it.
       token_budget_requests: (integer; optional) The requests of each token's budget, if the role has one.
       token_budget_refill: (string; optional) The period of its refills.
+      token_budget_warn_percent: (integer; optional) The share of its requests that causes a warning.
+      token_budget_kept_periods: (integer; optional) The number of its closed periods that stay readable.
       token_budget_tokens: (integer; optional) Its number of living tokens.
       key_prefix: (string; optional) The prefix of the [API keys](../api-keys.md). The fields `key_*`
         appear if one of them is set.

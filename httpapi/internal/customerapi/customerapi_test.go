@@ -33,8 +33,8 @@ func newShop(t *testing.T) shop { return openShop(apitest.NewLockServer(t)) }
 
 func openShop(s *apitest.Server) shop {
 	s.Put(root, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "sudo"] }`}).Want(204)
-	s.Post(root, plans+"free", obj{"requests": 10}).Want(204)
-	s.Post(root, plans+"pro", nil).Want(204)
+	s.Post(root, plans+"free", obj{"requests": 10, "max_cost": 100}).Want(204)
+	s.Post(root, plans+"pro", obj{"max_cost": 100}).Want(204)
 	s.Post(root, keyRole, obj{"allowed_policies": "all", "orphan": true, "key_plan": "free", "key_ttl": "9000h", "key_max_ttl": "9000h"}).Want(204)
 	return shop{s}
 }
@@ -157,10 +157,58 @@ func TestNameOfATokenKeepsNoLiveKey(t *testing.T) {
 func TestOneCheckCannotInflateTheBill(t *testing.T) {
 	s := newShop(t)
 	key := s.key("acme")
-	s.Post(root, customerPath("acme"), obj{"plan": "pro"}).Want(204)
-	s.check(key, 1000).Want(200)
-	s.check(key, 1001).Refused(400, "at most 1000")
-	s.customer("acme").Is("data.used", 1000)
+	s.Post(root, plans+"plain", nil).Want(204)
+	s.Post(root, customerPath("acme"), obj{"plan": "plain"}).Want(204)
+	s.check(key, 2).Refused(400, "at most 1 for one check")
+	s.Post(root, plans+"plain", obj{"max_cost": 5}).Want(204)
+	s.check(key, 5).Want(200)
+	s.check(key, 6).Refused(400, "at most 5")
+	s.customer("acme").Is("data.used", 5)
+}
+
+func TestPlanCanBeWrittenBack(t *testing.T) {
+	s := newShop(t)
+	read := s.Get(root, plans+"free").At("data").(obj)
+	s.Post(root, plans+"free", read).Want(204)
+	s.Get(root, plans+"free").Is("data", read)
+	s.Post(root, plans+"copy", read).Want(204)
+	s.Get(root, plans+"copy").Is("data.requests", 10)
+}
+
+func TestExistingKeysJoinCustomers(t *testing.T) {
+	s := newShop(t)
+	const join = "sys/grove/customer-keys"
+	s.Post(root, "auth/token/roles/old", obj{"allowed_policies": "all", "token_budget_requests": 50}).Want(204)
+	old := s.Post(root, "auth/token/create/old", obj{"meta": obj{"customer": "acme"}}).Want(200)
+	key, accessor := old.Text("auth.client_token"), old.Text("auth.accessor")
+	s.Post(root, join, obj{"accessor": accessor}).Refused(400, "name the plan")
+	s.Post(root, join, obj{"accessor": accessor, "customer": ""}).Refused(400, "is empty")
+	s.Post(root, join, obj{"accessor": "unknown"}).Want(404)
+	s.Post(root, join, obj{"accessor": accessor, "plan": "free"}).Want(200).Is("data.customer", "acme").Is("data.tokens", 1)
+	s.Post(root, join, obj{"accessor": accessor}).Want(200).Is("data.tokens", 0)
+	s.check(s.key("acme"), 9).Want(200)
+	s.check(key, 2).Refused(429, "1 of 10")
+
+	// The holder of a parent chooses the metadata of such a token.
+	claimed := s.Post(root, "auth/token/create", obj{"policies": "all", "meta": obj{"customer": "acme"}}).Text("auth.accessor")
+	s.Post(root, join, obj{"accessor": claimed}).Refused(400, "want a name")
+	s.Post(key, join, obj{"accessor": claimed, "customer": "acme"}).Refused(400, "token of a customer")
+	s.Post(root, join, obj{"accessor": claimed, "customer": "acme"}).Want(200)
+	s.customer("acme").Is("data.keys", 3)
+}
+
+func TestLimitedHolderCanAskWhy(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, plans+"free", obj{"rate": 1, "rate_interval": "1h"}).Want(204)
+	key, question := s.key("acme"), obj{"path": "app/shop", "capability": "read"}
+	s.Post(key, "sys/grove/why", question).Want(200).Is("data.allowed", true)
+	s.check(key, 1).Want(200)
+	s.check(key, 1).Want(429)
+	s.Post(key, "sys/grove/why", question).Want(200).Is("data.allowed", false).Is("data.reason", "rate_limit")
+	for range 8 {
+		s.Get(key, ownBudget).Want(200)
+	}
+	s.Get(key, ownBudget).Refused(429, "10 free questions")
 }
 
 func TestRoleWithAPlan(t *testing.T) {
@@ -235,6 +283,7 @@ func TestInvalidPlans(t *testing.T) {
 	s := newShop(t)
 	for _, body := range []obj{
 		{"requests": ""}, {"requests": nil}, {"requests": -1}, {"request": 5}, {"warn_percent": 101}, {"rate_interval": "25h"}, {"rate_interval": 0},
+		{"max_cost": 0},
 	} {
 		s.Post(root, plans+"free", body).Want(400)
 	}
@@ -258,11 +307,11 @@ func TestKeysShareARate(t *testing.T) {
 	s.check(first, 1).Refused(429, "the plan") // and leaves the quota's request to others
 	s.check(other, 1).Want(200)
 	s.check(other, 1).Refused(429, "quota") // and leaves the plan's request
-	s.Get(other, ownBudget).Want(200)
+	s.Get(other, "auth/token/lookup-self").Want(200)
 
 	s.Post(second, "auth/token/revoke-self", nil).Want(204)
 	s.Clock = s.Clock.Add(time.Minute)
-	s.Get(first, ownBudget).Want(200)
+	s.Get(first, "auth/token/lookup-self").Want(200)
 }
 
 func TestList(t *testing.T) {
@@ -276,6 +325,7 @@ func TestList(t *testing.T) {
 	s.wantList("exhausted=false&plan=free", "a", "c")
 	s.wantList("min_used_percent=80&sort=-used_percent", "B", "c")
 	s.wantList("search=b", "B")
+	s.Get(root, customers+"?search=b").Is("data.totals", obj{"all": 4, "near_limit": 2, "exhausted": 1})
 	s.wantList("sort=-used&after="+s.wantList("sort=-used&limit=2", "d", "B"), "c", "a")
 	for _, query := range []string{"plan=", "plan=missing", "exhausted=", "sort=used", "after=x", "plans=free"} {
 		s.Get(root, customers+"?"+query).Want(400)
@@ -340,4 +390,26 @@ func TestNoticeOfLowBudgets(t *testing.T) {
 			t.Errorf("got %v and %d more, want only budget.low of %s", body, len(bodies), name)
 		}
 	}
+
+	s.Post(root, "sys/grove/notices/n", obj{"subject": "budgets"}).Want(204)
+	key := s.Token(obj{"policies": "all", "display_name": "job", "budget_requests": 4, "budget_refill": "month", "budget_warn_percent": 50})
+	s.check(key, 3).Want(200)
+	audited.RunNotifierUntil(func(n *fsm.NoticeState) bool { return n.Sent > 2 })
+	if body := <-bodies; body["budget"].(obj)["used"] != 3.0 || body["token"].(obj)["display_name"] != "token-job" {
+		t.Errorf("got %v, want the budget with 3 requests and its token", body)
+	}
+}
+
+func TestClosedPeriodsOfAKeyWithoutCustomer(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, "auth/token/roles/daily", obj{"token_budget_requests": 5, "token_budget_kept_periods": 7}).Refused(400, "need token_budget_refill")
+	s.Post(root, "auth/token/roles/daily", obj{"token_budget_requests": 5, "token_budget_refill": "day", "token_budget_kept_periods": 7}).Want(204)
+	key := s.Post(root, "auth/token/create/daily", obj{"policies": "all", "ttl": "100h"}).Want(200).Text("auth.client_token")
+	s.check(key, 4).Want(200)
+	s.Clock = s.Clock.Add(24 * time.Hour)
+	own := s.Get(key, ownBudget).Is("data.periods", []obj{{"end": "2027-01-16T00:00:00Z", "requests": 4}})
+	path := "sys/grove/budgets/" + own.Text("data.id")
+	s.Post(root, path, obj{"warn_percent": 101}).Refused(400, "from 0 to 100")
+	s.Post(root, path, obj{"warn_percent": 90}).Want(204)
+	s.Get(root, path).Is("data.warn_percent", 90).Is("data.kept_periods", 7).Is("data.requests_left", 5)
 }

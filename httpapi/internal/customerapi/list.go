@@ -107,7 +107,7 @@ func listCustomers(rq *request.Context) (*wire.Response, error) {
 	d := &wire.CustomerPage{Customers: []wire.Customer{}}
 	var a budget.Account // escapes to the heap, so all rounds share it
 	for a = range state.Accounts(rq.State.Now) {
-		if q.matches(&a) {
+		if d.Totals.Add(&a); q.matches(&a) {
 			d.Count++
 			q.page.Add(positionOf(q.rank(&a), a.Name), a)
 		}

@@ -11,13 +11,18 @@ import (
 
 var planFields = engine.Fields{
 	"requests": engine.Integer, "max_keys": engine.Integer, "rate": engine.Integer, "rate_interval": engine.Seconds,
-	"warn_percent": engine.Integer,
+	"warn_percent": engine.Integer, "max_cost": engine.Integer,
+	// These are ignored, so that a client can write back what it has read. The path has the name.
+	"name": engine.Text, "customers": engine.Integer,
 }
+
+// planSettings are the fields that change a plan.
+var planSettings = []string{"requests", "max_keys", "rate", "rate_interval", "warn_percent", "max_cost"}
 
 func describePlan(m *fsm.Machine, p *budget.Plan) wire.Plan {
 	return wire.Plan{
 		Name: p.Name, Requests: p.Requests, MaxKeys: p.MaxKeys, Rate: p.Rate, RateInterval: wire.Seconds(p.RateInterval),
-		WarnPercent: p.WarnPercent, Customers: m.TokenBudgets().CustomersOn(p.Name),
+		WarnPercent: p.WarnPercent, MaxCost: p.MaxCost, Customers: m.TokenBudgets().CustomersOn(p.Name),
 	}
 }
 
@@ -61,14 +66,17 @@ func readPlan(rq *request.Context) (*wire.Response, error) {
 }
 
 func writePlan(rq *request.Context) (*wire.Response, error) {
-	if err := refuseEmpty(rq, "requests", "max_keys", "rate", "rate_interval", "warn_percent"); err != nil {
+	if err := refuseEmpty(rq, planSettings...); err != nil {
 		return nil, err
 	}
 	c := &fsm.PutPlan{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")}
 	for _, f := range []struct {
 		name  string
 		value **uint64
-	}{{"requests", &c.Requests}, {"max_keys", &c.MaxKeys}, {"rate", &c.Rate}, {"warn_percent", &c.WarnPercent}} {
+	}{
+		{"requests", &c.Requests}, {"max_keys", &c.MaxKeys}, {"rate", &c.Rate}, {"warn_percent", &c.WarnPercent},
+		{"max_cost", &c.MaxCost},
+	} {
 		if n := rq.Fields.Integer(f.name); n < 0 || n > budget.MaxLimit {
 			return nil, apierror.BadRequest("%s: want a number from 0 to %d", f.name, int64(budget.MaxLimit))
 		} else if rq.Fields.Has(f.name) {

@@ -25,7 +25,7 @@ func Routes() []request.Route {
 		{Path: "sys/grove/plans", Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(listPlans).Strict()}},
 		{
 			Path: "sys/grove/plans/{name}", Entrance: request.BySudo,
-			PlainFields: []string{"requests", "max_keys", "rate", "rate_interval", "warn_percent"},
+			PlainFields: planSettings,
 			Ops: request.Ops{
 				acl.Read: request.Read(readPlan), acl.Update: write(planFields, writePlan), acl.Delete: write(nil, deletePlan),
 			},
@@ -40,6 +40,10 @@ func Routes() []request.Route {
 				acl.Update: write(engine.Fields{"plan": engine.Text}, writeCustomer),
 				acl.Delete: write(engine.Fields{"erase_usage": engine.Boolean}, deleteCustomer),
 			},
+		},
+		{
+			Path: "sys/grove/customer-keys", Entrance: request.BySudo, PlainFields: []string{"customer", "plan"},
+			Ops: request.Ops{acl.Update: write(joinFields, joinKey)},
 		},
 		{
 			Path: "sys/grove/customer-usage", Entrance: request.BySudo, Workload: request.LargeList,

@@ -64,7 +64,7 @@ func (p *tokenPage) readStatus(c *page.Context) error {
 
 // budgetPage is the form that changes a budget.
 type budgetPage struct {
-	Budget  *wire.Budget
+	Budget  *wire.BudgetWithHistory
 	Views   []budgetView
 	Refills []string
 }
@@ -74,7 +74,7 @@ func showBudget(c *page.Context) error {
 	if err := c.Read(page.Path(budgetsPath, c.Request.PathValue("id")).Sudo(), nil, &p.Budget); err != nil {
 		return err
 	}
-	p.Views = describeBudgets(c, p.Budget)
+	p.Views = describeBudgets(c, &p.Budget.Budget)
 	p.Views[0].CanChange = false // this is that page
 	return c.Render(page.View{Template: "budget-form", Title: "Token budget", Data: p, Assets: []string{"tokens.css"}})
 }
@@ -84,6 +84,12 @@ func changeBudget(c *page.Context) error {
 	body := map[string]any{
 		"requests": strings.TrimSpace(c.Form("requests")), "tokens": strings.TrimSpace(c.Form("tokens")),
 		"refill": c.Form("refill"), "reset": c.Form("reset") != "",
+	}
+	// Unchanged values are left out, because a cluster with older nodes refuses these fields.
+	for _, field := range []string{"warn_percent", "kept_periods"} {
+		if value := strings.TrimSpace(c.Form(field)); value != c.Form("stored_"+field) {
+			body[field] = value
+		}
 	}
 	if body["requests"] == "0" {
 		delete(body, "refill") // it ends with the limit

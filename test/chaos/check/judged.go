@@ -30,6 +30,7 @@ const (
 	caseBudgetLeft         Case = "budget: requests that their budget could certainly pay for"
 	caseBudgetEmpty        Case = "budget: requests that it could certainly not pay for"
 	caseBudgetRace         Case = "budget: requests that raced for its last units"
+	caseCustomerBudget     Case = "budget: requests of all three kinds with the keys of a customer"
 	caseRestore            Case = "restore: backups restored"
 	caseRestoreInFault     Case = "restore:   of them, during a fault"
 	caseGone               Case = "restore: requests about a token that was created after the backup"
@@ -59,7 +60,7 @@ var cases = []Case{
 	caseWorkingKey, caseEndedKey, caseRepeatedRotation,
 	caseStaleOverdue, caseStaleAfterFault, caseStaleUnderLock, caseStaleAllowed,
 	caseCharged, caseFreeRepeat, caseRepeatAfterFailure, caseRepeatOfLastUse, caseRepeatRevoked,
-	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,
+	caseBudgetLeft, caseBudgetEmpty, caseBudgetRace, caseCustomerBudget,
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,

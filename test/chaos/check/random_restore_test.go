@@ -210,6 +210,7 @@ func TestRandomWithRestores(t *testing.T) {
 	absent := []Case{
 		caseSimultaneousLogin, caseDisabled, caseEnabled, caseQuotaFull, caseQuotaRoom, caseQuotaFreed,
 		caseWorkingKey, caseEndedKey, caseRepeatedRotation, caseBudgetLeft, caseBudgetEmpty, caseBudgetRace,
+		caseCustomerBudget,
 	}
 	for _, c := range cases[:slices.Index(cases, caseSecret)] {
 		if counts[c] == 0 && !slices.Contains(absent, c) {

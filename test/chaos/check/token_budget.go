@@ -58,6 +58,9 @@ func (x *index) checkSpending(o *history.Operation, all []*history.Operation) []
 	default:
 		x.judged.add(caseBudgetRace, o.Number)
 	}
+	if o.Request.Customer {
+		x.judged.add(caseCustomerBudget, o.Number)
+	}
 	var text string
 	switch {
 	case o.Outcome == history.Applied && least+cost > limit:

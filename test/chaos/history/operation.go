@@ -244,7 +244,9 @@ type Request struct {
 	ID    uint64 `json:"id,omitempty"`
 	Scope Scope  `json:"scope,omitempty"` // of a lock
 	Cost  int32  `json:"cost,omitempty"`  // of a SpendBudget
-	Topic Topic  `json:"topic,omitempty"` // of an item
+	// Customer is set if the budget of a SpendBudget is that of a customer.
+	Customer bool  `json:"customer,omitempty"`
+	Topic    Topic `json:"topic,omitempty"` // of an item
 	// Source is set in the use of a certificate.
 	Source Source `json:"source,omitempty"`
 	// Outage is set if the item's external server, the old server or S3, is out of order.

@@ -13,11 +13,15 @@ import (
 
 // tokenBudget is the state of one budget, whose number is Request.ID in the history.
 type tokenBudget struct {
-	id      uint64
-	limit   int32
-	tokens  []string // the first one has opened the budget
-	service []string // those of them that can be revoked
+	id       uint64
+	limit    int32
+	customer bool     // the budget is that of a customer
+	tokens   []string // the first one has opened the budget
+	service  []string // those of them that can be revoked
 }
+
+// maxCost is the largest cost of a check.
+const maxCost = 3
 
 // customerSetup makes a role for the keys of customers. It creates none, so a key has the intended plan.
 var customerSetup = []request{
@@ -53,7 +57,9 @@ func (c *client) spendBudgets(ctx context.Context) {
 }
 
 func (c *client) budgetOp(k history.Kind, b *tokenBudget, cost int32) history.Operation {
-	return history.Operation{Client: c.index, Kind: k, Request: history.Request{ID: b.id, Uses: b.limit, Cost: cost}}
+	return history.Operation{
+		Client: c.index, Kind: k, Request: history.Request{ID: b.id, Uses: b.limit, Cost: cost, Customer: b.customer},
+	}
 }
 
 // openBudget creates the first token, and from it a child, an orphan with a larger budget of its own,
@@ -74,7 +80,7 @@ func (c *client) openBudget(b *tokenBudget) bool {
 	mayRefill := time.Now().UTC().Add(time.Hour).Day() == 1 // the checker knows no months
 	if name := fmt.Sprint(c.keyPrefix, b.id); c.rand.IntN(2) == 0 || mayRefill {
 		create(manage, "auth/token/create-orphan", c.cfg.Root, map[string]any{"budget_requests": b.limit})
-	} else if c.addCustomer(b, name) {
+	} else if b.customer = c.addCustomer(b, name); b.customer {
 		for range 2 {
 			create(manage, "auth/token/create/customer", c.cfg.Root, map[string]any{"meta": map[string]string{"customer": name}})
 		}
@@ -96,7 +102,7 @@ func (c *client) addCustomer(b *tokenBudget, name string) bool {
 		return c.moveOnFailure(c.home, c.record(c.budgetOp(history.ManageBudget, b, 0), a, c.home)).outcome == history.Applied
 	}
 	plan := fmt.Sprint("requests-", b.limit)
-	return write("sys/grove/plans/"+plan, map[string]any{"requests": b.limit}) &&
+	return write("sys/grove/plans/"+plan, map[string]any{"requests": b.limit, "max_cost": maxCost}) &&
 		write("sys/grove/customers/"+name, map[string]any{"plan": plan})
 }
 
@@ -105,7 +111,7 @@ func (c *client) spendingRequest(b *tokenBudget) (history.Operation, request) {
 	id := b.tokens[c.rand.IntN(len(b.tokens))]
 	switch c.rand.IntN(4) {
 	case 0:
-		cost := 1 + c.rand.Int32N(3)
+		cost := 1 + c.rand.Int32N(maxCost)
 		body := map[string]any{"path": "app/chaos/orders", "capability": "read", "cost": cost}
 		return c.budgetOp(history.SpendBudget, b, cost), request{
 			method: "POST", path: "sys/grove/authorize", token: id, body: body,

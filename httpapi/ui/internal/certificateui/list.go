@@ -80,3 +80,6 @@ func showList(c *page.Context) error {
 		Template: "list", Title: "Certificates", Data: p, Found: p.Count > 0, Status: page.Status(p.Err),
 	})
 }
+
+// Shown returns the number of certificates on the page, for the template "cursor-pager".
+func (p *listPage) Shown() int { return len(p.Certificates) }

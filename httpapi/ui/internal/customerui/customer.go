@@ -3,6 +3,7 @@ package customerui
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -37,7 +38,7 @@ type customerPage struct {
 	KeysErr error // the user may not list tokens
 	Pager   pager
 
-	CanIssue, CanRotate, CanEndPrevious, CanRevoke bool
+	CanIssue, CanRotate, CanEndPrevious, CanRevoke, CanAddKey, CanDelete bool
 }
 
 func showCustomer(c *page.Context) error {
@@ -46,7 +47,9 @@ func showCustomer(c *page.Context) error {
 		return err
 	}
 	can := c.CanEach(page.Need(path.String(), "update", "sudo"), page.Need("sys/grove/keys/rotate", "update", "sudo"),
-		page.Need(previousPath, "update", "sudo"), page.Need("auth/token/revoke-accessor", "update"))
+		page.Need(previousPath, "update", "sudo"), page.Need("auth/token/revoke-accessor", "update"),
+		page.Need(joinPath, "update", "sudo"), page.Need(path.String(), "delete", "sudo"))
+	p.CanAddKey, p.CanDelete = can[4], can[5]
 	p.Chart, p.CanRotate, p.CanEndPrevious, p.CanRevoke = newChart(p.Months, p.Requests), can[1], can[2], can[3]
 	var plansErr error
 	if can[0] {
@@ -67,8 +70,11 @@ func showCustomer(c *page.Context) error {
 	return render(c, page.View{Template: "customer", Title: p.Name, Data: p})
 }
 
-// KeyFilter returns the filter that selects the tokens of the customer.
-func (p *customerPage) KeyFilter() string { return fmt.Sprintf("budget_id == %q", p.BudgetID) }
+// KeyFilter returns the filter that selects the tokens of the customer. The budget decides. All of them also
+// have the name, by which a scan rejects most other tokens without reading their properties.
+func (p *customerPage) KeyFilter() string {
+	return fmt.Sprintf("meta.customer == %q and budget_id == %q", p.Name, p.BudgetID)
+}
 
 func changePlan(c *page.Context) error {
 	name, plan := c.Query("name"), c.Form("plan")
@@ -80,4 +86,29 @@ func changePlan(c *page.Context) error {
 		return err
 	}
 	return c.RedirectWithFlash(urlOfCustomer(name), fmt.Sprintf("The customer has the plan %s now.", plan))
+}
+
+// deletionPage is the dot of delete.html.
+type deletionPage struct {
+	wire.Customer
+	Recorded uint64 // the requests of all kept months
+	Err      error
+}
+
+// deleteCustomer asks for a confirmation, which names the usage that is lost.
+func deleteCustomer(c *page.Context) error {
+	p, path := new(deletionPage), pathOfCustomer(c.Query("name"))
+	if err := c.Read(path, nil, &p.Customer); err != nil {
+		return err
+	}
+	if isPosted(c) {
+		query := url.Values{"erase_usage": {fmt.Sprint(c.Form("erase_usage") != "")}}
+		if _, p.Err = c.Change(page.Call{Method: http.MethodDelete, Path: path, Query: query}); p.Err == nil {
+			return c.RedirectWithFlash(listURL, "The customer is deleted.")
+		}
+	}
+	for _, m := range p.Months {
+		p.Recorded += m.Requests
+	}
+	return render(c, page.View{Template: "delete", Title: "Delete the customer", Data: p, Status: page.Status(p.Err)})
 }

@@ -2,7 +2,7 @@
 // roles that issue the keys.
 //
 // Contract: the API validates all values. The keys of a customer are the tokens of its budget, and
-// never those that name it in their metadata, which a holder can choose.
+// never those that only name it in their metadata, which a holder can choose.
 package customerui
 
 import (
@@ -30,6 +30,7 @@ const (
 	customersPath = "sys/grove/customers"
 	plansPath     = "sys/grove/plans"
 	usagePath     = "sys/grove/customer-usage"
+	joinPath      = "sys/grove/customer-keys"
 	rolesPath     = "auth/token/roles"
 	createPath    = "auth/token/create"
 	tokensPath    = "sys/grove/tokens"
@@ -56,6 +57,8 @@ func Family() page.Family {
 	}
 	for _, form := range []page.Route{
 		{Pattern: listURL + "/issue", Handle: issueKey},
+		{Pattern: customerURL + "/join", Handle: addExistingKey},
+		{Pattern: customerURL + "/delete", Handle: deleteCustomer},
 		{Pattern: listURL + "/previous", Handle: endPreviousKey},
 		{Pattern: listURL + "/leak", Handle: reportLeak},
 		{Pattern: plansURL + "/edit", Handle: editPlan},

@@ -121,3 +121,21 @@ func showLeakOutcome(c *page.Context, body map[string]any) error {
 	}
 	return c.RedirectWithFlash(leakURL, "The key is reported. It has ended, unless its role ignores reports of leaks.")
 }
+
+// joinForm is the dot of join.html.
+type joinForm struct {
+	Customer string
+	Err      error
+}
+
+// addExistingKey never sends the input back, because a user may paste the key instead of its accessor.
+func addExistingKey(c *page.Context) error {
+	f := &joinForm{Customer: c.Query("name")}
+	if isPosted(c) {
+		body := map[string]any{"accessor": strings.TrimSpace(c.Form("accessor")), "customer": f.Customer}
+		if f.Err = c.Write(page.Path(joinPath).Sudo(), body, nil); f.Err == nil {
+			return c.RedirectWithFlash(urlOfCustomer(f.Customer), "The key belongs to this customer now.")
+		}
+	}
+	return render(c, page.View{Template: "join", Title: "Add an existing key", Data: f, Status: page.Status(f.Err)})
+}

@@ -45,7 +45,7 @@ func showList(c *page.Context) error {
 		Sort: c.Query("sort"), CanExport: c.Can(page.Need(usagePath, "read", "sudo")), CanIssue: canIssue(c),
 		States: []state{
 			{Label: "All customers"},
-			{Value: "near", Label: "80 % or more used", query: url.Values{"min_used_percent": {"80"}}},
+			{Value: "near", Label: "80 % or more used", query: url.Values{"min_used_percent": {strconv.Itoa(wire.NearPercent)}}},
 			{Value: "exhausted", Label: "Exhausted", query: url.Values{"exhausted": {"true"}}},
 		},
 	}
@@ -55,20 +55,21 @@ func showList(c *page.Context) error {
 			query.Set(name, value)
 		}
 	}
-	for i, s := range p.States {
-		counting := url.Values{"limit": {"0"}}
-		maps.Copy(counting, s.query)
-		all, err := listCustomers(c, counting)
-		if err != nil {
-			return err
-		}
-		if p.States[i].Count = all.Count; s.Value == p.State {
+	for _, s := range p.States {
+		if s.Value == p.State {
 			maps.Copy(query, s.query)
 		}
 	}
-	if p.CustomerPage, p.Err = listCustomers(c, query); p.Err != nil && page.Status(p.Err) != http.StatusBadRequest {
-		return p.Err
+	var err error
+	if p.CustomerPage, err = listCustomers(c, query); page.Status(err) == http.StatusBadRequest {
+		p.Err = err
+		p.CustomerPage, err = listCustomers(c, url.Values{"limit": {"0"}})
+		p.Count = 0 // only the totals remain
 	}
+	if err != nil {
+		return err
+	}
+	p.States[0].Count, p.States[1].Count, p.States[2].Count = p.Totals.All, p.Totals.Near, p.Totals.Exhausted
 	p.Plans, _ = listPlans(c) // without them, the form offers no plan
 	p.Pager = newPager(c, len(p.Customers), p.Count, p.Next)
 	return render(c, page.View{

@@ -46,6 +46,10 @@ var planSchema = &engine.Schema{Groups: []engine.Group{{Fields: []engine.Field{
 	{Name: "rate", Kind: engine.Integer, Help: "The requests of a customer in one interval. 0 sets no limit."},
 	{Name: "rate_interval", Kind: engine.Seconds, Help: "For example 1m. The default is one second."},
 	{
+		Name: "max_cost", Kind: engine.Integer, Default: "1",
+		Help: "The most that one check may count as. Raise it only if your service states the cost of its requests.",
+	},
+	{
 		Name: "warn_percent", Kind: engine.Integer, Default: "80",
 		Help: "An event reports each customer that has used this share of its requests. 0 turns that off.",
 	},
@@ -53,7 +57,7 @@ var planSchema = &engine.Schema{Groups: []engine.Group{{Fields: []engine.Field{
 
 var planTitles = map[string]string{
 	"requests": "Requests a month", "max_keys": "Keys", "rate": "Rate", "rate_interval": "Interval of the rate",
-	"warn_percent": "Warn at percent",
+	"warn_percent": "Warn at percent", "max_cost": "Largest cost of a check",
 }
 
 // planForm is the dot of plan.html.

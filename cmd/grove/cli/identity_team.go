@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// teamPolicy has TEAM in place of the name of a team.
+const teamPolicy = `path "TEAM/data/shared/*"     { capabilities = ["create", "read", "update", "patch", "delete"] }
+path "TEAM/metadata/shared/*" { capabilities = ["read", "list"] }
+path "TEAM/data/home/{{identity.entity.name}}/*"     { capabilities = ["create", "read", "update", "patch", "delete"] }
+path "TEAM/metadata/home/{{identity.entity.name}}/*" { capabilities = ["read", "list", "delete"] }
+path "auth/userpass/users/{{identity.entity.aliases.userpass.name}}/password" { capabilities = ["update"] }
+`
+
+func newIdentityAddTeam(env *process.Env) *cobra.Command {
+	var issuer string
+	c := clientCommand(env, "add-team NAME", "Set up a team with passcodes, a shared folder and home folders",
+		setupNameArg, func(s *session, args []string) error {
+			name := args[0]
+			if err := s.runSetup(s.teamSteps(name, cmp.Or(issuer, name))); err != nil {
+				return err
+			}
+			return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%[1]s", name)
+		})
+	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group, an MFA method and a login " +
+		"enforcement that are all called NAME. The members of the group need a passcode to log in. They share " +
+		"NAME/shared/, and each has the folder NAME/home/PERSON/. The command changes no existing object, so it is " +
+		"safe to repeat."
+	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps (default: NAME)")
+	return c
+}
+
+// teamSteps creates the policy before the KV engine. An engine that exists without that policy holds the
+// secrets of others, so it does not fit.
+func (s *session) teamSteps(name, issuer string) []setupStep {
+	policy := policyStep(name, strings.ReplaceAll(teamPolicy, "TEAM", name))
+	return []setupStep{
+		{
+			title: "the login method userpass", path: "sys/auth/userpass", find: s.mountFinder("sys/auth", "userpass"),
+			body: map[string]any{"type": "userpass", "config": map[string]any{"listing_visibility": "unauth"}},
+			fits: hasValues(map[string]any{"type": "userpass"}),
+		},
+		policy,
+		{
+			title: "the KV engine " + name, path: "sys/mounts/" + name, find: s.mountFinder("sys/mounts", name),
+			body: map[string]any{"type": "kv", "options": map[string]any{"version": "2"}},
+			fits: func(stored map[string]any) bool {
+				earlier, _ := s.readIfExists(policy.path)
+				return stored["type"] == "kv" && earlier != nil
+			},
+		},
+		{title: "the group " + name, path: "identity/group/name/" + name, body: map[string]any{"policies": []any{name}}},
+		{
+			title: "the MFA method " + name, path: totpPath, body: map[string]any{"method_name": name, "issuer": issuer},
+			find: func() (map[string]any, error) { return s.findMFAMethod(name) }, fits: hasValues(nil),
+		},
+		s.enforcementStep(name),
+	}
+}
+
+// enforcementStep requires the MFA method of a team from its group.
+func (s *session) enforcementStep(name string) setupStep {
+	complete := func(body map[string]any) error {
+		methods, methodsErr := s.mfaMethodIDs(name)
+		groups, groupsErr := s.identityIDs("group", name)
+		if err := cmp.Or(methodsErr, groupsErr); err != nil {
+			return err
+		}
+		body["mfa_method_ids"], body["identity_group_ids"] = []any{methods[0]}, []any{groups[0]}
+		return nil
+	}
+	return setupStep{
+		title: "the login enforcement " + name, path: enforcementsPath + name, body: map[string]any{}, complete: complete,
+		fits: func(stored map[string]any) bool {
+			want := map[string]any{}
+			return complete(want) == nil && hasValues(want)(stored)
+		},
+	}
+}
+
+// mountFinder returns a setupStep.find for an entry of a table of mounts.
+func (s *session) mountFinder(table, path string) func() (map[string]any, error) {
+	return func() (map[string]any, error) {
+		mounts, err := s.readIfExists(table)
+		mount, _ := mounts[path+"/"].(map[string]any)
+		return mount, err
+	}
+}
+
+// findMFAMethod returns the TOTP method with that name, or nil.
+func (s *session) findMFAMethod(name string) (map[string]any, error) {
+	a, err := s.list("listing MFA methods", totpPath, nil)
+	if hasStatus(err, http.StatusNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	methods, _ := a.Data()["key_info"].(map[string]any)
+	for _, m := range methods {
+		if method, _ := m.(map[string]any); method["name"] == name {
+			return method, nil
+		}
+	}
+	return nil, nil
+}
