@@ -12,7 +12,7 @@ import (
 // completeRestoredKeys makes the keys of a merged state usable before it replaces the present one, so
 // that the next request can encrypt and the next node can join. m is not a replica.
 func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
-	if err := kr.addOwnDataKey(m); err != nil || !m.UnsealKeys().Interim {
+	if err := kr.addOwnDataKey(m); err != nil || m.Keyring() == present.Keyring() {
 		return err
 	}
 	k, from, to := m.UnsealKeys(), kr.keyringOf(present), kr.keyringOf(m)
@@ -21,16 +21,27 @@ func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
 			return nil
 		}
 		plain, err := from.Open(*sealed, []byte(context))
-		if err != nil {
-			return fmt.Errorf("the unseal keys are unusable: replace them with `grove operator rekey`: %w", err)
+		if err == nil {
+			*sealed, err = to.Seal(plain, []byte(context))
 		}
-		*sealed, err = to.Seal(plain, []byte(context))
 		return err
 	}
 	err := cmp.Or(reencrypt(&k.MemberKey, memberKeyContext), reencrypt(&k.Authenticator, authenticatorContext),
 		reencrypt(&k.Next.Authenticator, authenticatorContext))
+	if err != nil {
+		return fmt.Errorf("the unseal keys are unusable: replace them with `grove operator rekey`: %w", err)
+	}
 	m.ReencryptUnsealKeys(k)
-	return err
+	c := m.Maintenance().Archive()
+	if err = reencrypt(&c.SealKeys, fsm.ArchiveSealKeysContext); c.Location.S3 != nil {
+		c.Location.S3 = new(*c.Location.S3)
+		err = cmp.Or(err, reencrypt(&c.Location.S3.Secret, fsm.ArchiveSecretContext))
+	}
+	if err != nil {
+		return fmt.Errorf("the credentials of the archive are unusable: configure it again: %w", err)
+	}
+	m.ReencryptArchive(c)
+	return nil
 }
 
 // addOwnDataKey adds a data key to a merged state whose newest one belongs to another cluster.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -312,17 +313,18 @@ func (s *sealKeyService) wrappedKeyUpdate() (*fsm.PutWrappedSealKey, error) {
 // adoptKeys re-encrypts the data keys of a snapshot with this cluster's seal key, so that no member
 // needs the snapshot's. If no seal of this node has the type that wraps the snapshot's key, the data
 // keys stay unreadable and the restore warns of it.
-func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine) error {
+func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, given []seal.Key) error {
 	_, supported := s.ring()
 	var sameCluster bool
 	s.replica.View(func(m *fsm.Machine) { sameCluster = fsm.OriginMismatch(snapshot, m) == "" })
-	if !supported || sameCluster {
+	if !supported || sameCluster && len(given) == 0 {
 		return nil // the present keyring stays in a restore of this cluster's snapshot
 	}
 	present, keys, err := s.currentKeys()
 	if err != nil {
 		return err
 	}
+	keys.Others = slices.Concat(keys.Others, given)
 	wrapped := snapshot.Keyring().Wrapped
 	if _, held := keys.Find(wrapped.ID); !held && !wrapped.IsZero() {
 		key, err := s.cfg.Seal.UnwrapSealKey(ctx, wrapped)

@@ -221,7 +221,7 @@ func (n *Node) newBackupService() *backup.Service {
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
-		AdoptKeys:    func(ctx context.Context, m *fsm.Machine) error { return n.sealKeys.adoptKeys(ctx, m) },
+		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: func(context.Context) {},
 		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
 	})
 }

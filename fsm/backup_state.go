@@ -8,11 +8,12 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Maintenance holds the schedules of automatic snapshots and the origin of a restored state.
+// Maintenance holds the schedules of automatic snapshots, the archive and the origin of a restored state.
 type Maintenance struct {
 	lastRestore LastRestore
 	schedules   map[string]Schedule
 	lastBackup  token.Instant // see RowLastBackup
+	archive     ArchiveConfig
 
 	// The other fields are not part of the state. They inform the replica about the last entry.
 	checkpoint   uint64    // index of the last Checkpoint
@@ -34,18 +35,21 @@ func (u *Maintenance) check(*Machine) error {
 			return fmt.Errorf("automatic snapshots %q: %w", name, err)
 		}
 	}
+	if u.archive.Revision != 0 {
+		return u.archive.Check()
+	}
 	return nil
 }
 
 // memory counts nothing: the schedules are few and small.
 func (*Maintenance) memory() []memoryCount { return nil }
 
-// merge keeps the present schedules, and records the restore.
+// merge keeps the present schedules and archive, and records the restore.
 func (u *Maintenance) merge(mg *restoreMerge) {
 	now, report := &mg.present.maintenance, &mg.report
 	report.StoreEpoch = max(u.lastRestore.StoreEpoch, now.lastRestore.StoreEpoch) + 1
 	*u = Maintenance{
-		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup,
+		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive,
 		lastRestore: LastRestore{
 			StoreEpoch: report.StoreEpoch, Restored: mg.restored.meta.at, Snapshot: report.At, Cluster: report.Cluster,
 		},
@@ -57,6 +61,7 @@ const (
 	RowLastRestore RowKind = 70
 	RowSchedule    RowKind = 71
 	RowLastBackup  RowKind = 200 // start of the last backup that an operator has saved
+	RowArchive     RowKind = 199
 )
 
 func (u *Maintenance) rowTypes(*Restorer) []rowType {
@@ -67,6 +72,7 @@ func (u *Maintenance) rowTypes(*Restorer) []rowType {
 			decoding(func(s Schedule) error { return insertUnique(u.schedules, s.Name, s) }),
 		},
 		{RowLastBackup, "last_backup", decoding(func(at token.Instant) error { u.lastBackup = at; return nil })},
+		{RowArchive, "archive", decoding(func(c ArchiveConfig) error { u.archive = c; return c.Check() })},
 	}
 }
 
@@ -84,11 +90,15 @@ type frozenMaintenance struct {
 	lastRestore LastRestore
 	schedules   []Schedule
 	lastBackup  token.Instant
+	archive     ArchiveConfig
 }
 
 func (u *Maintenance) freeze(*Machine) frozenArea {
-	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup}
+	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup, u.archive}
 }
+
+// LastRestore returns the last restore, zero if there was none.
+func (f *Frozen) LastRestore() LastRestore { return frozenOf[frozenMaintenance](f).lastRestore }
 
 func (frozenMaintenance) portable() frozenArea { return nil }
 
@@ -97,5 +107,6 @@ func (f frozenMaintenance) rows() []rowSet {
 		rowIf(f.lastRestore.StoreEpoch != 0, RowLastRestore, f.lastRestore),
 		rowsOf(RowSchedule, f.schedules),
 		rowIf(f.lastBackup != 0, RowLastBackup, f.lastBackup),
+		rowIf(f.archive.Enabled(), RowArchive, f.archive),
 	}
 }

@@ -51,8 +51,8 @@ import (
 //
 // Version 6 is that of release 0.5.0. It adds delegation, budgets, quotas and API keys.
 //
-// Version 7 is that of release 0.6.0. It adds the table of switches and the customers, and closes ways
-// in which a holder escaped its limits.
+// Version 7 is that of release 0.6.0. It adds the table of switches, the customers and the archive,
+// and closes ways in which a holder escaped its limits.
 const ClusterVersion = 7
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the

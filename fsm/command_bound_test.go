@@ -271,6 +271,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindPutSchedule, func(c *largeState) Command {
 		return &PutSchedule{Caller: c.as(c.root), Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
 	}},
+	{KindPutArchive, func(c *largeState) Command { return &PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
 	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
 	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
 	{KindPutNotice, func(c *largeState) Command {

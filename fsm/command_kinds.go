@@ -172,6 +172,8 @@ const (
 	KindPutDelegation Kind = 300
 	KindAddCeilings   Kind = 301
 	KindPutSwitch     Kind = 302
+
+	KindPutArchive Kind = 480
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -341,4 +343,6 @@ var commandTypes = map[Kind]func() Command{
 
 	KindAdoptUnsealKeys: func() Command { return new(AdoptUnsealKeys) },
 	KindPutUnsealKeys:   func() Command { return new(PutUnsealKeys) },
+
+	KindPutArchive: func() Command { return new(PutArchive) },
 }

@@ -97,6 +97,13 @@ func DecodeEntry(b []byte) (Entry, error) {
 	return e, r.err
 }
 
+// EntryTime returns the time stamp of an entry without decoding its groups.
+func EntryTime(b []byte) token.Instant {
+	r := reader{b: b}
+	r.byte()
+	return token.Instant(r.uint64())
+}
+
 // DecodeGroup reads one group and returns the remaining bytes. The bodies alias b.
 func DecodeGroup(b []byte) (Group, []byte, error) {
 	r := reader{b: b, size: len(b)}

@@ -107,7 +107,7 @@ func (s *session) applyDeduplicated(seq uint64, m *Machine, c Command) Result {
 	if len(s.results) >= MaxWindow || m.meta.supports(sessionBoundsVersion) && s.bytes >= MaxWindowBytes {
 		return m.meta.refuseProposal(Unavailable, refusal.SessionWindowFull)
 	}
-	r := m.applyCommand(c)
+	r := m.applyInRole(c)
 	s.remember(seq, &r)
 	return r
 }

@@ -96,6 +96,7 @@ func writeFixtures(t *testing.T) {
 		"secrets":         sampleSecrets(t),
 		"operations":      sampleOperations(t).machine,
 		"certificates":    sampleCertificates(t),
+		"archive":         sampleArchive(t),
 		"customers":       sampleCustomers(t),
 		"foreign-keys":    sampleForeignKeys(t),
 		"unfinished-work": sampleUnfinishedWork(t),

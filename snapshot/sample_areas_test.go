@@ -329,6 +329,17 @@ func sampleCustomers(t testing.TB) *fsm.Machine {
 	return b.machine
 }
 
+// sampleArchive makes the machine of a standby that follows an archive in S3.
+func sampleArchive(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.ArchiveVersion)
+	b.applyEach(&fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Location:  fsm.ArchiveLocation{PathPrefix: "grove", S3: &fsm.S3Target{Bucket: "b", Secret: []byte("sealed")}},
+		Retention: 24 * time.Hour, BaseInterval: time.Hour, HasStandby: true, StopAfter: time.Minute,
+		Role: fsm.RoleStandby, Successor: "other", SealKeys: []byte("sealed"),
+	}})
+	return b.machine
+}
+
 // sampleCertificates makes a machine with an issuer and with tied, leased and revoked certificates.
 func sampleCertificates(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, fsm.CertificateVersion)

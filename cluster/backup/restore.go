@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
@@ -24,15 +25,42 @@ import (
 // fit into one message between nodes.
 const restoreListLimit = 1000
 
-// restoreOnLeader restores a snapshot file on this node, which must be the leader. If
-// rpc.NotApplied is true for the error, nothing was restored.
+// Installation says how a state replaces that of the cluster.
+type Installation struct {
+	// Force allows the state of another cluster, and SealKeys may decrypt its data keys.
+	Force    bool
+	SealKeys []seal.Key
+	// Merge takes the place of fsm.Machine.MergeClusterState, unless it is nil.
+	Merge func(m, present *fsm.Machine) fsm.RestoreReport
+	// Promotion discards the leases of the present state, which are those of a former primary.
+	Promotion bool
+}
+
+// Install makes m the state of the cluster, and takes it over. This node must be the leader. If
+// rpc.NotApplied is true for the error, or it is an rpc.RefusedError, nothing was restored.
+func (svc *Service) Install(ctx context.Context, m *fsm.Machine, how Installation) (fsm.RestoreReport, error) {
+	secrets := svc.openS3Secrets()
+	report, err := svc.install(ctx, func() (*fsm.Machine, error) { return m, nil }, how)
+	if err == nil {
+		svc.resealS3Secrets(ctx, secrets)
+	}
+	return report, err
+}
+
+// restoreOnLeader restores a snapshot file on this node, with the errors of Install.
 func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
+	return svc.install(ctx, func() (*fsm.Machine, error) { return readSnapshot(file) }, Installation{Force: force})
+}
+
+func (svc *Service) install(
+	ctx context.Context, load func() (*fsm.Machine, error), how Installation,
+) (fsm.RestoreReport, error) {
 	if !svc.restoreSem.TryAcquire() {
 		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: " +
 			"try again when that restore has finished")
 	}
 	defer svc.restoreSem.Release()
-	m, err := readSnapshot(file)
+	m, err := load()
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
@@ -48,7 +76,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
 	keys := m.SnapshotKeys()
-	if err := svc.adoptKeys(ctx, m, force); err != nil {
+	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	if !svc.cfg.TransferLock.TryLock() {
@@ -59,7 +87,8 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool
 	ctx = context.WithoutCancel(ctx)
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
-	report, err := svc.replaceState(ctx, r, m, force, resume)
+	svc.cfg.FlushArchive(ctx)
+	report, err := svc.replaceState(ctx, r, m, how, resume)
 	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
 	return report, err
 }
@@ -70,11 +99,11 @@ func (svc *Service) lacksSealKey(m *fsm.Machine) bool {
 }
 
 // adoptKeys prepares the data keys of a snapshot, which only a forced restore takes from it.
-func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, force bool) error {
-	if !force {
+func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, how Installation) error {
+	if !how.Force {
 		return nil
 	}
-	if err := svc.cfg.AdoptKeys(ctx, m); err != nil {
+	if err := svc.cfg.AdoptKeys(ctx, m, how.SealKeys); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
 	}
 	return nil
@@ -103,10 +132,10 @@ func decodeSnapshot(r io.Reader) (*fsm.Machine, error) {
 // replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
 // configuration changes.
 func (svc *Service) replaceState(
-	ctx context.Context, r *raft.Raft, m *fsm.Machine, force bool, resume context.CancelFunc,
+	ctx context.Context, r *raft.Raft, m *fsm.Machine, how Installation, resume context.CancelFunc,
 ) (fsm.RestoreReport, error) {
 	leader, _, _ := svc.cfg.Leader.Current() // all entries of earlier terms are applied
-	c, image, err := svc.mergeRestored(m, force)
+	c, image, err := svc.mergeRestored(m, how)
 	if err != nil {
 		return c, err
 	}
@@ -190,16 +219,19 @@ type futureFunc func() error
 func (f futureFunc) Error() error { return f() }
 
 // mergeRestored checks that m may be restored, and merges the cluster's own state into it.
-func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
+func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.RestoreReport, f *fsm.Frozen, err error) {
 	present, err := svc.cfg.Node.Freeze()
 	if err != nil {
 		return c, nil, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
+	if how.Merge == nil {
+		how.Merge = (*fsm.Machine).MergeClusterState
+	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = checkRestorable(m, now, force); err != nil {
+		if err = checkRestorable(m, now, how); err != nil {
 			return
 		}
-		c = m.MergeClusterState(now)
+		c = how.Merge(m, now)
 		if err = svc.cfg.CompleteKeys(m, now); err != nil {
 			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
 			return
@@ -220,11 +252,11 @@ func (svc *Service) mergeRestored(m *fsm.Machine, force bool) (c fsm.RestoreRepo
 }
 
 // checkRestorable returns an error if m must not replace the current state.
-func checkRestorable(m, now *fsm.Machine, force bool) error {
+func checkRestorable(m, now *fsm.Machine, how Installation) error {
 	switch why := fsm.OriginMismatch(m, now); {
 	case !m.Initialized():
 		return rpc.RefusedError("the snapshot is not restored: " + why)
-	case why != "" && !force:
+	case why != "" && !how.Force:
 		return rpc.RefusedError("the snapshot is not restored: " + why +
 			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
 	}
@@ -233,7 +265,7 @@ func checkRestorable(m, now *fsm.Machine, force bool) error {
 			"and this cluster is at version %d until all its servers run a newer release",
 			m.ClusterVersion(), now.ClusterVersion()))
 	}
-	if n := fsm.CountUnrevocableLeases(m, now); n > 0 {
+	if n := fsm.CountUnrevocableLeases(m, now); n > 0 && !how.Promotion {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, "+
 			"so leases of this cluster (%d) could never be revoked: "+
 			"revoke them first, and wait until `sys/grove/revocations` is empty", n))

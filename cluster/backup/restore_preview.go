@@ -30,11 +30,11 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 		return report, err
 	}
 	keys := m.SnapshotKeys()
-	if err := svc.adoptKeys(ctx, m, force); err != nil {
+	if err := svc.adoptKeys(ctx, m, Installation{Force: force}); err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = checkRestorable(m, now, force); err == nil {
+		if err = checkRestorable(m, now, Installation{Force: force}); err == nil {
 			report = m.MergeConfiguration(now)
 		}
 	})

@@ -61,8 +61,11 @@ type Config struct {
 	// configuration and leadership transfers.
 	MembershipLock sync.Locker
 	TransferLock   *sync.Mutex
-	// AdoptKeys makes the data keys of a snapshot readable in this cluster, if that is possible.
-	AdoptKeys func(context.Context, *fsm.Machine) error
+	// AdoptKeys makes the data keys of a snapshot readable in this cluster, if that is possible. It
+	// also tries the given seal keys.
+	AdoptKeys func(context.Context, *fsm.Machine, []seal.Key) error
+	// FlushArchive ships the rest of the log before a restore deletes it. It gives up after a few seconds.
+	FlushArchive func(context.Context)
 	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.
 	CompleteKeys func(merged, present *fsm.Machine) error
 	// HoldsSealKey reports whether this node has a seal key.

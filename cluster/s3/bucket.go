@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
@@ -157,12 +158,8 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 	}
 	putCtx, cancel := context.WithTimeout(ctx, transferTimeout(file.Size()))
 	defer cancel()
-	// Content-MD5 protects the payload. All stores accept it, and buckets with object lock need it.
-	options := minio.PutObjectOptions{
-		ServerSideEncryption: b.encryption, SendContentMd5: true, DisableContentSha256: true,
-	}
 	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(),
-		options); err != nil {
+		b.putOptions()); err != nil {
 		return b.failure("uploading", key, err)
 	}
 	got := sha256.New()
@@ -177,6 +174,47 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 		return errors.Join(fmt.Errorf("verifying the upload: %w", err), b.Delete(ctx, key))
 	}
 	return nil
+}
+
+// Create stores data if the key is free, and reads it back. The error wraps fs.ErrExist if the key is
+// taken, which may be the result of an earlier attempt. Create never deletes the object, because others
+// may have read it.
+func (b *Bucket) Create(ctx context.Context, key string, data []byte) error {
+	putCtx, cancel := context.WithTimeout(ctx, transferTimeout(int64(len(data))))
+	defer cancel()
+	options := b.putOptions()
+	options.DisableMultipart = true
+	options.SetMatchETagExcept("*")
+	_, err := b.client.PutObject(putCtx, b.name, key, bytes.NewReader(data), int64(len(data)), options)
+	if response := minio.ToErrorResponse(err); response.StatusCode == http.StatusPreconditionFailed ||
+		response.Code == "ConditionalRequestConflict" {
+		err = fs.ErrExist
+	}
+	if err != nil {
+		return b.failure("creating", key, err)
+	}
+	stored, err := b.Get(ctx, key)
+	if err == nil && !bytes.Equal(stored, data) {
+		err = fmt.Errorf("%s differs from what was uploaded", b.URL(key))
+	}
+	return err
+}
+
+// putOptions has Content-MD5 protect the payload. All stores accept it, and buckets with object lock need it.
+func (b *Bucket) putOptions() minio.PutObjectOptions {
+	return minio.PutObjectOptions{ServerSideEncryption: b.encryption, SendContentMd5: true, DisableContentSha256: true}
+}
+
+// Get returns the content of an object.
+func (b *Bucket) Get(ctx context.Context, key string) ([]byte, error) {
+	const maxPrealloc = 1 << 30 // the size is only the store's claim
+	var content bytes.Buffer
+	err := b.Download(ctx, key, func(r io.Reader, size int64) error {
+		content.Grow(int(max(0, min(size, maxPrealloc))) + bytes.MinRead)
+		_, err := content.ReadFrom(r)
+		return err
+	})
+	return content.Bytes(), err
 }
 
 // Download passes the content of an object and its size to read.

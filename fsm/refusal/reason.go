@@ -208,6 +208,11 @@ const (
 	ScheduleNotFound            Reason = 931
 	S3Unsupported               Reason = 1230
 	InvalidS3Target             Reason = 1231
+	ArchiveUnsupported          Reason = 1232
+	InvalidArchive              Reason = 1233
+	ArchiveInterval             Reason = 1234
+	ArchiveStopAfter            Reason = 1235
+	NotPrimary                  Reason = 1236
 	BudgetUnsupported           Reason = 932
 	InvalidBudget               Reason = 933
 	BudgetFull                  Reason = 934

@@ -281,6 +281,12 @@ var texts = map[Reason]string{
 	ScheduleFilePrefix: "file_prefix %q: a name without slashes, *, ? and [ is needed",
 	TooManySchedules:   "there are %d configurations of automatic snapshots: delete one first",
 	S3Unsupported:      "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
+	ArchiveUnsupported: "an archive needs cluster version %d: finish the upgrade of all servers first",
+	InvalidArchive: "an archive needs a folder or a bucket, texts of at most %d bytes, " +
+		"and a certificate, credentials and keys of at most %d bytes",
+	ArchiveInterval:  "retention and base_interval must be at least %v",
+	ArchiveStopAfter: "stop_after needs has_standby=true, and must be 0 or at least %v",
+	NotPrimary:       "this cluster is not the primary: send the request to the other site",
 	InvalidS3Target: "a schedule for S3 needs a bucket, texts of at most %d bytes, " +
 		"and a certificate and credentials of at most %d bytes",
 	ScheduleNotFound:       "no automatic snapshots are configured under the name %q",

@@ -1,0 +1,258 @@
+package archive
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/shamir"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// The errors that callers tell apart. Any error that is neither one of them nor a DamageError comes
+// from the store, and a later attempt may succeed.
+var (
+	ErrEmpty    = errors.New("there is no archive")
+	ErrLocked   = errors.New("no known key opens it")
+	ErrNoMoment = errors.New("the archive does not have that moment")
+)
+
+var errMissing = errors.New("it is missing")
+
+// DamageError reports an object that a reader cannot use.
+type DamageError struct {
+	Object string // its URL
+	// LastGood is the last moment before the object. It is zero if none is known.
+	LastGood fsm.ArchiveMoment
+	Err      error
+}
+
+// Error implements error.
+func (e *DamageError) Error() string {
+	text := fmt.Sprintf("cannot use the object %s of the archive: %v", e.Object, e.Err)
+	if e.LastGood.Timeline == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s; the last good moment is %v", text, e.LastGood)
+}
+
+// Unwrap returns the cause.
+func (e *DamageError) Unwrap() error { return e.Err }
+
+func isDamage(err error) bool {
+	_, ok := errors.AsType[*DamageError](err)
+	return ok
+}
+
+// withLastGood completes a DamageError, and returns other errors as they are.
+func withLastGood(err error, last fsm.ArchiveMoment) error {
+	if d, ok := errors.AsType[*DamageError](err); ok {
+		return &DamageError{d.Object, last, d.Err}
+	}
+	return err
+}
+
+// Archive is a store with the keys that open its objects. It is safe for concurrent use, but its
+// cursors and writers are not.
+type Archive struct {
+	store  Store
+	shares []shamir.Share
+	unwrap func(context.Context, keyring.WrappedKey) (seal.Key, error)
+
+	mu       sync.Mutex
+	keys     map[keyring.SealID]seal.Key
+	keyFiles []string // the names in keyFolder
+}
+
+// Open returns the archive in a store, which it owns from then on. It fails with ErrEmpty or ErrLocked
+// unless the keys open at least a part of an archive.
+func Open(ctx context.Context, store Store, keys Keys) (*Archive, error) {
+	a := &Archive{store: store, unwrap: keys.Unwrap, keys: map[keyring.SealID]seal.Key{}}
+	if err := a.unlock(ctx, keys); err != nil {
+		store.Close()
+		return nil, err
+	}
+	return a, nil
+}
+
+func (a *Archive) unlock(ctx context.Context, keys Keys) error {
+	for _, key := range keys.Seal {
+		a.learn(key)
+	}
+	for i, text := range keys.Unseal {
+		share, err := shamir.Parse(text)
+		if err != nil {
+			return fmt.Errorf("%w: unseal key %d is malformed: %v", ErrLocked, i+1, err)
+		}
+		if !slices.Contains(a.shares, share) {
+			a.shares = append(a.shares, share)
+		}
+	}
+	switch problems, err := a.loadKeys(ctx); {
+	case err != nil:
+		return err
+	case len(a.keyFiles) == 0:
+		return fmt.Errorf("%w at %s", ErrEmpty, a.URL())
+	case len(a.SealKeys()) == 0:
+		return fmt.Errorf("the archive at %s: %w", a.URL(), lockedError("it uses other seal keys", problems))
+	}
+	return nil
+}
+
+// Create prepares an empty store for a writer. It refuses a store that ignores the condition of a write,
+// because two writers could then replace each other's objects.
+func Create(ctx context.Context, store Store, o Openers) error {
+	a := &Archive{store: store}
+	if err := a.publish(ctx, o.files()...); err != nil {
+		return err
+	}
+	existed, err := a.storeKeyFile(ctx, o.files()[0])
+	if err != nil || existed {
+		return err
+	}
+	for _, name := range a.keyFiles {
+		err = errors.Join(err, store.Delete(ctx, keyFolder+"/"+name))
+	}
+	return errors.Join(fmt.Errorf("the store of %s ignores the header If-None-Match, which an archive needs", a.URL()), err)
+}
+
+// Close closes the store.
+func (a *Archive) Close() { a.store.Close() }
+
+// URL returns the location of the archive.
+func (a *Archive) URL() string { return a.store.URL("") }
+
+// damage returns a DamageError, or nil if err is.
+func (a *Archive) damage(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &DamageError{Object: a.store.URL(name), Err: err}
+}
+
+func (a *Archive) get(ctx context.Context, name string) ([]byte, error) {
+	data, err := a.store.Get(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, a.damage(name, errMissing)
+	}
+	return data, err
+}
+
+// getEncrypted returns an object and the key that it names.
+func (a *Archive) getEncrypted(ctx context.Context, name string) ([]byte, seal.Key, error) {
+	data, err := a.get(ctx, name)
+	if err != nil {
+		return nil, seal.Key{}, err
+	}
+	key, err := a.keyOf(ctx, name, data)
+	return data, key, err
+}
+
+// readObject returns an authentic object of the chain.
+func (a *Archive) readObject(ctx context.Context, number uint64) (*object, error) {
+	name := chainName(number)
+	data, key, err := a.getEncrypted(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	o, err := decrypt[object](key, name, data)
+	if o.number, o.hash, o.key = number, sha256.Sum256(data), key; err == nil {
+		err = o.check()
+	}
+	if err != nil {
+		return nil, a.damage(name, err)
+	}
+	return &o, nil
+}
+
+// readAfter returns the object that follows previous in the chain.
+func (a *Archive) readAfter(ctx context.Context, previous *object) (*object, error) {
+	o, err := a.readObject(ctx, previous.number+1)
+	if err == nil && o.Previous != previous.hash {
+		return nil, a.damage(chainName(o.number), fmt.Errorf("it does not continue %s, so one of the two is "+
+			"from another history", a.store.URL(chainName(previous.number))))
+	}
+	return o, err
+}
+
+// readBase passes the snapshot that o names to read. Errors of read count as damage.
+func (a *Archive) readBase(ctx context.Context, o *object, read func(io.Reader) error) error {
+	data, key, err := a.getEncrypted(ctx, o.Base)
+	if err != nil {
+		return err
+	}
+	stream := bytes.NewReader(data[prefixLength:])
+	plain, err := seal.DiskKey(key).NewReader(io.NewSectionReader(stream, 0, stream.Size()), objectContext(key, o.Base))
+	if err == nil {
+		err = read(bufio.NewReaderSize(plain, 1<<20))
+	}
+	if err != nil && !errors.Is(err, snapshot.ErrVersion) {
+		err = fmt.Errorf("%w: %v", errNotAuthentic, err)
+	}
+	return a.damage(o.Base, err)
+}
+
+// verifyBase authenticates the base that o names.
+func (a *Archive) verifyBase(ctx context.Context, o *object) error {
+	return a.readBase(ctx, o, func(r io.Reader) error {
+		_, err := io.Copy(io.Discard, r)
+		return err
+	})
+}
+
+// listNumbers returns the numbers in a folder in ascending order, and ignores other names.
+func (a *Archive) listNumbers(ctx context.Context, folder string) (numbers []uint64, err error) {
+	names, err := a.store.List(ctx, folder)
+	for _, name := range names {
+		if n, err := strconv.ParseUint(name, 10, 64); err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, err
+}
+
+// firstNumber and lastNumber return the ends of the chain, or 0 if it has no object.
+func (a *Archive) firstNumber(ctx context.Context) (uint64, error) { return a.endOfChain(ctx, false) }
+func (a *Archive) lastNumber(ctx context.Context) (uint64, error)  { return a.endOfChain(ctx, true) }
+
+func (a *Archive) endOfChain(ctx context.Context, last bool) (uint64, error) {
+	folders, err := a.listNumbers(ctx, chainFolder)
+	if last {
+		slices.Reverse(folders)
+	}
+	for _, folder := range folders {
+		switch numbers, err := a.listNumbers(ctx, chainSubfolder(folder)); {
+		case err != nil:
+			return 0, err
+		case len(numbers) > 0 && last:
+			return numbers[len(numbers)-1], nil
+		case len(numbers) > 0:
+			return numbers[0], nil
+		}
+	}
+	return 0, err
+}
+
+// listBases returns the bases in the order of the chain. The upload of some may never have been completed
+// by a chain object.
+func (a *Archive) listBases(ctx context.Context) (bases []baseName, err error) {
+	names, err := a.store.List(ctx, baseFolder)
+	for _, name := range names {
+		if b, ok := parseBaseName(name); ok {
+			bases = append(bases, b)
+		}
+	}
+	return bases, err
+}

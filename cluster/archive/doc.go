@@ -1,0 +1,44 @@
+// Package archive stores the log of a cluster in a bucket or a folder, and replays it.
+//
+// # Contract
+//
+//   - A replay gives exactly the state that the cluster had, or a DamageError with the object at fault
+//     and the last good moment. Only the loss of the very last objects leaves no trace in the store.
+//   - Each object has one writer: objects are created on the condition that their name is free.
+//   - Without a seal key, the objects reveal their sizes and times, and the indexes of the bases.
+//
+// # Layout
+//
+//	log/<number ÷ 1000>/<number>            the chain: log entries, in objects numbered from 1
+//	base/<number>-<index>-<time>-<random>   a snapshot of the state after the chain object of that number
+//	claim/<number>                          a cluster takes the archive over; the last claim holds
+//	key/<seal key ID>-<opener>              a seal key, encrypted for one means of opening it
+//
+// Each chain object has the SHA-256 of the one before it. A span is a part of the chain with consecutive
+// log entries. Its first object has no entries, and names a base. A span begins with each timeline, and
+// after a gap. Later objects may name a base too, which is uploaded afterwards and may never arrive.
+//
+// # Format
+//
+// Chain objects, claims and bases have this form in version 1:
+//
+//	0           8         9             17
+//	| GROVEARC  | version | seal key ID | ciphertext |
+//
+// The ciphertext of a base is a snapshot in a seal.DiskKey stream. That of the others is a CBOR body in a
+// seal.DiskKey message. The key derives from the seal key, the first 17 bytes and the object's name, so
+// an object opens only in its own place. Key files are read before any key is known:
+//
+//	0           8         9
+//	| GROVEKEY  | version | CBOR body | SHA-256 of all bytes before it |
+//
+// # Decisions
+//
+//   - The seal key is the key of the archive, so whatever opens a snapshot opens the archive. After a
+//     rotation, a key file leads from the new key to the old one, but none leads the other way. A claim
+//     links the keys of the two clusters in both directions, so that each can follow the other.
+//   - There is one chain for all timelines and clusters. A claim occupies the next number, which makes
+//     the end of the replaced primary's log definite.
+//   - No object is ever changed, so there is no index to corrupt. The end of the chain takes two listings.
+//   - Entries are not compressed. Sizes would otherwise tell whether a guessed name is in an object.
+package archive

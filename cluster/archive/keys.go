@@ -1,0 +1,288 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/shamir"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+)
+
+// Keys are the means by which a reader opens an archive. Any one of them suffices.
+type Keys struct {
+	Seal   []seal.Key
+	Unseal []string
+	// Unwrap asks the reader's seal. It may be nil.
+	Unwrap func(context.Context, keyring.WrappedKey) (seal.Key, error)
+}
+
+// Openers are a writer's seal key, and the forms in which its snapshots carry that key.
+type Openers struct {
+	Key     seal.Key
+	Wrapped keyring.WrappedKey // may be zero
+	Unseal  []UnsealOpener
+}
+
+// UnsealOpener is the escrow of a seal key for one set of unseal keys.
+type UnsealOpener struct {
+	seal.Recipient
+	Escrow keyring.Escrow
+}
+
+// keyFile is the body of a key file. With only its ID, it records that the archive uses the key.
+type keyFile struct {
+	ID      keyring.SealID     `cbor:"1,keyasint"`
+	Wrapped keyring.WrappedKey `cbor:"2,keyasint,omitzero"`
+	// Linked is the key, encrypted with the seal key Via.
+	Via    keyring.SealID `cbor:"3,keyasint,omitzero"`
+	Linked []byte         `cbor:"4,keyasint,omitempty"`
+	// Escrow is the key, encrypted for unseal keys. Anybody can do that, so Proof shows that a member did.
+	Threshold    uint8                  `cbor:"5,keyasint,omitempty"`
+	Fingerprints []fsm.ShareFingerprint `cbor:"6,keyasint,omitempty"`
+	Escrow       []byte                 `cbor:"7,keyasint,omitempty"`
+	Proof        []byte                 `cbor:"8,keyasint,omitempty"`
+}
+
+const linkContext = "archive key"
+
+func linkFile(key, via seal.Key) keyFile {
+	return keyFile{ID: key.ID(), Via: via.ID(), Linked: seal.DiskKey(via).Encrypt(key[:], linkContext)}
+}
+
+func escrowProof(authenticator []byte, key seal.Key) []byte {
+	mac := hmac.New(sha256.New, authenticator)
+	mac.Write(append([]byte("grove archive escrow\x00"), key[:]...))
+	return mac.Sum(nil)
+}
+
+// files returns the key files of o.
+func (o *Openers) files() []keyFile {
+	files := []keyFile{{ID: o.Key.ID()}}
+	if o.Wrapped.ID == o.Key.ID() {
+		files = append(files, keyFile{ID: o.Key.ID(), Wrapped: o.Wrapped})
+	}
+	for _, u := range o.Unseal {
+		if u.Escrow.ID == o.Key.ID() {
+			files = append(files, keyFile{
+				ID: o.Key.ID(), Threshold: u.Keys.Threshold, Fingerprints: u.Keys.Fingerprints,
+				Escrow: u.Escrow.Data, Proof: escrowProof(u.Authenticator, o.Key),
+			})
+		}
+	}
+	return files
+}
+
+// name is the same for all files that give one key to one opener.
+func (f *keyFile) name() string {
+	opener := "used"
+	switch {
+	case f.Linked != nil:
+		opener = fmt.Sprintf("key-%x", f.Via)
+	case f.Escrow != nil:
+		opener = fmt.Sprintf("unseal-%.8x", sha256.Sum256(f.Proof))
+	case !f.Wrapped.IsZero():
+		opener = fmt.Sprintf("seal-%.8x", sha256.Sum256(f.Wrapped.EnvelopeKey))
+	}
+	return fmt.Sprintf("%x-%s", f.ID, opener)
+}
+
+func (f *keyFile) encode() ([]byte, error) {
+	body, err := cbor.Marshal(f)
+	data := append(append([]byte(keyMagic), formatVersion), body...)
+	sum := sha256.Sum256(data)
+	return append(data, sum[:]...), err
+}
+
+func decodeKeyFile(name string, data []byte) (f keyFile, err error) {
+	if err := checkMagic(data, keyMagic, len(keyMagic)+1+sha256.Size); err != nil {
+		return f, err
+	}
+	end := len(data) - sha256.Size
+	if sum := sha256.Sum256(data[:end]); !bytes.Equal(sum[:], data[end:]) {
+		return f, errNotAuthentic
+	}
+	if f, err = decode[keyFile](data[len(keyMagic)+1 : end]); err == nil && f.name() != name {
+		err = errNotAuthentic
+	}
+	return f, err
+}
+
+func (a *Archive) readKeyFile(ctx context.Context, name string) (keyFile, error) {
+	data, err := a.get(ctx, keyFolder+"/"+name)
+	if err != nil {
+		return keyFile{}, err
+	}
+	f, err := decodeKeyFile(name, data)
+	return f, a.damage(keyFolder+"/"+name, err)
+}
+
+// storeKeyFile creates a key file. It reports whether the file was there before.
+func (a *Archive) storeKeyFile(ctx context.Context, f keyFile) (existed bool, err error) {
+	data, err := f.encode()
+	if err == nil {
+		err = a.store.Create(ctx, keyFolder+"/"+f.name(), data)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return true, nil
+	}
+	return false, err
+}
+
+// publish creates the key files that this Archive has not seen yet.
+func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
+	for _, f := range files {
+		a.mu.Lock()
+		seen := slices.Contains(a.keyFiles, f.name())
+		a.mu.Unlock()
+		if seen {
+			continue
+		}
+		if _, err := a.storeKeyFile(ctx, f); err != nil {
+			return err
+		}
+		a.mu.Lock()
+		a.keyFiles = append(a.keyFiles, f.name())
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+// SealKeys returns the known keys that the archive uses. They decrypt the data keys of replayed states.
+func (a *Archive) SealKeys() []seal.Key {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(a.keys), func(x, y seal.Key) int {
+		return bytes.Compare(x[:], y[:])
+	}), func(k seal.Key) bool {
+		return !slices.ContainsFunc(a.keyFiles, func(name string) bool { return givesKey(name, k.ID()) })
+	})
+}
+
+func givesKey(file string, id keyring.SealID) bool {
+	return strings.HasPrefix(file, fmt.Sprintf("%x-", id))
+}
+
+func (a *Archive) learn(key seal.Key) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.keys[key.ID()] = key
+}
+
+func (a *Archive) known(id keyring.SealID) (seal.Key, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	key, ok := a.keys[id]
+	return key, ok
+}
+
+// keyOf returns the key that encrypts an object. It may be newer than the last look at the key files.
+func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key, error) {
+	id, err := sealKeyOf(data)
+	if err != nil {
+		return seal.Key{}, a.damage(name, err)
+	}
+	if key, ok := a.known(id); ok {
+		return key, nil
+	}
+	problems, err := a.loadKeys(ctx)
+	if key, ok := a.known(id); ok || err != nil {
+		return key, err
+	}
+	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x", id), problems))
+}
+
+func lockedError(detail string, problems []string) error {
+	return fmt.Errorf("%w: %s; supply the unseal keys or the seal key of the cluster that wrote it, or use its seal",
+		ErrLocked, strings.Join(slices.Compact(append([]string{detail}, problems...)), "; "))
+}
+
+// loadKeys opens all key files that it can. problems describes those that it should have been able to.
+func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
+	names, err := a.store.List(ctx, keyFolder)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, ".") })
+	a.mu.Lock()
+	a.keyFiles = slices.Clone(names)
+	a.mu.Unlock()
+	for learned := true; learned; {
+		learned, problems = false, nil
+		for _, name := range names {
+			if slices.ContainsFunc(a.SealKeys(), func(k seal.Key) bool { return givesKey(name, k.ID()) }) {
+				continue
+			}
+			var key seal.Key
+			f, err := a.readKeyFile(ctx, name)
+			if err != nil && !isDamage(err) {
+				return nil, err
+			} else if err == nil {
+				key, err = a.openKeyFile(ctx, f)
+			}
+			if err != nil {
+				problems = append(problems, err.Error())
+			} else if !key.IsZero() && key.ID() == f.ID {
+				a.learn(key)
+				learned = true
+			}
+		}
+	}
+	return problems, nil
+}
+
+// openKeyFile returns the zero key for a file that is meant for another opener.
+func (a *Archive) openKeyFile(ctx context.Context, f keyFile) (seal.Key, error) {
+	name := keyFolder + "/" + f.name()
+	if via, ok := a.known(f.Via); ok && f.Linked != nil {
+		plain, err := seal.DiskKey(via).Decrypt(f.Linked, linkContext)
+		if err != nil || len(plain) != seal.KeyLength {
+			return seal.Key{}, a.damage(name, errNotAuthentic)
+		}
+		return seal.Key(plain), nil
+	}
+	if !f.Wrapped.IsZero() && a.unwrap != nil {
+		key, err := a.unwrap(ctx, f.Wrapped)
+		if errors.Is(err, seal.ErrNoService) {
+			err = nil
+		}
+		return key, err
+	}
+	shares := slices.DeleteFunc(slices.Clone(a.shares), func(s shamir.Share) bool {
+		return !slices.Contains(f.Fingerprints, s.Fingerprint())
+	})
+	if len(shares) == 0 {
+		return seal.Key{}, nil
+	} else if len(shares) < int(f.Threshold) {
+		return seal.Key{}, fmt.Errorf("only %d of %d unseal keys were given", len(shares), f.Threshold)
+	}
+	key, err := openEscrow(f, shares)
+	return key, a.damage(name, err)
+}
+
+func openEscrow(f keyFile, shares []shamir.Share) (seal.Key, error) {
+	secret, err := shamir.Combine(shares)
+	if err != nil {
+		return seal.Key{}, err
+	}
+	key, err := seal.OpenEscrow(secret, keyring.Escrow{ID: f.ID, Data: f.Escrow})
+	if err != nil {
+		return seal.Key{}, err
+	}
+	r, err := seal.NewRecipient(secret, int(f.Threshold), f.Fingerprints)
+	if err != nil || !hmac.Equal(f.Proof, escrowProof(r.Authenticator, key)) {
+		return seal.Key{}, errNotAuthentic
+	}
+	return key, nil
+}

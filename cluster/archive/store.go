@@ -1,0 +1,160 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/s3"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Store holds the objects of one archive. Names are relative, with slashes. A Store is safe for
+// concurrent use.
+type Store interface {
+	// Create stores an object durably. The error wraps fs.ErrExist if the name is taken.
+	Create(ctx context.Context, name string, data []byte) error
+	// Upload stores a large object under a name that no other writer uses.
+	Upload(ctx context.Context, name string, content *io.SectionReader) error
+	// Get returns an object. The error wraps fs.ErrNotExist if there is none.
+	Get(ctx context.Context, name string) ([]byte, error)
+	// List returns the sorted names of the objects and folders in a folder, without the folder's name.
+	List(ctx context.Context, folder string) ([]string, error)
+	// Delete deletes an object, or an empty folder. A missing one is no error.
+	Delete(ctx context.Context, name string) error
+	// URL returns the location of an object for an operator.
+	URL(name string) string
+	Close()
+}
+
+// OpenStore returns the store at a location. It sends nothing. s3Secret is as in fsm.ArchiveAccess, and
+// getenv provides the credentials for a bucket without an access key ID.
+func OpenStore(l fsm.ArchiveLocation, s3Secret string, getenv func(string) string) (Store, error) {
+	if l.S3 == nil {
+		return folderStore(l.PathPrefix), nil
+	}
+	c := s3.Config{Target: *l.S3, Getenv: getenv}
+	c.SecretKey, c.SessionToken, _ = strings.Cut(s3Secret, "\n")
+	bucket, err := s3.Open(c)
+	if err != nil {
+		return nil, err
+	}
+	return bucketStore{bucket, strings.TrimLeft(strings.TrimRight(l.PathPrefix, "/")+"/", "/")}, nil
+}
+
+// bucketStore is a Store in S3.
+type bucketStore struct {
+	bucket *s3.Bucket
+	prefix string
+}
+
+func (s bucketStore) Create(ctx context.Context, name string, data []byte) error {
+	return s.bucket.Create(ctx, s.prefix+name, data)
+}
+
+func (s bucketStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
+	return s.bucket.Upload(ctx, s.prefix+name, content)
+}
+
+func (s bucketStore) Get(ctx context.Context, name string) ([]byte, error) {
+	data, err := s.bucket.Get(ctx, s.prefix+name)
+	if s3.IsMissing(err) {
+		return nil, fmt.Errorf("reading %s: %w", s.URL(name), fs.ErrNotExist)
+	}
+	return data, err
+}
+
+func (s bucketStore) List(ctx context.Context, folder string) (names []string, err error) {
+	prefix := s.prefix + folder + "/"
+	objects, err := s.bucket.List(ctx, prefix)
+	for _, o := range objects {
+		names = append(names, strings.TrimSuffix(strings.TrimPrefix(o.Key, prefix), "/"))
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (s bucketStore) Delete(ctx context.Context, name string) error {
+	return s.bucket.Delete(ctx, s.prefix+name)
+}
+
+func (s bucketStore) URL(name string) string { return s.bucket.URL(s.prefix + name) }
+func (s bucketStore) Close()                 { s.bucket.Close() }
+
+// folderStore is a Store in a directory, which the nodes share.
+type folderStore string
+
+func (s folderStore) Create(ctx context.Context, name string, data []byte) error {
+	return s.Upload(ctx, name, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
+}
+
+// Upload writes a temporary file, and links it to its name. Unlike a rename, a link replaces nothing.
+func (s folderStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
+	dir := filepath.Dir(s.URL(name))
+	if err := errors.Join(ctx.Err(), makeDir(dir)); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, ".*.tmp") // mode 0600
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = io.Copy(f, content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Link(f.Name(), s.URL(name)); err != nil {
+		return err
+	}
+	return disk.SyncDir(dir)
+}
+
+// makeDir creates a directory and its parents durably.
+func makeDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeDir(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return disk.SyncDir(filepath.Dir(dir))
+}
+
+func (s folderStore) Get(ctx context.Context, name string) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(s.URL(name))
+}
+
+func (s folderStore) List(_ context.Context, folder string) (names []string, err error) {
+	entries, err := os.ReadDir(s.URL(folder))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, err
+}
+
+func (s folderStore) Delete(ctx context.Context, name string) error {
+	if err := os.Remove(s.URL(name)); !errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(err, ctx.Err())
+	}
+	return nil
+}
+
+func (s folderStore) URL(name string) string { return filepath.Join(string(s), name) }
+func (folderStore) Close()                   {}

@@ -1,0 +1,152 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Target selects a moment. The zero Target is the end of the archive.
+type Target struct {
+	// Timeline is 0 for the one that was current at At, or for the newest one that has Index.
+	Timeline uint32
+	// Index and At select the last entry that is not after them. If both are 0, the timeline's last one.
+	Index uint64
+	At    token.Instant
+}
+
+// excludes reports whether an entry is after the target.
+func (t Target) excludes(index uint64, at token.Instant) bool {
+	return t.Index != 0 && index > t.Index || t.At != 0 && at > t.At
+}
+
+// reachedAt reports whether a moment is as late as the target.
+func (t Target) reachedAt(m fsm.ArchiveMoment) bool {
+	return t.Index != 0 && m.Index >= t.Index || t.At != 0 && m.At >= t.At
+}
+
+// span is a span as the store has it.
+type span struct {
+	Position            // after its last readable object
+	first    uint64     // the first object that was not pruned
+	bases    []baseName // oldest first
+	damage   error      // of the object after the last readable one; nil if the span ends there
+}
+
+// spans returns all spans, oldest first. It walks back from the end of the chain, with one read for each.
+func (a *Archive) spans(ctx context.Context) (all []span, err error) {
+	first, err1 := a.firstNumber(ctx)
+	number, err2 := a.lastNumber(ctx)
+	bases, err3 := a.listBases(ctx)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return nil, err
+	}
+	if number == 0 {
+		return nil, fmt.Errorf("%w: %s has no base snapshot yet", ErrNoMoment, a.URL())
+	}
+	for number >= first {
+		o, damage, err := a.lastReadable(ctx, first, number)
+		if err != nil || o == nil && len(all) == 0 {
+			return nil, cmp.Or(err, damage)
+		} else if o == nil {
+			break
+		}
+		s := span{Position: o.Position, first: max(first, o.Position.Span), damage: withLastGood(damage, o.Position.To)}
+		s.bases = slices.DeleteFunc(slices.Clone(bases), func(b baseName) bool {
+			return b.number < s.Span || b.number > o.number
+		})
+		all, number = append(all, s), s.Span-1
+	}
+	slices.Reverse(all)
+	return all, nil
+}
+
+// lastReadable returns the object with the number last. If that is damaged, it returns an earlier one,
+// or nil, and the damage after it. The search takes few reads, because a reader with an old key
+// cannot use any object since the rotation.
+func (a *Archive) lastReadable(ctx context.Context, first, last uint64) (good *object, damage, err error) {
+	low, high := first, last+1 // the result is in [low-1, high)
+	for step := uint64(1); low < high; step *= 2 {
+		number := high - min(step, high-low)
+		if good != nil {
+			number = low + (high-low)/2
+		}
+		switch o, err := a.readObject(ctx, number); {
+		case err == nil:
+			good, low = o, number+1
+		case isDamage(err):
+			damage, high = err, number
+		default:
+			return nil, nil, err
+		}
+	}
+	return good, damage, nil
+}
+
+// restorable returns the moments of the span that a base leads to.
+func (s *span) restorable() (fsm.ArchiveSpan, bool) {
+	for _, b := range s.bases {
+		// The orphan of a failed attempt to begin the span has the number of its first object, too.
+		if b.number >= s.first && (b.number != s.Span || b.index == s.From.Index) {
+			from := fsm.ArchiveMoment{Timeline: s.To.Timeline, Index: b.index, At: b.at}
+			return fsm.ArchiveSpan{From: from, To: s.To}, true
+		}
+	}
+	return fsm.ArchiveSpan{}, false
+}
+
+// Timelines returns the restorable moments, oldest first. It reads only the last object of each span;
+// Verify reads all.
+func (a *Archive) Timelines(ctx context.Context) (timelines []fsm.ArchiveTimeline, err error) {
+	spans, err := a.spans(ctx)
+	for _, s := range spans {
+		moments, ok := s.restorable()
+		if !ok {
+			continue
+		}
+		if len(timelines) == 0 || timelines[len(timelines)-1].ID != s.To.Timeline {
+			timelines = append(timelines,
+				fsm.ArchiveTimeline{ID: s.To.Timeline, ClusterID: s.Cluster, StoreEpoch: s.StoreEpoch})
+		}
+		t := &timelines[len(timelines)-1]
+		t.Spans = append(t.Spans, moments)
+	}
+	return timelines, err
+}
+
+// findSpan returns the position in spans of the one with the target.
+func findSpan(spans []span, t Target) (int, error) {
+	for i, s := range slices.Backward(spans) {
+		if t.Timeline > s.To.Timeline && s.damage != nil {
+			return 0, s.damage
+		}
+		if t.Timeline != 0 && t.Timeline != s.To.Timeline || t.excludes(s.From.Index, s.From.At) {
+			continue
+		}
+		switch {
+		case t.reachedAt(s.To):
+			return i, nil
+		case s.damage != nil:
+			return 0, s.damage
+		case i+1 < len(spans) && spans[i+1].To.Timeline == s.To.Timeline && t.Index < spans[i+1].From.Index:
+			return 0, fmt.Errorf("%w: it has a gap from %v to %v", ErrNoMoment, s.To, spans[i+1].From)
+		case t.Index == 0:
+			return i, nil
+		}
+	}
+	return 0, outsideError(spans)
+}
+
+func outsideError(spans []span) error {
+	for _, s := range spans {
+		if moments, ok := s.restorable(); ok {
+			return fmt.Errorf("%w: it reaches from %v to %v; see `grove operator archive timelines`",
+				ErrNoMoment, moments.From, spans[len(spans)-1].To)
+		}
+	}
+	return fmt.Errorf("%w: it has no base snapshot", ErrNoMoment)
+}

@@ -1,0 +1,212 @@
+package archive
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/snapshotstore"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// TempPattern matches the temporary files of a Writer.
+const TempPattern = "archive-*.tmp"
+
+// ErrForeign is wrapped if the archive belongs to another cluster, which has not replaced this one.
+var ErrForeign = errors.New("another cluster writes to the archive")
+
+// ReplacedError reports the claim of another cluster.
+type ReplacedError struct{ Successor string }
+
+// Error implements error.
+func (e *ReplacedError) Error() string {
+	return "cluster " + e.Successor + " has taken the archive over"
+}
+
+// WriterConfig describes a writer.
+type WriterConfig struct {
+	Cluster string
+	// TempDir holds a base during its upload, encrypted. It is "" for the directory of the system.
+	TempDir string
+}
+
+// Writer adds objects to the end of the chain. After an error, the end is unknown, and the caller needs
+// a new Writer. An error that wraps fs.ErrExist means that another one has added an object.
+type Writer struct {
+	archive *Archive
+	cfg     WriterConfig
+	key     seal.Key
+	end     *object // nil while the chain is empty
+}
+
+// NewWriter finds the end of the chain. It fails with a ReplacedError or ErrForeign unless the cluster
+// may write there. The caller must call SetKeys before it writes.
+func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, error) {
+	w := &Writer{archive: a, cfg: cfg}
+	// A claim precedes its chain object, so the later look at the claims explains whatever the end shows.
+	endErr := w.findEnd(ctx)
+	switch claimant, err := a.Claimant(ctx); {
+	case err != nil:
+		return nil, err
+	case claimant != "" && claimant != cfg.Cluster:
+		return nil, &ReplacedError{claimant}
+	case endErr != nil:
+		return nil, endErr
+	case claimant == "" && w.end != nil && (w.end.Position.Cluster != cfg.Cluster || w.end.Position.Claimed):
+		return nil, fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, a.URL(), w.end.Position.Cluster)
+	}
+	return w, nil
+}
+
+func (w *Writer) findEnd(ctx context.Context) error {
+	last, err := w.archive.lastNumber(ctx)
+	if err == nil && last > 0 {
+		if w.end, err = w.archive.readObject(ctx, last); err == nil {
+			w.end.Entries = nil
+		}
+	}
+	return err
+}
+
+// End returns the position after the last object. It is zero if the chain is empty.
+func (w *Writer) End() Position {
+	if w.end == nil {
+		return Position{}
+	}
+	return w.end.Position
+}
+
+// Overtaken reports whether another writer has added an object. It takes one request.
+func (w *Writer) Overtaken(ctx context.Context) (bool, error) {
+	_, err := w.archive.get(ctx, chainName(w.nextNumber()))
+	if errors.Is(err, errMissing) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// SetKeys chooses the key of the next objects, and stores the key files that the archive lacks.
+func (w *Writer) SetKeys(ctx context.Context, o Openers) error {
+	files := o.files()
+	if w.end != nil && w.end.key != o.Key {
+		files = append(files, linkFile(w.end.key, o.Key))
+	}
+	w.archive.learn(o.Key)
+	w.key = o.Key
+	return w.archive.publish(ctx, files...)
+}
+
+// Continues reports whether a state with that store epoch belongs to the timeline at the end.
+func (w *Writer) Continues(storeEpoch uint64) bool {
+	end := w.End()
+	return end.Cluster == w.cfg.Cluster && end.StoreEpoch == storeEpoch && !end.Claimed
+}
+
+// Begin uploads a base and begins a span with it: after a gap if the state continues the timeline, and
+// otherwise in a new timeline. mark is that of the state's last entry. since is the time at which a restore
+// has installed the state, or 0.
+func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since token.Instant) error {
+	h, epoch := f.Header(), f.LastRestore().StoreEpoch
+	moment := fsm.ArchiveMoment{Timeline: w.End().To.Timeline, Index: h.Index, At: max(h.At, since)}
+	if !w.Continues(epoch) {
+		moment.Timeline++
+	}
+	o := &object{Base: w.nextBase(moment), Position: Position{
+		Cluster: w.cfg.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
+		AfterGap: w.Continues(epoch), LastBase: moment.At,
+	}}
+	if _, err := w.baseUpload(o.Base, f)(ctx); err != nil {
+		return err
+	}
+	return w.append(ctx, o)
+}
+
+// Append adds the entries that follow the end of the span. It sets their times, and mark is that of the
+// last one.
+func (w *Writer) Append(ctx context.Context, entries []Entry, mark Mark) error {
+	return w.append(ctx, w.objectOf(entries, mark))
+}
+
+// BaseUpload uploads a base and returns its size. It may run while its Writer goes on.
+type BaseUpload func(context.Context) (size int64, err error)
+
+// AppendWithBase is Append for entries that lead to the state f, which becomes a base.
+func (w *Writer) AppendWithBase(ctx context.Context, entries []Entry, mark Mark, f *fsm.Frozen) (BaseUpload, error) {
+	o := w.objectOf(entries, mark)
+	if f.Index() != o.Position.To.Index {
+		return nil, fmt.Errorf("a base of index %d after entry %d", f.Index(), o.Position.To.Index)
+	}
+	o.Base, o.Position.LastBase = w.nextBase(o.Position.To), o.Position.To.At
+	return w.baseUpload(o.Base, f), w.append(ctx, o)
+}
+
+func (w *Writer) objectOf(entries []Entry, mark Mark) *object {
+	o := &object{Position: w.End(), Entries: entries}
+	for i := range entries {
+		to := &o.Position.To
+		to.Index, to.At, o.Position.Mark = entries[i].Index, max(to.At, fsm.EntryTime(entries[i].Data)), mark
+		entries[i].At = to.At
+	}
+	return o
+}
+
+func (w *Writer) nextNumber() uint64 {
+	if w.end == nil {
+		return 1
+	}
+	return w.end.number + 1
+}
+
+func (w *Writer) nextBase(m fsm.ArchiveMoment) string {
+	return baseName{w.nextNumber(), m.Index, m.At, rand.Text()[:8]}.String()
+}
+
+func (w *Writer) append(ctx context.Context, o *object) error {
+	if o.number, o.key = w.nextNumber(), w.key; w.end != nil {
+		o.Previous = w.end.hash
+	}
+	name := chainName(o.number)
+	if err := o.check(); err != nil || len(o.Entries) > MaxEntries || o.key.IsZero() {
+		return errors.Join(fmt.Errorf("refusing to write an invalid %s", name), err)
+	}
+	data, err := encrypt(o.key, name, o)
+	if err == nil {
+		err = w.archive.store.Create(ctx, name, data)
+	}
+	if err == nil {
+		o.hash, o.Entries, w.end = sha256.Sum256(data), nil, o
+	}
+	return err
+}
+
+func (w *Writer) baseUpload(name string, f *fsm.Frozen) BaseUpload {
+	key := w.key
+	return func(ctx context.Context) (int64, error) {
+		file, err := os.CreateTemp(w.cfg.TempDir, TempPattern)
+		if err != nil {
+			return 0, err
+		}
+		defer os.Remove(file.Name())
+		defer file.Close()
+		buffered := bufio.NewWriterSize(file, 1<<20)
+		buffered.Write(objectPrefix(key)) // Flush reports the error
+		stream := seal.DiskKey(key).NewWriter(buffered, objectContext(key, name))
+		err = snapshot.Write(snapshotstore.NewWriter(stream, ctx.Done()), f)
+		if err := errors.Join(err, stream.Close(), buffered.Flush()); err != nil {
+			return 0, fmt.Errorf("writing a base snapshot: %w", err)
+		}
+		size, err := file.Seek(0, io.SeekCurrent)
+		if err != nil {
+			return 0, err
+		}
+		return size, w.archive.store.Upload(ctx, name, io.NewSectionReader(file, 0, size))
+	}
+}

@@ -1,0 +1,96 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+var folderArchive = ArchiveConfig{
+	Location: ArchiveLocation{PathPrefix: "/archive"}, Retention: time.Hour, BaseInterval: time.Minute,
+}
+
+// takeRole enables the archive, or changes the role.
+func (b *fixture) takeRole(role ArchiveRole) {
+	b.Helper()
+	c := folderArchive
+	c.Revision, c.Role = b.m.maintenance.archive.Revision, role
+	b.mustApply(&PutArchive{Config: c})
+}
+
+func TestPutArchive(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	for text, change := range map[string]func(*ArchiveConfig){
+		"must be at least 1s": func(c *ArchiveConfig) { c.Retention = 0 },
+		"needs has_standby":   func(c *ArchiveConfig) { c.StopAfter = time.Minute },
+		"at least 10s":        func(c *ArchiveConfig) { c.HasStandby, c.StopAfter = true, time.Second },
+		"folder or a bucket":  func(c *ArchiveConfig) { c.Location.S3 = &S3Target{} },
+		"needs a folder":      func(c *ArchiveConfig) { c.Role = 9 },
+	} {
+		c := folderArchive
+		change(&c)
+		b.wantRefused(Invalid, text, &PutArchive{Config: c})
+	}
+	past := b.clone()
+	b.takeRole(RolePrimary)
+	b.wantStale(&PutArchive{Config: folderArchive})
+	b.snapshotAndRestore()
+	past.MergeClusterState(b.m)
+	if c := past.Maintenance().Archive(); !c.Enabled() || c.RoleSince != b.at {
+		t.Errorf("got %+v after a restore, want the present archive", c)
+	}
+	b.mustApply(&PutArchive{Config: ArchiveConfig{Revision: 1}})
+	if c := b.m.Maintenance().Archive(); c.Enabled() {
+		t.Errorf("got %+v, want no archive", c)
+	}
+}
+
+func TestOnlyAPrimaryAcceptsWrites(t *testing.T) {
+	for _, role := range []ArchiveRole{RolePrimary, RoleDemoting, RoleStandby, RoleReplaced} {
+		b := newFixture(t)
+		b.upgradeCluster()
+		b.takeRole(role)
+		b.mustApply(&OpenSession{Session: SessionID{1}, Node: "n"})
+		s := b.m.sessions[SessionID{1}]
+		create := b.createCommand(b.root, nil)
+		wrapped, err := NewForRequest("request", &RevokeToken{Caller: b.as(b.root), Target: Target{Accessor: create.Token.Accessor}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, c := range []Command{create, wrapped} {
+			if r := s.applyDeduplicated(uint64(i), b.m, c); (r.Code == Unavailable) != (role != RolePrimary) {
+				t.Errorf("%v: %T gives %v", role, c, r.Err())
+			}
+		}
+		if r := s.applyDeduplicated(9, b.m, &PutAutopilot{Caller: b.as(b.root)}); r.Code == Unavailable {
+			t.Errorf("%v: got %v, want the cluster to be operable", role, r.Err())
+		}
+	}
+}
+
+func TestPromotionTakesNothingFromAnEarlierTimeAsPrimary(t *testing.T) {
+	b := newFixture(t)
+	b.upgradeCluster()
+	b.takeRole(RolePrimary)
+	kept := b.createToken(b.root, nil)
+	archived := b.clone()
+	lost := b.createToken(b.root, nil)
+	b.mustApply(&PutLock{Caller: b.as(b.root), Lock: Lock{Name: "lifted", Filter: `path == "auth/token/create"`}})
+	b.mustApply(&PutPolicy{Policy: policy.Policy{Name: "lost"}})
+	b.takeRole(RoleStandby)
+
+	archived.MergePromoted(b.m)
+	b.m = archived
+	b.check()
+	b.wantAlive(true, kept)
+	b.wantAlive(false, lost)
+	if n := len(b.m.tokens.locksOf(b.m.tokens.forest.Find(kept), token.Instant(0))); n != 0 {
+		t.Errorf("the token has %d locks, want none", n)
+	}
+	if c := b.m.Maintenance().Archive(); c.Role != RolePrimary || b.m.Maintenance().LastRestore().StoreEpoch != 1 {
+		t.Errorf("got %+v, want a primary in a new store epoch", c)
+	}
+}
