@@ -89,7 +89,7 @@ func (m *Machine) Advance(index uint64) { m.meta.index = max(m.meta.index, index
 func (m *Machine) applyGroup(g Group, cs []Command, out []Result) []Result {
 	if g.Session == (SessionID{}) {
 		for _, c := range cs {
-			out = append(out, m.applyCommand(c))
+			out = append(out, m.applyObserved(c))
 		}
 		return out
 	}

@@ -84,10 +84,13 @@ type ArchiveConfig struct {
 	Successor string `cbor:"9,keyasint,omitempty"`
 	// SealKeys are the concatenated keys with which a standby reads the archive, encrypted with the keyring.
 	SealKeys []byte `cbor:"10,keyasint,omitempty"`
+
+	// Drills has commands of its own, and PutArchive keeps it.
+	Drills Drills `cbor:"20,keyasint,omitzero"`
 }
 
 // Enabled reports whether the cluster has an archive, in any role.
-func (c *ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
+func (c ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
 
 // Check returns the refusal of an enabled configuration that is invalid.
 func (c *ArchiveConfig) Check() error {
@@ -140,7 +143,7 @@ func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.at
 	}
-	next.Revision++
+	next.Revision, next.Drills = next.Revision+1, present.Drills
 	*present = next
 	return Result{}
 }
@@ -152,7 +155,7 @@ var operatingKinds = []Kind{
 	KindPutJoinToken, KindUseJoinToken, KindPutTrust, KindPutAutopilot, KindAdmitNode, KindPutSuffrage,
 	KindEnableAudit, KindDisableAudit, KindPutAuditHeader, KindDeleteAuditHeader, KindPurgeDead,
 	KindPutSchedule, KindDeleteSchedule, KindRecordSnapshot, KindPutMemoryBudget,
-	KindPutUnsealKeys, KindAdoptUnsealKeys, KindRecordUses, KindRecordUsage,
+	KindPutUnsealKeys, KindAdoptUnsealKeys, KindRecordUses, KindRecordUsage, KindScheduleDrills, KindRecordDrill,
 }
 
 // operatesCluster reports whether c is one of operatingKinds, or generates a root token.
@@ -172,7 +175,7 @@ func (m *Machine) applyInRole(c Command) Result {
 	if m.maintenance.archive.Role != RolePrimary && !operatesCluster(c) {
 		return m.meta.refuseProposal(Unavailable, refusal.NotPrimary)
 	}
-	return m.applyCommand(c)
+	return m.applyObserved(c)
 }
 
 // MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive. It

@@ -94,3 +94,21 @@ func TestPromotionTakesNothingFromAnEarlierTimeAsPrimary(t *testing.T) {
 		t.Errorf("got %+v, want a primary in a new store epoch", c)
 	}
 }
+
+func TestDrillsOutlastAChangeOfTheArchive(t *testing.T) {
+	b := newCurrentFixture(t)
+	schedule := &ScheduleDrills{Caller: b.as(b.root), Interval: 24 * time.Hour}
+	b.wantRefused(Invalid, "has no archive", schedule)
+	config := ArchiveConfig{Location: ArchiveLocation{PathPrefix: "/a"}, Retention: time.Hour, BaseInterval: time.Hour}
+	b.mustApply(&PutArchive{Config: config})
+	b.mustApply(schedule)
+	good, failed := DrillRun{Start: b.at, End: b.at}, DrillRun{Start: b.at, End: b.at + 1, Error: "damaged"}
+	b.mustApplyAll([]Command{&RecordDrill{good}, &RecordDrill{failed}})
+	config.Revision = 1
+	b.mustApply(&PutArchive{Config: config})
+	b.snapshotAndRestore()
+	want := Drills{Interval: 24 * time.Hour, Last: failed, Good: good, Failures: 1}
+	if got := b.m.Maintenance().Archive().Drills; got != want || got.Next() != failed.End.Add(drillRetry) {
+		t.Errorf("got %+v, due at %d, want %+v with an early retry", got, got.Next(), want)
+	}
+}

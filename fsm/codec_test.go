@@ -73,12 +73,13 @@ func fill(v reflect.Value, n *int) {
 // laterFields lists the fields that the golden bytes of cluster version 0 lack. TestFastCodec,
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
-	reflect.TypeFor[RevokeOwn]():    {"Unadopted", "UsedUp"},
+	reflect.TypeFor[RevokeOwn]():    {"Unadopted", "UsedUp", "Selection"},
 	reflect.TypeFor[token.Record](): {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName"},
 	reflect.TypeFor[BatchToken]():   {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
 	reflect.TypeFor[token.Login]():   {"Creators", "Proof", "Issuers", "Account", "Bound"},
 	reflect.TypeFor[policy.Policy](): {"Templates"},
+	reflect.TypeFor[ArchiveConfig](): {"Drills"},
 	reflect.TypeFor[Schedule]():      {"S3"},
 	reflect.TypeFor[UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator"},
 	reflect.TypeFor[Member]():        {"Sealed"},

@@ -322,6 +322,16 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindConfigureSecrets, func(c *largeState) Command { return &ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")} }},
 	{KindDeleteSecret, func(c *largeState) Command { return &DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")} }},
+	{KindRecoverPolicy, func(c *largeState) Command {
+		return &RecoverPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "recovered"}}
+	}},
+	{KindScheduleDrills, func(c *largeState) Command { return &ScheduleDrills{Caller: c.as(c.root)} }},
+	{KindRecordDrill, func(*largeState) Command { return &RecordDrill{} }},
+	{KindRecoverSecrets, func(c *largeState) Command { return c.recoverSecrets(c.m, "big/", "recovered/") }},
+	{KindRecoverMount, func(c *largeState) Command {
+		mt := mount.Mount{Path: "recovered/", Type: SecretsMountType, UUID: "recovered", Accessor: "recovered"}
+		return &RecoverMount{Enable: EnableMount{c.as(c.root), mt}, Secrets: c.recoverSecrets(c.m, "big/", "").Rows}
+	}},
 	{KindCopySecrets, func(c *largeState) Command { return c.moveSecrets("big/", "moved/") }},
 	{KindDeleteSecrets, func(c *largeState) Command { return c.deleteSecrets("moved/") }},
 	{KindReplaceUnusedMount, func(c *largeState) Command {

@@ -174,6 +174,12 @@ const (
 	KindPutSwitch     Kind = 302
 
 	KindPutArchive Kind = 480
+
+	KindRecoverPolicy  Kind = 490
+	KindRecoverSecrets Kind = 491
+	KindRecoverMount   Kind = 492
+	KindScheduleDrills Kind = 493
+	KindRecordDrill    Kind = 494
 )
 
 // commandTypes lists every command once, with an empty value to decode its body into.
@@ -266,6 +272,12 @@ var commandTypes = map[Kind]func() Command{
 
 	KindRecordUsage: func() Command { return new(RecordUsage) },
 	KindImportKeys:  func() Command { return new(ImportKeys) },
+
+	KindRecoverPolicy:  func() Command { return new(RecoverPolicy) },
+	KindRecoverSecrets: func() Command { return new(RecoverSecrets) },
+	KindRecoverMount:   func() Command { return new(RecoverMount) },
+	KindScheduleDrills: func() Command { return new(ScheduleDrills) },
+	KindRecordDrill:    func() Command { return new(RecordDrill) },
 
 	KindPutNotice:     func() Command { return new(PutNotice) },
 	KindDeleteNotice:  func() Command { return new(DeleteNotice) },

@@ -133,11 +133,7 @@ func (b *fixture) snapshotAndRestore() {
 // restoreFrozen builds a machine from the snapshot rows of f.
 func restoreFrozen(t *testing.T, f *Frozen) *Machine {
 	t.Helper()
-	r := NewRestorer()
-	if err := f.Encoded(r.Add); err != nil {
-		t.Fatal(err)
-	}
-	m, err := r.Finish()
+	m, err := f.Thaw()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,6 +49,7 @@ type Machine struct {
 	budget       MemoryBudget
 
 	decodeBuffer decodeBuffer
+	rewind       *Rewind // observes the commands; nil in a replica
 }
 
 // metadata holds the identity of the cluster and the machine's position in its log.

@@ -20,6 +20,17 @@ func (c *EnableMount) caller() Caller { return c.Caller }
 func (*EnableMount) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
+	if r := c.check(m); r.Code != 0 {
+		return r
+	}
+	if m.certificates.table.IsRemoved(c.Mount.UUID) {
+		return refuse(Invalid, refusal.DuplicateDisabledMountID)
+	}
+	return c.add(m)
+}
+
+// check returns a refusal if the table cannot take the mount.
+func (c *EnableMount) check(m *Machine) Result {
 	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
 		return refuse(Invalid, refusal.IncompleteMount)
 	}
@@ -31,12 +42,16 @@ func (c *EnableMount) apply(m *Machine, _ *applyContext) Result {
 			return refuse(Invalid, refusal.DuplicateMountID)
 		}
 	}
-	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled || m.certificates.table.IsRemoved(c.Mount.UUID) {
+	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
 		return refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
 	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
 		return refuse(Invalid, refusal.TooManyMounts, MaxMounts)
 	}
+	return Result{}
+}
+
+func (c *EnableMount) add(m *Machine) Result {
 	putCounted(&m.mounts.byPath, c.Mount.Path, c.Mount, mount.Footprint)
 	return m.rules.bumpEpoch(mountKey(c.Mount.Path))
 }

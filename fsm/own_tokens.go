@@ -88,6 +88,15 @@ type RevokeOwn struct {
 	Unadopted string `cbor:"4,keyasint,omitempty"`
 	// UsedUp names used-up tokens, which lose their remembered answers. Since ProofVersion.
 	UsedUp []token.Accessor `cbor:"5,keyasint,omitempty"`
+	// Selection has no effect. A Rewind needs it for tokens that were dead and return. Since RecoveryVersion.
+	Selection *OwnSelection `cbor:"6,keyasint,omitempty"`
+}
+
+// OwnSelection is what a holder has asked to revoke: one token, or the matches of a filter.
+type OwnSelection struct {
+	Target Target         `cbor:"1,keyasint,omitzero"`
+	Filter string         `cbor:"2,keyasint,omitempty"`
+	Below  token.Accessor `cbor:"3,keyasint,omitempty"`
 }
 
 func (*RevokeOwn) Kind() Kind       { return KindRevokeOwn }

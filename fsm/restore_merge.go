@@ -27,6 +27,8 @@ type RestoreReport struct {
 	Unreadable bool         `json:"unreadable,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
+	// Later is nil unless the restore is one to a moment; see Rewind.
+	Later *LaterChanges `json:"later,omitempty"`
 }
 
 // LastRestore describes the last restore of a snapshot.

@@ -121,3 +121,12 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 	}
 	return r.machine, checks, nil
 }
+
+// Thaw returns a machine with the state of f. It reads all rows.
+func (f *Frozen) Thaw() (*Machine, error) {
+	r := NewRestorer()
+	if err := f.Encoded(r.Add); err != nil {
+		return nil, err
+	}
+	return r.Finish()
+}

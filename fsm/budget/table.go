@@ -170,13 +170,24 @@ func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instan
 func (t *Table) KeepFrom(present *Table) {
 	t.keepCustomers(present)
 	for slot := range t.Len() {
-		if p := present.find(t.at(slot).ID); p != nil && p.Plan == 0 {
-			b := t.edit(slot)
-			b.Limits, b.Spent, b.RefillAt = p.Limits, p.Spent, p.RefillAt
-			h, _ := present.History(p.ID, 0)
-			h.ID = p.ID
-			t.putHistory(h, p.Limits)
-		}
+		t.keepSpending(slot, present)
+	}
+}
+
+// KeepChain is KeepFrom for one budget, which may be 0, and those around it.
+func (t *Table) KeepChain(present *Table, id token.BudgetID) {
+	for ; id != 0 && t.Has(id); id = t.find(id).Parent {
+		t.keepSpending(t.slots[id], present)
+	}
+}
+
+func (t *Table) keepSpending(slot int, present *Table) {
+	if p := present.find(t.at(slot).ID); p != nil && p.Plan == 0 {
+		b := t.edit(slot)
+		b.Limits, b.Spent, b.RefillAt = p.Limits, p.Spent, p.RefillAt
+		h, _ := present.History(p.ID, 0)
+		h.ID = p.ID
+		t.putHistory(h, p.Limits)
 	}
 }
 

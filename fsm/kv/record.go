@@ -35,6 +35,9 @@ const (
 // CustomMetadata is the number of the row that holds the custom metadata of a secret.
 const CustomMetadata = 0
 
+// SealContext separates the values from all other data that the keyring encrypts.
+const SealContext = "kv"
+
 // BindingBytes is the length of Version.Binding.
 const BindingBytes = 16
 

@@ -88,6 +88,18 @@ func (t Table) Names(s Selection, yield func(name string) bool) {
 	})
 }
 
+// Only returns a table with those of the selected secrets that keep accepts, and without settings.
+func (t Table) Only(s Selection, keep func(name string) bool) Table {
+	var b batch
+	t.selected(s, func(r Row) bool {
+		if name, _ := splitKey(r.Key); keep(name) {
+			b.add(change{Row: r})
+		}
+		return true
+	})
+	return Table{rows: b.finish()}
+}
+
 // RemoveAll deletes the selected secrets with all their versions.
 func (t Table) RemoveAll(s Selection) Table {
 	prefix := s.prefix()

@@ -396,6 +396,14 @@ const (
 	LeaseQuotaRecounting  Reason = 1554
 )
 
+// The recovery of single objects from an archive.
+const (
+	RecoveryUnsupported  Reason = 1950
+	InvalidRecovery      Reason = 1951
+	MountStillEnding     Reason = 1952
+	DrillsWithoutArchive Reason = 1953
+)
+
 // The proofs of logins.
 const ProofUnsupported Reason = 1530
 

@@ -438,6 +438,12 @@ var texts = map[Reason]string{
 	MFAMergeConflict: "conflicting MFA secrets: several of the entities have one for the method %q; " +
 		"destroy all but one, or set force to keep that of the first entity, starting with to_entity_id",
 
+	RecoveryUnsupported:  "recovering from an archive needs cluster version %d",
+	DrillsWithoutArchive: "this cluster has no archive: enable one before you schedule its drills",
+	InvalidRecovery:      "the content of the recovered object is invalid",
+	MountStillEnding: "the leases or certificates of the disabled mount are still being revoked: " +
+		"try again when sys/grove/revocations no longer lists them",
+
 	CertificatesUnsupported: "certificates need cluster version %d",
 	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +
 		"and may have %d bytes with its names",

@@ -7,6 +7,7 @@
 //   - Machine.Check passes.
 //   - A replica that restores the previous index and applies the entry has the same snapshot rows.
 //
-// At the end, a replay of the whole log must produce these rows too. A failure reports the seed,
-// the step and a command that reproduces it.
+// At the end, a replay of the whole log must produce these rows too, and a restore to a random moment
+// must keep all later revocations and uses. A failure reports the seed, the step and a command that
+// reproduces it.
 package sim

@@ -62,6 +62,10 @@ func Run(seed uint64, steps int) (int, error) {
 		return int(r.seq), fmt.Errorf("seed %d: replay: %w\nrepeat: scripts/sim -seed %d -steps %d",
 			seed, err, seed, steps)
 	}
+	if err := r.rewind(); err != nil {
+		return int(r.seq), fmt.Errorf("seed %d: rewind %w\nrepeat: scripts/sim -seed %d -steps %d",
+			seed, err, seed, steps)
+	}
 	return int(r.seq), nil
 }
 

@@ -1,0 +1,37 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// ReplayTimeout bounds a request that replays an archive.
+const ReplayTimeout = 2 * time.Hour
+
+// RestorePoint names a moment in an archive. The zero RestorePoint is its end. At most one of Index, At
+// and Before is set. The JSON names here are part of the wire format between nodes.
+type RestorePoint struct {
+	// Timeline alone names its end. 0 stands for the newest timeline that has the moment.
+	Timeline uint32        `json:"timeline,omitempty"`
+	Index    uint64        `json:"index,omitempty"`
+	At       token.Instant `json:"at,omitempty"`
+	Before   string        `json:"before,omitempty"` // ID of a request
+}
+
+// ArchiveRewind asks for the state at a moment of an archive, with the later changes that hold.
+type ArchiveRewind struct {
+	Access ArchiveAccess `json:"access"`
+	Point  RestorePoint  `json:"point"`
+	Undo   []string      `json:"undo,omitempty"` // see RewindConfig
+	Mode   RewindMode    `json:"mode,omitempty"`
+	// AllowGaps accepts that the archive lacks entries after the moment.
+	AllowGaps bool `json:"allow_gaps,omitempty"`
+}
+
+// ArchiveRestore asks for a restore of the cluster to a moment.
+type ArchiveRestore struct {
+	ArchiveRewind
+	Force  bool `json:"force,omitempty"` // allows the archive of another cluster
+	DryRun bool `json:"dry_run,omitempty"`
+}

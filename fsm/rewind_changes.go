@@ -1,0 +1,271 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// LaterChanges lists the changes after the moment of a restore that take access away from its state.
+// The JSON names are part of the wire format between nodes, and of the API.
+type LaterChanges struct {
+	// Listed has the first changes, and then those that are undone or end several tokens. It omits the
+	// spent uses that hold.
+	Listed []LaterChange `json:"listed"`
+	Kept   uint64        `json:"kept"`
+	Undone uint64        `json:"undone"`
+	Uses   uint64        `json:"uses"` // requests whose spent uses hold; not counted in Kept
+	// Gaps counts the places after the moment at which the archive lacks entries.
+	Gaps int `json:"gaps"`
+}
+
+// LaterChange is one command after the moment of a restore.
+type LaterChange struct {
+	// Name is the number of earlier restores, the log index, and the position in that entry.
+	Name    string          `json:"name"`
+	At      token.Instant   `json:"at"`
+	Kind    LaterChangeKind `json:"kind"`
+	Target  string          `json:"target"`
+	Tokens  uint64          `json:"tokens"`     // of the moment that it ends, with their descendants
+	Request string          `json:"request_id"` // "" unless the request was audited
+	Caller  token.Accessor  `json:"caller"`     // "" for the system and for batch tokens
+	Undone  bool            `json:"undone"`
+}
+
+// LaterChangeKind classifies a LaterChange.
+type LaterChangeKind string
+
+// The kinds of later changes.
+const (
+	LaterUse         LaterChangeKind = "use" // of a token or a secret ID; also a shortened lifetime
+	LaterRevocation  LaterChangeKind = "revocation"
+	LaterRotation    LaterChangeKind = "rotation" // of an API key
+	LaterDisable     LaterChangeKind = "disable"  // of an entity or a mount
+	LaterDeletion    LaterChangeKind = "deletion" // of an entity, or of data of an engine
+	LaterOverwrite   LaterChangeKind = "change"   // of data of an engine, such as a password
+	LaterDestruction LaterChangeKind = "destruction"
+)
+
+// Bounds of LaterChanges, which has to fit into one message between nodes.
+const (
+	maxLaterChanges = 1000 // and as many again that are undone or end several tokens
+	maxLaterTarget  = 256
+)
+
+// rewindStep describes the command that a Rewind observes.
+type rewindStep struct {
+	LaterChange // Kind is "" until the command has an effect on the copy
+	// byCaller reports that only the accessor of its caller undoes the command.
+	byCaller bool
+
+	// These fields describe the history before the command.
+	events, revoked int         // numbers of events, and of tokens that filters have selected
+	mount           mount.Mount // of a DisableMount
+	entities        []string    // the IDs that a DeleteEntities ends, merged ones included
+}
+
+// beginStep notes what keepEffects needs from the history before it applies c.
+func (rw *Rewind) beginStep(c Command, request string) {
+	h, s := rw.history, &rw.step
+	rw.followHistory()
+	*s = rewindStep{
+		LaterChange: LaterChange{At: h.meta.at, Request: request},
+		events:      len(h.meta.events.list), revoked: h.tokens.forest.SetRevocations().Len(),
+	}
+	if ref := h.tokens.forest.Find(callerOf(c).Token); ref != 0 {
+		s.Caller = new(h.tokens.forest.Token(ref).Copy()).Accessor()
+	}
+	s.Undone = request != "" && request == rw.cfg.Before
+	if len(rw.undo) > 0 {
+		byName, byRequest, byCaller := rw.isNamed(rw.stepName()), rw.isNamed(request), rw.isNamed(string(s.Caller))
+		s.byCaller = byCaller && !(s.Undone || byName || byRequest)
+		s.Undone = s.Undone || byName || byRequest || byCaller
+	}
+	switch c := c.(type) {
+	case *DisableMount:
+		if s.mount = h.mounts.byPath.At(c.Path); rw.cfg.Mode == RewindForRecovery {
+			rw.certificates[s.mount.UUID] = h.certificates.table.View
+		}
+	case *DeleteEntities:
+		for _, id := range c.IDs[:min(len(c.IDs), identity.MaxBatch)] {
+			s.entities = append(s.entities, h.Identities().AllIDs(id.String())...)
+		}
+	}
+}
+
+func (rw *Rewind) stepName() string {
+	return fmt.Sprintf("%d.%d.%d", rw.history.maintenance.lastRestore.StoreEpoch, rw.entry, rw.position)
+}
+
+// isNamed reports whether the operator undoes the changes with that name.
+func (rw *Rewind) isNamed(name string) bool {
+	if _, named := rw.undo[name]; !named || name == "" {
+		return false
+	}
+	rw.undo[name] = true
+	return true
+}
+
+// record describes the step by an effect that it has on the copy. Any other effect outranks a use.
+func (rw *Rewind) record(kind LaterChangeKind, target string) {
+	if s := &rw.step; s.Kind == "" || s.Kind == LaterUse {
+		s.Kind, s.Target = kind, strings.Clone(strings.ToValidUTF8(target[:min(len(target), maxLaterTarget)], ""))
+	}
+}
+
+// finishStep adds the step to the list.
+func (rw *Rewind) finishStep() {
+	s, l := &rw.step, &rw.later
+	switch {
+	case s.Kind == "":
+		return
+	case s.Undone:
+		l.Undone++
+	case s.Kind == LaterUse:
+		l.Uses++
+		return
+	default:
+		l.Kept++
+	}
+	if n := len(l.Listed); n < maxLaterChanges || n < 2*maxLaterChanges && (s.Undone || s.Tokens > 1) {
+		s.Name = rw.stepName()
+		l.Listed = append(l.Listed, s.LaterChange)
+	}
+}
+
+// keepEffects repeats on the copy what c has taken away in the history. The events name all tokens that
+// were alive there. The command itself is needed for revived tokens, and for all other objects.
+func (rw *Rewind) keepEffects(c Command, r *Result) {
+	_, orphans := c.(*RevokeOrphan)
+	if r.Code == 0 || orphans && r.Code == NotFound {
+		rw.keepCommand(c)
+	}
+	for _, e := range rw.history.meta.events.list[rw.step.events:] {
+		rw.keepEvent(&e)
+	}
+	if r.Caller != nil {
+		rw.keepUses(r.Caller)
+	}
+}
+
+func (rw *Rewind) keepCommand(c Command) {
+	switch c := c.(type) {
+	case *RevokeToken:
+		rw.revokeRevived(rw.findPast(c.Target))
+	case *RevokeKey:
+		rw.revokeRevivedKey(c)
+	case *RevokeLease:
+		rw.revokeRevivedLease(c.ID)
+	case *RevokeOwn:
+		rw.revokeRevivedOwn(c)
+	case *RevokeOrphan:
+		rw.keepOrphaning(rw.findPast(c.Target))
+	case *RevokeByFilter:
+		rw.keepFilter(c.Filter, c.Dialect)
+	case *Offboard:
+		rw.keepOffboarding(c)
+	case *PutEntity:
+		if c.Change.Disabled != nil {
+			rw.noteDisabled(c.Change.ID, *c.Change.Disabled)
+		}
+	case *DeleteEntities:
+		rw.keepEntityDeletions()
+	case *DisableMount:
+		rw.keepDisabledMount(c.Path)
+	case *ChangeSecretVersions:
+		rw.keepDestruction(c)
+	default:
+		if t, isLogin := transactionOf(c); t != nil {
+			rw.keepWrites(t, isLogin)
+		}
+	}
+}
+
+func (rw *Rewind) keepOffboarding(c *Offboard) {
+	e, _ := rw.history.Identities().OfToken(c.Entity.String())
+	if past, stored := rw.past.Identities().OfToken(c.Entity.String()); stored {
+		rw.record(LaterRevocation, "offboarding of "+past.Name)
+	}
+	rw.keepFilter(OwnerFilter(c.Entity), rw.history.FilterDialect())
+	if !rw.step.Undone {
+		rw.past.recordOffboarding(c.Entity, &e)
+	}
+	if c.Disable {
+		rw.noteDisabled(c.Entity, true)
+	}
+}
+
+// noteDisabled follows the flag of an entity for keepDisabled.
+func (rw *Rewind) noteDisabled(id identity.ID, disabled bool) {
+	e, stored := rw.past.Identities().Entity(id)
+	switch {
+	case !disabled:
+		delete(rw.disabled, id)
+	case stored && !e.Disabled:
+		rw.record(LaterDisable, "entity "+e.Name)
+		rw.disabled[id] = rw.disabled[id] || !rw.step.Undone
+	}
+}
+
+func (rw *Rewind) keepEntityDeletions() {
+	var ids []identity.ID
+	var names []string
+	for _, id := range rw.step.entities {
+		if e, stored := rw.past.Identities().OfToken(id); stored && e.ID.String() == id {
+			ids, names = append(ids, e.ID), append(names, e.Name)
+		}
+	}
+	if len(ids) > 0 {
+		rw.record(LaterDeletion, "entity "+strings.Join(names, ", "))
+	}
+	for _, id := range ids {
+		if !rw.step.Undone {
+			new(DeleteEntities{IDs: []identity.ID{id}}).apply(rw.past, nil)
+		}
+	}
+}
+
+// keepDisabledMount disables the mount wherever the copy has it. If the history had none at path, the
+// request meant the one whose earlier disabling is undone.
+func (rw *Rewind) keepDisabledMount(path string) {
+	mt := rw.past.mounts.byPath.At(path)
+	if uuid := rw.step.mount.UUID; uuid != "" {
+		mt = rw.past.mounts.mountByUUID(uuid)
+	}
+	if mt.Path == "" || rw.cfg.Mode == RewindForRecovery {
+		return
+	}
+	if rw.record(LaterDisable, "mount "+mt.Path); !rw.step.Undone {
+		rw.countEnded(func() { new(DisableMount{Path: mt.Path}).apply(rw.past, nil) })
+	}
+}
+
+// keepDestruction destroys the same versions in the copy. A secret that was erased and written again
+// has the same numbers for other versions.
+func (rw *Rewind) keepDestruction(c *ChangeSecretVersions) {
+	if c.Action != kv.Destroy {
+		return
+	}
+	past, history, name := rw.past.secrets.Table(c.Path.UUID), rw.history.secrets.Table(c.Path.UUID), c.Path.Name
+	numbers := c.Versions
+	if s, _ := history.Secret(name); len(numbers) == 0 {
+		numbers = []uint64{s.Current}
+	}
+	var same []uint64
+	for _, n := range numbers {
+		v, stored := past.Version(name, n)
+		if there, known := history.Version(name, n); stored && !v.Destroyed && (!known || there.Created == v.Created) {
+			same = append(same, n)
+		}
+	}
+	if len(same) == 0 {
+		return
+	}
+	if rw.record(LaterDestruction, fmt.Sprint(c.Path.Mount, name, ", versions ", same)); !rw.step.Undone {
+		rw.past.secrets.setTable(c.Path.UUID, past.ChangeVersions(name, kv.Destroy, same, rw.past.meta.at))
+	}
+}

@@ -1,0 +1,421 @@
+package fsm
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func newCurrentFixture(t *testing.T) *fixture {
+	b := newFixture(t)
+	b.upgradeCluster()
+	return b
+}
+
+// markMoment makes the present state, or that before cfg.Before, the moment of a later rewind.
+func (b *fixture) markMoment(cfg RewindConfig) *Rewind {
+	b.Helper()
+	rw, err := NewRewind(b.m, cfg)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return rw
+}
+
+// rewind restores the fixture to the moment.
+func (b *fixture) rewind(rw *Rewind) RestoreReport {
+	b.Helper()
+	m, report, present, err := rw.Merge()
+	if err != nil {
+		b.Fatal(err)
+	}
+	m.DescribeRestore(&report, present, b.at, 10)
+	b.m = m
+	b.check()
+	b.snapshotAndRestore()
+	return report
+}
+
+func wantLater(t *testing.T, report RestoreReport, want ...string) {
+	t.Helper()
+	var got []string
+	for _, c := range report.Later.Listed {
+		got = append(got, fmt.Sprintf("%s of %s: %d tokens, undone %v", c.Kind, c.Target, c.Tokens, c.Undone))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("later changes:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func (b *fixture) revokeByFilter(text string) *RevokeByFilter {
+	return &RevokeByFilter{Caller: b.as(b.root), Filter: text, Dialect: b.m.FilterDialect()}
+}
+
+func withMeta(pairs ...string) func(*token.Record) {
+	return func(r *token.Record) {
+		r.Meta = map[string]string{}
+		for pair := range slices.Chunk(pairs, 2) {
+			r.Meta[pair[0]] = pair[1]
+		}
+	}
+}
+
+// The mistake kills the victim. Each later revocation finds it dead, and must still end it.
+func TestRewindKeepsRevocationsOfTokensThatTheMistakeHasKilled(t *testing.T) {
+	type tokens struct{ parent, victim, key token.Hash }
+	byHash := func(b *fixture, h token.Hash) Command { return &RevokeToken{b.as(b.root), Target{Token: h}} }
+	mistakes := map[string]func(*fixture) Command{
+		"filter": func(b *fixture) Command { return b.revokeByFilter(`meta.team == "a"`) },
+		"prefix": func(b *fixture) Command { return &RevokePrefix{b.as(b.root), "auth/ci"} },
+	}
+	for name, revoke := range map[string]func(*fixture, tokens, token.Record) Command{
+		"token":    func(b *fixture, ts tokens, _ token.Record) Command { return byHash(b, ts.victim) },
+		"its key":  func(b *fixture, ts tokens, _ token.Record) Command { return byHash(b, ts.key) },
+		"ancestor": func(b *fixture, ts tokens, _ token.Record) Command { return byHash(b, ts.parent) },
+		"accessor": func(b *fixture, _ tokens, rec token.Record) Command {
+			return &RevokeToken{b.as(b.root), Target{Accessor: rec.Accessor}}
+		},
+		"orphaning": func(b *fixture, ts tokens, _ token.Record) Command {
+			return &RevokeOrphan{b.as(b.root), Target{Token: ts.victim}}
+		},
+		"prefix": func(b *fixture, _ tokens, rec token.Record) Command { return &RevokePrefix{b.as(b.root), rec.Path} },
+		"filter": func(b *fixture, _ tokens, _ token.Record) Command { return b.revokeByFilter(`meta.job == "x"`) },
+		"lease": func(b *fixture, _ tokens, rec token.Record) Command {
+			return &RevokeLease{b.as(b.root), LeaseID(rec.Path, rec.Hash)}
+		},
+		"leak report": func(_ *fixture, ts tokens, _ token.Record) Command { return &RevokeKey{Key: ts.key, Leaked: true} },
+		"holder": func(b *fixture, ts tokens, _ token.Record) Command {
+			return &RevokeOwn{Caller: b.as(ts.parent), Selection: &OwnSelection{Filter: `meta.team == "a"`}}
+		},
+	} {
+		for mistakeName, mistake := range mistakes {
+			t.Run(name+" after "+mistakeName, func(t *testing.T) {
+				b := newCurrentFixture(t)
+				ts := tokens{parent: b.createToken(b.root, nil), key: token.Hash{0xee}}
+				ts.victim = b.createToken(ts.parent, func(r *token.Record) {
+					withMeta("team", "a", "job", "x")(r)
+					r.Path = "auth/ci/login/x"
+				})
+				other := b.createToken(b.root, func(r *token.Record) { withMeta("team", "a")(r); r.Path = "auth/ci/login/y" })
+				rotation := b.rotation(ts.victim, ts.key)
+				rotation.Hint = "acme_…abcd"
+				b.mustApply(rotation)
+				rec := mustLookup(b, ts.victim)
+
+				rw := b.markMoment(RewindConfig{Before: "mistake"})
+				b.mustApply(b.forRequest("mistake", mistake(b)))
+				b.mustApply(&Tick{})
+				b.wantAlive(false, ts.victim, other)
+				b.apply(revoke(b, ts, rec))
+				report := b.rewind(rw)
+				b.wantAlive(false, ts.victim)
+				b.wantAlive(true, other)
+				if l := report.Later; l.Undone != 1 || l.Kept != 1 || l.Listed[0].Tokens != 2 || report.Returned != 1 {
+					t.Errorf("got %+v and %d returned tokens, want one undone and one kept revocation", l, report.Returned)
+				}
+			})
+		}
+	}
+}
+
+func TestRewindFindsTheCommandInsideOfAnEntry(t *testing.T) {
+	b := newCurrentFixture(t)
+	first, second, third := b.createToken(b.root, nil), b.createToken(b.root, nil), b.createToken(b.root, nil)
+	rw := b.markMoment(RewindConfig{Before: "second"})
+	revoke := func(id string, h token.Hash) Command {
+		return b.forRequest(id, &RevokeToken{b.as(b.root), Target{Token: h}})
+	}
+	earlier, later := b.createCommand(b.root, nil), b.createCommand(b.root, nil)
+	b.mustApplyAll([]Command{earlier, revoke("first", first), revoke("second", second), later, revoke("third", third)})
+	report := b.rewind(rw)
+	b.wantAlive(true, earlier.Token.Hash, second)
+	b.wantAlive(false, first, later.Token.Hash, third)
+	want := []LaterChange{
+		{fmt.Sprintf("0.%d.3", b.index), b.at, LaterRevocation, "token C", 1, "second", "root", true},
+		{fmt.Sprintf("0.%d.5", b.index), b.at, LaterRevocation, "token D", 1, "third", "root", false},
+	}
+	if !slices.Equal(report.Later.Listed, want) {
+		t.Errorf("got %+v, want %+v", report.Later.Listed, want)
+	}
+}
+
+func TestRewindUndoesOnlyWhatIsNamed(t *testing.T) {
+	for _, c := range []struct {
+		undo          string
+		first, second bool
+	}{{"", false, false}, {"0.6.1", true, false}, {"request", false, true}, {"B", true, true}} {
+		t.Run(c.undo, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			thief, first, second := b.createToken(b.root, nil), b.createToken(b.root, nil), b.createToken(b.root, nil)
+			rw := b.markMoment(RewindConfig{Undo: strings.Fields(c.undo)})
+			b.mustApply(&RevokeToken{b.as(thief), Target{Token: first}})
+			b.mustApply(b.forRequest("request", &RevokeToken{b.as(thief), Target{Token: second}}))
+			b.mustApply(&RevokeToken{b.as(thief), Target{Token: thief}})
+			b.rewind(rw)
+			b.wantAlive(c.first, first)
+			b.wantAlive(c.second, second)
+			b.wantAlive(false, thief)
+		})
+	}
+}
+
+func TestRewindRefusesUnknownNames(t *testing.T) {
+	b := newCurrentFixture(t)
+	for _, cfg := range []RewindConfig{{Undo: []string{"typo"}}, {Before: "typo"}} {
+		rw := b.markMoment(cfg)
+		b.mustApply(&Tick{})
+		if _, _, _, err := rw.Merge(); err == nil || !strings.Contains(err.Error(), "typo") {
+			t.Errorf("%+v: got %v, want an error that names it", cfg, err)
+		}
+	}
+}
+
+func TestRewindKeepsSpentUsesAndKeys(t *testing.T) {
+	b := newCurrentFixture(t)
+	limited := func(n uint32) func(*token.Record) { return func(r *token.Record) { r.NumUses = n } }
+	used, usedUp, short := b.createToken(b.root, limited(3)), b.createToken(b.root, limited(1)), b.createToken(b.root, nil)
+	rotated, key, wrap := b.createToken(b.root, nil), token.Hash{0xee}, b.wrap(nil)
+	paying := b.createWithBudget(b.root, budget.Limits{Requests: 5})
+	b.mustApply(wrap)
+
+	rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+	b.mustApply(&UseToken{Caller: b.as(used)})
+	b.mustApply(&UseToken{Caller: b.as(usedUp)})
+	b.mustApply(&SpendBudget{Caller: b.as(paying.Hash), Cost: 2})
+	b.mustApply(&Unwrap{Token: wrap.Hash})
+	b.mustApply(&RenewToken{Caller: b.as(short), Target: Target{Token: short}, Increment: time.Minute, MaxTTL: time.Hour})
+	rotation := b.rotation(rotated, key)
+	rotation.OverlapEnd = 0
+	b.mustApply(rotation)
+	b.mustApply(b.forRequest("mistake", &RevokePrefix{b.as(b.root), "auth/token/create"}))
+	report := b.rewind(rw)
+
+	b.wantAlive(false, usedUp, wrap.Hash)
+	if got := mustLookup(b, used).UsesLeft; got != 2 {
+		t.Errorf("got %d uses, want 2", got)
+	}
+	if got := mustLookup(b, short).Deadline; got != b.at.Add(time.Minute) {
+		t.Errorf("the token ends in %s, want a minute", got.Sub(b.at))
+	}
+	if got := b.m.tokens.budgets.table.AppendChain(nil, paying.Budget, b.at)[0].Spent; got != 2 {
+		t.Errorf("got %d spent requests, want 2", got)
+	}
+	for k, works := range map[token.Hash]bool{rotated: false, key: true} {
+		if h, _ := b.m.Rotations().Resolve(k, b.at); (h == rotated) != works {
+			t.Errorf("key %s works: %v, want %v", k, !works, works)
+		}
+	}
+	wantLater(t, report,
+		"rotation of token E: 0 tokens, undone false", "revocation of prefix auth/token/create: 4 tokens, undone true")
+}
+
+func TestRewindKeepsCredentialsOfEngines(t *testing.T) {
+	b := newCurrentFixture(t)
+	auth, other := b.enableAuthMount("people"), b.enableLeaseMount("other/")
+	b.mustApply(b.transaction(auth, put("user/a", "old"), put("user/b", "old"), put("user/c", "old"), put("id", "2")))
+	b.mustApply(b.transaction(other, put("role/a", "old"), put("kept/a", "old")))
+
+	rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+	b.mustApply(b.transaction(auth, put("user/a", "new")))
+	b.mustApply(b.transaction(auth, Write{Kind: WriteDelete, Key: "user/b"}))
+	b.mustApply(b.forRequest("mistake", b.transaction(auth, Write{Kind: WriteDelete, Key: "user/c"})))
+	b.mustApply(b.transaction(auth, put("user/later", "new")))
+	login := b.login(auth, "a")
+	login.Writes = []Write{put("id", "1")}
+	b.mustApply(login)
+	b.mustApply(b.transaction(other, put("role/a", "new")))
+	b.mustApply(b.transaction(other, Write{Kind: WriteDelete, Key: "kept/a"}))
+	report := b.rewind(rw)
+
+	b.wantStorage(auth, "id=1", "user/a=new", "user/c=old")
+	b.wantStorage(other, "role/a=old")
+	wantLater(t, report,
+		"change of auth/people/user/a: 0 tokens, undone false", "deletion of auth/people/user/b: 0 tokens, undone false",
+		"deletion of auth/people/user/c: 0 tokens, undone true", "deletion of other/kept/a: 0 tokens, undone false")
+}
+
+func TestRewindKeepsDestructionsAndUndoesErasures(t *testing.T) {
+	b := newFixture(t).mountKV()
+	b.mustApplyAll([]Command{b.writeSecret("a/leaked"), b.writeSecret("a/erased")})
+	rw := b.markMoment(RewindConfig{})
+	b.mustApply(&ChangeSecretVersions{b.as(b.root), secretAt("a/leaked"), kv.Destroy, []uint64{1}})
+	b.mustApply(b.deleteSecrets("a/"))
+	report := b.rewind(rw)
+	for name, want := range map[string]bool{"a/leaked": false, "a/erased": true} {
+		if v, _ := b.m.secrets.Table("kv").Version(name, 1); v.Readable(b.at) != want {
+			t.Errorf("%s is readable: %v, want %v", name, !want, want)
+		}
+	}
+	wantLater(t, report, "destruction of secret/a/leaked, versions [1]: 0 tokens, undone false")
+}
+
+func TestRewindOfEntitiesAndMounts(t *testing.T) {
+	for name, change := range map[string]func(*fixture, identity.ID) Command{
+		"disabled": func(b *fixture, id identity.ID) Command {
+			return &PutEntity{b.as(b.root), identity.EntityChange{ID: id, Disabled: new(true)}}
+		},
+		"deleted":    func(b *fixture, id identity.ID) Command { return &DeleteEntities{b.as(b.root), []identity.ID{id}} },
+		"offboarded": func(b *fixture, id identity.ID) Command { return &Offboard{b.as(b.root), id, true, nil} },
+		"unmounted":  func(b *fixture, _ identity.ID) Command { return &DisableMount{b.as(b.root), "auth/people/"} },
+	} {
+		for _, undo := range [][]string{nil, {"request"}} {
+			t.Run(fmt.Sprint(name, undo), func(t *testing.T) {
+				b := newCurrentFixture(t)
+				mt := b.enableAuthMount("people")
+				h, id := b.logIn(mt, "amy")
+				batch := &BatchToken{
+					Path: "auth/people/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion(),
+					Login: token.Login{Entity: id.String()},
+				}
+				rw := b.markMoment(RewindConfig{Undo: undo})
+				b.mustApply(b.forRequest("request", change(b, id)))
+				report := b.rewind(rw)
+				_, alive := b.m.Lookup(h, b.at)
+				active := b.m.Identities().Standing(id.String()) == identity.Active
+				if want := undo != nil; (alive && active) != want || (b.m.BatchAlive(batch, b.at) && active) != want {
+					t.Errorf("token alive %v, batch token %v, entity active %v; want them to work: %v",
+						alive, b.m.BatchAlive(batch, b.at), active, want)
+				}
+				if len(report.Later.Listed) != 1 {
+					t.Errorf("got the later changes %+v, want one", report.Later.Listed)
+				}
+			})
+		}
+	}
+}
+
+func TestRewindRevivesNoLease(t *testing.T) {
+	b := newCurrentFixture(t)
+	mt, owner := b.enableLeaseMount("db/"), b.createToken(b.root, nil)
+	dropped, queued, kept := b.issueLease(mt, owner, "a", "a"), b.issueLease(mt, owner, "b", "b"), b.issueLease(mt, b.root, "c", "c")
+	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: owner}}))
+	b.finishRevocation(dropped)
+	later := b.issueLease(mt, b.root, "d", "d")
+	report := b.rewind(rw)
+	b.wantAlive(true, owner)
+	b.wantLeasesAlive(true, kept)
+	b.wantLeasesAlive(false, dropped, queued, later)
+	b.wantDue(queued, later)
+	wantChanges(t, report, "lease omitted "+dropped+","+queued)
+}
+
+// The second restore goes to the end of the timeline that the first has left.
+func TestRewindToAnEarlierTimeline(t *testing.T) {
+	b := newCurrentFixture(t)
+	early, start := b.createToken(b.root, nil), b.clone()
+	b.at = b.at.Add(time.Second)
+	lost, revoked := b.createToken(b.root, nil), b.createToken(b.root, nil)
+	rw := b.markMoment(RewindConfig{})
+	b.restore(start, 10)
+	if gap, ok := rw.Continue(b.m); gap || !ok {
+		t.Fatalf("got gap %v and ok %v, want the restored state to follow directly", gap, ok)
+	}
+	b.mustApply(&RevokeToken{b.as(b.root), Target{Token: early}})
+	b.mustApply(&RevokeToken{b.as(b.root), Target{Token: revoked}})
+	report := b.rewind(rw)
+	b.wantAlive(true, lost)
+	b.wantAlive(false, early, revoked)
+	if report.StoreEpoch != 2 {
+		t.Errorf("got the store epoch %d, want 2", report.StoreEpoch)
+	}
+}
+
+func TestRewindAcrossLostEntries(t *testing.T) {
+	b := newCurrentFixture(t)
+	revoked, used := b.createToken(b.root, nil), b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })
+	rw := b.markMoment(RewindConfig{})
+	b.snapshotAndRestore() // the Rewind does not observe the new machine
+	b.mustApply(&RevokeToken{b.as(b.root), Target{Token: revoked}})
+	b.mustApply(&UseToken{Caller: b.as(used)})
+	rw.Continue(b.m)
+	if got := b.rewind(rw).Later.Gaps; got != 1 {
+		t.Errorf("got %d gaps, want 1", got)
+	}
+	b.wantAlive(false, revoked)
+	if got := mustLookup(b, used).UsesLeft; got != 2 {
+		t.Errorf("got %d uses, want 2", got)
+	}
+}
+
+// A Rewind would miss the writes of a command that transactionOf does not know.
+func TestTransactionOfKnowsAllCommands(t *testing.T) {
+	for kind, fresh := range commandTypes {
+		c := fresh()
+		has := kind == KindTransact
+		for f := range reflect.TypeOf(c).Elem().Fields() {
+			has = has || f.Type == reflect.TypeFor[Transact]() || f.Type == reflect.TypeFor[*Transact]()
+		}
+		if got, _ := transactionOf(c); has && got == nil {
+			t.Errorf("%T has a transaction that transactionOf does not return", c)
+		}
+	}
+}
+
+// recoverSecrets returns the command that takes a folder from past.
+func (b *fixture) recoverSecrets(past *Machine, from, to string) *RecoverSecrets {
+	source := past.secrets.Table("kv")
+	bindings := make([]byte, source.Summarize(kv.Selection(from)).Versions*kv.BindingBytes)
+	folder := source.Only(kv.Selection(from), func(string) bool { return true })
+	return &RecoverSecrets{
+		Copy: CopySecrets{Caller: b.as(b.root), From: SecretPath{Name: from}, To: secretAt(to), Bindings: bindings},
+		Rows: RowsOfTable(folder),
+	}
+}
+
+func TestRecoverSecretsOverwritesNothing(t *testing.T) {
+	b := newFixture(t).mountKV()
+	b.mustApplyAll([]Command{b.writeSecret("a/x"), b.writeSecret("a/y"), b.writeSecret("b")})
+	past := b.clone()
+	b.wantRefused(Conflict, "secret/a/x", b.recoverSecrets(past, "a/", "a/"))
+	b.mustApply(b.deleteSecrets("a/"))
+	c := b.recoverSecrets(past, "a/", "a/")
+	c.Writes = []WriteSecret{*b.writeSecret("b")}
+	c.Writes[0].CAS = ExpectVersion(0)
+	b.wantRefused(Invalid, "check-and-set", c)
+	b.wantSecrets("b")
+	c.Writes[0].CAS = ExpectVersion(1)
+	b.mustApply(c)
+	b.wantSecrets("a/x", "a/y", "b")
+	c.Rows = c.Rows[1:]
+	c.Writes = nil
+	b.wantRefused(Invalid, "invalid", c)
+}
+
+func TestRecoverPolicyOverwritesOnlyWhatItsProposerSaw(t *testing.T) {
+	b := newCurrentFixture(t)
+	c := &RecoverPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}}
+	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Text: "new"}})
+	b.wantStale(c)
+}
+
+func TestRecoverMount(t *testing.T) {
+	b := newCurrentFixture(t)
+	mt := b.enableLeaseMount("db/")
+	b.mustApply(b.transaction(mt, put("role/a", "old")))
+	id := b.issueLease(mt, b.root, "a", "a")
+	rw := b.markMoment(RewindConfig{Mode: RewindForRecovery})
+	b.mustApply(b.transaction(mt, put("role/a", "new"), put("kept/key", "new")))
+	b.mustApply(&DisableMount{b.as(b.root), mt.Path})
+	if _, err := rw.Past(); err != nil {
+		t.Fatal(err)
+	}
+	c, _ := rw.MountRecovery(mt)
+	b.snapshotAndRestore() // the Rewind does not observe the new machine
+	c.Enable.Caller = b.as(b.root)
+	b.wantRefused(Unavailable, "still being revoked", c)
+	b.finishRevocation(id)
+	b.mustApply(c)
+	b.wantStorage(mt, "kept/key=new", "role/a=old")
+	b.wantLeasesAlive(false, id)
+	b.wantRefused(Invalid, "already in use", c)
+}

@@ -1,0 +1,320 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// findPast returns the live token of the copy that t names, 0 if there is none. The proposer could not
+// translate the keys of a token that the history had lost, so t may have any of them.
+func (rw *Rewind) findPast(t Target) forest.Ref {
+	ts := &rw.past.tokens
+	if h, ok := rw.formerKeys[t.Token]; ok {
+		t.Token = h
+	} else if r := ts.rotations.Of(t.Token); r != nil {
+		t.Token = r.Token
+	} else if r := ts.rotations.ofOrigin(t.Token); r != nil {
+		t.Token = r.Token
+	}
+	return ts.findLive(t)
+}
+
+// pastTokens returns the live tokens of the copy.
+func (rw *Rewind) pastTokens() (refs []forest.Ref) {
+	rw.past.tokens.forest.WalkAlive(rw.past.meta.at, func(ref forest.Ref) bool {
+		refs = append(refs, ref)
+		return true
+	})
+	return refs
+}
+
+func (rw *Rewind) accessorOf(ref forest.Ref) token.Accessor {
+	return new(rw.past.tokens.forest.Token(ref).Copy()).Accessor()
+}
+
+// findInHistory returns the counterpart of a token of the copy, 0 if it is dead.
+func (rw *Rewind) findInHistory(ref forest.Ref) forest.Ref {
+	return rw.history.tokens.findLive(Target{Accessor: rw.accessorOf(ref)})
+}
+
+func (rw *Rewind) isRevived(ref forest.Ref) bool {
+	return ref != 0 && rw.revived[rw.past.tokens.forest.Token(ref).Hash()]
+}
+
+// undoes reports whether the effect of the step on a token is undone. An operator who undoes all that a
+// token has done does not want that token back.
+func (rw *Rewind) undoes(ref forest.Ref) bool {
+	if s := &rw.step; s.byCaller && rw.accessorOf(ref) == s.Caller {
+		s.Undone = s.Undone && s.Kind != ""
+		return false
+	}
+	return rw.step.Undone
+}
+
+// countEnded runs a revocation on the copy, and adds its tokens to the step. It removes them at once:
+// the history has audited their deaths.
+func (rw *Rewind) countEnded(revoke func()) (n uint64) {
+	f := rw.past.tokens.forest
+	reclaim := func() {
+		for f.PrefixRevocationPending() || f.SetRevocations().Pending() || f.Pending() {
+			f.ApplyPrefixRevocations(reclaimStep)
+			f.SetRevocations().Apply(reclaimStep)
+			f.Reclaim(reclaimStep)
+		}
+	}
+	reclaim()
+	before := f.Len()
+	revoke()
+	reclaim()
+	n = uint64(before - f.Len())
+	rw.step.Tokens += n
+	return n
+}
+
+// endTrees repeats or undoes the end of live tokens of the copy, with their descendants.
+func (rw *Rewind) endTrees(kind LaterChangeKind, target string, refs ...forest.Ref) {
+	if len(refs) == 0 {
+		return
+	}
+	f := rw.past.tokens.forest
+	if len(refs) > 1 && rw.step.Undone || len(refs) == 1 && rw.undoes(refs[0]) {
+		for _, ref := range refs {
+			rw.revive(f.Token(ref))
+			f.Token(ref).VisitDescendants(new(math.MaxInt), rw.revive)
+		}
+	} else {
+		rw.countEnded(func() {
+			for _, ref := range refs {
+				f.Revoke(ref)
+			}
+		})
+	}
+	rw.record(kind, target)
+}
+
+// revive notes a token that is dead in the history and lives on in the copy. It takes the locks and
+// the spent budgets of the token, which the history is about to forget.
+func (rw *Rewind) revive(t forest.Token) {
+	past, history, h := &rw.past.tokens, &rw.history.tokens, t.Hash()
+	if rw.revived[h] || history.findLive(Target{Token: h}) != 0 || past.findLive(Target{Token: h}) == 0 {
+		return
+	}
+	rw.revived[h] = true
+	rw.step.Tokens++
+	for _, l := range history.holderLocks.on(h) {
+		if past.holderLocks.byToken.At(l.tokenKey()) == nil && len(past.holderLocks.on(h)) < maxLocksOfToken {
+			kept := *l
+			kept.ref = past.forest.Find(h)
+			past.holderLocks.put(&kept)
+		}
+	}
+	past.budgets.table.KeepChain(&history.budgets.table, payingBudget(t))
+}
+
+func (rw *Rewind) keepEvent(e *Event) {
+	if e.Type == EventTokenRevoked && e.Cause == causePrefix {
+		rw.keepPrefix(e.Detail.Prefix)
+	}
+	if e.Token.IsZero() || e.Type == EventTokenCreated || e.Cause == causeOrphan {
+		return
+	}
+	a := e.Token.Accessor()
+	ref := rw.past.tokens.findLive(Target{Accessor: a})
+	switch {
+	case ref == 0:
+	case e.Type == EventTokenRevoked:
+		rw.endTrees(LaterRevocation, "token "+string(a), ref)
+	case e.Type == EventTokenUsedUp:
+		rw.endTrees(LaterUse, "token "+string(a), ref)
+	case e.Type == EventTokenRenewed:
+		rw.keepUses(new(e.Token.Record()))
+	case e.Type == EventTokenRotated || e.Type == EventKeyRevoked:
+		rw.keepRotation(ref)
+	}
+}
+
+// keepUses gives a token of the copy no more uses and no later deadline than it has in the history.
+func (rw *Rewind) keepUses(rec *token.Record) {
+	f, ref := rw.past.tokens.forest, rw.past.tokens.findLive(Target{Accessor: rec.Accessor})
+	if ref == 0 {
+		return
+	}
+	t := f.Token(ref)
+	shortened := rec.Deadline != 0 && rec.Deadline < t.Deadline()
+	if !shortened && t.UsesLeft() <= rec.UsesLeft {
+		return
+	}
+	if !rw.undoes(ref) {
+		for t.UsesLeft() > rec.UsesLeft {
+			t.Charge()
+		}
+		if shortened {
+			f.Renew(ref, rec.Deadline, rec.Renewed, rec.LeaseTTL)
+		}
+		if t.UseLimited() && t.UsesLeft() == 0 {
+			rw.countEnded(func() { f.Revoke(ref) })
+		}
+	}
+	rw.record(LaterUse, "token "+string(rec.Accessor))
+}
+
+// keepRotation gives a token of the copy the keys that it has in the history.
+func (rw *Rewind) keepRotation(ref forest.Ref) {
+	past, history := &rw.past.tokens, &rw.history.tokens
+	h := past.forest.Token(ref).Hash()
+	r, key := history.rotations.Of(h), h
+	old := past.rotations.Of(h)
+	if old != nil {
+		key = old.Key
+	}
+	if r == nil || r.Token != h || old != nil && (*old == *r || old.At > r.At) {
+		return
+	}
+	undone := rw.undoes(ref)
+	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
+		former, _ := history.rotations.Resolve(key, math.MaxInt64)
+		rw.formerKeys[former], rw.revived[h] = h, true
+		return
+	}
+	rec := history.forest.Record(history.forest.Find(h))
+	past.rotations.put(*r)
+	past.forest.SetRotated(ref, rec.Hint, rec.Login.Issuers)
+	if r.Key != key {
+		rw.past.cubbyholes.removeToken(h)
+	}
+}
+
+// revokeRevived repeats a revocation that has found its token dead in the history. ref may be 0.
+func (rw *Rewind) revokeRevived(ref forest.Ref) {
+	if rw.isRevived(ref) {
+		rw.endTrees(LaterRevocation, "token "+string(rw.accessorOf(ref)), ref)
+	}
+}
+
+func (rw *Rewind) revokeRevivedKey(c *RevokeKey) {
+	ref := rw.findPast(Target{Token: c.Key})
+	if ref != 0 && (!c.Leaked || rw.past.AcceptsLeakReport(rw.past.tokens.forest.Token(ref).Hash(), rw.past.meta.at)) {
+		rw.revokeRevived(ref)
+	}
+}
+
+// revokeRevivedLease handles the ID of a token's own lease. The caller was authorized for its path.
+func (rw *Rewind) revokeRevivedLease(id string) {
+	path, h, ok := ParseLeaseID(id)
+	if ref := rw.past.tokens.findLive(Target{Token: h}); ok && ref != 0 &&
+		rw.past.tokens.forest.Record(ref).Path == path {
+		rw.revokeRevived(ref)
+	}
+}
+
+// revokeRevivedOwn repeats a holder's request for those of its tokens that its proposer has not seen.
+func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
+	if len(rw.revived) == 0 || c.Selection == nil {
+		return
+	}
+	ts, s := &rw.past.tokens, c.Selection
+	holder := ts.findLive(Target{Token: c.Caller.Token})
+	// A login since the moment has no counterpart in the copy, but its entity has.
+	entities := rw.history.tokens.ownershipOf(rw.history.tokens.forest.Find(c.Caller.Token), c.Entity).Entities
+	refs := []forest.Ref{rw.findPast(s.Target)}
+	if s.Filter != "" {
+		refs = rw.matchRevived(s.Filter, rw.history.FilterDialect())
+	}
+	var own []forest.Ref
+	for _, ref := range refs {
+		if rw.isRevived(ref) && ref != holder && ts.forest.NewOwnership(holder, entities, maxOwnSteps).Includes(ref) &&
+			(s.Below == "" || ts.ownershipOf(ts.forest.FindAccessor(s.Below), false).Includes(ref)) {
+			own = append(own, ref)
+		}
+	}
+	rw.endTrees(LaterRevocation, "own tokens", own...)
+}
+
+// keepOrphaning repeats a RevokeOrphan. If the children cannot become orphans in the copy, they end too.
+func (rw *Rewind) keepOrphaning(ref forest.Ref) {
+	if ref == 0 || rw.findInHistory(ref) != 0 && !rw.isRevived(ref) {
+		return
+	}
+	ts, target := &rw.past.tokens, "token "+string(rw.accessorOf(ref))+" without its children"
+	if _, ok := ts.checkOrphaning(ref); !ok || rw.undoes(ref) {
+		rw.endTrees(LaterRevocation, target, ref)
+		return
+	}
+	rw.countEnded(func() { ts.forest.RevokeOrphan(ref) })
+	rw.record(LaterRevocation, target)
+}
+
+// keepPrefix repeats the revocation of a source path. It always counts, because of the batch tokens.
+func (rw *Rewind) keepPrefix(path string) {
+	if rw.record(LaterRevocation, "prefix "+path); !rw.step.Undone {
+		rw.countEnded(func() { rw.past.revokeTokensBelow(path) })
+		return
+	}
+	for _, ref := range rw.pastTokens() {
+		rw.revive(rw.past.tokens.forest.Token(ref))
+	}
+}
+
+// keepFilter ends the tokens that a filter has selected in the history, and the revived ones that it
+// would have selected. The copy lacks the later uses of the others, so they could look idle there.
+func (rw *Rewind) keepFilter(text string, d filter.Dialect) {
+	var refs []forest.Ref
+	earlier := rw.step.revoked
+	for row := range rw.history.tokens.forest.LiveView(0).RevokedTokens {
+		if earlier--; earlier >= 0 {
+			continue
+		}
+		if ref := rw.past.tokens.findLive(Target{Token: row.Token}); ref != 0 {
+			refs = append(refs, ref)
+		}
+	}
+	rw.endTrees(LaterRevocation, "filter "+text, append(refs, rw.matchRevived(text, d)...)...)
+}
+
+// matchRevived returns the revived tokens that a filter selects, with the entities of the history.
+func (rw *Rewind) matchRevived(text string, d filter.Dialect) (refs []forest.Ref) {
+	f, err := d.Parse(text)
+	if err != nil || len(rw.revived) == 0 {
+		return nil
+	}
+	ts := &rw.past.tokens
+	env, matches := ts.environment(ts.meta.at), ts.forest.LiveView(ts.meta.at).NewSelection()
+	env.Owners = rw.history.Owners()
+	all := matches.All
+	if matches.AddMatches(f, env) != nil { // none may escape a filter that is too costly here
+		all = ts.forest.LiveView(ts.meta.at).Tokens
+	}
+	for ref := range all {
+		if rw.isRevived(ref) {
+			refs = append(refs, ref)
+		}
+	}
+	return refs
+}
+
+// keepDeaths ends the tokens that are dead in the history for any reason that is not undone, such as a
+// command in entries that are lost.
+func (rw *Rewind) keepDeaths() {
+	var dead []forest.Ref
+	for _, ref := range rw.pastTokens() {
+		if !rw.isRevived(ref) && rw.findInHistory(ref) == 0 {
+			dead = append(dead, ref)
+		}
+	}
+	rw.step = rewindStep{}
+	rw.endTrees(LaterRevocation, "", dead...)
+}
+
+// keepTokenStates takes the deaths, uses and keys of the tokens from the history, where no log tells them.
+func (rw *Rewind) keepTokenStates() {
+	rw.keepDeaths()
+	for _, ref := range rw.pastTokens() {
+		if there := rw.findInHistory(ref); there != 0 {
+			rw.keepRotation(ref)
+			rw.keepUses(new(rw.history.tokens.forest.Record(there)))
+		}
+	}
+}
