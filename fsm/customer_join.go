@@ -100,7 +100,7 @@ func (c *JoinCustomer) collect(ts *Tokens, key, caller forest.Ref) (tree joining
 			continue
 		case customer != nil || c.namesAnother(&rec):
 			return tree, refuse(Invalid, refusal.KeyOfAnotherCustomer, string(rec.Accessor))
-		case ref == caller || rec.HasPolicy(policy.Root) || isWrapping(&rec):
+		case ref == caller || rec.HasPolicy(policy.Root) || isWrapping(&rec) || rec.FromLogin():
 			return tree, refuse(Invalid, refusal.TokenIsNoKey, string(rec.Accessor))
 		case len(chain) == budget.MaxDepth:
 			return tree, refuse(Invalid, refusal.BudgetsTooDeep, budget.MaxDepth)

@@ -43,6 +43,9 @@ policy withdrawn     | policy  | 403 UB H t | 401 UB H t | =         | =        
 narrowed             | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
 over rate            | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
 empty budget         | budget  | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
+key of a customer    | -       | =          | =          | =         | =         | =        | =
+customer over rate   | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
+customer exhausted   | budget  | 429 - H t  | 429 - H t  | 429 - H t | 429 - H - | =        | =
 `
 
 // entranceMatrix holds for the entrances that are not one route each; see otherEntrances. The last
@@ -70,6 +73,9 @@ policy withdrawn     | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | =       
 narrowed             | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | .          | =         | =          | .         | no - - -  | no - - -
 over rate            | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
 empty budget         | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =          | =         | no - - -   | no - - -  | no - - -  | no - - -
+key of a customer    | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
+customer over rate   | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
+customer exhausted   | 429 - H t | 429 - H t | 429 - H t | 429 - H t  | =          | =         | no - - -   | no - - -  | no - - -  | no - - -
 `
 
 // The exceptions of the column "caller", as the beginnings of requests.
@@ -83,7 +89,7 @@ var (
 	}
 	// renewals pass an empty budget, and cost no unit.
 	renewals = []string{"POST auth/token/renew-self"}
-	// freeReads pass an empty budget, and cost nothing.
+	// freeReads pass an empty budget and the exhausted rate of a plan, and cost nothing.
 	freeReads = []string{"GET sys/grove/budgets/self", "GET sys/grove/usage", "POST sys/grove/why"}
 	// unlimited requests pass an exhausted rate, and are not counted. An engine declares its own.
 	unlimited = []string{
@@ -154,7 +160,7 @@ func (m matrix) expected(state string, r *routeRequest, status int) outcome {
 		}
 	}
 	if gate == "policy" && r.entrance == request.ByToken || state == "narrowed" && is(aboutItself) ||
-		gate == "rate" && exempt ||
+		gate == "rate" && exempt || state == "customer over rate" && is(freeReads) ||
 		gate == "budget" && (is(revocations) || is(renewals) || is(freeReads)) {
 		want = parseOutcome(m["valid"][column])
 	}

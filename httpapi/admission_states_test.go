@@ -69,6 +69,9 @@ var tokenStates = map[string]tokenState{
 	"narrowed":             {fields: obj{"allow": "read:nothing"}},
 	"over rate":            {enter: (*matrixServer).exhaustRate},
 	"empty budget":         {fields: obj{"budget_requests": 2}}, // see earlierRequests
+	"key of a customer":    {enter: func(s *matrixServer) { s.joinCustomer(obj{"requests": 100}) }},
+	"customer over rate":   {enter: func(s *matrixServer) { s.joinCustomer(obj{"requests": 100, "rate": 1, "rate_interval": "1h"}) }},
+	"customer exhausted":   {enter: func(s *matrixServer) { s.joinCustomer(obj{"requests": 1}) }},
 }
 
 // The rates tell the two kinds of count apart in the headers of a response.
@@ -172,6 +175,14 @@ func (s *matrixServer) revoke(id string) {
 
 func (s *matrixServer) rotate(overlap string) {
 	s.Post(rootID, "sys/grove/keys/rotate", obj{"accessor": s.accessor, "overlap": overlap}).Want(200)
+}
+
+// joinCustomer adds the parent and the token to a customer with that plan, and makes one request.
+func (s *matrixServer) joinCustomer(plan obj) {
+	s.Post(rootID, "sys/grove/plans/own", plan).Want(204)
+	parent := s.Post(rootID, "auth/token/lookup", obj{"token": s.parent}).Text("data.accessor")
+	s.Post(rootID, "sys/grove/customer-keys", obj{"accessor": parent, "customer": "acme", "plan": "own"}).Want(200)
+	s.Get(s.token, "auth/token/lookup-self").Want(200)
 }
 
 func (s *matrixServer) setRate(rate int) {
@@ -285,14 +296,14 @@ func (s *matrixServer) observe(send func() *apitest.Response) (o observation) {
 	return o
 }
 
-// balance returns the uses of the token and the units of the outer budget.
+// balance returns the uses of the token and the units of the outermost budget.
 func (s *matrixServer) balance() (uses, units int) {
 	s.Store.View(func(m *fsm.Machine) {
 		now := m.Now(token.InstantOf(s.Clock))
 		rec, _ := m.LookupAccessor(token.Accessor(s.accessor), now)
 		uses = int(rec.UsesLeft)
 		if budgets := m.Tokens().Status(m.ClusterIdentity().Salt.Hash(token.ID(s.parent)), now).Budgets; len(budgets) > 0 {
-			units = int(budgets[0].RequestsLeft())
+			units = int(budgets[len(budgets)-1].RequestsLeft())
 		}
 	})
 	return uses, units

@@ -384,7 +384,8 @@ var texts = map[Reason]string{
 	JoiningTreeTooLarge: "a key joins a customer with its descendants, which may be %d tokens with %d bytes: revoke some",
 	KeyOfAnotherCustomer: "the token %s belongs to another customer, or has another one in its metadata: " +
 		"replace it with a new key",
-	TokenIsNoKey: "the token %s cannot join a customer: it is a root token, a wrapping token or your own",
+	TokenIsNoKey: "the token %s cannot join a customer: it is a root token, a wrapping token, your own, or that of " +
+		"a login, whose holder could log in again",
 	JoiningBudgetShared: "the budget %s also has tokens outside of this key's tree, for which the customer would " +
 		"pay: revoke them, or replace the key with a new one",
 

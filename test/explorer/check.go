@@ -61,6 +61,7 @@ func (w *world) checkAll(byHolder bool) {
 		}
 		seen.verdict = now
 	}
+	w.checkBills()
 	w.checkCiphertexts()
 	w.checkCertificates()
 }
@@ -116,6 +117,7 @@ func (w *world) visitAll(k *key, seen *observation) {
 
 func (w *world) visitFrom(k *key, outside bool) {
 	w.introspect(k, outside)
+	w.checkCustomer(k, outside)
 	if w.thorough || k == w.actor {
 		w.askWhy(k, outside)
 	}

@@ -62,14 +62,16 @@ func required(steps int) (admitted, refused []string) {
 		"wrap a free answer", "wrap a value", "why of a descendant",
 		"encrypt", "decrypt", "issue a certificate", "sign a CSR", "sign an SSH key", "revoke a certificate",
 		"status of a certificate", "status of a certificate, tied", "OCSP", "OCSP, tied",
+		"issue a key to a customer", "change a plan", "add a key", "state a cost", "read the budget of a customer",
 	)
 	for _, a := range accounts {
 		both = append(both, "log in: "+a.method)
 	}
-	admitted, refused = append(slices.Clone(both), "report a leak"), both
+	admitted, refused = append(slices.Clone(both), "report a leak", "end a previous key"), both
 	for _, name := range []string{
 		"change a group", "change a policy", "delete", "delete a policy", "disable", "enable", "lock a group", "lock a tree", "lock an owner",
 		"offboard", "restore", "revoke", "revoke a mount's tokens", "revoke alone", "rotate the key of a mount", "unlock",
+		"change a plan", "add a key", "end a previous key",
 	} {
 		admitted = append(admitted, "administrator: "+name)
 	}

@@ -9,11 +9,12 @@ import (
 // model says what each credential may do at most. The fields of the types that end in State are
 // those that a backup holds.
 type model struct {
-	now      time.Time
-	tokens   []*token
-	keys     []*key
-	entities map[string]*entity // by ID
-	locks    []*lock
+	now       time.Time
+	tokens    []*token
+	keys      []*key
+	entities  map[string]*entity // by ID
+	locks     []*lock
+	customers map[string]*budget // by name
 	clusterState
 }
 
@@ -84,7 +85,10 @@ var noLimits = limits{inline: allRights, depth: unlimited}
 
 func (l limits) narrowed() bool { return l.hasRules || l.bound || l.depth < unlimited/2 }
 
-type budget struct{ requests, tokens, spent int }
+type budget struct {
+	requests, tokens, spent int
+	customer                string // a customer's budget is the first one of its tokens
+}
 
 // token is a service token, a batch token or a wrapping token.
 type token struct {
@@ -305,6 +309,7 @@ type backup struct {
 	keys     map[*key]keyState
 	entities map[*entity]entityState
 	spent    map[*budget]int
+	budgets  map[*token][]*budget // they change when a key joins a customer
 	locks    []*lock
 }
 
@@ -312,10 +317,10 @@ func (m *model) save() *backup {
 	b := &backup{
 		clusterState: clusterState{maps.Clone(m.policies), m.password},
 		tokens:       map[*token]tokenState{}, keys: map[*key]keyState{}, entities: map[*entity]entityState{},
-		spent: map[*budget]int{},
+		spent: map[*budget]int{}, budgets: map[*token][]*budget{},
 	}
 	for _, t := range m.tokens {
-		b.tokens[t] = t.tokenState
+		b.tokens[t], b.budgets[t] = t.tokenState, t.budgets
 		for _, budget := range t.budgets {
 			b.spent[budget] = budget.spent
 		}
@@ -334,12 +339,12 @@ func (m *model) save() *backup {
 	return b
 }
 
-// restore returns to a backup. Locks, disabled entities, offboardings and the spending of budgets
-// outlast it. stored has the service tokens that the server had just before.
+// restore returns to a backup. Locks, disabled entities, offboardings, plans and the spending of
+// budgets outlast it. stored has the service tokens that the server had just before.
 func (m *model) restore(b *backup, stored map[*token]bool) {
 	m.clusterState = clusterState{maps.Clone(b.policies), b.password}
 	for budget, spent := range b.spent {
-		if !slices.ContainsFunc(m.tokens,
+		if budget.customer == "" && !slices.ContainsFunc(m.tokens,
 			func(t *token) bool { return stored[t] && slices.Contains(t.budgets, budget) }) {
 			budget.spent = min(budget.spent, spent)
 		}
@@ -354,7 +359,7 @@ func (m *model) restore(b *backup, stored map[*token]bool) {
 	}
 	for _, t := range m.tokens {
 		if state, ok := b.tokens[t]; ok {
-			t.tokenState = state
+			t.tokenState, t.budgets = state, b.budgets[t]
 		} else {
 			t.revoked = true
 		}

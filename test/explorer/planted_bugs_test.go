@@ -72,6 +72,24 @@ var plantedBugs = []plantedBug{
 	{"restore-revives-certificate", "a restore makes the certificates good that were revoked after its backup", "restores the backup", []edit{
 		{"fsm/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
 	}},
+	{"key-outside-of-customer", "a key of a role with a plan is not in the budget of its customer", "customer", []edit{
+		{"fsm/customers.go", "\tif outer == 0 {\n", "\tif outer == 0 && !PLANTED {\n"},
+	}},
+	{"customer-raises-own-plan", "the token of a customer changes plans and adds keys", "admitted although its limits forbid that", []edit{
+		{"fsm/customers.go", "if b.Chain(x.budget, 0).Customer() != nil {", "if !PLANTED && b.Chain(x.budget, 0).Customer() != nil {"},
+	}},
+	{"holder-states-cost", "the holder of a customer's key chooses the cost of a check", "state a cost: admitted", []edit{
+		{"httpapi/gatewayapi/budget.go", "case plan != nil &&", "case !PLANTED && plan != nil &&"},
+	}},
+	{"batch-child-escapes-customer", "a batch child stays outside of the customer that its parent has joined", "to the customer", []edit{
+		{"fsm/batch_token.go", "(b.Budget != 0 || m.tokens", "(PLANTED || b.Budget != 0 || m.tokens"},
+	}},
+	{"restore-refills-customer", "a restore returns the usage of customers to that of its backup", "is not billed", []edit{
+		{"fsm/budget/table.go", "\tt.keepCustomers(present)\n", "\tif !PLANTED {\n\t\tt.keepCustomers(present)\n\t}\n"},
+	}},
+	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
+		{"fsm/api_key_commands.go", "case replaced.Overlaps(x.at) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.at) &&"},
+	}},
 	{"stream-outlives-right", "an event stream is admitted only at its start", "follows the events, and receives", []edit{
 		{"httpapi/searchapi/event_stream.go", "st.rq.Gatekeeper().Readmit(&st.server.route); err != nil", "st.rq.Gatekeeper().Readmit(&st.server.route); !PLANTED && err != nil"},
 	}},

@@ -39,8 +39,10 @@ const (
 	revokeCertificates
 	signSSHKeys
 	revokeSSHCertificates
+	manageCustomers
+	endPreviousKeys
 
-	allRights   = revokeSSHCertificates<<1 - 1
+	allRights   = endPreviousKeys<<1 - 1
 	readTenants = readTenantA | readTenantB
 )
 
@@ -84,6 +86,8 @@ var rightRules = []rightRule{
 	{revokeCertificates, "pki-revoke", "update", []string{"pki/revoke"}},
 	{signSSHKeys, "ssh-sign", "update", []string{"ssh/sign/*"}},
 	{revokeSSHCertificates, "ssh-revoke", "update", []string{"ssh/revoke"}},
+	{manageCustomers, "customers", "update,sudo", []string{"sys/grove/customer*"}},
+	{endPreviousKeys, "end-previous", "update,sudo", []string{"sys/grove/keys/revoke-previous"}},
 }
 
 func (r rights) has(wanted rights) bool { return r&wanted == wanted }

@@ -49,6 +49,7 @@ var stepKinds = []stepKind{
 	{1, selfRevocationStep}, {5, ownTokenStep}, {5, ownUnlockStep},
 	{5, spendingStep}, {3, rateStep}, {3, folderStep}, {2, listStep}, {2, openRequestStep},
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
+	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep},
 	{14, administratorStep}, {1, saveStep}, {4, restoreStep},
 }
 

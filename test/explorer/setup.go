@@ -58,7 +58,7 @@ var initialPolicies = map[string]policy{
 	"no-folders": {denies: useFolderRoutes},
 	"tenant":     {grants: readTenants},
 	"issuer":     {grants: useMenuRole | useRoles},
-	"operator":   {grants: createWithSudo | rotateAny | followEvents | reachEntity},
+	"operator":   {grants: createWithSudo | rotateAny | followEvents | reachEntity | manageCustomers | endPreviousKeys},
 	"customer":   {grants: readShop | rotateSelf | createChild | encrypt | issueCertificates | signSSHKeys},
 	"admin":      {grants: readAdmin | followEvents},
 	"contractor": {denies: readPayroll},
@@ -180,6 +180,7 @@ type role struct {
 	policies []string // the allowed ones; without any, the creator's rights limit the token
 	orphan   bool
 	prefix   string
+	hasPlan  bool
 }
 
 var (
@@ -191,6 +192,7 @@ var (
 		{name: "role-service", policies: []string{"staff"}, orphan: true},
 		{name: "role-key", policies: []string{"customer"}, orphan: true, prefix: "key_"},
 		{name: "role-child-key", policies: []string{"customer"}, prefix: "child_"},
+		{name: "role-plan", policies: []string{"customer", "issuer"}, orphan: true, prefix: "plan_", hasPlan: true},
 	}
 )
 
@@ -433,13 +435,17 @@ func (f *fixture) setUpIdentities(s *apitest.Server) {
 	}
 }
 
-// setUpServices writes the roles, gateways, secrets and the quota that the tokens are used with.
+// setUpServices writes the customers, roles, gateways, secrets and the quota that the tokens are used with.
 func setUpServices(s *apitest.Server) {
+	setUpCustomers(s)
 	for _, r := range roles {
 		fields := object{"allowed_policies": r.policies, "orphan": r.orphan}
 		fields["token_no_default_policy"] = r == menuRole // a blank list of policies then stays empty
 		if r.prefix != "" {
 			fields["key_prefix"] = r.prefix
+		}
+		if r.hasPlan {
+			fields["key_plan"] = plans[0].name
 		}
 		write(s, "auth/token/roles/"+r.name, fields)
 	}

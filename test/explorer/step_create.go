@@ -11,10 +11,11 @@ import (
 
 // creation is a request for a new token.
 type creation struct {
-	actor   string
-	orphan  bool  // through create-orphan
-	role    *role // nil without a role
-	options []option
+	actor    string
+	orphan   bool   // through create-orphan
+	role     *role  // nil without a role
+	customer string // in the metadata, unless it is empty
+	options  []option
 	delivery
 }
 
@@ -34,6 +35,9 @@ func creationStep(g *generator) step {
 		c.role = pick(g, g.role, pick(g, roles...))
 	}
 	c.actor = g.actorWith(c.needs(), func(t *token) bool { return !t.batch })
+	if c.role != nil && c.role.hasPlan || g.percent(10) {
+		c.customer = pick(g, customers...)
+	}
 	if c.role == menuRole || g.percent(35) {
 		c.options = append(c.options, g.policiesOption(c.role))
 	}
@@ -157,7 +161,12 @@ func (c creation) request() (name, path string, body object) {
 			body[field] = value
 		}
 	}
+	if c.customer != "" {
+		body["meta"] = object{"customer": c.customer}
+	}
 	switch {
+	case c.role != nil && c.role.hasPlan:
+		return "issue a key to a customer", "auth/token/create/" + c.role.name, body
 	case c.orphan:
 		return "create an orphan", "auth/token/create-orphan", body
 	case c.role != nil:
@@ -176,7 +185,7 @@ func (c creation) step() step {
 			name: name, by: by, call: post(path, body), access: access{needs: c.needs()},
 			forbidden: func() reason {
 				t = c.token(&w.model, by.token, body["no_parent"] == true)
-				return w.creationRefusal(by.token, t)
+				return w.creationRefusal(by.token, t, c)
 			},
 			effect: func(e envelope) *key {
 				if t == nil { // the request has been judged as a fault
@@ -213,6 +222,9 @@ func (c creation) token(m *model, creator *token, noParent bool) *token {
 		tokenState: tokenState{parent: creator, end: m.now.Add(systemMaxTTL), uses: unlimited},
 	}
 	t.depth--
+	if c.role != nil && c.role.hasPlan && len(t.budgets) == 0 {
+		t.budgets = []*budget{m.customers[c.customer]}
+	}
 	if c.role != nil && c.role.policies != nil {
 		t.policies, t.ceiling = c.role.policies, nil
 	}
@@ -255,11 +267,17 @@ func (r *role) limit(t *token) {
 }
 
 // creationRefusal returns the reason why creator may not make t.
-func (w *world) creationRefusal(creator, t *token) reason {
-	if creator.batch || creator.uses < unlimited/2 || creator.depth <= 0 {
+func (w *world) creationRefusal(creator, t *token, c creation) reason {
+	switch customer := t.customer(); {
+	case creator.batch || creator.uses < unlimited/2 || creator.depth <= 0,
+		c.role != nil && c.role.hasPlan && customer == nil, // the key would leave its creator's budget
+		customer != nil && (c.customer != "" && c.customer != customer.customer || t.batch && t.parent == nil):
 		return beyondLimits
 	}
-	for _, b := range creator.budgets {
+	for _, b := range t.budgets {
+		if !slices.Contains(creator.budgets, b) && b.customer == "" {
+			continue // it is new
+		}
 		if b.tokens != unlimited && (t.batch || w.livingTokens(b) >= b.tokens) {
 			return beyondLimits
 		}

@@ -95,6 +95,46 @@ func (w *world) rotationRefusal(by *key, t *token, granted bool) reason {
 	return admitted
 }
 
+// previousKeyStep ends the overlap of a rotation without the previous key.
+func previousKeyStep(g *generator) step {
+	target := g.key(func(k *key) bool { return isPlainKey(k) && k != k.token.current && g.w.now.Before(k.end) })
+	if target == noKey {
+		return overlapStep(g.target())
+	}
+	return operatorStep(g, "end a previous key", "ends the previous key of "+target, endPreviousKeys, func(w *world) *action {
+		if w.named[target] == nil {
+			return nil
+		}
+		t := w.named[target].token
+		return &action{
+			call: post("sys/grove/keys/revoke-previous", object{"accessor": t.accessor}), access: access{free: true},
+			effect: func(envelope) *key {
+				for _, k := range w.keys {
+					if k.token == t && k != t.current && !k.jwt {
+						k.end = earlier(k.end, w.now)
+					}
+				}
+				return nil
+			},
+		}
+	})
+}
+
+// overlapStep lets the administrator start an overlap. Those of a token's own rotations cannot be ended
+// by others.
+func overlapStep(target string) step {
+	r := rotation{overlap: 24 * time.Hour}
+	return tokenStep("rotate", "rotates "+target+" with an overlap", target, func(w *world, t *token) bool {
+		body := r.body()
+		body["accessor"] = t.accessor
+		answer := w.sendAsStep(post("sys/grove/keys/rotate", body).as(root))
+		if answer.ok() {
+			w.rotate(t, r, &key{}, answer.envelope())
+		}
+		return answer.ok()
+	})
+}
+
 func hasPrefix(t *token) bool { return t.role != nil && t.role.prefix != "" }
 
 func leakReportStep(g *generator) step {

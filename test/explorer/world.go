@@ -51,6 +51,10 @@ func newWorld(f *fixture, counts tally, thorough bool) *world {
 		serials: map[string]bool{f.rootSerial: true},
 	}
 	w.now, w.entities, w.policies = f.node.now, map[string]*entity{}, maps.Clone(initialPolicies)
+	w.customers = map[string]*budget{}
+	for _, name := range customers {
+		w.customers[name] = &budget{requests: plans[0].requests, tokens: plans[0].tokens, customer: name}
+	}
 	for holder, id := range f.entityIDs {
 		w.addEntity(id, holder).email = emailOf(holder)
 	}
@@ -127,6 +131,11 @@ func (w *world) entityOf(a *account) *entity {
 }
 
 func (w *world) advance(d time.Duration) {
+	if w.now.Add(d).UTC().Month() != w.now.UTC().Month() {
+		for _, b := range w.customers {
+			b.spent = 0
+		}
+	}
 	w.now = w.now.Add(d)
 	w.node.now = w.now
 }

@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"strings"
 
 	"github.com/tokengrove/grove/test/grovetest"
 )
@@ -11,7 +15,7 @@ import (
 const keysPerCustomer = 10
 
 // measureCustomers imports the keys of many customers. It compares their checks with those of keys that
-// have a budget each, and then times the lists.
+// have a budget each, and then times the lists and the pages.
 func measureCustomers(ctx context.Context, l *lab) (*table, error) {
 	c, err := l.startCluster(ctx, l.grove, 3)
 	if err != nil {
@@ -70,5 +74,46 @@ func (l *lab) timeCustomerLists(ctx context.Context, c *grovetest.Cluster, t *ta
 		}
 		t.add(fmt.Sprintf("`grove customer %s %s`", args[0], args[1]), millis(times.median()))
 	}
+	return l.timeCustomerPages(ctx, c, t)
+}
+
+// timeCustomerPages adds the times that the server needs for the pages below "API keys" to t.
+func (l *lab) timeCustomerPages(ctx context.Context, c *grovetest.Cluster, t *table) error {
+	for _, p := range []struct{ name, address, text string }{
+		{"the page **API keys**", "/ui/api-keys", count(l.size/keysPerCustomer) + " customers"},
+		{"its list of exhausted customers", "/ui/api-keys?state=exhausted", "badge danger"},
+		{"the page of a customer, with its keys", "/ui/api-keys/customer?name=7", ">key-70<"},
+	} {
+		var times samples
+		for range l.rounds {
+			ms, err := timed(func() error { return fetchPage(ctx, c, p.address, p.text) })
+			if err != nil {
+				return err
+			}
+			times.add(ms)
+		}
+		t.add(p.name, millis(times.median()))
+	}
 	return nil
+}
+
+// fetchPage reads a page as root, and requires that it contains a text.
+func fetchPage(ctx context.Context, c *grovetest.Cluster, address, text string) error {
+	rq, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Nodes[0].URL+address, nil)
+	if err != nil {
+		return err
+	}
+	rq.AddCookie(&http.Cookie{
+		Name: "grove_session", Value: base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"id":%q}`, c.Root)),
+	})
+	rs, err := http.DefaultClient.Do(rq)
+	if err != nil {
+		return err
+	}
+	defer rs.Body.Close()
+	page, err := io.ReadAll(rs.Body)
+	if err == nil && !strings.Contains(string(page), text) {
+		return fmt.Errorf("the page %s has the status %d and lacks the text %q", address, rs.StatusCode, text)
+	}
+	return err
 }

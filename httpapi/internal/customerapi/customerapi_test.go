@@ -195,6 +195,10 @@ func TestExistingKeysJoinCustomers(t *testing.T) {
 	s.Post(key, join, obj{"accessor": claimed, "customer": "acme"}).Refused(400, "token of a customer")
 	s.Post(root, join, obj{"accessor": claimed, "customer": "acme"}).Want(200)
 	s.customer("acme").Is("data.keys", 3)
+
+	s.CreateBob("staff")
+	login := s.Login("staff", "pw").Want(200).Text("auth.accessor")
+	s.Post(root, join, obj{"accessor": login, "customer": "acme"}).Refused(400, "could log in again")
 }
 
 func TestLimitedHolderCanAskWhy(t *testing.T) {
