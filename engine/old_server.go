@@ -58,7 +58,11 @@ type OldServer interface {
 type AppRoleLogin struct{ Role, RoleID, SecretID string }
 
 // SpentUses counts the uses that Grove has consumed at the old server, and those that it may still get there.
-type SpentUses struct{ Spent, Left uint32 }
+type SpentUses struct {
+	Spent, Left uint32
+	// Immovable reports that the old server refuses Grove's address. It may spend a use on each such attempt.
+	Immovable bool
+}
 
 // ErrStartOver makes a request run its handler again, on the present state.
 var ErrStartOver = errors.New("the storage of the mount has changed")

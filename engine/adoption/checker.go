@@ -26,6 +26,9 @@ const (
 
 var errNotChecked = errors.New("no token was checked")
 
+var errChildrenUnchecked = errors.New("adopted tokens may outlive their parents at the old server, so replace " +
+	"those that `grove migrate stop -dry-run` lists, or detach them")
+
 // ErrIncomplete is the cause of a hold that only an operator can end.
 var ErrIncomplete = errors.New("not all revocations are known, so no token with a parent is adopted: " +
 	"repeat them at the old server, and release the hold; " + releaseWarning)
@@ -68,8 +71,7 @@ func (c *Checker) Run(ctx context.Context) {
 		if !needed && due && a.HasAttachedChildren(now) {
 			started = now
 			if err := c.CheckChildren(ctx); err != nil && ctx.Err() == nil {
-				c.Log("failed to check at the old server whether the parents of adopted tokens still live: "+
-					"replace the tokens that `grove migrate stop -dry-run` lists, or detach them", "error", err)
+				c.Log("failed to check the adopted tokens at the old server", "error", err)
 			}
 		}
 		if !needed || !early && !due {
@@ -104,10 +106,14 @@ func (c *Checker) Check(ctx context.Context) error {
 		outcome.Checked, outcome.Recheck = now, recheck
 	}
 	if err = errors.Join(err, left); err != nil {
-		text := strings.ReplaceAll(err.Error(), "\n", "; ")
-		outcome.Error = strings.ToValidUTF8(text[:min(len(text), fsm.MaxAdoptionError)], "")
+		outcome.Error = describeFailure(err)
 	}
 	return cmp.Or(err, Propose(ctx, c.Store, outcome))
+}
+
+func describeFailure(err error) string {
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	return strings.ToValidUTF8(text[:min(len(text), fsm.MaxAdoptionError)], "")
 }
 
 // check returns the suspects that are left, why a revocation is left, and why a token was not checked.
@@ -126,9 +132,22 @@ func (c *Checker) check(ctx context.Context, a fsm.Adoptions) (r fsm.Recheck, le
 }
 
 // CheckChildren asks about the adopted tokens that must not outlive their parents at the old server. It
-// changes nothing there, and does not count as a check.
+// changes nothing there, and does not count as a check. The status shows a failure until the next success.
 func (c *Checker) CheckChildren(ctx context.Context) error {
 	a, _ := c.state()
+	err := c.checkChildren(ctx, a)
+	switch recorded := strings.HasPrefix(a.LastError, errChildrenUnchecked.Error()); {
+	case err != nil:
+		if err = fmt.Errorf("%w: %w", errChildrenUnchecked, err); !recorded {
+			return errors.Join(err, Propose(ctx, c.Store, &fsm.UpdateAdopted{Error: describeFailure(err)}))
+		}
+	case recorded && a.Checked != 0:
+		return Propose(ctx, c.Store, &fsm.UpdateAdopted{Checked: a.Checked})
+	}
+	return err
+}
+
+func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
 	old, err := c.connect(ctx, a.Config)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // ErrSecondFactor is the answer that a password or a secret ID alone gives no token.
@@ -54,7 +55,8 @@ func (s *OldServer) login(ctx context.Context, path string, credentials map[stri
 	}
 	var body struct {
 		Auth *struct {
-			Token string `json:"client_token"`
+			Token    string `json:"client_token"`
+			Accessor token.Accessor
 		}
 	}
 	switch {
@@ -63,7 +65,11 @@ func (s *OldServer) login(ctx context.Context, path string, credentials map[stri
 	case body.Auth.Token == "":
 		return ErrSecondFactor
 	}
-	_, _ = s.withToken(body.Auth.Token).post(ctx, "auth/token/revoke-self", nil) // otherwise it expires, and nobody has its ID
+	// The token may lack the policy default, or be bound to other addresses. A batch token has no accessor.
+	_, err = s.withToken(body.Auth.Token).post(ctx, "auth/token/revoke-self", nil)
+	if err != nil && body.Auth.Accessor != "" {
+		_ = s.Revoke(ctx, Revocation{Accessor: body.Auth.Accessor}) // otherwise it expires, and nobody has its ID
+	}
 	return nil
 }
 
@@ -158,15 +164,19 @@ func (s *OldServer) SpendUses(
 		}
 		return err
 	}
-	err = countLeft() // a login with a used-up secret ID would count towards the lockout of its role
+	// A login with a used-up secret ID would count towards the lockout of its role, and one at a closed
+	// gate would cost a use.
+	if err = countLeft(); err == nil && uses.Left > 0 {
+		err = s.AdmitSecretID(ctx, mount, l, true)
+	}
 	for end := s.now().Add(spendingTime); err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && s.now().Before(end); {
 		if err = s.loginAs(ctx, mount, l); err == nil {
 			uses.Spent, uses.Left = uses.Spent+1, uses.Left-1
 		}
 	}
 	switch {
-	case errors.Is(err, errAddress): // Vault spends a use on each such attempt, so there must be no second one
-		uses.Left = 0
+	case errors.Is(err, errAddress):
+		uses.Immovable = true
 		err = fmt.Errorf("%w from Grove's address, so a secret ID of %srole/%s with limited uses is not adopted: "+
 			"issue a new one in Grove", ErrLoginRefused, mount, l.Role)
 	case errors.Is(err, ErrLoginRefused), errors.Is(err, ErrSecondFactor):

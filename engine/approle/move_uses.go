@@ -27,7 +27,7 @@ func (r *role) moveUses(ctx context.Context, rq *engine.Request, sum string, s *
 	switch {
 	case rq.Now < s.MoveEnds:
 		return r.waitForMove(ctx, rq, sum, s.MoveEnds)
-	case rq.Adoption() != engine.Adopting:
+	case rq.Adoption() != engine.Adopting, s.Immovable:
 		return r.refusalOrError(nil)
 	}
 	s.MoveEnds = rq.Now.Add(moveTime)
@@ -72,7 +72,8 @@ func (r *role) finishMove(
 		if s == nil {
 			return err
 		}
-		if s.Uses, s.Unmoved, s.MoveEnds = uses.Spent+uses.Left, uses.Left, 0; s.Uses == 0 {
+		s.Uses, s.Unmoved, s.MoveEnds, s.Immovable = uses.Spent+uses.Left, uses.Left, 0, uses.Immovable
+		if s.Uses == 0 {
 			tx.Delete(r.accessorKey(s.Accessor))
 			tx.Delete(r.secretKey(sum))
 		} else if err := tx.Save(r.secretKey(sum), s); err != nil {

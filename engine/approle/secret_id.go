@@ -27,9 +27,10 @@ type secretEntry struct {
 	Generated  bool              `json:"generated,omitempty"` // by this mount, so no other server has it
 
 	// Unmoved counts those of Uses that are still at the old server of a migration. MoveEnds is the
-	// deadline of the login that is moving them, or 0.
-	Unmoved  uint32        `json:"unmoved,omitempty"`
-	MoveEnds token.Instant `json:"move_ends,omitempty"`
+	// deadline of the login that is moving them, or 0. Immovable uses are never tried again.
+	Unmoved   uint32        `json:"unmoved,omitempty"`
+	MoveEnds  token.Instant `json:"move_ends,omitempty"`
+	Immovable bool          `json:"immovable,omitempty"`
 }
 
 func (s *secretEntry) expired(now token.Instant) bool { return s.Deadline != 0 && s.Deadline <= now }

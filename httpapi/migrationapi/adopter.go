@@ -368,10 +368,11 @@ func readState(n *request.Node) (state fsm.Adoptions, now token.Instant) {
 	return state, now
 }
 
-// CollectMetrics yields the metrics of an adoption while it is active.
+// CollectMetrics yields the metrics of an adoption while it is active, and while it fails to check the
+// tokens with a parent after its end.
 func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	state, now := readState(n)
-	if !state.Active(now) {
+	if !state.Active(now) && !childrenUnchecked(state, now) {
 		return
 	}
 	if state.Checked != 0 {

@@ -62,6 +62,9 @@ func (a *API) listDependents(rq *request.Context) (*wire.Response, error) {
 			}
 		}
 	}
+	if childrenUnchecked(state, now) && d.UnknownParents.Count > 0 {
+		d.Unchecked = append(d.Unchecked, "tokens with a parent: "+state.LastError)
+	}
 	if state.Active(now) {
 		old, err := a.oldServer(rq.Node)
 		if err != nil {

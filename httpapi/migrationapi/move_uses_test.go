@@ -32,7 +32,7 @@ func (p *pair) beforeRequest(n int, do func()) {
 }
 
 // requestsOfAFirstLogin is more than the number of questions that move three uses.
-const requestsOfAFirstLogin = 16
+const requestsOfAFirstLogin = 20
 
 func TestClientThatLogsInAtBothServersHasEachUseOnce(t *testing.T) {
 	for request := 1; request <= requestsOfAFirstLogin; request++ {
@@ -125,7 +125,39 @@ func TestLimitedSecretIDThatExcludesGroveIsTriedOnce(t *testing.T) {
 	if got := p.Get(root, adoptionPath).Text("data.node_last_problem"); !strings.Contains(got, "issue a new one") {
 		t.Errorf("got the problem %q, want the advice to issue a new secret ID", got)
 	}
+	p.Get(root, dependentsPath).Is("data.secret_ids.count", 2) // with the one that came with the role
 	p.advance(time.Hour)
 	p.before = func(r *http.Request) { t.Errorf("got a request for %s, want none", r.URL.Path) }
 	appRoleLogin(p.Server, roleID, id).Want(400)
+}
+
+func TestLaterPortionAtAClosedGateCostsNoUse(t *testing.T) {
+	p, roleID := newRolePair(t)
+	id, _ := p.oldSecretID(obj{"num_uses": 4})
+	entity := appRoleLogin(p.old, roleID, id).Want(200).Text("auth.entity_id")
+	logins := 0
+	p.before = func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/login") {
+			logins++
+		}
+		p.down.Store(logins == 2)
+	}
+	appRoleLogin(p.Server, roleID, id).Want(200)
+	p.before = func(r *http.Request) {
+		if p.down.Store(false); strings.HasSuffix(r.URL.Path, "/login") {
+			t.Error("got a login at the old server, whose entity is disabled")
+		}
+	}
+	p.old.Post(root, "identity/entity/id/"+entity, obj{"disabled": true}).Want(204)
+	appRoleLogin(p.Server, roleID, id).Want(400)
+	p.Post(root, secretIDLookup, obj{"secret_id": id}).Is("data.secret_id_num_uses", 2)
+}
+
+func TestTokensThatCannotRevokeThemselvesDoNotStayBehind(t *testing.T) {
+	p, roleID := newRolePair(t)
+	p.old.Post(root, "auth/m/role/r", obj{"token_no_default_policy": true, "token_policies": "none"})
+	id, _ := p.oldSecretID(obj{"num_uses": 3})
+	before := p.old.Get(root, "auth/token/accessors?list=true").At("data.keys")
+	appRoleLogin(p.Server, roleID, id).Want(200)
+	p.old.Get(root, "auth/token/accessors?list=true").Is("data.keys", before)
 }

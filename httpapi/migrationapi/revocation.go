@@ -23,7 +23,7 @@ const (
 		"server keep working: `grove migrate stop -dry-run` lists those with an unknown parent"
 	suspectsStay = "The adoption has ended, so adopted tokens that may descend from a revoked one are suspended: " +
 		"see `grove migrate stop -dry-run`"
-	childrenStayAttached = "Adopted tokens that had a parent at the old server end at their present deadlines, even " +
+	childrenStayAttached = "Renewals no longer extend adopted tokens that had a parent at the old server, not even " +
 		"periodic ones, and the revocation of an adopted token suspends those that may descend from it. " +
 		"They end with their parents only while Grove can ask the old server, so replace them before you shut it " +
 		"down or revoke Grove's token there. " +
@@ -73,6 +73,10 @@ func (a *API) PrepareRevocation(rq *request.Context, c fsm.Command, unknown toke
 // leftChildren reports whether the adoption has ended, and has left tokens that depend on unknown parents.
 func leftChildren(state fsm.Adoptions, now token.Instant) bool {
 	return !state.Active(now) && state.HasAttachedChildren(now)
+}
+
+func childrenUnchecked(state fsm.Adoptions, now token.Instant) bool {
+	return leftChildren(state, now) && state.LastError != ""
 }
 
 func keepsChildren(rq *request.Context) bool {

@@ -293,6 +293,7 @@ func TestChildEndsWithItsParentAfterTheAdoptionUnlessItIsDetached(t *testing.T) 
 	for path, status := range map[string]int{adoptionPath: 403, detach: 200} {
 		t.Run(path, func(t *testing.T) {
 			f := newFamily(t)
+			f.mustCheck()
 			f.Delete(root, path)
 			for _, id := range []string{f.parent, f.orphan} {
 				f.old.Post(root, "auth/token/revoke", obj{"token": id}).Want(204)
@@ -304,11 +305,18 @@ func TestChildEndsWithItsParentAfterTheAdoptionUnlessItIsDetached(t *testing.T) 
 			f.want(status, f.child)
 			f.want(200, f.younger, f.orphan)
 
-			f.old.Post(root, "auth/token/revoke", obj{"token": f.operator}).Want(204)
-			if checker.CheckChildren(f.Context()) == nil {
-				t.Error("got no error from a check with a revoked token")
+			for _, down := range []bool{true, false} {
+				f.down.Store(down)
+				err, shown := checker.CheckChildren(f.Context()), f.Get(root, adoptionPath).Text("data.check_error")
+				if (err != nil) != down || strings.Contains(shown, "may outlive their parents") != down {
+					t.Errorf("outage %v: got the error %v, and %q in the status", down, err, shown)
+				}
+				alerts := strings.Contains(f.Get(root, "sys/metrics?format=prometheus").Raw, "\ngrove_adoption_check_age_seconds")
+				if want := down && path != detach; alerts != want {
+					t.Errorf("outage %v: got the metric %v, want %v", down, alerts, want)
+				}
+				f.want(200, f.younger)
 			}
-			f.want(200, f.younger)
 		})
 	}
 }
