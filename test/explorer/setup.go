@@ -60,6 +60,7 @@ var initialPolicies = map[string]policy{
 	"issuer":     {grants: useMenuRole | useRoles},
 	"operator":   {grants: createWithSudo | rotateAny | followEvents | reachEntity | manageCustomers | endPreviousKeys},
 	"customer":   {grants: readShop | rotateSelf | createChild | encrypt | issueCertificates | signSSHKeys},
+	"reseller":   {grants: manageCustomers}, // it must have no effect in the key of a customer
 	"admin":      {grants: readAdmin | followEvents},
 	"contractor": {denies: readPayroll},
 	"auditor":    {grants: readPayroll | useSecrets},
@@ -192,7 +193,7 @@ var (
 		{name: "role-service", policies: []string{"staff"}, orphan: true},
 		{name: "role-key", policies: []string{"customer"}, orphan: true, prefix: "key_"},
 		{name: "role-child-key", policies: []string{"customer"}, prefix: "child_"},
-		{name: "role-plan", policies: []string{"customer", "issuer"}, orphan: true, prefix: "plan_", hasPlan: true},
+		{name: "role-plan", policies: []string{"customer", "issuer", "reseller"}, orphan: true, prefix: "plan_", hasPlan: true},
 	}
 )
 

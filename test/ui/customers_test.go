@@ -146,6 +146,7 @@ func TestAddingAKeyAndDeletingACustomer(t *testing.T) {
 	u, earlier := s.signIn(s.Root), s.createChild(s.Root, obj{"policies": []string{"shop"}, "display_name": "earlier"})
 	u.post(join, url.Values{"accessor": {earlier.id}}).want(404).wantNo(earlier.id)
 	u.post(join, url.Values{"accessor": {earlier.accessor}}).want(200, "belongs to this customer now", ">earlier<")
+	u.get("/ui/budgets/"+s.api("GET", "sys/grove/customers/acme", nil).Text("data", "budget_id")).want(200, "Change the plan")
 	u.get("/ui/api-keys?plan=gone").want(400, "want the name of a plan").wantNo("No customers yet")
 
 	s.wantWorking(key, true)

@@ -2,6 +2,7 @@ package tokenui
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -73,6 +74,9 @@ func showBudget(c *page.Context) error {
 	p := budgetPage{Refills: budget.RefillNames()}
 	if err := c.Read(page.Path(budgetsPath, c.Request.PathValue("id")).Sudo(), nil, &p.Budget); err != nil {
 		return err
+	}
+	if name := p.Budget.Customer; name != "" { // its plan has the limits
+		return c.Redirect("/ui/api-keys/customer?name=" + url.QueryEscape(name))
 	}
 	p.Views = describeBudgets(c, &p.Budget.Budget)
 	p.Views[0].CanChange = false // this is that page
