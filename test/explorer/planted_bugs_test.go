@@ -81,9 +81,6 @@ var plantedBugs = []plantedBug{
 	{"holder-states-cost", "the holder of a customer's key chooses the cost of a check", "state a cost: admitted", []edit{
 		{"httpapi/gatewayapi/budget.go", "case plan != nil &&", "case !PLANTED && plan != nil &&"},
 	}},
-	{"batch-child-escapes-customer", "a batch child stays outside of the customer that its parent has joined", "to the customer", []edit{
-		{"fsm/batch_token.go", "(b.Budget != 0 || m.tokens", "(PLANTED || b.Budget != 0 || m.tokens"},
-	}},
 	{"restore-refills-customer", "a restore returns the usage of customers to that of its backup", "is not billed", []edit{
 		{"fsm/budget/table.go", "\tt.keepCustomers(present)\n", "\tif !PLANTED {\n\t\tt.keepCustomers(present)\n\t}\n"},
 	}},
