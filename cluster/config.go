@@ -52,8 +52,8 @@ type Config struct {
 	// any other raft/peers.json.
 	ConfirmedPeers string
 	Tune           Tuning
-	// LeaderTask, if set, runs on its own goroutine while this node leads. It must return soon
-	// after ctx ends. The task of a later term starts without waiting for it.
+	// LeaderTask, if set, runs on its own goroutine while this node leads a primary. It must return
+	// soon after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)
 }
 

@@ -27,6 +27,7 @@
 //
 //	membership     adding, promoting and removing servers; autopilot
 //	backup         operators' snapshots: save, restore, schedules
+//	archiver       shipping the log to the archive; the standby, its promotion, and the fence
 //	archive        the log in a bucket or a folder, and its replay
 //	consistency    comparison of the replicas
 //	lastuse        the last use of tokens, replicated in batches

@@ -7,6 +7,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/consistency"
@@ -69,8 +71,9 @@ type Node struct {
 	restoreUnsealer *restoreUnsealer
 
 	// Backups and checks of the state.
-	backup  *backup.Service
-	checker *consistency.Checker
+	backup   *backup.Service
+	archiver *archiver.Service
+	checker  *consistency.Checker
 }
 
 // Open starts a node. An existing member resumes. A new node waits for Init or Join, or joins
@@ -100,7 +103,7 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster address: %w", err)
 	}
-	disk.RemoveLeftovers(cfg.DataDir, backup.SpoolPattern, "*"+disk.TempPattern)
+	disk.RemoveLeftovers(cfg.DataDir, backup.SpoolPattern, archive.TempPattern, "*"+disk.TempPattern)
 	n.sealMigration = newSealMigration(n.tasks.Context(), n.cfg, n.peers.tls)
 	if err := n.startComponents(l); err != nil {
 		l.Close()

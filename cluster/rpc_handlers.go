@@ -34,6 +34,10 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallGatherUses: n.uses.ServeGather,
 		rpc.CallRateCounts: n.rates.serveCounts,
 
+		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
+		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),
+		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
+
 		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),
 		rpc.CallStoreSealKey:    n.sealKeys.serveStore,
 		rpc.CallFetchSealKey:    n.sealKeys.serveFetch,

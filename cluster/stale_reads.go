@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
@@ -23,12 +24,17 @@ const refreshInterval = 2 * time.Second
 type freshness struct {
 	// currentAt is the request time of the latest applied read index, or nil before the first.
 	currentAt atomic.Pointer[time.Time]
+	// resumedAt is the time of the first confirmation after archiver.MaxInterruption without one.
+	resumedAt atomic.Pointer[time.Time]
 }
 
 // confirm records that the replica has applied a read index that was requested at or after
 // requested. Confirmations within a millisecond are recorded once, so that concurrent reads do not
 // compete for the pointer.
 func (f *freshness) confirm(requested time.Time) {
+	if now := time.Now(); f.age(now) > archiver.MaxInterruption {
+		f.resumedAt.Store(new(now))
+	}
 	for {
 		old := f.currentAt.Load()
 		if old != nil && requested.Sub(*old) < time.Millisecond {
@@ -38,6 +44,14 @@ func (f *freshness) confirm(requested time.Time) {
 			return
 		}
 	}
+}
+
+// resumed returns the zero time before the first confirmation.
+func (f *freshness) resumed() (at time.Time) {
+	if p := f.resumedAt.Load(); p != nil {
+		at = *p
+	}
+	return at
 }
 
 // confirmed reports whether the replica has been current at any time since the node started.

@@ -90,6 +90,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.shamirSeal.run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
+	n.tasks.Go(func() { n.archiver.WatchClaims(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
 		n.peers.gossip.Start(n.identity.current.ClusterID)
 	}
@@ -101,11 +102,12 @@ func (n *Node) startLeaderLoops(ctx context.Context, r *raft.Raft) {
 	n.tasks.Go(func() { n.members.Monitor(ctx, r, n.ca.advanceRotation) })
 	n.tasks.Go(func() { n.members.RaiseClusterVersion(ctx, r) })
 	n.tasks.Go(func() { n.backup.RunSchedules(ctx) })
+	n.tasks.Go(func() { n.archiver.Lead(ctx) })
 	n.tasks.Go(func() { n.keys.rotateDataKeys(ctx) })
 	n.tasks.Go(func() { n.sealKeys.publishWrappedKey(ctx) })
 	n.tasks.Go(func() { n.uses.WriteBatches(ctx) })
 	if n.cfg.LeaderTask != nil {
-		n.tasks.Go(func() { n.cfg.LeaderTask(ctx, n) })
+		n.tasks.Go(func() { n.archiver.WhileServing(ctx, func(ctx context.Context) { n.cfg.LeaderTask(ctx, n) }) })
 	}
 }
 
@@ -200,6 +202,7 @@ func (n *Node) wireServices() {
 	}
 	n.shamirSeal = &shamirSeal{node: n}
 	n.restoreUnsealer = &restoreUnsealer{node: n}
+	n.archiver = n.newArchiver()
 	n.backup = n.newBackupService()
 }
 
@@ -221,7 +224,7 @@ func (n *Node) newBackupService() *backup.Service {
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
 		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
-		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: func(context.Context) {},
+		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
 	})
 }

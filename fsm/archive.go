@@ -46,7 +46,7 @@ const (
 	RoleDemoting ArchiveRole = 1
 	// RoleStandby follows the archive.
 	RoleStandby ArchiveRole = 2
-	// RoleReplaced is a former primary that has found another cluster's claim in the archive.
+	// RoleReplaced is a standby that was the primary until it found another cluster's claim.
 	RoleReplaced ArchiveRole = 3
 )
 
@@ -180,20 +180,27 @@ func (m *Machine) applyInRole(c Command) Result {
 
 // MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive. It
 // takes only the operation of the cluster from now, whose tokens, locks and leases may be those of an
-// earlier time as the primary. The result is the primary of the archive.
-func (m *Machine) MergePromoted(now *Machine) RestoreReport {
+// earlier time as the primary. The result is the primary of the archive, with the settings of its
+// predecessor. If the standby could not claim the archive, the result has none.
+func (m *Machine) MergePromoted(now *Machine, claimed bool) RestoreReport {
 	site := New()
 	site.meta, site.rules.epoch = now.meta, now.rules.epoch
 	site.meta.cluster.Salt = token.Salt{} // so that no area takes m for a state of this cluster
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
 	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
-	adoptions, complete := m.adoptions, m.maintenance.archive.Role == RoleDemoting
+	adoptions, theirs := m.adoptions, m.maintenance.archive
 	report := m.MergeClusterState(site)
-	if complete {
+	if theirs.Role == RoleDemoting {
 		m.adoptions = adoptions // no death of an adopted token is missing
 	}
 	areaOf[*unsealArea](m).keys = now.UnsealKeys()
 	c := &m.maintenance.archive
 	c.Revision, c.Role, c.RoleSince, c.Successor, c.SealKeys = c.Revision+1, RolePrimary, m.meta.at, "", nil
+	if !claimed {
+		*c = ArchiveConfig{}
+	} else if theirs.Enabled() {
+		c.Retention, c.BaseInterval = theirs.Retention, theirs.BaseInterval
+		c.HasStandby, c.StopAfter = theirs.HasStandby, theirs.StopAfter
+	}
 	return report
 }

@@ -34,12 +34,9 @@ type ArchiveTimeline struct {
 	Spans      []ArchiveSpan
 }
 
-// ArchiveAccess is what an operator supplies to open an archive. It is never stored in this form.
+// ArchiveAccess is what an operator supplies to open an archive. The keys are never stored.
 type ArchiveAccess struct {
-	Location ArchiveLocation // zero for the configured archive
-	// S3Secret is the secret access key, a line feed and the session token. If it is empty, the
-	// encrypted one of the location applies.
-	S3Secret             string
+	Location             ArchiveLocation // zero for the configured archive
 	SealKeys, UnsealKeys []string
 }
 
@@ -77,4 +74,6 @@ type Promotion struct {
 	Missing  time.Duration
 	Verified uint64 // see ArchiveStatus
 	Restore  RestoreReport
+	// Warnings name the steps that a forced promotion has skipped.
+	Warnings []string
 }

@@ -82,7 +82,7 @@ func TestPromotionTakesNothingFromAnEarlierTimeAsPrimary(t *testing.T) {
 	b.mustApply(&PutPolicy{Policy: policy.Policy{Name: "lost"}})
 	b.takeRole(RoleStandby)
 
-	archived.MergePromoted(b.m)
+	archived.MergePromoted(b.m, true)
 	b.m = archived
 	b.check()
 	b.wantAlive(true, kept)

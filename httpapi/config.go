@@ -43,6 +43,8 @@ type (
 	Prober = clusterapi.Prober
 	// Snapshots saves, restores and verifies the replicated state.
 	Snapshots = clusterapi.Snapshots
+	// Archive writes or follows the archive of the cluster.
+	Archive = clusterapi.Archive
 	// Peers exchanges the counts of rate limits with the other nodes.
 	Peers = quotaapi.Peers
 	// Genesis holds the initial values for a cluster that is initialized through this node.
@@ -60,6 +62,7 @@ type Operations struct {
 	Voters    Voters
 	Snapshots Snapshots
 	Prober    Prober
+	Archive   Archive
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing
 	Events    *event.Buffer // must be the event sink of the Store

@@ -50,6 +50,9 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
 	defer p.releaseSlot()
+	if err := p.checkServing(); err != nil {
+		return nil, err
+	}
 	if err := p.decode(); err != nil {
 		if p.rq.Auth.RefusedBy != request.NoGate { // before a large body
 			return p.audit.recordResponse(nil, err)
@@ -153,6 +156,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 			return nil, p.barCaller(err)
 		}
 		return nil, sysapi.WrappingTokenError(rq, rt, err)
+	}
+	if err := checkStandbyOperator(rq, rt); err != nil {
+		return nil, err
 	}
 	if rq.Idempotency != nil && !rq.Idempotency.HasKeysFor(rq.State.Cluster.Salt) {
 		return nil, apierror.ErrStale // the replica was still empty when replayResponse looked for the key

@@ -69,6 +69,7 @@ func New(cfg Config) (http.Handler, error) {
 		Seals:           cfg.Seals,
 		Voters:          cfg.Voters,
 		Prober:          cfg.Prober,
+		Archive:         cfg.Archive,
 		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode,
 		Admission: cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},

@@ -106,6 +106,12 @@ func (c *Cursor) Moment() fsm.ArchiveMoment { return c.moment }
 // Verified returns the last state hash of the primary that the machine has matched since its base.
 func (c *Cursor) Verified() fsm.StateHash { return c.verified }
 
+// Failed reports whether an entry has left the machine in a state that cannot be trusted.
+func (c *Cursor) Failed() bool { return c.failure != nil }
+
+// MoveTo makes the cursor read from another Archive of the same place, which has other credentials or keys.
+func (c *Cursor) MoveTo(a *Archive) { c.archive = a }
+
 // Advance applies entries up to the target or the end of the span. It ignores the target's timeline.
 func (c *Cursor) Advance(ctx context.Context, to Target, h Hooks) error {
 	return c.advance(ctx, to, h, true)

@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 
@@ -163,15 +163,22 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 func (a *Archive) SealKeys() []seal.Key {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.SortedFunc(maps.Values(a.keys), func(x, y seal.Key) int {
-		return bytes.Compare(x[:], y[:])
-	}), func(k seal.Key) bool {
-		return !slices.ContainsFunc(a.keyFiles, func(name string) bool { return givesKey(name, k.ID()) })
-	})
+	var used []seal.Key
+	for _, name := range a.keyFiles {
+		if key, ok := a.keys[keyGivenBy(name)]; ok && !slices.Contains(used, key) {
+			used = append(used, key)
+		}
+	}
+	return used
 }
 
-func givesKey(file string, id keyring.SealID) bool {
-	return strings.HasPrefix(file, fmt.Sprintf("%x-", id))
+// keyGivenBy returns the ID with which the name of a key file starts, or zero.
+func keyGivenBy(file string) (id keyring.SealID) {
+	text, _, _ := strings.Cut(file, "-")
+	if b, err := hex.DecodeString(text); err == nil && len(b) == len(id) {
+		id = keyring.SealID(b)
+	}
+	return id
 }
 
 func (a *Archive) learn(key seal.Key) {
@@ -214,14 +221,14 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, ".") })
+	names = slices.DeleteFunc(names, func(name string) bool { return keyGivenBy(name).IsZero() })
 	a.mu.Lock()
 	a.keyFiles = slices.Clone(names)
 	a.mu.Unlock()
 	for learned := true; learned; {
 		learned, problems = false, nil
 		for _, name := range names {
-			if slices.ContainsFunc(a.SealKeys(), func(k seal.Key) bool { return givesKey(name, k.ID()) }) {
+			if _, ok := a.known(keyGivenBy(name)); ok {
 				continue
 			}
 			var key seal.Key

@@ -35,7 +35,7 @@ type Store interface {
 	Close()
 }
 
-// OpenStore returns the store at a location. It sends nothing. s3Secret is as in fsm.ArchiveAccess, and
+// OpenStore returns the store at a location. It sends nothing. s3Secret is the S3Target.Secret in clear, and
 // getenv provides the credentials for a bucket without an access key ID.
 func OpenStore(l fsm.ArchiveLocation, s3Secret string, getenv func(string) string) (Store, error) {
 	if l.S3 == nil {

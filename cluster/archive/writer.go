@@ -66,6 +66,13 @@ func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, err
 	return w, nil
 }
 
+// End returns the position after the last object. It is zero if the chain is empty.
+func (a *Archive) End(ctx context.Context) (Position, error) {
+	w := &Writer{archive: a}
+	err := w.findEnd(ctx)
+	return w.End(), err
+}
+
 func (w *Writer) findEnd(ctx context.Context) error {
 	last, err := w.archive.lastNumber(ctx)
 	if err == nil && last > 0 {

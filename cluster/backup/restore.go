@@ -148,8 +148,10 @@ func (svc *Service) replaceState(
 		"snapshot_time", c.At.Time(),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
 		"store_epoch", c.StoreEpoch)
+	svc.cfg.NoteRestore(image, r.LastIndex()+2) // the snapshot itself takes an index
 	begin := time.Now()
 	if err := svc.restoreInRaft(r, file, file.Size(), leader.Term); err != nil {
+		svc.cfg.NoteRestore(nil, 0)
 		return c, err
 	}
 	resume()

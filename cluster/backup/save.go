@@ -66,6 +66,8 @@ type Config struct {
 	AdoptKeys func(context.Context, *fsm.Machine, []seal.Key) error
 	// FlushArchive ships the rest of the log before a restore deletes it. It gives up after a few seconds.
 	FlushArchive func(context.Context)
+	// NoteRestore shows the archiver the state that is about to be restored, and the index that follows it.
+	NoteRestore func(image *fsm.Frozen, firstEntry uint64)
 	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.
 	CompleteKeys func(merged, present *fsm.Machine) error
 	// HoldsSealKey reports whether this node has a seal key.

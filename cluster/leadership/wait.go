@@ -151,7 +151,7 @@ func (l *Tracker) Call(ctx context.Context, kind byte, arg []byte) ([]byte, erro
 		case errors.As(err, &refused):
 			return nil, fsm.Errorf(fsm.Invalid, "%s", refused)
 		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll &&
-			kind != rpc.CallSealStatus:
+			kind != rpc.CallSealStatus && kind != rpc.CallArchiveStatus && kind != rpc.CallFlushArchive:
 			return nil, fsm.Errorf(fsm.OutcomeUnknown, "%v", err)
 		}
 		l.WaitForChange(ctx, leaderCtx)

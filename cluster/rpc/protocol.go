@@ -38,6 +38,10 @@ const (
 
 	CallLeaderDied byte = 50
 
+	CallArchiveStatus  byte = 55
+	CallFlushArchive   byte = 56
+	CallPromoteStandby byte = 57
+
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41
 	CallFetchSealKey    byte = 42
@@ -58,12 +62,17 @@ const (
 	RequestTimeout = 30 * time.Second
 	// CheckTimeout bounds a consistency check of all replicas.
 	CheckTimeout = 5 * time.Minute
+	// promotionTimeout covers a standby that has yet to read its base.
+	promotionTimeout = 30 * time.Minute
 )
 
 // TimeoutOf returns the timeout for a kind of call.
 func TimeoutOf(kind byte) time.Duration {
 	if kind == CallCheck || kind == CallCheckAll {
 		return CheckTimeout
+	}
+	if kind == CallPromoteStandby {
+		return promotionTimeout
 	}
 	return RequestTimeout
 }

@@ -24,6 +24,7 @@ type API struct {
 	Autopilot       Autopilot
 	Voters          Voters
 	Snapshots       Snapshots
+	Archive         Archive
 	Prober          Prober // may be nil
 	Genesis         Genesis
 	Version         string

@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// health serves load balancers. Every node of an initialized cluster is active, because it accepts
+// health serves load balancers. Every node of an initialized primary is active, because it accepts
 // reads and writes. The handler also answers without a quorum.
 func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
@@ -20,12 +20,21 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	if waiting {
 		condition = "sealedcode" // as in Vault, a node that waits for unseal keys is initialized and sealed
 	}
+	role := archiveConfig(rq.Node).Role
+	if condition == "activecode" && role != fsm.RolePrimary {
+		condition = "drsecondarycode"
+	} else if condition == "activecode" && !a.servesNow(rq) {
+		condition = "haunhealthycode"
+	}
 	code, err := nodestatus.HealthCode(rq.Input.HTTP, condition)
 	if err != nil {
 		return nil, err
 	}
 	body := nodestatus.HealthBody(a.Version, st, rq.Node.Now())
 	body["initialized"] = st.Initialized || waiting
+	if role != fsm.RolePrimary {
+		body["replication_dr_mode"] = "secondary"
+	}
 	if st.Initialized {
 		var id fsm.ClusterIdentity // the replica may have caught up since the request began
 		rq.Node.Store.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
@@ -82,6 +91,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"leader_api_address": st.Leader.APIAddr,
 		"grove_version":      st.Release, "cluster_version": clusterVersion(rq.Node),
 		"max_cluster_version": fsm.ClusterVersion,
+		"role":                archiveConfig(rq.Node).Role.String(),
 		"memory_level":        rq.Node.Memory().Level(),
 		"seal":                st.Seal.Stored, "seal_pending": st.Seal.Pending, "seal_failure": st.Seal.Failure,
 	}

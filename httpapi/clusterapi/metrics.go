@@ -59,6 +59,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	st := a.Cluster.Status()
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
+	a.collectArchive(n, yield)
 	collectSeal(n, st.Seal, yield)
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -32,8 +33,33 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 	if !rq.Node.SupportsVersion(fsm.S3Version) {
 		return apierror.BadRequest("%v", refusal.New(refusal.S3Unsupported, fsm.S3Version))
 	}
-	f := rq.Fields
-	s.S3 = &fsm.S3Target{
+	s.S3 = s3TargetOf(rq.Fields)
+	if err := cmp.Or(checkS3Prefix(s.PathPrefix, s.FilePrefix), checkS3Target(s.S3)); err != nil {
+		return err
+	}
+	if rq.Fields.Integer("local_max_space") != 0 {
+		rq.Warn("local_max_space has no effect with storage_type=aws-s3")
+	}
+	if e := s.S3.Endpoint; strings.HasPrefix(e, "http://") || s.S3.DisableTLS && !strings.HasPrefix(e, "https://") {
+		rq.Warn("the snapshots are sent without TLS, so their accessors, " +
+			"policies and metadata can be read on the network")
+	}
+	old, _ := findSchedule(rq)
+	return readS3Secret(rq, s.S3, old.S3, fsm.S3SecretContext(s.Name))
+}
+
+// s3Fields describe a bucket.
+var s3Fields = engine.Fields{
+	"aws_s3_bucket": engine.Text, "aws_s3_region": engine.Text, "aws_s3_endpoint": engine.Text,
+	"aws_s3_ca_cert":    engine.Text,
+	"aws_access_key_id": engine.Text, "aws_secret_access_key": engine.Text, "aws_session_token": engine.Text,
+	"aws_s3_disable_tls": engine.Boolean, "aws_s3_force_path_style": engine.Boolean,
+	"aws_s3_server_side_encryption": engine.Boolean, "aws_s3_enable_kms": engine.Boolean, "aws_s3_kms_key": engine.Text,
+}
+
+// s3TargetOf returns the bucket that the s3Fields describe, without its secret.
+func s3TargetOf(f engine.Values) *fsm.S3Target {
+	return &fsm.S3Target{
 		Bucket: f.Text("aws_s3_bucket"), Region: cmp.Or(f.Text("aws_s3_region"), defaultS3Region),
 		Endpoint:   f.Text("aws_s3_endpoint"),
 		DisableTLS: f.Boolean("aws_s3_disable_tls"), PathStyle: f.Boolean("aws_s3_force_path_style"),
@@ -42,29 +68,18 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 		Encrypt:     f.Boolean("aws_s3_server_side_encryption"), KMS: f.Boolean("aws_s3_enable_kms"),
 		KMSKey: f.Text("aws_s3_kms_key"),
 	}
-	if err := cmp.Or(checkS3Prefix(s), checkS3Target(s.S3)); err != nil {
-		return err
-	}
-	if f.Integer("local_max_space") != 0 {
-		rq.Warn("local_max_space has no effect with storage_type=aws-s3")
-	}
-	if e := s.S3.Endpoint; strings.HasPrefix(e, "http://") || s.S3.DisableTLS && !strings.HasPrefix(e, "https://") {
-		rq.Warn("the snapshots are sent without TLS, so their accessors, " +
-			"policies and metadata can be read on the network")
-	}
-	return readS3Secret(rq, s)
 }
 
 // checkS3Prefix refuses keys that stores or proxies would rewrite. The listing would miss them, and
 // retention would never delete them.
-func checkS3Prefix(s *fsm.Schedule) error {
-	folder := "/" + strings.Trim(s.PathPrefix, "/")
+func checkS3Prefix(pathPrefix, filePrefix string) error {
+	folder := "/" + strings.Trim(pathPrefix, "/")
 	if len(folder) > maxS3Prefix || path.Clean(folder) != folder ||
-		strings.ContainsFunc(folder+s.FilePrefix, unicode.IsControl) {
+		strings.ContainsFunc(folder+filePrefix, unicode.IsControl) {
 		return apierror.BadRequest("path_prefix %q: want a folder in the bucket such as grove/daily, "+
 			"of at most %d bytes, "+
 			"without empty segments, dots as segments, or control characters in it or in file_prefix",
-			s.PathPrefix, maxS3Prefix-1)
+			pathPrefix, maxS3Prefix-1)
 	}
 	return nil
 }
@@ -98,12 +113,12 @@ func validS3Endpoint(text string) bool {
 		strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
 }
 
-// readS3Secret encrypts the secret of the request. Without one, the schedule keeps its present
-// secret, unless that would go with another key ID or to another server.
-func readS3Secret(rq *request.Context, s *fsm.Schedule) (err error) {
+// readS3Secret encrypts the secret of the request. Without one, t keeps the secret of old, which
+// may be nil, unless that would go with another key ID or to another server.
+func readS3Secret(rq *request.Context, t, old *fsm.S3Target, context []byte) (err error) {
 	key := strings.TrimSpace(rq.Fields.Text("aws_secret_access_key"))
 	session := strings.TrimSpace(rq.Fields.Text("aws_session_token"))
-	switch t := s.S3; {
+	switch {
 	case strings.ContainsFunc(t.AccessKeyID+key+session, unicode.IsControl):
 		return apierror.BadRequest(
 			"aws_access_key_id, aws_secret_access_key and aws_session_token must each be one line of text")
@@ -114,16 +129,15 @@ func readS3Secret(rq *request.Context, s *fsm.Schedule) (err error) {
 	case key != "" && rq.Node.Keys == nil:
 		return apierror.ErrUnsupportedPath
 	case key != "":
-		t.Secret, err = rq.Node.Keys.Seal([]byte(key+"\n"+session), fsm.S3SecretContext(s.Name))
+		t.Secret, err = rq.Node.Keys.Seal([]byte(key+"\n"+session), context)
 		return err
 	}
-	old, _ := findSchedule(rq)
-	if o := old.S3; session != "" || o == nil || o.AccessKeyID != s.S3.AccessKeyID || o.Endpoint != s.S3.Endpoint ||
-		o.DisableTLS != s.S3.DisableTLS {
+	if session != "" || old == nil || old.AccessKeyID != t.AccessKeyID || old.Endpoint != t.Endpoint ||
+		old.DisableTLS != t.DisableTLS {
 		return apierror.BadRequest("aws_secret_access_key is needed: " +
 			"the stored one is kept only with the same aws_access_key_id and endpoint")
 	}
-	s.S3.Secret = old.S3.Secret
+	t.Secret = old.Secret
 	return nil
 }
 

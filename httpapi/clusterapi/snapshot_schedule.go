@@ -14,15 +14,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var scheduleFields = engine.Fields{
+var scheduleFields = s3Fields.With(engine.Fields{
 	"interval": engine.Seconds, "retain": engine.Integer, "path_prefix": engine.Text, "file_prefix": engine.Text,
 	"storage_type": engine.Text, "local_max_space": engine.Integer,
-	"aws_s3_bucket": engine.Text, "aws_s3_region": engine.Text, "aws_s3_endpoint": engine.Text,
-	"aws_s3_ca_cert":    engine.Text,
-	"aws_access_key_id": engine.Text, "aws_secret_access_key": engine.Text, "aws_session_token": engine.Text,
-	"aws_s3_disable_tls": engine.Boolean, "aws_s3_force_path_style": engine.Boolean,
-	"aws_s3_server_side_encryption": engine.Boolean, "aws_s3_enable_kms": engine.Boolean, "aws_s3_kms_key": engine.Text,
-}
+})
 
 // maxFilePrefix leaves room in a file name for the time, index and suffix.
 const maxFilePrefix = 128

@@ -63,6 +63,11 @@ const (
 	ClockSkew
 	AuditFailures
 	BuildInfo
+	ArchiveRole
+	ArchiveLag
+	ArchiveLagEntries
+	ArchiveFailing
+	ArchiveGap
 	ClusterVersion
 	MaxClusterVersion
 	BackupAge
@@ -394,6 +399,31 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_admitted_nodes_total", Type: Counter,
 		Help:    "Certificates that this node has issued to joining nodes while it was the leader.",
 		Details: "A joining node receives all data, so alert on an increase that you do not expect.",
+	},
+	ArchiveRole: {
+		Name: "grove_archive_role", Type: Gauge, Labels: []string{"role"},
+		Help:    "It is 1 for the role of a cluster that has an archive.",
+		Details: "The roles are primary, demoting, standby and replaced.",
+	},
+	ArchiveLag: {
+		Name: "grove_archive_lag_seconds", Type: Gauge,
+		Help:    "Time since the archive last had the whole log, or a standby the whole archive.",
+		Details: "Only the leader reports it. It is below 2 while all is well, and 0 on an idle primary.",
+	},
+	ArchiveLagEntries: {
+		Name: "grove_archive_lag_entries", Type: Gauge,
+		Help:    "Log entries that the archive lacks.",
+		Details: "Only the leader reports it. The archive gets a gap when they exceed the log that the nodes keep.",
+	},
+	ArchiveFailing: {
+		Name: "grove_archive_failing", Type: Gauge,
+		Help:    "It is 1 while the last attempt to write, prune or follow the archive has failed.",
+		Details: "Only the leader reports it. `grove operator archive status` shows the error.",
+	},
+	ArchiveGap: {
+		Name: "grove_archive_last_gap_timestamp_seconds", Type: Gauge,
+		Help:    "End of the last gap in the present timeline of the archive.",
+		Details: "Only the leader reports it, and only if there is a gap.",
 	},
 	BackupAge: {
 		Name: "grove_backup_age_seconds", Type: Gauge,

@@ -19,6 +19,8 @@ type Route struct {
 
 	Entrance Entrance
 	Workload Workload
+	// InAnyRole marks the routes that operate the cluster itself. A standby serves no others.
+	InAnyRole bool
 
 	// EndsCredentials and BodyType are those of an engine.Path.
 	EndsCredentials bool
@@ -32,6 +34,14 @@ type Route struct {
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.
 	Exists func(rq *Context, m *fsm.Machine) bool
+}
+
+// InAnyRole sets that field in all routes, and returns them.
+func InAnyRole(routes []Route) []Route {
+	for i := range routes {
+		routes[i].InAnyRole = true
+	}
+	return routes
 }
 
 // Parts of route patterns.

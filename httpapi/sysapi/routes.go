@@ -193,7 +193,7 @@ var keyringRoutes = []request.Route{
 	}},
 }
 
-var auditRoutes = []request.Route{
+var auditRoutes = request.InAnyRole([]request.Route{
 	{Path: "sys/audit", Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(listAudit)}},
 	{Path: "sys/audit/" + mountPathVar, Canonicalize: canonicalMountPath, Entrance: request.BySudo, Ops: request.Ops{
 		acl.Update: request.Write(auditFields, enableAudit),
@@ -212,7 +212,7 @@ var auditRoutes = []request.Route{
 			acl.Update: request.Write(auditHeaderFields, putAuditHeader),
 			acl.Delete: request.Write(nil, deleteAuditHeader),
 		}},
-}
+})
 
 var mountRoutes = []request.Route{
 	{Path: "sys/auth", Ops: request.Ops{acl.Read: request.Read(listAuth)}},

@@ -42,22 +42,28 @@ func isS3URL(name string) bool { return strings.HasPrefix(name, "s3://") }
 
 // openBucket returns the bucket of an s3:// URL, and the key or folder in it.
 func (f *s3Flags) openBucket(env *process.Env, location string) (*s3.Bucket, string, error) {
-	name, key, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/")
-	if !isS3URL(location) || name == "" {
-		return nil, "", fmt.Errorf("%q: want s3://BUCKET/FOLDER/", location)
-	}
-	target := fsm.S3Target{
-		Bucket: name, PathStyle: f.pathStyle, Region: cmp.Or(f.region, env.Getenv("AWS_REGION")),
-		Endpoint: cmp.Or(f.endpoint, env.Getenv("AWS_ENDPOINT_URL_S3"), env.Getenv("AWS_ENDPOINT_URL")),
-	}
-	var err error
-	if file := cmp.Or(f.caFile, env.Getenv("AWS_CA_BUNDLE")); file != "" {
-		if target.CACert, err = textfile.Read(file); err != nil {
-			return nil, "", err
-		}
+	target, key, err := f.target(env, location)
+	if err != nil {
+		return nil, "", err
 	}
 	b, err := s3.Open(s3.Config{Target: target, Getenv: env.Getenv})
 	return b, key, err
+}
+
+// target describes the bucket of an s3:// URL, without credentials.
+func (f *s3Flags) target(env *process.Env, location string) (target fsm.S3Target, key string, err error) {
+	name, key, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/")
+	if !isS3URL(location) || name == "" {
+		return target, "", fmt.Errorf("%q: want s3://BUCKET/FOLDER/", location)
+	}
+	target = fsm.S3Target{
+		Bucket: name, PathStyle: f.pathStyle, Region: cmp.Or(f.region, env.Getenv("AWS_REGION")),
+		Endpoint: cmp.Or(f.endpoint, env.Getenv("AWS_ENDPOINT_URL_S3"), env.Getenv("AWS_ENDPOINT_URL")),
+	}
+	if file := cmp.Or(f.caFile, env.Getenv("AWS_CA_BUNDLE")); file != "" {
+		target.CACert, err = textfile.Read(file)
+	}
+	return target, key, err
 }
 
 // openSnapshot is the function openSnapshot, which also downloads from s3:// URLs.

@@ -153,6 +153,8 @@ func addClientCommands(root *cobra.Command, env *process.Env) {
 			newOperatorRotateCA(env),
 			newOperatorSealKey(env),
 			newOperatorSealStatus(env),
+			newOperatorArchive(env),
+			newOperatorStandby(env),
 			newOperatorRotateSealKey(env),
 			newOperatorCheck(env),
 			newOperatorMemory(env),

@@ -25,7 +25,7 @@ func HealthBody(version string, st fsm.ClusterStatus, now time.Time) map[string]
 // that never occur in Grove have 0.
 var healthCodes = map[string]int{
 	"activecode": http.StatusOK, "uninitcode": http.StatusNotImplemented, "removedcode": 530, "haunhealthycode": 474,
-	"sealedcode": http.StatusServiceUnavailable, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 0,
+	"sealedcode": http.StatusServiceUnavailable, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 472,
 }
 
 // HealthCode returns the status code of a condition, which the query may override. As in Vault, any

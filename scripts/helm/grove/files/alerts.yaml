@@ -89,6 +89,20 @@ groups:
         annotations:
           summary: "The snapshots of the schedule {{ $labels.schedule }} of {{ $labels.job }} fail."
           description: The command grove operator raft snapshot schedules shows the error.
+      - alert: GroveArchiveLags
+        expr: max by (job) (grove_archive_lag_seconds) > 60 or max by (job) (grove_archive_failing) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot write or follow its archive."
+          description: The loss of a site would lose more than seconds. The command grove operator archive status shows the error.
+      - alert: GroveArchiveGap
+        expr: time() - max by (job) (grove_archive_last_gap_timestamp_seconds) < 3600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.job }} has got a gap."
+          description: The moments in the gap cannot be restored. The command grove operator archive timelines shows it.
       - alert: GroveCertificateExpires
         # Nodes renew the certificates of their links by themselves.
         expr: grove_certificate_expiry_timestamp_seconds{certificate!="node"} - time() < 7 * 86400

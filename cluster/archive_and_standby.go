@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/archiver"
+	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+)
+
+func (n *Node) newArchiver() *archiver.Service {
+	return archiver.New(archiver.Config{
+		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
+		DataDir: n.cfg.DataDir, Now: n.cfg.Now,
+		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, Openers: n.archiveOpeners,
+		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
+			return n.backup.Install(ctx, m, how)
+		},
+		Freshness: func() (time.Duration, time.Time) { return n.stateAge(), n.freshness.resumed() },
+	})
+}
+
+// archiveOpeners returns the seal key of the local replica, in the forms that open its snapshots.
+func (n *Node) archiveOpeners() (o archive.Openers, err error) {
+	var ring *keyring.Ring
+	var k fsm.UnsealKeys
+	n.View(func(m *fsm.Machine) { ring, k = m.Keyring(), m.UnsealKeys() })
+	key, held := n.peers.tls.SealKeys().Find(ring.Last().Seal)
+	if !held {
+		return o, fsm.Errorf(fsm.Unavailable, "this node does not have the seal key yet: try again in a moment")
+	}
+	o = archive.Openers{Key: key, Wrapped: ring.Wrapped}
+	for i, set := range k.Sets() {
+		escrow := []keyring.Escrow{k.Escrow, k.NextEscrow}[i]
+		if escrow.IsZero() {
+			continue
+		}
+		r := seal.Recipient{Keys: set}
+		if r.Authenticator, err = n.keys.keyring.Open(set.Authenticator, []byte(authenticatorContext)); err != nil {
+			return o, err
+		}
+		o.Unseal = append(o.Unseal, archive.UnsealOpener{Recipient: r, Escrow: escrow})
+	}
+	return o, nil
+}
+
+// CheckServing returns an error if this node must not serve clients, because its cluster is not known to be
+// the primary. See archiver.Service.CheckServing.
+func (n *Node) CheckServing(ctx context.Context) error { return n.archiver.CheckServing(ctx) }
+
+// OpenArchive opens an archive with the given keys and those of this cluster. The caller closes it.
+func (n *Node) OpenArchive(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
+	return n.archiver.Open(ctx, access)
+}
+
+// PrepareArchive creates or checks the archive that a PutArchive is about to enable.
+func (n *Node) PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error {
+	return n.archiver.Prepare(ctx, access, takeOver)
+}
+
+// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
+func (n *Node) UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error) {
+	return n.archiver.Unlock(ctx, access)
+}
+
+// ArchiveTimelines returns the restorable moments of an archive.
+func (n *Node) ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error) {
+	a, err := n.OpenArchive(ctx, access)
+	if err != nil {
+		return nil, archiver.Refusal(err)
+	}
+	defer a.Close()
+	timelines, err := a.Timelines(ctx)
+	return timelines, archiver.Refusal(err)
+}
+
+// FlushArchive returns when the archive has every write that was acknowledged before the call.
+func (n *Node) FlushArchive(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallFlushArchive, nil)
+	return err
+}
+
+func (n *Node) serveFlushArchive(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, n.archiver.Flush(ctx)
+}
+
+// LocalArchiveStatus returns the progress of this node, which is zero unless it leads.
+func (n *Node) LocalArchiveStatus() fsm.ArchiveStatus { return n.archiver.Status() }
+
+// ArchiveStatus returns the progress of the leader.
+func (n *Node) ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error) {
+	return queryLeader[fsm.ArchiveStatus](ctx, n.leader, rpc.CallArchiveStatus, nil)
+}
+
+func (n *Node) serveArchiveStatus(context.Context, []byte) ([]byte, error) {
+	st := n.archiver.Status()
+	if st.Node == "" {
+		return nil, rpc.ErrNotLeader
+	}
+	return json.Marshal(st)
+}
+
+// forceArg is the argument of a forced promotion.
+const forceArg = "force"
+
+// PromoteStandby makes this cluster the primary of its archive. After fsm.Invalid it is still a standby.
+func (n *Node) PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, error) {
+	var arg []byte
+	if force {
+		arg = []byte(forceArg)
+	}
+	p, err := queryLeader[fsm.Promotion](ctx, n.leader, rpc.CallPromoteStandby, arg)
+	if err == nil && n.WaitIndex(ctx, p.Restore.Applied) != nil {
+		p.Warnings = append(p.Warnings, "this node has not received the promoted state yet")
+	}
+	return p, err
+}
+
+func (n *Node) servePromoteStandby(ctx context.Context, arg []byte) ([]byte, error) {
+	// A promotion that has begun goes on without its client, so that one site serves in the end.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.TimeoutOf(rpc.CallPromoteStandby))
+	defer cancel()
+	p, err := n.archiver.Promote(ctx, string(arg) == forceArg)
+	if err != nil {
+		return nil, err
+	}
+	p.Restore.Effects = nil // they compare with the standby's own state
+	return json.Marshal(p)
+}

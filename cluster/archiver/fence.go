@@ -1,0 +1,188 @@
+package archiver
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// MaxInterruption is the time without a leader after which a node may have missed a promotion. It
+	// exceeds an ordinary election, so a failover does not depend on the store.
+	MaxInterruption = 10 * time.Second
+	// lookWait is how long requests wait for a look at the claims.
+	lookWait = 2 * time.Second
+	// lookInterval is the pause between the looks of a primary with StopAfter.
+	lookInterval = 2 * time.Second
+)
+
+// fence holds what this node knows about claims.
+type fence struct {
+	last   atomic.Pointer[look]
+	wanted chan struct{} // wakes WatchClaims
+}
+
+// look is the outcome of reading the claims.
+type look struct {
+	began     time.Time
+	err       error
+	successor string // the cluster that has replaced this one, or ""
+	config    configVersion
+	// cleared is the start of the last look that found no successor.
+	cleared  time.Time
+	outdated chan struct{} // closed when a later look exists
+}
+
+// configVersion tells configurations apart. The revision alone starts again when an archive is enabled anew.
+type configVersion struct {
+	revision uint64
+	since    token.Instant
+}
+
+func versionOf(c fsm.ArchiveConfig) configVersion { return configVersion{c.Revision, c.RoleSince} }
+
+// covers reports whether the look is recent enough for a configuration, and for a node that has resumed.
+func (l *look) covers(c fsm.ArchiveConfig, resumed time.Time) bool {
+	return !l.began.Before(resumed) && l.config == versionOf(c)
+}
+
+// CheckServing returns an error if this node must not serve clients.
+//
+// A primary that has started, or was without a leader for MaxInterruption, waits for a look at the claims.
+// If the store does not answer, a cluster with a standby keeps refusing. Any other serves after lookWait.
+func (s *Service) CheckServing(ctx context.Context) error {
+	c := s.config()
+	age, resumed := s.cfg.Freshness()
+	// The replica of a node that has just started may not have the configuration yet.
+	if age == fsm.UnknownAge && s.cfg.Raft.Get() != nil || c.HasStandby && age > MaxInterruption {
+		if err := s.cfg.Node.Barrier(ctx); err != nil {
+			return err
+		}
+		c = s.config()
+		_, resumed = s.cfg.Freshness()
+	}
+	if c.Role != fsm.RolePrimary {
+		return roleError(c)
+	} else if !c.Enabled() {
+		return nil
+	}
+	l := s.awaitLook(ctx, c, resumed)
+	switch {
+	case l.successor != "" && l.config == versionOf(c):
+		c.Role, c.Successor = fsm.RoleReplaced, l.successor
+		return roleError(c)
+	case !c.HasStandby || l.clears(c, resumed):
+		return nil
+	}
+	// The error of the store is for the log, because the caller is not authenticated.
+	return fsm.Errorf(fsm.Unavailable, "this node serves nothing until it has read in the archive that its cluster "+
+		"is still the primary: see its log")
+}
+
+func roleError(c fsm.ArchiveConfig) error {
+	if c.Role == fsm.RoleReplaced {
+		return fsm.Errorf(fsm.Unavailable, "this cluster was replaced by cluster %s: send the request there", c.Successor)
+	}
+	return fsm.Errorf(fsm.Unavailable, "this cluster is a standby: send the request to the primary")
+}
+
+// clears reports whether a node of a cluster with a standby may serve.
+func (l *look) clears(c fsm.ArchiveConfig, resumed time.Time) bool {
+	return !l.cleared.Before(resumed) && (c.StopAfter == 0 || elapsed(l.cleared) < c.StopAfter)
+}
+
+// awaitLook returns the last look. It waits for a new one if that could change the decision.
+func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed time.Time) *look {
+	l := s.fence.last.Load()
+	if l.covers(c, resumed) || l.clears(c, resumed) {
+		return l
+	}
+	wait := lookWait
+	if !c.HasStandby {
+		wait -= time.Since(resumed)
+	}
+	for timeout := time.After(wait); wait > 0 && !l.covers(c, resumed); l = s.fence.last.Load() {
+		select {
+		case s.fence.wanted <- struct{}{}:
+		default:
+		}
+		select {
+		case <-l.outdated:
+		case <-timeout:
+			return l
+		case <-ctx.Done():
+			return l
+		}
+	}
+	return l
+}
+
+// WatchClaims looks at the claims whenever CheckServing needs that, until ctx ends.
+func (s *Service) WatchClaims(ctx context.Context) {
+	for ctx.Err() == nil {
+		c, l := s.config(), s.fence.last.Load()
+		age, resumed := s.cfg.Freshness()
+		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
+			(!l.covers(c, resumed) || l.successor != "" || c.HasStandby && l.cleared.Before(resumed) ||
+				c.StopAfter != 0 && elapsed(l.cleared) >= lookInterval) {
+			s.look(ctx, c, l)
+		}
+		select {
+		case <-s.fence.wanted:
+		case <-task.Tick(stepInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look) {
+	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
+	var claimant string
+	a, err := s.open(ctx, c, archive.Keys{})
+	if err == nil {
+		claimant, err = a.Claimant(ctx)
+		a.Close()
+	}
+	switch l.err = err; {
+	case err == nil && claimant != "" && claimant != s.clusterID():
+		l.successor, l.cleared = claimant, time.Time{}
+	case err == nil:
+		l.cleared = l.began
+	case previous.config == l.config:
+		l.successor = previous.successor
+	}
+	if err != nil && previous.err == nil && ctx.Err() == nil {
+		s.cfg.Logger.Error("failed to read in the archive whether this cluster was replaced", "error", err)
+	}
+	s.fence.last.Store(l)
+	close(previous.outdated)
+	if c.Successor = l.successor; c.Successor != "" {
+		if err := s.changeRole(ctx, c, fsm.RoleReplaced); err != nil {
+			s.cfg.Logger.Warn("failed to record that this cluster was replaced, will retry", "error", err)
+		}
+	}
+}
+
+// WhileServing runs f whenever this node may serve, until ctx ends. f must return when its context does.
+func (s *Service) WhileServing(ctx context.Context, f func(context.Context)) {
+	await := func(serving bool) bool {
+		for ctx.Err() == nil && (s.CheckServing(ctx) == nil) != serving {
+			task.Sleep(ctx, task.UntilTick(stepInterval))
+		}
+		return ctx.Err() == nil
+	}
+	for await(true) {
+		served, stop := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() { f(served) })
+		await(false)
+		stop()
+		running.Wait()
+	}
+}

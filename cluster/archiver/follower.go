@@ -1,0 +1,171 @@
+package archiver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// endCheckInterval is how often a follower lists the store, to tell a missing object from the end.
+	endCheckInterval = 15 * time.Second
+	// reloadInterval is how often a follower that damage has stopped looks for a base beyond it.
+	reloadInterval = 30 * time.Second
+)
+
+// follower replays the archive of a standby.
+type follower struct {
+	svc     *Service
+	archive *archive.Archive
+	config  configVersion   // that opened it
+	cursor  *archive.Cursor // nil without a state that can be trusted
+	damage  error           // that keeps the cursor from the end
+
+	checkedEnd, reloaded time.Time
+
+	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
+	// the search for them.
+	roots []token.Hash
+}
+
+func (f *follower) close() {
+	if f.archive != nil {
+		f.archive.Close()
+	}
+}
+
+func (f *follower) status() (st fsm.ArchiveStatus) {
+	if f.cursor == nil {
+		return st
+	}
+	m := f.cursor.Machine()
+	primary := m.Maintenance().Archive()
+	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
+	st.Complete, st.Expected = primary.Role == fsm.RoleDemoting, primary.HasStandby
+	return st
+}
+
+// step replays all that has arrived.
+func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
+	if err := f.connect(ctx, c); err != nil {
+		return err
+	}
+	if err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval); err != nil {
+		return err
+	}
+	return f.revokeDeadRoots(ctx, c)
+}
+
+// connect opens the archive again when the configuration has other credentials or keys. The cursor goes on.
+func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
+	if f.archive != nil && f.config == versionOf(c) {
+		return nil
+	}
+	a, err := f.svc.open(ctx, c, archive.Keys{Unwrap: f.svc.cfg.Seal.UnwrapSealKey})
+	if err != nil {
+		return err
+	}
+	f.close()
+	if f.archive, f.config, f.reloaded = a, versionOf(c), (time.Time{}); f.cursor != nil {
+		f.cursor.MoveTo(a)
+	}
+	return nil
+}
+
+func (f *follower) catchUp(ctx context.Context, confirmEnd bool) (err error) {
+	if f.cursor != nil {
+		err = f.advance(ctx, confirmEnd || f.damage != nil)
+		if _, damaged := errors.AsType[*archive.DamageError](err); !damaged {
+			f.damage = nil
+			return err
+		}
+		if f.damage = err; f.cursor.Failed() {
+			f.cursor = nil
+		}
+	}
+	if f.damage != nil && time.Since(f.reloaded) < reloadInterval {
+		return f.damage
+	}
+	return f.reload(ctx)
+}
+
+// advance moves the cursor to the end, through gaps and timelines.
+func (f *follower) advance(ctx context.Context, confirmEnd bool) (err error) {
+	for more := true; more && err == nil; {
+		if confirmEnd {
+			f.checkedEnd, err = time.Now(), f.cursor.Advance(ctx, archive.Target{}, archive.Hooks{})
+		} else {
+			err = f.cursor.Poll(ctx)
+		}
+		if err == nil {
+			more, err = f.cursor.NextSpan(ctx)
+		}
+	}
+	return err
+}
+
+// reload starts from the newest base. After damage it settles for the last good moment. It never goes back,
+// because the cursor may have the only copy of objects that the store has lost.
+func (f *follower) reload(ctx context.Context) error {
+	cursor, err := f.archive.Replay(ctx, archive.Target{})
+	damage, damaged := errors.AsType[*archive.DamageError](err)
+	if err != nil && !damaged {
+		return err
+	}
+	if f.reloaded = time.Now(); damaged {
+		if good := damage.LastGood; f.isAhead(good) {
+			cursor, _ = f.archive.Replay(ctx, archive.Target{Timeline: good.Timeline, Index: good.Index})
+			f.cursor = cmp.Or(cursor, f.cursor)
+		}
+		f.damage = err
+	} else if f.isAhead(cursor.Moment()) || cursor.Moment() == f.cursor.Moment() {
+		f.cursor, f.damage = cursor, nil
+		return f.advance(ctx, false)
+	}
+	return f.damage
+}
+
+func (f *follower) isAhead(m fsm.ArchiveMoment) bool {
+	if f.cursor == nil {
+		return m.Timeline != 0
+	}
+	at := f.cursor.Moment()
+	return cmp.Or(cmp.Compare(m.Timeline, at.Timeline), cmp.Compare(m.Index, at.Index)) > 0
+}
+
+// revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
+// standby, and one that the present primary has revoked must not.
+func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
+	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
+	if f.roots == nil {
+		own, err := f.svc.cfg.Replica.Freeze()
+		if err != nil {
+			return err
+		}
+		if f.roots = []token.Hash{}; own.Header().Salt != followed.ClusterIdentity().Salt {
+			return nil
+		}
+		for t := range own.TokensWithLogin(now, func(token.Login) bool { return true }) {
+			if t.HasPolicy(policy.Root) && t.Created <= c.RoleSince {
+				f.roots = append(f.roots, t.Hash)
+			}
+		}
+	}
+	for i := len(f.roots) - 1; i >= 0; i-- {
+		if _, alive := followed.Lookup(f.roots[i], now); alive {
+			continue
+		}
+		if _, err := f.svc.cfg.Proposer.Apply(ctx, &fsm.RevokeToken{Target: fsm.Target{Token: f.roots[i]}}); err != nil {
+			return fmt.Errorf("revoking a root token that the primary has revoked: %w", err)
+		}
+		f.roots = append(f.roots[:i], f.roots[i+1:]...)
+	}
+	return nil
+}

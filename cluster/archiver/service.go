@@ -1,0 +1,163 @@
+// Package archiver connects a cluster to its archive. On a primary, the leader ships the log. On any other
+// cluster, the leader follows the archive into an inert machine, which a promotion installs.
+//
+// # Contract
+//
+//   - The shipper only reads the log after it is applied. No request waits for it, or for the store.
+//   - A cluster that has seen a claim against it never serves again by itself: its role is replicated.
+//   - A node that starts or was cut off looks for claims before it serves. See CheckServing for what
+//     happens if the store does not answer.
+//
+// # Decisions
+//
+// The progress of the shipper is not replicated, because recording it would be a write to ship. Each
+// leader finds the end in the archive.
+//
+// A standby is an ordinary cluster with its own members, keys and log. The state of the primary is only
+// in its leader's memory, so nothing can act on it, and a promotion is a restore. A new leader reads
+// the newest base again.
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/propose"
+	"github.com/tokengrove/grove/cluster/replica"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Node is the read and write path of cluster.Node.
+type Node interface {
+	Barrier(context.Context) error
+	Propose(context.Context, fsm.Command) (fsm.Result, error)
+}
+
+// Config holds the dependencies of a Service. All fields are required.
+type Config struct {
+	Logger   hclog.Logger
+	Node     Node
+	Replica  *replica.Replica
+	Raft     *localraft.Handle
+	Proposer *propose.Proposer
+	DataDir  string
+	Now      func() time.Time
+
+	Keyring  backup.Keys
+	SealKeys func() seal.Keys
+	Seal     *seal.Keeper
+	// Openers describes the seal key of the local replica.
+	Openers func() (archive.Openers, error)
+	// Install is backup.Service.Install.
+	Install func(context.Context, *fsm.Machine, backup.Installation) (fsm.RestoreReport, error)
+	// Freshness returns the age of the replica, and when it last became current after MaxInterruption.
+	Freshness func() (age time.Duration, resumed time.Time)
+}
+
+// Service is the archive's part of a node.
+type Service struct {
+	cfg   Config
+	term  atomic.Pointer[term] // nil while this node does not lead
+	fence fence
+}
+
+// New returns a Service. Its owner runs WatchClaims, and Lead while the node leads.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg}
+	s.fence.wanted = make(chan struct{}, 1)
+	s.fence.last.Store(&look{outdated: make(chan struct{})})
+	return s
+}
+
+// config returns the configuration in the local replica.
+func (s *Service) config() (c fsm.ArchiveConfig) {
+	s.cfg.Replica.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+	return c
+}
+
+func (s *Service) clusterID() (id string) {
+	s.cfg.Replica.View(func(m *fsm.Machine) { id = m.ClusterIdentity().ClusterID })
+	return id
+}
+
+// ErrDisabled is the error for a cluster without an archive.
+var ErrDisabled = fsm.Errorf(fsm.Invalid, "this cluster has no archive: see `grove operator archive enable`")
+
+// Open opens an archive with the operator's keys, those of this cluster, and its seal.
+func (s *Service) Open(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
+	c := s.config()
+	if !access.Location.IsZero() {
+		c.Location = access.Location
+	} else if !c.Enabled() {
+		return nil, ErrDisabled
+	}
+	keys := archive.Keys{Unseal: access.UnsealKeys, Unwrap: s.cfg.Seal.UnwrapSealKey}
+	for _, text := range access.SealKeys {
+		key, err := seal.ParseKey(text)
+		if err != nil {
+			return nil, fsm.Errorf(fsm.Invalid, "seal_keys: %v", err)
+		}
+		keys.Seal = append(keys.Seal, key)
+	}
+	return s.open(ctx, c, keys)
+}
+
+// open adds the keys that this cluster holds to the given ones.
+func (s *Service) open(ctx context.Context, c fsm.ArchiveConfig, keys archive.Keys) (*archive.Archive, error) {
+	own := s.cfg.SealKeys()
+	keys.Seal = append(slices.Concat(keys.Seal, own.Others), own.Current)
+	if len(c.SealKeys) > 0 {
+		stored, err := s.cfg.Keyring.Open(c.SealKeys, []byte(fsm.ArchiveSealKeysContext))
+		if err != nil || len(stored)%seal.KeyLength != 0 {
+			return nil, errors.Join(errors.New("the stored keys of the archive cannot be decrypted"), err)
+		}
+		for key := range slices.Chunk(stored, seal.KeyLength) {
+			keys.Seal = append(keys.Seal, seal.Key(key))
+		}
+	}
+	store, err := s.openStore(c.Location)
+	if err != nil {
+		return nil, err
+	}
+	return archive.Open(ctx, store, keys)
+}
+
+func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {
+	var secret []byte
+	if l.S3 != nil && l.S3.AccessKeyID != "" {
+		var err error
+		if secret, err = s.cfg.Keyring.Open(l.S3.Secret, []byte(fsm.ArchiveSecretContext)); err != nil {
+			return nil, fmt.Errorf("aws_secret_access_key cannot be decrypted, so configure it again: %w", err)
+		}
+	}
+	return archive.OpenStore(l, string(secret), os.Getenv)
+}
+
+// changeRole replicates a role, unless the configuration has changed since c was read.
+func (s *Service) changeRole(ctx context.Context, c fsm.ArchiveConfig, role fsm.ArchiveRole) error {
+	c.Role = role
+	r, err := s.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: c})
+	if err != nil || r.Stale {
+		return err
+	}
+	s.cfg.Logger.Warn("the role of this cluster has changed", "role", role, "successor", c.Successor)
+	return r.Err()
+}
+
+// elapsed returns the time since t. It uses both clocks, because the monotonic one stops while a machine
+// is suspended, and the wall clock can be set back.
+func elapsed(t time.Time) time.Duration {
+	now := time.Now()
+	return max(now.Sub(t), now.Round(0).Sub(t))
+}

@@ -1,0 +1,77 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// Prepare makes sure that this cluster can write an archive, which it creates if the place is empty. With
+// takeOver, it claims one that has another writer.
+func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error {
+	a, err := s.Open(ctx, access)
+	if errors.Is(err, archive.ErrEmpty) {
+		return Refusal(s.create(ctx, access.Location))
+	} else if err != nil {
+		return Refusal(err)
+	}
+	defer a.Close()
+	_, err = s.newWriter(ctx, a)
+	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) ||
+		errors.Is(err, errForked) {
+		if !takeOver {
+			return fsm.Errorf(fsm.Invalid, "%v. Choose another folder, or take this one over with take_over=true, "+
+				"which stops the other cluster", err)
+		}
+		err = s.claim(ctx, a)
+	}
+	return Refusal(err)
+}
+
+func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
+	o, err := s.cfg.Openers()
+	if err != nil {
+		return err
+	}
+	store, err := s.openStore(l)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	return archive.Create(ctx, store, o)
+}
+
+func (s *Service) claim(ctx context.Context, a *archive.Archive) error {
+	o, err := s.cfg.Openers()
+	if err != nil {
+		return err
+	}
+	return a.Claim(ctx, s.clusterID(), o)
+}
+
+// Unlock returns the fsm.ArchiveConfig.SealKeys with which this cluster can follow an archive to its end.
+func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error) {
+	a, err := s.Open(ctx, access)
+	if err != nil {
+		return nil, Refusal(err)
+	}
+	defer a.Close()
+	if _, err := a.End(ctx); errors.Is(err, archive.ErrLocked) {
+		return nil, Refusal(err)
+	}
+	var keys []byte
+	for _, key := range a.SealKeys() {
+		keys = append(keys, key[:]...)
+	}
+	return s.cfg.Keyring.Seal(keys, []byte(fsm.ArchiveSealKeysContext))
+}
+
+// Refusal returns an error about an archive in a form that the operator gets to see.
+func Refusal(err error) error {
+	if _, ok := errors.AsType[*fsm.Error](err); ok || err == nil {
+		return err
+	}
+	return fsm.Errorf(fsm.Invalid, "%v", err)
+}

@@ -1,0 +1,294 @@
+package archiver
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// objectBytes is the size after which an object takes no further entry.
+	objectBytes = 8 << 20
+	// idleCheckInterval is how often an idle primary without a standby looks for a claim.
+	idleCheckInterval = 10 * time.Second
+	// maxSilence is how long a writer may trust its end of the chain without reading the store. After much
+	// longer, a successor could have pruned the object that occupies the next number.
+	maxSilence = time.Minute
+	// reconnectInterval is how often the shipper checks that the archive as a whole still exists.
+	reconnectInterval = time.Hour
+)
+
+// shipper copies the applied part of the log to the archive.
+type shipper struct {
+	svc   *Service
+	term  *term
+	tasks *upkeep
+
+	archive            *archive.Archive // nil after an error
+	writer             *archive.Writer
+	config             configVersion // that opened them
+	connected, contact time.Time
+
+	end archive.Position // as it was last known
+	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
+	afterRestore uint64
+}
+
+func newShipper(t *term) *shipper { return &shipper{svc: t.svc, term: t, tasks: newUpkeep(t)} }
+
+func (sh *shipper) close() {
+	sh.tasks.close()
+	sh.disconnect()
+}
+
+func (sh *shipper) disconnect() {
+	if sh.archive != nil {
+		sh.archive.Close()
+	}
+	sh.archive, sh.writer = nil, nil
+}
+
+func (sh *shipper) status() fsm.ArchiveStatus {
+	st := fsm.ArchiveStatus{Last: sh.end.To, LastBase: sh.end.LastBase, Error: sh.tasks.failure()}
+	if sh.end.AfterGap {
+		st.LastGap = sh.end.From.At
+	}
+	return st
+}
+
+// step ships all that was applied before the call, and completes a change of the role.
+func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
+	err := sh.attempt(ctx, c)
+	if errors.Is(err, fs.ErrExist) { // an earlier leader, an earlier attempt or a successor was there
+		err = sh.attempt(ctx, c)
+	}
+	if replaced, ok := errors.AsType[*archive.ReplacedError](err); ok {
+		c.Successor = replaced.Successor
+		return errors.Join(err, sh.svc.changeRole(ctx, c, fsm.RoleReplaced))
+	}
+	if err == nil && c.Role == fsm.RoleDemoting {
+		return sh.svc.changeRole(ctx, c, fsm.RoleStandby)
+	}
+	return err
+}
+
+func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error) {
+	if sh.writer == nil || sh.config != versionOf(c) ||
+		elapsed(sh.contact) > maxSilence || elapsed(sh.connected) > reconnectInterval {
+		err = sh.connect(ctx, c)
+	}
+	if err == nil {
+		err = sh.ship(ctx, c)
+		sh.end = sh.writer.End()
+	}
+	if err != nil {
+		sh.disconnect()
+		return err
+	}
+	sh.tasks.pruneIfDue(sh.archive, c.Retention)
+	return nil
+}
+
+func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error) {
+	sh.disconnect()
+	if sh.archive, err = sh.svc.open(ctx, c, archive.Keys{}); err != nil {
+		return err
+	}
+	if sh.writer, err = sh.svc.newWriter(ctx, sh.archive); err != nil {
+		return err
+	}
+	sh.config, sh.connected, sh.contact = versionOf(c), time.Now(), time.Now()
+	return nil
+}
+
+// errForked is wrapped if the archive has a log of this cluster that the local one does not continue.
+var errForked = errors.New("the archive has writes of this cluster that its log lacks: a copy of the cluster " +
+	"writes there, or this one was recovered from an earlier state")
+
+// newWriter returns a writer if the local log continues the archive, or may begin a timeline in it.
+func (s *Service) newWriter(ctx context.Context, a *archive.Archive) (*archive.Writer, error) {
+	cluster := s.clusterID()
+	w, err := a.NewWriter(ctx, archive.WriterConfig{Cluster: cluster, TempDir: s.cfg.DataDir})
+	if err != nil {
+		return nil, err
+	}
+	end, at := w.End(), s.logPosition()
+	mark := s.markOf(end.To.Index)
+	unknown := mark == archive.Mark{} || end.Mark == archive.Mark{}
+	if end.Cluster == cluster && !end.Claimed && end.StoreEpoch > at.storeEpoch ||
+		w.Continues(at.storeEpoch) && (end.To.Index > at.index || !unknown && mark != end.Mark) {
+		return nil, fmt.Errorf("%w; the archive ends at %v", errForked, end.To)
+	}
+	return w, nil
+}
+
+// logPosition is the end of the applied log.
+type logPosition struct {
+	index, storeEpoch uint64
+	at                token.Instant
+}
+
+func (s *Service) logPosition() (p logPosition) {
+	s.cfg.Replica.View(func(m *fsm.Machine) {
+		p = logPosition{m.Index(), m.Maintenance().LastRestore().StoreEpoch, m.Now(0)}
+	})
+	return p
+}
+
+func (s *Service) readLog(index uint64) (l raft.Log, err error) {
+	if err := s.cfg.Raft.Store().GetLog(index, &l); err != nil {
+		return l, err
+	}
+	return l, raftlog.VerifyChecksum(&l)
+}
+
+// markOf returns zero for an entry that the log does not have.
+func (s *Service) markOf(index uint64) archive.Mark {
+	l, err := s.readLog(index)
+	if err != nil {
+		return archive.Mark{}
+	}
+	return markOf(&l)
+}
+
+func markOf(l *raft.Log) archive.Mark {
+	h := sha256.New()
+	h.Write(binary.BigEndian.AppendUint64(nil, l.Term))
+	h.Write(l.Data)
+	return archive.Mark(h.Sum(nil))
+}
+
+func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
+	to, w := sh.svc.logPosition(), sh.writer
+	if w.Continues(to.storeEpoch) && w.End().To.Index == to.index {
+		return sh.checkIdle(ctx, c)
+	}
+	var base *fsm.Frozen
+	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(to.at.Sub(w.End().LastBase) >= c.BaseInterval) {
+		var err error
+		if base, err = sh.svc.cfg.Replica.Freeze(); err != nil {
+			return err
+		}
+		to.index, to.storeEpoch = base.Index(), base.LastRestore().StoreEpoch
+	}
+	if err := sh.setKeys(ctx); err != nil {
+		return err
+	}
+	if !w.Continues(to.storeEpoch) {
+		base = nil
+		if err := sh.beginTimeline(ctx, to.storeEpoch); err != nil {
+			return err
+		}
+	}
+	for w.Continues(to.storeEpoch) && w.End().To.Index < to.index {
+		if err := sh.shipObject(ctx, to.index, base); err != nil {
+			return err
+		}
+		sh.contact = time.Now()
+	}
+	return nil
+}
+
+// setKeys runs after the end of the entries is chosen, so that its keys are not older than any of them.
+func (sh *shipper) setKeys(ctx context.Context) error {
+	o, err := sh.svc.cfg.Openers()
+	if err != nil {
+		return err
+	}
+	return sh.writer.SetKeys(ctx, o)
+}
+
+// checkIdle finds the claim that a write would have run into.
+func (sh *shipper) checkIdle(ctx context.Context, c fsm.ArchiveConfig) error {
+	if !c.HasStandby && elapsed(sh.contact) < idleCheckInterval {
+		return nil
+	}
+	overtaken, err := sh.writer.Overtaken(ctx)
+	if overtaken {
+		return fmt.Errorf("another node has written to the archive: %w", fs.ErrExist)
+	}
+	sh.contact = time.Now()
+	return err
+}
+
+// beginTimeline uses the restored state for the first attempt only, because it is a second copy in memory.
+func (sh *shipper) beginTimeline(ctx context.Context, storeEpoch uint64) error {
+	r := sh.term.restored.Swap(nil)
+	if r == nil || r.image == nil || r.image.LastRestore().StoreEpoch != storeEpoch {
+		return sh.beginSpan(ctx)
+	}
+	err := sh.writer.Begin(ctx, r.image, archive.Mark{}, r.at)
+	if err == nil {
+		sh.afterRestore = r.firstEntry
+	}
+	return err
+}
+
+// beginSpan begins a timeline, or continues one after a gap, with the present state.
+func (sh *shipper) beginSpan(ctx context.Context) error {
+	f, err := sh.svc.cfg.Replica.Freeze()
+	if err == nil {
+		err = sh.setKeys(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	sh.afterRestore = 0
+	return sh.writer.Begin(ctx, f, sh.svc.markOf(f.Index()), 0)
+}
+
+// shipObject adds the next entries up to the index last. base is nil, or the state at that index.
+func (sh *shipper) shipObject(ctx context.Context, last uint64, base *fsm.Frozen) error {
+	entries, mark, size, err := sh.readEntries(last)
+	if err != nil {
+		sh.svc.cfg.Logger.Warn("the log no longer has the entries that the archive lacks: the archive gets a gap",
+			"after", sh.writer.End().To, "error", err)
+		return sh.beginSpan(ctx)
+	}
+	sh.tasks.shipped += size
+	if base == nil || entries[len(entries)-1].Index != last {
+		return sh.writer.Append(ctx, entries, mark)
+	}
+	upload, err := sh.writer.AppendWithBase(ctx, entries, mark, base)
+	if err == nil {
+		sh.tasks.uploadBase(upload)
+	}
+	return err
+}
+
+// readEntries returns at least one entry. It leaves out those that Raft does not pass to the machine.
+func (sh *shipper) readEntries(last uint64) (entries []archive.Entry, mark archive.Mark, size int64, err error) {
+	end := sh.writer.End()
+	if end.Mark != mark && sh.svc.markOf(end.To.Index) != end.Mark {
+		return nil, mark, 0, fmt.Errorf("entry %d is gone", end.To.Index) // and with it the proof of one history
+	}
+	var final raft.Log
+	for i := max(end.To.Index+1, sh.afterRestore); i <= last && size < objectBytes && len(entries) < archive.MaxEntries; i++ {
+		l, err := sh.svc.readLog(i)
+		if err != nil {
+			return nil, mark, 0, fmt.Errorf("entry %d: %w", i, err)
+		}
+		switch l.Type {
+		case raft.LogCommand:
+			entries, final = append(entries, archive.Entry{Index: i, Data: l.Data}), l
+			size += int64(len(l.Data))
+		case raft.LogConfiguration:
+			entries, final = append(entries, archive.Entry{Index: i}), l
+		}
+	}
+	if len(entries) == 0 {
+		return nil, mark, 0, fmt.Errorf("the log has no entry up to %d", last)
+	}
+	return entries, markOf(&final), size, nil
+}

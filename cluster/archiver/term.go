@@ -1,0 +1,195 @@
+package archiver
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// stepInterval is how often the leader ships its log, or looks for new objects.
+	stepInterval = time.Second
+	// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
+	restoreFlushTimeout = 5 * time.Second
+)
+
+// term is the work of one leadership.
+type term struct {
+	svc *Service
+	ctx context.Context // ends with the leadership
+
+	// turn guards the next three fields. At most one of shipper and follower exists.
+	turn     task.Semaphore
+	config   fsm.ArchiveConfig // for which they were made
+	shipper  *shipper
+	follower *follower
+
+	restored atomic.Pointer[restoredState]
+
+	mu       sync.Mutex
+	status   fsm.ArchiveStatus // without the lag
+	caughtUp time.Time
+}
+
+// restoredState is the state that this leader is restoring.
+type restoredState struct {
+	image      *fsm.Frozen
+	at         token.Instant
+	firstEntry uint64 // the index of the first log entry after it
+}
+
+// Lead ships or follows until ctx, the leadership, ends.
+func (s *Service) Lead(ctx context.Context) {
+	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), caughtUp: time.Now()}
+	s.term.Store(t)
+	defer s.term.CompareAndSwap(t, nil)
+	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(stepInterval)) {
+		t.exclusively(ctx, t.step) // the status and the log have the error
+	}
+	t.turn <- struct{}{}
+	t.reset(fsm.ArchiveConfig{})
+}
+
+// exclusively runs f with the shipper or the follower of the present configuration.
+func (t *term) exclusively(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, cancel)()
+	select {
+	case t.turn <- struct{}{}:
+		defer t.turn.Release()
+	case <-ctx.Done():
+		return rpc.ErrBusy
+	}
+	c := t.svc.config()
+	if !c.Location.SamePlace(t.config.Location) || follows(c) != follows(t.config) {
+		t.reset(c)
+	}
+	t.config = c
+	return f(ctx)
+}
+
+// follows reports whether a cluster follows its archive.
+func follows(c fsm.ArchiveConfig) bool {
+	return c.Role == fsm.RoleStandby || c.Role == fsm.RoleReplaced
+}
+
+func (t *term) reset(c fsm.ArchiveConfig) {
+	if t.shipper != nil {
+		t.shipper.close()
+	}
+	if t.follower != nil {
+		t.follower.close()
+	}
+	t.shipper, t.follower = nil, nil
+	if follows(c) {
+		t.follower = &follower{svc: t.svc}
+	} else if c.Enabled() {
+		t.shipper = newShipper(t)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.status, t.caughtUp = fsm.ArchiveStatus{}, time.Now()
+}
+
+// step ships or replays all that there is, and records the outcome.
+func (t *term) step(ctx context.Context) (err error) {
+	var st fsm.ArchiveStatus
+	begin, applied := time.Now(), t.svc.cfg.Replica.Applied()
+	switch {
+	case t.shipper != nil:
+		err = t.shipper.step(ctx, t.config)
+		st = t.shipper.status()
+	case t.follower != nil:
+		err = t.follower.step(ctx, t.config)
+		st = t.follower.status()
+	default:
+		t.restored.Store(nil)
+		return ErrDisabled
+	}
+	if ctx.Err() != nil {
+		return err
+	} else if err != nil {
+		st.Error = err.Error()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if st.Error != "" && t.status.Error == "" {
+		t.svc.cfg.Logger.Error("failed to write or read the archive, will retry", "error", st.Error)
+	} else if st.Error == "" && t.status.Error != "" {
+		t.svc.cfg.Logger.Info("the archive works again")
+	}
+	if t.status = st; err == nil || t.shipper != nil && st.Last.Index == applied {
+		t.caughtUp = begin
+	}
+	return err
+}
+
+// Status returns the progress of this node. It is zero unless the node leads.
+func (s *Service) Status() fsm.ArchiveStatus {
+	t := s.term.Load()
+	if t == nil {
+		return fsm.ArchiveStatus{}
+	}
+	c, applied := s.config(), s.cfg.Replica.Applied()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	st := t.status
+	st.Node = s.cfg.Raft.ID()
+	if c.Enabled() && (follows(c) || st.Last.Index != applied) {
+		st.Lag = time.Since(t.caughtUp)
+	}
+	if c.Enabled() && !follows(c) && st.Last.Index != 0 {
+		st.LagEntries = applied - min(applied, st.Last.Index)
+	}
+	return st
+}
+
+// Flush returns when the archive has all entries that this node, the leader, has applied. It proposes
+// nothing as long as the cluster stays the primary.
+func (s *Service) Flush(ctx context.Context) error {
+	t := s.term.Load()
+	if t == nil {
+		return rpc.ErrNotLeader
+	}
+	switch c := s.config(); {
+	case !c.Enabled():
+		return rpc.RefusedError(ErrDisabled.Error())
+	case follows(c):
+		return rpc.RefusedError("this cluster is not the primary of its archive")
+	}
+	switch err := t.exclusively(ctx, t.step); {
+	case t.ctx.Err() != nil:
+		return rpc.ErrNotLeader
+	case err != nil:
+		return rpc.RefusedError(fmt.Sprintf("the archive lacks the end of the log: %v", err))
+	}
+	return nil
+}
+
+// FlushBeforeRestore is Flush for a leader that is about to delete its log.
+func (s *Service) FlushBeforeRestore(ctx context.Context) {
+	if c := s.config(); !c.Enabled() || follows(c) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreFlushTimeout)
+	defer cancel()
+	if err := s.Flush(ctx); err != nil {
+		s.cfg.Logger.Warn("the timeline before the restore will lack its last entries", "error", err)
+	}
+}
+
+// NoteRestore offers the state that this leader is about to restore as the base of the next timeline.
+// Without it, that timeline would begin some entries later. A nil image withdraws the offer.
+func (s *Service) NoteRestore(image *fsm.Frozen, firstEntry uint64) {
+	if t := s.term.Load(); t != nil {
+		t.restored.Store(&restoredState{image, token.InstantOf(s.cfg.Now()), firstEntry})
+	}
+}

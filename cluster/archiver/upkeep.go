@@ -1,0 +1,117 @@
+package archiver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// A base is due before its interval when the log since the last one has minBaseBytes, and baseFactor
+	// times the size of that base. This bounds both the time of a replay and the share of the bases.
+	minBaseBytes = 256 << 20
+	baseFactor   = 4
+	// retryInterval is the pause after a base or a pruning has failed.
+	retryInterval = time.Minute
+	// maxPruneInterval is the longest time between two prunings.
+	maxPruneInterval = time.Hour
+)
+
+// upkeep uploads bases and prunes the archive in the background, so that the log keeps flowing.
+type upkeep struct {
+	svc     *Service
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	shipped int64 // bytes of entries since the last base; only the shipper uses it
+
+	mu          sync.Mutex
+	base, prune job
+	baseSize    int64
+}
+
+// job is the last run of a background task.
+type job struct {
+	running bool
+	ended   time.Time
+	err     error
+}
+
+func newUpkeep(t *term) *upkeep {
+	u := &upkeep{svc: t.svc}
+	u.ctx, u.cancel = context.WithCancel(t.ctx)
+	return u
+}
+
+func (u *upkeep) close() {
+	u.cancel()
+	u.running.Wait()
+}
+
+// failure returns the error of a task whose last run has failed, or "".
+func (u *upkeep) failure() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err := cmp.Or(u.base.err, u.prune.err); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// start runs a task. The caller holds u.mu.
+func (u *upkeep) start(j *job, action string, run func() error) {
+	j.running = true
+	u.running.Go(func() {
+		err := run()
+		if err != nil {
+			err = fmt.Errorf("%s: %w", action, err)
+		}
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		*j = job{ended: time.Now(), err: err}
+	})
+}
+
+func (u *upkeep) baseDue(intervalOver bool) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return !u.base.running && (intervalOver || u.shipped >= max(minBaseBytes, baseFactor*u.baseSize) ||
+		u.base.err != nil && time.Since(u.base.ended) >= retryInterval)
+}
+
+func (u *upkeep) uploadBase(upload archive.BaseUpload) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.shipped = 0
+	u.start(&u.base, "uploading a base snapshot", func() error {
+		size, err := upload(u.ctx)
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		u.baseSize = size
+		return err
+	})
+}
+
+func (u *upkeep) pruneIfDue(a *archive.Archive, retention time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	interval := min(retention/4, maxPruneInterval)
+	if u.prune.err != nil {
+		interval = min(interval, retryInterval)
+	}
+	if u.prune.running || time.Since(u.prune.ended) < interval {
+		return
+	}
+	u.start(&u.prune, "pruning", func() error {
+		deleted, err := a.Prune(u.ctx, token.InstantOf(u.svc.cfg.Now().Add(-retention)))
+		if deleted > 0 {
+			u.svc.cfg.Logger.Info("pruned the archive", "objects", deleted)
+		}
+		return err
+	})
+}

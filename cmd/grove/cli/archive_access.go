@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+const locationHelp = "LOCATION is s3://BUCKET/FOLDER, or the absolute path of a folder that all nodes share. " +
+	"The servers use the AWS credentials of their own environment, unless -s3-send-credentials is given."
+
+// accessFlags say how the servers reach and open an archive.
+type accessFlags struct {
+	s3              s3Flags
+	sendCredentials bool
+	keysFile        string
+}
+
+func (f *accessFlags) register(c *cobra.Command) {
+	f.s3.register(c)
+	fl := c.Flags()
+	fl.Lookup("s3-region").Usage = "region of the bucket, also AWS_REGION (default us-east-1)"
+	fl.BoolVar(&f.sendCredentials, "s3-send-credentials", false,
+		"give the servers AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of this shell")
+	fl.StringVar(&f.keysFile, "keys-file", "",
+		"file with the unseal keys or the seal key of the archive's cluster, one on each line; - asks for them")
+}
+
+// fields returns the fields of a request for the archive at a location, or for the configured one if that is "".
+func (f *accessFlags) fields(s *session, location string) (map[string]any, error) {
+	fields := map[string]any{}
+	switch {
+	case isS3URL(location):
+		if err := f.addBucket(s, fields, location); err != nil {
+			return nil, err
+		}
+	case f.s3 != s3Flags{} || f.sendCredentials:
+		return nil, errors.New("the flags for S3 need a location of the form s3://BUCKET/FOLDER")
+	case location != "":
+		fields["storage_type"], fields["path_prefix"] = "local", location
+	}
+	keys, err := f.readKeys(s)
+	byField := map[string][]string{}
+	for _, key := range keys {
+		name := "unseal_keys"
+		if strings.HasPrefix(key, "gsk.") {
+			name = "seal_keys"
+		}
+		byField[name] = append(byField[name], key)
+		fields[name] = byField[name]
+	}
+	return fields, err
+}
+
+func (f *accessFlags) addBucket(s *session, fields map[string]any, location string) error {
+	t, folder, err := f.s3.target(s.env, location)
+	maps.Copy(fields, map[string]any{
+		"storage_type": "aws-s3", "path_prefix": folder, "aws_s3_bucket": t.Bucket, "aws_s3_region": t.Region,
+		"aws_s3_endpoint": t.Endpoint, "aws_s3_ca_cert": t.CACert, "aws_s3_force_path_style": t.PathStyle,
+	})
+	if err != nil || !f.sendCredentials {
+		return err
+	}
+	if s.env.Getenv("AWS_ACCESS_KEY_ID") == "" {
+		return errors.New("-s3-send-credentials needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment")
+	}
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+		fields[strings.ToLower(name)] = s.env.Getenv(name)
+	}
+	return nil
+}
+
+func (f *accessFlags) readKeys(s *session) (keys []string, err error) {
+	if f.keysFile == "" {
+		return nil, nil
+	} else if f.keysFile != "-" {
+		text, err := textfile.Read(f.keysFile)
+		return strings.Fields(text), err
+	}
+	for {
+		if s.canConfirm() {
+			fmt.Fprint(s.env.Stderr, "Unseal key or seal key (hidden; an empty line ends the list): ")
+		}
+		line, err := s.readSecret()
+		if line = strings.TrimSpace(line); err != nil || line == "" {
+			return keys, err
+		}
+		keys = append(keys, line)
+	}
+}
+
+// optionalArg returns the only argument, or "".
+func optionalArg(args []string) string { return strings.Join(args, "") }

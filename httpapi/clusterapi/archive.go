@@ -1,0 +1,253 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Archive writes or follows the archive of the cluster.
+type Archive interface {
+	// CheckServing returns an error if this node must not serve clients.
+	CheckServing(ctx context.Context) error
+	// PrepareArchive creates an archive, or checks that the cluster may write to it. takeOver claims it.
+	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error
+	// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
+	UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error)
+	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
+	// FlushArchive returns when the archive has all acknowledged writes.
+	FlushArchive(ctx context.Context) error
+	// ArchiveStatus asks the leader. LocalArchiveStatus is zero on other nodes.
+	ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error)
+	LocalArchiveStatus() fsm.ArchiveStatus
+	PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, error)
+}
+
+const (
+	defaultRetention    = 7 * 24 * time.Hour
+	defaultBaseInterval = time.Hour
+)
+
+var (
+	archiveFeature = request.Feature{Name: "an archive", Since: fsm.ArchiveVersion}
+
+	// accessFields name an archive, and the keys that open it.
+	accessFields = s3Fields.With(engine.Fields{
+		"storage_type": engine.Text, "path_prefix": engine.Text,
+		"unseal_keys": engine.Strings, "seal_keys": engine.Strings,
+	})
+	archiveFields = accessFields.With(engine.Fields{
+		"retention": engine.Seconds, "base_interval": engine.Seconds,
+		"has_standby": engine.Boolean, "stop_after": engine.Seconds, "take_over": engine.Boolean,
+	})
+	forceFields = engine.Fields{"force": engine.Boolean}
+)
+
+func (a *API) archiveRoutes() []request.Route {
+	// These writes use the store before they propose, which a revoked token must not cause.
+	write := func(fields engine.Fields, h request.Handler) request.Operation {
+		op := request.Write(fields, a.withArchive(h)).Needs(archiveFeature)
+		op.BarrierFirst = true
+		return op
+	}
+	query := func(fields engine.Fields, h request.Handler) request.Operation {
+		return request.Query(fields, a.withArchive(h)).Needs(archiveFeature)
+	}
+	return []request.Route{
+		{Path: "sys/storage/raft/archive/config", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Read:   request.Read(readArchive),
+			acl.Update: write(archiveFields, a.writeArchive),
+			acl.Delete: write(forceFields, deleteArchive),
+		}},
+		{Path: "sys/storage/raft/archive/status", Workload: request.WithoutQuorum, Ops: request.Ops{
+			acl.Read: request.Read(a.withArchive(a.readArchiveStatus)),
+		}},
+		{Path: "sys/storage/raft/archive/timelines", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Read:   query(nil, a.listTimelines),
+			acl.Update: query(accessFields, a.listTimelines),
+		}},
+		{Path: "sys/storage/raft/standby/follow", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: write(accessFields, a.follow),
+		}},
+		{Path: "sys/storage/raft/standby/demote", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: write(nil, a.demote),
+		}},
+		{Path: "sys/storage/raft/standby/promote", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: query(forceFields, a.promote),
+		}},
+	}
+}
+
+func (a *API) withArchive(h request.Handler) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
+		if a.Archive == nil {
+			return nil, apierror.ErrUnsupportedPath
+		}
+		return h(rq)
+	}
+}
+
+func archiveConfig(n *request.Node) (c fsm.ArchiveConfig) {
+	n.Store.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+	return c
+}
+
+// readAccess decodes the accessFields. The location is zero if the request has none.
+func readAccess(rq *request.Context) (access fsm.ArchiveAccess, err error) {
+	f, l := rq.Fields, &access.Location
+	access.UnsealKeys, access.SealKeys = f.Strings("unseal_keys"), f.Strings("seal_keys")
+	switch storage, prefix := f.Text("storage_type"), f.Text("path_prefix"); {
+	case storage == "" && prefix == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(s3Fields)), f.Has):
+		return access, nil
+	case storage == "local" && (!filepath.IsAbs(prefix) || strings.ContainsRune(prefix, 0)):
+		return access, apierror.BadRequest("path_prefix %q: want the absolute path of a directory", prefix)
+	case storage == "local" && f.Text("aws_s3_bucket") != "":
+		return access, apierror.BadRequest("aws_s3_bucket needs storage_type=aws-s3")
+	case storage == "local":
+		l.PathPrefix = filepath.Clean(prefix)
+		return access, nil
+	case storage == "aws-s3":
+		l.PathPrefix, l.S3 = strings.Trim(prefix, "/"), s3TargetOf(f)
+		return access, cmp.Or(checkS3Prefix(prefix, ""), checkS3Target(l.S3),
+			readS3Secret(rq, l.S3, archiveConfig(rq.Node).Location.S3, []byte(fsm.ArchiveSecretContext)))
+	default:
+		return access, apierror.BadRequest(`storage_type %q: only "local" and "aws-s3" are allowed, `+
+			"and a location is always given as a whole", storage)
+	}
+}
+
+// readLocation returns the configuration of the cluster with the location of the request, if it has one.
+func readLocation(rq *request.Context) (fsm.ArchiveConfig, fsm.ArchiveAccess, error) {
+	c := archiveConfig(rq.Node)
+	access, err := readAccess(rq)
+	if !c.Enabled() {
+		c.Retention, c.BaseInterval = defaultRetention, defaultBaseInterval
+	}
+	if c.Location = cmp.Or(access.Location, c.Location); err == nil && !c.Enabled() {
+		err = apierror.BadRequest("this cluster has no archive yet: storage_type and path_prefix are needed")
+	}
+	return c, access, err
+}
+
+// writeArchive enables the archive, or changes the settings that the request has.
+func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
+	c, access, err := readLocation(rq)
+	if err != nil {
+		return nil, err
+	}
+	if c.Role != fsm.RolePrimary {
+		return nil, apierror.BadRequest("this cluster is not the primary: " +
+			"change its location or keys with `grove operator standby follow`")
+	}
+	readArchiveSettings(rq.Fields, &c)
+	if err := c.Check(); err != nil {
+		return nil, apierror.BadRequest("%v", err)
+	}
+	// The other settings can be changed while the store is down.
+	if takeOver := rq.Fields.Boolean("take_over"); takeOver || !access.Location.IsZero() {
+		access.Location = c.Location
+		if err := a.Archive.PrepareArchive(rq.Ctx, access, takeOver); err != nil {
+			return nil, err
+		}
+	}
+	warnOfArchiveKeys(rq)
+	return putArchive(rq, c)
+}
+
+func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
+	for name, d := range map[string]*time.Duration{
+		"retention": &c.Retention, "base_interval": &c.BaseInterval, "stop_after": &c.StopAfter,
+	} { // order: each sets its own field
+		if f.Has(name) {
+			*d = f.Seconds(name)
+		}
+	}
+	if f.Has("has_standby") {
+		if c.HasStandby = f.Boolean("has_standby"); !c.HasStandby && !f.Has("stop_after") {
+			c.StopAfter = 0
+		}
+	}
+}
+
+func warnOfArchiveKeys(rq *request.Context) {
+	var keys fsm.SnapshotKeys
+	rq.Node.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })
+	if keys.NeedsSealKey() {
+		rq.Warn("only the seal key opens this archive: save the output of `grove operator seal-key`, " +
+			"or get unseal keys with `grove operator rekey`")
+	}
+}
+
+func putArchive(rq *request.Context, c fsm.ArchiveConfig) (*wire.Response, error) {
+	_, err := rq.Propose(&fsm.PutArchive{Caller: rq.CommandCaller(), Config: c})
+	return nil, err
+}
+
+// deleteArchive stops writing or following the archive, and deletes no object.
+func deleteArchive(rq *request.Context) (*wire.Response, error) {
+	c := archiveConfig(rq.Node)
+	if c.Role != fsm.RolePrimary && !rq.Fields.Boolean("force") {
+		return nil, apierror.BadRequest("this cluster is not the primary, and without the archive it would serve its " +
+			"own outdated state: use `grove operator standby promote`, or force=true if that is what you want")
+	}
+	return putArchive(rq, fsm.ArchiveConfig{Revision: c.Revision})
+}
+
+func readArchive(rq *request.Context) (*wire.Response, error) {
+	c := archiveConfig(rq.Node)
+	if !c.Enabled() {
+		return nil, apierror.ErrNotFound
+	}
+	data := map[string]any{
+		"storage_type": "local", "path_prefix": c.Location.PathPrefix, "has_standby": c.HasStandby,
+		"retention": wire.Seconds(c.Retention), "base_interval": wire.Seconds(c.BaseInterval),
+		"stop_after": wire.Seconds(c.StopAfter),
+	}
+	if c.Location.S3 != nil {
+		addS3Fields(data, c.Location.S3)
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func locationURL(l fsm.ArchiveLocation) string {
+	if l.S3 != nil {
+		return "s3://" + path.Join(l.S3.Bucket, l.PathPrefix)
+	}
+	return fileURL(l.PathPrefix)
+}
+
+func (a *API) listTimelines(rq *request.Context) (*wire.Response, error) {
+	access, err := readAccess(rq)
+	if err != nil {
+		return nil, err
+	}
+	timelines, err := a.Archive.ArchiveTimelines(rq.Ctx, access)
+	if err != nil {
+		return nil, err
+	}
+	list := wire.ArchiveTimelines{Spans: []wire.ArchiveSpan{}}
+	for _, t := range timelines {
+		for _, s := range t.Spans {
+			list.Spans = append(list.Spans, wire.ArchiveSpan{
+				ClusterID: t.ClusterID, From: describeMoment(s.From), To: describeMoment(s.To),
+			})
+		}
+	}
+	return &wire.Response{Data: list, MountType: "system"}, nil
+}
+
+func describeMoment(m fsm.ArchiveMoment) wire.ArchiveMoment {
+	return wire.ArchiveMoment{Timeline: m.Timeline, Index: m.Index, Time: formatInstant(m.At)}
+}

@@ -1,0 +1,61 @@
+package clusterapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// readArchiveStatus shows the role also without a leader.
+func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
+	c := archiveConfig(rq.Node)
+	var st fsm.ArchiveStatus
+	if c.Enabled() {
+		var err error
+		if st, err = a.Archive.ArchiveStatus(rq.Ctx); err != nil {
+			st.Error = err.Error()
+		}
+	}
+	if st.Primary != "" && !st.Expected {
+		rq.Warn("the primary does not expect a standby, so after a promotion it would serve again if it cannot " +
+			"reach the archive: run `grove operator archive enable -has-standby` there")
+	}
+	return &wire.Response{MountType: "system", Data: wire.ArchiveStatus{
+		Enabled: c.Enabled(), Location: locationURL(c.Location),
+		Role: c.Role.String(), RoleSince: formatInstant(c.RoleSince), Successor: c.Successor,
+		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(st.Last.At),
+		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
+		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
+		Primary: st.Primary, VerifiedIndex: st.Verified, Complete: st.Complete,
+	}}, nil
+}
+
+// servesNow reports whether this node would take the request of a client.
+func (a *API) servesNow(rq *request.Context) bool {
+	ctx, cancel := context.WithTimeout(rq.Ctx, catchUpTimeout)
+	defer cancel()
+	return a.Archive == nil || a.Archive.CheckServing(ctx) == nil
+}
+
+// collectArchive yields the role of the cluster, and on the leader its progress.
+func (a *API) collectArchive(n *request.Node, yield func(metric.Metric)) {
+	c := archiveConfig(n)
+	if a.Archive == nil || !c.Enabled() {
+		return
+	}
+	yield(metric.Metric{ID: metric.ArchiveRole, LabelValue: c.Role.String(), Value: 1})
+	st := a.Archive.LocalArchiveStatus()
+	if st.Node == "" {
+		return
+	}
+	yield(metric.Metric{ID: metric.ArchiveLag, Value: st.Lag.Seconds()})
+	yield(metric.Metric{ID: metric.ArchiveLagEntries, Value: float64(st.LagEntries)})
+	yield(metric.Metric{ID: metric.ArchiveFailing, Value: float64(min(1, len(st.Error)))})
+	if st.LastGap != 0 {
+		yield(metric.Metric{ID: metric.ArchiveGap, Value: float64(st.LastGap.Time().Unix())})
+	}
+}

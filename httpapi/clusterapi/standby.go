@@ -1,0 +1,62 @@
+package clusterapi
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// follow makes a cluster without an archive a standby, or gives a standby other keys or credentials.
+func (a *API) follow(rq *request.Context) (*wire.Response, error) {
+	if c := archiveConfig(rq.Node); c.Enabled() && (c.Role == fsm.RolePrimary || c.Role == fsm.RoleDemoting) {
+		return nil, apierror.BadRequest("this cluster writes an archive: " +
+			"`grove operator standby demote` makes it a standby without losing a write")
+	}
+	c, access, err := readLocation(rq)
+	if err != nil {
+		return nil, err
+	}
+	if c.SealKeys, err = a.Archive.UnlockArchive(rq.Ctx, access); err != nil {
+		return nil, err
+	}
+	if c.Role == fsm.RolePrimary {
+		c.Role = fsm.RoleStandby
+	}
+	return putArchive(rq, c)
+}
+
+// demote stops a primary from serving. It first makes sure that the archive can take the rest of the log.
+func (a *API) demote(rq *request.Context) (*wire.Response, error) {
+	c := archiveConfig(rq.Node)
+	if c.Role != fsm.RolePrimary {
+		return nil, apierror.BadRequest("this cluster is not the primary: its role is %v", c.Role)
+	}
+	if err := a.Archive.FlushArchive(rq.Ctx); err != nil {
+		return nil, err
+	}
+	c.Role = fsm.RoleDemoting
+	return putArchive(rq, c)
+}
+
+func (a *API) promote(rq *request.Context) (*wire.Response, error) {
+	p, err := a.Archive.PromoteStandby(rq.Ctx, rq.Fields.Boolean("force"))
+	if err != nil {
+		return nil, err
+	}
+	// Mark the request as charged: the caller's token may not exist in the promoted state.
+	rq.Outcome.Decided, rq.Outcome.Index = true, p.Restore.Applied
+	rq.Outcome.Warnings = append(rq.Outcome.Warnings, p.Warnings...)
+	if !p.Complete {
+		rq.Warn("writes that the old primary has acknowledged after %s are lost, revocations too: "+
+			"repeat them from its audit trail", formatInstant(p.Last.At))
+	}
+	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
+	return &wire.Response{MountType: "system", Data: wire.Promotion{
+		Replaced: p.Primary, Last: describeMoment(p.Last), Complete: p.Complete,
+		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
+		Tokens: p.Restore.Tokens, Index: p.Restore.Applied,
+	}}, nil
+}

@@ -1,0 +1,37 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// checkServing refuses the requests of clients unless the cluster is the primary. The tokens of any other
+// are out of date.
+func (p *pipeline) checkServing() error {
+	archive := p.router.clusterAPI.Archive
+	if archive == nil || p.route != nil && p.route.InAnyRole {
+		return nil
+	}
+	return apierror.AsUnavailable(archive.CheckServing(p.rq.Ctx))
+}
+
+var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+
+	"because its policies and groups are out of date; see `grove operator generate-root`")
+
+// checkStandbyOperator confines the other tokens of a standby to the routes for monitoring.
+func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
+	if rt == nil || !rt.InAnyRole || rq.Caller.HasPolicy(policy.Root) ||
+		rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) {
+		return nil
+	}
+	var role fsm.ArchiveRole
+	rq.Node.Store.View(func(m *fsm.Machine) { role = m.Maintenance().Archive().Role })
+	if role != fsm.RolePrimary {
+		return errStandbyNeedsRoot
+	}
+	return nil
+}
