@@ -38,6 +38,7 @@ type Archive interface {
 const (
 	defaultRetention    = 7 * 24 * time.Hour
 	defaultBaseInterval = time.Hour
+	firstBaseWait       = 10 * time.Second
 )
 
 var (
@@ -163,7 +164,19 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	warnOfArchiveKeys(rq)
-	return putArchive(rq, c)
+	if _, err = putArchive(rq, c); err == nil && !access.Location.IsZero() {
+		a.awaitFirstBase(rq)
+	}
+	return nil, err
+}
+
+// awaitFirstBase shows the operator at once if the leader cannot use the location that this node could.
+func (a *API) awaitFirstBase(rq *request.Context) {
+	ctx, cancel := context.WithTimeout(rq.Ctx, firstBaseWait)
+	defer cancel()
+	if err := a.Archive.FlushArchive(ctx); err != nil {
+		rq.Warn("the archive is enabled but not complete yet, so watch `grove operator archive status`: %v", err)
+	}
 }
 
 func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {

@@ -22,6 +22,8 @@ type lab struct {
 	*node
 	root   string
 	caller string // the token of the examples, whose policy "example" changes with each
+	// needsRoot sends the examples with the root token, as a standby demands.
+	needsRoot bool
 	// values supplies the texts in angle brackets, anew for each example.
 	values map[string]func() string
 	// standIns maps the addresses and files of the manual to those of this run.
@@ -164,10 +166,12 @@ func (l *lab) run(e apidoc.Endpoint) response {
 		prepare()
 	}
 	path, header := l.fill(e.Mount+e.Example.Path, verbatim), http.Header{}
-	if e.Permission.Access != apidoc.Public {
+	if e.Permission.Access != apidoc.Public && !l.needsRoot {
 		l.authorize(e, path)
 	}
-	if sendsToken(e) {
+	if l.needsRoot {
+		header.Set("X-Vault-Token", l.root)
+	} else if sendsToken(e) {
 		header.Set("X-Vault-Token", l.caller)
 	}
 	for _, h := range e.Example.Headers {

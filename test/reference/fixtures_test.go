@@ -18,6 +18,7 @@ var fixtures = map[string]func(*lab){
 	"mfa":    prepareMFA,
 	"tokens": prepareTokens, "wrapping": prepareWrapping, "leases": prepareLeases, "mounts": prepareMounts, "audit": prepareAudit,
 	"usage":    prepareUsage,
+	"archive":  prepareArchive,
 	"identity": prepareIdentity, "search": prepareSearch, "oauth": prepareOAuth, "cluster": prepareCluster, "backup": prepareBackup,
 	"unseal":       prepareUnseal,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,

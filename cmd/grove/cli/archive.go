@@ -64,12 +64,13 @@ func newArchiveDisable(env *process.Env) *cobra.Command {
 			}
 			return s.printLine("Success! The cluster has no archive any more.")
 		})
+	c.Long = "Stop writing or following the archive. No object is deleted, and none is pruned any more."
 	c.Flags().BoolVar(&force, "force", false, "let a standby or a replaced primary serve its own, outdated state")
 	return c
 }
 
 func newArchiveStatus(env *process.Env) *cobra.Command {
-	return clientCommand(env, "status", "Show the role of the cluster, the end of the archive and the lag",
+	c := clientCommand(env, "status", "Show the role of the cluster, the end of the archive and the lag",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			a, err := s.get("reading the status of the archive", archivePath+"status")
 			var st wire.ArchiveStatus
@@ -84,6 +85,9 @@ func newArchiveStatus(env *process.Env) *cobra.Command {
 			}
 			return s.print.Object(a.Data(), archiveStatusRows(&st))
 		})
+	c.Long = "Show whether this cluster is the primary or a standby, and how far its leader has written or read " +
+		"the archive."
+	return c
 }
 
 func archiveStatusRows(st *wire.ArchiveStatus) []output.Row {

@@ -145,6 +145,7 @@ routes:
       seal: (string) The type of the seal that encrypts this node's keys. It is empty without one.
       seal_pending: (string) Why that is not the configured seal. It is empty otherwise.
       seal_failure: (string) Why the last check of the key service has failed. It is empty otherwise.
+      role: (string) It is `primary` unless the cluster is a [standby](../standby.md).
       memory_level: (string) The `level` of the [memory budget](#memory).
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.

@@ -24,6 +24,7 @@ pages:
   - cluster
   - unseal
   - backup
+  - archive
   - quotas
   - migration
   - tools

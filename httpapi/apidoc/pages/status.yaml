@@ -22,7 +22,8 @@ routes:
         service or for unseal keys.
       standbycode: (direct; type integer; compat) It has no effect.
       performancestandbycode: (direct; type integer; compat) It has no effect.
-      drsecondarycode: (direct; type integer; compat) It has no effect.
+      drsecondarycode: (direct; type integer; default 472) The status of a healthy node of a
+        [standby](../standby.md).
       standbyok: (direct; type boolean; compat) It has no effect.
       perfstandbyok: (direct; type boolean; compat) It has no effect.
     any_status: true
@@ -36,11 +37,13 @@ routes:
       performance_standby: (boolean) It is always false.
       enterprise: (boolean) It is always false.
       replication_performance_mode: (string) It is always `disabled`.
-      replication_dr_mode: (string) It is always `disabled`.
+      replication_dr_mode: (string) It is `secondary` on a standby, and otherwise `disabled`.
       replication_primary_canary_age_ms: (integer) It is always 0.
       echo_duration_ms: (integer) It is always 0.
     errors:
-      474: The node has had no leader for five seconds, or its state is not confirmed as current.
+      472: The cluster is a standby.
+      474: The node has had no leader for five seconds, its state is not confirmed as current, or it
+        waits for the archive.
       501: The node is not initialized and has not joined a cluster.
       503: The node is sealed. It waits for its key service or for unseal keys.
       530: The node was removed from its cluster.

@@ -1,0 +1,333 @@
+package cluster_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/snapshot"
+	"github.com/tokengrove/grove/test/harness"
+)
+
+// archivedCluster is a cluster with an archive in a folder.
+type archivedCluster struct {
+	*harness.Cluster
+	t        *testing.T
+	location fsm.ArchiveLocation
+}
+
+func startArchived(t *testing.T, o harness.Options) *archivedCluster {
+	t.Helper()
+	c := &archivedCluster{startWith(t, o), t, fsm.ArchiveLocation{PathPrefix: filepath.Join(t.TempDir(), "archive")}}
+	harness.Await(t, "the archive", func() bool {
+		return c.Any().PrepareArchive(ctx, fsm.ArchiveAccess{Location: c.location}, false) == nil
+	})
+	apply(t, c.Any(), &fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Location: c.location, Retention: time.Hour, BaseInterval: time.Hour,
+	}})
+	c.flush()
+	return c
+}
+
+func (c *archivedCluster) flush() {
+	c.t.Helper()
+	if err := c.Any().FlushArchive(ctx); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// interruptStore puts a file in the place of the folder, until the result is called.
+func (c *archivedCluster) interruptStore() (resume func()) {
+	dir := c.location.PathPrefix
+	must := func(errs ...error) {
+		if err := errors.Join(errs...); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	must(os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o600))
+	return func() { must(os.Remove(dir), os.Rename(dir+".away", dir)) }
+}
+
+// clusterState is the hash of a replica at an index.
+type clusterState struct {
+	index uint64
+	hash  [32]byte
+}
+
+func stateOf(t *testing.T, f *fsm.Frozen) clusterState {
+	t.Helper()
+	hash, err := snapshot.Digest(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return clusterState{f.Index(), hash}
+}
+
+// write adds a log entry, and returns the leader's state after it.
+func (c *archivedCluster) write() clusterState {
+	c.t.Helper()
+	leader := c.Leader()
+	apply(c.t, leader, &fsm.Tick{})
+	f, err := leader.Freeze()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return stateOf(c.t, f)
+}
+
+func (c *archivedCluster) replay(timeline uint32, index uint64) (clusterState, error) {
+	a, err := c.Any().OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		return clusterState{}, err
+	}
+	defer a.Close()
+	cursor, err := a.Replay(ctx, archive.Target{Timeline: timeline, Index: index})
+	if err != nil {
+		return clusterState{}, err
+	}
+	return stateOf(c.t, cursor.Machine().Freeze()), nil
+}
+
+func (c *archivedCluster) wantRestorable(timeline uint32, states ...clusterState) {
+	c.t.Helper()
+	for _, want := range states {
+		if got, err := c.replay(timeline, want.index); err != nil || got != want {
+			c.t.Errorf("timeline %d: got %v, %v, want the state %v", timeline, got, err, want)
+		}
+	}
+}
+
+func (c *archivedCluster) timelines() []fsm.ArchiveTimeline {
+	c.t.Helper()
+	timelines, err := c.Any().ArchiveTimelines(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return timelines
+}
+
+func TestTheArchiveContinuesThroughAFailoverDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 3})
+	create(c.Cluster, c.Any(), 0)
+	states := []clusterState{c.write()}
+	c.flush()
+	resume := c.interruptStore()
+	create(c.Cluster, c.Any(), 0)
+	states = append(states, c.write())
+	checkError(t, c.Any().FlushArchive(ctx), "lacks the end of the log")
+	if st, err := c.Any().ArchiveStatus(ctx); err != nil || st.Error == "" || st.Lag == 0 || st.LagEntries == 0 {
+		t.Errorf("got %+v, %v, want an error and a lag", st, err)
+	}
+	c.Leader().Kill()
+	states = append(states, c.write())
+	if err := c.Leader().CheckServing(ctx); err != nil {
+		t.Errorf("a cluster without a standby depends on the store: %v", err)
+	}
+	resume()
+	c.flush()
+	c.wantRestorable(1, states...)
+	if got := c.timelines(); len(got) != 1 || len(got[0].Spans) != 1 {
+		t.Errorf("got %+v, want one span", got)
+	}
+}
+
+func TestAnOutageThatOutlastsTheLogLeavesAGap(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{TrailingLogs: 2}})
+	before := c.write()
+	c.flush()
+	resume := c.interruptStore()
+	lost := c.write()
+	for range 5 {
+		c.write()
+	}
+	if err := c.Leader().TakeSnapshot(); err != nil {
+		t.Fatal(err)
+	}
+	resume()
+	c.flush()
+	after := c.write()
+	c.flush()
+	c.wantRestorable(1, before, after)
+	if _, err := c.replay(1, lost.index); !errors.Is(err, archive.ErrNoMoment) {
+		t.Errorf("got %v, want a gap", err)
+	}
+	if st := c.Leader().LocalArchiveStatus(); st.LastGap == 0 || st.Error != "" {
+		t.Errorf("got %+v, want a gap and no error", st)
+	}
+}
+
+func TestARestoreBeginsATimelineAndKeepsTheOldOne(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	file := saveSnapshot(t, c.Any())
+	create(c.Cluster, c.Any(), 0)
+	before := c.write()
+	if _, err := c.Any().RestoreSnapshot(ctx, bytes.NewReader(file), false); err != nil {
+		t.Fatal(err)
+	}
+	after := c.write()
+	c.flush()
+	c.wantRestorable(1, before)
+	c.wantRestorable(2, after)
+	got := c.timelines()
+	if len(got) != 2 || len(got[1].Spans) != 1 || got[1].Spans[0].From.Index != got[0].Spans[0].To.Index {
+		t.Errorf("got %+v, want a second timeline that begins where the first one ends", got)
+	}
+}
+
+func TestAnIdleClusterWritesNothing(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	objects := func() []string {
+		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/*"))
+		return files
+	}
+	index, before := c.Leader().Status().Applied, objects()
+	for range 3 {
+		c.flush()
+	}
+	if after := objects(); c.Leader().Status().Applied == index && len(after) != len(before) {
+		t.Errorf("got the objects %q, want %q", after, before)
+	}
+}
+
+func TestTheLeaderSavesBasesAndPrunes(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	first := c.timelines()[0].Spans[0].From
+	c.Leader().Shift(2 * time.Hour)
+	kept := c.write()
+	c.flush()
+	harness.Await(t, "a second base", func() bool {
+		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "base/0*"))
+		return len(files) == 2
+	})
+	apply(t, c.Any(), &fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Revision: 1, Location: c.location, Retention: time.Second, BaseInterval: time.Hour,
+	}})
+	c.Leader().Shift(2*time.Hour + time.Minute)
+	harness.Await(t, "pruning", func() bool {
+		c.flush()
+		got, err := c.Any().ArchiveTimelines(ctx, fsm.ArchiveAccess{})
+		return err == nil && len(got) == 1 && got[0].Spans[0].From.Index > first.Index
+	})
+	c.wantRestorable(1, kept)
+}
+
+func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	n, image := c.Nodes[0], t.TempDir()
+	n.Kill()
+	if err := n.Image(image); err != nil {
+		t.Fatal(err)
+	}
+	restartAlone(t, n)
+	lost := c.write()
+	c.flush()
+	n.Crash(image)
+	if !n.Up() {
+		restartAlone(t, n)
+	}
+	for c.write().index <= lost.index+2 {
+	}
+	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")
+	access := fsm.ArchiveAccess{Location: c.location}
+	checkError(t, n.PrepareArchive(ctx, access, false), "take_over")
+	if err := n.PrepareArchive(ctx, access, true); err != nil {
+		t.Fatal(err)
+	}
+	c.flush()
+	after := c.write()
+	c.flush()
+	c.wantRestorable(1, lost)
+	c.wantRestorable(2, after)
+}
+
+// startStandby starts a cluster that follows c. duties counts its running leader tasks.
+func (c *archivedCluster) startStandby(duties *atomic.Int32) *harness.Node {
+	c.t.Helper()
+	n := startWith(c.t, harness.Options{Nodes: 1, Duty: countDuty(duties)}).Leader()
+	keys, err := c.Any().InitUnsealKeys(ctx, 1, 1)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.flush()
+	access := fsm.ArchiveAccess{Location: c.location}
+	checkError(c.t, n.PrepareArchive(ctx, access, false), "no known key opens it")
+	access.UnsealKeys = []string{hex.EncodeToString(keys[0])}
+	checkError(c.t, n.PrepareArchive(ctx, access, false), "another cluster writes")
+	config := fsm.ArchiveConfig{Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleStandby}
+	harness.Await(c.t, "the keyring", func() bool {
+		config.SealKeys, err = n.UnlockArchive(ctx, access)
+		return err == nil
+	})
+	apply(c.t, n, &fsm.PutArchive{Config: config})
+	return n
+}
+
+func countDuty(running *atomic.Int32) func(context.Context, *cluster.Node) {
+	return func(ctx context.Context, _ *cluster.Node) {
+		running.Add(1)
+		<-ctx.Done()
+		running.Add(-1)
+	}
+}
+
+func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
+	t.Parallel()
+	var primaryDuties, standbyDuties atomic.Int32
+	c := startArchived(t, harness.Options{Nodes: 1, Duty: countDuty(&primaryDuties)})
+	standby, old := c.startStandby(&standbyDuties), c.Leader()
+	kept := create(c.Cluster, old, 0)
+	report, err := old.CheckReplicas(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.flush()
+	harness.Await(t, "an equal hash and no task", func() bool {
+		return standby.LocalArchiveStatus().Verified == report.Index && standbyDuties.Load() == 0
+	})
+	p, err := standby.PromoteStandby(ctx, false)
+	if err != nil || p.Complete || p.Missing <= 0 || !hasToken(standby, kept) {
+		t.Fatalf("got %+v, %v, want the primary's token and a span that may be missing", p, err)
+	}
+	old.Propose(ctx, &fsm.Tick{}) // it runs into the claim
+	harness.Await(t, "the tasks to move", func() bool { return primaryDuties.Load() == 0 && standbyDuties.Load() == 1 })
+	harness.Await(t, "the old primary to follow", func() bool { return old.LocalArchiveStatus().Last.Timeline == 2 })
+	checkError(t, old.CheckServing(ctx), "was replaced")
+	if r, err := old.Propose(ctx, newToken(c.Cluster, 0)); err == nil && r.Code != fsm.Unavailable {
+		t.Errorf("the replaced primary has answered a write with %+v", r)
+	}
+}
+
+func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	standby := c.startStandby(new(atomic.Int32))
+	kept, end := create(c.Cluster, c.Any(), 0), c.write()
+	c.flush()
+	harness.Await(t, "the standby", func() bool { return standby.LocalArchiveStatus().Last.Index >= end.index })
+	c.interruptStore()
+	_, err := standby.PromoteStandby(ctx, false)
+	checkError(t, err, "not promoted", "With force")
+	p, err := standby.PromoteStandby(ctx, true)
+	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
+		t.Fatalf("got %+v, %v, want the primary's token and a warning", p, err)
+	}
+	if err := standby.CheckServing(ctx); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,160 @@
+title: The archive and the standby
+summary: Keep every write in S3 or a folder, follow it at a second site, and switch between the sites.
+intro: |
+  The leader of a *primary* copies its log to the [archive](../archive.md) every second. A
+  [standby](../standby.md) is a cluster that reads the archive and serves no client. It answers only
+  the routes that operate a cluster, and only to a root token. These routes need cluster version 7.
+parameters:
+  storage_type: Either `local`, or `aws-s3` for S3 and compatible stores. Without it, the location is
+    the configured one.
+  path_prefix: The folder in the bucket, or for `local` the absolute path of a folder that all nodes share.
+  aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
+  aws_s3_region: (default us-east-1) The region of the bucket.
+  aws_access_key_id: The ID of an access key. Without it, each node uses the AWS credentials of its
+    environment, or the role of its pod, container or machine.
+  aws_secret_access_key: (secret) The secret of that key, which is stored encrypted. If it is omitted,
+    the stored one applies as long as the key ID and the endpoint stay the same.
+  aws_session_token: (secret) The session token of temporary credentials.
+  aws_s3_endpoint: The host and port, or the URL, of a store other than AWS.
+  aws_s3_disable_tls: Uses plain HTTP for an endpoint without a scheme.
+  aws_s3_ca_cert: The authorities of the endpoint in PEM format, instead of those of the system.
+  aws_s3_force_path_style: Puts the bucket into the path instead of the host name.
+  aws_s3_server_side_encryption: Asks S3 to encrypt the objects once more, with its own key.
+  aws_s3_enable_kms: Asks S3 to do that with a key in KMS instead.
+  aws_s3_kms_key: The ID or ARN of that key.
+  unseal_keys: (secret) Enough unseal keys of the cluster that wrote the archive. They are not stored,
+    and not needed for this cluster's own archive or with the same seal.
+  seal_keys: (secret) The seal key of that cluster, instead of its unseal keys.
+routes:
+  - route: POST sys/storage/raft/archive/config
+    summary: Enables the archive, or changes its settings.
+    description: Settings that are omitted stay as they are, but a location is always given as a whole.
+      The node tries a location before it stores it. A restore keeps the configuration.
+    parameters:
+      retention: (default 168h) How long each moment stays restorable.
+      base_interval: (default 1h) The longest stretch of the log between two base snapshots.
+      has_standby: Makes a node that starts, or had no leader for ten seconds, refuse clients until it
+        has read in the archive that no standby was promoted.
+      stop_after: (default 0) With `has_standby`, makes a node refuse clients when it could not read the
+        archive for so long. It is at least ten seconds, and 0 means never.
+      take_over: Claims an archive that another cluster has written, and begins a new timeline with the
+        state of this one. The other cluster stops serving.
+    example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
+    errors:
+      400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
+
+  - route: GET sys/storage/raft/archive/config
+    summary: Reads the location and the settings of the archive.
+    data:
+      storage_type: (string) Either `local` or `aws-s3`.
+      path_prefix: (string) The folder.
+      retention: (integer) In seconds.
+      base_interval: (integer) In seconds.
+      has_standby: (boolean) Whether the cluster expects a standby.
+      stop_after: (integer) In seconds.
+      aws_s3_bucket: (string; optional) Only for `aws-s3`.
+      aws_s3_region: (string; optional) Only for `aws-s3`.
+      aws_access_key_id: (string; optional) Only for `aws-s3`.
+      aws_s3_endpoint: (string; optional) Only for `aws-s3`.
+      aws_s3_disable_tls: (boolean; optional) Only for `aws-s3`.
+      aws_s3_ca_cert: (string; optional) Only for `aws-s3`.
+      aws_s3_force_path_style: (boolean; optional) Only for `aws-s3`.
+      aws_s3_server_side_encryption: (boolean; optional) Only for `aws-s3`.
+      aws_s3_enable_kms: (boolean; optional) Only for `aws-s3`.
+      aws_s3_kms_key: (string; optional) Only for `aws-s3`.
+    errors:
+      404: The cluster has no archive.
+
+  - route: DELETE sys/storage/raft/archive/config
+    summary: Stops writing or following the archive. Its objects stay.
+    parameters:
+      force: Allows this on a standby, which then serves its own, outdated state.
+
+  - route: GET sys/storage/raft/archive/status
+    summary: Reports the role of the cluster, and how far its leader has written or read the archive.
+    description: A standby also answers this route to other tokens than root tokens. Times have the format
+      of RFC 3339, and are empty texts if they are unknown.
+    data:
+      enabled: (boolean) Whether the cluster has an archive.
+      location: (string) Its `file://` or `s3://` URL.
+      role: (string) One of `primary`, `demoting`, `standby`, and `replaced` for a standby that was the
+        primary until another cluster was promoted.
+      role_since: (string) The time at which the role began.
+      successor: (string) For `replaced`, the ID of the promoted cluster.
+      node: (string) The ID of the leader, which reports the following fields.
+      timeline: (integer) The timeline of the last moment in the archive, or of the one that a standby has
+        reached. It is 0 until the leader knows it.
+      last_index: (integer) The log index of that moment.
+      last_time: (string) Its time, which is that of the last write.
+      lag_seconds: (number) The time since the archive last had the whole log, or a standby the whole archive.
+      lag_entries: (integer) The number of log entries that the archive lacks.
+      error: (string) The reason if the last attempt has failed.
+      last_base_time: (string) On a primary, the time of the newest base snapshot.
+      last_gap_time: (string) On a primary, the end of the last gap in the timeline.
+      primary: (string) On a standby, the ID of the cluster whose log it replays.
+      verified_index: (integer) On a standby, the last index at which its state hash equalled the primary's.
+        It is 0 before the first comparison since the standby has read a base snapshot.
+      complete: (boolean) On a standby, whether the primary was demoted and no write is missing.
+
+  - route: GET sys/storage/raft/archive/timelines
+    summary: Lists the moments that can be restored.
+    data:
+      spans: (list of archive_span) The spans, oldest first. Two spans of one timeline have a gap between them.
+    errors:
+      400: The cluster has no archive, or the archive cannot be read.
+
+  - route: POST sys/storage/raft/archive/timelines
+    summary: Lists the moments of any archive, such as that of a lost cluster.
+    example: {storage_type: local, path_prefix: /mnt/archive/grove}
+    data:
+      spans: (list of archive_span) As for `GET`.
+    errors:
+      400: There is no archive, or the keys do not open it.
+
+  - route: POST sys/storage/raft/standby/demote
+    summary: Stops this primary from serving, and makes it a standby once the archive has every write.
+    description: The role is `demoting` until then, which usually takes a second.
+    errors:
+      400: The archive cannot be written now. The cluster goes on serving.
+
+  - route: POST sys/storage/raft/standby/follow
+    summary: Makes this cluster a standby, or gives a standby other keys or credentials.
+    description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted.
+    permission: On a standby, it needs a root token.
+    example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
+    errors:
+      400: There is no archive, the keys do not open its end, or this cluster writes an archive.
+
+  - route: POST sys/storage/raft/standby/promote
+    summary: Makes this standby the primary.
+    description: It claims the archive, which stops the old primary, reads it to the end, and replaces
+      its own state. Afterwards only the tokens of the old primary work.
+    permission: It needs a root token.
+    parameters:
+      force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
+        fails, the old primary is not stopped, and this cluster goes on without an archive.
+    data:
+      replaced_cluster_id: (string) The ID of the old primary.
+      last: (archive_moment) The state that was taken over.
+      complete: (boolean) Whether the old primary was demoted, so that no write is missing.
+      missing_seconds: (number) Otherwise, the time from that state to the claim. Writes that the old
+        primary has acknowledged in it are lost.
+      verified_index: (integer) As in the status.
+      tokens: (integer) The number of live tokens.
+      index: (integer) The log index of the promotion.
+    errors:
+      400: The cluster is not a standby, or the archive is damaged or unreachable. The message says whether
+        the old primary was stopped.
+objects:
+  - name: archive_span
+    summary: A stretch of a timeline in which every moment can be restored.
+    fields:
+      cluster_id: (string) The ID of the cluster that wrote it.
+      from: (archive_moment) Its first moment.
+      to: (archive_moment) Its last moment.
+  - name: archive_moment
+    summary: The state after one log entry.
+    fields:
+      timeline: (integer) The number of the timeline, from 1.
+      index: (integer) The log index.
+      time: (time) The time of the entry.

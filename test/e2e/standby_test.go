@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/s3test"
+)
+
+const (
+	archiveRoutes = "sys/storage/raft/archive/"
+	standbyRoutes = "sys/storage/raft/standby/"
+)
+
+func s3Archive(store *s3test.Server, more map[string]any) map[string]any {
+	for name, value := range s3Schedule(store, "site") {
+		if name != "interval" && name != "retain" {
+			more[name] = value
+		}
+	}
+	return more
+}
+
+// awaitArchive waits until a field in the status of the archive contains a text.
+func (c *cluster) awaitArchive(field, text string) {
+	c.t.Helper()
+	c.await(field+" "+text, func() bool {
+		status, _ := call(c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
+		return status.Status == 200 && strings.Contains(status.Text("data", field), text)
+	})
+}
+
+// awaitShipped waits until the archive has all writes.
+func (c *cluster) awaitShipped() {
+	c.t.Helper()
+	c.await("the archive", func() bool {
+		status := c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
+		return status.Text("data", "lag_seconds") == "0" && status.Text("data", "timeline") != "0"
+	})
+}
+
+func TestLosingASiteAndChangingBack(t *testing.T) {
+	t.Parallel()
+	store, a, b := s3test.Start(t), start(t, 1), start(t, 2)
+	atA, atB := a.Nodes[0], b.Nodes[1]
+	keysOfA := keysIn(a.wantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
+	a.wantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
+	a.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
+	admin := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
+	secondRoot := a.create(atA, a.Root, map[string]any{"policies": []string{"root"}})
+	batch := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}, "type": "batch"})
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+
+	b.expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
+	b.awaitStatus(472, atB, "GET", "sys/health", "", nil)
+	b.expect(503, atB, "GET", "auth/token/lookup-self", b.Root, nil)
+	b.expect(503, atB, "GET", "sys/grove/authorize?path=a&operation=read", b.Root, nil)
+
+	// A rotation locks the standby out until it gets keys again.
+	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.wantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
+	a.awaitShipped()
+	b.awaitArchive("error", "no known key opens it")
+	b.expect(400, atB, "POST", standbyRoutes+"promote", b.Root, nil)
+	b.write(standbyRoutes+"follow", map[string]any{"unseal_keys": keysOfA[2:]})
+
+	store.Down.Store(true)
+	lost := a.create(atA, a.Root, nil)
+	a.Kill()
+	store.Down.Store(false)
+	b.wantOutput(atB, 0, "at most the last", "operator", "standby", "promote")
+	b.expect(403, atB, "GET", "auth/token/lookup-self", b.Root, nil)
+	b.Root = a.Root
+	b.wantSecrets(savedBackup{secrets: []string{"first"}})
+	b.expect(200, atB, "GET", "auth/token/lookup-self", batch, nil)
+	b.expect(403, atB, "GET", "auth/token/lookup-self", lost, nil)
+	b.wantOutput(atB, 0, "", "kv", "put", "secret/second", "value=second")
+	b.write("auth/token/revoke", map[string]any{"token": secondRoot})
+	b.awaitShipped()
+
+	// The old site returns while the store is down, and again after it has seen the claim.
+	for _, want := range []string{"until it has read", "was replaced"} {
+		store.Down.Store(true)
+		a.Kill()
+		if err := atA.Start(); err != nil {
+			t.Fatal(err)
+		}
+		a.await(want, func() bool {
+			r, _ := call(atA, "POST", "auth/token/create", a.Root, nil)
+			if r.Status == 200 {
+				t.Fatal("the old primary has accepted a write")
+			}
+			return strings.Contains(r.Raw, want)
+		})
+		store.Down.Store(false)
+		a.awaitArchive("role", "replaced")
+	}
+	a.awaitStatus(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
+	a.expect(200, atA, "GET", archiveRoutes+"status", admin, nil)
+	a.expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
+	a.expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
+
+	b.wantOutput(atB, 0, "", "kv", "put", "secret/third", "value=third")
+	b.wantOutput(atB, 0, "has every write", "operator", "standby", "demote")
+	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
+	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
+	a.expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
+	b.awaitArchive("timeline", "3")
+	a.Kill()
+	b.Kill()
+
+	// Each site has kept its unseal keys, and they still open the archive.
+	fresh := start(t, 1)
+	fresh.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[1:4]}))
+	fresh.write(standbyRoutes+"promote", nil)
+	fresh.Root = a.Root
+	fresh.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
+	for _, nd := range append(a.Nodes, b.Nodes...) {
+		if log := cmdtest.ReadFile(t, nd.Log()); strings.Contains(log, s3test.SecretKey) || strings.Contains(log, keysOfA[2]) {
+			t.Errorf("the log of %s has a key", nd.Name)
+		}
+	}
+}
+
+// startWithStore starts a node that has the credentials of a store in its environment.
+func startWithStore(t *testing.T, store *s3test.Server) *cluster {
+	c := newCluster(t, 1)
+	c.Nodes[0].Env = store.Environment()
+	c.restart(c.Nodes...)
+	c.initialize()
+	return c
+}
+
+func TestArchiveGuide(t *testing.T) {
+	t.Parallel()
+	store := s3test.Start(t)
+	p := startWithStore(t, store).openPage("docs/archive.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1")
+	p.env = append(p.env, store.Environment()...)
+	p.follow()
+}
+
+func TestStandbyGuide(t *testing.T) {
+	t.Parallel()
+	store := s3test.Start(t)
+	a, b := startWithStore(t, store), startWithStore(t, store)
+	p := a.openPage("docs/standby.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1",
+		"https://grove.a.example.com:8200", a.Nodes[0].URL, "https://grove.b.example.com:8200", b.Nodes[0].URL)
+	p.env = append(append(p.env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root)
+	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	p.writeFile("keys-of-a.txt", strings.Join(keys[:3], "\n"))
+	p.followUntil("standby demote")
+	a.awaitArchive("role", "replaced")
+	p.follow()
+}
