@@ -155,6 +155,8 @@ func TestAnOutageThatOutlastsTheLogLeavesAGap(t *testing.T) {
 	if err := c.Leader().TakeSnapshot(); err != nil {
 		t.Fatal(err)
 	}
+	c.Nodes[0].Kill() // an open segment still yields its deleted entries
+	restartAlone(t, c.Nodes[0])
 	resume()
 	c.flush()
 	after := c.write()
@@ -238,9 +240,6 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	lost := c.write()
 	c.flush()
 	n.Crash(image)
-	if !n.Up() {
-		restartAlone(t, n)
-	}
 	for c.write().index <= lost.index+2 {
 	}
 	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")

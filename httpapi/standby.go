@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -24,7 +23,7 @@ var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied:
 
 // checkStandbyOperator confines the other tokens of a standby to the routes for monitoring.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
-	if rt == nil || !rt.InAnyRole || rq.Caller.HasPolicy(policy.Root) ||
+	if rt == nil || !rt.InAnyRole || rq.CallerIsRoot() ||
 		rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) {
 		return nil
 	}

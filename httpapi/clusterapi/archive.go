@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/http"
 	"path"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,9 @@ var (
 		"has_standby": engine.Boolean, "stop_after": engine.Seconds, "take_over": engine.Boolean,
 	})
 	forceFields = engine.Fields{"force": engine.Boolean}
+
+	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a claim "+
+		"gives the seal key of this cluster to those who can open the archive")
 )
 
 func (a *API) archiveRoutes() []request.Route {
@@ -151,6 +155,9 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if c.Role != fsm.RolePrimary {
 		return nil, apierror.BadRequest("this cluster is not the primary: " +
 			"change its location or keys with `grove operator standby follow`")
+	}
+	if rq.Fields.Boolean("take_over") && !rq.CallerIsRoot() {
+		return nil, errNeedsRoot
 	}
 	readArchiveSettings(rq.Fields, &c)
 	if err := c.Check(); err != nil {

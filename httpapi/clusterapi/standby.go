@@ -11,6 +11,9 @@ import (
 
 // follow makes a cluster without an archive a standby, or gives a standby other keys or credentials.
 func (a *API) follow(rq *request.Context) (*wire.Response, error) {
+	if !rq.CallerIsRoot() {
+		return nil, errNeedsRoot
+	}
 	if c := archiveConfig(rq.Node); c.Enabled() && (c.Role == fsm.RolePrimary || c.Role == fsm.RoleDemoting) {
 		return nil, apierror.BadRequest("this cluster writes an archive: " +
 			"`grove operator standby demote` makes it a standby without losing a write")

@@ -11,7 +11,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -228,7 +227,7 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealing, byRoot := a.sealedByKeys(rq), rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
+	sealing, byRoot := a.sealedByKeys(rq), rq.CallerIsRoot()
 	if !byRoot {
 		if sealing {
 			return nil, errSealNeedsRoot

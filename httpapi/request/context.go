@@ -34,6 +34,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/imported"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -195,6 +196,11 @@ func (rq *Context) Barrier() error {
 // refusal is final only after a read barrier, or if it comes from apply.
 func (rq *Context) NeedsBarrier(err error) bool {
 	return !rq.State.BarrierPassed && !rq.Outcome.Decided && apierror.IsRefusal(err)
+}
+
+// CallerIsRoot reports whether the caller is a root token that no creator has narrowed.
+func (rq *Context) CallerIsRoot() bool {
+	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
 }
 
 // IsAudited reports whether an audit device is enabled. Without a device, this check is the only

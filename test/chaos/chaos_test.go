@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os/exec"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,8 @@ func TestShortRun(t *testing.T) {
 // TestPlantedBugsApply compiles the edited packages with all planted bugs.
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	file, err := writeOverlay(t.TempDir())
+	bugs := slices.Concat(bugs, siteBugs)
+	file, err := writeOverlay(t.TempDir(), bugs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,18 +56,26 @@ func (o *composeOptions) arguments(target string) string {
 
 // newCompose creates a target of containers.
 func newCompose(o options, dir string) (target.Target, error) {
-	gomod, err := exec.Command("go", "env", "GOMOD").Output()
+	root, err := repositoryRoot()
 	if err != nil {
-		return nil, fmt.Errorf("looking for the root of the repository: %w", err)
-	}
-	if filepath.Base(strings.TrimSpace(string(gomod))) != "go.mod" {
-		return nil, errors.New("-target=compose builds the server and its image: run it in a folder of the repository")
+		return nil, err
 	}
 	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, "chaos: "+format+"\n", args...) }
 	return compose.New(compose.Config{
-		Root: filepath.Dir(strings.TrimSpace(string(gomod))), Size: o.compose.nodes, Kinds: list(o.compose.faults),
+		Root: root, Size: o.compose.nodes, Kinds: list(o.compose.faults),
 		Logs: dir, Logf: say,
 	})
+}
+
+func repositoryRoot() (string, error) {
+	gomod, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		return "", fmt.Errorf("looking for the root of the repository: %w", err)
+	}
+	if filepath.Base(strings.TrimSpace(string(gomod))) != "go.mod" {
+		return "", errors.New("a run in containers builds the server and its image: start it in a folder of the repository")
+	}
+	return filepath.Dir(strings.TrimSpace(string(gomod))), nil
 }
 
 // list splits text at commas. It returns nil for empty text.

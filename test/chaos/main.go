@@ -4,6 +4,7 @@
 //	go run ./test/chaos -target=process -duration=1m -seed=7
 //	go run ./test/chaos -planted                 checks that every planted bug is found
 //	go run ./test/chaos -planted -only=A,B       the same for the bugs A and B
+//	go run ./test/chaos -sites                   loses a site, and promotes its standby
 //	go run ./test/chaos -judge=FILE              checks a recorded history again
 //
 // The exit code is 0 if every promise was kept, 1 if one was broken, and 2 if the run itself
@@ -39,6 +40,7 @@ type options struct {
 	planted         plantedOptions
 	judge           judgeOptions
 	compose         composeOptions
+	sites           bool // plays the loss of a site instead
 	quiet           bool
 }
 
@@ -76,7 +78,11 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	case o.idleEvery < 0:
 		return fmt.Errorf("-idle-every=%d: want 0 (no idle phases) or more", o.idleEvery)
 	}
-	if err := errors.Join(o.compose.check(), o.planted.check()); err != nil {
+	known := bugs
+	if o.sites {
+		known = siteBugs
+	}
+	if err := errors.Join(o.compose.check(), o.planted.check(known)); err != nil {
 		return err
 	}
 	if o.seed == 0 {
@@ -106,6 +112,7 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.IntVar(&o.planted.parallel, "parallel", 1, "with -planted: number of bugs that are hunted at the same time")
 	f.StringVar(&o.judge.file, "judge", "", "check this recorded history instead of running a cluster")
 	f.StringVar(&o.judge.without, "without", "", "promises to ignore, for example P10,lost")
+	f.BoolVar(&o.sites, "sites", false, "destroy a primary in containers, promote its standby, and change back")
 	o.compose.flags(f)
 	f.BoolVar(&o.quiet, "quiet", false, "do not print progress")
 	return f
@@ -129,6 +136,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case o.judge.file != "":
 		good, err = judge(o, stdout)
+	case o.sites:
+		good, err = loseSite(ctx, o, stdout)
 	case o.planted.run:
 		good, err = plant(ctx, o, stdout)
 	default:

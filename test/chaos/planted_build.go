@@ -10,9 +10,9 @@ import (
 	"github.com/tokengrove/grove/test/internal/planted"
 )
 
-// plantedServer returns the path of a server that contains all planted bugs. It builds the server
+// plantedServer returns the path of a server that contains the planted bugs. It builds the server
 // into dir unless the options name a binary.
-func plantedServer(o options, dir string) (string, error) {
+func plantedServer(o options, dir string, bugs []bug) (string, error) {
 	if o.binary != "" {
 		code, err := os.ReadFile(o.binary)
 		if err == nil && !bytes.Contains(code, []byte(planted.Variable)) {
@@ -20,15 +20,15 @@ func plantedServer(o options, dir string) (string, error) {
 		}
 		return o.binary, err
 	}
-	file, err := writeOverlay(filepath.Join(dir, "overlay"))
+	file, err := writeOverlay(filepath.Join(dir, "overlay"), bugs)
 	if err != nil {
 		return "", err
 	}
 	return grovetest.Build(dir, "-overlay", file)
 }
 
-// writeOverlay writes the sources with all bugs to dir, and returns the file for `go build -overlay`.
-func writeOverlay(dir string) (string, error) {
+// writeOverlay writes the sources with the bugs to dir, and returns the file for `go build -overlay`.
+func writeOverlay(dir string, bugs []bug) (string, error) {
 	overlay, err := planted.NewOverlay()
 	if err != nil {
 		return "", err

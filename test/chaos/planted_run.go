@@ -33,7 +33,7 @@ type found struct {
 }
 
 // check refuses a selection with an unknown name, which would pass without running anything.
-func (o *plantedOptions) check() error {
+func (o *plantedOptions) check(bugs []bug) error {
 	var names []string
 	for _, b := range bugs {
 		names = append(names, b.name)
@@ -53,7 +53,7 @@ func (o *plantedOptions) check() error {
 }
 
 // selected returns the bugs to hunt.
-func (o *plantedOptions) selected() []bug {
+func (o *plantedOptions) selected(bugs []bug) []bug {
 	return slices.DeleteFunc(slices.Clone(bugs), func(b bug) bool {
 		return o.only != "" && !slices.Contains(list(o.only), b.name)
 	})
@@ -66,7 +66,7 @@ func plant(ctx context.Context, o options, out io.Writer) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if o.binary, err = plantedServer(o, dir); err != nil {
+	if o.binary, err = plantedServer(o, dir, bugs); err != nil {
 		return false, err
 	}
 	// Idle phases would take most of a short try.
@@ -117,7 +117,7 @@ func huntAll(ctx context.Context, o options, dir string, out io.Writer) (allFoun
 		slots = make(chan struct{}, o.planted.parallel)
 	)
 	allFound = true
-	for _, b := range o.planted.selected() {
+	for _, b := range o.planted.selected(bugs) {
 		if b.runsAlone() {
 			hunts.Wait()
 		}

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/s3test"
 )
 
@@ -22,12 +24,18 @@ func s3Archive(store *s3test.Server, more map[string]any) map[string]any {
 	return more
 }
 
+// dataField returns a field of any type as a text.
+func dataField(r grovetest.Response, name string) string {
+	data, _ := r.Body["data"].(map[string]any)
+	return fmt.Sprint(data[name])
+}
+
 // awaitArchive waits until a field in the status of the archive contains a text.
 func (c *cluster) awaitArchive(field, text string) {
 	c.t.Helper()
 	c.await(field+" "+text, func() bool {
 		status, _ := call(c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
-		return status.Status == 200 && strings.Contains(status.Text("data", field), text)
+		return status.Status == 200 && strings.Contains(dataField(status, field), text)
 	})
 }
 
@@ -36,7 +44,7 @@ func (c *cluster) awaitShipped() {
 	c.t.Helper()
 	c.await("the archive", func() bool {
 		status := c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
-		return status.Text("data", "lag_seconds") == "0" && status.Text("data", "timeline") != "0"
+		return dataField(status, "lag_seconds") == "0" && dataField(status, "timeline") != "0"
 	})
 }
 
@@ -52,6 +60,8 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	batch := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}, "type": "batch"})
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 
+	a.expect(403, atA, "POST", archiveRoutes+"config", admin, map[string]any{"take_over": true})
+	a.expect(403, atA, "POST", standbyRoutes+"follow", admin, nil)
 	b.expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
 	b.awaitStatus(472, atB, "GET", "sys/health", "", nil)

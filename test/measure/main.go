@@ -51,6 +51,7 @@ var experiments = []experiment{
 	{"identities", performancePage, measureIdentities},
 	{"keys", performancePage, measureKeys},
 	{"customers", performancePage, measureCustomers},
+	{"archive", performancePage, measureArchive},
 	{"idle", performancePage, measureIdle},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},

@@ -38,7 +38,8 @@ routes:
       stop_after: (default 0) With `has_standby`, makes a node refuse clients when it could not read the
         archive for so long. It is at least ten seconds, and 0 means never.
       take_over: Claims an archive that another cluster has written, and begins a new timeline with the
-        state of this one. The other cluster stops serving.
+        state of this one. The other cluster stops serving. This needs a root token, because the keys
+        that open the archive then also open this cluster's part of it.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
@@ -120,7 +121,7 @@ routes:
   - route: POST sys/storage/raft/standby/follow
     summary: Makes this cluster a standby, or gives a standby other keys or credentials.
     description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted.
-    permission: On a standby, it needs a root token.
+    permission: It needs a root token.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
       400: There is no archive, the keys do not open its end, or this cluster writes an archive.

@@ -28,20 +28,24 @@ type Config struct {
 	Logs string
 	// DiskBytes is the size of a node's disk; 0 for 256 MiB.
 	DiskBytes int64
+	// Binary is a static server; "" builds one. Env holds further variables of the nodes.
+	Binary string
+	Env    map[string]string
 	// Logf logs the progress; nil for no log.
 	Logf func(format string, args ...any)
 }
 
 // Cluster is a target of containers. It implements target.Target.
 type Cluster struct {
-	cfg     Config
-	project string // also the name of the folder and the image
-	dir     string
-	key     string
-	nodes   []*node
-	net     *network
-	gateway string // the address of this machine in the network of the containers
-	token   string // the root token
+	cfg       Config
+	project   string // also the name of the folder and the image
+	dir       string
+	key       string
+	nodes     []*node
+	net       *network
+	gateway   string // the address of this machine in the network of the containers
+	token     string // the root token
+	unsealKey string
 
 	mu      sync.Mutex // guards delays and syncs
 	delays  map[int]*delayer
@@ -128,6 +132,19 @@ func (c *Cluster) Nodes() []target.Node {
 
 // Host implements target.Target.
 func (c *Cluster) Host() string { return c.gateway }
+
+// UnsealKey returns the only unseal key of the cluster.
+func (c *Cluster) UnsealKey() string { return c.unsealKey }
+
+// Kill kills nodes at the same time.
+func (c *Cluster) Kill(ctx context.Context, nodes ...int) error {
+	return (*faultTarget)(c).all(fault.Step{Nodes: nodes}, func(n *node) error { return n.kill(ctx) })
+}
+
+// Boot starts killed nodes.
+func (c *Cluster) Boot(ctx context.Context, nodes ...int) error {
+	return (*faultTarget)(c).bootAll(ctx, fault.Step{Nodes: nodes})
+}
 
 func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d", n.port) }
 

@@ -60,8 +60,7 @@ func (c *Cluster) makeFolders(ctx context.Context) error {
 func (n *node) data() string     { return filepath.Join(n.dir, "data") }
 func (n *node) clockDir() string { return filepath.Join(n.dir, "clock") }
 
-// buildImage builds the server with -tags chaos, and an image with it from the Dockerfile of the
-// repository.
+// buildImage builds an image with the server from the Dockerfile of the repository.
 func (c *Cluster) buildImage(ctx context.Context) error {
 	context := filepath.Join(c.dir, "image")
 	image := filepath.Join("scripts", "compose", "image")
@@ -69,15 +68,25 @@ func (c *Cluster) buildImage(ctx context.Context) error {
 		!errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	ctx, cancel := withTimeout(ctx, 15*time.Minute) // a busy machine needed more than five minutes
-	defer cancel()
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "chaos", "-o",
-		filepath.Join(context, "dist", "grove"), "./cmd/grove")
-	build.Dir, build.Env = c.cfg.Root, append(os.Environ(), "CGO_ENABLED=0")
-	if _, err := output(build); err != nil {
+	if err := c.provideServer(ctx, filepath.Join(context, "dist", "grove")); err != nil {
 		return err
 	}
-	_, err := run(ctx, "docker", "build", "-q", "-t", c.project, "-f", filepath.Join(c.cfg.Root, "Dockerfile"), context)
+	_, err := run(ctx, "docker", "build", "-q", "-t", c.project, "--label", "grove.chaos="+c.project,
+		"-f", filepath.Join(c.cfg.Root, "Dockerfile"), context) // the label keeps the images of two clusters apart
+	return err
+}
+
+// provideServer copies the configured server to a file, or builds it with -tags chaos.
+func (c *Cluster) provideServer(ctx context.Context, file string) error {
+	if c.cfg.Binary != "" {
+		_, err := run(ctx, "install", "-D", c.cfg.Binary, file)
+		return err
+	}
+	ctx, cancel := withTimeout(ctx, 15*time.Minute) // a busy machine needed more than five minutes
+	defer cancel()
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "chaos", "-o", file, "./cmd/grove")
+	build.Dir, build.Env = c.cfg.Root, append(os.Environ(), "CGO_ENABLED=0")
+	_, err := output(build)
 	return err
 }
 
@@ -142,6 +151,9 @@ func (c *Cluster) overrideText(subnet string) string {
 		fmt.Fprintf(&b, "  %s:\n    container_name: %s\n    labels:\n      grove.chaos: %s\n",
 			n.name, n.container, c.project)
 		fmt.Fprintf(&b, "    environment:\n      GROVE_TEST_CLOCK_OFFSET_FILE: /chaos/offset\n")
+		for name, value := range c.cfg.Env { // order: YAML has none
+			fmt.Fprintf(&b, "      %s: %q\n", name, value)
+		}
 		fmt.Fprintf(&b, "    networks:\n      default:\n        ipv4_address: %s\n", n.ip)
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
 			n.data(), n.clockDir(), filepath.Join(c.dir, "grove.hcl"))
@@ -154,7 +166,8 @@ func (c *Cluster) initialize(ctx context.Context) error {
 	ctx, cancel := withTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	var made struct {
-		RootToken string `json:"root_token"`
+		RootToken string   `json:"root_token"`
+		Keys      []string `json:"keys"`
 	}
 	err := await(ctx, "making a cluster", func() error {
 		// The root token is returned only once, so this request has no time limit of its own: a
@@ -165,6 +178,6 @@ func (c *Cluster) initialize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.token = made.RootToken
+	c.token, c.unsealKey = made.RootToken, strings.Join(made.Keys, "")
 	return errors.Join((*faultTarget)(c).awaitVoters(ctx), (*faultTarget)(c).Await(ctx, c.numbers()))
 }
