@@ -38,7 +38,7 @@ func measureArchive(ctx context.Context, l *lab) (*table, error) {
 	for _, location := range []map[string]any{nil, folder, bucket} {
 		c, err := l.startCluster(ctx, l.grove, 3)
 		if err == nil && location != nil {
-			_, err = post(ctx, c, archiveRoutes+"config", location)
+			_, err = administer(ctx, c, archiveRoutes+"config", location)
 		}
 		if err != nil {
 			return nil, err
@@ -61,7 +61,7 @@ func measureArchive(ctx context.Context, l *lab) (*table, error) {
 	return t, l.addCatchUp(ctx, t, clusters[2], bucket)
 }
 
-func post(ctx context.Context, c *grovetest.Cluster, path string, body map[string]any) (grovetest.Response, error) {
+func administer(ctx context.Context, c *grovetest.Cluster, path string, body map[string]any) (grovetest.Response, error) {
 	r, err := c.Nodes[0].Call(ctx, http.MethodPost, path, c.Root, body)
 	if err == nil && r.Status >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s: status %d: %s", path, r.Status, r.Raw)
@@ -87,7 +87,7 @@ func (l *lab) addCatchUp(ctx context.Context, t *table, primary *grovetest.Clust
 	if err != nil {
 		return err
 	}
-	keys, err := post(ctx, primary, "sys/grove/unseal-keys", map[string]any{"secret_shares": 1, "secret_threshold": 1})
+	keys, err := administer(ctx, primary, "sys/grove/unseal-keys", map[string]any{"secret_shares": 1, "secret_threshold": 1})
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (l *lab) addCatchUp(ctx context.Context, t *table, primary *grovetest.Clust
 	delete(location, "has_standby")
 	end, err := awaitArchive(ctx, primary, 0)
 	if err == nil {
-		_, err = post(ctx, standby, "sys/storage/raft/standby/follow", location)
+		_, err = administer(ctx, standby, "sys/storage/raft/standby/follow", location)
 	}
 	if err == nil {
 		_, err = awaitArchive(ctx, standby, end)
