@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/mounts"
@@ -28,6 +29,6 @@ func Describe(e Engines) (*apidoc.Catalog, error) {
 func describeRoutes(routes []request.Route, engines *request.Engines) (*apidoc.Catalog, error) {
 	schemas := sysapi.Schemas()
 	schemas["token-role"] = tokenapi.RoleSchema
-	routes = slices.Concat(routes, gatewayapi.CheckRoutes())
+	routes = slices.Concat(routes, gatewayapi.CheckRoutes(), combinedapi.Routes())
 	return apidoc.Build(apidoc.Tables{Routes: routes, Schemas: schemas, Engines: engines})
 }

@@ -26,6 +26,9 @@ import (
 func initContext(rq *request.Context, node *request.Node, w http.ResponseWriter, r *http.Request) {
 	rq.Ctx, rq.Node, rq.Path = context.WithoutCancel(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
 	rq.Input = request.Input{HTTP: r, Writer: w, Path: rq.Path, Token: tokenFromHeader(r)}
+	if part, ok := w.(request.Part); ok {
+		rq.Input.Part, rq.Input.Token = part, part.Token()
+	}
 	rq.State.Staleness = -1
 }
 

@@ -23,6 +23,7 @@
 //	clusterapi    health, membership, seals, snapshots and metrics
 //	helpapi       the OpenAPI document and ?help=1
 //	sealedapi     the answers of a node that waits for its key service
+//	combinedapi   many requests in one exchange; it lies below internal
 //	switchapi     the table of switches; it lies below internal
 //
 // The families share these packages, the last seven of which lie below internal:

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
+	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
@@ -138,6 +139,7 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 			ro.static["/"+rt.Path] = ro.static[path]
 		}
 	}
+	ro.static["/v1/"+combinedapi.Path] = staticRoute{handler: ro.combinedHandler(metrics), unauthenticated: true}
 	ro.mounted = ro.routeHandler(nil, metrics)
 	ro.patterns.PathPrefix("/v1/").Handler(ro.mounted)
 	ro.checks = ro.checkHandler(metrics)
@@ -224,6 +226,21 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 			timer.Observe(status, time.Since(begin))
 		}
 	})
+}
+
+// combinedHandler returns the handler that serves and times combined requests. Each part is also timed
+// under its own route.
+func (ro *router) combinedHandler(metrics *metric.Registry) http.HandlerFunc {
+	timer := metrics.RouteTimer(combinedapi.Path)
+	return func(w http.ResponseWriter, r *http.Request) {
+		begin, status := time.Now(), http.StatusOK
+		if err := combinedapi.Serve(ro.node, ro, w, r); err != nil {
+			e := apierror.From(err)
+			ro.writeError(w, e)
+			status = e.Status
+		}
+		timer.ObserveWait(status, time.Since(begin))
+	}
 }
 
 func collectGateMetrics(node *request.Node, yield func(metric.Metric)) {

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	authorizePath = "sys/grove/authorize"
 	// maxToken is longer than any token.
 	maxToken = 8 << 10
 	// chargeWindow is the time for which Grove charges a request ID only once.
@@ -31,15 +32,24 @@ type question struct {
 	RequestID     string `json:"request_id"`
 }
 
-// decision is the data of its answer.
+// decision is the data of its answer. Token is nil for an invalid token.
 type decision struct {
-	Allowed bool
-	Token   struct {
-		Accessor, Type string
-		Limited        bool
-		Budget         *struct{}
-		ExpireTime     time.Time `json:"expire_time"`
-	}
+	Allowed bool `json:"allowed"`
+	Token   *struct {
+		Caller
+		Type       string    `json:"type"`
+		Limited    bool      `json:"limited"`
+		Budget     *struct{} `json:"budget"`
+		ExpireTime time.Time `json:"expire_time"`
+	} `json:"token"`
+}
+
+// Caller describes a valid token. Its values must not be changed, because the cache shares them.
+type Caller struct {
+	Accessor    string            `json:"accessor"`
+	DisplayName string            `json:"display_name"`
+	Meta        map[string]string `json:"meta"`
+	EntityID    string            `json:"entity_id"`
 }
 
 // Allowed reports whether a token is valid and has a capability on a path, such as "read" on
@@ -58,27 +68,40 @@ func (c *Client) Allowed(ctx context.Context, token, capability, path string) (b
 // AllowedFrom is Allowed for a token that came from an address. The token's bound CIDRs must
 // include that address, and also the service's own unless Config.Gateway trusts the service.
 func (c *Client) AllowedFrom(ctx context.Context, from netip.Addr, token, capability, path string) (bool, error) {
+	_, allowed, err := c.check(ctx, from, token, capability, path)
+	return allowed, err
+}
+
+// check returns no Caller for an invalid token.
+func (c *Client) check(
+	ctx context.Context, from netip.Addr, token, capability, path string,
+) (_ *Caller, allowed bool, err error) {
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
-		return false, nil
+		return nil, false, nil
 	}
 	if !utf8.ValidString(path) { // JSON would turn it into another path
-		return false, fmt.Errorf("grove: path %q: want UTF-8", path)
+		return nil, false, fmt.Errorf("grove: path %q: want UTF-8", path)
 	}
-	key := cacheKey(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", token, capability, path, from)))
-	entry, found := c.cache.get(key)
-	if found {
-		return entry.allowed, nil
+	var key cacheKey
+	var entry cacheEntry
+	cached := c.config.CacheSize > 0
+	if cached {
+		key = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", token, capability, path, from))
+		var found bool
+		if entry, found = c.cache.get(key); found {
+			return entry.caller, entry.allowed, nil
+		}
 	}
 	d, err := c.authorize(ctx, token, question{Path: path, Capability: capability, ClientAddress: from.String()})
-	if err != nil {
-		return false, err
+	t := d.Token
+	if err != nil || t == nil {
+		return nil, false, err
 	}
-	// A batch token dies without an event.
-	if d.Token.Type == "service" && !d.Token.Limited && d.Token.Budget == nil {
-		entry.allowed, entry.accessor, entry.expires = d.Allowed, d.Token.Accessor, d.Token.ExpireTime
+	if cached && t.Type == "service" && !t.Limited && t.Budget == nil { // a batch token dies without an event
+		entry.allowed, entry.caller, entry.expires = d.Allowed, &t.Caller, t.ExpireTime
 		c.cache.put(key, entry)
 	}
-	return d.Allowed, nil
+	return &t.Caller, d.Allowed, nil
 }
 
 // authorize asks Grove. The decision about an invalid token is the zero value.
@@ -87,9 +110,7 @@ func (c *Client) authorize(ctx context.Context, token string, q question) (d dec
 	defer cancel()
 	q.Gateway, q.Charge, q.RequestID = c.config.Gateway, true, rand.Text()
 	body, _ := json.Marshal(q) // texts and a boolean cannot fail
-	rs, err := c.call(ctx, request{
-		method: http.MethodPost, path: "sys/grove/authorize", header: http.Header{"X-Vault-Token": {token}}, body: body,
-	})
+	rs, err := c.call(ctx, request{method: http.MethodPost, path: authorizePath, token: token, body: body})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:
 		return d, nil

@@ -23,11 +23,11 @@ type cacheKey [sha256.Size]byte
 
 // cacheEntry is a decision about a service token.
 type cacheEntry struct {
-	allowed  bool
-	accessor string
-	version  uint64    // of the cache, before the question was sent
-	asked    time.Time // on the local clock
-	expires  time.Time // on the server's clock; zero means never
+	allowed bool
+	caller  *Caller
+	version uint64    // of the cache, before the question was sent
+	asked   time.Time // on the local clock
+	expires time.Time // on the server's clock; zero means never
 }
 
 // streamClock relates the server's clock to the local one: when the server's clock showed server,
@@ -64,7 +64,7 @@ func (c *cache) get(key cacheKey) (e cacheEntry, found bool) {
 	e, found = c.entries[key]
 	switch {
 	case !found, now.Sub(c.complete) >= maxLag, now.Sub(e.asked) >= maxAge:
-	case e.version < max(c.flushed, c.changed[e.accessor]):
+	case e.version < max(c.flushed, c.changed[e.caller.Accessor]):
 	case e.expires.IsZero() || now.Sub(c.clock.local) < e.expires.Sub(c.clock.server):
 		return e, true
 	}

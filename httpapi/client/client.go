@@ -1,6 +1,6 @@
 // Package client calls Grove in the ways that Vault's client cannot: reads that wait for a log
-// index, writes with an idempotency key, and cached checks of other parties' tokens. It imports
-// only the standard library.
+// index, writes with an idempotency key, cached checks of other parties' tokens, and many
+// calls in one request. It imports only the standard library.
 //
 // A request that a node cannot answer is repeated at the next address. After three rounds, or when
 // its context ends, the request fails.
@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/url"
@@ -47,6 +48,11 @@ type Config struct {
 	// Gateway optionally names a gateway whose trusted_addresses include this service; see
 	// AllowedFrom.
 	Gateway string
+	// Combine sends concurrent checks and token operations together, which saves most of their cost. A lone
+	// call does not wait for others.
+	Combine bool
+	// ErrorLog receives the reason for each 503 of a handler of Require; nil means the standard logger.
+	ErrorLog *log.Logger
 	// Timeout limits one attempt at one node; 0 means 10 seconds.
 	Timeout time.Duration
 	// Transport sends the requests; nil trusts the system's certificate authorities.
@@ -80,6 +86,7 @@ type Client struct {
 	baseURLs  []string
 	preferred atomic.Int64 // the index in baseURLs of the node to try first
 	cache     *cache
+	combiners []*combiner // by node; nil without Config.Combine
 	stop      context.CancelFunc
 	stream    sync.WaitGroup
 }
@@ -96,8 +103,11 @@ func New(config Config) (*Client, error) {
 			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: time.Minute,
 		}
 	}
-	for _, address := range config.Addresses {
+	for node, address := range config.Addresses {
 		c.baseURLs = append(c.baseURLs, strings.TrimSuffix(address, "/")+"/v1/")
+		if config.Combine {
+			c.combiners = append(c.combiners, &combiner{client: c, node: node})
+		}
 	}
 	if config.CacheSize > 0 {
 		c.stream.Go(func() { c.followEvents(ctx) })
@@ -136,6 +146,21 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("status %d: %s", e.Status, cmp.Or(strings.Join(e.Messages, "; "), http.StatusText(e.Status)))
 }
 
+// throttledError marks the *Error of an answer that tells when to try again.
+type throttledError struct {
+	error
+	retryAfter string
+}
+
+func (e throttledError) Unwrap() error { return e.error }
+
+func withRetryAfter(e *Error, h http.Header) error {
+	if after := h.Get("Retry-After"); after != "" {
+		return throttledError{e, after}
+	}
+	return e
+}
+
 // statusOf returns the HTTP status of an error, or 0 if no answer arrived.
 func statusOf(err error) int {
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -153,8 +178,7 @@ func (c *Client) Read(ctx context.Context, path string) (*Response, error) {
 // the question to the leader, but may miss later writes.
 func (c *Client) ReadAt(ctx context.Context, path string, index uint64) (*Response, error) {
 	rq := c.newRequest(http.MethodGet, path, "")
-	rq.header.Set("X-Grove-Index", strconv.FormatUint(index, 10))
-	rq.header.Set("X-Grove-Consistency", "stale")
+	rq.index = strconv.FormatUint(index, 10)
 	return c.call(ctx, rq)
 }
 
@@ -180,17 +204,26 @@ func (c *Client) Delete(ctx context.Context, path, key string) (*Response, error
 // request is a request that can be repeated at any node.
 type request struct {
 	method, path string
-	header       http.Header
+	token, key   string
+	index        string // that a stale read waits for
 	body         []byte
 	writes       bool
 }
 
 func (c *Client) newRequest(method, path, key string) request {
-	header := http.Header{"X-Vault-Token": {c.config.Token}}
-	if key != "" {
-		header.Set("Idempotency-Key", key)
+	return request{method: method, path: path, token: c.config.Token, key: key, writes: method != http.MethodGet}
+}
+
+func (rq *request) header() http.Header {
+	h := http.Header{"X-Vault-Token": {rq.token}}
+	if rq.key != "" {
+		h.Set("Idempotency-Key", rq.key)
 	}
-	return request{method: method, path: path, header: header, writes: method != http.MethodGet}
+	if rq.index != "" {
+		h.Set("X-Grove-Index", rq.index)
+		h.Set("X-Grove-Consistency", "stale")
+	}
+	return h
 }
 
 // call tries the nodes in turn until one of them decides the request.
@@ -210,7 +243,7 @@ func (c *Client) call(ctx context.Context, rq request) (rs *Response, err error)
 		}
 		unknown = unknown || rq.writes && mayHaveApplied(err)
 		c.preferred.CompareAndSwap(int64(node), int64((node+1)%nodes))
-		if unknown && rq.header.Get("Idempotency-Key") == "" {
+		if unknown && rq.key == "" {
 			break
 		}
 	}
@@ -234,7 +267,18 @@ func mayHaveApplied(err error) bool {
 
 // attempt sends a request to one node and decodes the answer.
 func (c *Client) attempt(ctx context.Context, node int, rq request) (*Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.Timeout, defaultTimeout))
+	if c.combiners != nil && rq.isCombinable() {
+		return c.combiners[node].attempt(ctx, rq)
+	}
+	return c.attemptAlone(ctx, node, rq)
+}
+
+func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, cmp.Or(c.config.Timeout, defaultTimeout))
+}
+
+func (c *Client) attemptAlone(ctx context.Context, node int, rq request) (*Response, error) {
+	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
 	answer, err := c.send(ctx, node, rq)
 	if err != nil {
@@ -259,8 +303,8 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 	if err != nil {
 		return nil, &Error{http.StatusBadRequest, []string{err.Error()}}
 	}
-	r.Header = rq.header
-	if rq.header.Get("Idempotency-Key") != "" {
+	r.Header = rq.header()
+	if rq.key != "" {
 		// net/http silently repeats such a request, unless it has a body that cannot be read again.
 		// The repetition would hide an unknown outcome.
 		r.GetBody = nil
@@ -276,7 +320,7 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 	if IsGroveUnavailable(answer, page) {
 		return nil, unavailableError{refusal}
 	}
-	return nil, refusal
+	return nil, withRetryAfter(refusal, answer.Header)
 }
 
 func decodeBody(answer *http.Response, into any) error {

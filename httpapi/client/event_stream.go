@@ -67,7 +67,7 @@ func (c *Client) readStream(ctx context.Context, node int) error {
 	opened := time.Now()
 	path := fmt.Sprintf("sys/grove/events?heartbeat=%s&types=%s", heartbeatInterval, eventTypes)
 	answer, err := c.send(ctx, node, request{
-		method: http.MethodGet, path: path, header: http.Header{"X-Vault-Token": {c.config.Token}},
+		method: http.MethodGet, path: path, token: c.config.Token,
 	})
 	if err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"log"
 	"net/http"
 	"os"
-	"strings"
 
 	"github.com/tokengrove/grove/httpapi/client"
 )
@@ -17,23 +16,18 @@ func Example() {
 		Addresses: []string{"https://grove-1:8200", "https://grove-2:8200", "https://grove-3:8200"},
 		Token:     os.Getenv("VAULT_TOKEN"),
 		CacheSize: 10_000,
+		Combine:   true,
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer grove.Close()
 
-	http.HandleFunc("GET /orders/open", func(w http.ResponseWriter, r *http.Request) {
-		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-		switch allowed, err := grove.Allowed(r.Context(), token, "read", "app/shop/orders/open"); {
-		case err != nil:
-			http.Error(w, "try again", http.StatusServiceUnavailable)
-		case !allowed:
-			http.Error(w, "permission denied", http.StatusForbidden)
-		default:
-			w.Write([]byte("no open orders\n"))
-		}
+	showOrder := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		log.Printf("%s reads the order %q", client.CallerOf(r.Context()).Accessor, r.PathValue("id"))
+		w.Write([]byte("shipped\n"))
 	})
+	http.Handle("GET /orders/{id}", grove.Require("read", "app/shop/orders/{id}", showOrder))
 	log.Print(http.ListenAndServe("127.0.0.1:3000", nil))
 }
 

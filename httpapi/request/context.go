@@ -71,6 +71,7 @@ type Input struct {
 	Path    string              // without /v1/; ends with a slash for a list
 	Data    map[string]any      // body or query
 	Token   token.ID
+	Part    Part          // nil for a single request
 	WrapTTL time.Duration // positive if the response must be wrapped
 	// EphemeralLogin makes a login issue a batch token that serves only this request, and never
 	// reaches the client.
@@ -189,6 +190,11 @@ func (rq *Context) ReadClock(m *fsm.Machine) {
 // Barrier waits until the local replica has applied every write that was committed before the call.
 func (rq *Context) Barrier() error {
 	rq.State.BarrierPassed, rq.State.Staleness = true, -1
+	if rq.Input.Part != nil {
+		if passed, err := rq.Input.Part.SharedBarrier(); passed {
+			return apierror.AsUnavailable(err)
+		}
+	}
 	return apierror.AsUnavailable(rq.Node.Store.Barrier(rq.Ctx))
 }
 

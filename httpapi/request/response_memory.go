@@ -14,6 +14,9 @@ const unreservedWriteTimeout = time.Second
 // chooses the size of some responses, and a client that does not read them keeps them in memory.
 func (r Responder) Reserve(n int64) error {
 	rq := r.rq
+	if rq.Input.Part != nil {
+		return rq.Input.Part.Reserve(n)
+	}
 	return rq.Node.BodyMemory.ReserveResponse(&rq.Outcome.response.memory, rq.Input.HTTP.RemoteAddr, n)
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/test/combined"
 )
 
 // world is one run of a script: the server, the model, and what was observed so far.
@@ -82,8 +84,9 @@ func (w *world) judge(what string, k *key, why reason, wasAdmitted bool) bool {
 	return wasAdmitted
 }
 
+// send passes the requests of every second step in combined requests, where they can be parts.
 func (w *world) send(c call) *reply {
-	r := serve(w.node.http, c)
+	r := serve(combined.Handler(w.node.http, func() bool { return w.stepNumber%2 == 1 }), c)
 	if r.status >= http.StatusInternalServerError {
 		w.fail("the server fails", "%s: %d %s", c.path, r.status, r.body)
 	}

@@ -35,6 +35,7 @@ const performancePage = "docs/performance.md"
 
 var experiments = []experiment{
 	{"requests", performancePage, measureRequests},
+	{"combined", performancePage, measureCombined},
 	{"revocation", performancePage, measureRevocation},
 	{"failover", performancePage, measureFailover},
 	{"elections", performancePage, measureElections},

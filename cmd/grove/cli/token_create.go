@@ -20,7 +20,7 @@ type createFlags struct {
 	orphan, noDefault  bool
 	renewable          bool
 	trackUsage         bool
-	uses               int
+	uses, count        int
 	budget             *budgetFlags
 	narrow             *narrowFlags
 	changed            func(flag string) bool
@@ -49,6 +49,7 @@ func newTokenCreate(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.renewable, "renewable", true, "allow renewal of the token")
 	fl.BoolVar(&f.trackUsage, "track-usage", false, "count the token's requests by day")
 	fl.IntVar(&f.uses, "use-limit", 0, "number of uses; 0: unlimited")
+	fl.IntVar(&f.count, "count", 1, "create this many tokens with the same properties, and print one in each line")
 	f.budget = addBudgetFlags(fl, "budget-")
 	f.narrow = addNarrowFlags(fl)
 	f.changed = fl.Changed
@@ -63,6 +64,9 @@ func (f *createFlags) run(s *session, _ []string) error {
 	path := "auth/token/create"
 	if f.role != "" {
 		path += "/" + f.role
+	}
+	if f.changed("count") {
+		return s.createTokens(f.count, path, body)
 	}
 	if s.print.ForHumans() && !s.client.PrintsOnly() {
 		s.client.SetHeader(wire.DescribeHeader, "limits")

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -46,4 +47,43 @@ func (p *Printer) NoteNarrowedRoot(policies, limits any) {
 	if p.ForHumans() && fields["rules"] != nil && slices.Contains(names, any("root")) {
 		fmt.Fprintln(p.err, "\nThis token is narrowed from root: it may do only what its inline rules allow.")
 	}
+}
+
+// CheckTokenField refuses a field that NewTokens cannot print, before any token is made.
+func CheckTokenField(name string) error {
+	if name == "" || authFields[name] != "" || wrapFields[name] != "" {
+		return nil
+	}
+	return fmt.Errorf("-field=%s: want a field of a new token, such as token or token_accessor", name)
+}
+
+// NewTokens prints the responses of many creations: as a list in JSON or YAML, and otherwise one in each line.
+func (p *Printer) NewTokens(all []*client.Response) error {
+	columns := []string{"token", "token_accessor"}
+	if all[0].WrapInfo() != nil {
+		columns = []string{"wrapping_token", "wrapping_accessor"}
+	}
+	if p.Field != "" && fieldOf(all[0], p.Field) == nil { // the tokens exist, so they must be shown
+		p.Field = ""
+		return errors.Join(fmt.Errorf("the field is not in the response, which has %s", columns[0]), p.NewTokens(all))
+	}
+	values, rows := make([]any, len(all)), make([][]string, len(all))
+	for i, a := range all {
+		values[i], rows[i] = a.Fields, []string{Text(fieldOf(a, columns[0])), Text(fieldOf(a, columns[1]))}
+		if p.Field != "" {
+			values[i] = fieldOf(a, p.Field)
+		}
+	}
+	switch {
+	case !p.IsTable():
+		return p.Encode(values)
+	case p.Field == "":
+		return WriteTable(p.out, []string{"Token", "Accessor"}, rows)
+	}
+	for _, v := range values {
+		if _, err := fmt.Fprintln(p.out, SingleLine(Text(v))); err != nil {
+			return err
+		}
+	}
+	return nil
 }

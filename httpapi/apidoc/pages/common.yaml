@@ -19,6 +19,7 @@ pages:
   - search
   - own-tokens
   - gateways
+  - combined
   - oauth
   - status
   - cluster

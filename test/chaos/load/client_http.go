@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
+	"github.com/tokengrove/grove/test/combined"
 )
 
 // requestTimeout is the time limit of a request. It is longer than the time limit of the server.
@@ -26,7 +28,9 @@ type transport struct {
 	clients []*http.Client
 }
 
-func newTransport(nodes []target.Node) *transport {
+// newTransport returns a transport that, with combine, sends a third of the checks and token operations as
+// parts of combined requests.
+func newTransport(nodes []target.Node, combine bool) *transport {
 	w := &transport{nodes: nodes}
 	for _, n := range nodes {
 		t := n.Transport
@@ -36,7 +40,8 @@ func newTransport(nodes []target.Node) *transport {
 				MaxIdleConnsPerHost: 64,
 			}
 		}
-		w.clients = append(w.clients, &http.Client{Transport: t, Timeout: requestTimeout})
+		sender := combined.Transport{Next: t, Choose: func() bool { return combine && rand.IntN(3) == 0 }}
+		w.clients = append(w.clients, &http.Client{Transport: sender, Timeout: requestTimeout})
 	}
 	return w
 }

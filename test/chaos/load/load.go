@@ -71,7 +71,7 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 		return nil, err
 	}
 	l := &Load{
-		cfg: cfg, transport: newTransport(cfg.Nodes), pool: newTokenPool(cfg.Clients), services: services,
+		cfg: cfg, transport: newTransport(cfg.Nodes, true), pool: newTokenPool(cfg.Clients), services: services,
 		keyPrefix: fmt.Sprintf("chaos-%d-", cfg.Seed),
 		pki:       certificateRounds{authority: pkiAuthority}, ssh: certificateRounds{authority: sshAuthority},
 	}

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+func TestCreateManyTokens(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	server := httptest.NewServer(s.Handler)
+	defer server.Close()
+	create := func(flags ...string) result {
+		vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
+		return runCLI(t.Context(), vars, "", append([]string{"token", "create", "-policy=default"}, flags...)...)
+	}
+
+	r := create("-count=300", "-field=token")
+	tokens := slices.Compact(slices.Sorted(strings.FieldsSeq(r.out)))
+	if r.code != 0 || len(tokens) != 300 {
+		t.Fatalf("got %d different tokens and exit code %d: %s; want 300", len(tokens), r.code, r.errOut)
+	}
+	s.Get(tokens[0], "auth/token/lookup-self").Want(200).Is("data.policies", apitest.Arr{"default"})
+
+	var wrapped []struct {
+		Info struct{ Token string } `json:"wrap_info"`
+	}
+	r = create("-count=2", "-wrap-ttl=1m", "-format=json")
+	if json.Unmarshal([]byte(r.out), &wrapped) != nil || len(wrapped) != 2 || wrapped[1].Info.Token == "" {
+		t.Errorf("got %+v, want a list of two wrapping tokens", r)
+	}
+
+	written := len(s.Store.Log)
+	for _, flags := range []string{"-count=0", "-count=2 -id=x", "-count=2 -field=tokn", "-count=2 -output-curl-string"} {
+		if r := create(strings.Fields(flags)...); r.code != 1 || len(s.Store.Log) != written {
+			t.Errorf("%s: got %+v, want exit code 1 and no token", flags, r)
+		}
+	}
+
+	s.Post(apitest.RootID, "auth/token/roles/few", apitest.Obj{}).Want(204)
+	s.Post(apitest.RootID, "sys/quotas/lease-count/few", apitest.Obj{"max_leases": 3, "path": "auth/token/create/few"}).Want(204)
+	r = create("-count=5", "-role=few", "-field=token")
+	if r.code != 2 || len(strings.Fields(r.out)) != 3 || !strings.Contains(r.errOut, "after 3 of 5") {
+		t.Errorf("got %+v, want the 3 tokens that the quota admits, and exit code 2", r)
+	}
+}

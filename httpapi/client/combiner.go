@@ -1,0 +1,173 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// maxExchanges is the number of requests to a node beyond which calls gather. With two, the node works
+	// on one while the client reads the other.
+	maxExchanges = 2
+	// maxGathering is how long calls gather behind slow requests.
+	maxGathering = 5 * time.Millisecond
+	// alonePause is how long calls go alone after a node or a proxy has refused a combined request.
+	alonePause = time.Minute
+)
+
+// errSendAlone tells a call that its combined request has had no effect.
+var errSendAlone = errors.New("the combined request was refused")
+
+// combiner sends the concurrent calls for one node together. Its goroutines end with their requests, so
+// Close has nothing to wait for once the calls have returned. A call goes alone and at once while few
+// requests are under way. Otherwise it joins the next group, which leaves when one of them ends.
+type combiner struct {
+	client *Client
+	node   int
+
+	mu        sync.Mutex
+	exchanges int    // under way
+	gathering *group // nil if no call waits
+	refused   time.Time
+}
+
+// group holds the calls of one combined request.
+type group struct {
+	calls []*call
+	bytes int
+	timer *time.Timer
+
+	done chan struct{} // closed once each call has its result
+}
+
+// call is one part of a group.
+type call struct {
+	ctx  context.Context
+	part []byte
+
+	response *Response
+	err      error
+}
+
+func (c *combiner) attempt(ctx context.Context, rq request) (*Response, error) {
+	if c.startAlone() {
+		defer c.finish()
+		return c.client.attemptAlone(ctx, c.node, rq)
+	}
+	own := &call{ctx: ctx, part: rq.encodePart()}
+	select {
+	case <-c.join(own).done:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if own.err == errSendAlone {
+		return c.client.attemptAlone(ctx, c.node, rq)
+	}
+	return own.response, own.err
+}
+
+func (c *combiner) startAlone() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.exchanges >= maxExchanges && (c.refused.IsZero() || time.Since(c.refused) > alonePause) {
+		return false
+	}
+	c.exchanges++
+	return true
+}
+
+func (c *combiner) join(own *call) *group {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if g := c.gathering; g != nil && g.bytes+len(own.part) > maxCombinedBytes {
+		c.dispatch()
+	}
+	g := c.gathering
+	if g == nil {
+		g = &group{done: make(chan struct{})}
+		g.timer, c.gathering = time.AfterFunc(maxGathering, func() { c.dispatchLate(g) }), g
+	}
+	g.calls, g.bytes = append(g.calls, own), g.bytes+len(own.part)+len(",")
+	if len(g.calls) == MaxCombinedRequests || c.exchanges < maxExchanges {
+		c.dispatch()
+	}
+	return g
+}
+
+func (c *combiner) finish() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.exchanges--; c.gathering != nil && c.exchanges < maxExchanges {
+		c.dispatch()
+	}
+}
+
+func (c *combiner) dispatchLate(g *group) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.gathering == g {
+		c.dispatch()
+	}
+}
+
+// dispatch sends the gathering group. c.mu is held.
+func (c *combiner) dispatch() {
+	g := c.gathering
+	g.timer.Stop()
+	c.gathering = nil
+	c.exchanges++
+	go func() {
+		defer c.finish()
+		defer close(g.done)
+		c.send(g.calls)
+	}()
+}
+
+// send gives each call its result. It leaves out those whose callers are gone.
+func (c *combiner) send(all []*call) {
+	var calls []*call
+	body := []byte(`{"requests":[`)
+	for _, call := range all {
+		if call.err = call.ctx.Err(); call.err == nil {
+			calls, body = append(calls, call), append(append(body, call.part...), ',')
+		}
+	}
+	if len(calls) == 0 {
+		return
+	}
+	responses, err := c.exchange(append(body[:len(body)-1], "]}"...), len(calls))
+	if status := statusOf(err); status != 0 && status < http.StatusInternalServerError {
+		c.mu.Lock()
+		c.refused, err = time.Now(), errSendAlone
+		c.mu.Unlock()
+	}
+	for i, call := range calls {
+		if call.err = err; err == nil {
+			call.response, call.err = responses[i].result()
+		}
+	}
+}
+
+func (c *combiner) exchange(body []byte, parts int) ([]partResponse, error) {
+	ctx, cancel := c.client.withTimeout(context.Background())
+	defer cancel()
+	answer, err := c.client.send(ctx, c.node, request{method: http.MethodPost, path: combinedPath, body: body})
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	decoded := struct {
+		Responses []partResponse `json:"responses"`
+	}{make([]partResponse, 0, parts)}
+	if err := decodeBody(answer, &decoded); err != nil {
+		return nil, err
+	}
+	if len(decoded.Responses) != parts {
+		return nil, fmt.Errorf("got %d responses to %d combined requests", len(decoded.Responses), parts)
+	}
+	return decoded.Responses, nil
+}

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log"
+	"net/http"
+	"net/netip"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Require returns a handler that passes a request on to next only if its token has a capability on a path.
+// The token comes from the header X-Vault-Token or "Authorization: Bearer". The check is that of
+// AllowedFrom, with the address in RemoteAddr, and CallerOf tells next who has called.
+//
+// A segment {name} of path stands for the wildcard of that name in the pattern of an http.ServeMux, and a
+// last segment {name...} may have slashes. Register the handler at the mux, or else it has no such values.
+//
+//	status  cause
+//	400     a wildcard is empty, or has a slash, a dot segment or a control character
+//	401     the token is missing or invalid, or the request has two different ones
+//	403     the token lacks the capability
+//	429     its budget or rate is used up; Retry-After is passed on
+//	503     Grove has not decided
+func (c *Client) Require(capability, path string, next http.Handler) http.Handler {
+	segments := strings.Split(path, "/")
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		path, ok := expandPath(segments, r)
+		if !ok {
+			http.Error(w, "invalid path", http.StatusBadRequest)
+			return
+		}
+		caller, allowed, err := c.check(r.Context(), remoteAddress(r), tokenOf(r), capability, path)
+		switch {
+		case statusOf(err) == http.StatusTooManyRequests:
+			if e, ok := errors.AsType[throttledError](err); ok {
+				w.Header().Set("Retry-After", e.retryAfter)
+			}
+			http.Error(w, "too many requests", http.StatusTooManyRequests)
+		case err != nil:
+			cmp.Or(c.config.ErrorLog, log.Default()).Print(err)
+			http.Error(w, "the token cannot be checked: try again", http.StatusServiceUnavailable)
+		case caller == nil:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "missing or invalid token", http.StatusUnauthorized)
+		case !allowed:
+			http.Error(w, "permission denied", http.StatusForbidden)
+		default:
+			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
+		}
+	})
+}
+
+type callerKey struct{}
+
+// CallerOf returns the token that Require has admitted, or nil outside of its handler.
+func CallerOf(ctx context.Context) *Caller {
+	caller, _ := ctx.Value(callerKey{}).(*Caller)
+	return caller
+}
+
+// expandPath refuses a value that would let a policy see another resource than the service does.
+func expandPath(segments []string, r *http.Request) (path string, ok bool) {
+	expanded := make([]string, len(segments))
+	for i, segment := range segments {
+		name, isWildcard := strings.CutPrefix(segment, "{")
+		if expanded[i] = segment; !isWildcard {
+			continue
+		}
+		name, isRest := strings.CutSuffix(strings.TrimSuffix(name, "}"), "...")
+		value := r.PathValue(name)
+		if !isRest && strings.Contains(value, "/") || !utf8.ValidString(value) ||
+			strings.ContainsFunc(value, unicode.IsControl) {
+			return "", false
+		}
+		for part := range strings.SplitSeq(value, "/") {
+			if part == "" || part == "." || part == ".." {
+				return "", false
+			}
+		}
+		expanded[i] = value
+	}
+	return strings.Join(expanded, "/"), true
+}
+
+// tokenOf returns "" if the request has different tokens, because the service might act on the other one.
+func tokenOf(r *http.Request) (token string) {
+	tokens := append([]string(nil), r.Header["X-Vault-Token"]...)
+	for _, value := range r.Header["Authorization"] {
+		if scheme, bearer, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
+			tokens = append(tokens, strings.TrimSpace(bearer))
+		}
+	}
+	for _, other := range tokens {
+		if other != tokens[0] {
+			return ""
+		}
+		token = other
+	}
+	return token
+}
+
+// remoteAddress returns an address that no bound token admits, if the client's is unknown.
+func remoteAddress(r *http.Request) netip.Addr {
+	if remote, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
+		return remote.Addr().WithZone("")
+	}
+	if remote, err := netip.ParseAddr(r.RemoteAddr); err == nil { // as middleware for proxies sets it
+		return remote.WithZone("")
+	}
+	return netip.IPv4Unspecified()
+}

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// decideByToken allows the token "good" to read below app/shop/a/ from 192.0.2.1.
+func decideByToken(r *http.Request) (*http.Response, error) {
+	var q question
+	json.NewDecoder(r.Body).Decode(&q)
+	switch r.Header.Get("X-Vault-Token") {
+	case "good":
+		allowed := q.Capability == "read" && q.ClientAddress == "192.0.2.1" && len(q.Path) > 11 && q.Path[:11] == "app/shop/a/"
+		return respond(200, fmt.Sprintf(`{"data":{"allowed":%v,"token":{"accessor":"x","meta":{"customer":"acme"}}}}`, allowed))
+	case "exhausted":
+		answer, _ := respond(429, `{"errors":["budget"]}`)
+		answer.Header.Set("Retry-After", "60")
+		return answer, nil
+	case "undecided":
+		return respond(500, "{}")
+	}
+	return respond(401, "{}")
+}
+
+func TestRequire(t *testing.T) {
+	for _, tc := range []struct {
+		target  string
+		headers []string
+		status  int
+	}{
+		{"/a/files/x/y", []string{"Authorization", "bearer good"}, 200},
+		{"/a/files/x", []string{"X-Vault-Token", "good", "Authorization", "Basic other"}, 200},
+		{"/b/files/x", []string{"X-Vault-Token", "good"}, 403},
+		{"/a%2F..%2Fb/files/x", []string{"X-Vault-Token", "good"}, 400},
+		{"/a%2Fb/files/x", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/%2E%2E/%2E%2E/b", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/x%00", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/x", nil, 401},
+		{"/a/files/x", []string{"X-Vault-Token", "revoked"}, 401},
+		{"/a/files/x", []string{"X-Vault-Token", "good", "Authorization", "Bearer other"}, 401},
+		{"/a/files/x", []string{"X-Vault-Token", "exhausted"}, 429},
+		{"/a/files/x", []string{"X-Vault-Token", "undecided"}, 503},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newClient(t, Config{
+				Addresses: []string{"http://node"}, Token: "good", Transport: transportFunc(decideByToken),
+				ErrorLog: log.New(io.Discard, "", 0),
+			})
+			mux, customer := http.NewServeMux(), ""
+			mux.Handle("/{tenant}/files/{name...}", c.Require("read", "app/shop/{tenant}/{name...}",
+				http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { customer = CallerOf(r.Context()).Meta["customer"] })))
+			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", tc.target, nil)
+			for pair := range slices.Chunk(tc.headers, 2) {
+				r.Header.Add(pair[0], pair[1])
+			}
+			mux.ServeHTTP(w, r)
+			if w.Code != tc.status || (customer == "acme") != (tc.status == 200) ||
+				(w.Header().Get("Retry-After") == "60") != (tc.status == 429) {
+				t.Errorf("%s with %q: got %d %v for the customer %q, want %d", tc.target, tc.headers, w.Code, w.Header(), customer, tc.status)
+			}
+		})
+	}
+}

@@ -1,0 +1,58 @@
+// Package combinedapi serves sys/grove/requests, which carries many independent requests in one HTTP
+// exchange.
+//
+// Contract: the combined request has no caller, no rights and no effect of its own. Each part goes
+// through the router like a single request from the same connection, with its own token, slot, gates,
+// charge and audit records. The parts run concurrently, so their commands share log entries. They also
+// share their first read barrier, which starts after the whole body has arrived.
+package combinedapi
+
+import (
+	"context"
+	"net/http"
+	"sync"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// Path is the path of the route.
+const Path = "sys/grove/requests"
+
+// maxResponses bounds the bytes of all responses to reads. A holder chooses the size of a lookup.
+const maxResponses = 8 << 20
+
+var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
+	"the responses of this combined request exceed 8 MiB; nothing was done; send this request alone")
+
+// Routes declares the route for the reference. It has no handler, because Serve runs outside of the
+// route table.
+func Routes() []request.Route {
+	return []request.Route{{Path: Path, Entrance: request.Status, Ops: request.Ops{acl.Update: {Fields: engine.Fields{}}}}}
+}
+
+// Serve answers a combined request, and passes each of its parts to router. It returns an error if it has
+// run no part and sent nothing.
+func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *http.Request) error {
+	specs, err := decode(w, r)
+	if err != nil {
+		return err
+	}
+	ex := &exchange{node: node, w: w, r: r, header: sharedHeader(r.Header)}
+	ex.barrier = sync.OnceValue(func() error { return node.Store.Barrier(context.WithoutCancel(r.Context())) })
+	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
+
+	parts := make([]part, len(specs))
+	var running sync.WaitGroup
+	for i := range parts {
+		p := &parts[i]
+		running.Go(func() { router.ServeHTTP(p, p.start(ex, &specs[i])) })
+	}
+	running.Wait()
+	if _, err := w.Write(encode(parts)); err != nil {
+		node.Log.Debug("client disconnected before the response was sent", "error", err)
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package combinedapi_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
+)
+
+type obj = apitest.Obj
+
+const root = apitest.RootID
+
+func lookup(token string) obj { return obj{"path": "auth/token/lookup-self", "token": token} }
+
+// send returns the status of each part. The root token in the header must give them no rights.
+func send(s *apitest.Server, parts []obj, headers ...string) (*apitest.Response, []int) {
+	s.Helper()
+	r := s.Call("POST", root, combinedapi.Path, obj{"requests": parts}, headers...).Want(200)
+	var statuses []int
+	for _, part := range r.At("responses").(apitest.Arr) {
+		statuses = append(statuses, int(part.(obj)["status"].(float64)))
+	}
+	return r, statuses
+}
+
+// partOf returns the response to one part.
+func partOf(r *apitest.Response, i int) *apitest.Response {
+	part := *r
+	part.Body = r.At("responses").(apitest.Arr)[i].(obj)
+	return &part
+}
+
+func countOf(statuses []int, status int) int {
+	return len(slices.DeleteFunc(slices.Clone(statuses), func(s int) bool { return s != status }))
+}
+
+func TestEachPartHasItsOwnTokenAndResponse(t *testing.T) {
+	s := apitest.NewServer(t)
+	plain, victim := s.Token(obj{"policies": "default"}), s.Token(obj{"policies": "default"})
+	r, got := send(s, []obj{
+		lookup(plain), lookup("unknown"), lookup(""), {"path": "auth/token/lookup-self"},
+		{"path": "auth/token/create", "token": plain},
+		{"path": "auth/token/create", "token": root, "body": obj{"ttl": "soon"}},
+		{"path": "auth/token/create", "token": root, "body": "no object"},
+		{"path": "auth/token/revoke", "token": root, "body": obj{"token": victim}},
+		{"path": "sys/grove/authorize", "body": obj{"path": "app/a", "capability": "read"}},
+	}, "Authorization", "Bearer "+root)
+	if want := []int{200, 403, 403, 403, 403, 400, 400, 204, 401}; !slices.Equal(got, want) {
+		t.Errorf("got the statuses %v, want %v: %s", got, want, r.Raw)
+	}
+	s.Get(victim, "auth/token/lookup-self").Want(403)
+}
+
+func TestPartsThatRaceSpendEachUseOnce(t *testing.T) {
+	s := apitest.NewServer(t)
+	limited := s.Token(obj{"policies": "default", "num_uses": 5})
+	if _, got := send(s, slices.Repeat([]obj{lookup(limited)}, client.MaxCombinedRequests)); countOf(got, 200) != 5 {
+		t.Errorf("got %d lookups with a token of 5 uses", countOf(got, 200))
+	}
+}
+
+func TestPartsSeeEarlierWritesOnALaggingReplica(t *testing.T) {
+	s := apitest.NewServer(t)
+	revoked := s.Token(obj{"policies": "default"})
+	s.Get(revoked, "auth/token/lookup-self").Want(200)
+	s.Store.Lagging = true
+	s.Post(root, "auth/token/revoke", obj{"token": revoked}).Want(204)
+	created := s.Token(obj{"policies": "default"})
+	if _, got := send(s, []obj{lookup(revoked), lookup(created)}); !slices.Equal(got, []int{403, 200}) {
+		t.Errorf("got the statuses %v, want 403 for the revoked token and 200 for the new one", got)
+	}
+}
+
+func TestRepeatedPartWithAKeyTakesEffectOnce(t *testing.T) {
+	s := apitest.NewServer(t)
+	parts := []obj{
+		{"path": "auth/token/create", "token": root, "idempotency_key": "first-key-of-the-test"},
+		{"path": "auth/token/create", "token": root, "idempotency_key": "second-key-of-the-test"},
+	}
+	first, _ := send(s, parts)
+	again, _ := send(s, parts)
+	tokenOf := func(r *apitest.Response, i int) string { return partOf(r, i).Text("body.auth.client_token") }
+	if tokenOf(first, 0) == tokenOf(first, 1) || tokenOf(again, 0) != tokenOf(first, 0) || tokenOf(again, 1) != tokenOf(first, 1) {
+		t.Errorf("got %s and then %s, want the same two tokens", first.Raw, again.Raw)
+	}
+	partOf(again, 0).Is("headers.Idempotency-Replayed", apitest.Arr{"true"})
+}
+
+func TestHeadersHoldForEachPart(t *testing.T) {
+	s := apitest.NewServer(t)
+	create := []obj{{"path": "auth/token/create", "token": root}}
+	if r, _ := send(s, create, apitest.WrapHeader, "1m"); partOf(r, 0).At("body.wrap_info") == nil {
+		t.Errorf("got %s, want a wrapped token", r.Raw)
+	}
+	if _, got := send(s, create, "X-Vault-Namespace", "team"); got[0] != 400 {
+		t.Errorf("got the status %d in another namespace, want 400", got[0])
+	}
+}
+
+func TestResponsesAreBounded(t *testing.T) {
+	s := apitest.NewServer(t)
+	large := s.Token(obj{"policies": "default", "meta": obj{"text": strings.Repeat("x", 60_000)}})
+	r, got := send(s, slices.Repeat([]obj{lookup(large)}, client.MaxCombinedRequests))
+	if len(r.Raw) > 9<<20 || countOf(got, 200) == 0 || countOf(got, 200)+countOf(got, 503) != len(got) {
+		t.Errorf("got %d bytes with %d lookups, want at most 8 MiB and status 503 for the others", len(r.Raw), countOf(got, 200))
+	}
+}
+
+func TestMalformedRequestRunsNoPart(t *testing.T) {
+	s := apitest.NewServer(t)
+	create := obj{"path": "auth/token/create", "token": root}
+	with := func(part obj) obj { return obj{"requests": []obj{create, part}} }
+	written := len(s.Store.Log)
+	for _, path := range []string{
+		"", "sys/seal", combinedapi.Path, "/auth/token/create", "auth/token/create/", "auth/token/create/..",
+		"auth/token/create/a/../../tidy", "auth/token/create?x=1", "sys/grove/authorize/nginx", "auth/token/accessors",
+	} {
+		s.Post("", combinedapi.Path, with(obj{"path": path, "token": root})).Refused(400, "part 2: the path")
+	}
+	s.Post("", combinedapi.Path, with(obj{"path": "auth/token/create", "key": "k"})).Refused(400, "unknown field")
+	s.Post("", combinedapi.Path, with(obj{"path": "auth/token/lookup-self", "body": obj{}})).Refused(400, "takes no body")
+	s.Post("", combinedapi.Path, with(lookup(strings.Repeat("x", 64<<10)))).Refused(413, "65536 bytes")
+	s.Post("", combinedapi.Path, obj{"requests": slices.Repeat([]obj{create}, 257)}).Refused(400, "1 to 256")
+	s.Post("", combinedapi.Path, obj{}).Refused(400, "1 to 256")
+	s.Post("", combinedapi.Path, `{"requests": []} {}`).Refused(400, "text follows")
+	s.Post("", combinedapi.Path+"?dry_run=true", with(create)).Refused(400, "no query")
+	s.Call("POST", "", combinedapi.Path, with(create), apitest.KeyHeader, "key").Refused(400, "idempotency_key")
+	s.Get("", combinedapi.Path).Refused(405, "use POST")
+	if n := len(s.Store.Log) - written; n != 0 {
+		t.Errorf("got %d commands, want none", n)
+	}
+}

@@ -1,0 +1,92 @@
+package combinedapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// spec describes one part in the body.
+type spec struct {
+	Path  string          `json:"path"`
+	Token string          `json:"token"`
+	Body  json.RawMessage `json:"body"`
+	Key   string          `json:"idempotency_key"`
+}
+
+const wantedForm = `want {"requests": [{"path": …, "token": …, "body": {…}, "idempotency_key": …}, …]}`
+
+// decode refuses the whole request for one invalid part.
+func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
+	switch {
+	case r.Method != http.MethodPost && r.Method != http.MethodPut:
+		return nil, apierror.New(http.StatusMethodNotAllowed, "use POST")
+	case r.URL.RawQuery != "":
+		return nil, apierror.BadRequest("a combined request has no query: put the parameters into the body of each part")
+	case r.Header["Idempotency-Key"] != nil:
+		return nil, apierror.BadRequest("header Idempotency-Key: give each part its own idempotency_key instead")
+	}
+	text, err := readBody(w, r)
+	if err != nil {
+		return nil, err
+	}
+	var body struct {
+		Requests []spec `json:"requests"`
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&body); err != nil {
+		return nil, apierror.BadRequest("error parsing JSON: %.200v; %s", err, wantedForm)
+	}
+	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return nil, apierror.BadRequest("error parsing JSON: text follows the object; %s", wantedForm)
+	}
+	if n := len(body.Requests); n == 0 || n > client.MaxCombinedRequests {
+		return nil, apierror.BadRequest("requests has %d parts: want 1 to %d", n, client.MaxCombinedRequests)
+	}
+	for i, s := range body.Requests {
+		switch method := client.CombinedMethod(s.Path); {
+		case method == "":
+			return nil, apierror.BadRequest("part %d: the path %.100q cannot be combined: want sys/grove/authorize, "+
+				"or a lookup, creation, renewal or revocation below auth/token/", i+1, s.Path)
+		case method == http.MethodGet && len(s.Body) > 0:
+			return nil, apierror.BadRequest("part %d: %s takes no body", i+1, s.Path)
+		}
+	}
+	return body.Requests, nil
+}
+
+// readBody admits no more than any stranger may send, because no gate has run yet.
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	most := min(limit.SmallBody, request.ListenerOf(r.Context()).BodyLimit())
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return nil, apierror.New(http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("http: request body too large: the limit of a combined request is %d bytes", most))
+	}
+	if err != nil {
+		return nil, apierror.BadRequest("error reading data")
+	}
+	return text, limit.ReserveDecoded(r.Body, text)
+}
+
+// sharedHeader returns the headers that hold for each part. The token of the combined request is not among
+// them: a part that lacks its token must not act as the service that has sent it.
+func sharedHeader(h http.Header) http.Header {
+	shared := make(http.Header, len(h))
+	for name, values := range h {
+		if name != "X-Vault-Token" && name != "Authorization" && !strings.HasPrefix(name, "Content-") {
+			shared[name] = values
+		}
+	}
+	return shared
+}
