@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"sync"
 	"time"
@@ -68,7 +69,7 @@ func (c *Checker) Run(ctx context.Context) {
 		ended := started < a.Config.Until && !a.Active(now)
 		early := (a.Hold.Revocations != followed || arrived || ended) && now >= rested
 		due := now.Sub(started) >= a.Config.CheckInterval
-		if !needed && due && a.HasAttachedChildren(now) {
+		if !needed && due && (a.HasAttachedChildren(now) || hasFailedChildren(a)) {
 			started = now
 			if err := c.CheckChildren(ctx); err != nil && ctx.Err() == nil {
 				c.Log("failed to check the adopted tokens at the old server", "error", err)
@@ -136,7 +137,7 @@ func (c *Checker) check(ctx context.Context, a fsm.Adoptions) (r fsm.Recheck, le
 func (c *Checker) CheckChildren(ctx context.Context) error {
 	a, _ := c.state()
 	err := c.checkChildren(ctx, a)
-	switch recorded := strings.HasPrefix(a.LastError, errChildrenUnchecked.Error()); {
+	switch recorded := hasFailedChildren(a); {
 	case err != nil:
 		if err = fmt.Errorf("%w: %w", errChildrenUnchecked, err); !recorded {
 			return errors.Join(err, Propose(ctx, c.Store, &fsm.UpdateAdopted{Error: describeFailure(err)}))
@@ -147,15 +148,27 @@ func (c *Checker) CheckChildren(ctx context.Context) error {
 	return err
 }
 
+func hasFailedChildren(a fsm.Adoptions) bool {
+	return strings.HasPrefix(a.LastError, errChildrenUnchecked.Error())
+}
+
+// checkChildren needs no old server once the last of these tokens has ended or is detached.
 func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
+	isAttached := func(_ *fsm.Machine, rec *token.Record) bool { return a.IsAttached(rec.Accessor) }
+	var found bool
+	for range living(c.Store, c.Now, isAttached) {
+		found = true
+		break
+	}
+	if !found {
+		return nil
+	}
 	old, err := c.connect(ctx, a.Config)
 	if err != nil {
 		return err
 	}
 	defer old.Close()
-	return old.checkAll(ctx, c.Store, func(m *fsm.Machine, rec *token.Record) bool {
-		return m.Adoptions().IsAttached(rec.Accessor)
-	})
+	return old.checkAll(ctx, c.Store, isAttached)
 }
 
 // connect verifies Grove's token, without which the old server would seem to have lost all others.
@@ -175,22 +188,30 @@ type selection func(*fsm.Machine, *token.Record) bool
 
 func everyToken(*fsm.Machine, *token.Record) bool { return true }
 
+// living yields the selected adopted tokens that are alive.
+func living(store Store, now func() time.Time, selects selection) iter.Seq[fsm.Adoption] {
+	return func(yield func(fsm.Adoption) bool) {
+		var a fsm.Adoptions
+		store.View(func(m *fsm.Machine) { a = m.Adoptions() })
+		for e := range a.All {
+			var wanted bool
+			store.View(func(m *fsm.Machine) {
+				rec, alive := m.LookupAccessor(e.Accessor, m.Now(token.InstantOf(now())))
+				wanted = alive && selects(m, &rec)
+			})
+			if wanted && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
 // checkAll makes the living adopted tokens follow the old server. It continues after a token that the old
 // server fails to describe, so that one damaged token does not hide the revocations of the others. It ends
 // if a whole batch fails.
 func (s *OldServer) checkAll(ctx context.Context, store Store, selects selection) (failure error) {
-	var a fsm.Adoptions
-	store.View(func(m *fsm.Machine) { a = m.Adoptions() })
 	var batch []fsm.Adoption
-	for e := range a.All {
-		var wanted bool
-		store.View(func(m *fsm.Machine) {
-			rec, alive := m.LookupAccessor(e.Accessor, m.Now(token.InstantOf(s.now())))
-			wanted = alive && selects(m, &rec)
-		})
-		if !wanted {
-			continue
-		}
+	for e := range living(store, s.now, selects) {
 		if batch = append(batch, e); len(batch) == fsm.MaxAdoptionChanges {
 			answered, err := s.checkBatch(ctx, store, batch)
 			if batch, failure = batch[:0], cmp.Or(failure, err); !answered {

@@ -308,12 +308,13 @@ func TestChildEndsWithItsParentAfterTheAdoptionUnlessItIsDetached(t *testing.T) 
 			for _, down := range []bool{true, false} {
 				f.down.Store(down)
 				err, shown := checker.CheckChildren(f.Context()), f.Get(root, adoptionPath).Text("data.check_error")
-				if (err != nil) != down || strings.Contains(shown, "may outlive their parents") != down {
+				fails := down && path != detach
+				if (err != nil) != fails || strings.Contains(shown, "may outlive their parents") != fails {
 					t.Errorf("outage %v: got the error %v, and %q in the status", down, err, shown)
 				}
 				alerts := strings.Contains(f.Get(root, "sys/metrics?format=prometheus").Raw, "\ngrove_adoption_check_age_seconds")
-				if want := down && path != detach; alerts != want {
-					t.Errorf("outage %v: got the metric %v, want %v", down, alerts, want)
+				if alerts != fails {
+					t.Errorf("outage %v: got the metric %v, want %v", down, alerts, fails)
 				}
 				f.want(200, f.younger)
 			}
