@@ -10,6 +10,7 @@ import (
 func FuzzPlainObject(f *testing.F) {
 	for body, want := range map[string]bool{
 		`{"a":"b"}`: true, `{"a": "b", "": ""}` + "\n": true, `{"a":"b","a":"c"} more`: true,
+		`{"a":true,"b":false}`: true, `{"a":truer}`: false, `{"a":true`: false,
 		`{}`: false, `{"a"}`: false, `{"a":"b",}`: false, `{"a":"b"`: false, `{"a":"b\""}`: false, `{"a":"é"}`: false,
 		`{"a":1}`: false, `{"a","b"}`: false, `{"a":"b":"c"}`: false, "{\"a\":\"\n\"}": false, `{"a":"b`: false,
 	} {

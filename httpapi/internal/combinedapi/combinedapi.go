@@ -48,11 +48,23 @@ func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *ht
 	var running sync.WaitGroup
 	for i := range parts {
 		p := &parts[i]
-		running.Go(func() { router.ServeHTTP(p, p.start(ex, &specs[i])) })
+		running.Go(func() {
+			growStack(i)
+			router.ServeHTTP(p, p.start(ex, &specs[i]))
+		})
 	}
 	running.Wait()
 	if _, err := w.Write(encode(parts)); err != nil {
 		node.Log.Debug("client disconnected before the response was sent", "error", err)
 	}
 	return nil
+}
+
+// growStack gives a new goroutine the stack of a request in one step, while there are no frames to move.
+// Growing it step by step takes a quarter of the time of a check.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [10 << 10]byte
+	return frame[i]
 }
