@@ -79,7 +79,7 @@ func decodePath(rq *request.Context, rt *request.Route) error {
 	case !utf8.ValidString(rq.Path):
 		return apierror.BadRequest("the path is not valid UTF-8")
 	case !inRootNamespace(rq.Input.HTTP.Header):
-		return apierror.BadRequest("X-Vault-Namespace: %q: there is only the root namespace, and nothing was done",
+		return apierror.BadRequest("X-Vault-Namespace: %.64q: there is only the root namespace, and nothing was done",
 			rq.Input.HTTP.Header.Get("X-Vault-Namespace"))
 	case (rq.Op == acl.Update || rq.Op == acl.Patch) && strings.HasSuffix(rq.Path, "/") && !rt.TakesPrefix():
 		return apierror.BadRequest("cannot write to a path ending in '/'")
@@ -162,7 +162,7 @@ func readWrapTTL(rq *request.Context) error {
 		err = fmt.Errorf("requested wrap ttl is too long: at most %s is allowed", fsm.MaxWrapTTL)
 	}
 	if err != nil {
-		return apierror.BadRequest("error parsing X-Vault-Wrap-TTL header: %v", err)
+		return apierror.BadRequest("error parsing X-Vault-Wrap-TTL header: %.200v", err)
 	}
 	// Wrapped responses occupy shared storage until they are unwrapped or expire, so cap the TTL.
 	rq.Input.WrapTTL = min(rq.Input.WrapTTL, rq.Node.MaxTTL)

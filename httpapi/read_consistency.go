@@ -26,7 +26,7 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 		return apierror.BadRequest(`the consistency dry-run needs a revocation or a lock with "dry_run": ` +
 			`true in its body, or a restore with ?dry_run=true; nothing was done`)
 	default:
-		return apierror.BadRequest("header X-Grove-Consistency: %q is unknown, "+
+		return apierror.BadRequest("header X-Grove-Consistency: %.64q is unknown, "+
 			"want linearizable (the default) or stale", v)
 	}
 }
@@ -41,7 +41,7 @@ func requestedIndex(h http.Header) (index uint64, err error) {
 			case err == nil:
 				index = max(index, n)
 			case v != "" && !isVaultState(v):
-				return 0, apierror.BadRequest("header %s: %q is not a log index: want a decimal number", name, v)
+				return 0, apierror.BadRequest("header %s: %.64q is not a log index: want a decimal number", name, v)
 			}
 		}
 	}

@@ -4,13 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 )
+
+// maxPath is the length of the longest path that Grove decides about.
+const maxPath = 8 << 10
+
+var wildcard = regexp.MustCompile(`^\{[\pL\d_]+(\.\.\.)?\}$`)
 
 // Require returns a handler that passes a request on to next only if its token has a capability on a path.
 // The token comes from the header X-Vault-Token or "Authorization: Bearer". The check is that of
@@ -18,18 +25,24 @@ import (
 //
 // A segment {name} of path stands for the wildcard of that name in the pattern of an http.ServeMux, and a
 // last segment {name...} may have slashes. Register the handler at the mux, or else it has no such values.
+// Require panics if path has any other brace, because the policies would not see that wildcard's value.
 //
 //	status  cause
-//	400     a wildcard is empty, or has a slash, a dot segment or a control character
+//	400     a wildcard is empty, or has a slash, a backslash, a dot segment or a control character
 //	401     the token is missing or invalid, or the request has two different ones
 //	403     the token lacks the capability
 //	429     its budget or rate is used up; Retry-After is passed on
 //	503     Grove has not decided
 func (c *Client) Require(capability, path string, next http.Handler) http.Handler {
 	segments := strings.Split(path, "/")
+	for _, segment := range segments {
+		if strings.ContainsAny(segment, "{}") && !wildcard.MatchString(segment) {
+			panic(fmt.Sprintf("grove: path %q: a wildcard must be a whole segment, such as {id}", path))
+		}
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path, ok := expandPath(segments, r)
-		if !ok {
+		if !ok || len(path) > maxPath {
 			http.Error(w, "invalid path", http.StatusBadRequest)
 			return
 		}
@@ -72,7 +85,7 @@ func expandPath(segments []string, r *http.Request) (path string, ok bool) {
 		}
 		name, isRest := strings.CutSuffix(strings.TrimSuffix(name, "}"), "...")
 		value := r.PathValue(name)
-		if !isRest && strings.Contains(value, "/") || !utf8.ValidString(value) ||
+		if !isRest && strings.Contains(value, "/") || strings.Contains(value, `\`) || !utf8.ValidString(value) ||
 			strings.ContainsFunc(value, unicode.IsControl) {
 			return "", false
 		}

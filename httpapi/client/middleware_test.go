@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 )
@@ -43,6 +44,8 @@ func TestRequire(t *testing.T) {
 		{"/a%2Fb/files/x", []string{"X-Vault-Token", "good"}, 400},
 		{"/a/files/%2E%2E/%2E%2E/b", []string{"X-Vault-Token", "good"}, 400},
 		{"/a/files/x%00", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/..%5Cb", []string{"X-Vault-Token", "good"}, 400},
+		{"/a/files/" + strings.Repeat("x", maxPath), []string{"X-Vault-Token", "good"}, 400},
 		{"/a/files/", []string{"X-Vault-Token", "good"}, 400},
 		{"/a/files/x", nil, 401},
 		{"/a/files/x", []string{"X-Vault-Token", "revoked"}, 401},
@@ -68,5 +71,19 @@ func TestRequire(t *testing.T) {
 				t.Errorf("%s with %q: got %d %v for the customer %q, want %d", tc.target, tc.headers, w.Code, w.Header(), customer, tc.status)
 			}
 		})
+	}
+}
+
+func TestRequireRefusesAWildcardWithinASegment(t *testing.T) {
+	c := newClient(t, Config{Addresses: []string{"http://node"}})
+	for _, path := range []string{"app/order-{id}", "app/{id}.json", "app/{a}{b}", "app/{}", "app/id}"} {
+		func() {
+			defer func() {
+				if recover() == nil {
+					t.Errorf("%s: got a handler, want a panic", path)
+				}
+			}()
+			c.Require("read", path, http.NotFoundHandler())
+		}()
 	}
 }

@@ -1,20 +1,24 @@
 package cli
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 
-	"github.com/tokengrove/grove/cmd/grove/client"
-	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// maxCreatedTokens bounds the memory of the command, which prints the tokens at its end.
+// maxCreatedTokens stops a mistyped count.
 const maxCreatedTokens = 100_000
 
-// createTokens sends the same creation count times. After a failure, it still prints the tokens that exist.
+// createTokens sends the same creation count times. Only its response has a token, so each response is
+// printed before the next request, and an interruption lets the present request finish.
 func (s *session) createTokens(count int, path string, body map[string]any) error {
+	field := "token"
+	if s.client.WrapTTL != "" {
+		field = "wrapping_token"
+	}
 	switch {
 	case count < 1 || count > maxCreatedTokens:
 		return fmt.Errorf("-count=%d: want 1 to %d", count, maxCreatedTokens)
@@ -22,23 +26,26 @@ func (s *session) createTokens(count int, path string, body map[string]any) erro
 		return errors.New("-count cannot be combined with -id, because each token needs its own value")
 	case s.client.PrintsOnly():
 		return errors.New("-count sends several requests, so omit it to print the request for one token")
+	case s.print.Field != "" && s.print.Field != field:
+		return fmt.Errorf("-field=%s would not show the tokens: with -count, use -field=%s or none", s.print.Field, field)
 	}
-	if err := output.CheckTokenField(s.print.Field); err != nil {
-		return err
-	}
-	var created []*client.Response
-	var failure error
-	for len(created) < count && failure == nil {
-		var more []*client.Response
-		more, failure = s.client.Repeat(s.ctx, count-len(created), path, body)
-		created = append(created, more...)
-	}
-	if len(created) > 0 {
-		err := errors.Join(s.print.Warnings(created[0].Fields), s.print.Advice(created[0].Advice), s.print.NewTokens(created))
-		failure = cmp.Or(failure, err)
-	}
-	if failure != nil {
-		return process.Exit(2, fmt.Errorf("error creating tokens, after %d of %d: %w", len(created), count, failure))
+	path = strings.TrimRight(path, "/")
+	for created := 0; created < count; {
+		next := count - created
+		if created == 0 {
+			next = 1 // shows whether the output works
+		}
+		more, err := s.client.Repeat(context.WithoutCancel(s.ctx), next, path, body)
+		if created == 0 && len(more) > 0 {
+			err = errors.Join(err, s.print.Warnings(more[0].Fields), s.print.Advice(more[0].Advice))
+		}
+		created += len(more)
+		if err = errors.Join(err, s.print.NewTokens(more, field)); err == nil && created < count {
+			err = s.ctx.Err()
+		}
+		if err != nil {
+			return process.Exit(2, fmt.Errorf("error creating tokens, after %d of %d: %w", created, count, err))
+		}
 	}
 	return nil
 }

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -28,16 +30,28 @@ func TestCreateManyTokens(t *testing.T) {
 	}
 	s.Get(tokens[0], "auth/token/lookup-self").Want(200).Is("data.policies", apitest.Arr{"default"})
 
-	var wrapped []struct {
+	var wrapped struct {
 		Info struct{ Token string } `json:"wrap_info"`
 	}
 	r = create("-count=2", "-wrap-ttl=1m", "-format=json")
-	if json.Unmarshal([]byte(r.out), &wrapped) != nil || len(wrapped) != 2 || wrapped[1].Info.Token == "" {
-		t.Errorf("got %+v, want a list of two wrapping tokens", r)
+	if d := json.NewDecoder(strings.NewReader(r.out)); d.Decode(&wrapped) != nil || !d.More() || wrapped.Info.Token == "" {
+		t.Errorf("got %+v, want two wrapping tokens", r)
+	}
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		interrupt()
+		s.Handler.ServeHTTP(w, r)
+	}))
+	defer interrupting.Close()
+	r = runCLI(ctx, map[string]string{"VAULT_ADDR": interrupting.URL, "VAULT_TOKEN": apitest.RootID}, "",
+		"token", "create", "-count=1000", "-field=token")
+	if r.code == 0 || len(strings.Fields(r.out)) != 1 {
+		t.Errorf("got %+v after an interruption, want the token of the request that was under way", r)
 	}
 
 	written := len(s.Store.Log)
-	for _, flags := range []string{"-count=0", "-count=2 -id=x", "-count=2 -field=tokn", "-count=2 -output-curl-string"} {
+	for _, flags := range []string{"-count=0", "-count=2 -id=x", "-count=2 -field=token_accessor", "-count=2 -field=token -wrap-ttl=1m", "-count=2 -output-curl-string"} {
 		if r := create(strings.Fields(flags)...); r.code != 1 || len(s.Store.Log) != written {
 			t.Errorf("%s: got %+v, want exit code 1 and no token", flags, r)
 		}

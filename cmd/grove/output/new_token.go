@@ -1,7 +1,6 @@
 package output
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -49,39 +48,28 @@ func (p *Printer) NoteNarrowedRoot(policies, limits any) {
 	}
 }
 
-// CheckTokenField refuses a field that NewTokens cannot print, before any token is made.
-func CheckTokenField(name string) error {
-	if name == "" || authFields[name] != "" || wrapFields[name] != "" {
-		return nil
-	}
-	return fmt.Errorf("-field=%s: want a field of a new token, such as token or token_accessor", name)
-}
-
-// NewTokens prints the responses of many creations: as a list in JSON or YAML, and otherwise one in each line.
-func (p *Printer) NewTokens(all []*client.Response) error {
-	columns := []string{"token", "token_accessor"}
-	if all[0].WrapInfo() != nil {
-		columns = []string{"wrapping_token", "wrapping_accessor"}
-	}
-	if p.Field != "" && fieldOf(all[0], p.Field) == nil { // the tokens exist, so they must be shown
-		p.Field = ""
-		return errors.Join(fmt.Errorf("the field is not in the response, which has %s", columns[0]), p.NewTokens(all))
-	}
-	values, rows := make([]any, len(all)), make([][]string, len(all))
-	for i, a := range all {
-		values[i], rows[i] = a.Fields, []string{Text(fieldOf(a, columns[0])), Text(fieldOf(a, columns[1]))}
+// NewTokens prints the responses of creations, and may be called again for more. field is the name of their
+// token. The output is a line with the token and its accessor for each, a JSON object for each, or a YAML list.
+func (p *Printer) NewTokens(all []*client.Response, field string) error {
+	accessor := map[string]string{"token": "token_accessor", "wrapping_token": "wrapping_accessor"}[field]
+	for _, a := range all {
+		var value any = a.Fields
+		line := Text(fieldOf(a, field))
 		if p.Field != "" {
-			values[i] = fieldOf(a, p.Field)
+			value = line
+		} else {
+			line += "\t" + Text(fieldOf(a, accessor))
 		}
-	}
-	switch {
-	case !p.IsTable():
-		return p.Encode(values)
-	case p.Field == "":
-		return WriteTable(p.out, []string{"Token", "Accessor"}, rows)
-	}
-	for _, v := range values {
-		if _, err := fmt.Fprintln(p.out, SingleLine(Text(v))); err != nil {
+		var err error
+		switch p.format {
+		case "json":
+			err = p.Encode(value)
+		case "yaml":
+			err = p.Encode([]any{value})
+		default:
+			_, err = fmt.Fprintln(p.out, line)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -27,5 +27,6 @@ routes:
       responses: (list of combined_response) The responses, in the order of the parts.
     errors:
       400: A part is malformed or has another path. No part has run.
+      431: The headers have more than 8 KiB. No part has run.
       413: The body is too large. No part has run.
     example: {requests: [{path: auth/token/lookup-self, token: <token>}, {path: auth/token/lookup-self, token: unknown}]}

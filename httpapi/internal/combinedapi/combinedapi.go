@@ -14,18 +14,11 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Path is the path of the route.
 const Path = "sys/grove/requests"
-
-// maxResponses bounds the bytes of all responses to reads. A holder chooses the size of a lookup.
-const maxResponses = 8 << 20
-
-var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
-	"the responses of this combined request exceed 8 MiB; nothing was done; send this request alone")
 
 // Routes declares the route for the reference. It has no handler, because Serve runs outside of the
 // route table.

@@ -110,6 +110,31 @@ func TestResponsesAreBounded(t *testing.T) {
 	}
 }
 
+func TestLargeResponsesOfWritesLeaveRoomForOthers(t *testing.T) {
+	s := apitest.NewServer(t)
+	large := s.Token(obj{"policies": "default", "ttl": "1h", "meta": obj{"text": strings.Repeat("<", 60_000)}})
+	parts := slices.Repeat([]obj{{"path": "auth/token/renew-self", "token": large}, {"path": "auth/token/create", "token": root}}, 40)
+	r, got := send(s, parts)
+	for i, status := range got {
+		if status != 200 && (i%2 == 1 || status != 500) {
+			t.Errorf("part %d: got the status %d, want 200 for each creation, and 200 or 500 for a renewal", i, status)
+		}
+	}
+	if len(r.Raw) > 9<<20 {
+		t.Errorf("got %d bytes, want about 8 MiB at most", len(r.Raw))
+	}
+}
+
+func TestErrorsDoNotRepeatLongHeaders(t *testing.T) {
+	s := apitest.NewServer(t)
+	for _, name := range []string{"X-Grove-Consistency", "X-Vault-Namespace", "X-Vault-Index", apitest.WrapHeader} {
+		if r, got := send(s, []obj{lookup("")}, name, strings.Repeat("<", 8000)); got[0] != 400 || len(r.Raw) > 2000 {
+			t.Errorf("%s: got the status %d in %d bytes, want a short 400", name, got[0], len(r.Raw))
+		}
+		s.Call("POST", "", combinedapi.Path, obj{"requests": []obj{lookup("")}}, name, strings.Repeat("<", 9000)).Want(431)
+	}
+}
+
 func TestMalformedRequestRunsNoPart(t *testing.T) {
 	s := apitest.NewServer(t)
 	create := obj{"path": "auth/token/create", "token": root}

@@ -25,6 +25,18 @@ type spec struct {
 
 const wantedForm = `want {"requests": [{"path": …, "token": …, "body": {…}, "idempotency_key": …}, …]}`
 
+// maxHeaders bounds what each part repeats in its work and in its audit records.
+const maxHeaders = 8 << 10
+
+func headerBytes(h http.Header) (n int) {
+	for name, values := range h {
+		for _, value := range values {
+			n += len(name) + len(value)
+		}
+	}
+	return n
+}
+
 // decode refuses the whole request for one invalid part.
 func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 	switch {
@@ -34,6 +46,9 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 		return nil, apierror.BadRequest("a combined request has no query: put the parameters into the body of each part")
 	case r.Header["Idempotency-Key"] != nil:
 		return nil, apierror.BadRequest("header Idempotency-Key: give each part its own idempotency_key instead")
+	case headerBytes(r.Header) > maxHeaders:
+		return nil, apierror.New(http.StatusRequestHeaderFieldsTooLarge,
+			fmt.Sprintf("the headers of a combined request may have %d bytes", maxHeaders))
 	}
 	text, err := readBody(w, r)
 	if err != nil {

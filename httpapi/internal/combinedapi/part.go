@@ -13,10 +13,25 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
+
+// A holder chooses the size of its lookups and renewals. Large responses share one bound, and small ones
+// are never refused because of them.
+const (
+	smallResponse     = 16 << 10
+	maxLargeResponses = 8 << 20
+)
+
+var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
+	"the large responses of this combined request exceed 8 MiB; nothing was done; send this request alone")
+
+// droppedResponse stands for a large response that has no memory, if its request has had an effect.
+const droppedResponse = `{"errors":["the request has had its effect, but its response does not fit into this ` +
+	`combined request: send such requests alone"]}`
 
 // exchange holds what the parts of one combined request share.
 type exchange struct {
@@ -28,6 +43,7 @@ type exchange struct {
 
 	mu       sync.Mutex
 	reserved int64
+	large    int64 // of reserved
 	memory   limit.Response
 }
 
@@ -40,6 +56,7 @@ type part struct {
 
 	passedBarrier bool
 	reserved      int64
+	dropsBody     bool
 
 	status int
 	header http.Header
@@ -75,19 +92,26 @@ func (p *part) Reserve(n int64) error {
 	ex := p.exchange
 	ex.mu.Lock()
 	defer ex.mu.Unlock()
-	total := ex.reserved + max(0, n-p.reserved)
-	if total > maxResponses {
-		return errResponsesTooLarge
+	more, isLarge := max(0, n-p.reserved), n > smallResponse
+	err := error(errResponsesTooLarge)
+	if !isLarge || ex.large+more <= maxLargeResponses {
+		err = ex.node.BodyMemory.ReserveResponse(&ex.memory, ex.r.RemoteAddr, ex.reserved+more)
 	}
-	if err := ex.node.BodyMemory.ReserveResponse(&ex.memory, ex.r.RemoteAddr, total); err != nil {
+	if p.dropsBody = isLarge && err != nil; err != nil {
 		return err
 	}
-	ex.reserved, p.reserved = total, max(n, p.reserved)
+	if ex.reserved, p.reserved = ex.reserved+more, p.reserved+more; isLarge {
+		ex.large += more
+	}
 	return nil
 }
 
-// SetWriteDeadline serves http.ResponseController.
+// SetWriteDeadline serves http.ResponseController. It limits the time of a response without memory. A large
+// one is dropped instead, so that its holder cannot make the other parts lose their responses.
 func (p *part) SetWriteDeadline(t time.Time) error {
+	if p.dropsBody {
+		return nil
+	}
 	p.exchange.mu.Lock()
 	defer p.exchange.mu.Unlock()
 	return http.NewResponseController(p.exchange.w).SetWriteDeadline(t)
@@ -97,7 +121,11 @@ func (p *part) Header() http.Header    { return p.header }
 func (p *part) WriteHeader(status int) { p.status = status }
 
 func (p *part) Write(b []byte) (int, error) {
-	p.body = append(p.body, b...)
+	if p.dropsBody && p.status < http.StatusBadRequest {
+		p.status, p.body = http.StatusInternalServerError, []byte(droppedResponse)
+	} else {
+		p.body = append(p.body, b...)
+	}
 	return len(b), nil
 }
 
