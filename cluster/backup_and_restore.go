@@ -23,3 +23,18 @@ func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) 
 func (n *Node) PreviewRestore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
 	return n.backup.Preview(ctx, body, force)
 }
+
+// RestoreMoment restores the whole cluster to a moment of an archive. See backup.Service.RestoreMoment.
+func (n *Node) RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
+	return n.backup.RestoreMoment(ctx, ask)
+}
+
+// ReadMoment calls read with the state at a moment of the cluster's archive.
+func (n *Node) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error {
+	return n.backup.ReadMoment(ctx, ask, read)
+}
+
+// Drill restores an archive into a temporary replica, and verifies it. See backup.Service.Drill.
+func (n *Node) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillRun, error) {
+	return n.backup.Drill(ctx, ask)
+}

@@ -44,6 +44,8 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallActivateSealKey: n.sealKeys.serveActivate,
 		rpc.CallSealStatus:      n.raft.RequireMember(n.sealKeys.serveStatus),
 
+		rpc.CallRestoreMoment: n.raft.RequireMember(n.backup.ServeRestoreMoment),
+
 		rpc.CallFollowUnsealKeys: n.shamirSeal.serveFollow,
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.backup.ServeRestoreStream}

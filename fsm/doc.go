@@ -123,4 +123,7 @@
 // entries are log indexes. If the snapshot comes from a longer log, they are lowered to the present
 // index; raising the index instead would make replicas skip the entries in between. Batch tokens
 // issued between the snapshot and the restore are dead, as all other tokens of that time are.
+//
+// A restore to a moment of the archive merges through a Rewind, which also carries over what the
+// later log has taken away.
 package fsm

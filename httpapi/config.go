@@ -45,6 +45,8 @@ type (
 	Snapshots = clusterapi.Snapshots
 	// Archive writes or follows the archive of the cluster.
 	Archive = clusterapi.Archive
+	// History reads earlier states from an archive.
+	History = request.History
 	// Peers exchanges the counts of rate limits with the other nodes.
 	Peers = quotaapi.Peers
 	// Genesis holds the initial values for a cluster that is initialized through this node.
@@ -61,6 +63,7 @@ type Operations struct {
 	Autopilot Autopilot
 	Voters    Voters
 	Snapshots Snapshots
+	History   History
 	Prober    Prober
 	Archive   Archive
 	Keys      Keys

@@ -25,8 +25,9 @@
 //	sealedapi     the answers of a node that waits for its key service
 //	combinedapi   many requests in one exchange; it lies below internal
 //	switchapi     the table of switches; it lies below internal
+//	recoveryapi   policies, roles and mounts from the archive; it lies below internal
 //
-// The families share these packages, the last seven of which lie below internal:
+// The families share these packages, the last eight of which lie below internal:
 //
 //	request       Route, the gates, and the Context that handlers receive
 //	field, wire   request decoding and response encoding
@@ -40,6 +41,7 @@
 //	mountview     the route of a path below a mount, and the mounts that a caller may see
 //	enginecall    the call of an engine, and the renewals that ask one
 //	policycheck   the question of an authorization check
+//	moment        the fields that name a moment of the archive
 //	paging        the field "limit", and the rows of one page
 //	revocation    the report of a bulk revocation, and its dry run
 //	tokenrow      a token in a list

@@ -45,6 +45,17 @@ var accesses = []access{
 	{"DELETE sys/grove/migration/inventory", ``, 403, 403, 403},
 	{"GET sys/grove/migration/dependents", ``, 403, 403, 403},
 
+	// Restores to a moment.
+	{"POST sys/storage/raft/archive/restore", `{}`, 403, 403, 403},
+	{"POST sys/storage/raft/archive/recover/secrets", `{}`, 403, 403, 403},
+	{"POST sys/storage/raft/archive/recover/policy", `{}`, 403, 403, 403},
+	{"POST sys/storage/raft/archive/recover/role", `{}`, 403, 403, 403},
+	{"POST sys/storage/raft/archive/recover/mount", `{}`, 403, 403, 403},
+	{"GET sys/storage/raft/archive/drill", ``, 403, 403, 403},
+	{"POST sys/storage/raft/archive/drill", `{}`, 403, 403, 403},
+	{"POST sys/storage/raft/archive/drill-schedule", `{}`, 403, 403, 403},
+	{"DELETE sys/storage/raft/archive/drill-schedule", ``, 403, 403, 403},
+
 	// API keys.
 	{"POST sys/grove/keys/rotate-self", `{"reissue":true}`, 403, 403, 400},
 	{"POST sys/grove/keys/rotate", `{}`, 403, 403, 403},

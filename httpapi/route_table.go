@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -43,6 +44,7 @@ func routeTable(
 	routes = append(routes, customerapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, certificateapi.Routes()...)
+	routes = append(routes, recoveryapi.Routes()...)
 	routes = append(routes, usageapi.Routes()...)
 	routes = append(routes, mounts.LoginStepRoutes()...) // before the patterns of mfaapi
 	routes = append(routes, mfaapi.Routes()...)

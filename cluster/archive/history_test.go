@@ -67,16 +67,19 @@ func (h *history) elect() {
 	h.check(h.writer.SetKeys(h.Context(), h.openers))
 }
 
-// apply applies a command a second after the last one. Every other index is left out, as Raft's own are.
-func (h *history) apply(c fsm.Command) {
+func (h *history) apply(c fsm.Command) { h.check(h.try(c)) }
+
+// try applies a command a second after the last one. Every other index is left out, as Raft's own are.
+func (h *history) try(c fsm.Command) error {
 	kind, body, err := fsm.EncodeCommand(c)
 	h.check(err)
 	h.now = h.now.Add(time.Second)
 	e := Entry{Index: h.machine.Index() + 2}
 	e.Data = fsm.AppendEntry(nil, fsm.Entry{At: h.now, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}})
-	h.check(must(h.machine.Apply(e.Index, e.Data))[0].Err())
+	result := must(h.machine.Apply(e.Index, e.Data))[0]
 	h.pending = append(h.pending, e)
 	h.remember()
+	return result.Err()
 }
 
 func (h *history) moment() fsm.ArchiveMoment {

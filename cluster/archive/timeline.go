@@ -33,6 +33,7 @@ func (t Target) reachedAt(m fsm.ArchiveMoment) bool {
 type span struct {
 	Position            // after its last readable object
 	first    uint64     // the first object that was not pruned
+	last     uint64     // the last readable object
 	bases    []baseName // oldest first
 	damage   error      // of the object after the last readable one; nil if the span ends there
 }
@@ -55,7 +56,10 @@ func (a *Archive) spans(ctx context.Context) (all []span, err error) {
 		} else if o == nil {
 			break
 		}
-		s := span{Position: o.Position, first: max(first, o.Position.Span), damage: withLastGood(damage, o.Position.To)}
+		s := span{
+			Position: o.Position, first: max(first, o.Position.Span), last: o.number,
+			damage: withLastGood(damage, o.Position.To),
+		}
 		s.bases = slices.DeleteFunc(slices.Clone(bases), func(b baseName) bool {
 			return b.number < s.Span || b.number > o.number
 		})

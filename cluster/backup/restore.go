@@ -30,6 +30,9 @@ type Installation struct {
 	// Force allows the state of another cluster, and SealKeys may decrypt its data keys.
 	Force    bool
 	SealKeys []seal.Key
+	// Paused, unless it is nil, runs when no entry can follow any more and the archive is flushed. Its error
+	// ends the restore.
+	Paused func(context.Context) error
 	// Merge takes the place of fsm.Machine.MergeClusterState, unless it is nil.
 	Merge func(m, present *fsm.Machine) fsm.RestoreReport
 	// Promotion discards the leases of the present state, which are those of a former primary.
@@ -88,6 +91,11 @@ func (svc *Service) install(
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
 	svc.cfg.FlushArchive(ctx)
+	if how.Paused != nil {
+		if err := how.Paused(ctx); err != nil {
+			return fsm.RestoreReport{}, err
+		}
+	}
 	report, err := svc.replaceState(ctx, r, m, how, resume)
 	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
 	return report, err

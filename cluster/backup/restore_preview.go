@@ -19,22 +19,27 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 		return report, localraft.NoClusterError()
 	}
 	if !svc.previewSem.TryAcquire() {
-		return report, fsm.Errorf(fsm.Unavailable, "another restore is being previewed on this node: try again later")
+		return report, errSecondState
 	}
 	defer svc.previewSem.Release()
 	m, err := decodeSnapshot(body)
 	if err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
+	return svc.preview(ctx, m, Installation{Force: force})
+}
+
+// preview reports what Install would do.
+func (svc *Service) preview(ctx context.Context, m *fsm.Machine, how Installation) (report fsm.RestoreReport, err error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return report, err
 	}
 	keys := m.SnapshotKeys()
-	if err := svc.adoptKeys(ctx, m, Installation{Force: force}); err != nil {
+	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = checkRestorable(m, now, Installation{Force: force}); err == nil {
+		if err = checkRestorable(m, now, how); err == nil {
 			report = m.MergeConfiguration(now)
 		}
 	})

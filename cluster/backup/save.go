@@ -1,4 +1,5 @@
-// Package backup saves and restores snapshots for operators, on demand and on a schedule.
+// Package backup saves and restores snapshots for operators, on demand and on a schedule. It also
+// restores moments of an archive, and runs its drills.
 //
 // For a restore the leader verifies the file, blocks configuration changes and pauses its proposer.
 // It merges the snapshot with the parts of the current state that must stay
@@ -20,6 +21,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/propose"
@@ -40,6 +42,8 @@ type Node interface {
 	WaitIndex(ctx context.Context, index uint64) error
 	Freeze() (*fsm.Frozen, error)
 	Propose(context.Context, fsm.Command) (fsm.Result, error)
+	OpenArchive(context.Context, fsm.ArchiveAccess) (*archive.Archive, error)
+	FlushArchive(context.Context) error
 }
 
 // Config holds the dependencies of a Service. All fields are required.
@@ -83,7 +87,8 @@ type Service struct {
 	uploadSem  task.Semaphore // uploads from clients
 	relaySem   task.Semaphore // uploads from other nodes
 	restoreSem task.Semaphore // restores on the leader
-	previewSem task.Semaphore // previews, each of which holds a second state in memory
+	previewSem task.Semaphore // previews and replays, each of which holds further states in memory
+	drillSem   task.Semaphore // the scheduled drill
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
 }
 
@@ -92,6 +97,7 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg,
 		saveSem: make(task.Semaphore, maxSaves), uploadSem: make(task.Semaphore, 2),
 		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1), previewSem: make(task.Semaphore, 1),
+		drillSem: make(task.Semaphore, 1),
 	}
 }
 

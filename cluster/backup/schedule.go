@@ -27,7 +27,7 @@ const (
 	scheduleTimeFormat = "20060102T150405.000000000Z"
 )
 
-// RunSchedules takes the automatic snapshots, one at a time, while this node leads.
+// RunSchedules takes the automatic snapshots, one at a time, and starts the drills while this node leads.
 func (svc *Service) RunSchedules(ctx context.Context) {
 	svc.scheduleMu.Lock() // the loop of an earlier term may still be writing
 	defer svc.scheduleMu.Unlock()
@@ -37,6 +37,7 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 				svc.takeScheduledSnapshot(ctx, s)
 			}
 		}
+		svc.startDueDrill(ctx)
 		task.Sleep(ctx, task.UntilTick(scheduleCheckInterval))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 // The kinds of calls and the statuses of responses. The numbers are part of the wire format and
@@ -41,6 +43,7 @@ const (
 	CallArchiveStatus  byte = 55
 	CallFlushArchive   byte = 56
 	CallPromoteStandby byte = 57
+	CallRestoreMoment  byte = 60
 
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41
@@ -68,10 +71,12 @@ const (
 
 // TimeoutOf returns the timeout for a kind of call.
 func TimeoutOf(kind byte) time.Duration {
-	if kind == CallCheck || kind == CallCheckAll {
+	switch kind {
+	case CallCheck, CallCheckAll:
 		return CheckTimeout
-	}
-	if kind == CallPromoteStandby {
+	case CallRestoreMoment:
+		return fsm.ReplayTimeout
+	case CallPromoteStandby:
 		return promotionTimeout
 	}
 	return RequestTimeout

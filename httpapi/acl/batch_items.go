@@ -5,6 +5,9 @@ import "github.com/tokengrove/grove/engine"
 // allowsData judges the parameters of r. Each item of a batch must pass as a request of its own, or a
 // batch would escape all constraints on the fields of its items.
 func (p *permission) allowsData(r *Request) bool {
+	if r.Opaque {
+		return len(p.required)+len(p.denied)+len(p.allowed) == 0
+	}
 	items, isBatch := r.Data[engine.BatchField].([]any)
 	if !isBatch || r.Decoder == nil || len(p.required)+len(p.denied)+len(p.allowed) == 0 ||
 		r.Decoder.Decoding().Fields[engine.BatchField] != engine.Batch {

@@ -61,6 +61,8 @@ type Request struct {
 	// Named is a parameter that such a request must have had, in a spelling that is unknown. Its value is
 	// among the defaults of Decoder.
 	Named string
+	// Opaque stands for a request with any parameters. Every constraint on them refuses it.
+	Opaque bool
 }
 
 // leavesOpen reports whether Data lacks a parameter because its value is unknown.

@@ -60,6 +60,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
 	a.collectArchive(n, yield)
+	collectDrills(n, yield)
 	collectSeal(n, st.Seal, yield)
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)

@@ -9,7 +9,7 @@ import (
 
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
-	routes := slices.Concat(a.nodeRoutes(), a.raftRoutes(), a.rekeyRoutes(), a.archiveRoutes())
+	routes := slices.Concat(a.nodeRoutes(), a.raftRoutes(), a.rekeyRoutes(), a.archiveRoutes(), momentRoutes())
 	// Updates such as a restore act on the cluster directly, so Apply never checks their caller.
 	for _, rt := range routes {
 		if op, ok := rt.Ops[acl.Update]; ok {

@@ -36,6 +36,11 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
+	return &wire.Response{Data: showRestore(rq, &c), MountType: "system"}, nil
+}
+
+// showRestore returns the data of a finished restore, and adds its warnings.
+func showRestore(rq *request.Context, c *fsm.RestoreReport) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
 	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
@@ -43,14 +48,14 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 		"%d tokens created since the snapshot are gone. Revoke the tokens that must not work. "+
 		"Check the clock of every node: tokens that have expired since stay invalid.",
 		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost)
-	warnOfEffects(rq, &c)
+	warnOfEffects(rq, c)
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
 	}
-	warnOfKeys(rq, &c, "CANNOT BE READ")
-	data := restoreData(&c)
+	warnOfKeys(rq, c, "CANNOT BE READ")
+	data := restoreData(c)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return data
 }
 
 func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, error) {
@@ -58,14 +63,19 @@ func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, e
 	if err != nil {
 		return nil, err
 	}
+	return &wire.Response{Data: showPreview(rq, &c), MountType: "system"}, nil
+}
+
+// showPreview is showRestore for a dry run.
+func showPreview(rq *request.Context, c *fsm.RestoreReport) map[string]any {
 	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
 		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
 		c.At.Time().UTC().Format(time.RFC3339), c.Returned, c.Lost)
-	warnOfEffects(rq, &c)
-	warnOfKeys(rq, &c, "WOULD BE UNREADABLE")
-	data := restoreData(&c)
+	warnOfEffects(rq, c)
+	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
+	data := restoreData(c)
 	data["dry_run"] = true
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return data
 }
 
 // warnOfKeys says what it takes to decrypt a snapshot that this cluster cannot decrypt.

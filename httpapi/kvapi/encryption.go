@@ -17,8 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// sealContext separates values from all other data that the keyring encrypts.
-var sealContext = []byte("kv")
+var sealContext = []byte(kv.SealContext)
 
 var errNoSealer = fsm.Errorf(fsm.Unavailable, "this node has no key for encrypting secrets yet")
 

@@ -3,9 +3,7 @@ package kvapi
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -52,16 +50,10 @@ func findSelection(r *singleRequests, field string) (*selection, error) {
 
 // checkSelection refuses a path that no URL can name, so that no secret becomes unreachable.
 func checkSelection(field, path string) error {
-	segments := strings.Split(strings.TrimSuffix(path, "/"), "/")
-	switch {
-	case path == "":
+	if path == "" {
 		return apierror.BadRequest("%s is missing: name a folder such as secret/team/, or one secret", field)
-	case slices.Contains(segments, "") || slices.Contains(segments, ".") || slices.Contains(segments, ".."):
-		return apierror.BadRequest("%s: %.200q has an empty segment, . or ..", field, path)
-	case strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return apierror.BadRequest("%s: %.200q has a character that cannot be printed", field, path)
 	}
-	return nil
+	return request.CheckPathField(field, path)
 }
 
 func (s *selection) selected() kv.Selection { return kv.Selection(s.Name) }

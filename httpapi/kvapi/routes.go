@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -139,7 +140,7 @@ func invalidPathRoute() *request.Route {
 	return rt
 }
 
-// Routes returns the routes that delete, move and copy folders, and the one that imports secrets.
+// Routes returns the routes that delete, move and copy folders, and those that import and recover secrets.
 func Routes() []request.Route {
 	route := func(name string, fields engine.Fields, h request.Handler) request.Route {
 		return request.Route{
@@ -157,5 +158,6 @@ func Routes() []request.Route {
 			return copyFolder(rq, false)
 		}),
 		importRoute(),
+		moment.RecoveryRoute("secrets", recoverFields, recoverSecrets),
 	}
 }

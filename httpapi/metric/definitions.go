@@ -81,6 +81,9 @@ const (
 	AdmittedNodes
 	ScheduleAge
 	ScheduleFailures
+	DrillAge
+	DrillRestore
+	DrillFailures
 	CertificateExpiry
 	MemoryBudget
 	MemoryUsed
@@ -463,6 +466,21 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_rate_quota_overflows_total", Type: Counter,
 		Help:    "Counts of rate limit quotas for which this node had no lasting place.",
 		Details: "While it rises, some new clients are limited less exactly. Shorter intervals free the places sooner.",
+	},
+	DrillAge: {
+		Name: "grove_archive_drill_age_seconds", Type: Gauge,
+		Help:    "Time since the last successful drill of the archive ended.",
+		Details: "It is absent before the first one. Alert when it exceeds twice the interval of the drills.",
+	},
+	DrillRestore: {
+		Name: "grove_archive_drill_restore_seconds", Type: Gauge,
+		Help:    "Time that the last successful drill took to read and replay the archive.",
+		Details: "A restore of the end of the archive takes at least as long.",
+	},
+	DrillFailures: {
+		Name: "grove_archive_drill_failures", Type: Gauge,
+		Help:    "Failed drills of the archive since the last successful one.",
+		Details: "`grove operator archive drill -status` shows the last error.",
 	},
 	ScheduleFailures: {
 		Name: "grove_backup_schedule_failures", Type: Gauge, Labels: []string{"schedule"},

@@ -2,7 +2,11 @@ package request
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+	"unicode"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
 // Canonicalizer returns the canonical form of a path variable. anyCase is the index of the
@@ -65,4 +69,15 @@ func (rq *Context) CanonicalizeSystemPath() {
 			return
 		}
 	}
+}
+
+// CheckPathField refuses a path in a field that no URL can name. It may end in a slash.
+func CheckPathField(field, path string) error {
+	switch segments := strings.Split(strings.TrimSuffix(path, "/"), "/"); {
+	case slices.Contains(segments, "") || slices.Contains(segments, ".") || slices.Contains(segments, ".."):
+		return apierror.BadRequest("%s: %.200q has an empty segment, . or ..", field, path)
+	case strings.ContainsFunc(path, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return apierror.BadRequest("%s: %.200q has a character that cannot be printed", field, path)
+	}
+	return nil
 }

@@ -47,6 +47,16 @@ type Keys interface {
 	Check() error
 }
 
+// History reads earlier states from an archive. Its errors are *fsm.Error.
+type History interface {
+	// ReadMoment calls read with the finished Rewind. A node holds one such state at a time.
+	ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error
+	// RestoreMoment replaces the state of the cluster. After fsm.Invalid or fsm.Unavailable it is unchanged.
+	RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fsm.RestoreReport, error)
+	// Drill restores a moment beside the state of the cluster, and verifies it. A failed drill is no error.
+	Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillRun, error)
+}
+
 // Node holds the dependencies and caches that all requests on this node share.
 type Node struct {
 	Store Store
@@ -59,6 +69,7 @@ type Node struct {
 	DefaultTTL, MaxTTL time.Duration
 	Engines            Engines
 	Adopter            Adopter
+	History            History // nil if the node cannot read archives
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory  // also holds large responses
@@ -84,6 +95,13 @@ func (n *Node) LocalInstant() token.Instant { return token.InstantOf(n.Now()) }
 // SupportsVersion reports whether all servers of the cluster support a cluster version.
 func (n *Node) SupportsVersion(version uint32) (ok bool) {
 	n.Store.View(func(m *fsm.Machine) { ok = m.ClusterVersion() >= version })
+	return ok
+}
+
+// Archives reports whether the cluster has an archive. A revocation must then reach the log even if its
+// token is dead, because a restore to an earlier moment may bring that token back.
+func (n *Node) Archives() (ok bool) {
+	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Enabled() })
 	return ok
 }
 

@@ -41,7 +41,7 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	if err := rq.Wrapper().pay(c); err != nil {
 		return fsm.Result{}, err
 	}
-	needsID := fsm.RevokesOtherTokens(c) && rq.IsAudited()
+	needsID := rq.needsID(c)
 	c, err := rq.withBatchToken(c)
 	if err != nil {
 		return fsm.Result{}, err
@@ -84,6 +84,12 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	return r, r.Err()
 }
 
+// needsID reports whether the log must tell the request of c. The audit records of dead tokens name it,
+// and a restore from an archive finds its moment by it.
+func (rq *Context) needsID(c fsm.Command) bool {
+	return rq.IsAudited() && (fsm.RevokesOtherTokens(c) || rq.Node.Archives())
+}
+
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
 // does not decide the request; the second command does both.
 func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
@@ -91,6 +97,9 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	c, err := rq.withBatchToken(c)
+	if err == nil && rq.IsAudited() && rq.Node.Archives() {
+		c, err = fsm.NewForRequest(rq.ID(), c)
+	}
 	if err != nil {
 		return fsm.Result{}, err
 	}

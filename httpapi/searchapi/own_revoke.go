@@ -36,7 +36,7 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 	}
 	var c fsm.Command = &fsm.RevokeOwn{
 		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: accessorsOf(sel.tops), UsedUp: usedUp,
-		Unadopted: filterForUnadopted(rq, sel.set.holder),
+		Unadopted: filterForUnadopted(rq, sel.set.holder), Selection: selectionForArchive(rq),
 	}
 	if sel.matched == 0 && rq.Fields.Boolean("require_match") {
 		c = &fsm.RevokeOwn{Caller: rq.CommandCaller()}
@@ -47,6 +47,23 @@ func revokeOwnTokens(rq *request.Context) (*wire.Response, error) {
 	rs, r, err := commitOwn(rq, showOwnRevocation(rq, &sel), c)
 	rq.Outcome.RevokedTokens = r.Count
 	return rs, err
+}
+
+// selectionForArchive returns the value of fsm.RevokeOwn.Selection.
+func selectionForArchive(rq *request.Context) *fsm.OwnSelection {
+	if !rq.Node.Archives() || !rq.Node.SupportsVersion(fsm.RecoveryVersion) {
+		return nil
+	}
+	s := &fsm.OwnSelection{Below: token.Accessor(rq.Fields.Text("below"))}
+	if rq.Fields.Has("filter") {
+		f, _ := parseOwnFilter(rq, filter.Parse) // selectOwnTokens has accepted it
+		s.Filter = f.String()
+	} else if id := token.ID(rq.Fields.Text("token")); id != "" {
+		s.Target.Token = rq.KeyResolver().FindRevoked(id).Token
+	} else if a := rq.Fields.Text("accessor"); len(a) <= request.MaxNameBytes {
+		s.Target.Accessor = token.Accessor(a)
+	}
+	return s
 }
 
 // filterForUnadopted returns the value of fsm.RevokeOwn.Unadopted, and warns a dry run of its effect.

@@ -27,6 +27,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 	}
 	_, alive := findLease(rq, id)
 	_, queued := findRevocation(rq, id)
+	_, _, ofToken := fsm.ParseLeaseID(id)
 	switch {
 	case alive || queued:
 		if _, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id}); err != nil {
@@ -35,7 +36,8 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 		return nil, awaitRevoked(rq, id, id)
 	case !rq.State.BarrierPassed:
 		return nil, apierror.ErrStale
-	case rq.Caller.UseLimited(): // the command has no effect, but takes a use and no unit of a budget
+	case rq.Caller.UseLimited(), ofToken && rq.Node.Archives():
+		// The command has no effect, but takes a use and no unit of a budget.
 		_, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id})
 		return nil, err
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // reportLeak revokes the key in the field "token" for a stranger. The response depends only on the
-// text of the key, so it does not tell whether the key existed. An unknown key costs no log entry.
+// text of the key, so it does not tell whether the key existed. An unknown key costs a log entry only
+// in a cluster with an archive, like a failed login.
 func reportLeak(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
 	switch prefix, intact := id.KeyPrefix(); {
@@ -27,11 +28,12 @@ func reportLeak(rq *request.Context) (*wire.Response, error) {
 	found, accepted := rq.KeyResolver().FindRevoked(id), false
 	rq.Node.Store.View(func(m *fsm.Machine) { accepted = m.AcceptsLeakReport(found.Token, rq.State.Now) })
 	if !accepted {
-		rq.Node.KeyCounts.LeaksIgnored.Add(1)
-		return nil, nil
+		if rq.Node.KeyCounts.LeaksIgnored.Add(1); !rq.Node.Archives() {
+			return nil, nil
+		}
 	}
 	_, err := rq.Propose(&fsm.RevokeKey{Key: found.Key, Leaked: true})
-	if rq.Outcome.Index = 0; err == nil { // the header with the index would reveal the write
+	if rq.Outcome.Index = 0; err == nil && accepted { // the header with the index would reveal the write
 		rq.Node.KeyCounts.LeaksAccepted.Add(1)
 	}
 	return nil, err

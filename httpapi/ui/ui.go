@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/holderui"
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/archiveui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
@@ -53,6 +54,7 @@ func families() []page.Family {
 		mfaui.Family(),
 		quotaui.Family(),
 		backups.Family(),
+		archiveui.Family(),
 		migration.Family(),
 		importui.Family(),
 		sshui.Family(),

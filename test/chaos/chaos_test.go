@@ -25,7 +25,7 @@ func TestShortRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	code := run(t.Context(), []string{"-target=process", "-duration=20s", "-seed=4", "-clients=12", "-rate=200", "-restore-interval=8s", "-idle-every=0", "-without=P10", "-quiet", "-binary=" + bin}, &out, &out)
+	code := run(t.Context(), []string{"-target=process", "-duration=20s", "-seed=4", "-clients=12", "-rate=200", "-restore-interval=8s", "-idle-every=0", "-moments=10", "-without=P10", "-quiet", "-binary=" + bin}, &out, &out)
 	t.Log(out.String())
 	if code != 0 {
 		t.Errorf("exit code %d, want 0", code)
@@ -66,6 +66,7 @@ func TestArguments(t *testing.T) {
 		"want 1 or more":      {"-planted", "-parallel=0"},
 		"has no planted bugs": {"-planted", "-binary=main.go", "-out=" + t.TempDir()},
 		"no restores":         {"-restore-interval=-1s"},
+		"no archive":          {"-moments=-1"},
 		"no idle phases":      {"-idle-every=-1"},
 		"no such file":        {"-judge=/nowhere"},
 		"not defined: -what":  {"-what"},

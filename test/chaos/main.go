@@ -34,6 +34,7 @@ type options struct {
 	skew            time.Duration
 	restoreInterval time.Duration // 0 for no restores
 	idleEvery       int           // number of faults from one idle phase to the next; 0 for none
+	moments         int           // restored from the archive; 0 for no archive
 	out             string        // folder for histories and logs
 	binary          string        // "" to build it from this module
 	serverEnv       []string      // additional variables of server processes; not a flag
@@ -75,6 +76,8 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 		return fmt.Errorf("-duration=%s: want more than 0", o.duration)
 	case o.restoreInterval < 0:
 		return fmt.Errorf("-restore-interval=%s: want 0 (no restores) or more", o.restoreInterval)
+	case o.moments < 0:
+		return fmt.Errorf("-moments=%d: want 0 (no archive) or more", o.moments)
 	case o.idleEvery < 0:
 		return fmt.Errorf("-idle-every=%d: want 0 (no idle phases) or more", o.idleEvery)
 	}
@@ -104,6 +107,7 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second,
 		"pause between two restores of a backup; 0: no restores")
 	f.IntVar(&o.idleEvery, "idle-every", 12, "number of faults from one idle phase to the next; 0: no idle phases")
+	f.IntVar(&o.moments, "moments", 100, "number of random moments to restore from the archive; 0: no archive")
 	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
 	f.StringVar(&o.binary, "binary", "",
 		"path of the server binary, with -planted of one with the planted bugs; default: built from this module")

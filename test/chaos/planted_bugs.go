@@ -12,6 +12,12 @@ type bug struct {
 type edit struct{ file, old, new string }
 
 var bugs = []bug{
+	{"late-moment", "a restore from the archive applies one entry too many", []string{"archive"}, []edit{
+		{"cluster/archive/timeline.go", "return t.Index != 0 && index > t.Index ||", `if PLANTED {
+		index--
+	}
+	return t.Index != 0 && index > t.Index ||`},
+	}},
 	{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
 		{"cluster/task/coalescer.go", "\t\tq.next = nil\n\t\tif r == nil {", "\t\tif !PLANTED {\n\t\t\tq.next = nil\n\t\t}\n\t\tif r == nil {"},
 		{"cluster/task/coalescer.go", "\t\tclose(r.done)\n", `		if PLANTED {

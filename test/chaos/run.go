@@ -93,7 +93,7 @@ func disturb(
 	clock := target.NewClock()
 	l, err := load.New(ctx, load.Config{
 		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate,
-		RestoreInterval: o.restoreInterval, Seed: o.seed, Clock: clock, Writer: w,
+		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
 	})
 	if err != nil {
 		return nil, err
@@ -187,8 +187,9 @@ func chaos(ctx context.Context, o options, out io.Writer) (bool, error) {
 // differs between runs.
 func command(o options) string {
 	return fmt.Sprintf("go run ./test/chaos -target=%s -duration=%s -seed=%d -clients=%d -rate=%d "+
-		"-restore-interval=%s -idle-every=%d%s",
-		o.target, o.duration, o.seed, o.clients, o.rate, o.restoreInterval, o.idleEvery, o.compose.arguments(o.target))
+		"-restore-interval=%s -idle-every=%d -moments=%d%s",
+		o.target, o.duration, o.seed, o.clients, o.rate, o.restoreInterval, o.idleEvery, o.moments,
+		o.compose.arguments(o.target))
 }
 
 // judge checks a recorded history.

@@ -27,6 +27,7 @@ func TestGuides(t *testing.T) {
 		"docs/login/approle.md":     nil,
 		"docs/kv.md":                {"openssl"},
 		"docs/backups.md":           nil,
+		"docs/point-in-time.md":     {"jq", "openssl"},
 		"docs/audit.md":             nil,
 		"docs/monitoring.md":        nil,
 		"docs/root-token.md":        {"openssl"},

@@ -19,7 +19,8 @@ const archivePath = "sys/storage/raft/archive/"
 
 func newOperatorArchive(env *process.Env) *cobra.Command {
 	return group("archive", "Keep every write in S3 or a folder, and go back to any moment",
-		newArchiveEnable(env), newArchiveDisable(env), newArchiveStatus(env), newArchiveTimelines(env))
+		newArchiveEnable(env), newArchiveDisable(env), newArchiveStatus(env), newArchiveTimelines(env),
+		newArchiveRestore(env), newArchiveRecover(env), newArchiveDrill(env))
 }
 
 func newArchiveEnable(env *process.Env) *cobra.Command {

@@ -111,6 +111,7 @@ func (s *session) printRestoreReport(a *client.Response) error {
 		rows    any
 		columns []column
 	}{
+		{"Later changes, which hold unless they are undone", data["later_changes"], laterChangeColumns},
 		{"Tokens that work again after the restore", data["returned_tokens"], restoredTokenColumns},
 		{"Tokens that regain uses or lifetime", data["extended_tokens"], restoredTokenColumns},
 		{
@@ -118,7 +119,7 @@ func (s *session) printRestoreReport(a *client.Response) error {
 			[]column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}},
 		},
 	}
-	for _, list := range []string{"returned_tokens", "extended_tokens", "changes"} {
+	for _, list := range []string{"later_changes", "returned_tokens", "extended_tokens", "changes"} {
 		delete(data, list)
 	}
 	if err := s.print.Response(a); err != nil {

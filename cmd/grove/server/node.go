@@ -110,7 +110,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	in.events.LimitBytes(cmp.Or(c.eventBytes, event.DefaultBytes))
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
-	c.api.Voters = in.node
+	c.api.Voters, c.api.History = in.node, in.node
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,
 		in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds

@@ -4,27 +4,6 @@ intro: |
   The leader of a *primary* copies its log to the [archive](../archive.md) every second. A
   [standby](../standby.md) is a cluster that reads the archive and serves no client. It answers only
   the routes that operate a cluster, and only to a root token. These routes need cluster version 7.
-parameters:
-  storage_type: Either `local`, or `aws-s3` for S3 and compatible stores. Without it, the location is
-    the configured one.
-  path_prefix: The folder in the bucket, or for `local` the absolute path of a folder that all nodes share.
-  aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
-  aws_s3_region: (default us-east-1) The region of the bucket.
-  aws_access_key_id: The ID of an access key. Without it, each node uses the AWS credentials of its
-    environment, or the role of its pod, container or machine.
-  aws_secret_access_key: (secret) The secret of that key, which is stored encrypted. If it is omitted,
-    the stored one applies as long as the key ID and the endpoint stay the same.
-  aws_session_token: (secret) The session token of temporary credentials.
-  aws_s3_endpoint: The host and port, or the URL, of a store other than AWS.
-  aws_s3_disable_tls: Uses plain HTTP for an endpoint without a scheme.
-  aws_s3_ca_cert: The authorities of the endpoint in PEM format, instead of those of the system.
-  aws_s3_force_path_style: Puts the bucket into the path instead of the host name.
-  aws_s3_server_side_encryption: Asks S3 to encrypt the objects once more, with its own key.
-  aws_s3_enable_kms: Asks S3 to do that with a key in KMS instead.
-  aws_s3_kms_key: The ID or ARN of that key.
-  unseal_keys: (secret) Enough unseal keys of the cluster that wrote the archive. They are not stored,
-    and not needed for this cluster's own archive or with the same seal.
-  seal_keys: (secret) The seal key of that cluster, instead of its unseal keys.
 routes:
   - route: POST sys/storage/raft/archive/config
     summary: Enables the archive, or changes its settings.

@@ -28,33 +28,7 @@ routes:
     parameters:
       dry_run: Only reports what the restore would change.
     data:
-      tokens: (integer) The number of live tokens after the restore.
-      tokens_returned: (integer) The number of those that did not work before it.
-      tokens_lost: (integer) The number of tokens that the snapshot does not have.
-      secrets_readable: (boolean) Whether this cluster can decrypt the secrets of the snapshot. If not,
-        a warning says what it needs.
-      seal_key_id: (string; optional) The ID of the seal key that the snapshot needs.
-      snapshot_cluster_id: (string) The ID of the cluster that saved the snapshot.
-      snapshot_index: (integer) The log index at which it was saved.
-      snapshot_time: (time) The time of its state.
-      tokens_extended: (integer; optional) The number of tokens that regain spent uses or a longer
-        lifetime.
-      returned_tokens: (list of object; optional) Up to 1,000 of the tokens that work again, or
-        10,000 in a dry run, with `accessor`, `parent`, `display_name`, `path`, `policies`, `meta`,
-        `expire_time`, `num_uses` and `locked`. The topmost tokens of the returning trees come
-        first, and revoking them revokes the others. The texts of a token are left out if they
-        exceed 1 KiB.
-      extended_tokens: (list of object; optional) The extended tokens, in the same form and number.
-      changes: (list of object; optional) The effects on other objects, each with their `kind`,
-        their `count`, up to 200 `names`, and the `effect`. That is `returns` for deleted objects,
-        `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
-        or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
-        paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
-        `token_key` names the accessors of tokens whose replaced keys work again.
-      dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
-      index: (integer; optional) The log index of the restore.
-      state_hash: (string; optional) The hash of the restored state.
-      store_epoch: (integer; optional) A number that grows with each restore.
+      +: restore_report
     errors:
       400: The file is damaged or comes from another cluster. Nothing was changed.
 
@@ -184,6 +158,36 @@ routes:
     data:
       interval: (any) The duration as a text, such as `720h0m0s`, or the number 0.
 objects:
+  - name: restore_report
+    summary: The effects of a restore. For a restore to a moment, the snapshot is the state at that moment.
+    fields:
+      tokens: (integer) The number of live tokens after the restore.
+      tokens_returned: (integer) The number of those that did not work before it.
+      tokens_lost: (integer) The number of tokens that the snapshot does not have.
+      secrets_readable: (boolean) Whether this cluster can decrypt the secrets of the snapshot. If not,
+        a warning says what it needs.
+      seal_key_id: (string; optional) The ID of the seal key that the snapshot needs.
+      snapshot_cluster_id: (string) The ID of the cluster that saved the snapshot.
+      snapshot_index: (integer) The log index at which it was saved.
+      snapshot_time: (time) The time of its state.
+      tokens_extended: (integer; optional) The number of tokens that regain spent uses or a longer
+        lifetime.
+      returned_tokens: (list of object; optional) Up to 1,000 of the tokens that work again, or
+        10,000 in a dry run, with `accessor`, `parent`, `display_name`, `path`, `policies`, `meta`,
+        `expire_time`, `num_uses` and `locked`. The topmost tokens of the returning trees come
+        first, and revoking them revokes the others. The texts of a token are left out if they
+        exceed 1 KiB.
+      extended_tokens: (list of object; optional) The extended tokens, in the same form and number.
+      changes: (list of object; optional) The effects on other objects, each with their `kind`,
+        their `count`, up to 200 `names`, and the `effect`. That is `returns` for deleted objects,
+        `reverts` for changed ones, `removed` for new ones, `kept` for those that stay as they are,
+        or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
+        paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
+        `token_key` names the accessors of tokens whose replaced keys work again.
+      dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
+      index: (integer; optional) The log index of the restore.
+      state_hash: (string; optional) The hash of the restored state.
+      store_epoch: (integer; optional) A number that grows with each restore.
   - name: seal_status
     summary: The seal key of a cluster, and its protection.
     fields:

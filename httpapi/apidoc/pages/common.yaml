@@ -26,6 +26,7 @@ pages:
   - unseal
   - backup
   - archive
+  - point-in-time
   - quotas
   - migration
   - tools
@@ -37,6 +38,28 @@ pages:
 
 # The parameters that mean the same on several pages.
 parameters:
+  # The location of an archive, and its keys.
+  storage_type: Either `local`, or `aws-s3` for S3 and compatible stores. Without it, the location is
+    the configured one.
+  path_prefix: The folder in the bucket, or for `local` the absolute path of a folder that all nodes share.
+  aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
+  aws_s3_region: (default us-east-1) The region of the bucket.
+  aws_access_key_id: The ID of an access key. Without it, each node uses the AWS credentials of its
+    environment, or the role of its pod, container or machine.
+  aws_secret_access_key: (secret) The secret of that key, which is stored encrypted. If it is omitted,
+    the stored one applies as long as the key ID and the endpoint stay the same.
+  aws_session_token: (secret) The session token of temporary credentials.
+  aws_s3_endpoint: The host and port, or the URL, of a store other than AWS.
+  aws_s3_disable_tls: Uses plain HTTP for an endpoint without a scheme.
+  aws_s3_ca_cert: The authorities of the endpoint in PEM format, instead of those of the system.
+  aws_s3_force_path_style: Puts the bucket into the path instead of the host name.
+  aws_s3_server_side_encryption: Asks S3 to encrypt the objects once more, with its own key.
+  aws_s3_enable_kms: Asks S3 to do that with a key in KMS instead.
+  aws_s3_kms_key: The ID or ARN of that key.
+  unseal_keys: (secret) Enough unseal keys of the cluster that wrote the archive. They are not stored,
+    and not needed for this cluster's own archive or with the same seal.
+  seal_keys: (secret) The seal key of that cluster, instead of its unseal keys.
+
   dry_run: Reports what the request would revoke, and revokes nothing. The response is then a
     [revocation_report](search.md#revocation_report).
   dr_operation_token: (compat) It has no effect.

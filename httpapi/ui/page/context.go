@@ -67,6 +67,12 @@ func (c *Context) Query(name string) string {
 // Form returns a field of the posted form.
 func (c *Context) Form(name string) string { return c.Request.PostForm.Get(name) }
 
+// AllowTime extends the deadlines of the browser's connection for a slow call.
+func (c *Context) AllowTime(d time.Duration) {
+	control, until := http.NewResponseController(c.writer), time.Now().Add(d)
+	_, _ = control.SetReadDeadline(until), control.SetWriteDeadline(until) // a failure leaves the usual ones
+}
+
 // JSON answers a script.
 func (c *Context) JSON(v any) error { return c.sendJSON(http.StatusOK, v) }
 

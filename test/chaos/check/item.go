@@ -18,6 +18,7 @@ var promises = map[history.Topic]string{
 	history.Certificate:     "certificate",
 	history.TiedCertificate: "P18",
 	history.StoredBackups:   "backup",
+	history.ArchivedMoment:  "archive",
 	history.OldToken:        "adoption",
 	history.OldPassword:     "adoption",
 	history.OldSecretID:     "adoption",
@@ -159,7 +160,8 @@ func (it *item) validDuring(o *history.Operation) *history.Operation {
 	if o.Request.Uses > 0 && attempts > o.Request.Uses {
 		return nil
 	}
-	kept := it.topic == history.Ciphertext || it.topic == history.Certificate // by every restore
+	kept := it.topic == history.Ciphertext || it.topic == history.Certificate ||
+		it.topic == history.ArchivedMoment // by every restore
 	return it.find(func(e *history.Operation) bool {
 		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
 			e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)

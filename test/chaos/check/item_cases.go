@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
@@ -59,6 +60,11 @@ var itemCases = []itemCase{
 	{history.StoredBackups, itemValid, nil, "backup: verifications of the backups that were reported as stored"},
 	{history.StoredBackups, itemValid, inOutage, "backup:   of them, after an attempt in an outage of S3"},
 
+	{history.ArchivedMoment, itemValid, nil, "archive: moments that were restored and compared with the nodes' hash"},
+	{history.ArchivedMoment, itemValid, provenInOutage, "archive:   of them, in an outage of the archive's store"},
+	{history.ArchivedMoment, itemValid, afterRestore, "archive:   of them, in a timeline that a restore has left"},
+	{history.ArchivedMoment, itemValid, followsKill, "archive:   of them, within five seconds after a kill"},
+
 	{history.OldToken, itemValid, nil, "adoption: requests with an adopted token"},
 	{history.OldToken, itemValid, inOutage, "adoption:   of them, while the old server was away"},
 	{history.OldToken, itemEnded, nil, "adoption: requests with a revoked token of the old server"},
@@ -106,6 +112,13 @@ func afterKill(x *index, f finding) bool {
 	return x.faultDuring(f.by.Return, f.op.Invoke, func(e *history.Event) bool {
 		return strings.HasPrefix(e.Kind, fault.Kill) && e.From > f.by.Return && e.To < f.op.Invoke &&
 			slices.Contains(e.Nodes, int(f.op.Node))
+	})
+}
+
+// followsKill concerns the time before the proof.
+func followsKill(x *index, f finding) bool {
+	return x.faultDuring(f.by.Invoke-5*time.Second, f.by.Invoke, func(e *history.Event) bool {
+		return strings.HasPrefix(e.Kind, fault.Kill)
 	})
 }
 

@@ -28,6 +28,9 @@ const (
 	// StoredBackups are the backups that a schedule has reported so far. A use verifies the objects in
 	// the bucket, and involves no node.
 	StoredBackups Topic = "stored-backups"
+	// ArchivedMoment is a log index with the state hash that a majority of the nodes had there. A use
+	// restores that moment from the archive, and must get the same hash. No restore undoes it.
+	ArchivedMoment Topic = "archived-moment"
 
 	// The items of an adoption have no IssueItem: their first successful use adopts them.
 

@@ -20,7 +20,8 @@ const (
 
 // Audit lists the live tokens on every node, looks up each of them, uses a sample of the revoked
 // ones, and reads each group of secrets, each sealed secret, each ciphertext and the status of each
-// certificate once more. All faults must be healed, and no other requests may be sent meanwhile.
+// certificate once more. It also restores moments from the archive. All faults must be healed, and no other
+// requests may be sent meanwhile.
 func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	l.useRevokedTokens()
 	l.newClient(0).readGroups(1, l.groups.current())
@@ -30,6 +31,9 @@ func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	listedBy := time.Now().Add(listingTimeout)
 	l.pki.audit(listedBy)
 	l.ssh.audit(listedBy)
+	if err := l.newClient(0).restoreMoments(); err != nil {
+		return nil, err
+	}
 	a := &history.Audit{At: l.cfg.Clock.Now()}
 	for node := range l.cfg.Nodes {
 		keys, err := l.list(ctx, node)

@@ -122,6 +122,11 @@ type body struct {
 		LastAttempt string `json:"snapshot_start"`
 		LastBackup  string `json:"last_snapshot_url"`
 
+		// Fields of a comparison of the replicas, and of a drill.
+		Index     uint64
+		StateHash string `json:"state_hash"`
+		Error     string
+
 		// Fields of the transit engine.
 		Ciphertext string
 		Plaintext  []byte

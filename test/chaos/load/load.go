@@ -24,9 +24,11 @@ type Config struct {
 	Rate int
 	// RestoreInterval is the pause between two restores of a backup; 0 for no restores.
 	RestoreInterval time.Duration
-	Seed            uint64
-	Clock           target.Clock
-	Writer          *history.Writer
+	// Moments is the number of moments that the audit restores from an archive; 0 for no archive.
+	Moments int
+	Seed    uint64
+	Clock   target.Clock
+	Writer  *history.Writer
 }
 
 // Progress counts the operations so far.
@@ -57,6 +59,7 @@ type Load struct {
 	sealedReads []func()
 	decryptions []func() // the same for each ciphertext
 	pki, ssh    certificateRounds
+	moments     []moment // Run sets it
 }
 
 // policyText allows tokens to create and revoke tokens, and to pass the gateway.
@@ -114,7 +117,7 @@ func (l *Load) setup() []request {
 		})
 	}
 	return slices.Concat(requests, delegationSetup, importSetup, customerSetup, l.adoptionSetup(), l.backupSetup(),
-		certificateSetup(l.keyPrefix))
+		certificateSetup(l.keyPrefix), l.archiveSetup())
 }
 
 // enableLogin returns the request that enables a login method at a path such as auth/NAME.
@@ -200,6 +203,10 @@ func (l *Load) Run(ctx context.Context) {
 	start((*client).rotateKeys)
 	if l.cfg.RestoreInterval > 0 {
 		start((*client).restoreBackups)
+	}
+	if l.cfg.Moments > 0 {
+		start(func(c *client, ctx context.Context) { l.moments = c.recordMoments(ctx) })
+		start((*client).interruptArchive)
 	}
 	start((*client).rotateSealKeys)
 	start(func(c *client, ctx context.Context) { l.sealedReads = c.playRounds(ctx, (*client).sealSecret) })

@@ -23,7 +23,10 @@ import (
 type services struct {
 	s3    *s3test.Memory
 	s3URL string
-	old   *oldServer
+	// archive is a second S3 server, with outages of its own.
+	archive    *s3test.Memory
+	archiveURL string
+	old        *oldServer
 	// oldURL and oldCA tell the nodes how to reach the old server. Beyond loopback they require TLS.
 	oldURL, oldCA string
 	servers       []*httptest.Server
@@ -36,12 +39,18 @@ func startServices(host string) (*services, error) {
 		return nil, err
 	}
 	s := &services{s3: store, old: new(oldServer)}
+	if s.archive, err = s3test.NewMemory(); err != nil {
+		return nil, err
+	}
 	certificate, err := selfSigned(host)
 	if err != nil {
 		return nil, err
 	}
 	s.oldCA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]}))
 	if s.s3URL, err = s.serve(host, s.s3, nil); err == nil {
+		s.archiveURL, err = s.serve(host, s.archive, nil)
+	}
+	if err == nil {
 		s.oldURL, err = s.serve(host, s.old.handler(), &tls.Config{Certificates: []tls.Certificate{certificate}})
 	}
 	if err != nil {

@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: "The archive of {{ $labels.job }} has got a gap."
           description: The moments in the gap cannot be restored. The command grove operator archive timelines shows it.
+      - alert: GroveDrillFails
+        expr: max by (job) (grove_archive_drill_failures) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last trial restore of the archive of {{ $labels.job }} has failed."
+          description: The command grove operator archive drill -status shows the error.
       - alert: GroveCertificateExpires
         # Nodes renew the certificates of their links by themselves.
         expr: grove_certificate_expiry_timestamp_seconds{certificate!="node"} - time() < 7 * 86400

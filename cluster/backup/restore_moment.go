@@ -1,0 +1,221 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// catchUpTimeout bounds the time for which paused writes wait for the last objects of the archive.
+const catchUpTimeout = 20 * time.Second
+
+// RestoreMoment replaces the state of the running cluster with that at a moment of an archive, and the
+// later changes that hold. It works on any member. After an Invalid or Unavailable error nothing was restored.
+func (svc *Service) RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (report fsm.RestoreReport, err error) {
+	if svc.cfg.Raft.Get() == nil {
+		return report, localraft.NoClusterError()
+	}
+	if ask.DryRun {
+		return svc.previewMoment(ctx, ask)
+	}
+	arg, err := json.Marshal(ask)
+	if err != nil {
+		return report, err
+	}
+	out, err := svc.cfg.Leader.Call(ctx, rpc.CallRestoreMoment, arg)
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.OutcomeUnknown {
+		return report, fsm.Errorf(e.Code, "%v; whether the cluster was restored is unknown. "+
+			"If it was, `grove operator archive timelines` shows a new timeline", err)
+	} else if err != nil {
+		return report, err
+	}
+	if err := json.Unmarshal(out, &report); err != nil {
+		return report, err
+	}
+	return report, svc.waitForRestore(ctx, report.Applied)
+}
+
+// ServeRestoreMoment is the leader's side of RestoreMoment. Writes go on while it replays the archive. They
+// pause for the entries that have arrived meanwhile, so that no acknowledged revocation is missed.
+func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte, error) {
+	var ask fsm.ArchiveRestore
+	if err := json.Unmarshal(arg, &ask); err != nil {
+		return nil, rpc.RefusedError("malformed restore")
+	}
+	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
+		return nil, err
+	}
+	if !svc.previewSem.TryAcquire() {
+		return nil, refusal(errSecondState)
+	}
+	defer svc.previewSem.Release()
+	r, present, err := svc.replayToPresent(ctx, ask.ArchiveRewind)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	defer r.archive.Close()
+	install := svc.installForeign
+	if r.leadsTo(present) {
+		install = svc.installOwn
+	}
+	report, err := install(ctx, r, ask.Force)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(report)
+}
+
+// refusal marks an error that precedes the restore.
+func refusal(err error) error {
+	if err == nil {
+		return nil
+	}
+	return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
+}
+
+// installOwn restores a moment of this cluster's history.
+func (svc *Service) installOwn(ctx context.Context, r *replay, _ bool) (report fsm.RestoreReport, err error) {
+	m, err := r.rewind.Past()
+	if err != nil {
+		return report, refusal(err)
+	}
+	return svc.Install(ctx, m, Installation{
+		Paused: func(ctx context.Context) (err error) {
+			if err = svc.reachPausedState(ctx, r); err == nil {
+				_, report, _, err = r.rewind.Merge()
+			}
+			return refusal(err)
+		},
+		Merge: func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
+	})
+}
+
+// reachPausedState makes the history equal to the replica, so that the merge may read it instead.
+func (svc *Service) reachPausedState(ctx context.Context, r *replay) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	present, err := svc.cfg.Node.Freeze()
+	if err != nil {
+		return err
+	}
+	if err := r.reach(ctx, present); err != nil {
+		return err
+	}
+	_, err = compareStates(r.history.Freeze(), present)
+	return err
+}
+
+// compareStates returns the state hash of a replay if it equals that of the replica.
+func compareStates(replayed, replica *fsm.Frozen) (string, error) {
+	got, err := snapshot.Digest(replayed)
+	if err != nil {
+		return "", err
+	}
+	want, err := snapshot.Digest(replica)
+	if err == nil && got != want {
+		err = fmt.Errorf("the archive leads to the state hash %x at index %d, but the cluster has %x at index %d",
+			got, replayed.Index(), want, replica.Index())
+	}
+	return fmt.Sprintf("%x", got), err
+}
+
+// installForeign restores a moment of another cluster's history, as a forced restore of a snapshot does.
+func (svc *Service) installForeign(ctx context.Context, r *replay, force bool) (fsm.RestoreReport, error) {
+	m, rewound, err := svc.foreignState(r, force, restoreListLimit)
+	if err != nil {
+		return fsm.RestoreReport{}, refusal(err)
+	}
+	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})
+	if err == nil {
+		rewound.complete(&report)
+	}
+	return report, err
+}
+
+// foreignRewind is the report of a restore within the history of another cluster.
+type foreignRewind struct {
+	*fsm.RestoreReport      // nil for the end of the archive
+	sameTokens         bool // this cluster was restored from that one before
+}
+
+// foreignState returns the state that the other cluster would have after its own restore to the moment.
+func (svc *Service) foreignState(r *replay, force bool, limit int) (*fsm.Machine, foreignRewind, error) {
+	var f foreignRewind
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		f.sameTokens = m.ClusterIdentity().Salt == r.history.ClusterIdentity().Salt
+	})
+	switch {
+	case !force:
+		return nil, f, fsm.Errorf(fsm.Invalid, "the moment belongs to the cluster %s, whose state this cluster does "+
+			"not continue: to restore it anyway, add force", r.history.ClusterIdentity().ClusterID)
+	case r.rewind == nil:
+		return r.history, f, nil
+	}
+	m, report, err := svc.mergeReplay(r, limit)
+	f.RestoreReport = &report
+	return m, f, err
+}
+
+// complete adds the rewind to the report of the restore of its result. A new cluster has none of its tokens
+// and objects, so the comparison with the end of the archive tells more.
+func (f foreignRewind) complete(report *fsm.RestoreReport) {
+	if f.RestoreReport == nil {
+		return
+	}
+	report.Index, report.At, report.Later = f.Index, f.At, f.Later
+	if f.sameTokens {
+		return
+	}
+	own := slices.DeleteFunc(report.Effects.Changes, func(c fsm.RestoreChange) bool {
+		return c.Effect != fsm.RestoreRemoves
+	})
+	report.Returned, report.Lost, report.Effects = f.Returned, report.Lost+f.Lost, f.Effects
+	report.Effects.Changes = append(report.Effects.Changes, own...)
+}
+
+// mergeReplay restores the history of a replay to its moment, and compares the result with its end.
+func (svc *Service) mergeReplay(r *replay, limit int) (*fsm.Machine, fsm.RestoreReport, error) {
+	m, report, end, err := r.rewind.Merge()
+	if err != nil {
+		return nil, report, archiveError(err)
+	}
+	m.DescribeRestore(&report, end, token.InstantOf(svc.cfg.Now()), limit)
+	return m, report, nil
+}
+
+// previewMoment is the dry run of RestoreMoment. It runs on this node, while writes continue.
+func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (report fsm.RestoreReport, err error) {
+	if !svc.previewSem.TryAcquire() {
+		return report, errSecondState
+	}
+	defer svc.previewSem.Release()
+	r, present, err := svc.replayToPresent(ctx, ask.ArchiveRewind)
+	if err != nil {
+		return report, err
+	}
+	defer r.archive.Close()
+	if r.leadsTo(present) {
+		m, report, err := svc.mergeReplay(r, previewListLimit)
+		if err == nil {
+			report.Keys, report.Unreadable = m.SnapshotKeys(), svc.lacksSealKey(m)
+		}
+		return report, err
+	}
+	m, rewound, err := svc.foreignState(r, ask.Force, previewListLimit)
+	if err != nil {
+		return report, err
+	}
+	if report, err = svc.preview(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()}); err == nil {
+		rewound.complete(&report)
+	}
+	return report, err
+}

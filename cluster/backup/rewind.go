@@ -1,0 +1,198 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/snapshot"
+)
+
+// requestSpan exceeds the time between the first and the last command of one request.
+const requestSpan = 2 * time.Minute
+
+// replay leads a fsm.Rewind through an archive, from its moment to the present.
+type replay struct {
+	ask     fsm.ArchiveRewind
+	archive *archive.Archive
+	cursor  *archive.Cursor
+	rewind  *fsm.Rewind // nil for the end of the archive of another cluster, where nothing is later
+	// history is the machine that rewind observes. ended reports that the log goes on with the tokens of
+	// another cluster.
+	history *fsm.Machine
+	ended   bool
+	flushed error // of the attempt to complete the archive
+}
+
+// ReadMoment calls read with the state at a moment of the cluster's archive.
+func (svc *Service) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error {
+	if !svc.previewSem.TryAcquire() {
+		return errSecondState
+	}
+	defer svc.previewSem.Release()
+	r, present, err := svc.replayToPresent(ctx, ask)
+	if err != nil {
+		return err
+	}
+	defer r.archive.Close()
+	if !r.leadsTo(present) && ask.Mode != fsm.RewindExactly {
+		return fsm.Errorf(fsm.Invalid, "the moment belongs to a cluster whose state this one has replaced since")
+	}
+	return read(r.rewind)
+}
+
+var errSecondState = fsm.Errorf(fsm.Unavailable,
+	"a dry run of a restore, a recovery or a drill is running on this node: try again when it has finished")
+
+// replayToPresent returns a finished replay, and a state of this node that it includes.
+func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) (*replay, *fsm.Frozen, error) {
+	if err := svc.cfg.Node.Barrier(ctx); err != nil {
+		return nil, nil, err
+	}
+	present, err := svc.cfg.Node.Freeze()
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := svc.startReplay(ctx, ask)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := r.reach(ctx, present); err != nil {
+		r.archive.Close()
+		return nil, nil, err
+	}
+	return r, present, nil
+}
+
+// startReplay replays the archive to the moment, and on to its end unless no later change holds. The caller
+// closes replay.archive.
+func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind) (r *replay, err error) {
+	r = &replay{ask: ask}
+	if ask.Access.Location.IsZero() {
+		r.flushed = svc.cfg.Node.FlushArchive(ctx)
+	}
+	if r.archive, err = svc.cfg.Node.OpenArchive(ctx, ask.Access); err != nil {
+		return nil, archiveError(err)
+	}
+	var own fsm.ClusterIdentity
+	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.ClusterIdentity() })
+	if err := r.start(ctx, own); err != nil {
+		r.archive.Close()
+		return nil, archiveError(err)
+	}
+	return r, nil
+}
+
+func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity) (err error) {
+	p := r.ask.Point
+	target := archive.Target{Timeline: p.Timeline, Index: p.Index, At: p.At}
+	if p.Before != "" {
+		if target, err = r.findRequest(ctx); err != nil {
+			return err
+		}
+	}
+	if r.cursor, err = r.archive.Replay(ctx, target); err != nil {
+		return err
+	}
+	r.history = r.cursor.Machine()
+	if p == (fsm.RestorePoint{}) && len(r.ask.Undo) == 0 && r.history.ClusterIdentity() != own {
+		return nil
+	}
+	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode})
+	if err != nil || r.ask.Mode != fsm.RewindExactly {
+		return cmp.Or(err, r.catchUp(ctx))
+	}
+	if p.Before != "" {
+		return r.cursor.Advance(ctx, archive.Target{Index: target.Index + 1}, archive.Hooks{})
+	}
+	return nil
+}
+
+// findRequest returns the moment before the first entry with a command of the request.
+func (r *replay) findRequest(ctx context.Context) (archive.Target, error) {
+	id := r.ask.Point.Before
+	at, found, err := r.archive.FindFirst(ctx, r.ask.Point.Timeline, requestSpan, func(e archive.Entry) bool {
+		return bytes.Contains(e.Data, []byte(id)) && fsm.EntryHasRequest(e.Data, id)
+	})
+	if err == nil && !found {
+		err = fsm.Errorf(fsm.Invalid, "the archive has no write of the request %.80q: "+
+			"it must be the request.id of an audit record, and that request must have changed something "+
+			"while the archive was enabled", id)
+	}
+	return archive.Target{Timeline: at.Timeline, Index: at.Index - 1}, err
+}
+
+// catchUp applies the rest of the archive, through all later timelines.
+func (r *replay) catchUp(ctx context.Context) error {
+	for r.rewind != nil && !r.ended {
+		if err := r.cursor.Advance(ctx, archive.Target{}, archive.Hooks{}); err != nil {
+			return err
+		}
+		end := r.cursor.Moment()
+		if more, err := r.cursor.NextSpan(ctx); !more {
+			return err
+		}
+		if err := r.continueWith(r.cursor.Machine(), end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// continueWith passes the next state to the rewind. end is the last moment before it.
+func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
+	gap, ok := r.rewind.Continue(m)
+	if r.ended = !ok; ok {
+		r.history = m
+	}
+	if !gap || r.ask.AllowGaps {
+		return nil
+	}
+	cause := ""
+	if r.flushed != nil {
+		cause = " (" + r.flushed.Error() + ")"
+	}
+	return fsm.Errorf(fsm.Invalid, "the archive lacks the writes between %v and %s%s, so a revocation or a "+
+		"changed password of that time could be undone unnoticed. Nothing was changed: accept that with allow_gaps",
+		end, m.Now(0).Time().UTC().Format(time.RFC3339Nano), cause)
+}
+
+// leadsTo reports whether the replay is one of the cluster that has the state present.
+func (r *replay) leadsTo(present *fsm.Frozen) bool {
+	h, id := present.Header(), r.history.ClusterIdentity()
+	return !r.ended && id.ClusterID == h.ClusterID && id.Salt == h.Salt
+}
+
+// reach makes the history include the state present of its own cluster. If the archive lacks some of
+// that, it counts as a gap.
+func (r *replay) reach(ctx context.Context, present *fsm.Frozen) error {
+	if r.ask.Mode == fsm.RewindExactly {
+		return nil
+	}
+	if err := r.catchUp(ctx); err != nil || !r.leadsTo(present) || r.history.Index() >= present.Index() {
+		return archiveError(err)
+	}
+	m, err := present.Thaw()
+	if err != nil {
+		return err
+	}
+	return r.continueWith(m, r.cursor.Moment())
+}
+
+// archiveError turns the error of an archive into an *fsm.Error.
+func archiveError(err error) error {
+	_, known := errors.AsType[*fsm.Error](err)
+	_, damaged := errors.AsType[*archive.DamageError](err)
+	switch {
+	case err == nil || known:
+		return err
+	case damaged || errors.Is(err, archive.ErrEmpty) || errors.Is(err, archive.ErrLocked) ||
+		errors.Is(err, archive.ErrNoMoment) || errors.Is(err, snapshot.ErrVersion):
+		return fsm.Errorf(fsm.Invalid, "%v", err)
+	}
+	return fsm.Errorf(fsm.Unavailable, "reading the archive: %v", err)
+}

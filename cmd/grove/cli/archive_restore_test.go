@@ -1,0 +1,239 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+)
+
+// archiveLab is a server with an archive and an audit log.
+type archiveLab struct {
+	*testing.T
+	addr, root      string
+	folder, logFile string
+}
+
+func newArchiveLab(t *testing.T) *archiveLab {
+	s, dir := startDevServer(t), t.TempDir()
+	l := &archiveLab{t, s.addrs[0], s.root, filepath.Join(dir, "archive"), filepath.Join(dir, "audit.log")}
+	l.call(204, "POST sys/audit/file", fileDevice(l.logFile, ""))
+	l.run("operator archive enable", l.folder)
+	return l
+}
+
+// run runs a command that must succeed.
+func (l *archiveLab) run(command string, args ...string) string {
+	l.Helper()
+	return strings.TrimSpace(mustRun(l.T, l.addr, l.root, append(strings.Fields(command), args...)...))
+}
+
+// prints runs a command whose output must match each of the patterns.
+func (l *archiveLab) prints(command string, patterns ...string) {
+	l.Helper()
+	out := l.run(command)
+	for _, want := range patterns {
+		if !regexp.MustCompile(want).MatchString(out) {
+			l.Errorf("%s: no %s in:\n%s", command, want, out)
+		}
+	}
+}
+
+// refuses runs a command that must fail with a text.
+func (l *archiveLab) refuses(text, command string, args ...string) {
+	l.Helper()
+	r := runCLI(l.Context(), map[string]string{"VAULT_ADDR": l.addr, "VAULT_TOKEN": l.root}, "", append(strings.Fields(command), args...)...)
+	if r.code == 0 || !strings.Contains(r.errOut, text) {
+		l.Errorf("%s %q: got %+v, want a failure with %q", command, args, r, text)
+	}
+}
+
+// as returns the lab for a token with the given rules.
+func (l *archiveLab) as(rules string) *archiveLab {
+	l.Helper()
+	name := fmt.Sprint("p", time.Now().UnixNano())
+	l.writePolicy(name, rules)
+	other := *l
+	other.root = l.run("token create -field=token -policy=" + name)
+	return &other
+}
+
+func (l *archiveLab) writePolicy(name, rules string) {
+	l.Helper()
+	body, _ := json.Marshal(map[string]string{"policy": rules})
+	l.call(0, "POST sys/policies/acl/"+name, string(body))
+}
+
+// call sends a request that must get the status, or any success for 0.
+func (l *archiveLab) call(want int, request, body string) {
+	l.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	if status, content := callAPI(l.T, l.addr, l.root, method, path, body); status != want && (want != 0 || status >= 300) {
+		l.Fatalf("%s: got %d %s, want %d", request, status, content, want)
+	}
+}
+
+// now returns the flag for the present moment. It uses the log index, which no clock can misplace.
+func (l *archiveLab) now() string { return "-index=" + l.run("write -f -field=index sys/grove/check") }
+
+// lastRequest returns the ID of the last request to a path in the audit log.
+func (l *archiveLab) lastRequest(path string) (id string) {
+	for line := range strings.Lines(cmdtest.ReadFile(l.T, l.logFile)) {
+		var record struct {
+			Type    string
+			Request struct{ ID, Path string }
+		}
+		if json.Unmarshal([]byte(line), &record) == nil && record.Type == "request" && record.Request.Path == path {
+			id = record.Request.ID
+		}
+	}
+	return id
+}
+
+func (l *archiveLab) wantWorking(want bool, tokens ...string) {
+	l.Helper()
+	for i, token := range tokens {
+		if status := callStatus(l.T, l.addr, token, "GET", "auth/token/lookup-self", ""); (status == http.StatusOK) != want {
+			l.Errorf("token %d of %d gets %d, want it to work: %v", i+1, len(tokens), status, want)
+		}
+	}
+}
+
+func TestRestoreToBeforeARequest(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	team := func() string {
+		return l.run("token create -orphan -policy=default -ttl=1h -metadata=team=a -field=token")
+	}
+	good, byToken := team(), team()
+	l.run("write auth/token/roles/keys allowed_policies=default orphan=true key_prefix=acme")
+	key := l.run("token create -role=keys -metadata=team=a -field=token")
+	l.writePolicy("maker", `path "auth/token/create" { capabilities = ["update"] }`)
+	holder := *l
+	holder.root = l.run("token create -policy=maker -field=token")
+	byHolder := holder.run("token create -metadata=team=a -field=token")
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/amy password=first")
+	l.run("auth enable approle")
+	l.run("write auth/approle/role/web role_id=web secret_id_num_uses=1")
+	secretID := l.run("write -f -field=secret_id auth/approle/role/web/secret-id")
+
+	l.call(200, "POST sys/grove/tokens/revoke", `{"filter": "meta.team == \"a\""}`)
+	mistake := "-before=" + l.lastRequest("sys/grove/tokens/revoke")
+	l.run("token revoke", byToken)
+	l.call(204, "POST sys/grove/keys/report-leak", fmt.Sprintf(`{"token": %q}`, key))
+	holder.call(200, "POST sys/grove/own/tokens/revoke", `{"filter": "meta.team == \"a\""}`)
+	l.run("write auth/userpass/users/amy/password password=second")
+	l.run("write auth/approle/login role_id=web", "secret_id="+secretID)
+	later := team()
+
+	l.prints("operator archive restore -dry-run "+mistake, `revocation +filter meta.team == "a" +4 +true`,
+		`revocation +token \w+ +1 +false`, `change +auth/userpass/user/amy +0 +false`, `tokens_returned +1\n`)
+	l.wantWorking(false, good)
+	l.refuses(`"0.1.1" names no change`, "operator archive restore -undo=0.1.1", mistake)
+	l.prints("operator archive restore "+mistake, `later_undone +1\n`, `later_kept +4\n`)
+	l.wantWorking(true, good)
+	l.wantWorking(false, byToken, key, byHolder, later)
+	l.refuses("invalid", "write auth/userpass/login/amy password=first")
+	l.run("write auth/userpass/login/amy password=second")
+	l.refuses("invalid", "write auth/approle/login role_id=web", "secret_id="+secretID)
+
+	// The old timeline stays restorable, and a revocation in the new one holds there.
+	l.run("token revoke", holder.root)
+	l.run("operator archive restore -timeline=1 -end")
+	l.wantWorking(true, later)
+	l.wantWorking(false, good, holder.root)
+}
+
+func TestRestoreKeepsTheRevocationOfALeaseOfADeadToken(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("write auth/token/roles/ci allowed_policies=default")
+	token := l.run("token create -role=ci -ttl=1h -field=token")
+	lease := "auth/token/create/ci/" + regexp.MustCompile(`h[0-9a-f]{64}`).FindString(l.run("list sys/leases/lookup/auth/token/create/ci"))
+	l.run("token revoke", token)
+	mistake := "-before=" + l.lastRequest("auth/token/revoke")
+	l.prints("operator archive restore -dry-run "+mistake, `tokens_returned +1\n`)
+	l.run("lease revoke", lease)
+	l.prints("operator archive restore -dry-run "+mistake, `tokens_returned +0\n`)
+}
+
+func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	for flags, want := range map[string]string{
+		"":                           "exactly one of",
+		"-end -index=3":              "exactly one of",
+		"-time=1m -before=x":         "send only one",
+		"-before=":                   "want the ID of a request",
+		"-time=":                     "want a time",
+		"-time=2200-01-01T00:00:00Z": "in the future",
+		"-time=2001-01-01T00:00:00Z": "does not have that moment",
+		"-before=unknown":            "no write of the request",
+		"-end -timeline=9":           "does not have that moment",
+	} {
+		l.refuses(want, "operator archive restore "+flags)
+	}
+}
+
+func TestRestoreOnANewCluster(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	unsealKey := regexp.MustCompile(`Unseal Key 1: +(\S+)`).FindStringSubmatch(l.run("operator rekey -key-shares=1 -key-threshold=1"))[1]
+	keys := " -keys-file=" + filepath.Join(cmdtest.WriteFiles(t, map[string]string{"keys": unsealKey}), "keys") + " "
+	l.run("kv put secret/a value=first")
+	kept, revoked := l.run("token create -field=token"), l.run("token create -field=token")
+	moment := l.now()
+	l.run("kv put secret/a value=second")
+	l.run("token revoke", revoked)
+	l.prints("operator archive drill", `ok +true`)
+
+	for flag, value := range map[string]string{"-end": "second", moment: "first"} {
+		s := startDevServer(t)
+		fresh := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
+		command := "operator archive restore " + flag + " " + l.folder
+		fresh.refuses("no known key", command+" -force")
+		command += keys
+		fresh.prints("operator archive drill"+keys+l.folder, `secrets_decrypted +2\n`)
+		fresh.refuses("add force", command)
+		fresh.prints(command+" -force -dry-run", `secrets_readable +true`)
+		fresh.run(command + " -force")
+		fresh.root = l.root
+		fresh.prints("kv get -field=value secret/a", value)
+		fresh.wantWorking(true, kept)
+		fresh.wantWorking(false, revoked)
+	}
+}
+
+func TestDrill(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("kv put secret/a value=first")
+	l.run("operator archive drill -every=24h -all-objects")
+	eventually(t, "the scheduled drill", func() bool { return strings.Contains(l.run("operator archive drill -status"), "last_ok") })
+	l.prints("operator archive drill -status", `last_ok +true`, `last_secrets_decrypted +1\n`, `last_objects_verified +[1-9]`)
+
+	l.run("kv put secret/a value=second")
+	l.run("operator archive drill")
+	objects, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "*"))
+	if err := os.WriteFile(objects[1], []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.refuses(filepath.Base(objects[1]), "operator archive drill")
+	l.refuses("the last good moment is", "operator archive restore -end")
+	_, metrics := callAPI(t, l.addr, l.root, "GET", "sys/metrics?format=prometheus", "")
+	for _, want := range []string{"\ngrove_archive_drill_failures 1\n", "\ngrove_archive_drill_age_seconds "} {
+		if !strings.Contains(string(metrics), want) {
+			t.Errorf("the metrics lack %q", want)
+		}
+	}
+	l.run("operator archive drill -every=0")
+	l.prints("operator archive drill -status", `interval +0`)
+}

@@ -1,0 +1,190 @@
+title: Restores to a moment
+summary: Restore the cluster or one thing from the archive, and run drills.
+intro: |
+  These routes replay the [archive](../archive.md) of the log; the [guide](../point-in-time.md) shows
+  them at work. A request names its *moment* with one of `time`, `before` and `index`. It can take as
+  long as the replay does, at most two hours, and a node serves one of them at a time. They need
+  cluster version 7.
+parameters:
+  time: The moment, in the format of RFC 3339. It is that after the last log entry that is not later.
+  before: The moment is just before the request with this ID, which is `request.id` in its audit record.
+    The request itself is undone. It must have written something while an audit device and the
+    archive were enabled.
+  index: The moment is just after the log entry with this index.
+  timeline: The timeline of the moment. By default, it is the newest one that has the moment.
+  dry_run: Only reports what would change.
+  allow_gaps: Goes on although the archive lacks some writes after the moment. Revocations and changes
+    of credentials among them can then be undone unnoticed.
+  revive_credentials: Confirms that logins work again. A login method and its roles need it.
+  all_objects: Also reads and authenticates the objects of the archive that the restore does not need.
+routes:
+  - route: POST sys/storage/raft/archive/recover/secrets
+    summary: Brings back a KV secret or a folder.
+    description: Missing secrets return with their history, except for versions that were destroyed
+      since. Secrets that were created later stay.
+    permission: The token also needs the rights for a copy from `path` to `to`, and those to read and
+      to overwrite the secrets that exist.
+    parameters:
+      path: (required) The secret, or with a final slash the folder, as it was named at the moment.
+      to: The secret or folder to which it is written. By default, it is `path`.
+      overwrite: Writes the former value over a secret that has another one by now. In a mount of
+        version 2, that adds a version.
+    data:
+      +: recovery
+      recovered: (list of string) The secrets that were missing.
+      overwritten: (list of string) The secrets that get their former value.
+      skipped: (list of string) The secrets that keep another value, for lack of `overwrite`.
+      unchanged: (integer) The number of the other secrets of the moment.
+    errors:
+      400: The archive lacks the moment, or the selection has more than 12 MiB or 50,000 secrets and
+        versions.
+      404: There was no such secret at the moment.
+    example: {path: shop/payments/, time: <time>}
+
+  - route: POST sys/storage/raft/archive/recover/policy
+    summary: Brings back a policy.
+    permission: The token also needs `read` and `update` on `sys/policies/acl/NAME`, without constraints
+      on parameters.
+    parameters:
+      name: (required) The name of the policy.
+      overwrite: Replaces a policy that has changed since.
+    data:
+      +: recovered_object
+      policy: (string) The text at the moment.
+      replaced_policy: (string; optional) The present text, if it differs.
+    errors:
+      404: There was no such policy at the moment.
+      409: The policy has changed since, and `overwrite` is not set.
+    example: {name: shop, time: <time>}
+
+  - route: POST sys/storage/raft/archive/recover/role
+    summary: Brings back a token role, or a role of an enabled login method or secrets engine.
+    description: An AppRole role returns with its role ID, and without its secret IDs. The static roles
+      of databases cannot be recovered, because their passwords have changed.
+    permission: The token also needs the rights to read and to write the role, without constraints on
+      parameters.
+    parameters:
+      path: (required) The path at which the role is written, such as `auth/approle/role/web`.
+      overwrite: Replaces a role that has changed since.
+    data:
+      +: recovered_object
+    errors:
+      404: This mount had no such role at the moment.
+      409: The request lacks `overwrite` or `revive_credentials`, or another role has the role ID.
+    example: {path: auth/token/roles/shop, time: <time>}
+
+  - route: POST sys/storage/raft/archive/recover/mount
+    summary: Enables a disabled mount again, with its settings and its content.
+    description: The later changes that [hold after a restore](../point-in-time.md#what-still-holds)
+      hold here too. The tokens and leases of the mount stay revoked.
+    permission: The token also needs the rights to enable a mount at the path, and to restore the whole
+      cluster to a moment.
+    parameters:
+      path: (required) The path of the mount at the moment, such as `shop/` or `auth/userpass/`.
+      to: Its new path. By default, it is `path`.
+    data:
+      +: recovered_object
+      type: (string) The type of the mount.
+      accessor: (string) Its accessor, which is the former one.
+      secrets: (integer) The number of its KV secrets.
+      certificates: (integer) The number of its valid certificates.
+      entries: (map of integer) The number of its other stored entries by kind, such as `user`.
+    errors:
+      400: The mount has more than 12 MiB or 50,000 entries.
+      404: There was no such mount at the moment.
+      409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials`.
+      503: Its leases are still being revoked.
+    example: {path: former/, time: <time>}
+
+  - route: POST sys/storage/raft/archive/drill
+    summary: Restores the archive into a temporary replica in the memory of the node, and verifies it.
+    description: Without a moment, it restores the end of the archive, compares it with the state of
+      the cluster, and records the result. A drill that fails has the status 200, too.
+    data:
+      +: drill
+    example: {}
+
+  - route: POST sys/storage/raft/archive/drill-schedule
+    summary: Lets the leader run drills.
+    parameters:
+      interval: (required) The time from the end of a drill to the next one. A failed drill is repeated
+        within 15 minutes.
+    example: {interval: 24h}
+
+  - route: GET sys/storage/raft/archive/drill
+    summary: Reports the schedule of the drills, and their last results.
+    data:
+      interval: (seconds) It is 0 without a schedule.
+      all_objects: (boolean) As in the schedule.
+      next_drill: (string) The time of the next drill, or an empty text.
+      consecutive_errors: (integer) The number of failures since the last success.
+      last_drill: (drill or null) The last attempt.
+      last_good_drill: (drill or null) The last success.
+
+  - route: DELETE sys/storage/raft/archive/drill-schedule
+    summary: Ends the scheduled drills.
+
+  - route: POST sys/storage/raft/archive/restore
+    summary: Restores the whole cluster to a moment, and begins a new timeline.
+    description: |
+      Everything that was created after the moment is gone, and later revocations, rotations, disables,
+      changed credentials and spent uses [still hold](../point-in-time.md#what-still-holds). A new
+      cluster names the location of the archive and its keys.
+    parameters:
+      end: The moment is the end of the archive, or of `timeline`.
+      undo: The later changes that do not hold. Each is named by its `name`, by the ID of its request,
+        or by the accessor of the token that made it.
+      force: Allows the archive of another cluster.
+    data:
+      +: restore_report
+      later_changes: (list of later_change) The first 1,000 changes after the moment that take access
+        away, and up to 1,000 more that are undone or end several tokens.
+      later_kept: (integer) The number of such changes that hold.
+      later_undone: (integer) The number of those that are undone.
+      later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
+    errors:
+      400: The archive lacks the moment or some later writes, one of its objects is damaged, no key
+        opens it, or `undo` has an unknown name. Nothing was changed.
+    example: {time: <time>, dry_run: true}
+objects:
+  - name: later_change
+    summary: A command after the moment of a restore.
+    fields:
+      name: (string) The name by which `undo` takes it.
+      time: (time) The time of its log entry.
+      kind: (string) One of `revocation`, `rotation`, `disable`, `deletion`, `change`, `destruction` and
+        `use`.
+      target: (string) The token, prefix, filter, entity, mount, stored entry or secret that it concerns.
+      tokens: (integer) The number of tokens of the moment that it ends, with their descendants.
+      request_id: (string) The ID of its request, if that was audited.
+      caller: (string) The accessor of the service token that made it.
+      undone: (boolean) Whether the restore undoes it.
+  - name: recovery
+    summary: The moment of a recovery.
+    fields:
+      dry_run: (boolean) Whether nothing was changed.
+      time: (time) The time of the last log entry at the moment.
+      index: (integer) The index of that entry.
+  - name: recovered_object
+    summary: A recovered policy, role or mount.
+    fields:
+      +: recovery
+      path: (string) The path of the object.
+      effect: (string) It is `returns` for a deleted object, `reverts` for a changed one, or `unchanged`.
+  - name: drill
+    summary: The result of a drill.
+    fields:
+      ok: (boolean) Whether the restore and all checks have succeeded.
+      error: (string) The reason if not.
+      node: (string) The ID of the node that ran it.
+      start: (time) Its start.
+      restore_seconds: (number) The time for reading and replaying the archive.
+      total_seconds: (number) That time with the checks.
+      time: (string) The time of the restored moment, or an empty text if it was not reached.
+      timeline: (integer) Its timeline.
+      index: (integer) Its log index.
+      state_hash: (string) The hash of the restored state, as `sys/grove/check` computes it.
+      hash_compared_at: (integer) The last index at which the hash was known to be that of the cluster, or 0.
+      tokens: (integer) The number of live tokens.
+      secrets_decrypted: (integer) The number of KV values that were decrypted.
+      objects_verified: (integer) The number of objects that `all_objects` has authenticated.

@@ -1,0 +1,112 @@
+package clusterapi
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/moment"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxUndo bounds the names in the field "undo".
+const maxUndo = 10_000
+
+var (
+	rewindFields = moment.Fields.With(engine.Fields{
+		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
+		"dry_run": engine.Boolean,
+	})
+	momentRestoreFields = rewindFields.With(accessFields)
+)
+
+func momentRoutes() []request.Route {
+	return append(drillRoutes(), request.Route{
+		Path: moment.RestorePath, Entrance: request.BySudo, PlainFields: slices.Sorted(maps.Keys(rewindFields)),
+		Ops: request.Ops{acl.Update: request.Query(momentRestoreFields, restoreMoment).Strict().Needs(moment.Feature)},
+	})
+}
+
+// restoreMoment restores the cluster to a moment of an archive, or reports what that would do.
+func restoreMoment(rq *request.Context) (*wire.Response, error) {
+	ask, err := readMomentRestore(rq)
+	if err != nil {
+		return nil, err
+	}
+	if err := moment.AllowReplay(rq); err != nil {
+		return nil, err
+	}
+	c, err := rq.Node.History.RestoreMoment(rq.Ctx, ask)
+	if err != nil {
+		return nil, err
+	}
+	show := showRestore
+	if ask.DryRun {
+		show = showPreview
+	}
+	data := show(rq, &c)
+	addLaterChanges(rq, data, c.Later)
+	return &wire.Response{Data: data, MountType: "system"}, nil
+}
+
+func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) {
+	f := rq.Fields
+	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
+		f.Strings("undo")
+	if ask.Point, err = moment.Parse(rq); err != nil {
+		return ask, err
+	}
+	var role fsm.ArchiveRole
+	rq.Node.Store.View(func(m *fsm.Machine) { role = m.Maintenance().Archive().Role })
+	switch atEnd := ask.Point == (fsm.RestorePoint{Timeline: ask.Point.Timeline}); {
+	case atEnd != f.Boolean("end"):
+		return ask, apierror.BadRequest("name the moment with exactly one of time, before, index and end=true")
+	case len(ask.Undo) > maxUndo || slices.ContainsFunc(ask.Undo, func(s string) bool { return strings.TrimSpace(s) == "" }):
+		return ask, apierror.BadRequest("undo: want at most %d names, none of them empty", maxUndo)
+	case role != fsm.RolePrimary:
+		return ask, apierror.BadRequest("this cluster has the role %s: restore the primary, or promote this one first", role)
+	}
+	ask.Access, err = readAccess(rq)
+	return ask, err
+}
+
+// laterChange is a fsm.LaterChange in a response.
+type laterChange struct {
+	Name    string              `json:"name"`
+	Time    string              `json:"time"`
+	Kind    fsm.LaterChangeKind `json:"kind"`
+	Target  string              `json:"target"`
+	Tokens  uint64              `json:"tokens"`
+	Request string              `json:"request_id"`
+	Caller  string              `json:"caller"`
+	Undone  bool                `json:"undone"`
+}
+
+// addLaterChanges adds the changes after the moment, of which there are none if l is nil.
+func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChanges) {
+	if l == nil {
+		l = new(fsm.LaterChanges)
+	}
+	rows := make([]laterChange, len(l.Listed))
+	for i, c := range l.Listed {
+		rows[i] = laterChange{c.Name, moment.Format(c.At), c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
+	}
+	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
+	if l.Kept+l.Undone > 0 {
+		rq.Warn("of the later revocations, rotations, disables and changed credentials, %d still hold and %d are "+
+			"undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)
+	}
+	if listed := uint64(len(rows)); listed < l.Kept+l.Undone {
+		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+
+			"also names the others", listed)
+	}
+	if l.Gaps > 0 {
+		rq.Warn("THE ARCHIVE LACKS WRITES after the moment. Tokens that they have ended stay dead. " +
+			"All else that they have done is undone, and so are their revocations of tokens that were dead by mistake")
+	}
+}

@@ -1,0 +1,140 @@
+// Package moment reads the fields that name a moment of the archive, and the state at that moment.
+//
+// Contract: a request names the moment in one way. The routes decide what their callers may see of
+// that state.
+package moment
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// RestorePath is the route that restores the whole cluster to a moment.
+const RestorePath = "sys/storage/raft/archive/restore"
+
+// Fields name a moment.
+var Fields = engine.Fields{
+	"time": engine.Text, "before": engine.Text, "index": engine.Integer, "timeline": engine.Integer,
+}
+
+// Feature is needed by all routes that read an archive.
+var Feature = request.Feature{Name: "reading an archive", Since: fsm.RecoveryVersion}
+
+// Parse returns the moment of a request, which is zero without any of Fields. An empty value is an
+// error: an unset variable must not select the end of the archive.
+func Parse(rq *request.Context) (p fsm.RestorePoint, err error) {
+	f := rq.Fields
+	given := slices.DeleteFunc([]string{"time", "before", "index"}, func(name string) bool { return !f.Has(name) })
+	p.Before = f.Text("before")
+	switch timeline, index := f.Integer("timeline"), f.Integer("index"); {
+	case len(given) > 1:
+		return p, apierror.BadRequest("%s and %s both name a moment: send only one", given[0], given[1])
+	case f.Has("timeline") && (timeline < 1 || timeline > math.MaxUint32):
+		return p, apierror.BadRequest("timeline: want a number that `grove operator archive timelines` lists")
+	case f.Has("index") && index < 1:
+		return p, apierror.BadRequest("index: want the index of a log entry, from 1")
+	case f.Has("before") && (p.Before == "" || len(p.Before) > request.MaxNameBytes):
+		return p, apierror.BadRequest("before: want the ID of a request, which its audit record has as request.id")
+	default:
+		p.Timeline, p.Index = uint32(timeline), uint64(index)
+	}
+	if f.Has("time") {
+		p.At, err = parseTime(f.Text("time"), rq.State.Now)
+	}
+	return p, err
+}
+
+func parseTime(text string, now token.Instant) (token.Instant, error) {
+	switch t, err := time.Parse(time.RFC3339Nano, text); {
+	case err != nil || t.Unix() <= 0:
+		return 0, apierror.BadRequest("time %.64q: want a time with its zone, such as 2027-03-01T14:30:00Z", text)
+	case t.After(now.Time()):
+		return 0, apierror.BadRequest("time %s is in the future: the cluster's time is %s", text, Format(now))
+	default:
+		return token.InstantOf(t), nil
+	}
+}
+
+// Format returns a time as the field "time" takes it.
+func Format(at token.Instant) string { return at.Time().UTC().Format(time.RFC3339Nano) }
+
+// AllowReplay gives the connection the time for replaying an archive, if the node can do that.
+func AllowReplay(rq *request.Context) error {
+	if rq.Node.History == nil {
+		return apierror.ErrUnsupportedPath
+	}
+	c := http.NewResponseController(rq.Input.Writer)
+	return cmp.Or(wire.ExtendDeadline(c.SetReadDeadline, fsm.ReplayTimeout),
+		wire.ExtendDeadline(c.SetWriteDeadline, fsm.ReplayTimeout))
+}
+
+// RecoveryRoute returns the route that brings back one kind of object.
+func RecoveryRoute(kind string, own engine.Fields, h request.Handler) request.Route {
+	fields := Fields.With(engine.Fields{"dry_run": engine.Boolean, "allow_gaps": engine.Boolean}).With(own)
+	return request.Route{
+		Path: "sys/storage/raft/archive/recover/" + kind, Entrance: request.BySudo, Workload: request.LargeList,
+		PlainFields: slices.Sorted(maps.Keys(fields)),
+		Ops:         request.Ops{acl.Update: request.Write(fields, h).Strict().Needs(Feature)},
+	}
+}
+
+// Recovery holds the fields that the responses of all recoveries have.
+type Recovery struct {
+	DryRun bool   `json:"dry_run"`
+	Time   string `json:"time"` // of the last log entry at the moment
+	Index  uint64 `json:"index"`
+}
+
+// Read calls read with the state at the moment of a recovery. read must not keep past.
+func Read(
+	rq *request.Context, mode fsm.RewindMode, read func(rw *fsm.Rewind, past *fsm.Machine) error,
+) (r Recovery, err error) {
+	p, err := Parse(rq)
+	switch {
+	case err != nil:
+		return r, err
+	case p == fsm.RestorePoint{}:
+		return r, apierror.BadRequest("name the moment with time, before or index")
+	case !rq.State.BarrierPassed: // a refusal would otherwise repeat the replay
+		return r, apierror.ErrStale
+	}
+	if err := AllowReplay(rq); err != nil {
+		return r, err
+	}
+	ask := fsm.ArchiveRewind{Point: p, Mode: mode, AllowGaps: rq.Fields.Boolean("allow_gaps")}
+	err = rq.Node.History.ReadMoment(rq.Ctx, ask, func(rw *fsm.Rewind) error {
+		past, err := rw.Past()
+		if err != nil {
+			return err
+		}
+		index, at := rw.Moment()
+		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(at), Index: index}
+		return read(rw, past)
+	})
+	return r, err
+}
+
+// Finish answers a recovery with data, and proposes c unless it is nil or the request is a dry run.
+func Finish[T any](rq *request.Context, data *T, c fsm.Command) (*wire.Response, error) {
+	rs := &wire.Response{Data: data, MountType: "system"}
+	if c == nil || rq.Fields.Boolean("dry_run") {
+		return rs, nil
+	}
+	rs, err := rq.Prerender(rs)
+	if err == nil {
+		_, err = rq.Propose(c)
+	}
+	return rs, err
+}

@@ -1,0 +1,116 @@
+package recoveryapi
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/moment"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// recoveredMount counts the content of a mount.
+type recoveredMount struct {
+	recovered
+	Type         string `json:"type"`
+	Accessor     string `json:"accessor"`
+	Secrets      int    `json:"secrets"`
+	Certificates int    `json:"certificates"`
+	// Entries counts the stored entries by the first segment of their keys, such as "user".
+	Entries map[string]int `json:"entries"`
+}
+
+func recoverMount(rq *request.Context) (*wire.Response, error) {
+	from, to, err := mountPaths(rq)
+	if err != nil {
+		return nil, err
+	}
+	data := &recoveredMount{recovered: recovered{Path: to, Effect: returns}, Entries: map[string]int{}}
+	var c *fsm.RecoverMount
+	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(rw *fsm.Rewind, past *fsm.Machine) error {
+		mt, existed := past.MountTable().Get(from)
+		if !existed {
+			return nil
+		}
+		data.Secrets = past.Secrets().Table(mt.UUID).Usage().Secrets
+		err := checkDisabled(rq, &mt, to)
+		if mt.Path = to; err == nil {
+			c, err = recoveryOf(rw, mt)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	} else if c == nil {
+		return nil, errMissing("mount "+from, &data.Recovery)
+	}
+	mt := &c.Enable.Mount
+	c.Enable.Caller, data.Type, data.Accessor, data.Certificates = rq.CommandCaller(), mt.Type, mt.Accessor,
+		len(c.Certificates)
+	for _, e := range c.Entries {
+		segment, _, _ := strings.Cut(strings.TrimPrefix(e.Key, storage.KeptPrefix), "/")
+		data.Entries[segment]++
+	}
+	rq.Warn("the tokens and leases of %s stay revoked, and its quotas and group aliases do not return", from)
+	if mt.Auth() {
+		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+from+" can log in again")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return moment.Finish(rq, data, c)
+}
+
+// mountPaths returns the former and the new path of the mount. The content of a mount grants whatever
+// its authors could grant, so only a caller that may restore the whole cluster brings one back.
+func mountPaths(rq *request.Context) (from, to string, err error) {
+	from = strings.Trim(rq.Fields.Text("path"), "/")
+	to = cmp.Or(strings.Trim(rq.Fields.Text("to"), "/"), from)
+	name, isAuth := strings.CutPrefix(to, "auth/")
+	switch {
+	case from == "":
+		return "", "", apierror.BadRequest("path is missing: name a mount such as secret/ or auth/userpass/")
+	case isAuth != strings.HasPrefix(from, "auth/"):
+		return "", "", apierror.BadRequest("to: only the path of a login method starts with auth/")
+	}
+	enable := acl.Request{Op: acl.Update, Path: "sys/mounts/" + to, Opaque: true}
+	if isAuth {
+		enable.Path = "sys/auth/" + name
+	}
+	return from + "/", to + "/", cmp.Or(request.CheckPathField("to", to), require(rq, enable, 0, isAuth),
+		require(rq, acl.Request{Op: acl.Update, Path: moment.RestorePath, Opaque: true}, 0, true))
+}
+
+// checkDisabled refuses a mount that is still enabled, and a new path that is taken.
+func checkDisabled(rq *request.Context, mt *mount.Mount, to string) (err error) {
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, other := range m.MountTable().All() {
+			if other.UUID == mt.UUID {
+				err = fsm.Errorf(fsm.Conflict, "that mount is enabled at %s: recover its secrets or roles instead",
+					other.Path)
+				return
+			} else if mount.Conflict(other.Path, to) {
+				err = fsm.Errorf(fsm.Conflict, "another mount is at %s: name a free path with to", other.Path)
+			}
+		}
+	})
+	return err
+}
+
+func recoveryOf(rw *fsm.Rewind, mt mount.Mount) (*fsm.RecoverMount, error) {
+	c, fits := rw.MountRecovery(mt)
+	if fits {
+		return c, nil
+	}
+	advice := "restore the whole cluster to that moment instead"
+	if mt.Type == fsm.SecretsMountType {
+		advice = "enable a new KV mount, and recover the folders into it one by one"
+	}
+	return nil, apierror.BadRequest("the mount has more than %d MiB or %d entries, "+
+		"the most for one step: %s", fsm.MaxRecoveredBytes>>20, kv.MaxSelectedRows, advice)
+}

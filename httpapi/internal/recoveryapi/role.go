@@ -1,0 +1,167 @@
+package recoveryapi
+
+import (
+	"bytes"
+	"reflect"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/moment"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// roleLayout tells where a type of mount has its roles.
+type roleLayout struct {
+	folder string // in the API
+	prefix string // in the storage
+	// index starts the keys of the entries whose value is the name of a role, if there are any.
+	index string
+	// anyCase reports that names are stored in lower case, and creates that a new role needs that capability.
+	anyCase, creates bool
+}
+
+var roleLayouts = map[string]roleLayout{
+	"token":      {folder: "roles/", creates: true},
+	"approle":    {folder: "role/", prefix: "role/", index: "role_id/", anyCase: true, creates: true},
+	"jwt":        {folder: "role/", prefix: "role/", anyCase: true, creates: true},
+	"oidc":       {folder: "role/", prefix: "role/", anyCase: true, creates: true},
+	"kubernetes": {folder: "role/", prefix: "role/", anyCase: true, creates: true},
+	"cert":       {folder: "certs/", prefix: "cert/", anyCase: true},
+	"database":   {folder: "roles/", prefix: "role/", creates: true},
+	"pki":        {folder: "roles/", prefix: "role/"},
+	"ssh":        {folder: "roles/", prefix: "role/"},
+}
+
+// roleRecovery is a request for one role of an enabled mount.
+type roleRecovery struct {
+	rq     *request.Context
+	mount  mount.Mount
+	layout roleLayout
+	name   string
+	data   recovered
+}
+
+func recoverRole(rq *request.Context) (*wire.Response, error) {
+	r, err := findRole(rq)
+	if err != nil {
+		return nil, err
+	}
+	compare := r.compareEntries
+	if r.mount.Path == request.TokenMount {
+		compare = r.compareTokenRole
+	}
+	var c fsm.Command
+	if r.data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(_ *fsm.Rewind, past *fsm.Machine) (err error) {
+		c, err = compare(past)
+		return err
+	}); err != nil {
+		return nil, err
+	} else if c == nil {
+		return nil, errMissing("role "+r.data.Path+" in this mount", &r.data.Recovery)
+	}
+	write := acl.Request{Op: acl.Update, Path: r.data.Path, Opaque: true}
+	if r.layout.creates && r.data.Effect == returns {
+		write.Op = acl.Create
+	}
+	if err := r.require(write); err != nil {
+		return nil, err
+	}
+	if r.data.Effect == unchanged {
+		return moment.Finish(rq, &r.data, nil)
+	}
+	if err := r.data.confirmOverwrite(rq); err != nil {
+		return nil, err
+	}
+	if r.mount.Auth() && r.mount.Path != request.TokenMount {
+		if err := confirm(rq, "revive_credentials", "everybody who could log in with "+r.data.Path+
+			" can do that again, unless it takes a secret ID that was deleted"); err != nil {
+			return nil, err
+		}
+	}
+	return moment.Finish(rq, &r.data, c)
+}
+
+// findRole resolves the field "path", for a caller that may read it.
+func findRole(rq *request.Context) (*roleRecovery, error) {
+	r, path := &roleRecovery{rq: rq}, strings.TrimPrefix(rq.Fields.Text("path"), "/")
+	rq.Node.Store.View(func(m *fsm.Machine) { r.mount, _ = m.MountTable().Containing(path) })
+	layout, known := roleLayouts[r.mount.Type]
+	name, inFolder := strings.CutPrefix(path, r.mount.Path+layout.folder)
+	if layout.anyCase {
+		name = strings.ToLower(name)
+	}
+	valid := known && inFolder && name != "" && !strings.Contains(name, "/")
+	if r.layout, r.name, r.data.Path = layout, name, path; valid {
+		r.data.Path = r.mount.Path + layout.folder + name
+	}
+	if err := r.require(acl.Request{Op: acl.Read, Path: r.data.Path}); err != nil || valid {
+		return r, err
+	}
+	return nil, apierror.BadRequest("path %.200q: want the path of a role in an enabled mount, "+
+		"such as auth/token/roles/ci, auth/approle/role/web or database/roles/reader", path)
+}
+
+func (r *roleRecovery) require(asked acl.Request) error {
+	anyCase := 0
+	if r.layout.anyCase {
+		anyCase = strings.Count(r.mount.Path+r.layout.folder, "/")
+	}
+	return require(r.rq, asked, anyCase, false)
+}
+
+// compareTokenRole sets the effect, and returns the command, or nil if past lacks the role.
+func (r *roleRecovery) compareTokenRole(past *fsm.Machine) (fsm.Command, error) {
+	old, existed := past.Rules().Role(r.name)
+	if !existed {
+		return nil, nil
+	}
+	var present role.Role
+	var exists bool
+	r.rq.Node.Store.View(func(m *fsm.Machine) { present, exists = m.Rules().Role(r.name) })
+	r.data.Effect = effectOf(exists, reflect.DeepEqual(old, present))
+	return &fsm.PutRole{Caller: r.rq.CommandCaller(), Role: old}, nil
+}
+
+// compareEntries is compareTokenRole for the role of an engine.
+func (r *roleRecovery) compareEntries(past *fsm.Machine) (fsm.Command, error) {
+	var present storage.Store
+	r.rq.Node.Store.View(func(m *fsm.Machine) { present = m.MountTable().Storage(r.mount.UUID) })
+	old, key := past.MountTable().Storage(r.mount.UUID), r.layout.prefix+r.name
+	if old.Find(key).Version == 0 {
+		return nil, nil
+	}
+	r.data.Effect = effectOf(present.Find(key).Version != 0, bytes.Equal(old.Find(key).Value, present.Find(key).Value))
+	c := &fsm.Transact{Caller: r.rq.CommandCaller(), Mount: r.mount.Path, UUID: r.mount.UUID}
+	for _, k := range r.indexKeys(present) {
+		c.Writes = append(c.Writes, fsm.Write{Kind: fsm.WriteDelete, Key: k})
+	}
+	for _, k := range append(r.indexKeys(old), key) {
+		there := present.Find(k)
+		if k != key && there.Version != 0 && string(there.Value) != r.name {
+			return nil, fsm.Errorf(fsm.Conflict, "another role has the role ID of %s by now", r.data.Path)
+		}
+		c.Reads = append(c.Reads, fsm.Read{Key: k, Version: there.Version})
+		c.Writes = append(c.Writes, fsm.Write{Kind: fsm.WritePut, Key: k, Value: old.Find(k).Value})
+	}
+	return c, nil
+}
+
+// indexKeys returns the keys of the index entries that lead to the role.
+func (r *roleRecovery) indexKeys(s storage.Store) (keys []string) {
+	if r.layout.index == "" {
+		return nil
+	}
+	s.Walk(r.layout.index, func(key string, e storage.Entry) bool {
+		if string(e.Value) == r.name {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	return keys
+}

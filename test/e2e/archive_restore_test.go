@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/test/grovetest"
+)
+
+// TestMistakenRevocationIsUndone revokes 100,000 keys by mistake, and restores the moment before. Some of
+// them are revoked on purpose afterwards, also through other nodes while the restore runs.
+func TestMistakenRevocationIsUndone(t *testing.T) {
+	t.Parallel()
+	const keys, batch = 100_000, 1000
+	c, dir := start(t, 3), t.TempDir()
+	c.write("sys/storage/raft/archive/config", map[string]any{"storage_type": "local", "path_prefix": filepath.Join(dir, "archive")})
+	c.write("auth/token/roles/keys", map[string]any{"allowed_policies": "default", "orphan": true})
+	key := func(i int) string { return fmt.Sprintf("customer-key-%032d", i) }
+	for first := 0; first < keys; first += batch {
+		rows := make([]map[string]any, batch)
+		for i := range rows {
+			rows[i] = map[string]any{"key": key(first + i), "meta": map[string]string{"shop": fmt.Sprint((first + i) / 10_000)}}
+		}
+		c.write("sys/grove/key-import/keys", map[string]any{"keys": rows})
+	}
+	moment := c.write("sys/grove/check", nil).Body["data"].(map[string]any)["index"]
+	c.write("sys/leases/revoke-prefix/auth/token/create/keys", nil)
+	c.write("auth/token/revoke", map[string]any{"token": key(0)})
+	c.write("sys/grove/tokens/revoke", map[string]any{"filter": `meta.shop == "9"`})
+
+	const restorePath = "sys/storage/raft/archive/restore"
+	preview := c.write(restorePath, map[string]any{"index": moment, "dry_run": true}).Body["data"].(map[string]any)
+	mistake := preview["later_changes"].([]any)[0].(map[string]any)
+	if mistake["tokens"] != float64(keys) || preview["tokens_returned"] != 0.0 {
+		t.Fatalf("without undo, the dry run returns %v tokens and lists %v", preview["tokens_returned"], mistake)
+	}
+
+	var revoked atomic.Int64 // the keys from 1 to this number
+	var restored atomic.Bool
+	var revoker sync.WaitGroup
+	revoker.Go(func() {
+		for i := 0; !restored.Load() && revoked.Load() < keys/2; i++ {
+			r, _ := call(c.Nodes[i%len(c.Nodes)], "POST", "auth/token/revoke", c.Root, map[string]any{"token": key(int(revoked.Load()) + 1)})
+			if r.Status == 204 {
+				revoked.Add(1)
+			}
+		}
+	})
+	begin := time.Now()
+	report, err := c.Nodes[1].Call(t.Context(), "POST", restorePath, c.Root, map[string]any{"index": moment, "undo": mistake["name"]})
+	restored.Store(true)
+	if revoker.Wait(); err != nil || report.Status != 200 {
+		t.Fatalf("the restore: %d %.500s, %v", report.Status, report.Raw, err)
+	}
+	last := int(revoked.Load())
+	t.Logf("the restore took %s, and %d revocations were acknowledged meanwhile", time.Since(begin), last)
+
+	lookup := func(nd *grovetest.Node, status, i int) {
+		c.expect(status, nd, "GET", "auth/token/lookup-self", key(i), nil)
+	}
+	for _, nd := range c.Nodes {
+		for _, i := range []int{0, 1, last / 2, last, keys - 1} {
+			lookup(nd, 403, i)
+		}
+		lookup(nd, 200, last+2) // the outcome for the key between them may be unknown
+	}
+	counted := c.write("sys/grove/tokens/revoke", map[string]any{"filter": `meta.shop is not empty`, "dry_run": true})
+	if got, want := counted.Body["data"].(map[string]any)["tokens"].(float64), float64(keys-10_000-1-last); got != want && got != want-1 {
+		t.Errorf("%v keys work, want %v", got, want)
+	}
+}

@@ -1,0 +1,25 @@
+package reference
+
+import (
+	"path/filepath"
+	"time"
+)
+
+func preparePointInTime(l *lab) {
+	l.asRoot("POST sys/storage/raft/archive/config", object{"storage_type": "local", "path_prefix": filepath.Join(l.TempDir(), "archive")})
+	l.undo("DELETE sys/storage/raft/archive/config", nil)
+	l.mount("shop", "kv-v2")
+	l.mount("former", "kv-v2")
+	l.asRoot("POST shop/data/payments/bank", object{"data": object{"iban": "DE02"}})
+	l.asRoot("POST sys/policies/acl/shop", object{"policy": `path "shop/*" { capabilities = ["read"] }`})
+	l.asRoot("POST auth/token/roles/shop", object{"allowed_policies": "shop"})
+	token := l.asRoot("POST auth/token/create", object{"policies": []string{"shop"}, "ttl": "1h"}).at("auth", "client_token")
+	moment := time.Now().UTC().Format(time.RFC3339Nano)
+	l.values["<time>"] = func() string { return moment }
+	l.asRoot("POST auth/token/revoke", object{"token": token})
+	for _, path := range []string{"shop/metadata/payments/bank", "sys/policies/acl/shop", "auth/token/roles/shop"} {
+		l.asRoot("DELETE "+path, nil)
+		l.undo("DELETE "+path, nil)
+	}
+	l.asRoot("DELETE sys/mounts/former", nil)
+}
