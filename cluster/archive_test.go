@@ -312,6 +312,45 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	}
 }
 
+func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	standby, old := c.startStandby(new(atomic.Int32)), c.Leader()
+	apply(t, old, &fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Revision: 1, Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleDemoting,
+	}})
+	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Complete })
+	// A third cluster is promoted, and is lost before it has saved a base.
+	a, err := old.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err == nil {
+		err = a.Claim(ctx, "third", archive.Openers{Key: a.SealKeys()[0]})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if p, err := standby.PromoteStandby(ctx, false); err != nil || p.Complete {
+		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)
+	}
+}
+
+func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the shortest stop_after")
+	}
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	n := c.Leader()
+	apply(t, n, &fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Revision: 1, Location: c.location, Retention: time.Hour, BaseInterval: time.Hour,
+		HasStandby: true, StopAfter: fsm.MinArchiveStopAfter,
+	}})
+	harness.Await(t, "a look at the archive", func() bool { return n.CheckServing(ctx) == nil })
+	resume := c.interruptStore()
+	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	resume()
+	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
+}
+
 func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})

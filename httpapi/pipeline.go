@@ -98,6 +98,9 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 		rs, err := p.admitAndHandle()
 		switch {
 		case err == errReadmit:
+			if err := p.checkServing(); err != nil {
+				return p.audit.recordResponse(nil, err)
+			}
 			continue
 		case rq.Outcome.RateLimited:
 			return p.audit.recordResponse(nil, err)

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -24,13 +23,8 @@ var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied:
 // checkStandbyOperator confines the other tokens of a standby to the routes for monitoring.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 	if rt == nil || !rt.InAnyRole || rq.CallerIsRoot() ||
-		rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) {
+		rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) || rq.Node.IsPrimary() {
 		return nil
 	}
-	var role fsm.ArchiveRole
-	rq.Node.Store.View(func(m *fsm.Machine) { role = m.Maintenance().Archive().Role })
-	if role != fsm.RolePrimary {
-		return errStandbyNeedsRoot
-	}
-	return nil
+	return errStandbyNeedsRoot
 }

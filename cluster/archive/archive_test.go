@@ -173,6 +173,12 @@ func TestOneClusterWritesAtATime(t *testing.T) {
 		if err := h.writer.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("the replaced primary: got %v, want a conflict", err)
 		}
+		intact := must(store.Get(ctx, claimName(2)))
+		h.check(store.Delete(ctx, claimName(2)))
+		if _, err := h.archive.NewWriter(ctx, WriterConfig{Cluster: "a"}); err == nil || err.Error() != (&ReplacedError{"b"}).Error() {
+			t.Errorf("the replaced primary without the file of the claim: got %v, want to be replaced", err)
+		}
+		h.check(store.Create(ctx, claimName(2), intact))
 		w := must(standby.NewWriter(ctx, WriterConfig{Cluster: "b", TempDir: t.TempDir()}))
 		h.check(w.SetKeys(ctx, theirs))
 		h.check(w.Begin(ctx, h.machine.Freeze(), Mark{}, 0))

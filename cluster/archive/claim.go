@@ -14,11 +14,11 @@ type claim struct {
 	Cluster string `cbor:"1,keyasint"`
 }
 
-// Claimant returns the ID of the cluster that has claimed the archive last, or "" if none has.
+// lastClaimant returns the ID of the cluster that has claimed the archive last, or "" if none has.
 //
 // A claim that no known key opens does not count, because anybody with access to the store could stop
 // the primary with one. The claim that replaces a primary is encrypted with that primary's key.
-func (a *Archive) Claimant(ctx context.Context) (string, error) {
+func (a *Archive) lastClaimant(ctx context.Context) (string, error) {
 	numbers, err := a.listNumbers(ctx, claimFolder)
 	for _, number := range slices.Backward(numbers) {
 		name := claimName(number)
@@ -60,7 +60,7 @@ func (a *Archive) Claim(ctx context.Context, cluster string, o Openers) error {
 	// The previous writer looks for claims after each conflict, so it wins at most a few times.
 	for w.end != nil {
 		closing := &object{Position: w.end.Position}
-		closing.Position.Claimed, w.key = true, w.end.key
+		closing.Position.Claimant, w.key = cluster, w.end.key
 		if err := w.append(ctx, closing); !errors.Is(err, fs.ErrExist) {
 			return err
 		}

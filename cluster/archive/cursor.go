@@ -19,6 +19,8 @@ type Cursor struct {
 	object  *object // the current one; its Entries are those that the machine lacks
 	next    *object // the first one of the next span, once the cursor has reached it
 
+	claims int // that the cursor has passed in its span
+
 	checkpoint *fsm.Frozen // the state at the last checkpoint, until the primary's hash of it arrives
 	verified   fsm.StateHash
 	failure    error // after which the machine cannot be trusted
@@ -106,6 +108,9 @@ func (c *Cursor) Moment() fsm.ArchiveMoment { return c.moment }
 // Verified returns the last state hash of the primary that the machine has matched since its base.
 func (c *Cursor) Verified() fsm.StateHash { return c.verified }
 
+// Claims returns the number of claims that the cursor has read after the last entry of its span.
+func (c *Cursor) Claims() int { return c.claims }
+
 // Failed reports whether an entry has left the machine in a state that cannot be trusted.
 func (c *Cursor) Failed() bool { return c.failure != nil }
 
@@ -141,6 +146,8 @@ func (c *Cursor) advance(ctx context.Context, to Target, h Hooks, confirmEnd boo
 			return withLastGood(err, c.moment)
 		case o.beginsSpan():
 			c.next = o
+		case o.Position.Claimant != "":
+			c.object, c.claims = o, c.claims+1
 		default:
 			c.object = o
 		}

@@ -65,8 +65,8 @@ type Position struct {
 	// AfterGap reports that an earlier span has the same timeline.
 	AfterGap bool          `cbor:"7,keyasint,omitempty"`
 	LastBase token.Instant `cbor:"8,keyasint"`
-	// Claimed reports that a claim has ended the span.
-	Claimed bool `cbor:"9,keyasint,omitempty"`
+	// Claimant is the cluster whose claim has ended the span, or "".
+	Claimant string `cbor:"9,keyasint,omitempty"`
 }
 
 // object is an object of the chain.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/s3"
@@ -93,16 +94,34 @@ func (s bucketStore) Close()                 { s.bucket.Close() }
 type folderStore string
 
 func (s folderStore) Create(ctx context.Context, name string, data []byte) error {
-	return s.Upload(ctx, name, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
+	return s.write(ctx, name, bytes.NewReader(data))
 }
 
-// Upload writes a temporary file, and links it to its name. Unlike a rename, a link replaces nothing.
+const (
+	partialPattern = ".*.tmp"
+	// partialAge is the age at which a partial file is taken for the leftover of a crash.
+	partialAge = 24 * time.Hour
+)
+
+// Upload also deletes the partial files beside the object, which may be as large.
 func (s folderStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
+	dir := filepath.Dir(s.URL(name))
+	partial, _ := fs.Glob(os.DirFS(dir), partialPattern) // the pattern is valid
+	for _, file := range partial {
+		if info, err := os.Stat(filepath.Join(dir, file)); err == nil && time.Since(info.ModTime()) > partialAge {
+			os.Remove(filepath.Join(dir, file))
+		}
+	}
+	return s.write(ctx, name, content)
+}
+
+// write fills a temporary file, and links it to its name. Unlike a rename, a link replaces nothing.
+func (s folderStore) write(ctx context.Context, name string, content io.Reader) error {
 	dir := filepath.Dir(s.URL(name))
 	if err := errors.Join(ctx.Err(), makeDir(dir)); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, ".*.tmp") // mode 0600
+	f, err := os.CreateTemp(dir, partialPattern) // mode 0600
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -53,15 +54,19 @@ func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, err
 	w := &Writer{archive: a, cfg: cfg}
 	// A claim precedes its chain object, so the later look at the claims explains whatever the end shows.
 	endErr := w.findEnd(ctx)
-	switch claimant, err := a.Claimant(ctx); {
+	claimant, err := a.lastClaimant(ctx)
+	switch end := w.End(); {
 	case err != nil:
 		return nil, err
 	case claimant != "" && claimant != cfg.Cluster:
 		return nil, &ReplacedError{claimant}
 	case endErr != nil:
 		return nil, endErr
-	case claimant == "" && w.end != nil && (w.end.Position.Cluster != cfg.Cluster || w.end.Position.Claimed):
-		return nil, fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, a.URL(), w.end.Position.Cluster)
+	case end.Claimant != "" && end.Claimant != cfg.Cluster && claimant == "": // the store has lost the claim
+		return nil, &ReplacedError{end.Claimant}
+	case w.end != nil && cmp.Or(end.Claimant, end.Cluster) != cfg.Cluster:
+		return nil, fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, a.URL(),
+			cmp.Or(end.Claimant, end.Cluster))
 	}
 	return w, nil
 }
@@ -114,7 +119,7 @@ func (w *Writer) SetKeys(ctx context.Context, o Openers) error {
 // Continues reports whether a state with that store epoch belongs to the timeline at the end.
 func (w *Writer) Continues(storeEpoch uint64) bool {
 	end := w.End()
-	return end.Cluster == w.cfg.Cluster && end.StoreEpoch == storeEpoch && !end.Claimed
+	return end.Cluster == w.cfg.Cluster && end.StoreEpoch == storeEpoch && end.Claimant == ""
 }
 
 // Begin uploads a base and begins a span with it: after a gap if the state continues the timeline, and

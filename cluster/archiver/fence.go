@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -143,21 +144,22 @@ func (s *Service) WatchClaims(ctx context.Context) {
 
 func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look) {
 	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
-	var claimant string
 	a, err := s.open(ctx, c, archive.Keys{})
 	if err == nil {
-		claimant, err = a.Claimant(ctx)
+		// The end of the chain shows a successor too, if its claim is damaged.
+		_, err = a.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID()})
 		a.Close()
 	}
+	replaced, isReplaced := errors.AsType[*archive.ReplacedError](err)
 	switch l.err = err; {
-	case err == nil && claimant != "" && claimant != s.clusterID():
-		l.successor, l.cleared = claimant, time.Time{}
+	case isReplaced:
+		l.successor, l.cleared = replaced.Successor, time.Time{}
 	case err == nil:
 		l.cleared = l.began
 	case previous.config == l.config:
 		l.successor = previous.successor
 	}
-	if err != nil && previous.err == nil && ctx.Err() == nil {
+	if err != nil && !isReplaced && previous.err == nil && ctx.Err() == nil {
 		s.cfg.Logger.Error("failed to read in the archive whether this cluster was replaced", "error", err)
 	}
 	s.fence.last.Store(l)

@@ -48,8 +48,13 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	m := f.cursor.Machine()
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
-	st.Complete, st.Expected = primary.Role == fsm.RoleDemoting, primary.HasStandby
+	st.Complete, st.Expected = f.isComplete(0), primary.HasStandby
 	return st
+}
+
+// isComplete reports whether the primary was demoted, and no other cluster can have served since.
+func (f *follower) isComplete(ownClaims int) bool {
+	return f.cursor.Machine().Maintenance().Archive().Role == fsm.RoleDemoting && f.cursor.Claims() == ownClaims
 }
 
 // step replays all that has arrived.

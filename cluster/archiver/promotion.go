@@ -68,14 +68,15 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	claimed, err := attempt("the primary is NOT STOPPED, and this cluster goes on without an archive",
 		func(ctx context.Context) error { return f.svc.claim(ctx, f.archive) })
 	if err != nil {
-		return p, err
+		return p, rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim after all, the primary stops", err))
 	}
 	claimedAt := token.InstantOf(f.svc.cfg.Now())
 	if _, err := attempt(incomplete, readAll); err != nil {
 		return p, rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
 	st := f.status()
-	if p.Primary, p.Last, p.Complete, p.Verified = st.Primary, st.Last, st.Complete, st.Verified; !p.Complete {
+	p.Primary, p.Last, p.Verified = st.Primary, st.Last, st.Verified
+	if p.Complete = len(p.Warnings) == 0 && f.isComplete(1); !p.Complete {
 		p.Missing = max(0, claimedAt.Sub(p.Last.At))
 	}
 	p.Restore, err = f.install(ctx, claimed)

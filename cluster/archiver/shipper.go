@@ -126,7 +126,7 @@ func (s *Service) newWriter(ctx context.Context, a *archive.Archive) (*archive.W
 	end, at := w.End(), s.logPosition()
 	mark := s.markOf(end.To.Index)
 	unknown := mark == archive.Mark{} || end.Mark == archive.Mark{}
-	if end.Cluster == cluster && !end.Claimed && end.StoreEpoch > at.storeEpoch ||
+	if end.Cluster == cluster && end.Claimant == "" && end.StoreEpoch > at.storeEpoch ||
 		w.Continues(at.storeEpoch) && (end.To.Index > at.index || !unknown && mark != end.Mark) {
 		return nil, fmt.Errorf("%w; the archive ends at %v", errForked, end.To)
 	}

@@ -108,9 +108,14 @@ func (g Gatekeeper) AdmitCaller(rt *Route, rate RateCounter) error {
 	return g.AdmitRequest(a)
 }
 
+var errNoLongerPrimary = fsm.Errorf(fsm.Unavailable, "this cluster is no longer the primary: turn to the other site")
+
 // Readmit checks that the caller of a wait, a stream or other long work would still be admitted. It
 // counts nothing. Only a request that is yet to be charged needs a unit in its budgets.
 func (g Gatekeeper) Readmit(rt *Route) error {
+	if (rt == nil || !rt.InAnyRole) && !g.rq.Node.IsPrimary() {
+		return errNoLongerPrimary
+	}
 	a, err := g.identifyCaller(rt)
 	if err != nil {
 		return err

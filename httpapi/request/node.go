@@ -105,6 +105,12 @@ func (n *Node) Archives() (ok bool) {
 	return ok
 }
 
+// IsPrimary reports whether the local replica shows a cluster that serves clients.
+func (n *Node) IsPrimary() (ok bool) {
+	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Role == fsm.RolePrimary })
+	return ok
+}
+
 // AuditTable returns the audit configuration of the local replica.
 func (n *Node) AuditTable() (t *table.Table) {
 	n.Store.View(func(m *fsm.Machine) { t = m.Audit() })

@@ -2,11 +2,14 @@ package e2e
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/s3test"
 )
 
@@ -46,6 +49,19 @@ func (c *cluster) awaitShipped() {
 		status := c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
 		return dataField(status, "lag_seconds") == "0" && dataField(status, "timeline") != "0"
 	})
+}
+
+// openEventStream returns the body of a stream that has begun. It fails after the patience of the tests.
+func openEventStream(t *testing.T, nd *grovetest.Node, token string) io.Reader {
+	req, _ := http.NewRequest("GET", nd.URL+"/v1/sys/grove/events", nil) // the URL is valid
+	req.Header.Set("X-Vault-Token", token)
+	req.Header.Set("Accept", "text/event-stream")
+	r, err := (&http.Client{Timeout: poll.Patience}).Do(req)
+	if err != nil || r.StatusCode != http.StatusOK {
+		t.Fatalf("opening a stream of events: %+v, %v", r, err)
+	}
+	t.Cleanup(func() { r.Body.Close() })
+	return r.Body
 }
 
 func TestLosingASiteAndChangingBack(t *testing.T) {
@@ -113,7 +129,11 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
 
 	b.wantOutput(atB, 0, "", "kv", "put", "secret/third", "value=third")
+	events := openEventStream(t, atB, b.Root)
 	b.wantOutput(atB, 0, "has every write", "operator", "standby", "demote")
+	if _, err := io.Copy(io.Discard, events); err != nil {
+		t.Errorf("a stream of events outlasts the demotion: %v", err)
+	}
 	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
 	a.expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)

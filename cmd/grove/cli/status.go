@@ -127,6 +127,9 @@ func (s *session) versionRows(whole map[string]any) (rows []output.Row) {
 			rows = append(rows, output.Row{Key: c.head, Value: value})
 		}
 	}
+	if role, _ := a.Fields["role"].(string); role != "" && role != "primary" {
+		whole["role"], rows = role, append(rows, output.Row{Key: "Role", Value: role})
+	}
 	return rows
 }
 

@@ -85,7 +85,7 @@ spec:
             - {name: gossip-udp, containerPort: 8202, protocol: UDP}
           # A node is alive if it answers. A restart helps no node that waits for its seal, its
           # cluster or a majority, so these states count as alive.
-          {{- $alive := "/v1/sys/health?uninitcode=200&sealedcode=200&haunhealthycode=200&removedcode=200" }}
+          {{- $alive := "/v1/sys/health?uninitcode=200&sealedcode=200&haunhealthycode=200&removedcode=200&drsecondarycode=200" }}
           startupProbe:
             httpGet: {path: {{ $alive | quote }}, port: api, scheme: {{ upper $scheme }}}
             periodSeconds: 2
@@ -99,7 +99,7 @@ spec:
             failureThreshold: 6
           # A node is ready if it is a member, has a leader, and has caught up.
           readinessProbe:
-            httpGet: {path: /v1/sys/health, port: api, scheme: {{ upper $scheme }}}
+            httpGet: {path: "/v1/sys/health?drsecondarycode=200", port: api, scheme: {{ upper $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
