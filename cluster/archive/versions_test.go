@@ -8,7 +8,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func (h *history) root() fsm.Caller { return fsm.Caller{Token: token.Hash{1}, Epoch: h.machine.Epoch()} }
+func (h *history) root() fsm.Caller {
+	return fsm.Caller{Token: token.Hash{1}, Epoch: h.machine.Epoch()}
+}
 
 func (h *history) createToken(id byte) fsm.Target {
 	h.apply(&fsm.CreateToken{Caller: h.root(), Token: token.Record{

@@ -261,7 +261,7 @@ var definitions = [numberOfIDs]Definition{
 	},
 	AdoptionCheckAge: {
 		Name: "grove_adoption_check_age_seconds", Type: Gauge,
-		Help:    "Time since the start of the last complete check of the adopted tokens.",
+		Help: "Time since the start of the last complete check of the adopted tokens.",
 		Details: "Every earlier revocation at the old server has arrived. It exists during the adoption, " +
 			"and afterwards while tokens with a parent cannot be checked.",
 	},

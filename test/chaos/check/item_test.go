@@ -190,6 +190,9 @@ func TestEveryItemCaseIsCounted(t *testing.T) {
 			c.topic == history.TiedCertificate && c.state == itemEnded {
 			s.restored(-10, 7)
 		}
+		if c.topic == history.ArchivedMoment {
+			s.fault(-20, -15, 0)
+		}
 		s.restored(10, 20).fault(30, 35, 0).add(history.Operation{Kind: history.RotateSealKey, Outcome: yes}, 40, 45)
 		histories[string(c.name)] = judgedHistory{s.historyBuilder, "", c.name}
 	}
