@@ -205,7 +205,7 @@ var examples = map[string]string{
 	"operator archive drill":           "grove operator archive drill -every=24h",
 	"operator archive recover mount":   "grove operator archive recover mount -time=2027-03-01T14:30:00Z -dry-run auth/userpass",
 	"operator archive recover policy":  "grove operator archive recover policy -time=2027-03-01T14:30:00Z shop",
-	"operator archive recover role":    "grove operator archive recover role -time=2027-03-01T14:30:00Z ci",
+	"operator archive recover role":    "grove operator archive recover role -time=2027-03-01T14:30:00Z auth/token/roles/ci",
 	"operator archive recover secrets": "grove operator archive recover secrets -time=2027-03-01T14:30:00Z -dry-run shop/payments/",
 	"operator archive restore":         "grove operator archive restore -time=2027-03-01T14:30:00Z -dry-run",
 	"operator archive status":          "grove operator archive status",
