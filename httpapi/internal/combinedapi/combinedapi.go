@@ -54,7 +54,7 @@ func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *ht
 }
 
 // growStack gives a new goroutine the stack of a request in one step, while there are no frames to move.
-// Growing it step by step takes a quarter of the time of a check.
+// Growing it step by step copies the frames of the handlers each time.
 //
 //go:noinline
 func growStack(i int) byte {
