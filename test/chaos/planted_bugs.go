@@ -163,7 +163,7 @@ var bugs = []bug{
 		{"fsm/token_lock.go", "ts.keepLocks(&mg.present.tokens, &mg.kept)", "if !PLANTED { ts.keepLocks(&mg.present.tokens, &mg.kept) }"},
 	}},
 	{"restore-keeps-tokens", "a restore reports success and leaves the tokens as they are", []string{"restore"}, []edit{
-		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, force)\n", `	c, image, err := svc.mergeRestored(m, force)
+		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, how)\n", `	c, image, err := svc.mergeRestored(m, how)
 	if PLANTED && err == nil {
 		return c, nil
 	}

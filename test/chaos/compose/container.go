@@ -15,16 +15,20 @@ import (
 func (n *node) pid(ctx context.Context) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.lastPID != "" {
-		if _, err := os.Stat("/proc/" + n.lastPID + "/exe"); err == nil {
-			return n.lastPID, nil
-		}
+	if n.lastPID != "" && isRunning(n.lastPID) {
+		return n.lastPID, nil
 	}
 	pid, err := run(ctx, "docker", "inspect", "-f", "{{.State.Pid}}", n.container)
 	if n.lastPID = pid; err != nil || pid == "0" {
 		n.lastPID = ""
 	}
 	return pid, err
+}
+
+// isRunning asks the kernel, because Docker reports the ID of a killed process for a while.
+func isRunning(pid string) bool {
+	_, err := os.Stat("/proc/" + pid + "/ns/net")
+	return err == nil
 }
 
 // kill kills the node if it runs.

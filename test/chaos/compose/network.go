@@ -124,10 +124,8 @@ func (w *network) write(ctx context.Context, n *node) error {
 	}
 	b.WriteString("COMMIT\n")
 	_, err = runWith(ctx, b.String(), "nsenter", "-t", pid, "-n", "iptables-restore", "-w", "10")
-	if err != nil {
-		if now, again := n.pid(ctx); again == nil && now != pid {
-			return nil // the node has stopped; boot writes its rules
-		}
+	if err != nil && !isRunning(pid) {
+		return nil // the node has stopped; boot writes its rules
 	}
 	return err
 }
