@@ -31,10 +31,10 @@ type leaderTransfer struct {
 
 // transferLeadership makes another voter the leader. Requests wait meanwhile.
 //
-// Raft's transfer does not check the target's log first, and can wait ten seconds for a dead
-// target. Two failures in one term can leave a leader that refuses writes forever (hashicorp/raft
-// #696). Therefore it is called only when the proposer is paused, no entry is in flight, and the
-// target has just confirmed that it has the whole log. Without such a target nothing changes.
+// Raft's transfer does not check the target's log first. Two failures in one term can leave a
+// leader that refuses writes forever (hashicorp/raft #696). Therefore it is called only when the
+// proposer is paused, no entry is in flight, and the target has just confirmed that it has the
+// whole log. Without such a target nothing changes.
 func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
 	if !lt.mu.TryLock() {
 		return rpc.RefusedError("leadership is being transferred by another request")

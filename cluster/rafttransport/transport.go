@@ -4,6 +4,7 @@
 //   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
 //   - resumes the replication as soon as a follower returns (reconnect.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
+//   - gives up a transfer of leadership whose target does not answer;
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -64,6 +65,8 @@ type Transport struct {
 	quiescer       *quiescer // nil if pacer is
 	reconnect      *reconnectWaiter
 	acks           *Acknowledgements
+	// transferTimeout bounds TimeoutNow.
+	transferTimeout time.Duration
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -93,6 +96,7 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		NetworkTransport: t, candidacyError: cfg.CandidacyError, sender: newParallelSender(cfg.Raft.CommitIndex),
 		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
 		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
+		transferTimeout: cfg.Raft.Scale(localraft.ElectionTimeout),
 	}
 }
 
@@ -232,6 +236,21 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	pipeline.pacer = t.pacer
 	pipeline.onAccepted = func(term, index uint64) { t.acks.onAccepted(id, term, index) }
 	return pipeline, nil
+}
+
+// TimeoutNow implements raft.Transport. Raft refuses all writes until it returns, also after it has
+// given up the transfer. So it does not wait for the request, which ends after raftTimeout.
+func (t Transport) TimeoutNow(
+	id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse,
+) error {
+	done := make(chan error, 1)
+	go func() { done <- t.NetworkTransport.TimeoutNow(id, to, args, new(raft.TimeoutNowResponse)) }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(t.transferTimeout):
+		return fmt.Errorf("%s has not answered within %v", id, t.transferTimeout)
+	}
 }
 
 // RequestVote implements raft.Transport. It sends nothing while the node must not campaign.

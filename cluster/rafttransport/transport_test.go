@@ -51,6 +51,15 @@ func TestPipelineAfterRejection(t *testing.T) {
 	}
 }
 
+func TestTransferToASilentNodeEndsBeforeItsRequest(t *testing.T) {
+	t.Parallel()
+	leader, silent := Transport{NetworkTransport: openTCP(t, time.Minute), transferTimeout: time.Millisecond}, openTCP(t, time.Minute)
+	err := leader.TimeoutNow("silent", silent.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
+	if want := "silent has not answered within 1ms"; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
 // TestCommitIndexOfAnAppend: no append that leaves a node has a commit index beyond its last entry,
 // whichever way it takes.
 func TestCommitIndexOfAnAppend(t *testing.T) {
