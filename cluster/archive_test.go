@@ -142,6 +142,26 @@ func TestTheArchiveContinuesThroughAFailoverDuringAnOutage(t *testing.T) {
 	}
 }
 
+func TestMomentsBetweenSealKeyRotationsInAnOutageDecrypt(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	resume := c.interruptStore()
+	var moments []clusterState
+	for range 3 {
+		if err := c.Any().RotateSealKey(ctx, false); err != nil {
+			t.Fatal(err)
+		}
+		moments = append(moments, c.write())
+	}
+	resume()
+	for _, m := range moments {
+		run, err := c.Any().Drill(ctx, fsm.DrillRequest{Point: fsm.RestorePoint{Index: m.index}})
+		if err != nil || run.Error != "" {
+			t.Errorf("the drill of index %d got %v, %q, want no error", m.index, err, run.Error)
+		}
+	}
+}
+
 func TestAnOutageThatOutlastsTheLogLeavesAGap(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1, Tune: cluster.Tuning{TrailingLogs: 2}})

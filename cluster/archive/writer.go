@@ -116,6 +116,19 @@ func (w *Writer) SetKeys(ctx context.Context, o Openers) error {
 	return w.archive.publish(ctx, files...)
 }
 
+// EndsWithKey reports whether the last object is encrypted with key. It is true for an empty chain.
+func (w *Writer) EndsWithKey(key seal.Key) bool { return w.end == nil || w.end.key == key }
+
+// LinkKey lets the key of SetKeys open an earlier one, which the states of some moments need although it
+// encrypts no object.
+func (w *Writer) LinkKey(ctx context.Context, earlier seal.Key) error {
+	if earlier.IsZero() || earlier == w.key {
+		return nil
+	}
+	w.archive.learn(earlier)
+	return w.archive.publish(ctx, linkFile(earlier, w.key))
+}
+
 // Continues reports whether a state with that store epoch belongs to the timeline at the end.
 func (w *Writer) Continues(storeEpoch uint64) bool {
 	end := w.End()

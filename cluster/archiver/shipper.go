@@ -200,15 +200,6 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 	return nil
 }
 
-// setKeys runs after the end of the entries is chosen, so that its keys are not older than any of them.
-func (sh *shipper) setKeys(ctx context.Context) error {
-	o, err := sh.svc.cfg.Openers()
-	if err != nil {
-		return err
-	}
-	return sh.writer.SetKeys(ctx, o)
-}
-
 // checkIdle finds the claim that a write would have run into.
 func (sh *shipper) checkIdle(ctx context.Context, c fsm.ArchiveConfig) error {
 	if !c.HasStandby && elapsed(sh.contact) < idleCheckInterval {
@@ -227,6 +218,9 @@ func (sh *shipper) beginTimeline(ctx context.Context, storeEpoch uint64) error {
 	r := sh.term.restored.Swap(nil)
 	if r == nil || r.image == nil || r.image.LastRestore().StoreEpoch != storeEpoch {
 		return sh.beginSpan(ctx)
+	}
+	if err := sh.writer.LinkKey(ctx, r.sealKey); err != nil {
+		return err
 	}
 	err := sh.writer.Begin(ctx, r.image, archive.Mark{}, r.at)
 	if err == nil {

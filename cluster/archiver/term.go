@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -42,7 +43,8 @@ type term struct {
 type restoredState struct {
 	image      *fsm.Frozen
 	at         token.Instant
-	firstEntry uint64 // the index of the first log entry after it
+	firstEntry uint64   // the index of the first log entry after it
+	sealKey    seal.Key // of the cluster at that time
 }
 
 // Lead ships or follows until ctx, the leadership, ends.
@@ -190,6 +192,7 @@ func (s *Service) FlushBeforeRestore(ctx context.Context) {
 // Without it, that timeline would begin some entries later. A nil image withdraws the offer.
 func (s *Service) NoteRestore(image *fsm.Frozen, firstEntry uint64) {
 	if t := s.term.Load(); t != nil {
-		t.restored.Store(&restoredState{image, token.InstantOf(s.cfg.Now()), firstEntry})
+		o, _ := s.cfg.Openers() // without the key, the shipper fails and says so
+		t.restored.Store(&restoredState{image, token.InstantOf(s.cfg.Now()), firstEntry, o.Key})
 	}
 }
