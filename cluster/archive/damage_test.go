@@ -79,6 +79,21 @@ func (h *history) wantStatesOrDamage(a *Archive, file, kind string) {
 	}
 }
 
+func TestObjectsThatHaveChangedPlacesAreRefused(t *testing.T) {
+	h := startHistory(t, folderStore(t.TempDir()))
+	h.ship(1)
+	lastGood := h.moment()
+	for range 3 {
+		h.ship(1)
+	}
+	first, second := h.store.URL(chainName(3)), h.store.URL(chainName(4))
+	h.check(errors.Join(os.Rename(first, first+"~"), os.Rename(second, first), os.Rename(first+"~", second)))
+	_, err := h.archive.Replay(t.Context(), Target{})
+	if d, ok := errors.AsType[*DamageError](err); !ok || d.Object != first || d.LastGood != lastGood {
+		t.Errorf("got %v, want damage of %s after %v", err, first, lastGood)
+	}
+}
+
 func TestAnObjectOfAnotherHistoryIsRefused(t *testing.T) {
 	h := startHistory(t, folderStore(t.TempDir()))
 	h.ship(1)
@@ -105,10 +120,13 @@ func TestAFollowerNoticesTheLossOfTheLastObject(t *testing.T) {
 }
 
 func TestObjectsRevealNoNameAndNoKey(t *testing.T) {
-	h, _, files := eventfulHistory(t)
-	for _, file := range files {
+	h, _, _ := eventfulHistory(t)
+	successor := Openers{Key: newSealKey()}
+	h.check(h.archive.Claim(t.Context(), "payroll-site", successor))
+	for _, file := range slices.Concat(must(filepath.Glob(h.store.URL("log/*/*"))), must(filepath.Glob(h.store.URL("[^l]*/*")))) {
 		content := append(must(os.ReadFile(file)), file...)
-		for _, secret := range [][]byte{[]byte("payroll"), []byte("GROVESNP"), h.openers.Key[:], h.openers.Unseal[0].Authenticator} {
+		for _, secret := range [][]byte{[]byte("payroll"), []byte("GROVESNP"), h.openers.Key[:], successor.Key[:],
+			h.openers.Unseal[0].Authenticator} {
 			if bytes.Contains(content, secret) {
 				t.Errorf("%s contains %q", file, secret)
 			}

@@ -38,8 +38,19 @@ func TestArchiveWithTwoClusterVersions(t *testing.T) {
 	h.apply(plan())
 	h.apply(&fsm.RevokeToken{Caller: h.root(), Target: revoked})
 	h.ship(1)
+	h.shipWithBase(1)
+	h.ship(1)
 	for at := range h.hashes {
 		h.wantState(must(h.archive.Replay(t.Context(), Target{At: at.At})), at)
+	}
+
+	// A standby starts before the upgrade, and follows through it without a base.
+	standby := must(h.archive.Replay(t.Context(), Target{Index: moment.Index}))
+	before := standby.Machine().ClusterVersion()
+	h.check(standby.Poll(t.Context()))
+	h.wantState(standby, h.moment())
+	if after := standby.Machine().ClusterVersion(); before != fsm.CustomerVersion-1 || after != fsm.ClusterVersion {
+		t.Errorf("got the versions %d and %d, want %d and %d", before, after, fsm.CustomerVersion-1, fsm.ClusterVersion)
 	}
 
 	c := must(h.archive.Replay(t.Context(), Target{Index: moment.Index}))

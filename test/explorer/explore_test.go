@@ -71,7 +71,7 @@ func required(steps int) (admitted, refused []string) {
 	for _, name := range []string{
 		"change a group", "change a policy", "delete", "delete a policy", "disable", "enable", "lock a group", "lock a tree", "lock an owner",
 		"offboard", "restore", "revoke", "revoke a mount's tokens", "revoke alone", "rotate the key of a mount", "unlock",
-		"change a plan", "add a key", "end a previous key",
+		"change a plan", "add a key", "end a previous key", "go back to a moment",
 	} {
 		admitted = append(admitted, "administrator: "+name)
 	}

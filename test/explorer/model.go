@@ -379,3 +379,21 @@ func (m *model) restore(b *backup, stored map[*token]bool) {
 		}
 	}
 }
+
+// rewind returns to a moment of the archive. Beyond what outlasts a restore, the later revocations, spent
+// uses, shortened lifetimes, rotations, deletions of entities and changes of the password hold.
+func (m *model) rewind(moment *backup, stored map[*token]bool) {
+	present := m.save()
+	m.restore(moment, stored)
+	m.password = present.password
+	for t, then := range moment.tokens {
+		t.tokenState = present.tokens[t]
+		t.end = earlier(t.end, then.end)
+	}
+	for _, k := range m.keys {
+		k.keyState = present.keys[k]
+	}
+	for _, e := range m.entities {
+		e.deleted = present.entities[e].deleted
+	}
+}

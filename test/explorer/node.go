@@ -33,6 +33,9 @@ type node struct {
 	mu      sync.Mutex
 	machine *fsm.Machine
 	now     time.Time
+	// base is the state at the last mark, and log has the entries since, as in an archive.
+	base *fsm.Frozen
+	log  [][]byte
 }
 
 func newNode(f *fixture) *node {
@@ -69,7 +72,9 @@ func (n *node) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	entry := fsm.Entry{
 		At: fsmtoken.InstantOf(n.now), Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}},
 	}
-	results, err := m.Apply(m.Index()+1, fsm.AppendEntry(nil, entry))
+	data := fsm.AppendEntry(nil, entry)
+	n.log = append(n.log, data)
+	results, err := m.Apply(m.Index()+1, data)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -140,7 +145,7 @@ func (n *node) load(s state) *fsm.Machine {
 }
 
 func (n *node) install(m *fsm.Machine) {
-	n.machine = m
+	n.machine, n.base, n.log = m, nil, nil
 	n.events.Reset(m.Index())
 }
 
@@ -148,6 +153,24 @@ func (n *node) install(m *fsm.Machine) {
 func (n *node) restore(s state) {
 	m := n.load(s)
 	m.MergeClusterState(n.machine)
+	n.install(m)
+}
+
+// markMoment makes the present state the one to which rewind returns.
+func (n *node) markMoment() { n.base, n.log = n.machine.Freeze(), nil }
+
+// rewind does what the leader does when an operator restores a moment of the archive, and undoes nothing.
+func (n *node) rewind() {
+	history, err := n.base.Thaw()
+	n.check(err)
+	rewind, err := fsm.NewRewind(history, fsm.RewindConfig{})
+	n.check(err)
+	for _, entry := range n.log {
+		_, err := history.Apply(history.Index()+1, entry)
+		n.check(err)
+	}
+	m, _, _, err := rewind.Merge()
+	n.check(err)
 	n.install(m)
 }
 

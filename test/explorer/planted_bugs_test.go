@@ -84,6 +84,9 @@ var plantedBugs = []plantedBug{
 	{"restore-refills-customer", "a restore returns the usage of customers to that of its backup", "is not billed", []edit{
 		{"fsm/budget/table.go", "\tt.keepCustomers(present)\n", "\tif !PLANTED {\n\t\tt.keepCustomers(present)\n\t}\n"},
 	}},
+	{"rewind-undoes-rotation", "a restore to a moment brings a replaced key back", "goes back to the moment", []edit{
+		{"fsm/rewind_tokens.go", "if r == nil || r.Token != h ||", "if PLANTED || r == nil || r.Token != h ||"},
+	}},
 	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
 		{"fsm/api_key_commands.go", "case replaced.Overlaps(x.at) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.at) &&"},
 	}},

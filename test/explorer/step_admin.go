@@ -228,7 +228,9 @@ func saveStep(*generator) step {
 		var err error
 		w.snapshot, err = stateOf(w.node.machine)
 		w.node.check(err)
+		w.node.markMoment()
 		w.backup = w.save()
+		w.moment = w.backup
 		// A backup is a position in the log. Until the next entry, a new batch token counts as part of it.
 		w.mustAdminister(post("cubbyhole/backup", object{"saved": true}))
 		return true
@@ -243,19 +245,38 @@ func restoreStep(g *generator) step {
 		if w.backup == nil {
 			return false
 		}
-		stored := map[*token]bool{}
-		for _, t := range w.tokens {
-			stored[t] = w.isStored(t)
-		}
-		for _, c := range w.certificates {
-			c.mayBeRevoked = c.mayBeRevoked || w.backup.changesEndOf(c.holder)
-		}
-		w.node.restore(w.snapshot)
-		w.restore(w.backup, stored)
-		clear(w.rates) // the quota is written again
-		for _, seen := range w.seen {
-			seen.repeatable = nil
-		}
+		w.goBack(w.backup, func() { w.node.restore(w.snapshot) }, w.restore)
 		return true
 	})
+}
+
+func rewindStep(g *generator) step {
+	if g.w.moment == nil {
+		return saveStep(g)
+	}
+	return adminStep("go back to a moment", "goes back to the moment of the backup", func(w *world) bool {
+		if w.moment == nil {
+			return false
+		}
+		w.goBack(w.moment, w.node.rewind, w.rewind)
+		return true
+	})
+}
+
+// goBack returns the server and the model to an earlier state.
+func (w *world) goBack(b *backup, server func(), model func(b *backup, stored map[*token]bool)) {
+	stored := map[*token]bool{}
+	for _, t := range w.tokens {
+		stored[t] = w.isStored(t)
+	}
+	for _, c := range w.certificates {
+		c.mayBeRevoked = c.mayBeRevoked || b.changesEndOf(c.holder)
+	}
+	server()
+	model(b, stored)
+	w.moment = nil
+	clear(w.rates) // the quota is written again
+	for _, seen := range w.seen {
+		seen.repeatable = nil
+	}
 }

@@ -29,6 +29,7 @@ type world struct {
 	rates    map[*token]int  // admitted requests for meteredPath
 	backup   *backup
 	snapshot state
+	moment   *backup // of the archive; nil after a restore
 
 	ciphertexts  []string
 	certificates []*certificate
