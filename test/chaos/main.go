@@ -83,7 +83,7 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	}
 	known := bugs
 	if o.sites {
-		known = siteBugs
+		known = siteRuns()
 	}
 	if err := errors.Join(o.compose.check(), o.planted.check(known)); err != nil {
 		return err

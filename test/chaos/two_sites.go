@@ -59,6 +59,12 @@ var siteBugs = []bug{
 	}},
 }
 
+// siteControl is the run without an active bug.
+var siteControl = bug{name: "control", what: "without a bug"}
+
+// siteRuns returns the runs among which -only selects.
+func siteRuns() []bug { return append([]bug{siteControl}, siteBugs...) }
+
 // loseSite plays the loss of a site. With -planted, it then repeats that with each selected bug.
 func loseSite(ctx context.Context, o options, out io.Writer) (good bool, err error) {
 	dir, remove, err := folder(o)
@@ -73,9 +79,9 @@ func loseSite(ctx context.Context, o options, out io.Writer) (good bool, err err
 	if err != nil {
 		return false, err
 	}
-	runs := []bug{{name: "control", what: "without a bug"}}
+	runs := []bug{siteControl}
 	if o.planted.run {
-		runs = append(runs, o.planted.selected(siteBugs)...)
+		runs = o.planted.selected(siteRuns())
 	}
 	good = true
 	for _, b := range runs {
