@@ -99,6 +99,13 @@ func TestWhyIsFree(t *testing.T) {
 	s.WantUses(id, 1)
 }
 
+func TestWhyDoesNotCallANarrowedTokenRoot(t *testing.T) {
+	t.Parallel()
+	s := newWhyServer(t)
+	id := s.Token(obj{"allow": []string{"read:kv/data/team/*"}})
+	why(s, id, "read", "kv/team/there").Is("data.message", "The inline rules of the token allow this request.")
+}
+
 func TestWhyAboutADescendant(t *testing.T) {
 	t.Parallel()
 	s := newWhyServer(t)

@@ -176,6 +176,8 @@ func (q *question) answerHolder() *HolderAnswer {
 	case !d.shows(a.Reason):
 		h.Reason, h.Message = NotAllowed, sentences[NotAllowed]
 		h.Rules = h.Rules[:0]
+	case a.Reason == acl.RootPolicy && len(q.subject.policies.Rules) > 0:
+		h.Message = "The inline rules of the token allow this request."
 	case a.Reason == RateLimit: // a 429 does not name its quota
 		h.Message = fmt.Sprintf("A rate limit admits no further request for %s.", q.rateWait)
 	}
