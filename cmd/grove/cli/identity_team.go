@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -10,19 +11,30 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// teamPolicy has TEAM in place of the name of a team.
-const teamPolicy = `path "TEAM/data/shared/*"     { capabilities = ["create", "read", "update", "patch", "delete"] }
-path "TEAM/metadata/shared/*" { capabilities = ["read", "list"] }
-path "TEAM/data/home/{{identity.entity.name}}/*"     { capabilities = ["create", "read", "update", "patch", "delete"] }
-path "TEAM/metadata/home/{{identity.entity.name}}/*" { capabilities = ["read", "list", "delete"] }
+// teamPolicy returns the policy of a team. Its paths take the engine from the metadata of the group, so they
+// match only for members. An older account or token may list a policy of that name already.
+func teamPolicy(name string) string {
+	const rules = `path "ENGINE/metadata/" { capabilities = ["list"] }
+path "ENGINE/data/shared/*" { capabilities = ["create", "read", "update", "patch", "delete"] }
+path "ENGINE/metadata/shared/*" { capabilities = ["read", "list"] }
+path "ENGINE/undelete/shared/*" { capabilities = ["update"] }
+path "ENGINE/data/HOME/*" { capabilities = ["create", "read", "update", "patch", "delete"] }
+path "ENGINE/metadata/HOME/*" { capabilities = ["read", "list", "delete"] }
+path "ENGINE/undelete/HOME/*" { capabilities = ["update"] }
 path "auth/userpass/users/{{identity.entity.aliases.userpass.name}}/password" { capabilities = ["update"] }
 `
+	return strings.NewReplacer("ENGINE", "{{identity.groups.names."+name+".metadata.engine}}",
+		"HOME", "home/{{identity.entity.name}}").Replace(rules)
+}
 
 func newIdentityAddTeam(env *process.Env) *cobra.Command {
 	var issuer string
 	c := clientCommand(env, "add-team NAME", "Set up a team with passcodes, a shared folder and home folders",
 		setupNameArg, func(s *session, args []string) error {
 			name := args[0]
+			if name == "auth" || name == "app" {
+				return process.Exit(2, fmt.Errorf("the path %s/ is reserved: choose another name", name))
+			}
 			if err := s.runSetup(s.teamSteps(name, cmp.Or(issuer, name))); err != nil {
 				return err
 			}
@@ -39,11 +51,13 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 // teamSteps creates the policy before the KV engine. An engine that exists without that policy holds the
 // secrets of others, so it does not fit.
 func (s *session) teamSteps(name, issuer string) []setupStep {
-	policy := policyStep(name, strings.ReplaceAll(teamPolicy, "TEAM", name))
+	policy := policyStep(name, teamPolicy(name))
 	return []setupStep{
 		{
 			title: "the login method userpass", path: "sys/auth/userpass", find: s.mountFinder("sys/auth", "userpass"),
-			body: map[string]any{"type": "userpass", "config": map[string]any{"listing_visibility": "unauth"}},
+			body: map[string]any{"type": "userpass", "config": map[string]any{
+				"listing_visibility": "unauth", "default_lease_ttl": "12h", "max_lease_ttl": "12h",
+			}},
 			fits: hasValues(map[string]any{"type": "userpass"}),
 		},
 		policy,
@@ -55,7 +69,10 @@ func (s *session) teamSteps(name, issuer string) []setupStep {
 				return stored["type"] == "kv" && earlier != nil
 			},
 		},
-		{title: "the group " + name, path: "identity/group/name/" + name, body: map[string]any{"policies": []any{name}}},
+		{
+			title: "the group " + name, path: "identity/group/name/" + name,
+			body: map[string]any{"policies": []any{name}, "metadata": map[string]any{"engine": name}},
+		},
 		{
 			title: "the MFA method " + name, path: totpPath, body: map[string]any{"method_name": name, "issuer": issuer},
 			find: func() (map[string]any, error) { return s.findMFAMethod(name) }, fits: hasValues(nil),

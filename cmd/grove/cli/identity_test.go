@@ -77,11 +77,24 @@ prune -unused-for=90d -method=lab -dry-run → Would delete 0 entities
 prune -unused-for=90d -yes → Deleted 0 entities
 !add-team Sales → lower-case letters
 !add-team shop → the group shop exists with other settings
+!add-team auth → is reserved
 !add-team cubbyhole → the KV engine cubbyhole exists with other settings
 add-team sales → Created the login enforcement sales
 add-team sales → Kept the login enforcement sales
 add-team hr → Kept the login method userpass
 add-person eve -group=sales -passcodes=sales → otpauth://totp/sales:eve`)
+}
+
+func TestThePolicyOfATeamOpensNothingForOthersThatListIt(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	s.CreateBob("staff", apitest.Obj{"token_policies": "ops"})
+	bob := s.Login("staff", "pw").Want(200).Text("auth.client_token")
+	runScript(t, s, "identity", "add-team ops → Success")
+	s.Post(apitest.RootID, "ops/data/shared/key", apitest.Obj{"data": apitest.Obj{"a": "b"}}).Want(200)
+	s.Get(bob, "ops/data/shared/key").Want(403)
+	runScript(t, s, "identity", "group add ops staff:bob → has 1 member")
+	s.Get(bob, "ops/data/shared/key").Want(403) // his login has shown no passcode
 }
 
 // runScript runs lines of the form "ARGUMENTS → PART OF THE OUTPUT" as root. A line with the mark "!" must fail.
