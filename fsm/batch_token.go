@@ -115,7 +115,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 }
 
 // BatchAlive reports whether a batch token is valid: its deadline has not passed, its parent is
-// alive, and neither its path nor its entity was revoked after it was issued.
+// alive, neither its path nor its entity was revoked after it was issued, and no JoinCustomer has ended it.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.meta.now(now)
 	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
@@ -125,11 +125,10 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 		return false // an orphan must not outlive its budget
 	}
 	if b.Parent == "" {
-		return true
+		return !m.batchEndedByJoin(b, 0)
 	}
 	ref := m.tokens.forest.FindAccessor(b.Parent)
-	// A child that is older than the JoinCustomer of its parent must not escape the customer's budget.
-	return ref != 0 && m.tokens.forest.Alive(ref, now) && (b.Budget != 0 || m.tokens.forest.Token(ref).Budget() == 0)
+	return ref != 0 && m.tokens.forest.Alive(ref, now) && !m.batchEndedByJoin(b, m.tokens.forest.Token(ref).Budget())
 }
 
 // StateVersion returns the number of restores and the current log index.

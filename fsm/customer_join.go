@@ -78,6 +78,7 @@ func (c *JoinCustomer) apply(m *Machine, x *applyContext) Result {
 		ts.forest.SetCustomer(ref, c.ID, tree.records[i].Meta)
 		m.meta.events.addToken(EventTokenRenewed, causeKey, ts.forest.Token(ref)) // clients drop what they cached
 	}
+	m.recordJoin(tree.records)
 	m.meta.events.add(b.event(EventBudgetChanged, c.ID))
 	return Result{Count: uint64(len(tree.refs))}
 }
@@ -98,9 +99,9 @@ func (c *JoinCustomer) collect(ts *Tokens, key, caller forest.Ref) (tree joining
 		switch customer := chain.Customer(); {
 		case customer != nil && customer.ID == c.ID:
 			continue
-		case customer != nil || c.namesAnother(&rec):
+		case customer != nil || namesAnotherCustomer(&rec, c.Name):
 			return tree, refuse(Invalid, refusal.KeyOfAnotherCustomer, string(rec.Accessor))
-		case ref == caller || rec.HasPolicy(policy.Root) || isWrapping(&rec) || rec.FromLogin():
+		case ref == caller || !canBeKey(&rec):
 			return tree, refuse(Invalid, refusal.TokenIsNoKey, string(rec.Accessor))
 		case len(chain) == budget.MaxDepth:
 			return tree, refuse(Invalid, refusal.BudgetsTooDeep, budget.MaxDepth)
@@ -110,9 +111,7 @@ func (c *JoinCustomer) collect(ts *Tokens, key, caller forest.Ref) (tree joining
 				tree.outermost = append(tree.outermost, outer)
 			}
 		}
-		meta := map[string]string{budget.CustomerKey: c.Name}
-		maps.Copy(meta, rec.Meta)
-		rec.Meta = meta
+		rec.Meta = withCustomer(rec.Meta, c.Name)
 		if r, ok := ts.checkRoom(&rec); !ok {
 			return tree, r
 		}
@@ -126,12 +125,25 @@ func (c *JoinCustomer) collect(ts *Tokens, key, caller forest.Ref) (tree joining
 	return tree, Result{}
 }
 
-// namesAnother reports whether the metadata of rec has another customer. Joining never replaces that
-// value, because a lock may select the token by it.
-func (c *JoinCustomer) namesAnother(rec *token.Record) bool {
+func canBeKey(rec *token.Record) bool {
+	return !rec.HasPolicy(policy.Root) && !isWrapping(rec) && !rec.FromLogin()
+}
+
+// withCustomer returns a copy of meta that has the name of a customer.
+func withCustomer(meta map[string]string, name string) map[string]string {
+	with := map[string]string{budget.CustomerKey: name}
+	maps.Copy(with, meta)
+	return with
+}
+
+// namesAnotherCustomer reports whether the metadata of rec has another customer than name. Joining never
+// replaces that value, because a lock may select the token by it. The customer of its creator counts too:
+// the holder of a key must not choose the one that pays.
+func namesAnotherCustomer(rec *token.Record, name string) bool {
 	differs := func(meta map[string]string) bool {
-		name, has := meta[budget.CustomerKey]
-		return has && name != c.Name
+		other, has := meta[budget.CustomerKey]
+		return has && other != name
 	}
-	return differs(rec.Meta) || rec.Inherited != nil && differs(rec.Inherited.Meta)
+	ofCreator := rec.Login.Account.Apply(nil)[budget.CustomerKey]
+	return differs(rec.Meta) || rec.Inherited != nil && differs(rec.Inherited.Meta) || ofCreator != "" && ofCreator != name
 }

@@ -235,3 +235,82 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 		t.Errorf("%d customers, want 1", got)
 	}
 }
+
+func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
+	b := newCustomerFixture(t)
+	c := b.createCommand(b.root, func(rec *token.Record) { rec.Policies, rec.TTL = []string{"default", "shop"}, time.Hour })
+	c.Budgets = []budget.Limits{{Requests: 9}}
+	key := b.mustApply(c).Token
+	acme, other := map[string]string{"customer": "acme"}, map[string]string{"customer": "other"}
+	const orphan = "auth/token/create-orphan"
+	tests := map[string]struct {
+		BatchToken
+		lives bool
+	}{
+		"orphan with a policy of the key": {BatchToken{Path: orphan, Policies: []string{"ci", "shop"}}, false},
+		"orphan with only default":        {BatchToken{Path: orphan, Policies: []string{"default"}}, false},
+		"orphan that names a customer":    {BatchToken{Path: "auth/token/create/r", Meta: other}, false},
+		"orphan that inherits a customer": {BatchToken{Path: orphan, Inherited: &token.Inherited{Meta: acme}}, false},
+		"orphan in the budget":            {BatchToken{Path: orphan, Budget: key.Budget, Meta: acme}, false},
+		"child without the name":          {BatchToken{Parent: key.Accessor, Budget: key.Budget}, false},
+		"child with another name":         {BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: other}, false},
+		"child with the name":             {BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: acme}, true},
+		"unrelated orphan":                {BatchToken{Path: orphan, Policies: []string{"ci", "default"}}, true},
+		"login":                           {BatchToken{Path: "auth/ci/login", Policies: []string{"shop"}, Meta: acme}, true},
+	}
+	issued, backup := b.m.StateVersion(), b.clone()
+	want := func(when string, joined bool) {
+		for name, tt := range tests {
+			tt.Created, tt.TTL, tt.Issued = b.at, time.Hour, issued
+			if got, want := b.m.BatchAlive(&tt.BatchToken, b.at), tt.lives || !joined; got != want {
+				t.Errorf("%s, %s: alive is %v, want %v", name, when, got, want)
+			}
+		}
+	}
+	want("before the join", false)
+	rw := b.markMoment(RewindConfig{})
+	b.mustApply(joinCommand(key, "acme"))
+	want("after the join", true)
+	later := &BatchToken{Path: orphan, Policies: []string{"shop"}, Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
+	if !b.m.BatchAlive(later, b.at) {
+		t.Error("an orphan from after the join is dead")
+	}
+	b.rewind(rw)
+	want("after a restore to a moment", true)
+	backup.MergeClusterState(b.m)
+	b.m = backup
+	b.check()
+	want("after a restore", true)
+}
+
+func TestRestoreKeepsKeysInTheirCustomers(t *testing.T) {
+	b := newCustomerFixture(t)
+	plain, limited := b.createPlainKey(b.root, nil), b.createPlainKey(b.root, nil, budget.Limits{Requests: 9})
+	child := b.createPlainKey(plain.Hash, nil)
+	foreign := b.createPlainKey(limited.Hash, map[string]string{"customer": "other"})
+	outsider, backup := b.createPlainKey(b.root, nil), b.clone()
+	for _, rec := range []*token.Record{child, foreign} {
+		b.m.tokens.forest.Revoke(b.m.tokens.forest.Find(rec.Hash))
+	}
+	b.m.tokens.forest.Reclaim(100)
+	b.mustApply(joinCommand(plain, "acme"))
+	b.mustApply(joinCommand(limited, "acme"))
+	backup.MergeClusterState(b.m)
+	b.m = backup
+	b.check()
+	b.snapshotAndRestore()
+
+	for _, key := range []*token.Record{plain, limited, child} {
+		if rec, _ := b.m.Lookup(key.Hash, b.at); rec.Meta[budget.CustomerKey] != "acme" {
+			t.Errorf("%s has the metadata %v, want the customer", key.Accessor, rec.Meta)
+		}
+		b.spend(key.Hash, 1)
+	}
+	b.wantUsage("acme", budget.Usage{Month: budget.MonthOf(b.at.Time()), Plan: "free", Requests: 3})
+	if _, alive := b.m.Lookup(foreign.Hash, b.at); alive {
+		t.Error("a token with another customer has returned into the budget")
+	}
+	if rec, alive := b.m.Lookup(outsider.Hash, b.at); !alive || rec.Budget != 0 {
+		t.Errorf("another token is alive: %v, with the budget %s; want it unchanged", alive, rec.Budget)
+	}
+}

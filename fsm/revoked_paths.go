@@ -26,6 +26,9 @@ func (p *revokedPaths) merge(mg *restoreMerge) {
 		from = revokedpath.Version{} // the present keys have sealed no token of the snapshot
 	}
 	p.AddLostRange(revokedpath.LostRange{From: from, To: mg.restored.StateVersion(), At: mg.restored.meta.at})
+	if mg.sameCluster {
+		p.keepJoins(mg)
+	}
 }
 
 // The kinds of the snapshot rows of revoked paths.
@@ -60,7 +63,7 @@ func (p revokedPaths) compare(c *restoreComparison) {
 		known[e] = true
 	}
 	for _, e := range present.All() {
-		if !known[e] {
+		if !known[e] && !isJoin(e) {
 			c.changes.add("batch_tokens_of_path", RestoreReturns, e.Prefix)
 		}
 	}

@@ -223,7 +223,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 		m.tokens.recent = nil
 	}
 	// The copy has the offboardings that hold. The merge would add the undone ones from this table.
-	rw.history.revokedPaths = revokedPaths{}
+	rw.history.revokedPaths = rw.history.revokedPaths.onlyJoins()
 	m.meta.index, m.meta.at, m.maintenance.lastRestore = rw.moment.index, rw.moment.at, rw.restore
 	report = m.MergeClusterState(rw.history)
 	report.Effects.Changes = append(report.Effects.Changes, omitted...)

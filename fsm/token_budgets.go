@@ -226,10 +226,12 @@ func (b *TokenBudgets) check(m *Machine) error {
 }
 
 // merge keeps the present limits and spent requests of the budgets that still exist, so that a
-// restore refills none of them. It keeps all plans and customers, whose usage may not be billed yet.
+// restore refills none of them. It keeps all plans and customers, whose usage may not be billed yet,
+// and the customer of each key.
 func (b *TokenBudgets) merge(mg *restoreMerge) {
 	if !mg.preview {
 		b.table.KeepFrom(&mg.present.tokens.budgets.table)
+		mg.restored.tokens.keepCustomersOfKeys(&mg.present.tokens)
 	}
 }
 

@@ -382,8 +382,8 @@ var texts = map[Reason]string{
 	CustomerNeedsPlan:   "no customer is named %q: create it first, or name the plan of a new customer",
 	TooManyJoiningKeys:  "the customer %q would have %d keys, and the plan %q allows %d",
 	JoiningTreeTooLarge: "a key joins a customer with its descendants, which may be %d tokens with %d bytes: revoke some",
-	KeyOfAnotherCustomer: "the token %s belongs to another customer, or has another one in its metadata: " +
-		"replace it with a new key",
+	KeyOfAnotherCustomer: "the token %s belongs to another customer, or has another one in its metadata or in " +
+		"that of its creator: replace it with a new key",
 	TokenIsNoKey: "the token %s cannot join a customer: it is a root token, a wrapping token, your own, or that of " +
 		"a login, whose holder could log in again",
 	JoiningBudgetShared: "the budget %s also has tokens outside of this key's tree, for which the customer would " +

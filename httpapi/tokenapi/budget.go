@@ -38,7 +38,7 @@ var roleBudgetGroup = engine.Group{Title: "Budget", Fields: []engine.Field{
 
 var resizeFields = engine.Fields{
 	"requests": engine.Integer, "tokens": engine.Integer, "refill": engine.Text, "reset": engine.Boolean,
-	"warn_percent": engine.Integer, "kept_periods": engine.Integer,
+	"warn_percent": engine.Integer, "kept_periods": engine.Integer, "erase_periods": engine.Boolean,
 }
 
 var historyFeature = request.Feature{
@@ -123,10 +123,30 @@ func resizeBudget(rq *request.Context) (*wire.Response, error) {
 	case (c.WarnPercent != nil || c.KeptPeriods != nil) && historyFeature.Missing(rq.Node):
 		return nil, historyFeature.Refusal()
 	}
+	if err := refuseErasingPeriods(rq, c); err != nil {
+		return nil, err
+	}
 	if _, err = rq.Propose(c); err == nil {
 		adviseOfOuterBudget(rq, id)
 	}
 	return nil, err
+}
+
+// refuseErasingPeriods demands consent to the loss of closed periods, which may not be billed yet.
+func refuseErasingPeriods(rq *request.Context, c *fsm.ResizeBudget) error {
+	if c.KeptPeriods == nil || rq.Fields.Boolean("erase_periods") {
+		return nil
+	}
+	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+		return err
+	}
+	var history budget.History
+	rq.Node.Store.View(func(m *fsm.Machine) { history, _ = m.TokenBudgets().History(c.ID, rq.State.Now) })
+	if lost := len(history.Closed) - int(*c.KeptPeriods); lost > 0 {
+		return apierror.BadRequest("field kept_periods: this would erase %d of the closed periods: read them first, and "+
+			"then send erase_periods=true, or add -erase-periods to `grove token budget`", lost)
+	}
+	return nil
 }
 
 func ifSent[T any](rq *request.Context, field string, value T) *T {

@@ -24,7 +24,7 @@ var createFields = engine.Fields{
 	"no_parent": engine.Boolean, "no_default_policy": engine.Boolean,
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
-	"entity_alias": engine.Text, "track_usage": engine.Boolean,
+	"entity_alias": engine.Text, "track_usage": engine.Boolean, "require_customer_budget": engine.Boolean,
 }.With(narrowingFields)
 
 func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }

@@ -82,6 +82,10 @@ func (d *tokenDraft) chooseCustomer() (err error) {
 	if d.customer, err = d.customerOf(d.rec.Meta); err != nil {
 		return apierror.BadRequest("%v", err)
 	}
+	if d.customer == 0 && d.rq.Fields.Boolean("require_customer_budget") {
+		return apierror.BadRequest("only a token role with key_plan issues the keys of customers: " +
+			"no plan would limit or count this one")
+	}
 	if d.rec.Type == token.Batch && d.rec.Parent.IsZero() && (d.customer != 0 || d.ownCustomer != "") {
 		return apierror.BadRequest("a customer has no orphan batch tokens, because no revocation would end them: " +
 			"create a child, or a service token")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -47,13 +48,21 @@ func newCustomerList(env *process.Env) *cobra.Command {
 	criteria.Int("limit", 100, "number of rows to show, at most 1000; 0 only counts")
 	criteria.String("after", "", "continue behind the page that has printed this value")
 	var all bool
+	var filter *pflag.Flag
 	c := clientCommand(env, "list", "List and search customers", cobra.NoArgs, func(s *session, _ []string) error {
+		if filter.Changed {
+			return errors.New("-filter selects tokens, in grove token list: select customers with -search, -plan, " +
+				"-exhausted or -min-used-percent")
+		}
 		return listCustomers(s, queryOfFlags(criteria), all)
 	})
 	c.Long = "List the customers with their requests in the running month. A limit of 0 is none."
 	c.Flags().AddFlagSet(criteria)
 	c.Flags().BoolVar(&all, "all", false, "show all matches")
 	c.MarkFlagsMutuallyExclusive("all", "limit")
+	c.Flags().String("filter", "", "refused with a hint, because other lists have this flag")
+	filter = c.Flags().Lookup("filter")
+	filter.Hidden = true
 	return c
 }
 

@@ -22,8 +22,9 @@ type issueFlags struct {
 func newCustomerIssue(env *process.Env) *cobra.Command {
 	f := new(issueFlags)
 	c := clientCommand(env, "issue CUSTOMER…", "Issue a key to each of these customers", cobra.MinimumNArgs(1), f.run)
-	c.Long = "Issue one key for each argument; repeat a name for several keys. An unknown customer is created. " +
-		"The keys are shown only once. With -field=key, the command prints only the keys, one in a line."
+	c.Long = "Issue one key for each argument; repeat a name for several keys. An unknown customer is created, " +
+		"unless the role has key_known_customers_only. The keys are shown only once. With -field=key, the command " +
+		"prints only the keys, one in a line."
 	fl := c.Flags()
 	fl.StringVar(&f.role, "role", "", "token role of the keys (default: the only role that has a plan)")
 	fl.StringVar(&f.plan, "plan", "", "plan of the customers that do not exist yet (default: that of the role)")
@@ -57,7 +58,9 @@ func (f *issueFlags) run(s *session, customers []string) (err error) {
 	}
 	var keys []any
 	for _, name := range customers {
-		body := map[string]any{"display_name": f.keyName, "meta": map[string]string{"customer": name}}
+		body := map[string]any{
+			"display_name": f.keyName, "meta": map[string]string{"customer": name}, "require_customer_budget": true,
+		}
 		a, err := s.query("issuing a key to "+name, http.MethodPost, "auth/token/create/"+f.role, body)
 		if err != nil {
 			return errors.Join(err, s.printKeys(keys)) // the earlier keys exist
@@ -78,8 +81,8 @@ func refuseEmptyFlags(c *cobra.Command, names ...string) error {
 	return nil
 }
 
-// findKeyRole returns the role that has a plan. Another one would issue keys outside of all customers. An
-// issuer that names its role need not be able to read it.
+// findKeyRole returns the role that has a plan. An issuer that names its role need not be able to read it,
+// because the server checks it too.
 func (s *session) findKeyRole(named string) (string, error) {
 	names := []any{named}
 	if named == "" {
@@ -108,11 +111,18 @@ func (s *session) findKeyRole(named string) (string, error) {
 
 // createCustomers creates the unknown customers on the plan. It changes the plan of none.
 func (f *issueFlags) createCustomers(s *session, names []string) error {
+	role, err := s.get("reading the role, which -plan needs", "auth/token/roles/"+f.role)
+	if err != nil {
+		return err
+	}
 	var unknown []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch customer, err := s.readIfExists(customersPath + "/" + name); {
 		case err != nil:
 			return err
+		case customer == nil && role.Data()["key_known_customers_only"] == true:
+			return process.Exit(2, fmt.Errorf("the role %s issues keys only to existing customers: check the name %q, "+
+				"or create it with grove customer write", f.role, name))
 		case customer == nil:
 			unknown = append(unknown, name)
 		case customer["plan"] != f.plan:
@@ -155,7 +165,9 @@ func newCustomerAddKeys(env *process.Env) *cobra.Command {
 	f := new(addKeysFlags)
 	c := clientCommand(env, "add-keys [ACCESSOR…]", "Add existing keys to customers", cobra.ArbitraryArgs, f.run)
 	c.Long = "Add keys that belong to no customer, each with its descendants. A key cannot leave its customer again, so " +
-		"check a filter with grove token list first. The command goes on after a refused key, and is safe to repeat."
+		"check a filter with grove token list first. Earlier batch tokens that a key may have made end, " +
+		"including all orphans that have one of its policies or name a customer. The command goes on after a " +
+		"refused key, and is safe to repeat."
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", "add all tokens that match this filter, instead of the arguments")
 	fl.StringVar(&f.customer, "customer", "", "customer of all keys (default: the one in the metadata of each)")

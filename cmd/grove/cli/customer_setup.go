@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,7 @@ import (
 type customerSetupFlags struct {
 	plans, trusted []string
 	policy         string
+	command        *cobra.Command
 }
 
 func newCustomerSetup(env *process.Env) *cobra.Command {
@@ -34,6 +36,7 @@ func newCustomerSetup(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.policy, "policy", "", "give the keys this existing policy, instead of one for all of app/NAME/")
 	fl.StringArrayVar(&f.trusted, "trusted-address", []string{"127.0.0.1/32"},
 		"network from which nginx connects to Grove; repeatable")
+	f.command = c
 	return c
 }
 
@@ -43,31 +46,80 @@ func (f *customerSetupFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	gateway, err := f.gatewayStep(name)
+	if err != nil {
+		return err
+	}
+	if err := refuseEmptyFlags(f.command, "policy"); err != nil {
+		return err
+	}
 	if f.policy == "" {
-		steps = append(steps, policyStep(name,
-			`path "app/`+name+`/*" { capabilities = ["create", "read", "update", "patch", "delete"] }`))
+		steps = append(steps, s.keyPolicyStep(name))
 	} else if err := f.checkPolicy(s); err != nil {
 		return err
 	}
-	firstPlan, _, _ := strings.Cut(f.plans[0], "=")
-	role := map[string]any{
-		"allowed_policies": []any{cmp.Or(f.policy, name)}, "orphan": true, "token_no_default_policy": true,
-		"key_prefix": name + "_live_", "key_ttl": 365 * 24 * 3600, "key_max_ttl": 365 * 24 * 3600, "key_plan": firstPlan,
-	}
-	gateway := map[string]any{
-		"preset": "nginx", "token_from": "bearer", "request_id_header": "X-Request-ID",
-		"response_headers": "accessor,meta.customer", "client_address_header": "X-Real-IP", "trusted_addresses": f.trusted,
-	}
-	if err := s.runSetup(append(steps,
-		setupStep{title: "the token role " + name, path: "auth/token/roles/" + name, body: role},
-		setupStep{
-			title: "the gateway " + name, path: "sys/grove/gateways/" + name, body: gateway,
-			fits: hasValues(map[string]any{"path_prefix": "app/" + name}),
-		},
-	)); err != nil {
+	if err := s.runSetup(append(steps, f.roleStep(name), gateway)); err != nil {
 		return err
 	}
 	return s.printLine("Success! Issue keys with: grove customer issue -role=%s CUSTOMER", name)
+}
+
+// keyPolicyStep refuses a name that something lists already, which would get the application without a plan.
+func (s *session) keyPolicyStep(name string) setupStep {
+	const remedy = "choose another name, or write a policy and name it with -policy"
+	step := policyStep(name, `path "app/`+name+`/*" { capabilities = ["create", "read", "update", "patch", "delete"] }`)
+	step.remedy = remedy
+	step.find = func() (map[string]any, error) {
+		if stored, err := s.readIfExists(step.path); stored != nil || err != nil {
+			return stored, err
+		}
+		switch holder, err := s.findPolicyHolder(name, "auth/token/roles/"+name); {
+		case err != nil:
+			return nil, fmt.Errorf("%w\n\nNothing was changed, because others may list a policy %s already: "+
+				"write a policy and name it with -policy", err, name)
+		case holder != "":
+			return nil, process.Exit(2, fmt.Errorf("nothing was changed, because %s lists a policy %s already, "+
+				"and would get its rights: %s", holder, name, remedy))
+		}
+		return nil, nil
+	}
+	return step
+}
+
+// roleStep keeps a role only if it gives its keys no further rights and no longer life.
+func (f *customerSetupFlags) roleStep(name string) setupStep {
+	firstPlan, _, _ := strings.Cut(f.plans[0], "=")
+	body := map[string]any{
+		"allowed_policies": []any{cmp.Or(f.policy, name)}, "orphan": true, "token_no_default_policy": true,
+		"key_prefix": name + "_live_", "key_ttl": 365 * 24 * 3600, "key_max_ttl": 365 * 24 * 3600, "key_plan": firstPlan,
+	}
+	return setupStep{
+		title: "the token role " + name, path: "auth/token/roles/" + name, body: body,
+		fits: hasOnlyValues(body, "allowed_policies_glob", "allowed_entity_aliases", "token_period", "period",
+			"key_acts_for_creator", "key_disable_leak_reports"),
+	}
+}
+
+func (f *customerSetupFlags) gatewayStep(name string) (setupStep, error) {
+	var trusted []any
+	for _, network := range f.trusted {
+		_, prefixErr := netip.ParsePrefix(network)
+		if _, addressErr := netip.ParseAddr(network); prefixErr != nil && addressErr != nil {
+			return setupStep{}, fmt.Errorf("-trusted-address=%s: want an address or a network, such as 10.0.0.0/8", network)
+		}
+		trusted = append(trusted, network)
+	}
+	body := map[string]any{
+		"preset": "nginx", "path_prefix": "app/" + name, "token_from": []any{"bearer"}, "request_id_header": "X-Request-ID",
+		"response_headers": []any{"accessor", "meta.customer"}, "client_address_header": "X-Real-IP",
+		"trusted_addresses": trusted,
+	}
+	path := "sys/grove/gateways/" + name
+	return setupStep{
+		title: "the gateway " + name, path: path, body: body,
+		fits:   hasOnlyValues(body, "allow_preflight", "allow_encoded_slash", "extra_methods"),
+		remedy: "choose another name, or change it with grove write " + path,
+	}, nil
 }
 
 func (f *customerSetupFlags) planSteps() (steps []setupStep, err error) {
@@ -83,7 +135,10 @@ func (f *customerSetupFlags) planSteps() (steps []setupStep, err error) {
 			return nil, fmt.Errorf("-plan=%s: want a new name in lower case and the requests a month, such as "+
 				"-plan=free=1000; 0 sets no limit", flag)
 		}
-		steps = append(steps, setupStep{title: "the plan " + name, path: path, body: map[string]any{"requests": p.Requests}})
+		steps = append(steps, setupStep{
+			title: "the plan " + name, path: path, body: map[string]any{"requests": p.Requests},
+			remedy: "choose another name, or change it for all its customers with grove customer plan write",
+		})
 	}
 	return steps, nil
 }

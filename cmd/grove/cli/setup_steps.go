@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,6 +35,8 @@ type setupStep struct {
 	find func() (map[string]any, error)
 	// fits reports whether the setup can use an existing object. By default, it must have all values of body.
 	fits func(stored map[string]any) bool
+	// remedy says what helps if an existing object does not fit. By default, that is another name.
+	remedy string
 	// complete adds the values to body that only earlier steps provide. It may be nil.
 	complete func(body map[string]any) error
 }
@@ -51,6 +55,15 @@ func hasValues(want map[string]any) func(map[string]any) bool {
 			}
 		}
 		return true
+	}
+}
+
+// hasOnlyValues is hasValues for an object that must also leave some fields unset.
+func hasOnlyValues(want map[string]any, unset ...string) func(map[string]any) bool {
+	return func(stored map[string]any) bool {
+		return hasValues(want)(stored) && !slices.ContainsFunc(unset, func(field string) bool {
+			return !slices.Contains([]string{"<nil>", "[]", "0", "false"}, output.Text(stored[field]))
+		})
 	}
 }
 
@@ -84,8 +97,8 @@ func (s *session) runSetup(steps []setupStep) error {
 			return err
 		}
 		if exists[i] = stored != nil; exists[i] && !step.fits(stored) {
-			return process.Exit(2, fmt.Errorf("nothing was changed, because %s exists with other settings: "+
-				"choose another name, or delete it first", step.title))
+			return process.Exit(2, fmt.Errorf("nothing was changed, because %s exists with other settings: %s",
+				step.title, cmp.Or(step.remedy, "choose another name")))
 		}
 	}
 	for i, step := range steps {

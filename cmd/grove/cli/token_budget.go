@@ -22,7 +22,7 @@ type budgetFlags struct {
 	prefix                   string
 	requests, tokens         uint64
 	refill                   string
-	warnPercent, keptPeriods uint8
+	warnPercent, keptPeriods uint64
 }
 
 // addBudgetFlags declares the flags with a prefix, which may be empty.
@@ -32,8 +32,8 @@ func addBudgetFlags(flags *pflag.FlagSet, prefix string) *budgetFlags {
 	flags.StringVar(&f.refill, prefix+"refill", "",
 		"refill the requests of the budget: never, hour, day or month (UTC)")
 	flags.Uint64Var(&f.tokens, prefix+"tokens", 0, "living tokens of the budget, including the first one; 0: unlimited")
-	flags.Uint8Var(&f.warnPercent, prefix+"warn-percent", 0, "share of the requests that causes budget.low; needs a refill")
-	flags.Uint8Var(&f.keptPeriods, prefix+"kept-periods", 0, "closed periods that stay readable; needs a refill")
+	flags.Uint64Var(&f.warnPercent, prefix+"warn-percent", 0, "share of the requests that causes budget.low; needs a refill")
+	flags.Uint64Var(&f.keptPeriods, prefix+"kept-periods", 0, "closed periods that stay readable; needs a refill")
 	return f
 }
 
@@ -62,13 +62,16 @@ func refuseIgnoredBudget(a *client.Response) error {
 
 func newTokenBudget(env *process.Env) *cobra.Command {
 	var limits *budgetFlags
-	var accessor, reset bool
+	var accessor, reset, erasePeriods bool
 	c := clientCommand(env, "budget [ID | ACCESSOR]",
 		"Show or change a token budget (default: that of the current token)",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
 			body := map[string]any{}
 			if limits.addTo(body); reset {
 				body["reset"] = true
+			}
+			if erasePeriods {
+				body["erase_periods"] = true
 			}
 			id, err := s.findBudget(args, accessor, len(body) > 0)
 			if err != nil {
@@ -97,6 +100,7 @@ func newTokenBudget(env *process.Env) *cobra.Command {
 		"Limits that no flag names keep their values, and lower limits end no token."
 	limits = addBudgetFlags(c.Flags(), "")
 	c.Flags().BoolVar(&reset, "reset", false, "forget the requests that were spent")
+	c.Flags().BoolVar(&erasePeriods, "erase-periods", false, "let a lower -kept-periods erase closed periods")
 	c.Flags().BoolVar(&accessor, "accessor", false,
 		"the argument is the accessor of a token, and names its nearest budget")
 	return c

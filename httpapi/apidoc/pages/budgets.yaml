@@ -41,8 +41,8 @@ routes:
       tokens: The number of living tokens. 0 removes this limit.
       warn_percent: The share of the requests that causes a [warning](../budgets.md#warnings-and-closed-periods).
         0 turns that off.
-      kept_periods: The number of closed periods that stay readable, at most 100. A lower number erases the
-        oldest ones.
+      kept_periods: The number of closed periods that stay readable, at most 100.
+      erase_periods: Permits a `kept_periods` that erases the oldest closed periods. Without it, that is refused.
       reset: Forgets the requests that were spent.
     errors:
       404: No budget has this ID.

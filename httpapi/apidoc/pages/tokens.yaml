@@ -45,6 +45,8 @@ routes:
       budget_kept_periods: (default 0) The number of closed periods that stay readable, at most 100. It
         needs `budget_refill`.
       budget_tokens: (default 0) Limits the living tokens of the budget, including this one.
+      require_customer_budget: Refuses the request unless its role has `key_plan`, and so puts the key into the
+        budget of a [customer](../customers.md).
       allow: Inline rules such as `read,list:secret/metadata/ci/*`. The token and all tokens that it
         makes may do only what one of them and their policies allow, and look up, renew and revoke
         themselves. See [Delegation](../delegation.md#narrow-a-token).

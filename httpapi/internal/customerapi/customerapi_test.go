@@ -178,7 +178,8 @@ func TestPlanCanBeWrittenBack(t *testing.T) {
 func TestExistingKeysJoinCustomers(t *testing.T) {
 	s := newShop(t)
 	const join = "sys/grove/customer-keys"
-	s.Post(root, "auth/token/roles/old", obj{"allowed_policies": "all", "token_budget_requests": 50}).Want(204)
+	s.Put(root, "sys/policies/acl/app", obj{"policy": `path "app/*" { capabilities = ["read"] }`}).Want(204)
+	s.Post(root, "auth/token/roles/old", obj{"allowed_policies": "app", "token_budget_requests": 50}).Want(204)
 	old := s.Post(root, "auth/token/create/old", obj{"meta": obj{"customer": "acme"}}).Want(200)
 	key, accessor := old.Text("auth.client_token"), old.Text("auth.accessor")
 	s.Post(root, join, obj{"accessor": accessor}).Refused(400, "name the plan")
@@ -192,13 +193,35 @@ func TestExistingKeysJoinCustomers(t *testing.T) {
 	// The holder of a parent chooses the metadata of such a token.
 	claimed := s.Post(root, "auth/token/create", obj{"policies": "all", "meta": obj{"customer": "acme"}}).Text("auth.accessor")
 	s.Post(root, join, obj{"accessor": claimed}).Refused(400, "want a name")
-	s.Post(key, join, obj{"accessor": claimed, "customer": "acme"}).Refused(400, "token of a customer")
+	s.Post(s.key("other"), join, obj{"accessor": claimed, "customer": "acme"}).Refused(400, "token of a customer")
 	s.Post(root, join, obj{"accessor": claimed, "customer": "acme"}).Want(200)
 	s.customer("acme").Is("data.keys", 3)
 
 	s.CreateBob("staff")
 	login := s.Login("staff", "pw").Want(200).Text("auth.accessor")
 	s.Post(root, join, obj{"accessor": login, "customer": "acme"}).Refused(400, "could log in again")
+}
+
+func TestHolderCannotChooseTheCustomerThatAKeyJoins(t *testing.T) {
+	s := newShop(t)
+	const join, create = "sys/grove/customer-keys", "auth/token/create/old"
+	s.Put(root, "sys/policies/acl/mint", obj{"policy": `path "auth/token/create/*" { capabilities = ["update"] }`}).Want(204)
+	s.Post(root, "auth/token/roles/old", obj{"allowed_policies": "default,mint", "orphan": true}).Want(204)
+	forge := func(holderMeta obj) string {
+		holder := s.Post(root, create, obj{"meta": holderMeta}).Want(200).Text("auth.client_token")
+		return s.Post(holder, create, obj{"policies": "default", "meta": obj{"customer": "globex"}}).Want(200).Text("auth.accessor")
+	}
+	s.Post(root, join, obj{"accessor": forge(obj{}), "plan": "free"}).Refused(400, "able to create keys of that role")
+	s.Post(root, join, obj{"accessor": forge(obj{"customer": "evil"}), "customer": "globex", "plan": "free"}).
+		Refused(400, "that of its creator")
+}
+
+func TestIssuerCanRequireACustomer(t *testing.T) {
+	s := newShop(t)
+	s.Post(root, "auth/token/roles/old", obj{"allowed_policies": "all"}).Want(204)
+	body := obj{"meta": obj{"customer": "acme"}, "require_customer_budget": true}
+	s.Post(root, "auth/token/create/old", body).Refused(400, "role with key_plan")
+	s.Post(root, issuePath, body).Want(200)
 }
 
 func TestLimitedHolderCanAskWhy(t *testing.T) {
@@ -416,4 +439,7 @@ func TestClosedPeriodsOfAKeyWithoutCustomer(t *testing.T) {
 	s.Post(root, path, obj{"warn_percent": 101}).Refused(400, "from 0 to 100")
 	s.Post(root, path, obj{"warn_percent": 90}).Want(204)
 	s.Get(root, path).Is("data.warn_percent", 90).Is("data.kept_periods", 7).Is("data.requests_left", 5)
+	s.Post(root, path, obj{"kept_periods": 1}).Want(204)
+	s.Post(root, path, obj{"kept_periods": 0}).Refused(400, "would erase 1 of the closed periods")
+	s.Post(root, path, obj{"kept_periods": 0, "erase_periods": true}).Want(204)
 }

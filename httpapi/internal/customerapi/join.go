@@ -1,9 +1,12 @@
 package customerapi
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/customername"
@@ -37,7 +40,24 @@ func joinKey(rq *request.Context) (_ *wire.Response, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Count > 0 {
+		adviseOfMaxCost(rq, c.ID)
+	}
 	return respond(&wire.JoinedKey{Customer: c.Name, Tokens: r.Count})
+}
+
+// adviseOfMaxCost names a limit that the key did not have before. Grove does not know the costs that an
+// application states.
+func adviseOfMaxCost(rq *request.Context, id token.BudgetID) {
+	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+		return
+	}
+	var a budget.Account
+	var exists bool
+	if rq.Node.Store.View(func(m *fsm.Machine) { a, exists = m.TokenBudgets().Account(id, rq.State.Now) }); exists {
+		rq.Advise("The plan %q refuses checks with a cost above %d: if your application states more, raise its max_cost",
+			a.Plan.Name, a.Plan.MaxCost)
+	}
 }
 
 // customerOfKey returns the name in the metadata of a key. It trusts only a key of a role or of a customer,
@@ -56,7 +76,27 @@ func customerOfKey(rq *request.Context, accessor token.Accessor) (string, error)
 		return "", apierror.ErrNotFound
 	case name == "" || key.Role == "" && !hasCustomer:
 		return "", apierror.BadRequest("customer: want a name, because this is no key of a role with customer in its metadata")
+	case !hasCustomer && holdersMayIssue(rq, &key):
+		return "", apierror.BadRequest("customer: want a name, because the keys of the role %q may be able to create "+
+			"keys of that role, with any customer in their metadata: check who has this key", key.Role)
 	default:
 		return name, nil
 	}
+}
+
+// holdersMayIssue reports whether a key of the same role may have created key. A role that does not list
+// its policies can pass on those of its issuers.
+func holdersMayIssue(rq *request.Context, key *token.Record) bool {
+	var ro role.Role
+	rq.Node.Store.View(func(m *fsm.Machine) { ro, _ = m.Rules().Role(key.Role) })
+	if len(ro.AllowedPolicies) == 0 || len(ro.AllowedPoliciesGlob) > 0 {
+		return true
+	}
+	// Each policy counts alone, because a holder can omit one that denies.
+	return slices.ContainsFunc(slices.Concat(ro.AllowedPolicies, key.Policies), func(name string) bool {
+		rights := rq.Node.TokenACL(&token.Record{Policies: []string{name}}, 0)
+		return slices.ContainsFunc(rights.Capabilities("auth/token/create/"+key.Role), func(capability string) bool {
+			return capability == "update" || capability == "root"
+		})
+	})
 }
