@@ -60,7 +60,7 @@ func newCustomerList(env *process.Env) *cobra.Command {
 	c.Flags().AddFlagSet(criteria)
 	c.Flags().BoolVar(&all, "all", false, "show all matches")
 	c.MarkFlagsMutuallyExclusive("all", "limit")
-	c.Flags().String("filter", "", "refused with a hint, because other lists have this flag")
+	c.Flags().String("filter", "", "not supported, because filters select tokens")
 	filter = c.Flags().Lookup("filter")
 	filter.Hidden = true
 	return c

@@ -109,9 +109,9 @@ func (f *customerSetupFlags) gatewayStep(name string) (setupStep, error) {
 		}
 		trusted = append(trusted, network)
 	}
-	body := map[string]any{
-		"preset": "nginx", "path_prefix": "app/" + name, "token_from": []any{"bearer"}, "request_id_header": "X-Request-ID",
-		"response_headers": []any{"accessor", "meta.customer"}, "client_address_header": "X-Real-IP",
+	body := map[string]any{ // the names of headers have the form in which a read shows them
+		"preset": "nginx", "path_prefix": "app/" + name, "token_from": []any{"bearer"}, "request_id_header": "X-Request-Id",
+		"response_headers": []any{"accessor", "meta.customer"}, "client_address_header": "X-Real-Ip",
 		"trusted_addresses": trusted,
 	}
 	path := "sys/grove/gateways/" + name
