@@ -109,6 +109,17 @@ func TestAnObjectOfAnotherHistoryIsRefused(t *testing.T) {
 	}
 }
 
+func TestAMissingKeyFileIsNotTakenForWrongKeys(t *testing.T) {
+	h, unsealKeys, _ := eventfulHistory(t)
+	for _, file := range must(filepath.Glob(h.store.URL("key/*-unseal-*"))) {
+		h.check(os.Remove(file))
+	}
+	_, err := Open(t.Context(), h.store, Keys{Unseal: unsealKeys})
+	if want := h.store.URL("key/*-unseal-*"); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error that names %s", err, want)
+	}
+}
+
 func TestAFollowerNoticesTheLossOfTheLastObject(t *testing.T) {
 	h := startHistory(t, folderStore(t.TempDir()))
 	h.ship(1)

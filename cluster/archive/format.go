@@ -67,6 +67,8 @@ type Position struct {
 	LastBase token.Instant `cbor:"8,keyasint"`
 	// Claimant is the cluster whose claim has ended the span, or "".
 	Claimant string `cbor:"9,keyasint,omitempty"`
+	// Abandoned reports that the cluster has disabled or moved its archive, and serves on without this one.
+	Abandoned bool `cbor:"10,keyasint,omitempty"`
 }
 
 // object is an object of the chain.

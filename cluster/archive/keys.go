@@ -225,6 +225,7 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 	a.mu.Lock()
 	a.keyFiles = slices.Clone(names)
 	a.mu.Unlock()
+	sharesFit := len(a.shares) == 0
 	for learned := true; learned; {
 		learned, problems = false, nil
 		for _, name := range names {
@@ -236,6 +237,7 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 			if err != nil && !isDamage(err) {
 				return nil, err
 			} else if err == nil {
+				sharesFit = sharesFit || len(a.sharesOf(f)) > 0
 				key, err = a.openKeyFile(ctx, f)
 			}
 			if err != nil {
@@ -246,7 +248,18 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 			}
 		}
 	}
+	if !sharesFit && len(problems) == 0 {
+		problems = append(problems, fmt.Sprintf("no file %s is for these unseal keys, so they are other keys or "+
+			"that file is missing", a.store.URL(keyFolder+"/*-unseal-*")))
+	}
 	return problems, nil
+}
+
+// sharesOf returns the reader's unseal keys that belong to a key file.
+func (a *Archive) sharesOf(f keyFile) []shamir.Share {
+	return slices.DeleteFunc(slices.Clone(a.shares), func(s shamir.Share) bool {
+		return !slices.Contains(f.Fingerprints, s.Fingerprint())
+	})
 }
 
 // openKeyFile returns the zero key for a file that is meant for another opener.
@@ -266,9 +279,7 @@ func (a *Archive) openKeyFile(ctx context.Context, f keyFile) (seal.Key, error) 
 		}
 		return key, err
 	}
-	shares := slices.DeleteFunc(slices.Clone(a.shares), func(s shamir.Share) bool {
-		return !slices.Contains(f.Fingerprints, s.Fingerprint())
-	})
+	shares := a.sharesOf(f)
 	if len(shares) == 0 {
 		return seal.Key{}, nil
 	} else if len(shares) < int(f.Threshold) {

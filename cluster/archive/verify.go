@@ -12,17 +12,8 @@ import (
 // Verify reads every key file, chain object and base, and returns their number and the first damage.
 // It replays nothing.
 func (a *Archive) Verify(ctx context.Context) (objects int, err error) {
-	if _, err := a.loadKeys(ctx); err != nil {
-		return 0, err
-	}
-	a.mu.Lock()
-	keyFiles := slices.Clone(a.keyFiles)
-	a.mu.Unlock()
-	for _, name := range keyFiles {
-		if _, err := a.readKeyFile(ctx, name); err != nil {
-			return objects, err
-		}
-		objects++
+	if objects, err = a.VerifyKeys(ctx); err != nil {
+		return objects, err
 	}
 	for {
 		first, err := a.firstNumber(ctx)
@@ -37,6 +28,24 @@ func (a *Archive) Verify(ctx context.Context) (objects int, err error) {
 		}
 		return objects + chain, err
 	}
+}
+
+// VerifyKeys reads every key file, also those for other means of opening the archive than the reader's. It
+// returns their number and the first damage.
+func (a *Archive) VerifyKeys(ctx context.Context) (objects int, err error) {
+	if _, err := a.loadKeys(ctx); err != nil {
+		return 0, err
+	}
+	a.mu.Lock()
+	keyFiles := slices.Clone(a.keyFiles)
+	a.mu.Unlock()
+	for _, name := range keyFiles {
+		if _, err := a.readKeyFile(ctx, name); err != nil {
+			return objects, err
+		}
+		objects++
+	}
+	return objects, nil
 }
 
 func (a *Archive) verifyChain(ctx context.Context, first uint64) (objects int, err error) {

@@ -160,6 +160,16 @@ func (w *Writer) Append(ctx context.Context, entries []Entry, mark Mark) error {
 	return w.append(ctx, w.objectOf(entries, mark))
 }
 
+// Abandon tells readers that the cluster goes on without this archive. The next Append takes that back.
+func (w *Writer) Abandon(ctx context.Context) error {
+	if w.end == nil {
+		return nil
+	}
+	o := &object{Position: w.End()}
+	o.Position.Abandoned, w.key = true, w.end.key
+	return w.append(ctx, o)
+}
+
 // BaseUpload uploads a base and returns its size. It may run while its Writer goes on.
 type BaseUpload func(context.Context) (size int64, err error)
 
@@ -175,6 +185,7 @@ func (w *Writer) AppendWithBase(ctx context.Context, entries []Entry, mark Mark,
 
 func (w *Writer) objectOf(entries []Entry, mark Mark) *object {
 	o := &object{Position: w.End(), Entries: entries}
+	o.Position.Abandoned = false
 	for i := range entries {
 		to := &o.Position.To
 		to.Index, to.At, o.Position.Mark = entries[i].Index, max(to.At, fsm.EntryTime(entries[i].Data)), mark

@@ -65,7 +65,16 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval); err != nil {
 		return err
 	}
-	return f.revokeDeadRoots(ctx, c)
+	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned())
+}
+
+// checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.
+func (f *follower) checkAbandoned() error {
+	if !f.cursor.Abandoned() {
+		return nil
+	}
+	return fmt.Errorf("the primary has disabled or moved its archive after %v, and goes on without this one",
+		f.cursor.Moment())
 }
 
 // connect opens the archive again when the configuration has other credentials or keys. The cursor goes on.

@@ -65,6 +65,10 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 			return p, err
 		}
 	}
+	const abandoned = "the primary is NOT STOPPED, and all its later writes are left out"
+	if err := f.checkAbandoned(); err != nil && !force {
+		return p, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, abandoned))
+	}
 	claimed, err := attempt("the primary is NOT STOPPED, and this cluster goes on without an archive",
 		func(ctx context.Context) error { return f.svc.claim(ctx, f.archive) })
 	if err != nil {
@@ -73,6 +77,9 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	claimedAt := token.InstantOf(f.svc.cfg.Now())
 	if _, err := attempt(incomplete, readAll); err != nil {
 		return p, rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
+	}
+	if err := f.checkAbandoned(); err != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %v", abandoned, err))
 	}
 	st := f.status()
 	p.Primary, p.Last, p.Verified = st.Primary, st.Last, st.Verified

@@ -20,13 +20,11 @@ import (
 const (
 	// objectBytes is the size after which an object takes no further entry.
 	objectBytes = 8 << 20
-	// idleCheckInterval is how often an idle primary without a standby looks for a claim.
-	idleCheckInterval = 10 * time.Second
-	// maxSilence is how long a writer may trust its end of the chain without reading the store. After much
-	// longer, a successor could have pruned the object that occupies the next number.
-	maxSilence = time.Minute
-	// reconnectInterval is how often the shipper checks that the archive as a whole still exists.
-	reconnectInterval = time.Hour
+	// reconnectInterval is how long a writer trusts what it knows of the store. The store may lose objects,
+	// and after much longer a successor could have pruned the object that occupies the next number.
+	reconnectInterval = 30 * time.Second
+	// abandonTimeout bounds how long an unreachable old location delays a new one.
+	abandonTimeout = 5 * time.Second
 )
 
 // shipper copies the applied part of the log to the archive.
@@ -35,14 +33,16 @@ type shipper struct {
 	term  *term
 	tasks *upkeep
 
-	archive            *archive.Archive // nil after an error
-	writer             *archive.Writer
-	config             configVersion // that opened them
-	connected, contact time.Time
+	archive   *archive.Archive // nil after an error
+	writer    *archive.Writer
+	config    configVersion // that opened them
+	connected time.Time
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
 	afterRestore uint64
+	// failedDrill is the end of the last failed drill that this shipper has answered with a base.
+	failedDrill token.Instant
 }
 
 func newShipper(t *term) *shipper { return &shipper{svc: t.svc, term: t, tasks: newUpkeep(t)} }
@@ -84,9 +84,10 @@ func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
 }
 
 func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error) {
-	if sh.writer == nil || sh.config != versionOf(c) ||
-		elapsed(sh.contact) > maxSilence || elapsed(sh.connected) > reconnectInterval {
-		err = sh.connect(ctx, c)
+	if sh.writer == nil || sh.config != versionOf(c) || elapsed(sh.connected) > reconnectInterval {
+		if err = sh.connect(ctx, c); err == nil {
+			err = sh.repair(ctx)
+		}
 	}
 	if err == nil {
 		err = sh.ship(ctx, c)
@@ -108,8 +109,40 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	if sh.writer, err = sh.svc.newWriter(ctx, sh.archive); err != nil {
 		return err
 	}
-	sh.config, sh.connected, sh.contact = versionOf(c), time.Now(), time.Now()
+	sh.config, sh.connected = versionOf(c), time.Now()
 	return nil
+}
+
+// repair keeps the end of the archive restorable if the store has lost objects. It writes missing key files
+// again, and begins a span after a hole. The last objects need no repair, because the new writer ships their
+// entries again.
+func (sh *shipper) repair(ctx context.Context) error {
+	if !sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
+		return nil
+	}
+	err := sh.writer.FindHole(ctx)
+	if _, damaged := errors.AsType[*archive.DamageError](err); damaged {
+		sh.svc.cfg.Logger.Error("the store has lost an object: the archive gets a gap", "error", err)
+		return sh.beginSpan(ctx)
+	} else if err != nil {
+		return err
+	}
+	return sh.setKeys(ctx)
+}
+
+// abandon tells a standby that the cluster goes on without the archive of c. The standby would otherwise take
+// the silence for an idle primary.
+func (sh *shipper) abandon(ctx context.Context, c fsm.ArchiveConfig) {
+	ctx, cancel := context.WithTimeout(ctx, abandonTimeout)
+	defer cancel()
+	err := sh.connect(ctx, c)
+	if err == nil {
+		err = sh.writer.Abandon(ctx)
+	}
+	if err != nil {
+		sh.svc.cfg.Logger.Warn("failed to mark the end of the former archive: do not promote a standby that follows it",
+			"error", err)
+	}
 }
 
 // errForked is wrapped if the archive has a log of this cluster that the local one does not continue.
@@ -172,15 +205,16 @@ func markOf(l *raft.Log) archive.Mark {
 func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 	to, w := sh.svc.logPosition(), sh.writer
 	if w.Continues(to.storeEpoch) && w.End().To.Index == to.index {
-		return sh.checkIdle(ctx, c)
+		return sh.checkIdle(ctx)
 	}
 	var base *fsm.Frozen
-	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(to.at.Sub(w.End().LastBase) >= c.BaseInterval) {
+	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(sh.wantsBase(c, to.at)) {
 		var err error
 		if base, err = sh.svc.cfg.Replica.Freeze(); err != nil {
 			return err
 		}
 		to.index, to.storeEpoch = base.Index(), base.LastRestore().StoreEpoch
+		sh.failedDrill = c.Drills.Last.End
 	}
 	if err := sh.setKeys(ctx); err != nil {
 		return err
@@ -195,21 +229,23 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 		if err := sh.shipObject(ctx, to.index, base); err != nil {
 			return err
 		}
-		sh.contact = time.Now()
 	}
 	return nil
 }
 
+// wantsBase reports whether the interval of the bases is over, or a drill has failed since the last one. The
+// moments after a new base do not depend on whatever object the drill could not use.
+func (sh *shipper) wantsBase(c fsm.ArchiveConfig, now token.Instant) bool {
+	last, drill := sh.writer.End().LastBase, c.Drills.Last
+	return now.Sub(last) >= c.BaseInterval || drill.Error != "" && drill.End > last && drill.End != sh.failedDrill
+}
+
 // checkIdle finds the claim that a write would have run into.
-func (sh *shipper) checkIdle(ctx context.Context, c fsm.ArchiveConfig) error {
-	if !c.HasStandby && elapsed(sh.contact) < idleCheckInterval {
-		return nil
-	}
+func (sh *shipper) checkIdle(ctx context.Context) error {
 	overtaken, err := sh.writer.Overtaken(ctx)
 	if overtaken {
 		return fmt.Errorf("another node has written to the archive: %w", fs.ErrExist)
 	}
-	sh.contact = time.Now()
 	return err
 }
 

@@ -83,7 +83,8 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 		run.Objects = uint64(objects)
 		return err
 	}
-	return nil
+	_, err = a.VerifyKeys(ctx) // the cluster does not need them, but a new one does
+	return err
 }
 
 // verifyReplica checks the invariants of m, hashes it, and decrypts its data keys and KV values with the

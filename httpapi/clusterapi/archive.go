@@ -56,6 +56,8 @@ var (
 	})
 	forceFields = engine.Fields{"force": engine.Boolean}
 
+	errStandbyFollows = apierror.BadRequest("a standby follows this archive, and its promotion could no longer stop " +
+		"this cluster: run `grove operator archive enable -has-standby=false` first, and then move or end the standby")
 	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a claim "+
 		"gives the seal key of this cluster to those who can open the archive")
 )
@@ -159,6 +161,9 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Boolean("take_over") && !rq.CallerIsRoot() {
 		return nil, errNeedsRoot
 	}
+	if c.HasStandby && !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
+		return nil, errStandbyFollows
+	}
 	readArchiveSettings(rq.Fields, &c)
 	if err := c.Check(); err != nil {
 		return nil, apierror.BadRequest("%v", err)
@@ -221,6 +226,9 @@ func deleteArchive(rq *request.Context) (*wire.Response, error) {
 	if c.Role != fsm.RolePrimary && !rq.Fields.Boolean("force") {
 		return nil, apierror.BadRequest("this cluster is not the primary, and without the archive it would serve its " +
 			"own outdated state: use `grove operator standby promote`, or force=true if that is what you want")
+	}
+	if c.Role == fsm.RolePrimary && c.HasStandby {
+		return nil, errStandbyFollows
 	}
 	return putArchive(rq, fsm.ArchiveConfig{Revision: c.Revision})
 }

@@ -226,8 +226,8 @@ func TestDrill(t *testing.T) {
 	if err := os.WriteFile(objects[1], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l.refuses(filepath.Base(objects[1]), "operator archive drill")
 	l.refuses("the last good moment is", "operator archive restore -end")
+	l.refuses(filepath.Base(objects[1]), "operator archive drill")
 	_, metrics := callAPI(t, l.addr, l.root, "GET", "sys/metrics?format=prometheus", "")
 	for _, want := range []string{"\ngrove_archive_drill_failures 1\n", "\ngrove_archive_drill_age_seconds "} {
 		if !strings.Contains(string(metrics), want) {

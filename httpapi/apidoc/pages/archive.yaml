@@ -22,6 +22,7 @@ routes:
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
+        The location of an archive with `has_standby` cannot change.
 
   - route: GET sys/storage/raft/archive/config
     summary: Reads the location and the settings of the archive.
@@ -49,6 +50,8 @@ routes:
     summary: Stops writing or following the archive. Its objects stay.
     parameters:
       force: Allows this on a standby, which then serves its own, outdated state.
+    errors:
+      400: The cluster is a primary with `has_standby`, or a standby and `force` is missing.
 
   - route: GET sys/storage/raft/archive/status
     summary: Reports the role of the cluster, and how far its leader has written or read the archive.

@@ -1,0 +1,62 @@
+package archive
+
+import (
+	"context"
+	"slices"
+)
+
+// FindHole returns a DamageError if the store has lost an object that a replay to the end needs. It lists
+// the objects since the newest base, so it does not notice an altered one.
+func (w *Writer) FindHole(ctx context.Context) error {
+	if w.end == nil {
+		return nil
+	}
+	base, err := w.newestBase(ctx)
+	if err != nil {
+		return err
+	}
+	if base == 0 {
+		err = w.verifyFirstBase(ctx)
+	} else {
+		err = w.archive.findMissing(ctx, base, w.end.number)
+	}
+	if isDamage(err) {
+		if now, listErr := w.newestBase(ctx); listErr != nil || now != base {
+			return listErr // a base has arrived, and pruning may have followed
+		}
+	}
+	return err
+}
+
+// newestBase returns the number of the last object of the span whose base is in the store, or 0.
+func (w *Writer) newestBase(ctx context.Context) (number uint64, err error) {
+	bases, err := w.archive.listBases(ctx)
+	for _, b := range bases {
+		if b.number >= w.End().Span && b.number <= w.end.number {
+			number = b.number
+		}
+	}
+	return number, err
+}
+
+func (w *Writer) verifyFirstBase(ctx context.Context) error {
+	o, err := w.archive.readObject(ctx, w.End().Span)
+	if err != nil {
+		return err
+	}
+	return w.archive.verifyBase(ctx, o)
+}
+
+// findMissing returns the damage of the first missing chain object from first to last.
+func (a *Archive) findMissing(ctx context.Context, first, last uint64) (err error) {
+	var listed []uint64
+	for n := first; n <= last && err == nil; n++ {
+		if n == first || n%objectsPerFolder == 0 {
+			listed, err = a.listNumbers(ctx, chainSubfolder(n/objectsPerFolder))
+		}
+		if _, ok := slices.BinarySearch(listed, n); !ok && err == nil {
+			_, err = a.get(ctx, chainName(n)) // the listing of a network file system may be out of date
+		}
+	}
+	return err
+}

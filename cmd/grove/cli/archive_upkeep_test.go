@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// objects returns the files of the archive that match a pattern, of which there must be some.
+func (l *archiveLab) objects(pattern string) []string {
+	l.Helper()
+	files, _ := filepath.Glob(filepath.Join(l.folder, pattern))
+	if len(files) == 0 {
+		l.Fatalf("the archive has no %s", pattern)
+	}
+	return files
+}
+
+func TestAPrimaryWithAStandbyKeepsItsArchive(t *testing.T) {
+	t.Parallel()
+	l, elsewhere := newArchiveLab(t), t.TempDir()
+	l.run("operator archive enable -has-standby")
+	l.run("operator archive enable", l.folder)
+	for _, command := range []string{"disable", "disable -force", "enable " + elsewhere, "enable -has-standby=false " + elsewhere} {
+		l.refuses("a standby follows this archive", "operator archive "+command)
+	}
+	l.run("operator archive enable -has-standby=false")
+	l.run("operator archive enable -has-standby", elsewhere)
+}
+
+func TestADrillNamesAnAlteredKeyFile(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	file := l.objects("key/*")[0]
+	if err := os.Truncate(file, 20); err != nil {
+		t.Fatal(err)
+	}
+	l.refuses(file, "operator archive drill")
+}
