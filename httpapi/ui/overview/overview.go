@@ -39,7 +39,10 @@ var partNeeds = []page.Permission{
 	page.Need("sys/ha-status", "read"), page.Need("sys/storage/raft/autopilot/state", "read"),
 }
 
-var errNoQuorum = page.Errorf(http.StatusServiceUnavailable, "This needs a quorum.")
+var (
+	errNoQuorum = page.Errorf(http.StatusServiceUnavailable, "This needs a quorum.")
+	errStandby  = page.Errorf(http.StatusServiceUnavailable, "A standby reports no events.")
+)
 
 // part is the data of one call, or the reason for its absence.
 type part[T any] struct {
@@ -70,12 +73,15 @@ func showCluster(c *page.Context) error {
 	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
 	d.Members.read(c, page.Path("sys/ha-status"), nil)
 	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
-	if c.Node.Serving() && c.Node.Leader != "" { // otherwise these calls would wait for a leader
+	if c.Node.Standby() {
+		d.Health.read(c, page.Path("sys/storage/raft/autopilot/state"), nil)
+		d.Recent.Err = errStandby
+	} else if c.Node.Serving() && c.Node.Leader != "" { // otherwise these calls would wait for a leader
 		d.Health.read(c, page.Path("sys/storage/raft/autopilot/state"), nil)
 		d.Recent.read(c, page.Path("sys/grove/events").Sudo(), url.Values{"follow": {"false"}, "last": {"10"}})
 		slices.Reverse(d.Recent.Data.Events)
 	}
-	if page.Status(d.Stats.Err) == http.StatusForbidden {
+	if page.Status(d.Stats.Err) == http.StatusForbidden && !c.Node.Standby() {
 		if err := c.Read(page.Path("auth/token/lookup-self"), nil, &d.Self); err != nil {
 			return err
 		}

@@ -35,7 +35,7 @@ func (c *Context) serve(route Route) error {
 	}
 	signedIn := c.Session.Token != ""
 	switch {
-	case !c.Node.Serving() && !(route.WithoutQuorum && c.Node.Initialized && (signedIn || route.Public)):
+	case !route.runsOn(c.Node, signedIn):
 		return c.renderUnavailable()
 	case !route.Public && !signedIn:
 		return &sessionEnded{}

@@ -24,11 +24,18 @@ type Node struct {
 	// Applied is the log index before the page reads its data. Live updates continue from it.
 	Applied uint64 `json:"raft_applied_index"`
 
-	unhealthy bool
+	unhealthy, standby bool
 }
+
+// standbyStatus is the status of sys/health on a healthy node of a cluster that is not the primary.
+const standbyStatus = 472
 
 // Serving reports whether the node can answer requests that need a quorum.
 func (n Node) Serving() bool { return !n.unhealthy }
+
+// Standby reports whether the node is healthy, but serves no client because its cluster is not the
+// primary. It then answers only the routes that operate a cluster.
+func (n Node) Standby() bool { return n.standby }
 
 // readNode asks routes that need neither a token nor a quorum. A node that cannot serve is thus
 // recognized at once, instead of after a timeout for each call of the page. Rate limits do not count
@@ -40,7 +47,7 @@ func (c *Context) readNode() error {
 			return err
 		}
 		if rs.Status != http.StatusOK {
-			c.Node.unhealthy = true
+			c.Node.unhealthy, c.Node.standby = true, rs.Status == standbyStatus
 		}
 		if err := json.Unmarshal(rs.Body, &c.Node); err != nil {
 			return err
@@ -57,6 +64,8 @@ func (c *Context) renderUnavailable() error {
 		title = "This node is not initialized"
 	case c.Node.Removed:
 		title = "This node was removed from its cluster"
+	case c.Node.Standby():
+		title = "This cluster is a standby"
 	case c.Node.Leader != "":
 		title = "This node is catching up"
 	}

@@ -52,6 +52,9 @@ func (s Session) endedBy(err error) error {
 
 // StartSession verifies a token and stores it in the session cookie.
 func (c *Context) StartSession(token string, issued bool) error {
+	if c.Node.Standby() {
+		return c.startStandbySession(token)
+	}
 	var self struct {
 		Session
 		Uses   int       `json:"num_uses"`
@@ -75,6 +78,20 @@ func (c *Context) StartSession(token string, issued bool) error {
 	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
 	self.Metered = self.Budget != nil
 	return c.Cookies.Set(sessionCookie, self.Session, 0)
+}
+
+// startStandbySession accepts only a root token. A standby refuses lookups, so the token must read a
+// route that operates the cluster.
+func (c *Context) startStandbySession(token string) error {
+	user := *c
+	user.Session = Session{Token: token}
+	err := user.Read(Path("sys/storage/raft/archive/config").Sudo(), nil, nil)
+	if Status(err) == http.StatusForbidden {
+		return Errorf(http.StatusForbidden, "Only a root token of this cluster can sign in to a standby.")
+	} else if err != nil {
+		return err
+	}
+	return c.Cookies.Set(sessionCookie, Session{Token: token, Name: "root"}, 0)
 }
 
 // EndSession removes the session cookie.

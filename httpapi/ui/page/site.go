@@ -28,6 +28,8 @@ const (
 	SignIn = "/ui/sign-in"
 	// HolderHome is the page "Home", at which every user starts.
 	HolderHome = "/ui/home"
+	// StandbyHome is the page "Archive", at which the operator of a standby starts.
+	StandbyHome = "/ui/archive"
 )
 
 // Family is a group of pages with their files.
@@ -47,7 +49,8 @@ type Route struct {
 	Handle  func(c *Context) error
 
 	Public        bool // needs no session
-	WithoutQuorum bool // also runs while the node is cut off from its cluster
+	WithoutQuorum bool // also runs while the node is cut off from its cluster, and on a standby
+	OnStandby     bool // also runs on a standby
 	EndsSession   bool // also runs if the token is dead, within the limits of a public route
 	CrossSite     bool // accepts forms from other sites, so it must verify them itself
 	Upload        bool // its form has a file
@@ -55,6 +58,17 @@ type Route struct {
 
 // needsLiveToken reports whether the token is checked before anything else.
 func (r Route) needsLiveToken() bool { return !r.Public && !r.EndsSession }
+
+// runsOn reports whether the route runs in the present state of a node.
+func (r Route) runsOn(n Node, signedIn bool) bool {
+	switch {
+	case n.Serving():
+		return true
+	case n.Standby():
+		return r.OnStandby || r.WithoutQuorum
+	}
+	return r.WithoutQuorum && n.Initialized && (signedIn || r.Public) // nobody can sign in now
+}
 
 // site is the handler of all pages.
 type site struct {

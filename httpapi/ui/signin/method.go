@@ -77,6 +77,9 @@ func (m method) path(segments ...string) page.APIPath {
 
 // publicMethods returns the publicly listed methods by name, followed by tokenMethod.
 func publicMethods(c *page.Context) (methods []method, err error) {
+	if c.Node.Standby() {
+		return []method{tokenMethod}, nil // a standby serves no logins
+	}
 	var mounts struct{ Auth map[string]method }
 	if err := c.Read(page.Path("sys/internal/ui/mounts"), nil, &mounts); err != nil {
 		return nil, err

@@ -22,8 +22,8 @@ var files embed.FS
 // Family returns the pages of this package.
 func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
-		{Pattern: "GET " + page.SignIn, Handle: withForm(showForm), Public: true},
-		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true},
+		{Pattern: "GET " + page.SignIn, Handle: withForm(showForm), Public: true, OnStandby: true},
+		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true, OnStandby: true},
 		{Pattern: "POST " + passcodePath, Handle: withForm(checkPasscodes), Public: true},
 		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
 		{
@@ -40,13 +40,18 @@ type form struct {
 	Method  method            // the selected one
 	Next    string            // the page after sign-in
 	Values  map[string]string // of the fields that are not secret
+	Standby bool              // as in page.Node
 	Err     error
 }
 
 // withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
 func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 	return func(c *page.Context) (err error) {
-		f := &form{Next: page.LocalURL(cmp.Or(c.Query("next"), page.HolderHome)), Values: map[string]string{}}
+		home := page.HolderHome
+		if c.Node.Standby() {
+			home = page.StandbyHome
+		}
+		f := &form{Next: page.LocalURL(cmp.Or(c.Query("next"), home)), Values: map[string]string{}, Standby: c.Node.Standby()}
 		if f.Methods, err = publicMethods(c); err != nil {
 			return err
 		}

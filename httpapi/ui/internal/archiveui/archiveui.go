@@ -19,7 +19,7 @@ import (
 var files embed.FS
 
 const (
-	statusURL   = "/ui/archive"
+	statusURL   = page.StandbyHome
 	archivePath = "sys/storage/raft/archive/"
 )
 
@@ -38,8 +38,8 @@ func Family() page.Family {
 			Needs: page.Need(archivePath+"status", "read"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + statusURL, Handle: showStatus},
-			{Pattern: "POST " + statusURL + "/drill", Handle: runDrill},
+			{Pattern: "GET " + statusURL, Handle: showStatus, WithoutQuorum: true},
+			{Pattern: "POST " + statusURL + "/drill", Handle: runDrill, OnStandby: true},
 			{Pattern: "GET " + statusURL + "/restore", Handle: showRestore},
 			{Pattern: "POST " + statusURL + "/restore", Handle: previewRestore},
 		},
@@ -95,11 +95,11 @@ func showStatus(c *page.Context) error {
 		return err
 	}
 	can := c.CanEach(needDrills, needDrill, needRestore)
-	s.Warnings, s.CanDrill, s.CanRestore = rs.Warnings, can[1], can[2] && s.Role == fsm.RolePrimary.String()
-	if s.Enabled && can[0] {
+	s.Warnings, s.CanDrill, s.CanRestore = rs.Warnings, can[1], can[2] && c.Node.Serving()
+	if s.Enabled && can[0] && (c.Node.Serving() || c.Node.Standby()) { // otherwise the call would wait for a leader
 		s.Drills = new(drills)
 		if c.Read(page.Path(archivePath+"drill").Sudo(), nil, s.Drills) != nil {
-			s.Drills = nil // without a quorum, the page still shows the role
+			s.Drills = nil // the page still shows the role
 		}
 	}
 	return c.Render(page.View{Template: "status", Title: "Archive", Data: s})
@@ -114,5 +114,6 @@ func runDrill(c *page.Context) error {
 	if !d.OK {
 		return c.Redirect(statusURL) // which shows the error
 	}
-	return c.RedirectWithFlash(statusURL, fmt.Sprintf("The drill has restored the archive in %.1f seconds.", d.RestoreSeconds))
+	return c.RedirectWithFlash(statusURL,
+		fmt.Sprintf("The drill has restored the archive into a temporary replica in %.1f seconds.", d.RestoreSeconds))
 }

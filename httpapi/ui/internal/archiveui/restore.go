@@ -1,6 +1,7 @@
 package archiveui
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"strings"
@@ -128,6 +129,15 @@ func (f *restoreForm) Command() string {
 	}
 	return strings.Join(words, " ")
 }
+
+// effectLabels are in the present tense, because the restore has not happened.
+var effectLabels = map[fsm.RestoreEffect]string{
+	fsm.RestoreReturns: "Comes back", fsm.RestoreReverts: "Changes back", fsm.RestoreRemoves: "Is deleted",
+	fsm.RestoreKeeps: "Stays as it is", fsm.RestoreOmits: "Stays deleted",
+}
+
+// Describe returns an effect in words.
+func (*restoreForm) Describe(e fsm.RestoreEffect) string { return cmp.Or(effectLabels[e], string(e)) }
 
 // Example returns a time in the format of the field.
 func (*restoreForm) Example() string { return time.Now().UTC().Format(time.RFC3339) }
