@@ -327,11 +327,8 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindScheduleDrills, func(c *largeState) Command { return &ScheduleDrills{Caller: c.as(c.root)} }},
 	{KindRecordDrill, func(*largeState) Command { return &RecordDrill{} }},
-	{KindRecoverSecrets, func(c *largeState) Command { return c.recoverSecrets(c.m, "big/", "recovered/") }},
-	{KindRecoverMount, func(c *largeState) Command {
-		mt := mount.Mount{Path: "recovered/", Type: SecretsMountType, UUID: "recovered", Accessor: "recovered"}
-		return &RecoverMount{Enable: EnableMount{c.as(c.root), mt}, Secrets: c.recoverSecrets(c.m, "big/", "").Rows}
-	}},
+	{KindRecoverSecrets, func(c *largeState) Command { return c.largestSecretsRecovery(320, 1) }},
+	{KindRecoverMount, func(c *largeState) Command { return c.largestMountRecovery(320) }},
 	{KindCopySecrets, func(c *largeState) Command { return c.moveSecrets("big/", "moved/") }},
 	{KindDeleteSecrets, func(c *largeState) Command { return c.deleteSecrets("moved/") }},
 	{KindReplaceUnusedMount, func(c *largeState) Command {

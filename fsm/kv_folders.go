@@ -141,8 +141,12 @@ func (c *CopySecrets) apply(m *Machine, _ *applyContext) Result {
 		}
 		return t, Result{}
 	})
-	if r.Code == 0 && c.Move {
+	if r.Code != 0 {
+		return r
+	}
+	if c.Move {
 		m.secrets.setTable(c.From.UUID, m.secrets.Table(c.From.UUID).RemoveAll(from))
 	}
+	m.noteArrival(c.To)
 	return r
 }

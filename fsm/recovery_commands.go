@@ -17,8 +17,17 @@ import (
 // RecoveryVersion is the cluster version from which these commands are accepted.
 const RecoveryVersion = 7
 
-// MaxRecoveredBytes bounds the content of one such command.
-const MaxRecoveredBytes = kv.MaxSelectedMemory
+// MaxRecoveredBytes bounds the RecoveredSize of one such command, unless it has only one value.
+const MaxRecoveredBytes = kv.MaxValue + 128<<10
+
+// RecoveredSize weighs the content of a command. A row causes work regardless of its length.
+func RecoveredSize(bytes, rows int) int { return bytes + 512*rows }
+
+// The numbers of rows for which the more expensive items of a command count.
+const (
+	RowsPerRecoveredWrite       = 4
+	rowsPerRecoveredCertificate = 2
+)
 
 var recoveryRequirement = requirement{RecoveryVersion, refusal.RecoveryUnsupported}
 
@@ -60,7 +69,7 @@ func (c *RecoverSecrets) apply(m *Machine, _ *applyContext) Result {
 	if !ok {
 		return refuse(Invalid, refusal.InvalidRecovery)
 	}
-	return c.Copy.To.updateTable(m, func(t kv.Table, now token.Instant) (kv.Table, Result) {
+	r := c.Copy.To.updateTable(m, func(t kv.Table, now token.Instant) (kv.Table, Result) {
 		r := c.Copy.checkDestination(source, t)
 		if r.Code != 0 {
 			return t, r
@@ -75,6 +84,10 @@ func (c *RecoverSecrets) apply(m *Machine, _ *applyContext) Result {
 		}
 		return t, Result{}
 	})
+	if r.Code == 0 {
+		m.noteArrival(c.Copy.To)
+	}
+	return r
 }
 
 // RowsOfTable returns the secrets of a table for RecoverSecrets and RecoverMount.
@@ -113,11 +126,11 @@ func (*RecoverMount) needs() requirement     { return recoveryRequirement }
 func (*RecoverMount) growth(*Machine) growth { return ordinaryGrowth }
 
 // MountRecovery returns the command that brings back a mount of Rewind.Past. It returns false if the
-// mount exceeds MaxRecoveredBytes or kv.MaxSelectedRows.
+// mount exceeds MaxRecoveredBytes.
 func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
 	s, t := rw.past.mounts.stores.At(mt.UUID), rw.past.secrets.Table(mt.UUID)
-	size, rows := s.Footprint()+t.Usage().Memory, s.Len()+t.Usage().Secrets+t.Usage().Versions
-	if size > MaxRecoveredBytes || rows > kv.MaxSelectedRows {
+	size := RecoveredSize(s.Bytes()+t.Usage().Memory, s.Len()+t.Usage().Secrets+t.Usage().Versions)
+	if size > MaxRecoveredBytes {
 		return nil, false
 	}
 	c := &RecoverMount{Enable: EnableMount{Mount: mt}, Settings: t.Config, Secrets: RowsOfTable(t)}
@@ -133,7 +146,8 @@ func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
 	for r := range view.Records {
 		if r.Mount() == mt.UUID && r.Holder() == 0 && view.Listed(r) == 0 {
 			row := r.Row()
-			c.Certificates, size = append(c.Certificates, row), size+len(row.Bytes)
+			c.Certificates = append(c.Certificates, row)
+			size += RecoveredSize(len(row.Bytes), rowsPerRecoveredCertificate)
 		}
 	}
 	return c, size <= MaxRecoveredBytes

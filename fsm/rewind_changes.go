@@ -245,7 +245,7 @@ func (rw *Rewind) keepDisabledMount(path string) {
 }
 
 // keepDestruction destroys the same versions in the copy. A secret that was erased and written again
-// has the same numbers for other versions.
+// has the same numbers for other versions, and one that was moved has another name.
 func (rw *Rewind) keepDestruction(c *ChangeSecretVersions) {
 	if c.Action != kv.Destroy {
 		return
@@ -262,10 +262,14 @@ func (rw *Rewind) keepDestruction(c *ChangeSecretVersions) {
 			same = append(same, n)
 		}
 	}
-	if len(same) == 0 {
-		return
+	destroyed := rw.originsOf(rw.arrivedValues(c.Path, numbers))
+	if len(same) > 0 {
+		destroyed = append([]secretVersions{{c.Path, same}}, destroyed...)
 	}
-	if rw.record(LaterDestruction, fmt.Sprint(c.Path.Mount, name, ", versions ", same)); !rw.step.Undone {
-		rw.past.secrets.setTable(c.Path.UUID, past.ChangeVersions(name, kv.Destroy, same, rw.past.meta.at))
+	for _, d := range destroyed {
+		rw.record(LaterDestruction, fmt.Sprint(d.path.Mount, d.path.Name, ", versions ", d.numbers))
+		if t := rw.past.secrets.Table(d.path.UUID); !rw.step.Undone {
+			rw.past.secrets.setTable(d.path.UUID, t.ChangeVersions(d.path.Name, kv.Destroy, d.numbers, rw.past.meta.at))
+		}
 	}
 }

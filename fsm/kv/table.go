@@ -44,6 +44,24 @@ func (t Table) Versions(name string, yield func(Version) bool) {
 	})
 }
 
+// VersionsWith yields the versions of all secrets whose Sealed is in a set.
+func (t Table) VersionsWith(sealed map[string]bool, yield func(name string, v Version)) {
+	for r := range t.Rows {
+		if name, number := splitKey(r.Key); number != "" && sealed[r.Payload] {
+			yield(name, decodeVersion(&r))
+		}
+	}
+}
+
+// DropOldest removes the oldest version of a secret that has several.
+func (t Table) DropOldest(name string) Table {
+	s, _ := t.Secret(name)
+	oldest := s.first()
+	s.Oldest = oldest + 1
+	t.rows.update([]change{{Row: s.row(name)}, {Row{Key: versionKey(name, oldest)}, true}})
+	return t
+}
+
 // AddVersion makes v the next version of a secret, and drops the versions beyond the limit. It sets
 // the number and the time of deletion of v. s is the present metadata, and zero for a new secret.
 func (t Table) AddVersion(name string, s Secret, v *Version) Table {

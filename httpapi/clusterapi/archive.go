@@ -60,6 +60,8 @@ var (
 		"this cluster: run `grove operator archive enable -has-standby=false` first, and then move or end the standby")
 	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a claim "+
 		"gives the seal key of this cluster to those who can open the archive")
+	errOtherArchive = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because "+
+		"other tokens may read only the archive of this cluster, with the keys that it has")
 )
 
 func (a *API) archiveRoutes() []request.Route {
@@ -115,6 +117,9 @@ func archiveConfig(n *request.Node) (c fsm.ArchiveConfig) {
 func readAccess(rq *request.Context) (access fsm.ArchiveAccess, err error) {
 	f, l := rq.Fields, &access.Location
 	access.UnsealKeys, access.SealKeys = f.Strings("unseal_keys"), f.Strings("seal_keys")
+	if len(access.UnsealKeys)+len(access.SealKeys) > 0 && !rq.CallerIsRoot() {
+		return access, errOtherArchive
+	}
 	switch storage, prefix := f.Text("storage_type"), f.Text("path_prefix"); {
 	case storage == "" && prefix == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(s3Fields)), f.Has):
 		return access, nil
@@ -133,6 +138,16 @@ func readAccess(rq *request.Context) (access fsm.ArchiveAccess, err error) {
 		return access, apierror.BadRequest(`storage_type %q: only "local" and "aws-s3" are allowed, `+
 			"and a location is always given as a whole", storage)
 	}
+}
+
+// readSource is readAccess for a request that reads the archive. The node trusts what it replays, so
+// only a root token chooses the location.
+func readSource(rq *request.Context) (fsm.ArchiveAccess, error) {
+	access, err := readAccess(rq)
+	if err == nil && !access.Location.IsZero() && !rq.CallerIsRoot() {
+		err = errOtherArchive
+	}
+	return access, err
 }
 
 // readLocation returns the configuration of the cluster with the location of the request, if it has one.
@@ -257,7 +272,7 @@ func locationURL(l fsm.ArchiveLocation) string {
 }
 
 func (a *API) listTimelines(rq *request.Context) (*wire.Response, error) {
-	access, err := readAccess(rq)
+	access, err := readSource(rq)
 	if err != nil {
 		return nil, err
 	}

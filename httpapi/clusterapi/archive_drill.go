@@ -68,7 +68,7 @@ func runDrill(rq *request.Context) (*wire.Response, error) {
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return nil, err
 	}
-	if ask.Access, err = readAccess(rq); err != nil {
+	if ask.Access, err = readSource(rq); err != nil {
 		return nil, err
 	}
 	if err := moment.AllowReplay(rq); err != nil {

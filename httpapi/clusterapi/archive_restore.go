@@ -58,6 +58,9 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	f := rq.Fields
 	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
 		f.Strings("undo")
+	if !ask.DryRun && !rq.CallerIsRoot() {
+		return ask, moment.ErrNeedsRoot
+	}
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return ask, err
 	}
@@ -71,7 +74,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	case role != fsm.RolePrimary:
 		return ask, apierror.BadRequest("this cluster has the role %s: restore the primary, or promote this one first", role)
 	}
-	ask.Access, err = readAccess(rq)
+	ask.Access, err = readSource(rq)
 	return ask, err
 }
 

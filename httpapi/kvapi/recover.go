@@ -9,9 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -31,60 +29,70 @@ type recoveredSecrets struct {
 // recoverer is a copier whose source is a mount at an earlier moment.
 type recoverer struct {
 	copier
-	data    recoveredSecrets
-	missing map[string]bool // by the name in the source
-	writes  []fsm.WriteSecret
+	data      recoveredSecrets
+	steps     []*fsm.RecoverSecrets
+	size      int      // of the last step
+	shortened []string // the paths of the secrets that return without their oldest versions
 }
 
-// recoverSecrets brings back a folder or a secret. It needs the rights of a copy.
+// recoverSecrets brings back a folder or a secret. The caller is a root token.
 func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 	r, err := newRecoverer(rq)
 	if err != nil {
 		return nil, err
 	}
-	sum, err := r.from.summarize(r.singleRequests, r.checkSource)
-	if err != nil {
+	if _, err := r.from.summarize(r.singleRequests, func(string) {}); err != nil {
 		return nil, err
 	}
-	if sum.Memory+max(0, len(r.to.Name)-len(r.from.Name))*(sum.Secrets+sum.Versions) > fsm.MaxRecoveredBytes {
-		return nil, apierror.BadRequest("%s%s has more than %d MiB, the most for one step: "+
-			"take its subfolders one by one", r.from.Mount, r.from.Name, fsm.MaxRecoveredBytes>>20)
-	}
-	r.from.table.Names(r.from.selected(), r.addSecret)
-	r.fail(r.checkFunds(&sum))
-	if r.data.DryRun {
-		r.fail(rq.CheckRates(&r.rates))
-	} else if r.err == nil {
-		r.fail(rq.CountRates(&r.rates))
-	}
-	if r.err != nil {
+	if r.from.table.Names(r.from.selected(), r.addSecret); r.err != nil {
 		return nil, r.err
 	}
 	if n := len(r.data.Skipped); n > 0 {
 		rq.Warn("%d secrets have another value by now, and keep it: "+
 			"write the former values over them with overwrite=true, or beside them with to", n)
 	}
-	if n := len(r.writes); n > 0 && !r.to.versioned {
+	if n := len(r.data.Overwritten); n > 0 && !r.to.versioned {
 		rq.Warn("%s keeps no history, so the present values of %d secrets are lost", r.to.Mount, n)
 	}
-	if len(r.missing)+len(r.writes) == 0 {
-		return moment.Finish(rq, &r.data, nil)
+	if n := len(r.shortened); n > 0 {
+		rq.Warn("%d secrets, such as %s, have too large a history and return without their oldest versions: "+
+			"recover those from an earlier moment, with to", n, r.shortened[0])
 	}
-	return moment.Finish(rq, &r.data, &fsm.RecoverSecrets{
-		Copy: fsm.CopySecrets{
-			Caller: rq.CommandCaller(), From: fsm.SecretPath{Name: r.from.Name}, To: r.to.SecretPath,
-			Bindings: r.bindings, Extra: r.extraRequests(&sum),
-		},
-		Rows:   fsm.RowsOfTable(r.from.table.Only(r.from.selected(), func(name string) bool { return r.missing[name] })),
-		Writes: r.writes,
-	})
+	return r.proposeSteps()
+}
+
+func (r *recoverer) proposeSteps() (rs *wire.Response, err error) {
+	if len(r.steps) == 0 || r.data.DryRun {
+		return moment.Finish(r.rq, &r.data, nil)
+	}
+	for i, step := range r.steps {
+		if i < len(r.steps)-1 {
+			_, err = r.rq.ProposeFirstStep(step)
+		} else {
+			rs, err = moment.Finish(r.rq, &r.data, step)
+		}
+		if err != nil && i > 0 {
+			return nil, fsm.Errorf(fsm.OutcomeUnknown,
+				"only some of the secrets have returned, so repeat the recovery for the others: %v", err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return rs, nil
+}
+
+// stepFor returns the command that takes one more secret of that size.
+func (r *recoverer) stepFor(size int) *fsm.RecoverSecrets {
+	if r.size += size; len(r.steps) == 0 || r.size > fsm.MaxRecoveredBytes {
+		r.size, r.steps = size, append(r.steps, &fsm.RecoverSecrets{Copy: fsm.CopySecrets{
+			Caller: r.rq.CommandCaller(), From: fsm.SecretPath{Name: r.from.Name}, To: r.to.SecretPath,
+		}})
+	}
+	return r.steps[len(r.steps)-1]
 }
 
 func newRecoverer(rq *request.Context) (r *recoverer, err error) {
-	r = &recoverer{
-		missing: map[string]bool{},
-		data:    recoveredSecrets{Recovered: []string{}, Overwritten: []string{}, Skipped: []string{}},
-	}
+	r = &recoverer{data: recoveredSecrets{Recovered: []string{}, Overwritten: []string{}, Skipped: []string{}}}
 	path, destination := strings.TrimPrefix(rq.Fields.Text("path"), "/"), "path"
 	if rq.Fields.Has("to") {
 		destination = "to"
@@ -99,7 +107,7 @@ func newRecoverer(rq *request.Context) (r *recoverer, err error) {
 		return nil, err
 	}
 	if r.data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(_ *fsm.Rewind, past *fsm.Machine) error {
-		if mt, _ := past.MountTable().Containing(path); mt.Type == fsm.SecretsMountType && r.acl.GrantsBelow(mt.Path) {
+		if mt, _ := past.MountTable().Containing(path); mt.Type == fsm.SecretsMountType {
 			r.from = &selection{
 				SecretPath: fsm.SecretPath{Mount: mt.Path, UUID: mt.UUID, Name: path[len(mt.Path):]},
 				versioned:  request.IsVersionedKV(&mt), table: past.Secrets().Table(mt.UUID),
@@ -119,33 +127,28 @@ func (r *recoverer) checkPaths(path string) error {
 	switch {
 	case r.from == nil:
 		return apierror.New(http.StatusNotFound,
-			fmt.Sprintf("at %s, %q was not in a KV mount that this token may use", r.data.Time, path))
+			fmt.Sprintf("at %s, %q was not in a KV mount", r.data.Time, path))
 	case r.from.UUID == r.to.UUID: // the mount may have been upgraded since
 		r.from.versioned = r.to.versioned
 	case r.from.versioned != r.to.versioned:
 		return apierror.BadRequest("%s had another KV version than %s has: recover into a mount of the same version",
 			r.from.Mount, r.to.Mount)
 	}
-	if r.to.versioned {
-		r.decoder = versionedDecoder{}
-	}
 	forms := fsm.CopySecrets{From: fsm.SecretPath{Name: r.from.Name}, To: r.to.SecretPath}
 	return forms.CheckDestination(kv.Table{}, kv.Table{})
 }
 
-// addSecret checks the rights for one secret of the source, and decides what happens to it.
+// addSecret decides what happens to one secret of the source.
 func (r *recoverer) addSecret(name string) (ok bool) {
 	to := r.to.secret(r.newName(name))
 	present, exists := r.to.table.Secret(to.Name)
 	if !exists {
-		r.missing[name], r.data.Recovered = true, append(r.data.Recovered, to.Mount+to.Name)
-		return r.rebindSecret(name)
+		r.addMissing(name)
+		return r.err == nil
 	}
-	r.count(r.to.apiPath(dataSection, to.Name))
-	r.requireRead(r.to, to.Name) // the answer tells whether the values are equal
 	s, _ := r.from.table.Secret(name)
 	old, stored := r.from.table.Version(name, s.Current)
-	if r.err != nil || !stored || s.Current == 0 || !old.Readable(r.rq.State.Now) {
+	if !r.proceed() || !stored || s.Current == 0 || !old.Readable(r.rq.State.Now) {
 		r.data.Unchanged++
 		return r.err == nil
 	}
@@ -155,11 +158,44 @@ func (r *recoverer) addSecret(name string) (ok bool) {
 	case bytes.Equal(value, r.presentValue(to, &present)):
 		r.data.Unchanged++
 	case r.rq.Fields.Boolean("overwrite"):
-		r.addWrite(to, &present, &old, value, key)
+		r.addWrite(to, &present, &old, key)
 	default:
 		r.data.Skipped = append(r.data.Skipped, to.Mount+to.Name)
 	}
 	return r.err == nil
+}
+
+// addMissing brings back a secret with as many of its newest versions as fit into one step.
+func (r *recoverer) addMissing(name string) {
+	path := r.to.Mount + r.newName(name)
+	t := r.from.table.Only(kv.Selection(name), func(string) bool { return true })
+	versions := t.Usage().Versions
+	for r.sizeOf(t) > fsm.MaxRecoveredBytes && t.Usage().Versions > 1 {
+		t = t.DropOldest(name)
+	}
+	if t.Usage().Versions < versions {
+		r.shortened = append(r.shortened, path)
+	}
+	r.bindings = r.bindings[:0]
+	if custom, ok := t.Version(name, kv.CustomMetadata); ok {
+		r.rebind(name, &custom)
+	}
+	t.Versions(name, func(v kv.Version) bool {
+		if !v.Destroyed {
+			r.rebind(name, &v)
+		}
+		return r.err == nil
+	})
+	step := r.stepFor(r.sizeOf(t))
+	step.Rows, step.Copy.Bindings = append(step.Rows, fsm.RowsOfTable(t)...), append(step.Copy.Bindings, r.bindings...)
+	r.data.Recovered = append(r.data.Recovered, path)
+}
+
+// sizeOf returns the fsm.RecoveredSize of some secrets under their new names.
+func (r *recoverer) sizeOf(t kv.Table) int {
+	u := t.Usage()
+	rows := u.Secrets + u.Versions
+	return fsm.RecoveredSize(u.Memory+rows*max(0, len(r.to.Name)-len(r.from.Name)), rows)
 }
 
 // presentValue returns the JSON of the current version at the destination, nil if it is not readable.
@@ -174,15 +210,14 @@ func (r *recoverer) presentValue(to *fsm.SecretPath, s *kv.Secret) []byte {
 }
 
 // addWrite makes a former version the next one of an existing secret.
-func (r *recoverer) addWrite(to *fsm.SecretPath, present *kv.Secret, old *kv.Version, value []byte, key bindingKey) {
-	fields, _ := field.ReadJSON(value) // the value was valid when it was written
+func (r *recoverer) addWrite(to *fsm.SecretPath, present *kv.Secret, old *kv.Version, key bindingKey) {
 	next, writer := uint64(1), writerOf(r.rq)
 	if r.to.versioned {
-		next, fields = present.Current+1, map[string]any{"data": fields}
+		next = present.Current + 1
 	}
-	r.require(acl.Update, r.to.apiPath(dataSection, to.Name), fields)
 	r.data.Overwritten = append(r.data.Overwritten, to.Mount+to.Name)
-	r.writes = append(r.writes, fsm.WriteSecret{
+	step := r.stepFor(fsm.RecoveredSize(len(to.Name)+len(old.Sealed), fsm.RowsPerRecoveredWrite))
+	step.Writes = append(step.Writes, fsm.WriteSecret{
 		Caller: r.rq.CommandCaller(), Path: *to, Sealed: []byte(old.Sealed), First: next,
 		Bindings: key.appendBindings(nil, to, next, 1), CAS: fsm.ExpectVersion(present.Current), Exists: true,
 		Accessor: writer.Accessor, Actor: writer.Actor, Unversioned: !r.to.versioned,

@@ -43,12 +43,6 @@ var furtherRules = map[string]string{
 	"POST sys/grove/token-preview":          `path "auth/token/create" { capabilities = ["update"] }`,
 	"POST sys/grove/explain":                `path "sys/policies/acl/shop" { capabilities = ["read"] }`,
 	"POST sys/grove/kv/copy":                folderRights, "POST sys/grove/kv/move": folderRights, "POST sys/grove/kv/delete": folderRights,
-
-	"POST sys/storage/raft/archive/recover/secrets": `path "shop/*" { capabilities = ["create", "read", "list"] }`,
-	"POST sys/storage/raft/archive/recover/policy":  `path "sys/policies/acl/shop" { capabilities = ["read", "update"] }`,
-	"POST sys/storage/raft/archive/recover/role":    `path "auth/token/roles/shop" { capabilities = ["read", "create"] }`,
-	"POST sys/storage/raft/archive/recover/mount": `path "sys/mounts/former" { capabilities = ["update"] }
-		path "sys/storage/raft/archive/restore" { capabilities = ["update", "sudo"] }`,
 }
 
 func newLab(t *testing.T, n *node, root string) *lab {

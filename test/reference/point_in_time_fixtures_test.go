@@ -22,4 +22,6 @@ func preparePointInTime(l *lab) {
 		l.undo("DELETE "+path, nil)
 	}
 	l.asRoot("DELETE sys/mounts/former", nil)
+	l.before["POST sys/storage/raft/archive/recover/secrets"] = func() { l.needsRoot = true }
+	l.before["POST sys/storage/raft/archive/drill"] = func() { l.needsRoot = false }
 }

@@ -63,7 +63,7 @@ func (r recovery) command(env *process.Env) *cobra.Command {
 			return s.printRecoveredSecrets(a.Data())
 		})
 	c.Long = r.short + ", as it was at a moment of the archive. Nothing else changes, and nothing that exists is " +
-		"replaced unless a flag says so. The token needs `sudo` on the route, and the rights to read and write the object."
+		"replaced unless a flag says so. It needs a root token."
 	moment.register(c, true)
 	for _, f := range append([]recoveryFlag{
 		{"dry-run", "show what would come back, and change nothing"},

@@ -1,8 +1,46 @@
 package cli
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
-const mayRecover = `path "sys/storage/raft/archive/recover/*" { capabilities = ["update", "sudo"] }` + "\n"
+func TestOnlyRootBringsAnEarlierStateBack(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("kv put secret/a value=1")
+	moment := " " + l.now() + " "
+	almighty, narrowed := l.as(`path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`), *l
+	narrowed.root = l.run("token create -field=token -policy=root -allow=read,update,sudo:sys/*")
+	for _, caller := range []*archiveLab{almighty, &narrowed} {
+		for _, command := range []string{
+			"recover secrets -dry-run" + moment + "secret/a", "recover policy" + moment + "default",
+			"recover role" + moment + "auth/token/roles/a", "recover mount" + moment + "secret", "restore" + moment,
+			"restore -end -force " + l.folder, "restore -end -dry-run " + l.folder, "drill " + l.folder, "timelines " + l.folder,
+		} {
+			caller.refuses("needs a root token", "operator archive "+command)
+		}
+		caller.call(403, "POST sys/storage/raft/archive/config", `{"seal_keys": ["other"]}`)
+	}
+	almighty.run("operator archive restore -dry-run" + moment)
+}
+
+func TestRecoverSecretsInSeveralSteps(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	for i, name := range []string{"a", "b", "c", "long", "long", "long"} {
+		l.call(200, "POST secret/data/big/"+name, fmt.Sprintf(`{"data": {"n": %d, "text": %q}}`, i, strings.Repeat("x", 800<<10)))
+	}
+	recovery := "operator archive recover secrets " + l.now() + " "
+	l.run("kv erase -recursive -yes secret/big")
+	l.prints(recovery+"secret/big/", "4 recovered")
+	for secret, n := range map[string]string{"secret/big/a": "0", "secret/big/c": "2", "-version=2 secret/big/long": "4"} {
+		l.prints("kv get -field=n "+secret, n)
+	}
+	l.refuses("o value found", "kv get -version=1 secret/big/long")
+	l.prints("write -f sys/grove/check", "ok +true")
+}
 
 func TestRecoverSecrets(t *testing.T) {
 	t.Parallel()
@@ -10,6 +48,7 @@ func TestRecoverSecrets(t *testing.T) {
 	for _, command := range []string{
 		"put secret/team/erased value=1", "put secret/team/erased value=2", "metadata put -custom-metadata=owner=amy secret/team/erased",
 		"put secret/team/leaked value=1", "put secret/team/changed value=1", "put secret/team/same value=1",
+		"put secret/moved value=1",
 	} {
 		l.run("kv " + command)
 	}
@@ -17,16 +56,11 @@ func TestRecoverSecrets(t *testing.T) {
 	for _, command := range []string{
 		"destroy -versions=1 secret/team/leaked", "erase -yes secret/team/leaked", "erase -yes secret/team/erased",
 		"put secret/team/changed value=2", "put secret/team/later value=1",
+		"move secret/moved secret/there", "destroy -versions=1 secret/there",
 	} {
 		l.run("kv " + command)
 	}
 
-	const reads = `path "secret/*" { capabilities = ["read", "list"] }` + "\n"
-	l.as(mayRecover).refuses("not in a KV mount that this token may use", recovery+"secret/team/")
-	l.as(mayRecover+reads).refuses(`needs create on "secret/metadata/team/erased"`, recovery+"secret/team/")
-	l.as(mayRecover+reads).refuses(`needs update on "secret/data/team/changed"`, recovery+"-overwrite secret/team/changed")
-	l.as(mayRecover+`path "secret/+/mine/*" { capabilities = ["create", "read", "update", "list"] }`).
-		refuses(`needs list on "secret/metadata/team/"`, recovery+"-to=secret/mine/ secret/team/")
 	l.refuses("no secret below", recovery+"secret/other/")
 
 	l.prints(recovery+"-dry-run secret/team/", "2 recovered, 0 overwritten, 1 skipped, 1 unchanged", "changed +skipped")
@@ -38,6 +72,9 @@ func TestRecoverSecrets(t *testing.T) {
 	l.prints(recovery+"-overwrite secret/team/", "0 recovered, 1 overwritten, 0 skipped, 3 unchanged")
 	l.prints("kv get secret/team/changed", "value +1", "version +3")
 	l.prints("kv get -field=value secret/team/later", "1")
+
+	l.run(recovery + "secret/moved")
+	l.prints("kv metadata get secret/moved", "destroyed +true")
 
 	l.run("secrets disable secret")
 	l.run("secrets enable -path=new kv-v2")
@@ -56,10 +93,7 @@ func TestRecoverPolicy(t *testing.T) {
 	l.prints(recovery+"-dry-run web", "first", "replaced_policy .*second")
 	l.refuses("overwrite=true", recovery+"web")
 	l.run("policy delete web")
-	for _, rule := range []string{`["read"]`, `["read", "update"], denied_parameters = { "policy" = ["*root*"] }`} {
-		l.as(mayRecover+`path "sys/policies/acl/web" { capabilities = `+rule+` }`).refuses("needs update on", recovery+"WEB")
-	}
-	l.as(mayRecover+`path "sys/policies/acl/web" { capabilities = ["read", "update"] }`).prints(recovery+"web", "effect +returns")
+	l.prints(recovery+"WEB", "effect +returns")
 	l.prints("policy read web", "first")
 }
 
@@ -88,7 +122,6 @@ func TestRecoverRoles(t *testing.T) {
 	}
 	l.refuses("revive_credentials=true", recovery+"auth/approle/role/a")
 	l.refuses("want the path of a role", recovery+"auth/approle/role/a/secret-id")
-	l.as(mayRecover+`path "auth/*" { capabilities = ["read", "update"] }`).refuses("needs create", recovery+"auth/token/roles/a")
 	l.run("write auth/approle/role/b role_id=a")
 	l.refuses("another role has the role ID", recovery+"-revive-credentials auth/approle/role/a")
 	l.run("delete auth/approle/role/b")
@@ -123,7 +156,6 @@ func TestRecoverMounts(t *testing.T) {
 		l.run(command)
 	}
 
-	l.as(mayRecover+`path "sys/auth/*" { capabilities = ["update", "sudo"] }`).refuses("archive/restore", recovery+"auth/userpass")
 	l.refuses("name a free path", recovery+"secret")
 	l.prints(recovery+"-to=former secret", "secrets +1")
 	l.prints("kv get -field=value former/a", "1")

@@ -9,6 +9,7 @@ routes:
     summary: Enables the archive, or changes its settings.
     description: Settings that are omitted stay as they are, but a location is always given as a whole.
       The node tries a location before it stores it. A restore keeps the configuration.
+    permission: Keys need a root token.
     parameters:
       retention: (default 168h) How long each moment stays restorable.
       base_interval: (default 1h) The longest stretch of the log between two base snapshots.
@@ -88,6 +89,7 @@ routes:
 
   - route: POST sys/storage/raft/archive/timelines
     summary: Lists the moments of any archive, such as that of a lost cluster.
+    permission: A location or keys need a root token.
     example: {storage_type: local, path_prefix: /mnt/archive/grove}
     data:
       spans: (list of archive_span) As for `GET`.

@@ -21,9 +21,9 @@ routes:
   - route: POST sys/storage/raft/archive/recover/secrets
     summary: Brings back a KV secret or a folder.
     description: Missing secrets return with their history, except for versions that were destroyed
-      since. Secrets that were created later stay.
-    permission: The token also needs the rights for a copy from `path` to `to`, and those to read and
-      to overwrite the secrets that exist.
+      since. Secrets that were created later stay. A large folder returns in several steps, and a secret
+      brings about 2 MiB of its newest versions.
+    permission: It needs a root token.
     parameters:
       path: (required) The secret, or with a final slash the folder, as it was named at the moment.
       to: The secret or folder to which it is written. By default, it is `path`.
@@ -36,15 +36,13 @@ routes:
       skipped: (list of string) The secrets that keep another value, for lack of `overwrite`.
       unchanged: (integer) The number of the other secrets of the moment.
     errors:
-      400: The archive lacks the moment, or the selection has more than 12 MiB or 50,000 secrets and
-        versions.
+      400: The archive lacks the moment, or the selection has more than 50,000 secrets and versions.
       404: There was no such secret at the moment.
     example: {path: shop/payments/, time: <time>}
 
   - route: POST sys/storage/raft/archive/recover/policy
     summary: Brings back a policy.
-    permission: The token also needs `read` and `update` on `sys/policies/acl/NAME`, without constraints
-      on parameters.
+    permission: It needs a root token.
     parameters:
       name: (required) The name of the policy.
       overwrite: Replaces a policy that has changed since.
@@ -61,8 +59,7 @@ routes:
     summary: Brings back a token role, or a role of an enabled login method or secrets engine.
     description: An AppRole role returns with its role ID, and without its secret IDs. The static roles
       of databases cannot be recovered, because their passwords have changed.
-    permission: The token also needs the rights to read and to write the role, without constraints on
-      parameters.
+    permission: It needs a root token.
     parameters:
       path: (required) The path at which the role is written, such as `auth/approle/role/web`.
       overwrite: Replaces a role that has changed since.
@@ -77,8 +74,7 @@ routes:
     summary: Enables a disabled mount again, with its settings and its content.
     description: The later changes that [hold after a restore](../point-in-time.md#what-still-holds)
       hold here too. The tokens and leases of the mount stay revoked.
-    permission: The token also needs the rights to enable a mount at the path, and to restore the whole
-      cluster to a moment.
+    permission: It needs a root token.
     parameters:
       path: (required) The path of the mount at the moment, such as `shop/` or `auth/userpass/`.
       to: Its new path. By default, it is `path`.
@@ -90,7 +86,7 @@ routes:
       certificates: (integer) The number of its valid certificates.
       entries: (map of integer) The number of its other stored entries by kind, such as `user`.
     errors:
-      400: The mount has more than 12 MiB or 50,000 entries.
+      400: The mount is [too large](../point-in-time.md#getting-one-thing-back) for one step.
       404: There was no such mount at the moment.
       409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials`.
       503: Its leases are still being revoked.
@@ -100,6 +96,7 @@ routes:
     summary: Restores the archive into a temporary replica in the memory of the node, and verifies it.
     description: Without a moment, it restores the end of the archive, compares it with the state of
       the cluster, and records the result. A drill that fails has the status 200, too.
+    permission: A location or keys need a root token.
     data:
       +: drill
     example: {}
@@ -130,6 +127,7 @@ routes:
       Everything that was created after the moment is gone, and later revocations, rotations, disables,
       changed credentials and spent uses [still hold](../point-in-time.md#what-still-holds). A new
       cluster names the location of the archive and its keys.
+    permission: It needs a root token, except for a dry run without a location and keys.
     parameters:
       end: The moment is the end of the archive, or of `timeline`.
       undo: The later changes that do not hold. Each is named by its `name`, by the ID of its request,

@@ -1,7 +1,6 @@
 // Package moment reads the fields that name a moment of the archive, and the state at that moment.
 //
-// Contract: a request names the moment in one way. The routes decide what their callers may see of
-// that state.
+// Contract: a request names the moment in one way, and only a root token brings anything back from it.
 package moment
 
 import (
@@ -80,13 +79,24 @@ func AllowReplay(rq *request.Context) error {
 		wire.ExtendDeadline(c.SetWriteDeadline, fsm.ReplayTimeout))
 }
 
-// RecoveryRoute returns the route that brings back one kind of object.
+// ErrNeedsRoot refuses to bring back an earlier state. The present policies cannot judge that state:
+// its paths may have had other owners, and it has credentials and rights that were taken away since.
+var ErrNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because "+
+	"an earlier state can have secrets and rights that the present policies withhold; see `grove operator generate-root`")
+
+// RecoveryRoute returns the route on which a root token brings back one kind of object.
 func RecoveryRoute(kind string, own engine.Fields, h request.Handler) request.Route {
 	fields := Fields.With(engine.Fields{"dry_run": engine.Boolean, "allow_gaps": engine.Boolean}).With(own)
+	asRoot := func(rq *request.Context) (*wire.Response, error) {
+		if !rq.CallerIsRoot() {
+			return nil, ErrNeedsRoot
+		}
+		return h(rq)
+	}
 	return request.Route{
 		Path: "sys/storage/raft/archive/recover/" + kind, Entrance: request.BySudo, Workload: request.LargeList,
 		PlainFields: slices.Sorted(maps.Keys(fields)),
-		Ops:         request.Ops{acl.Update: request.Write(fields, h).Strict().Needs(Feature)},
+		Ops:         request.Ops{acl.Update: request.Write(fields, asRoot).Strict().Needs(Feature)},
 	}
 }
 

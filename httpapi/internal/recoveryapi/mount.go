@@ -5,10 +5,8 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -66,24 +64,17 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 	return moment.Finish(rq, data, c)
 }
 
-// mountPaths returns the former and the new path of the mount. The content of a mount grants whatever
-// its authors could grant, so only a caller that may restore the whole cluster brings one back.
+// mountPaths returns the former and the new path of the mount.
 func mountPaths(rq *request.Context) (from, to string, err error) {
 	from = strings.Trim(rq.Fields.Text("path"), "/")
 	to = cmp.Or(strings.Trim(rq.Fields.Text("to"), "/"), from)
-	name, isAuth := strings.CutPrefix(to, "auth/")
 	switch {
 	case from == "":
 		return "", "", apierror.BadRequest("path is missing: name a mount such as secret/ or auth/userpass/")
-	case isAuth != strings.HasPrefix(from, "auth/"):
+	case strings.HasPrefix(to, "auth/") != strings.HasPrefix(from, "auth/"):
 		return "", "", apierror.BadRequest("to: only the path of a login method starts with auth/")
 	}
-	enable := acl.Request{Op: acl.Update, Path: "sys/mounts/" + to, Opaque: true}
-	if isAuth {
-		enable.Path = "sys/auth/" + name
-	}
-	return from + "/", to + "/", cmp.Or(request.CheckPathField("to", to), require(rq, enable, 0, isAuth),
-		require(rq, acl.Request{Op: acl.Update, Path: moment.RestorePath, Opaque: true}, 0, true))
+	return from + "/", to + "/", request.CheckPathField("to", to)
 }
 
 // checkDisabled refuses a mount that is still enabled, and a new path that is taken.
@@ -109,8 +100,7 @@ func recoveryOf(rw *fsm.Rewind, mt mount.Mount) (*fsm.RecoverMount, error) {
 	}
 	advice := "restore the whole cluster to that moment instead"
 	if mt.Type == fsm.SecretsMountType {
-		advice = "enable a new KV mount, and recover the folders into it one by one"
+		advice = "enable a new KV mount, and recover the secrets into it"
 	}
-	return nil, apierror.BadRequest("the mount has more than %d MiB or %d entries, "+
-		"the most for one step: %s", fsm.MaxRecoveredBytes>>20, kv.MaxSelectedRows, advice)
+	return nil, apierror.BadRequest("the mount is too large to return in one step: %s", advice)
 }

@@ -1,8 +1,8 @@
 // Package recoveryapi brings a policy, a role or a mount back from the archive, as it was at a moment.
 // Package kvapi does that for secrets.
 //
-// Contract: besides sudo on the route, the caller needs the rights to make the object by hand. An
-// existing object is replaced only with overwrite, and logins work again only with revive_credentials.
+// Contract: the caller is a root token. An existing object is replaced only with overwrite, and logins
+// work again only with revive_credentials.
 package recoveryapi
 
 import (
@@ -14,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -82,24 +81,6 @@ func (r *recovered) confirmOverwrite(rq *request.Context) error {
 	return confirm(rq, "overwrite", "this replaces the present version of "+r.Path)
 }
 
-var capabilityNames = map[acl.Operation]string{acl.Create: "create", acl.Read: "read", acl.Update: "update"}
-
-// require refuses a caller that may not make a request. anyCase is as in request.Node.TokenACL.
-func require(rq *request.Context, asked acl.Request, anyCase int, sudo bool) error {
-	if d := rq.Node.TokenACL(&rq.Caller, anyCase).Allowed(asked); d.Allowed && (d.Sudo || !sudo) {
-		return nil
-	}
-	need := capabilityNames[asked.Op]
-	if sudo {
-		need += " and sudo"
-	}
-	if need += fmt.Sprintf(" on %q", asked.Path); asked.Opaque {
-		need += " without constraints on parameters"
-	}
-	return apierror.New(http.StatusForbidden,
-		apierror.Multi("permission denied", "the token needs "+need+", and nothing was done"))
-}
-
 func errMissing(what string, r *moment.Recovery) error {
 	return apierror.New(http.StatusNotFound, fmt.Sprintf("there was no %s at %s", what, r.Time))
 }
@@ -116,12 +97,8 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 	if name == "" {
 		return nil, apierror.BadRequest("name is missing: name a policy")
 	}
-	const nameSegment = 3
 	data := &recoveredPolicy{recovered: recovered{Path: "sys/policies/acl/" + name}}
-	err := require(rq, acl.Request{Op: acl.Read, Path: data.Path}, nameSegment, false)
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	var old, present policy.Policy
 	var existed, exists bool
 	if data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(_ *fsm.Rewind, past *fsm.Machine) error {
@@ -131,10 +108,6 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	} else if !existed {
 		return nil, errMissing("policy "+request.QuoteName(name), &data.Recovery)
-	}
-	write := acl.Request{Op: acl.Update, Path: data.Path, Opaque: true}
-	if err := require(rq, write, nameSegment, false); err != nil {
-		return nil, err
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { present, exists = m.Rules().Policy(name) })
 	equal := old.Text == present.Text && reflect.DeepEqual(old.Templates, present.Templates)

@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/storage"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -21,19 +20,18 @@ type roleLayout struct {
 	folder string // in the API
 	prefix string // in the storage
 	// index starts the keys of the entries whose value is the name of a role, if there are any.
-	index string
-	// anyCase reports that names are stored in lower case, and creates that a new role needs that capability.
-	anyCase, creates bool
+	index   string
+	anyCase bool // names are stored in lower case
 }
 
 var roleLayouts = map[string]roleLayout{
-	"token":      {folder: "roles/", creates: true},
-	"approle":    {folder: "role/", prefix: "role/", index: "role_id/", anyCase: true, creates: true},
-	"jwt":        {folder: "role/", prefix: "role/", anyCase: true, creates: true},
-	"oidc":       {folder: "role/", prefix: "role/", anyCase: true, creates: true},
-	"kubernetes": {folder: "role/", prefix: "role/", anyCase: true, creates: true},
+	"token":      {folder: "roles/"},
+	"approle":    {folder: "role/", prefix: "role/", index: "role_id/", anyCase: true},
+	"jwt":        {folder: "role/", prefix: "role/", anyCase: true},
+	"oidc":       {folder: "role/", prefix: "role/", anyCase: true},
+	"kubernetes": {folder: "role/", prefix: "role/", anyCase: true},
 	"cert":       {folder: "certs/", prefix: "cert/", anyCase: true},
-	"database":   {folder: "roles/", prefix: "role/", creates: true},
+	"database":   {folder: "roles/", prefix: "role/"},
 	"pki":        {folder: "roles/", prefix: "role/"},
 	"ssh":        {folder: "roles/", prefix: "role/"},
 }
@@ -65,13 +63,6 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 	} else if c == nil {
 		return nil, errMissing("role "+r.data.Path+" in this mount", &r.data.Recovery)
 	}
-	write := acl.Request{Op: acl.Update, Path: r.data.Path, Opaque: true}
-	if r.layout.creates && r.data.Effect == returns {
-		write.Op = acl.Create
-	}
-	if err := r.require(write); err != nil {
-		return nil, err
-	}
 	if r.data.Effect == unchanged {
 		return moment.Finish(rq, &r.data, nil)
 	}
@@ -87,7 +78,7 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 	return moment.Finish(rq, &r.data, c)
 }
 
-// findRole resolves the field "path", for a caller that may read it.
+// findRole resolves the field "path".
 func findRole(rq *request.Context) (*roleRecovery, error) {
 	r, path := &roleRecovery{rq: rq}, strings.TrimPrefix(rq.Fields.Text("path"), "/")
 	rq.Node.Store.View(func(m *fsm.Machine) { r.mount, _ = m.MountTable().Containing(path) })
@@ -96,23 +87,12 @@ func findRole(rq *request.Context) (*roleRecovery, error) {
 	if layout.anyCase {
 		name = strings.ToLower(name)
 	}
-	valid := known && inFolder && name != "" && !strings.Contains(name, "/")
-	if r.layout, r.name, r.data.Path = layout, name, path; valid {
-		r.data.Path = r.mount.Path + layout.folder + name
-	}
-	if err := r.require(acl.Request{Op: acl.Read, Path: r.data.Path}); err != nil || valid {
-		return r, err
+	if known && inFolder && name != "" && !strings.Contains(name, "/") {
+		r.layout, r.name, r.data.Path = layout, name, r.mount.Path+layout.folder+name
+		return r, nil
 	}
 	return nil, apierror.BadRequest("path %.200q: want the path of a role in an enabled mount, "+
 		"such as auth/token/roles/ci, auth/approle/role/web or database/roles/reader", path)
-}
-
-func (r *roleRecovery) require(asked acl.Request) error {
-	anyCase := 0
-	if r.layout.anyCase {
-		anyCase = strings.Count(r.mount.Path+r.layout.folder, "/")
-	}
-	return require(r.rq, asked, anyCase, false)
 }
 
 // compareTokenRole sets the effect, and returns the command, or nil if past lacks the role.
