@@ -8,6 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -33,6 +35,9 @@ type Rewind struct {
 	undo     map[string]bool // RewindConfig.Undo; true once a name has matched
 	later    LaterChanges
 	step     rewindStep
+	removals []removal // in the order of the log
+	// momentStorage has the storage of the mounts at the moment, by UUID.
+	momentStorage ordered.Map[storage.Store]
 
 	// revived has the tokens of the copy whose end or new key in the history is undone.
 	revived map[token.Hash]bool
@@ -84,6 +89,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 func (rw *Rewind) copyState() {
 	if rw.past, rw.err = rw.history.Freeze().Thaw(); rw.err == nil {
 		rw.moment, rw.restore = rw.past.meta, rw.past.maintenance.lastRestore
+		rw.momentStorage = rw.past.mounts.stores
 	}
 }
 
@@ -185,7 +191,8 @@ func (rw *Rewind) followHistory() {
 	p.meta.events.reset()
 }
 
-// Past returns the state at the moment with the later changes that hold so far.
+// Past returns the state at the moment with the later changes that hold so far. Only Merge
+// applies the removals of policies, token roles, mounts and rights of identities, and MFA enforcements.
 func (rw *Rewind) Past() (*Machine, error) {
 	switch {
 	case rw.err != nil:
@@ -214,6 +221,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	}
 	present, rw.history.rewind = rw.history.Freeze(), nil
 	rw.followHistory()
+	rw.applyRemovals()
 	rw.keepDeaths()
 	rw.keepDisabled()
 	omitted := rw.keepLeaseEnds()

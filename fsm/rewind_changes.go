@@ -2,11 +2,13 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -45,9 +47,11 @@ const (
 	LaterRevocation  LaterChangeKind = "revocation"
 	LaterRotation    LaterChangeKind = "rotation" // of an API key
 	LaterDisable     LaterChangeKind = "disable"  // of an entity or a mount
-	LaterDeletion    LaterChangeKind = "deletion" // of an entity, or of data of an engine
+	LaterDeletion    LaterChangeKind = "deletion" // of a policy, role, entity, alias or group, or of data of an engine
 	LaterOverwrite   LaterChangeKind = "change"   // of data of an engine, such as a password
 	LaterDestruction LaterChangeKind = "destruction"
+	LaterRemoval     LaterChangeKind = "removal"     // of a policy or a member from an entity or a group
+	LaterEnforcement LaterChangeKind = "enforcement" // of MFA, new or stricter
 )
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
@@ -63,9 +67,12 @@ type rewindStep struct {
 	byCaller bool
 
 	// These fields describe the history before the command.
-	events, revoked int         // numbers of events, and of tokens that filters have selected
-	mount           mount.Mount // of a DisableMount
-	entities        []string    // the IDs that a DeleteEntities ends, merged ones included
+	events, revoked int           // numbers of events, and of tokens that filters have selected
+	mount           mount.Mount   // of a DisableMount
+	entities        []string      // the IDs that a DeleteEntities ends, merged ones included
+	storage         storage.Store // of the mount of a transaction
+	rights          identityRights
+	mfa             MFA
 }
 
 // beginStep notes what keepEffects needs from the history before it applies c.
@@ -75,6 +82,10 @@ func (rw *Rewind) beginStep(c Command, request string) {
 	*s = rewindStep{
 		LaterChange: LaterChange{At: h.meta.at, Request: request},
 		events:      len(h.meta.events.list), revoked: h.tokens.forest.SetRevocations().Len(),
+		rights: rightsBefore(h.Identities(), c), mfa: h.mfa,
+	}
+	if t, _ := transactionOf(c); t != nil {
+		s.storage = h.mounts.stores.At(t.UUID)
 	}
 	if ref := h.tokens.forest.Find(callerOf(c).Token); ref != 0 {
 		s.Caller = new(h.tokens.forest.Token(ref).Copy()).Accessor()
@@ -84,6 +95,9 @@ func (rw *Rewind) beginStep(c Command, request string) {
 		byName, byRequest, byCaller := rw.isNamed(rw.stepName()), rw.isNamed(request), rw.isNamed(string(s.Caller))
 		s.byCaller = byCaller && !(s.Undone || byName || byRequest)
 		s.Undone = s.Undone || byName || byRequest || byCaller
+	}
+	if rw.undoesRemovalsOf(c) {
+		rw.dropGivenAgain()
 	}
 	switch c := c.(type) {
 	case *DisableMount:
@@ -95,6 +109,11 @@ func (rw *Rewind) beginStep(c Command, request string) {
 			s.entities = append(s.entities, h.Identities().AllIDs(id.String())...)
 		}
 	}
+}
+
+// undoesRemovalsOf reports whether c is undone, and may take away or give again what a removal describes.
+func (rw *Rewind) undoesRemovalsOf(c Command) bool {
+	return rw.step.Undone && len(rw.removals) > 0 && slices.Contains(rewindKinds[rewindRemovals], c.Kind())
 }
 
 func (rw *Rewind) stepName() string {
@@ -113,8 +132,12 @@ func (rw *Rewind) isNamed(name string) bool {
 // record describes the step by an effect that it has on the copy. Any other effect outranks a use.
 func (rw *Rewind) record(kind LaterChangeKind, target string) {
 	if s := &rw.step; s.Kind == "" || s.Kind == LaterUse {
-		s.Kind, s.Target = kind, strings.Clone(strings.ToValidUTF8(target[:min(len(target), maxLaterTarget)], ""))
+		s.Kind, s.Target = kind, shortTarget(target)
 	}
+}
+
+func shortTarget(target string) string {
+	return strings.Clone(strings.ToValidUTF8(target[:min(len(target), maxLaterTarget)], ""))
 }
 
 // finishStep adds the step to the list.
@@ -143,6 +166,10 @@ func (rw *Rewind) keepEffects(c Command, r *Result) {
 	_, orphans := c.(*RevokeOrphan)
 	if r.Code == 0 || orphans && r.Code == NotFound {
 		rw.keepCommand(c)
+		rw.keepIdentityRemovals()
+	}
+	if rw.undoesRemovalsOf(c) {
+		rw.confirmRemovals()
 	}
 	for _, e := range rw.history.meta.events.list[rw.step.events:] {
 		rw.keepEvent(&e)
@@ -176,6 +203,28 @@ func (rw *Rewind) keepCommand(c Command) {
 		rw.keepEntityDeletions()
 	case *DisableMount:
 		rw.keepDisabledMount(c.Path)
+	case *DeletePolicy:
+		rw.keepPolicyDeletion(c.Name)
+	case *DeleteRole:
+		rw.keepRoleDeletion(c.Name)
+	case *PutSetting:
+		rw.keepSettingDeletion(c)
+	case *DeleteEntityAlias:
+		rw.keepAliasDeletion(c.ID)
+	case *DeleteGroup:
+		rw.keepGroupDeletion(c.ID)
+	case *DeleteGroupAlias:
+		if len(rw.step.rights.groups) == 0 { // only the copy can have it
+			rw.keepGroupAliasRemoval(rw.past.Identities().GroupByAliasID(c.ID))
+		}
+	case *PutMFAEnforcement:
+		rw.keepEnforcement(c.Enforcement.Name)
+	case *PutMFAMethod:
+		rw.keepSelfEnrollmentEnd(c.Method.ID)
+	case *DeleteCubbyhole:
+		rw.keepCubbyholeDeletion(c)
+	case *AddCeilings:
+		c.apply(rw.past, nil) // no name undoes it, because the switch that needs the ceilings stays on
 	case *ChangeSecretVersions:
 		rw.keepDestruction(c)
 	default:
@@ -206,7 +255,7 @@ func (rw *Rewind) noteDisabled(id identity.ID, disabled bool) {
 	case !disabled:
 		delete(rw.disabled, id)
 	case stored && !e.Disabled:
-		rw.record(LaterDisable, "entity "+e.Name)
+		rw.record(LaterDisable, "entity "+entityLabel(&e))
 		rw.disabled[id] = rw.disabled[id] || !rw.step.Undone
 	}
 }
@@ -216,7 +265,7 @@ func (rw *Rewind) keepEntityDeletions() {
 	var names []string
 	for _, id := range rw.step.entities {
 		if e, stored := rw.past.Identities().OfToken(id); stored && e.ID.String() == id {
-			ids, names = append(ids, e.ID), append(names, e.Name)
+			ids, names = append(ids, e.ID), append(names, entityLabel(&e))
 		}
 	}
 	if len(ids) > 0 {
@@ -226,21 +275,6 @@ func (rw *Rewind) keepEntityDeletions() {
 		if !rw.step.Undone {
 			new(DeleteEntities{IDs: []identity.ID{id}}).apply(rw.past, nil)
 		}
-	}
-}
-
-// keepDisabledMount disables the mount wherever the copy has it. If the history had none at path, the
-// request meant the one whose earlier disabling is undone.
-func (rw *Rewind) keepDisabledMount(path string) {
-	mt := rw.past.mounts.byPath.At(path)
-	if uuid := rw.step.mount.UUID; uuid != "" {
-		mt = rw.past.mounts.mountByUUID(uuid)
-	}
-	if mt.Path == "" || rw.cfg.Mode == RewindForRecovery {
-		return
-	}
-	if rw.record(LaterDisable, "mount "+mt.Path); !rw.step.Undone {
-		rw.countEnded(func() { new(DisableMount{Path: mt.Path}).apply(rw.past, nil) })
 	}
 }
 

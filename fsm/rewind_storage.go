@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -42,6 +44,11 @@ const (
 	createsEntry storageEffect = 1 << 0
 	changesEntry storageEffect = 1 << 1
 	deletesEntry storageEffect = 1 << 2
+	// recreatesEntry follows the deletion of an entry of the moment. Without it, the restore would remove
+	// an object that both the moment and the present have.
+	recreatesEntry storageEffect = 1 << 3
+
+	anyEffectOnEntry = changesEntry | deletesEntry | recreatesEntry // that the moment has
 )
 
 // keptWrites lists the writes of engines that hold after a restore to a moment. "auth" stands for all
@@ -54,10 +61,14 @@ var keptWrites = []struct {
 	{"jwt", "done/", createsEntry, LaterUse}, // a completed login in a browser
 	{"oidc", "done/", createsEntry, LaterUse},
 	{"cert", "crl/", createsEntry, LaterRevocation},
-	{"auth", "", changesEntry | deletesEntry, ""},
-	{"database", "config/", changesEntry, ""}, // the database accepts only the newest password
-	{"database", "static/", changesEntry, ""},
-	{"webhook", "config", changesEntry, ""},
+	{"auth", "", anyEffectOnEntry, ""},
+	{"database", "config/", anyEffectOnEntry, ""}, // the database accepts only the newest password
+	{"database", "static/", anyEffectOnEntry, ""},
+	{"database", "role/", deletesEntry | recreatesEntry, ""},
+	{"pki", "role/", deletesEntry | recreatesEntry, ""},
+	{"ssh", "role/", deletesEntry | recreatesEntry, ""},
+	{"ssh", "zero-address", deletesEntry | recreatesEntry, ""},
+	{"webhook", "config", anyEffectOnEntry, ""},
 	{"ssh", "otp/", deletesEntry, LaterUse},
 	{"", storage.KeptPrefix, deletesEntry, ""},
 }
@@ -75,23 +86,32 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 			return
 		}
 	}
-	s, writes := mounts.stores.At(mt.UUID), t.Writes
+	s := mounts.stores.At(mt.UUID)
+	writes, overridden := rw.writesForCopy(&mt, s, t.Writes)
 	var kind LaterChangeKind
 	var key string
 	for _, w := range writes { // engines write the entry of an object after its indexes
-		if k := classifyWrite(&mt, s, &w); k != "" {
+		effect := w.effectOn(s)
+		if effect == createsEntry && rw.step.storage.Find(w.Key).Version == 0 &&
+			rw.momentStorage.At(mt.UUID).Find(w.Key).Version != 0 {
+			effect |= recreatesEntry
+		}
+		if k := classifyWrite(&mt, w.Key, effect); k != "" {
 			kind, key = k, w.Key
 		}
 	}
 	if kind != "" && isLogin {
 		kind = LaterUse
 	}
+	if len(overridden) > 0 && rw.later.Undone > 0 && !rw.step.Undone {
+		key += " (replaces the undone " + strings.Join(overridden, ", ") + ")"
+	}
 	if kind != "" {
 		rw.record(kind, mt.Path+key)
 	}
 	if kind == "" || rw.step.Undone {
 		// New keys hold in any case, because their mount may return from an undone disabling.
-		writes = slices.DeleteFunc(slices.Clone(writes), func(w Write) bool {
+		writes = slices.DeleteFunc(writes, func(w Write) bool {
 			return kind != "" || w.Kind != WritePut || !strings.HasPrefix(w.Key, storage.KeptPrefix)
 		})
 	}
@@ -100,12 +120,60 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	}
 }
 
-// classifyWrite returns the kind of a write that must hold in the storage s, and "" for any other.
-func classifyWrite(mt *mount.Mount, s storage.Store, w *Write) LaterChangeKind {
-	effect := w.effectOn(s)
+// writesForCopy returns the writes that have the same effect on s as those of the step have on the history.
+// See fieldMerge for overridden.
+func (rw *Rewind) writesForCopy(mt *mount.Mount, s storage.Store, all []Write) (writes []Write, overridden []string) {
+	var f fieldMerge
+	for i, w := range all {
+		own, before := s.Find(w.Key), rw.step.storage.Find(w.Key)
+		if w.Kind == WritePut && own.Version != 0 && !strings.HasPrefix(w.Key, storage.KeptPrefix) {
+			if before.Version != 0 {
+				w.Value = f.merge("entry", own.Value, before.Value, w.Value)
+			} else if !bytes.Equal(own.Value, w.Value) {
+				f.overridden = append(f.overridden, "deletion")
+			}
+		}
+		if mt.Type == "approle" {
+			isNew := own.Version == 0 || slices.ContainsFunc(all[:i], func(e Write) bool {
+				return e.Kind == WriteDelete && e.Key == w.Key
+			})
+			if w.Kind == WritePut && isNew && isSecretIDKey(w.Key) {
+				continue // a new secret ID comes with the deletion of expired ones, and must not hold with that
+			}
+			writes = append(writes, staleAppRoleIndex(&w, own.Value)...)
+		}
+		writes = append(writes, w)
+	}
+	return writes, f.overridden
+}
+
+func isSecretIDKey(key string) bool {
+	return strings.HasPrefix(key, "secret_id/") || strings.HasPrefix(key, "accessor/")
+}
+
+// staleAppRoleIndex deletes the index entry of the role ID or the accessor that w replaces in the copy,
+// whose entry is old. The engine has deleted only the one that it found in the history.
+func staleAppRoleIndex(w *Write, old []byte) []Write {
+	switch kind, rest, _ := strings.Cut(w.Key, "/"); kind {
+	case "role":
+		if id := textField(old, "role_id"); id != "" && id != textField(w.Value, "role_id") {
+			sum := sha256.Sum256([]byte(id))
+			return []Write{{Kind: WriteDelete, Key: "role_id/" + hex.EncodeToString(sum[:])}}
+		}
+	case "secret_id":
+		if accessor := textField(old, "accessor"); accessor != "" && w.Kind == WriteDelete {
+			role, _, _ := strings.Cut(rest, "/")
+			return []Write{{Kind: WriteDelete, Key: "accessor/" + role + "/" + accessor}}
+		}
+	}
+	return nil
+}
+
+// classifyWrite returns the kind of a write that must hold, and "" for any other.
+func classifyWrite(mt *mount.Mount, key string, effect storageEffect) LaterChangeKind {
 	for _, k := range keptWrites {
 		switch {
-		case k.effects&effect == 0 || !strings.HasPrefix(w.Key, k.prefix):
+		case k.effects&effect == 0 || !strings.HasPrefix(key, k.prefix):
 		case k.mountType != "" && k.mountType != mt.Type && (k.mountType != "auth" || !mt.Auth()):
 		case k.kind != "":
 			return k.kind

@@ -348,3 +348,17 @@ func TestRenewUsesCurrentRole(t *testing.T) {
 		t.Errorf("renewal after the role was deleted: %v", err)
 	}
 }
+
+// A restore to a moment can bring back what is missing now, and keeps only the deletions in the log.
+func TestDeletionOfAMissingObjectIsWritten(t *testing.T) {
+	w := newTestMount(t)
+	w.createRole(values{})
+	w.Must(engine.Write, "role/r/secret-id/destroy", values{"secret_id": "missing"})
+	if !w.Last.Written() {
+		t.Error("destroying a missing secret ID writes nothing")
+	}
+	w.Must(engine.Delete, "role/missing", nil)
+	if !w.Last.Written() {
+		t.Error("deleting a missing role writes nothing")
+	}
+}

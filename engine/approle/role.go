@@ -90,11 +90,17 @@ func (r *role) show() map[string]any {
 // deleteRole deletes a role with all its secret IDs.
 func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
-	if err != nil || r == nil {
+	if err != nil {
 		return nil, err
 	}
-	rq.Storage.DeletePrefix("secret_id/" + r.name + "/")
-	rq.Storage.DeletePrefix("accessor/" + r.name + "/")
+	// The deletion of a missing role reaches the log too: a restore to a moment may bring it back.
+	name := roleName(rq)
+	rq.Storage.DeletePrefix("secret_id/" + name + "/")
+	rq.Storage.DeletePrefix("accessor/" + name + "/")
+	if r == nil {
+		rq.Storage.Delete("role/" + name)
+		return nil, nil
+	}
 	if len(rq.Storage.List(r.barKey(""))) > 0 { // a migration may bring the role back
 		rq.Storage.Put(r.barHMACKey(), r.Key)
 	}

@@ -67,7 +67,13 @@ func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, err
 	}
 	if s != nil {
 		r.deleteSecret(rq, sum, s)
-	} else if rq.Adoption() != engine.NeverAdopted {
+		return nil, nil
+	}
+	if _, expired := rq.Storage.Find(r.secretKey(sum)); !expired {
+		// The deletion has to reach the log: a restore to a moment may bring the secret ID back.
+		rq.Storage.Delete(r.secretKey(sum))
+	}
+	if rq.Adoption() != engine.NeverAdopted {
 		r.bar(rq, sum)
 	}
 	return nil, nil

@@ -139,3 +139,53 @@ func (e *Entity) SameRights(other *Entity) bool {
 			return a.Mount == b.Mount && a.Name == b.Name && a.Custom == b.Custom && a.reports == b.reports
 		})
 }
+
+// RemoveMember takes an entity out of an internal or an external group.
+func (s *Store) RemoveMember(group, entity ID, stamp Stamp) {
+	if e, ok := s.Entity(entity); ok {
+		e.groups = packIDs(s.groups.keysWhere(e.groups, func(g *Group) bool { return g.ID != group }))
+		e.epoch = stamp.Epoch
+		s.put(&e)
+	}
+}
+
+// KeepBareGroup adds a group of the present state that s lacks, with its members and subgroups. It
+// has a generated name and neither policies nor metadata, so it grants nothing. It keeps its alias if
+// that is free and hasMount accepts its mount.
+func (s *Store) KeepBareGroup(present *Store, id ID, hasMount func(accessor string) bool, stamp Stamp) {
+	from := present.Group(id)
+	if from == nil {
+		return
+	}
+	g, err := s.groupForWrite(id, true, stamp)
+	if err != nil {
+		return
+	}
+	if a := from.Alias; a != nil && hasMount(a.Mount) && s.GroupByAlias(a.Mount, a.Name) == nil &&
+		s.GroupByAliasID(a.ID) == nil && s.groups.byKey[a.Key] == nil {
+		g.External, g.Alias = true, a
+	}
+	g.Epoch = stamp.Epoch
+	s.groups.put(g)
+	var members []ID
+	for _, member := range present.Members(from) {
+		e, _ := present.Entity(member)
+		s.KeepAccounts(e, stamp)
+		if kept, at := s.findID(member); at != 0 && (g.Alias == nil || kept.hasAliasOn(g.Alias.Mount)) {
+			members = append(members, kept.ID)
+		}
+	}
+	s.setMembers(g, slices.Collect(packIDs(members).All), stamp)
+	var subgroups []ID
+	for _, sub := range present.Subgroups(from) {
+		if s.KeepBareGroup(present, sub, hasMount, stamp); s.checkSubgroups(g, &[]ID{sub}) == nil {
+			subgroups = append(subgroups, sub)
+		}
+	}
+	s.setSubgroups(g, subgroups, stamp)
+}
+
+func (e *Entity) hasAliasOn(mount string) bool {
+	_, ok := e.Aliases.On(mount)
+	return ok
+}

@@ -49,7 +49,8 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if ask.DryRun {
 		show = showPreview
 	}
-	data := show(rq, &c)
+	data := show(rq, &c, "moment")
+	warnOfEdits(rq, c.Effects)
 	addLaterChanges(rq, data, c.Later)
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
@@ -90,6 +91,24 @@ type laterChange struct {
 	Undone  bool                `json:"undone"`
 }
 
+// warnOfEdits names the rules that get their earlier content. Nothing can tell whether an edit has
+// taken access away, so no edit holds.
+func warnOfEdits(rq *request.Context, effects *fsm.RestoreEffects) {
+	if effects == nil {
+		return
+	}
+	var parts []string
+	for _, c := range effects.Changes {
+		if c.Effect == fsm.RestoreReverts && (c.Kind == "policy" || strings.HasSuffix(c.Kind, "role")) {
+			parts = append(parts, summarizeChange(c))
+		}
+	}
+	if len(parts) > 0 {
+		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
+			"repeat the edits that must hold: %s", strings.Join(parts, "; "))
+	}
+}
+
 // addLaterChanges adds the changes after the moment, of which there are none if l is nil.
 func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChanges) {
 	if l == nil {
@@ -101,8 +120,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
 	if l.Kept+l.Undone > 0 {
-		rq.Warn("of the later revocations, rotations, disables and changed credentials, %d still hold and %d are "+
-			"undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)
+		rq.Warn("of the later revocations, deletions and other changes that take access away, %d still hold and "+
+			"%d are undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)
 	}
 	if listed := uint64(len(rows)); listed < l.Kept+l.Undone {
 		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+

@@ -36,19 +36,20 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showRestore(rq, &c), MountType: "system"}, nil
+	return &wire.Response{Data: showRestore(rq, &c, "snapshot"), MountType: "system"}, nil
 }
 
-// showRestore returns the data of a finished restore, and adds its warnings.
-func showRestore(rq *request.Context, c *fsm.RestoreReport) map[string]any {
+// showRestore returns the data of a finished restore, and adds its warnings. They call the
+// restored state source: "snapshot" or "moment".
+func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
 	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
 		"used up or never created in this cluster and WORK AGAIN; "+
-		"%d tokens created since the snapshot are gone. Revoke the tokens that must not work. "+
+		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
 		"Check the clock of every node: tokens that have expired since stay invalid.",
-		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost)
-	warnOfEffects(rq, c)
+		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+	warnOfEffects(rq, c, source)
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
 	}
@@ -63,15 +64,15 @@ func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, e
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showPreview(rq, &c), MountType: "system"}, nil
+	return &wire.Response{Data: showPreview(rq, &c, "snapshot"), MountType: "system"}, nil
 }
 
 // showPreview is showRestore for a dry run.
-func showPreview(rq *request.Context, c *fsm.RestoreReport) map[string]any {
+func showPreview(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
 	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
 		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
 		c.At.Time().UTC().Format(time.RFC3339), c.Returned, c.Lost)
-	warnOfEffects(rq, c)
+	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
 	data := restoreData(c)
 	data["dry_run"] = true
@@ -112,7 +113,7 @@ var effectWarnings = []struct {
 }
 
 // warnOfEffects summarizes the effects for clients that show only warnings.
-func warnOfEffects(rq *request.Context, c *fsm.RestoreReport) {
+func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 	if c.Effects == nil {
 		rq.Warn("the leader runs an earlier release, so locks, signing keys, " +
 			"policies and the data of login methods are those of the snapshot: " +
@@ -134,7 +135,7 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport) {
 			}
 		}
 		if len(parts) > 0 {
-			rq.Warn("%s: %s", w.text, strings.Join(parts, "; "))
+			rq.Warn("%s: %s", strings.Replace(w.text, "snapshot", source, 1), strings.Join(parts, "; "))
 		}
 	}
 	warnOfTransitKeys(rq, c.Effects.Changes)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,6 +55,7 @@ type archiveRestore struct {
 	moment                        momentFlags
 	access                        accessFlags
 	undo                          []string
+	hasUndo                       func() bool
 	end, allowGaps, force, dryRun bool
 }
 
@@ -71,6 +73,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.end, "end", false, "the moment: the end of the archive, or of -timeline")
 	c.Flags().StringSliceVar(&f.undo, "undo", nil,
 		"undo the later changes with this name, request ID or caller's accessor; may be repeated")
+	f.hasUndo = func() bool { return c.Flags().Changed("undo") }
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
@@ -78,6 +81,9 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 }
 
 func (f *archiveRestore) run(s *session, args []string) error {
+	if f.hasUndo() && (len(f.undo) == 0 || slices.Contains(f.undo, "")) {
+		return errors.New("-undo is empty: give the name of a change, the ID of a request or an accessor")
+	}
 	body, err := f.access.fields(s, optionalArg(args))
 	if err != nil {
 		return err

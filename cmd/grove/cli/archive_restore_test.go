@@ -170,6 +170,7 @@ func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
 	l := newArchiveLab(t)
 	for flags, want := range map[string]string{
 		"":                           "exactly one of",
+		"-end -undo=":                "-undo is empty",
 		"-end -index=3":              "exactly one of",
 		"-time=1m -before=x":         "send only one",
 		"-before=":                   "want the ID of a request",

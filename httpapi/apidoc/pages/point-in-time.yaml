@@ -150,8 +150,8 @@ objects:
     fields:
       name: (string) The name by which `undo` takes it.
       time: (time) The time of its log entry.
-      kind: (string) One of `revocation`, `rotation`, `disable`, `deletion`, `change`, `destruction` and
-        `use`.
+      kind: (string) One of `revocation`, `rotation`, `disable`, `deletion`, `removal`, `enforcement`,
+        `change`, `destruction` and `use`.
       target: (string) The token, prefix, filter, entity, mount, stored entry or secret that it concerns.
       tokens: (integer) The number of tokens of the moment that it ends, with their descendants.
       request_id: (string) The ID of its request, if that was audited.
