@@ -165,6 +165,7 @@ func TestFormsOfPlansAndKeyRoles(t *testing.T) {
 	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"free"}}).want(409, "This name is taken")
 	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"trial"}, "requests": {"many"}}).want(400, "trial")
 	u.post("/ui/api-keys/plans/edit", url.Values{"name": {"trial"}, "rate": {"5"}}).want(200, "5 a second")
+	u.get("/ui/api-keys/plans/role").want(200, "Choose a plan")
 	u.get("/ui/api-keys/customer?name=acme").want(200, "trial (5 a second)", "free (1,000 a month)")
 	u.submit(u.get("/ui/api-keys/plans/edit?name=trial").want(200, "Delete this"), entries{"requests": "7000"}).want(200, "7,000", "5 a second")
 	u.post("/ui/api-keys/plans/delete?name=trial", nil).want(200, "Deleted the plan trial")

@@ -20,7 +20,10 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var picturesDir = flag.String("pictures", "", "folder for the pictures of the manual")
+var (
+	picturesDir   = flag.String("pictures", "", "folder for the pictures of the manual")
+	trafficLength = flag.Duration("traffic", 5*time.Minute, "length of the traffic in the charts, which show five minutes")
+)
 
 func TestPicturesOfTheManual(t *testing.T) {
 	if *picturesDir == "" {
@@ -41,7 +44,7 @@ func TestPicturesOfTheManual(t *testing.T) {
 	b.open("/ui/")
 	b.setTheme("dark")
 	b.do(chromedp.EmulateViewport(1280, 990))
-	s.sendSampleTraffic(5 * time.Minute) // the period of the charts
+	s.sendSampleTraffic(*trafficLength)
 	b.savePicture("ui-cluster.png")
 }
 

@@ -70,6 +70,7 @@ func TestSecretsInBrowser(t *testing.T) {
 	b.follow("#delete")
 	b.follow("#proceed")
 	b.waitText("It can be undeleted")
+	b.waitFor(`document.getElementById("delete").innerText.includes("Destroy…")`)
 	b.follow("#undelete")
 	b.follow("#proceed")
 	b.follow("#version-1 .remove")
@@ -125,7 +126,12 @@ func TestOneButtonLeadsToTheMildestRemoval(t *testing.T) {
 		{read + erase, "Erase secret/shop/database?", 0},
 	} {
 		u := s.signIn(s.tokenWithPolicy(tc.rules))
-		secret := u.get(databaseURL).wantNo("Destroy", "Erase")
+		secret := u.get(databaseURL)
+		for _, verb := range []string{"Delete", "Destroy", "Erase"} {
+			if got, want := strings.Contains(secret.Body, verb+"…"), strings.HasPrefix(tc.title, verb); got != want {
+				t.Errorf("%s: the page has a button %s: got %t, want %t", tc.title, verb, got, want)
+			}
+		}
 		confirmation := u.get(attribute(button.FindString(secret.Body), "href")).want(200, tc.title)
 		if got := further.FindAllString(confirmation.Body, -1); len(got) != tc.further {
 			t.Errorf("%s: got the further ways %q, want %d", tc.title, got, tc.further)

@@ -11,7 +11,8 @@ func TestTokenBudgetPages(t *testing.T) {
 	key := s.createChild(s.Root, obj{"policies": []string{"default"}, "budget_requests": 10000, "budget_refill": "month", "budget_tokens": 1})
 	form := "/ui/budgets/" + s.api("POST", "auth/token/lookup", obj{"token": key.id}).Text("data", "budget", "id")
 	root := s.signIn(s.Root)
-	root.get("/ui/tokens/"+key.accessor).want(200, "10,000 of 10,000 left", "0 of 1 left", "Exhausted", "refill every", form)
+	root.get("/ui/tokens/"+key.accessor).want(200, "10,000 of 10,000 left", "0 of 1 left", "At the limit", "refill every", form).
+		wantNo("Exhausted")
 	root.get(form).want(200, `value="10000"`, "selected>month")
 	history := url.Values{"requests": {"500"}, "refill": {"day"}, "tokens": {"0"}, "warn_percent": {"75"}, "kept_periods": {"31"}}
 	root.post(form, history).want(200, `value="75"`, `value="31"`)

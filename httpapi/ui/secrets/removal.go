@@ -52,20 +52,20 @@ func permittedActions(c *page.Context, at location) map[string]bool {
 	return can
 }
 
-// RemovalURL returns the address of the mildest way to remove the shown version or the secret, or "".
-func (s *secret) RemovalURL() string {
+// Removal returns the mildest way to remove the shown version or the secret, or nil.
+func (s *secret) Removal() *removal {
 	ways := removals(s.At, s.Shown, s.ValuesErr != nil || s.Shown.Number == s.Current(), s.Can)
 	if len(ways) == 0 {
-		return ""
+		return nil
 	}
-	return ways[0].URL
+	return &ways[0]
 }
 
-// VersionRemovalURL is RemovalURL for a row of the history, which never leads to the whole secret.
-func (s *secret) VersionRemovalURL(v version) string {
+// VersionRemoval is Removal for a row of the history, which never leads to the whole secret.
+func (s *secret) VersionRemoval(v version) *removal {
 	ways := removals(s.At, v, v.Number == s.Current(), s.Can)
 	if len(ways) == 0 || ways[0].name == "erase" {
-		return ""
+		return nil
 	}
-	return ways[0].URL
+	return &ways[0]
 }

@@ -26,6 +26,7 @@ type budgetView struct {
 type budgetMeter struct {
 	Label       string
 	Limit, Left uint64
+	Stops       bool // at this limit, the tokens stop working
 }
 
 // Used returns the part of the limit that is not left.
@@ -36,10 +37,10 @@ func describeBudgets(c *page.Context, b *wire.Budget) (views []budgetView) {
 	for ; b != nil; b = b.Parent {
 		v := budgetView{Budget: b, CanChange: c.Can(page.Need(budgetsPath+"/"+b.ID, "update", "sudo"))}
 		if b.RequestsLeft != nil {
-			v.Meters = append(v.Meters, budgetMeter{"Requests", b.Requests, *b.RequestsLeft})
+			v.Meters = append(v.Meters, budgetMeter{"Requests", b.Requests, *b.RequestsLeft, true})
 		}
 		if b.TokensLeft != nil {
-			v.Meters = append(v.Meters, budgetMeter{"Living tokens", b.Tokens, *b.TokensLeft})
+			v.Meters = append(v.Meters, budgetMeter{"Living tokens", b.Tokens, *b.TokensLeft, false})
 		}
 		views = append(views, v)
 	}
