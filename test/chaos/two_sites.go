@@ -29,7 +29,7 @@ var siteBugs = []bug{
 		keys.Others = slices.Concat(keys.Others, given)
 	}`},
 	}},
-	{"no-claim", "a promotion does not claim the archive", []string{sites.Fence}, []edit{
+	{"no-claim", "a promotion does not claim the archive", []string{sites.Promotion, sites.Fence}, []edit{
 		{"cluster/archiver/promotion.go", "{ return f.svc.claim(ctx, f.archive) }", `{
 			if PLANTED {
 				return nil
