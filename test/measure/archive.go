@@ -15,7 +15,7 @@ import (
 
 const archiveRoutes = "sys/storage/raft/archive/"
 
-// measureArchive measures what an archive costs a busy and an idle cluster, and how fast a standby reads it.
+// measureArchive measures what an archive costs a busy cluster, and how fast a standby reads it.
 func measureArchive(ctx context.Context, l *lab) (*table, error) {
 	store, err := s3test.NewMemory()
 	if err != nil {
@@ -29,10 +29,7 @@ func measureArchive(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	folder := map[string]any{"storage_type": "local", "path_prefix": dir, "has_standby": true}
-	bucket := map[string]any{
-		"storage_type": "aws-s3", "aws_s3_bucket": s3test.MemoryBucket, "aws_s3_endpoint": server.URL,
-		"aws_access_key_id": s3test.AccessKeyID, "aws_secret_access_key": s3test.SecretKey, "has_standby": true,
-	}
+	bucket := bucketAt(server.URL)
 	var clusters []*grovetest.Cluster
 	var targets []target
 	for _, location := range []map[string]any{nil, folder, bucket} {
@@ -46,9 +43,6 @@ func measureArchive(ctx context.Context, l *lab) (*table, error) {
 		clusters, targets = append(clusters, c), append(targets, targetOf(c))
 	}
 	t := &table{header: []string{"3 nodes", "result"}, caption: l.roundsCaption()}
-	if err := l.addIdleArchive(ctx, t, clusters[2], store); err != nil {
-		return nil, err
-	}
 	r, err := l.alternate(ctx, load{"create", 32}, targets)
 	if err != nil {
 		return nil, err
@@ -69,16 +63,43 @@ func administer(ctx context.Context, c *grovetest.Cluster, path string, body map
 	return r, err
 }
 
-func (l *lab) addIdleArchive(ctx context.Context, t *table, c *grovetest.Cluster, store *s3test.Memory) error {
-	period := 10 * l.duration
-	if _, err := shareOfCore(ctx, c, period); err != nil { // the leader quiesces meanwhile
-		return err
+func bucketAt(endpoint string) map[string]any {
+	return map[string]any{
+		"storage_type": "aws-s3", "aws_s3_bucket": s3test.MemoryBucket, "aws_s3_endpoint": endpoint,
+		"aws_access_key_id": s3test.AccessKeyID, "aws_secret_access_key": s3test.SecretKey, "has_standby": true,
+	}
+}
+
+// measureIdleArchive measures a cluster without requests that has an archive in S3.
+func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
+	// Within a minute of the last write, the leader compares the replicas once more, which is a write too.
+	const settling, period = 75 * time.Second, time.Minute
+	store, err := s3test.NewMemory()
+	if err != nil {
+		return nil, err
+	}
+	server := httptest.NewServer(store)
+	defer server.Close()
+	defer l.stopServers() // before the store
+	c, err := l.startCluster(ctx, l.grove, 3)
+	if err == nil {
+		_, err = administer(ctx, c, archiveRoutes+"config", bucketAt(server.URL))
+	}
+	if err == nil {
+		err = sleep(ctx, settling)
+	}
+	if err != nil {
+		return nil, err
 	}
 	before := store.CountAfter("")
-	share, err := shareOfCore(ctx, c, 2*period)
-	t.add(fmt.Sprintf("objects that an idle cluster writes to S3 in %v", 2*period), count(store.CountAfter("")-before))
-	t.add("its three nodes together use", fmt.Sprintf("%.2f %% of a core", 100*share))
-	return err
+	share, err := shareOfCore(ctx, c, period)
+	t := &table{
+		header:  []string{"three idle nodes with an archive in S3", "result"},
+		caption: fmt.Sprintf("The period of %v begins %v after the last request.", period, settling),
+	}
+	t.add("objects written", count(store.CountAfter("")-before))
+	t.add("processor time of all nodes", fmt.Sprintf("%.2f %% of a core", 100*share))
+	return t, err
 }
 
 // addCatchUp pauses a standby while the primary writes at full speed, and times its replay of those writes.

@@ -29,7 +29,7 @@ type experiment struct {
 }
 
 // longExperiments run only if the caller names them.
-var longExperiments = []string{"elections", "size", "identities", "customers"}
+var longExperiments = []string{"elections", "size", "identities", "customers", "idle-archive"}
 
 const performancePage = "docs/performance.md"
 
@@ -53,6 +53,7 @@ var experiments = []experiment{
 	{"keys", performancePage, measureKeys},
 	{"customers", performancePage, measureCustomers},
 	{"archive", performancePage, measureArchive},
+	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},
