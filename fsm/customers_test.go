@@ -242,6 +242,7 @@ func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
 	c.Budgets = []budget.Limits{{Requests: 9}}
 	key := b.mustApply(c).Token
 	acme, other := map[string]string{"customer": "acme"}, map[string]string{"customer": "other"}
+	ofAcme := token.Account{Meta: acme}
 	const orphan = "auth/token/create-orphan"
 	tests := map[string]struct {
 		BatchToken
@@ -251,6 +252,7 @@ func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
 		"orphan with only default":        {BatchToken{Path: orphan, Policies: []string{"default"}}, false},
 		"orphan that names a customer":    {BatchToken{Path: "auth/token/create/r", Meta: other}, false},
 		"orphan that inherits a customer": {BatchToken{Path: orphan, Inherited: &token.Inherited{Meta: acme}}, false},
+		"orphan of a customer's key":      {BatchToken{Path: orphan, Login: token.Login{Account: ofAcme.Pack()}}, false},
 		"orphan in the budget":            {BatchToken{Path: orphan, Budget: key.Budget, Meta: acme}, false},
 		"child without the name":          {BatchToken{Parent: key.Accessor, Budget: key.Budget}, false},
 		"child with another name":         {BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: other}, false},
