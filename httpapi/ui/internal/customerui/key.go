@@ -47,7 +47,7 @@ func (f *issueForm) issue(c *page.Context) error {
 		return page.Errorf(http.StatusBadRequest, "This role has no plan, so its keys would belong to no customer.")
 	}
 	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: page.Path(createPath, f.Role), Body: map[string]any{
-		"display_name": f.Name, "meta": map[string]string{"customer": f.Customer},
+		"display_name": f.Name, "meta": map[string]string{"customer": f.Customer}, "require_customer_budget": true,
 	}})
 	if err != nil {
 		return err
