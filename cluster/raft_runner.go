@@ -139,6 +139,7 @@ func (rr *raftRunner) newRaft(
 		if err := log.TruncateReplaced(raftlog.Position{Index: kept[0].Index, Term: kept[0].Term}); err != nil {
 			return nil, err
 		}
+		snaps.SkipChecksum(*kept[0]) // repairLog has verified it, and the restore verifies a SHA-256
 	}
 	if err := rr.recovery.recoverCluster(c, store, snaps, trans); err != nil {
 		return nil, err

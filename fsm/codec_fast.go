@@ -349,30 +349,49 @@ func appendRow(dst []byte, kind RowKind, row any) ([]byte, error) {
 }
 
 // DecodeTokenRow decodes the body of a row of kind RowToken into row, whose texts share the memory
-// of body. It reuses the memory of the metadata and policies that row had. It needs no Restorer, so
-// that several goroutines can decode rows before Restorer.AddTokens adds them in order.
+// of body. It reuses the memory of the metadata and policies that row had.
 func DecodeTokenRow(body string, row *forest.TokenRow) error {
+	_, err := decodeTokenRow(body, row, new(cbor.SharedFields))
+	return err
+}
+
+// TokenRowDecoder decodes consecutive rows of kind RowToken, and skips the fields that a row repeats
+// from the previous one. It needs no Restorer, so several goroutines can decode rows before
+// Restorer.AddTokenBatch adds them in order. The zero value is ready for use.
+type TokenRowDecoder struct {
+	row    forest.TokenRow
+	shared cbor.SharedFields
+}
+
+// Decode returns the row in body, which is valid until the next call and must not be changed. It shares
+// the memory of this body and of earlier ones. repeated is the argument for forest.Batch.Append.
+func (d *TokenRowDecoder) Decode(body string) (row *forest.TokenRow, repeated bool, err error) {
+	repeated, err = decodeTokenRow(body, &d.row, &d.shared)
+	return &d.row, repeated, err
+}
+
+func decodeTokenRow(body string, row *forest.TokenRow, shared *cbor.SharedFields) (repeated bool, err error) {
 	r := cbor.NewReader(body)
-	if hasRecord := readTokenRow(&r, row); hasRecord && r.Done() {
-		return nil
+	if hasRecord, repeated := readTokenRow(&r, row, shared); hasRecord && r.Done() {
+		return repeated, nil
 	}
-	*row = forest.TokenRow{}
+	*row, *shared = forest.TokenRow{}, cbor.SharedFields{}
 	if err := decMode.Unmarshal([]byte(body), row); err != nil {
-		return fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
+		return false, fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
 	}
-	return nil
+	return false, nil
 }
 
 // readTokenRow overwrites row. It leaves row.Record as it is if the input has no record.
-func readTokenRow(r *cbor.Reader, row *forest.TokenRow) (hasRecord bool) {
-	*row = forest.TokenRow{Record: row.Record}
+func readTokenRow(r *cbor.Reader, row *forest.TokenRow, shared *cbor.SharedFields) (hasRecord, repeated bool) {
+	row.Seq, row.State, row.QueuePosition, row.PathQueuePosition = 0, 0, 0, 0
+	row.FormerParent, row.LastUsed = token.Hash{}, 0
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
 		case 1:
 			row.Seq = r.Uint(math.MaxUint64)
 		case 2:
-			r.Record(&row.Record)
-			hasRecord = true
+			hasRecord, repeated = true, r.NextRecord(&row.Record, shared)
 		case 3:
 			row.State = forest.State(r.Uint(math.MaxUint8))
 		case 4:
@@ -387,5 +406,5 @@ func readTokenRow(r *cbor.Reader, row *forest.TokenRow) (hasRecord bool) {
 			r.Fail()
 		}
 	}
-	return hasRecord
+	return hasRecord, repeated
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/cbor"
@@ -27,9 +28,44 @@ func TestTokenRow(t *testing.T) {
 			t.Fatalf("round %d: %+v is written as\n%x, %v, want\n%x", round, row, got, err, want)
 		}
 		fast := cbor.NewReader(string(want))
-		readTokenRow(&fast, &back)
+		readTokenRow(&fast, &back, new(cbor.SharedFields))
 		if !fast.Done() || !reflect.DeepEqual(back, row) {
 			t.Fatalf("round %d: %x is read as\n%+v, want\n%+v", round, want, back, row)
+		}
+	}
+}
+
+// TestTokenRowDecoder changes one field from row to row. It checks that the decoder notices each change,
+// and that it reports a repetition if and only if the field is not among the shared ones.
+func TestTokenRowDecoder(t *testing.T) {
+	t.Parallel()
+	own := []string{"Hash", "Accessor", "Parent", "Created", "UsesLeft", "Deadline", "Renewed", "LeaseTTL"}
+	r := rand.New(rand.NewPCG(7, 8))
+	var decoder TokenRowDecoder
+	var row forest.TokenRow
+	record := reflect.ValueOf(&row.Record).Elem()
+	for round := range inputSize(300, 3000) {
+		i := r.IntN(record.NumField())
+		name, field := record.Type().Field(i).Name, record.Field(i)
+		before := field.Interface()
+		if field.SetZero(); r.IntN(3) > 0 {
+			randomize(field, r)
+		}
+		row = forest.TokenRow{
+			Seq: uint64(round), Record: row.Record, QueuePosition: r.Uint64N(2), PathQueuePosition: r.Uint64N(2),
+			FormerParent: token.Hash{byte(r.IntN(2))}, LastUsed: forest.UnixSeconds(r.IntN(2)),
+		}
+		body, err := appendTokenRow(nil, &row)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, repeated, err := decoder.Decode(string(body))
+		if err != nil || !reflect.DeepEqual(*got, row) {
+			t.Fatalf("round %d, new %s: got\n%+v, %v, want\n%+v", round, name, got, err, row)
+		}
+		want := round > 0 && (slices.Contains(own, name) || reflect.DeepEqual(before, field.Interface()))
+		if repeated != want {
+			t.Fatalf("round %d, new %s: repeated is %v, want %v", round, name, repeated, want)
 		}
 	}
 }
@@ -70,7 +106,7 @@ func TestTokenRowRefuses(t *testing.T) {
 	}
 }
 
-// FuzzTokenRow checks that DecodeTokenRow agrees with the CBOR library on any input.
+// FuzzTokenRow checks that a TokenRowDecoder agrees with the CBOR library on any two consecutive rows.
 func FuzzTokenRow(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 20 {
@@ -81,18 +117,23 @@ func FuzzTokenRow(f *testing.F) {
 			f.Fatal(err)
 		}
 		if len(body) < 4096 {
-			f.Add(body)
+			f.Add(body, body)
+			f.Add(body, body[:len(body)-1])
+			f.Add(body[:len(body)-1], body)
 		}
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		var got, want forest.TokenRow
-		err := DecodeTokenRow(string(body), &got)
-		wantErr := decMode.Unmarshal(body, &want)
-		if (err == nil) != (wantErr == nil) {
-			t.Fatalf("%x: %v, the library says %v", body, err, wantErr)
-		}
-		if err == nil && !reflect.DeepEqual(got, want) {
-			t.Errorf("%x is read as\n%+v, want\n%+v", body, got, want)
+	f.Fuzz(func(t *testing.T, first, second []byte) {
+		var decoder TokenRowDecoder
+		for _, body := range [][]byte{first, second} {
+			var want forest.TokenRow
+			got, _, err := decoder.Decode(string(body))
+			wantErr := decMode.Unmarshal(body, &want)
+			if (err == nil) != (wantErr == nil) {
+				t.Fatalf("%x: %v, the library says %v", body, err, wantErr)
+			}
+			if err == nil && !reflect.DeepEqual(*got, want) {
+				t.Errorf("%x is read as\n%+v, want\n%+v", body, *got, want)
+			}
 		}
 	})
 }

@@ -52,12 +52,21 @@ func (r *Restorer) Add(kind RowKind, body []byte) error {
 	return nil
 }
 
-// AddTokens adds decoded rows of kind RowToken. It keeps no reference to them or their texts.
+// AddTokens adds decoded rows of kind RowToken. Their memory may be reused afterwards.
 func (r *Restorer) AddTokens(rows []forest.TokenRow) error {
+	return r.addTokens(func() error { return r.forest.Add(rows...) })
+}
+
+// AddTokenBatch is AddTokens for rows that another goroutine may have prepared. It empties the batch.
+func (r *Restorer) AddTokenBatch(batch *forest.Batch) error {
+	return r.addTokens(func() error { return r.forest.AddBatch(batch) })
+}
+
+func (r *Restorer) addTokens(add func() error) error {
 	if err := r.checkOrder(RowToken); err != nil {
 		return err
 	}
-	if err := r.forest.Add(rows...); err != nil {
+	if err := add(); err != nil {
 		return fmt.Errorf("snapshot row of kind %d: %w", RowToken, err)
 	}
 	return nil

@@ -1,9 +1,9 @@
 package snapshot
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"sync"
 	"unsafe"
 
@@ -15,11 +15,13 @@ import (
 
 // block is a decoded block. If its framing is damaged, it holds the preceding rows and the error.
 type block struct {
-	plain []byte
-	rows  []row
-	err   error
-	// tokens holds the decoded bodies of the token rows, up to the one that tokenErr describes.
-	tokens   []forest.TokenRow
+	compressed bytes.Buffer
+	plain      []byte
+	rows       []row
+	err        error
+	// tokens holds the token rows of a block that is being restored, up to the one that tokenErr
+	// describes.
+	tokens   forest.Batch
 	tokenErr error
 }
 
@@ -53,21 +55,23 @@ func (p *blockPool) put(b *block) {
 	p.free = append(p.free, b)
 }
 
-// decode overwrites b with the rows of a compressed block.
-func (b *block) decode(z *zstd.Decoder, compressed []byte) {
+// decode overwrites b with the rows of a compressed block. It keeps the tokens only for a restore.
+func (b *block) decode(z *zstd.Decoder, compressed []byte, restore bool) {
 	var err error
 	if b.plain, err = z.DecodeAll(compressed, b.plain[:0]); err != nil {
 		*b = block{err: fmt.Errorf("%w: block: %w", ErrCorrupt, err)}
 		return
 	}
-	b.decodeRows()
+	b.decodeRows(restore)
 }
 
 // decodeRows splits b.plain into rows and decodes the token rows.
-func (b *block) decodeRows() {
-	b.rows, b.tokens = b.rows[:0], b.tokens[:0]
+func (b *block) decodeRows(restore bool) {
+	b.rows = b.rows[:0]
+	b.tokens.Reset()
 	b.err = b.splitRows()
-	b.tokenErr = b.decodeTokens()
+	b.tokenErr = b.decodeTokens(restore)
+	b.tokens.AllocatePages(prefault)
 }
 
 // splitRows finds the rows of b.plain. Their texts share its memory, so they are valid only until b is
@@ -86,15 +90,17 @@ func (b *block) splitRows() error {
 	return nil
 }
 
-func (b *block) decodeTokens() error {
+func (b *block) decodeTokens(restore bool) error {
+	var decoder fsm.TokenRowDecoder
 	for _, r := range b.rows {
 		if r.kind != fsm.RowToken {
 			continue
 		}
-		n := len(b.tokens)
-		b.tokens = slices.Grow(b.tokens, 1)[:n+1] // keeps the memory of an earlier row
-		if err := fsm.DecodeTokenRow(r.body, &b.tokens[n]); err != nil {
-			b.tokens = b.tokens[:n]
+		token, repeated, err := decoder.Decode(r.body)
+		if err == nil && restore {
+			err = b.tokens.Append(token, repeated)
+		}
+		if err != nil {
 			return err
 		}
 	}

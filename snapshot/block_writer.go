@@ -86,7 +86,7 @@ func (w *blockWriter) compress(b *outgoingBlock) error {
 
 	decoded := w.pool.get()
 	defer w.pool.put(decoded)
-	decoded.decode(w.decoder, b.frame[4:])
+	decoded.decode(w.decoder, b.frame[4:], false)
 	err := cmp.Or(decoded.err, decoded.tokenErr)
 	if err == nil && !bytes.Equal(decoded.plain, b.rows) {
 		err = errors.New("a block decompresses to other rows")

@@ -43,9 +43,12 @@
 //     good one, and Raft would compact the log.
 //   - One goroutine encodes the rows, so the blocks are the same for any number of processors.
 //     Others compress and verify them.
-//   - Rows are inserted by one goroutine, because the lists of siblings and paths follow the order
-//     of the rows. Decompression and decoding run ahead in others. Check is the only protection
-//     against a state written by a faulty build, and its parts run concurrently.
+//   - Rows are linked by one goroutine, because the lists of siblings and paths follow the order
+//     of the rows. Others run ahead: they decompress, decode, encode the properties, and allocate
+//     the memory. Check is the only protection against a state written by a faulty build, and its
+//     parts run concurrently.
+//   - Every token row repeats its properties. Compression removes the repetition from the file, and
+//     the decoder skips the fields that equal those of the previous row.
 //   - The fixtures in testdata are kept forever, one set for each version of the format.
 //     scripts/golden adds missing ones and never rewrites a .snap file.
 package snapshot

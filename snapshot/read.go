@@ -15,7 +15,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/forest"
 )
 
 // ErrCorrupt is wrapped by every error about a file that is damaged, truncated or not a snapshot.
@@ -76,19 +75,6 @@ func ReadInfo(r io.Reader) (Info, *fsm.Machine, error) {
 	return info, m, nil
 }
 
-// rowSink receives the rows of a snapshot in their order. It must copy the texts of a token that it
-// keeps, because the next block overwrites them.
-type rowSink interface {
-	Add(kind fsm.RowKind, body []byte) error
-	AddTokens(rows []forest.TokenRow) error
-}
-
-// discardRows is a rowSink that accepts every row.
-type discardRows struct{}
-
-func (discardRows) Add(fsm.RowKind, []byte) error     { return nil }
-func (discardRows) AddTokens([]forest.TokenRow) error { return nil }
-
 // runConcurrently runs checks in parallel and returns the first error in list order.
 func runConcurrently(checks []func() error) error {
 	errs := make([]error, len(checks))
@@ -112,18 +98,18 @@ func runConcurrently(checks []func() error) error {
 
 // Inspect verifies a snapshot's checksums without restoring it.
 func Inspect(r io.Reader) (Info, error) {
-	return scanRows(r, discardRows{})
+	return scanRows(r, nil)
 }
 
-// scanRows passes the rows of a snapshot to sink.
-func scanRows(r io.Reader, sink rowSink) (Info, error) {
+// scanRows passes the rows of a snapshot to restorer. If that is nil, it only counts them.
+func scanRows(r io.Reader, restorer *fsm.Restorer) (Info, error) {
 	z, err := newDecoder()
 	if err != nil {
 		return Info{}, err
 	}
 	defer z.Close()
 	r = Unpack(r)
-	s := scanner{file: r, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: sink}
+	s := scanner{file: r, sum: sha256.New(), info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: restorer}
 	s.in = io.TeeReader(r, s.sum)
 	if err := s.header(); err != nil {
 		return s.info, err
@@ -149,8 +135,9 @@ type scanner struct {
 	in   io.Reader // reads file and writes to sum
 	sum  hash.Hash
 	info Info
-	sink rowSink
 	pool blockPool
+
+	restorer *fsm.Restorer // may be nil
 }
 
 // blocks reads blocks up to the end mark or an error, and decodes each in its own goroutine. It
@@ -161,8 +148,9 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 	wg.Go(func() {
 		defer close(out)
 		for more := true; more; {
-			compressed, err := s.block()
-			if compressed == nil && err == nil {
+			next := s.pool.get()
+			found, err := s.block(&next.compressed)
+			if !found && err == nil {
 				return
 			}
 			more = err == nil
@@ -177,19 +165,17 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 				continue
 			}
 			wg.Go(func() {
-				decoded := s.pool.get()
-				decoded.decode(z, compressed)
-				b <- decoded
+				next.decode(z, next.compressed.Bytes(), s.restorer != nil)
+				b <- next
 			})
 		}
 	})
 	return out
 }
 
-// useRows passes the rows of a block to the sink and counts them. The rows of a newer release are
+// useRows passes the rows of a block to the restorer and counts them. The rows of a newer release are
 // only counted.
 func (s *scanner) useRows(b *block) error {
-	tokens := b.tokens
 	for rows := b.rows; len(rows) > 0; {
 		kind, n := rows[0].kind, 1
 		for kind == fsm.RowToken && n < len(rows) && rows[n].kind == kind {
@@ -201,12 +187,15 @@ func (s *scanner) useRows(b *block) error {
 		}
 		switch {
 		case err != nil || s.info.newer():
-		case kind != fsm.RowToken:
-			err = s.sink.Add(kind, []byte(rows[0].body))
-		case n > len(tokens):
+		case kind == fsm.RowToken && b.tokenErr != nil:
 			err = b.tokenErr
+		case s.restorer == nil:
+		case kind == fsm.RowToken:
+			// The batch has all tokens of the block. If other rows lie between them, the restorer
+			// refuses one of the following rows.
+			err = s.restorer.AddTokenBatch(&b.tokens)
 		default:
-			err, tokens = s.sink.AddTokens(tokens[:n]), tokens[n:]
+			err = s.restorer.Add(kind, []byte(rows[0].body))
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -219,13 +208,20 @@ func (s *scanner) useRows(b *block) error {
 }
 
 func (s *scanner) read(part string, n int) ([]byte, error) {
-	// The length may be corrupt, so the buffer grows only as data arrives.
 	var b bytes.Buffer
+	err := s.readInto(&b, part, n)
+	return b.Bytes(), err
+}
+
+// readInto overwrites b with the next n bytes.
+func (s *scanner) readInto(b *bytes.Buffer, part string, n int) error {
+	b.Reset()
+	// The length may be corrupt, so the buffer grows only as data arrives.
 	b.Grow(min(n, blockSize) + bytes.MinRead)
-	if _, err := io.CopyN(&b, s.in, int64(n)); err != nil {
-		return nil, readError(part, err)
+	if _, err := io.CopyN(b, s.in, int64(n)); err != nil {
+		return readError(part, err)
 	}
-	return b.Bytes(), nil
+	return nil
 }
 
 // readError classifies a failure to read part. A truncated file is corrupt; an I/O error is not.
@@ -255,20 +251,20 @@ func (s *scanner) header() error {
 	return nil
 }
 
-// block reads one compressed block. It returns nil at the end mark.
-func (s *scanner) block() ([]byte, error) {
+// block overwrites compressed with the next block. It returns false at the end mark.
+func (s *scanner) block(compressed *bytes.Buffer) (found bool, err error) {
 	b, err := s.read("block length", 4)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	size := binary.BigEndian.Uint32(b)
 	if size == 0 {
-		return nil, nil
+		return false, nil
 	}
 	if size > maxBlock {
-		return nil, fmt.Errorf("%w: block of %d bytes, at most %d", ErrCorrupt, size, maxBlock)
+		return false, fmt.Errorf("%w: block of %d bytes, at most %d", ErrCorrupt, size, maxBlock)
 	}
-	return s.read("block", int(size))
+	return true, s.readInto(compressed, "block", int(size))
 }
 
 func (s *scanner) trailer() error {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -77,11 +75,7 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatal("the sample does not fill a block")
 			}
 			fast := wantRoundTrip(t, iotest.OneByteReader(bytes.NewReader(file)), file)
-			restorer := fsm.NewRestorer()
-			if _, err := scanRows(bytes.NewReader(file), tokenByToken{restorer}); err != nil {
-				t.Fatal(err)
-			}
-			slow, err := restorer.Finish()
+			slow, err := m.Freeze().Thaw()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,38 +86,50 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// tokenByToken is a rowSink that adds each token in a call of its own.
-type tokenByToken struct{ *fsm.Restorer }
-
-func (s tokenByToken) AddTokens(rows []forest.TokenRow) error {
-	for i := range rows {
-		if err := s.Restorer.AddTokens(rows[i : i+1]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // decodeRows returns the block of uncompressed rows.
 func decodeRows(plain []byte) *block {
 	b := &block{plain: plain}
-	b.decodeRows()
+	b.decodeRows(true)
 	return b
 }
 
-// TestReusedBlockKeepsNothing decodes rows into a block that held other rows in the same places.
+// TestReusedBlockKeepsNothing restores rows from a block that held other rows in the same places.
 func TestReusedBlockKeepsNothing(t *testing.T) {
 	t.Parallel()
-	rows := decodeRows(firstBlock(t, writeSnapshot(t, sample(t, 40).machine))).rows
-	reused := decodeRows(joinRows(rows))
+	m := sample(t, 40).machine
+	rows := decodeRows(firstBlock(t, writeSnapshot(t, m))).rows
+	others := slices.Clone(rows)
 	for range 7 {
-		rows = slices.Concat(rows[len(rows)-3:], rows[:len(rows)-3])
+		others = slices.Concat(others[len(others)-3:], others[:len(others)-3])
+		slices.Reverse(others)
+		reused := decodeRows(joinRows(others))
 		reused.plain = joinRows(rows)
-		reused.decodeRows()
-		if want := decodeRows(joinRows(rows)).tokens; !reflect.DeepEqual(reused.tokens, want) {
-			t.Fatalf("got %v, want %v", reused.tokens, want)
+		reused.decodeRows(true)
+		s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: fsm.NewRestorer()}
+		if err := s.useRows(reused); err != nil {
+			t.Fatal(err)
 		}
-		slices.Reverse(rows)
+		restored, err := s.restorer.Finish()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := mustDigest(t, restored), mustDigest(t, m); got != want {
+			t.Fatalf("digest %x, want %x", got, want)
+		}
+	}
+}
+
+// TestRowBetweenTokensIsRefused checks the order of rows within a block, whose tokens are added together.
+func TestRowBetweenTokensIsRefused(t *testing.T) {
+	t.Parallel()
+	rows := decodeRows(firstBlock(t, writeSnapshot(t, sample(t, 10).machine))).rows
+	first := slices.IndexFunc(rows, func(r row) bool { return r.kind == fsm.RowToken })
+	for _, other := range []row{rows[first-1], rows[len(rows)-1]} {
+		bad := slices.Insert(slices.Clone(rows), first+1, other)
+		s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: fsm.NewRestorer()}
+		if err := s.useRows(decodeRows(joinRows(bad))); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("a row of kind %d between tokens: %v, want ErrCorrupt", other.kind, err)
+		}
 	}
 }
 
@@ -148,7 +154,7 @@ func TestStateKeepsNoMemoryOfABlock(t *testing.T) {
 			t.Fatal(err)
 		}
 		digest, restorer := sha256.Sum256(plain.Bytes()), fsm.NewRestorer()
-		s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: restorer}
+		s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: restorer}
 		if err := s.useRows(decodeRows(plain.Bytes())); err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +226,7 @@ func TestDamagedRowsAreRefused(t *testing.T) {
 			bad := slices.Clone(whole.rows)
 			bad[i].body = body
 			restorer := fsm.NewRestorer()
-			s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: restorer}
+			s := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: restorer}
 			if err := s.useRows(decodeRows(joinRows(bad))); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("row %d, %s: %v, want ErrCorrupt", i, name, err)
 			}
@@ -409,7 +415,7 @@ func FuzzRows(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rows []byte) {
 		// Rows decoded in advance and rows decoded by the Restorer must agree.
 		fast, slow := fsm.NewRestorer(), fsm.NewRestorer()
-		ahead := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, sink: fast}
+		ahead := scanner{info: Info{ByKind: map[fsm.RowKind]uint64{}}, restorer: fast}
 		b := decodeRows(rows)
 		err, err2 := ahead.useRows(b), b.err
 		if ahead.info.newer() {

@@ -118,10 +118,7 @@ func writeSnapshot(dir string, meta raft.SnapshotMeta, state io.Reader, key seal
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	b, err := json.Marshal(struct {
-		raft.SnapshotMeta
-		CRC []byte
-	}{meta, crc.Sum(nil)})
+	b, err := json.Marshal(libraryMeta{meta, crc.Sum(nil)})
 	if err != nil {
 		return err
 	}

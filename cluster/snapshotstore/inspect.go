@@ -44,6 +44,11 @@ func Inspect(dataDir string, key seal.DiskKey, log hclog.Logger) (*Inspection, e
 	}
 	found, failures := &Inspection{dataDir: dataDir}, map[string]error{}
 	for _, meta := range listed { // the latest first
+		verified, err := verifyState(filepath.Join(store.dir, meta.ID))
+		if failures[meta.ID] = err; err != nil {
+			continue
+		}
+		store.SkipChecksum(verified)
 		own, content, err := store.Open(meta.ID)
 		if failures[meta.ID] = err; err != nil {
 			continue

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -33,6 +34,8 @@ type Store struct {
 	*raft.FileSnapshotStore
 	dir string // the folder of the snapshots
 	key seal.DiskKey
+
+	verified atomic.Pointer[raft.SnapshotMeta] // see SkipChecksum
 }
 
 const (
@@ -50,7 +53,7 @@ func Open(dataDir string, keep int, key seal.DiskKey, log hclog.Logger) (*Store,
 	if err != nil {
 		return nil, fmt.Errorf("opening snapshots: %w", err)
 	}
-	return &Store{files, folder(dataDir), key}, nil
+	return &Store{FileSnapshotStore: files, dir: folder(dataDir), key: key}, nil
 }
 
 // Create implements raft.SnapshotStore.
@@ -97,9 +100,26 @@ func checksumOf(meta raft.SnapshotMeta) (string, error) {
 	return fmt.Sprintf("%08x", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))), err
 }
 
+// SkipChecksum makes the next Open skip the library's checksum, which reads the whole state, if it opens
+// that snapshot. The caller knows that the checksum was just verified.
+func (s *Store) SkipChecksum(meta raft.SnapshotMeta) { s.verified.Store(&meta) }
+
+// openFile opens the file with the state of a snapshot.
+func (s *Store) openFile(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta := s.verified.Swap(nil)
+	if meta == nil || meta.ID != id {
+		return s.FileSnapshotStore.Open(id)
+	}
+	f, err := os.Open(filepath.Join(s.dir, id, "state.bin"))
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, f, nil
+}
+
 // Open implements raft.SnapshotStore.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, content, err := s.FileSnapshotStore.Open(id)
+	meta, content, err := s.openFile(id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -107,7 +127,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, errors.Join(err, content.Close())
 	}
 	if !s.key.IsZero() {
-		content.Close() // the library has verified the file, but its reader cannot seek
+		content.Close() // the library's reader cannot seek
 		state, err := openState(filepath.Join(s.dir, id), *meta, s.key)
 		if err != nil {
 			return nil, nil, err

@@ -1,6 +1,7 @@
 package cbor
 
 import (
+	"encoding/binary"
 	"math"
 	"time"
 
@@ -47,8 +48,15 @@ func (r *Reader) head(major byte) uint64 {
 		return 0
 	}
 	var n uint64
-	for _, c := range []byte(r.s[1 : 1+size]) {
-		n = n<<8 | uint64(c)
+	switch argument := r.s[1:]; size {
+	case 1:
+		n = uint64(argument[0])
+	case 2:
+		n = uint64(binary.BigEndian.Uint16([]byte(argument[:2])))
+	case 4:
+		n = uint64(binary.BigEndian.Uint32([]byte(argument[:4])))
+	default:
+		n = binary.BigEndian.Uint64([]byte(argument[:8]))
 	}
 	r.s = r.s[1+size:]
 	if n < 24 || (size > 1 && n>>(4*size) == 0) {

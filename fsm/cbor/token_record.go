@@ -47,10 +47,15 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 }
 
 // Record reads a token record. It overwrites rec, and reuses the memory of its metadata and policies.
-func (r *Reader) Record(rec *token.Record) {
+func (r *Reader) Record(rec *token.Record) { r.record(rec, nil) }
+
+// record implements Record. It adds the fields to shared, unless that is nil.
+func (r *Reader) record(rec *token.Record, shared *SharedFields) {
 	meta, policies := rec.Meta, rec.Policies
 	*rec = token.Record{}
-	for f := r.Fields(); r.Next(&f); {
+	f := r.Fields()
+	input := r.s
+	for start := 0; r.Next(&f); start = len(input) - len(r.s) {
 		switch f.Key {
 		case 1:
 			r.Hash(&rec.Hash)
@@ -110,6 +115,9 @@ func (r *Reader) Record(rec *token.Record) {
 			rec.FullName = r.Text()
 		default:
 			r.ok = false
+		}
+		if shared != nil {
+			shared.add(f.Key, input, start, len(input)-len(r.s))
 		}
 	}
 }

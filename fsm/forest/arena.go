@@ -52,12 +52,17 @@ func (a *arena[T]) edit(i uint32) *T {
 	return &a.pages[p][i%pageSize]
 }
 
+// addPage appends an empty page.
+func (a *arena[T]) addPage(page *[pageSize]T) {
+	a.spare = append(a.spare, uint32(len(a.pages)))
+	a.pages = append(a.pages, page)
+	a.meta = append(a.meta, pageMeta{since: a.round})
+}
+
 // alloc returns the index of a new zero item.
 func (a *arena[T]) alloc() uint32 {
 	if len(a.spare) == 0 {
-		a.spare = append(a.spare, uint32(len(a.pages)))
-		a.pages = append(a.pages, nil)
-		a.meta = append(a.meta, pageMeta{})
+		a.addPage(new([pageSize]T))
 	}
 	p := a.spare[len(a.spare)-1]
 	m := &a.meta[p]

@@ -19,7 +19,6 @@ func appendBudget(b []byte, id token.BudgetID) []byte {
 	if id == 0 {
 		return b
 	}
-	b[0] |= flagBudget
 	return binary.BigEndian.AppendUint64(b, uint64(id))
 }
 

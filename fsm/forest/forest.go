@@ -67,7 +67,12 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 		return 0, err
 	}
 	f.queue.revokePathIfCovered(rec.Path)
-	r := f.addNode(rec, f.nextSeq, Active, f.paths.acquire(rec.Path))
+	r, n, d := f.nodes.add()
+	n.copyFrom(rec, d, f.nextSeq, Active)
+	f.setProperties(r, rec)
+	f.index.add(r)
+	f.paths.addToken(f.paths.acquire(rec.Path), r)
+	f.deadlines.set(r, rec.Deadline)
 	f.nextSeq++
 	f.countInBudget(r, 1)
 	if parent != 0 {
@@ -87,23 +92,14 @@ func (f *Forest) checkInsert(rec *token.Record) error {
 		return ErrDuplicateHash
 	case f.FindAccessor(rec.Accessor) != 0:
 		return ErrDuplicateAccessor
-	case f.nodes.size() >= maxTokens && len(f.nodes.spare) == 0:
+	case f.full():
 		return ErrFull
 	}
 	return nil
 }
 
-// addNode creates a node without a parent and adds it to all indexes.
-func (f *Forest) addNode(rec *token.Record, seq uint64, state State, path uint32) Ref {
-	r := f.nodes.add(rec, seq, state)
-	f.setProperties(r, rec)
-	f.index.add(r)
-	f.paths.addToken(path, r)
-	if state == Active {
-		f.deadlines.set(r, rec.Deadline)
-	}
-	return r
-}
+// full reports whether a further token would get a Ref that is too large.
+func (f *Forest) full() bool { return f.nodes.size() >= maxTokens && len(f.nodes.spare) == 0 }
 
 // setProperties interns the properties of rec for r. The caller releases the former ones.
 func (f *Forest) setProperties(r Ref, rec *token.Record) {
@@ -235,6 +231,9 @@ func (x *tokenIndex) accessorHash(r Ref) uint64 {
 	return maphash.Bytes(x.seed, x.nodes.detail(r).accessor[:n.accessLen])
 }
 
+// sameHash reports whether two tokens have the same hash.
+func (x *tokenIndex) sameHash(a, b Ref) bool { return x.nodes.detail(a).hash == x.nodes.detail(b).hash }
+
 // sameAccessor reports whether two tokens have the same accessor.
 func (x *tokenIndex) sameAccessor(a, b Ref) bool {
 	m, n := x.nodes.get(a), x.nodes.get(b)
@@ -250,15 +249,30 @@ func (x *tokenIndex) reserve(n uint64) {
 	x.byAccessor.reserve(int(n))
 }
 
-// prefetchRows prepares the insertion of at most prefetchGroup rows.
-func (x *tokenIndex) prefetchRows(rows []TokenRow) {
-	var hashes, accessors [prefetchGroup]uint64
+// keyHashes are the hashes of a group of tokens in both indexes.
+type keyHashes struct{ byHash, byAccessor [prefetchGroup]uint64 }
+
+// prefetchRows computes the hashes of at most prefetchGroup rows, and prepares their insertion.
+func (x *tokenIndex) prefetchRows(rows []batchRow, to *keyHashes) {
 	for i := range rows {
-		hashes[i] = maphash.Bytes(x.seed, rows[i].Record.Hash[:])
-		accessors[i] = maphash.String(x.seed, string(rows[i].Record.Accessor))
+		to.byHash[i] = maphash.Bytes(x.seed, rows[i].detail.hash[:])
+		to.byAccessor[i] = maphash.String(x.seed, string(rows[i].accessor))
 	}
-	x.byHash.prefetch(hashes[:len(rows)])
-	x.byAccessor.prefetch(accessors[:len(rows)])
+	x.byHash.prefetch(to.byHash[:len(rows)])
+	x.byAccessor.prefetch(to.byAccessor[:len(rows)])
+}
+
+// addUnique is add for a token whose hashes are known. It refuses a duplicate hash or accessor.
+func (x *tokenIndex) addUnique(r Ref, byHash, byAccessor uint64) error {
+	if x.byHash.find(byHash, func(i uint32) bool { return x.sameHash(Ref(i), r) }) != 0 {
+		return ErrDuplicateHash
+	}
+	if x.byAccessor.find(byAccessor, func(i uint32) bool { return x.sameAccessor(Ref(i), r) }) != 0 {
+		return ErrDuplicateAccessor
+	}
+	x.byHash.add(byHash, uint32(r))
+	x.byAccessor.add(byAccessor, uint32(r))
+	return nil
 }
 
 // Find returns the token with hash h, dead or alive, or 0.

@@ -3,6 +3,7 @@ package forest
 import (
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // The index is an extendible hash table of item numbers: a directory, indexed by the
@@ -193,16 +194,27 @@ func (x *index) split(s *shard, h uint64) {
 	}
 }
 
-// reserve splits the shards for n items in advance, while there are few items to move.
+// reserve rebuilds the index with enough shards for n items, while there are few items to move.
 func (x *index) reserve(n int) {
-	for h := uint64(0); ; {
-		s := x.dir[x.at(h)]
-		if n>>s.depth > shardReserved {
-			x.split(s, h)
-			continue
-		}
-		if h += 1 << (64 - s.depth); h == 0 {
-			return
+	depth := uint(0)
+	for n>>depth > shardReserved {
+		depth++
+	}
+	if depth <= x.depth {
+		return
+	}
+	former := slices.Compact(x.dir)
+	x.dir, x.depth, x.count = make([]*shard, 1<<depth), depth, 0
+	for i := range x.dir {
+		x.dir[i] = &shard{depth: uint16(depth)}
+		// If the first access to new memory is a read, the first write causes a second page fault.
+		clear(x.dir[i].items[:])
+	}
+	for _, s := range former {
+		for i, item := range s.items {
+			if s.tags[i] > tagDeleted {
+				x.add(x.hash(item), item)
+			}
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (f *Forest) Checks() []func() error {
 
 // checkHashes verifies that the hash index finds exactly the existing tokens.
 func (f *Forest) checkHashes() error {
-	same := func(a, b uint32) bool { return f.nodes.detail(Ref(a)).hash == f.nodes.detail(Ref(b)).hash }
+	same := func(a, b uint32) bool { return f.index.sameHash(Ref(a), Ref(b)) }
 	if r := Ref(f.index.byHash.firstMissing(f.nodes.all, same)); r != 0 {
 		return fmt.Errorf("token %s is not found by its hash", f.nodes.detail(r).hash)
 	}
@@ -75,16 +75,23 @@ func (f *Forest) checkAccessors() error {
 
 // checkNumbers verifies that creation numbers are unique and below that of the next token.
 func (f *Forest) checkNumbers() error {
-	seqs := make([]uint64, 0, f.Len())
+	count, last, ascending := 0, uint64(0), true
 	for r := range f.Walk {
 		n := f.nodes.get(r)
 		if n.seq == 0 || n.seq >= f.nextSeq {
 			return fmt.Errorf("token %s has number %d, the next is %d", f.nodes.detail(r).hash, n.seq, f.nextSeq)
 		}
-		seqs = append(seqs, n.seq)
+		count, last, ascending = count+1, n.seq, ascending && n.seq > last
 	}
-	if len(seqs) != f.Len() {
-		return fmt.Errorf("%d tokens, %d in memory", f.Len(), len(seqs))
+	if count != f.Len() {
+		return fmt.Errorf("%d tokens, %d in memory", f.Len(), count)
+	}
+	if ascending { // as after a restore
+		return nil
+	}
+	seqs := make([]uint64, 0, count)
+	for r := range f.Walk {
+		seqs = append(seqs, f.nodes.get(r).seq)
 	}
 	slices.Sort(seqs)
 	for i := 1; i < len(seqs); i++ {

@@ -101,10 +101,14 @@ func (t *nodeTable) detail(r Ref) *detail { return t.details.at(uint32(r)) }
 // mutableDetail returns the detail for writing. The pointer is valid until the next freeze.
 func (t *nodeTable) mutableDetail(r Ref) *detail { return t.details.edit(uint32(r)) }
 
-// add stores the fields of rec in a free slot. It sets no links, path or properties.
-func (t *nodeTable) add(rec *token.Record, seq uint64, state State) Ref {
+// add occupies a free slot, and returns its zero node and detail for writing.
+func (t *nodeTable) add() (Ref, *node, *detail) {
 	r := Ref(t.alloc())
-	n, d := t.mutable(r), t.details.edit(t.details.alloc())
+	return r, t.mutable(r), t.details.edit(t.details.alloc())
+}
+
+// copyFrom stores the fields of rec in a zero node and detail. It sets no links, path or properties.
+func (n *node) copyFrom(rec *token.Record, d *detail, seq uint64, state State) {
 	n.seq, n.state, n.deadline = seq, state, rec.Deadline
 	n.flags.limited = rec.NumUses > 0
 	n.accessLen = longAccessor
@@ -113,7 +117,6 @@ func (t *nodeTable) add(rec *token.Record, seq uint64, state State) Ref {
 	}
 	d.hash, d.usesLeft = rec.Hash, rec.UsesLeft
 	d.terms = terms{created: rec.Created, renewed: rec.Renewed, leaseTTL: rec.LeaseTTL}
-	return r
 }
 
 // remove frees the slot of a token that is in no list.
@@ -122,7 +125,7 @@ func (t *nodeTable) remove(r Ref) {
 	t.details.free(uint32(r))
 }
 
-// copyTo is the inverse of nodeTable.add. It also sets the path.
+// copyTo is the inverse of copyFrom. It also sets the path.
 func (n *node) copyTo(rec *token.Record, d *detail, p *path, ttlOffset time.Duration) {
 	rec.Hash = d.hash
 	rec.Path = p.name

@@ -49,7 +49,7 @@ type propertyTable struct {
 	byText    index
 	seed      maphash.Seed
 	scratch   []byte
-	last      uint32 // the result of the last acquire, which may be free by now
+	last      uint32 // the result of the last intern, which may be free by now
 }
 
 // init prepares an empty table. The seed is random, like that of a Go map, so that an attacker
@@ -61,36 +61,48 @@ func (t *propertyTable) init() {
 	t.byText = newIndex(func(i uint32) uint64 { return maphash.String(t.seed, t.at(i).text) })
 }
 
-// acquire interns the properties of rec and increments their reference count. It omits the TTL, so
-// tokens that differ only in their TTLs share their properties. Large properties keep the TTL:
-// omitting it would change ExcessBytes, on which replicated results depend.
+// acquire interns the properties of rec and increments their reference count.
 func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
-	// A pair has at least two bytes. Sorting thousands of keys twice would delay all other writes.
-	if 2*len(rec.Meta) <= LargeProperties {
-		t.scratch = appendBudget(appendProperties(t.scratch[:0], rec, 0), rec.Budget)
-		ttlOmitted = len(t.scratch)+binary.MaxVarintLen64 <= LargeProperties
+	t.scratch, ttlOmitted = encodeProperties(t.scratch[:0], rec)
+	i = t.intern(t.scratch, func() bloomFilter { return labelsOf(rec) })
+	t.edit(i).tokens++
+	return i, ttlOmitted
+}
+
+// intern returns the properties with that encoding, and adds them if necessary. The caller increments
+// their reference count.
+func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
+	if t.has(t.last) && t.at(t.last).text == string(text) { // neighbors often share them
+		return t.last
 	}
-	if !ttlOmitted {
-		t.scratch = appendBudget(appendProperties(t.scratch[:0], rec, rec.TTL), rec.Budget)
-	}
-	if t.has(t.last) && t.at(t.last).text == string(t.scratch) { // neighbors often share them
-		t.edit(t.last).tokens++
-		return t.last, ttlOmitted
-	}
-	h := maphash.Bytes(t.seed, t.scratch)
-	i = t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(t.scratch) })
+	h := maphash.Bytes(t.seed, text)
+	i := t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(text) })
 	if i == 0 {
 		i = t.alloc()
 		p := t.edit(i)
-		*p = properties{text: string(t.scratch), labels: labelsOf(rec)}
+		*p = properties{text: string(text), labels: labels()}
 		p.index = newPropertyIndex(p)
-		t.textBytes += len(t.scratch) + p.index.size()
-		t.excess += excess(len(t.scratch))
+		t.textBytes += len(text) + p.index.size()
+		t.excess += excess(len(text))
 		t.byText.add(h, i)
 	}
-	t.edit(i).tokens++
 	t.last = i
-	return i, ttlOmitted
+	return i
+}
+
+// encodeProperties appends the properties of rec to b. It omits the TTL, so tokens that differ only in
+// their TTLs share their properties. Large properties keep the TTL: omitting it would change
+// ExcessBytes, on which replicated results depend.
+func encodeProperties(b []byte, rec *token.Record) (_ []byte, ttlOmitted bool) {
+	start := len(b)
+	// A pair has at least two bytes. Sorting thousands of keys twice would delay all other writes.
+	if 2*len(rec.Meta) <= LargeProperties {
+		b = appendBudget(appendProperties(b, rec, 0), rec.Budget)
+		if len(b)-start+binary.MaxVarintLen64 <= LargeProperties {
+			return b, true
+		}
+	}
+	return appendBudget(appendProperties(b[:start], rec, rec.TTL), rec.Budget), false
 }
 
 // release decrements the reference count and frees unused properties.
@@ -114,6 +126,7 @@ func (f *Forest) ExcessBytes() int { return f.properties.excess }
 func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags := bit(rec.Renewable)*flagRenewable | bit(rec.Settled)*flagSettled | bit(rec.Inherited != nil)*flagInherited
 	flags |= bit(rec.Limits != "") * flagLimits
+	flags |= bit(rec.Budget != 0) * flagBudget
 	flags |= bit(rec.Hint != "") * flagHint
 	flags |= bit(rec.TrackUsage) * flagTrackUsage
 	flags |= bit(rec.FullName != "") * flagFullName

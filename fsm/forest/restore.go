@@ -11,6 +11,7 @@ import (
 type Builder struct {
 	forest     *Forest
 	header     Header
+	batch      Batch                // of Add
 	last       uint64               // the creation number of the last row
 	lastParent Ref                  // caches the parent of the last row that had one
 	lastPath   uint32               // caches the last live path
@@ -27,7 +28,7 @@ const (
 	reserveFactor = 256
 )
 
-// NewBuilder returns an empty Builder. Call Header first, then Add for each row.
+// NewBuilder returns an empty Builder. Call Header first, then Add or AddBatch for all rows.
 func NewBuilder() *Builder {
 	return &Builder{
 		forest: New(), reserveAt: reserveAfter, positions: map[uint64]queueItem{}, dead: map[uint64]uint32{},
@@ -43,33 +44,41 @@ func (b *Builder) Header(h Header) error {
 	return nil
 }
 
-// Add adds the next rows. It keeps no reference to them or their texts.
+// Add adds the next rows. Their memory may be reused afterwards.
 func (b *Builder) Add(rows ...TokenRow) error {
-	for group := range slices.Chunk(rows, prefetchGroup) {
-		b.forest.index.prefetchRows(group)
+	for i := range rows {
+		if err := b.batch.Append(&rows[i], false); err != nil {
+			return err
+		}
+	}
+	return b.AddBatch(&b.batch)
+}
+
+// AddBatch adds the next rows, and empties the batch. After an error, the builder must not be used
+// again.
+func (b *Builder) AddBatch(batch *Batch) error {
+	defer batch.Reset()
+	var hashes keyHashes
+	for group := range slices.Chunk(batch.rows, prefetchGroup) {
+		b.forest.index.prefetchRows(group, &hashes)
 		for i := range group {
-			if err := b.add(&group[i]); err != nil {
-				return fmt.Errorf("token %d: %w", group[i].Seq, err)
+			if err := b.add(batch, &group[i], hashes.byHash[i], hashes.byAccessor[i]); err != nil {
+				return fmt.Errorf("token %d: %w", group[i].node.seq, err)
 			}
 		}
 	}
 	return nil
 }
 
-func (b *Builder) add(row *TokenRow) error {
-	rec := &row.Record
-	switch {
-	case row.Seq <= b.last || row.Seq >= b.header.NextSeq:
+// add stores a row of the batch, and links it into all lists and indexes.
+func (b *Builder) add(batch *Batch, row *batchRow, byHash, byAccessor uint64) error {
+	f := b.forest
+	if row.node.seq <= b.last || row.node.seq >= b.header.NextSeq {
 		return fmt.Errorf("comes after token %d, and the next new one is %d", b.last, b.header.NextSeq)
-	case row.State < Active || row.State > Orphaning:
-		return fmt.Errorf("unknown state %d", row.State)
-	case (row.State == Active) != (row.QueuePosition == 0):
-		return fmt.Errorf("state %d at place %d of the reclaim queue", row.State, row.QueuePosition)
-	case rec.UsesLeft > rec.NumUses:
-		return fmt.Errorf("%d of %d uses left", rec.UsesLeft, rec.NumUses)
 	}
-	if err := b.forest.checkInsert(rec); err != nil {
-		return err
+	b.last = row.node.seq
+	if f.full() {
+		return ErrFull
 	}
 	parent, err := b.parent(row)
 	if err != nil {
@@ -79,32 +88,46 @@ func (b *Builder) add(row *TokenRow) error {
 	if err != nil {
 		return err
 	}
-	r := b.forest.addNode(rec, row.Seq, row.State, path)
-	if parent != 0 {
-		b.forest.nodes.linkChild(parent, r)
+	r := b.store(batch, row)
+	if err := f.index.addUnique(r, byHash, byAccessor); err != nil {
+		return err
 	}
-	b.forest.owners.update(r, firstEntity(rec.Login))
-	b.forest.lastUses.set(r, row.LastUsed)
-	b.last = row.Seq
-	if uint64(b.forest.Len()) == b.reserveAt {
+	if uint64(f.Len()) == b.reserveAt {
 		b.reserveAt *= reserveFactor
-		b.forest.index.reserve(min(b.header.Tokens, b.reserveAt))
+		f.index.reserve(min(b.header.Tokens, b.reserveAt))
 	}
-	if row.QueuePosition != 0 {
-		return b.setQueuePosition(row.QueuePosition, tokenItem(r))
+	f.paths.addToken(path, r)
+	if parent != 0 {
+		f.nodes.linkChild(parent, r)
 	}
+	f.owners.update(r, batch.properties[row.node.properties].entity)
+	if row.node.state != Active {
+		return b.setQueuePosition(row.queuePosition, tokenItem(r))
+	}
+	f.deadlines.set(r, row.node.deadline)
 	return nil
 }
 
+// store copies a row and its properties into the forest.
+func (b *Builder) store(batch *Batch, row *batchRow) Ref {
+	f, p := b.forest, &batch.properties[row.node.properties]
+	if p.interned == 0 {
+		p.interned = f.properties.intern(batch.encodings[p.start:p.end], func() bloomFilter { return p.labels })
+	}
+	f.properties.edit(p.interned).tokens++
+	batch.supplyPage(&f.nodes)
+	r, n, d := f.nodes.add()
+	*n, *d = row.node, row.detail
+	n.properties = p.interned
+	f.ttlOffsets.set(r, row.ttlOffset)
+	f.lastUses.set(r, row.lastUsed)
+	return r
+}
+
 // parent returns the parent or former parent of row, 0 if there is none.
-func (b *Builder) parent(row *TokenRow) (Ref, error) {
-	h, orphan := row.Record.Parent, !row.FormerParent.IsZero()
-	switch {
-	case orphan && !h.IsZero():
-		return 0, errors.New("has a parent and a former parent")
-	case orphan:
-		h = row.FormerParent
-	case h.IsZero():
+func (b *Builder) parent(row *batchRow) (Ref, error) {
+	h := row.parent
+	if h.IsZero() {
 		return 0, nil
 	}
 	if b.lastParent == 0 || b.forest.nodes.detail(b.lastParent).hash != h {
@@ -114,30 +137,30 @@ func (b *Builder) parent(row *TokenRow) (Ref, error) {
 	if p == 0 {
 		return 0, fmt.Errorf("its parent %s is not among those before it", h)
 	}
-	if (b.forest.nodes.get(p).state == Orphaning) != orphan {
+	if (b.forest.nodes.get(p).state == Orphaning) != row.orphan {
 		return 0, fmt.Errorf("its parent %s is in state %d", h, b.forest.nodes.get(p).state)
 	}
 	return p, nil
 }
 
 // path returns the path of row, which may be a dead one.
-func (b *Builder) path(row *TokenRow) (uint32, error) {
-	if row.PathQueuePosition == 0 {
-		if b.lastPath == 0 || b.forest.paths.at(b.lastPath).name != row.Record.Path {
-			b.lastPath = b.forest.paths.acquire(row.Record.Path)
+func (b *Builder) path(row *batchRow) (uint32, error) {
+	if row.pathQueuePosition == 0 {
+		if b.lastPath == 0 || b.forest.paths.at(b.lastPath).name != row.path {
+			b.lastPath = b.forest.paths.acquire(row.path)
 		}
 		return b.lastPath, nil
 	}
-	if i, ok := b.dead[row.PathQueuePosition]; ok {
-		if name := b.forest.paths.at(i).name; name != row.Record.Path {
-			return 0, fmt.Errorf("paths %q and %q are both at place %d", name, row.Record.Path, row.PathQueuePosition)
+	if i, ok := b.dead[row.pathQueuePosition]; ok {
+		if name := b.forest.paths.at(i).name; name != row.path {
+			return 0, fmt.Errorf("paths %q and %q are both at place %d", name, row.path, row.pathQueuePosition)
 		}
 		return i, nil
 	}
-	i := b.forest.paths.add(row.Record.Path)
+	i := b.forest.paths.add(row.path)
 	b.forest.paths.edit(i).dead = true
-	b.dead[row.PathQueuePosition] = i
-	return i, b.setQueuePosition(row.PathQueuePosition, pathItem(i))
+	b.dead[row.pathQueuePosition] = i
+	return i, b.setQueuePosition(row.pathQueuePosition, pathItem(i))
 }
 
 func (b *Builder) setQueuePosition(position uint64, l queueItem) error {

@@ -3,9 +3,11 @@ package forest
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -95,6 +97,47 @@ func TestBuilderRefuses(t *testing.T) {
 	}
 	if _, err := NewBuilder().Finish(); err == nil {
 		t.Error("a forest without a header was built")
+	}
+}
+
+// TestBatchOfRepeatedRows restores tokens that differ only in their own fields. A long accessor is one
+// of those, although it is stored in the properties.
+func TestBatchOfRepeatedRows(t *testing.T) {
+	t.Parallel()
+	f := New()
+	for n := range 5 * pageSize {
+		rec := plainRecord(n, "p", token.Instant(1000-n))
+		rec.LeaseTTL, rec.Budget, rec.Login.Entity = time.Duration(n), 7, "e"
+		if n%50 < 2 {
+			rec.Accessor += "-and-more"
+		}
+		mustInsert(t, f, rec, f.Find(hashOf(n/3)))
+	}
+	want := rows(t, f.Freeze())
+	b := NewBuilder()
+	if err := b.Header(f.Freeze().Header()); err != nil {
+		t.Fatal(err)
+	}
+	var batch Batch
+	for part := range slices.Chunk(want, 2*pageSize+10) {
+		for i := range part {
+			if err := batch.Append(&part[i], true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		batch.AllocatePages(func([][]byte) {})
+		if err := b.AddBatch(&batch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	check(t, got)
+	sameRows(t, "restored", rows(t, got.Freeze()), want)
+	if got.Footprint() != f.Footprint() || got.nodes.size() != f.nodes.size() {
+		t.Errorf("%d bytes in %d slots, want %d in %d", got.Footprint(), got.nodes.size(), f.Footprint(), f.nodes.size())
 	}
 }
 

@@ -2,11 +2,13 @@ package arch
 
 import (
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/types"
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"strings"
 	"testing"
 )
@@ -75,7 +77,15 @@ func (f *file) reasons() map[int]bool {
 func TestMapOrder(t *testing.T) {
 	packages, imports := map[string][]*file{}, coreImporter(t)
 	for _, f := range load(t) {
-		if f.in("fsm", "snapshot") && !f.isTest() {
+		if !f.in("fsm", "snapshot") || f.isTest() {
+			continue
+		}
+		// The files for other systems declare the same names.
+		built, err := build.Default.MatchFile(path.Join(root, f.dir()), path.Base(f.path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if built {
 			packages[f.dir()] = append(packages[f.dir()], f)
 		}
 	}

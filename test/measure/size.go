@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ const tokensPerOwner = 20
 type sizeFigures struct{ restart, snapshot, resident samples }
 
 // measureSize times restarts and snapshots of one node with -size tokens and with ten times as many.
+// With -previous, that build writes the state and restarts first, and this build takes over its files.
 func measureSize(ctx context.Context, l *lab) (*table, error) {
 	t := &table{
 		header: []string{
@@ -27,50 +29,68 @@ func measureSize(ctx context.Context, l *lab) (*table, error) {
 		},
 		caption: fmt.Sprintf("The figures are medians of %d rounds.", l.rounds),
 	}
+	if l.previous != "" {
+		t.header = append(t.header, "restart of the previous build", "its memory, a token", "ratio of the restarts")
+	}
 	for _, tokens := range []int{l.size, 10 * l.size} {
-		f, err := l.measureOneSize(ctx, tokens)
+		f, previous, err := l.measureOneSize(ctx, tokens)
 		if err != nil {
 			return nil, err
 		}
-		t.add(count(tokens), millis(f.restart.median()), millis(f.snapshot.median()), count(f.resident.median())+" B")
+		row := []string{
+			count(tokens), millis(f.restart.median()), millis(f.snapshot.median()), count(f.resident.median()) + " B",
+		}
+		if l.previous != "" {
+			row = append(row, millis(previous.restart.median()), count(previous.resident.median())+" B",
+				ratio(f.restart, previous.restart))
+		}
+		t.add(row...)
 	}
 	return t, nil
 }
 
-func (l *lab) measureOneSize(ctx context.Context, tokens int) (f sizeFigures, err error) {
+func (l *lab) measureOneSize(ctx context.Context, tokens int) (f, previous sizeFigures, err error) {
 	defer l.stopServers()
-	c, err := l.startCluster(ctx, l.grove, 1)
-	if err != nil {
-		return f, err
+	c, err := l.startCluster(ctx, cmp.Or(l.previous, l.grove), 1)
+	if err == nil {
+		err = fillByRestore(ctx, c, tokens)
 	}
-	if err := fillByRestore(ctx, c, tokens); err != nil {
-		return f, err
+	if err != nil {
+		return f, previous, err
 	}
 	c.Kill()
 	debug.FreeOSMemory()
-	for range l.rounds {
-		if err := f.addRound(ctx, c, tokens); err != nil {
-			return f, err
-		}
+	for i := 0; i < l.rounds && l.previous != "" && err == nil; i++ {
+		err = previous.addRestart(ctx, c, tokens)
+		c.Kill()
 	}
-	return f, nil
+	c.Nodes[0].Binary = l.grove
+	for i := 0; i < l.rounds && err == nil; i++ {
+		err = f.addRound(ctx, c, tokens)
+	}
+	return f, previous, err
 }
 
 // addRound starts a node, downloads a snapshot, and kills the node.
 func (f *sizeFigures) addRound(ctx context.Context, c *grovetest.Cluster, tokens int) error {
 	defer c.Kill()
+	if err := f.addRestart(ctx, c, tokens); err != nil {
+		return err
+	}
+	saved, err := timed(func() error { return snapshotRequest(ctx, c, http.MethodGet, nil, io.Discard) })
+	f.snapshot.add(saved)
+	return err
+}
+
+// addRestart starts a node and reads its memory.
+func (f *sizeFigures) addRestart(ctx context.Context, c *grovetest.Cluster, tokens int) error {
 	started, err := timed(func() error { return restart(ctx, c, c.Nodes[0]) })
 	if err != nil {
 		return err
 	}
 	resident, err := residentBytes(c.Nodes[0].PID())
-	if err != nil {
-		return err
-	}
-	saved, err := timed(func() error { return snapshotRequest(ctx, c, http.MethodGet, nil, io.Discard) })
 	f.restart.add(started)
 	f.resident.add(float64(resident) / float64(tokens))
-	f.snapshot.add(saved)
 	return err
 }
 

@@ -1,0 +1,87 @@
+package snapshotstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"hash/crc64"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// libraryMeta is the content of meta.json.
+type libraryMeta struct {
+	raft.SnapshotMeta
+	CRC []byte // of state.bin
+}
+
+// verifyState verifies the library's checksum of the snapshot in dir, and returns its metadata. Unlike
+// the library, it uses all processors, because a starting node waits for it.
+func verifyState(dir string) (raft.SnapshotMeta, error) {
+	var meta libraryMeta
+	b, err := os.ReadFile(filepath.Join(dir, "meta.json"))
+	if err == nil {
+		err = json.Unmarshal(b, &meta)
+	}
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	f, err := os.Open(filepath.Join(dir, "state.bin"))
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	crc, err := concurrentCRC(f, info.Size(), int64(runtime.GOMAXPROCS(0)))
+	if err == nil && !bytes.Equal(binary.BigEndian.AppendUint64(nil, crc), meta.CRC) {
+		err = errors.New("CRC mismatch")
+	}
+	return meta.SnapshotMeta, err
+}
+
+// concurrentCRC returns the CRC-64/ECMA of a file. It reads each of the parts in its own goroutine.
+func concurrentCRC(file io.ReaderAt, size, parts int64) (crc uint64, err error) {
+	sums, errs := make([]uint64, parts), make([]error, parts)
+	var wg sync.WaitGroup
+	for i := range parts {
+		wg.Go(func() {
+			start, end := size*i/parts, size*(i+1)/parts
+			h := crc64.New(crc64.MakeTable(crc64.ECMA))
+			_, errs[i] = io.Copy(h, io.NewSectionReader(file, start, end-start))
+			sums[i] = shiftCRC(h.Sum64(), size-end)
+		})
+	}
+	wg.Wait()
+	for _, sum := range sums {
+		crc ^= sum
+	}
+	return crc, errors.Join(errs...)
+}
+
+// shiftCRC returns the share of a part in the CRC of a file, if n bytes follow the part. A CRC is
+// linear, so that share is the part's own CRC times x^(8n).
+func shiftCRC(crc uint64, n int64) uint64 {
+	for power := uint64(1) << (63 - 8); n > 0; n, power = n/2, multiplyCRC(power, power) {
+		if n%2 == 1 {
+			crc = multiplyCRC(crc, power)
+		}
+	}
+	return crc
+}
+
+// multiplyCRC multiplies two polynomials modulo that of the CRC. The highest bit stands for x^0.
+func multiplyCRC(a, b uint64) (product uint64) {
+	for ; a != 0; a, b = a<<1, (b>>1)^((b&1)*crc64.ECMA) {
+		product ^= (a >> 63) * b
+	}
+	return product
+}

@@ -1,0 +1,136 @@
+package forest
+
+import (
+	"errors"
+	"fmt"
+	"time"
+	"unsafe"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Batch holds consecutive rows of a snapshot in the form in which a forest stores them. Filling it
+// needs no forest, so several goroutines can each fill one while Builder.AddBatch links another.
+//
+// A Batch shares the memory of the texts in its rows. The zero value is empty.
+type Batch struct {
+	rows       []batchRow
+	properties []batchProperties
+	encodings  []byte // of all properties
+
+	// See AllocatePages. Unused pages are kept for the next rows.
+	nodePages   []*[pageSize]node
+	detailPages []*[pageSize]detail
+}
+
+// batchRow is a token without its links.
+type batchRow struct {
+	node   node // its properties are an index of Batch.properties
+	detail detail
+
+	accessor token.Accessor
+	path     string
+	parent   token.Hash // or the former parent
+	orphan   bool       // parent is the former parent
+
+	lastUsed                         UnixSeconds
+	ttlOffset                        time.Duration
+	queuePosition, pathQueuePosition uint64
+}
+
+// batchProperties are the properties of one or more consecutive rows.
+type batchProperties struct {
+	start, end   int // in Batch.encodings
+	labels       bloomFilter
+	entity       string
+	ttlOmitted   bool
+	longAccessor bool
+	interned     uint32 // the index in the propertyTable, once a row is added
+}
+
+// Reset empties the batch and keeps its memory.
+func (b *Batch) Reset() {
+	b.rows, b.properties, b.encodings = b.rows[:0], b.properties[:0], b.encodings[:0]
+}
+
+// Append adds a row, unless it is invalid. The caller may set repeated if the record equals that of the
+// previous row, except for the hash, the accessor, the parent, the uses left, and the times of its
+// creation, renewal and expiry with the lease TTL.
+func (b *Batch) Append(row *TokenRow, repeated bool) error {
+	if err := row.check(); err != nil {
+		return fmt.Errorf("token %d: %w", row.Seq, err)
+	}
+	rec := &row.Record
+	long := len(rec.Accessor) > token.AccessorLength // then it is part of the properties
+	if n := len(b.properties); !repeated || long || n == 0 || b.properties[n-1].longAccessor {
+		p := batchProperties{
+			start: len(b.encodings), labels: labelsOf(rec), entity: firstEntity(rec.Login), longAccessor: long,
+		}
+		b.encodings, p.ttlOmitted = encodeProperties(b.encodings, rec)
+		p.end = len(b.encodings)
+		b.properties = append(b.properties, p)
+	}
+
+	b.rows = append(b.rows, batchRow{})
+	r := &b.rows[len(b.rows)-1]
+	r.node.copyFrom(rec, &r.detail, row.Seq, row.State)
+	r.node.properties = uint32(len(b.properties) - 1)
+	if r.node.flags.ttlOmitted = b.properties[r.node.properties].ttlOmitted; r.node.flags.ttlOmitted {
+		r.ttlOffset = rec.TTL - rec.LeaseTTL
+	}
+	r.accessor, r.path, r.parent = rec.Accessor, rec.Path, rec.Parent
+	if r.orphan = !row.FormerParent.IsZero(); r.orphan {
+		r.parent = row.FormerParent
+	}
+	r.lastUsed, r.queuePosition, r.pathQueuePosition = row.LastUsed, row.QueuePosition, row.PathQueuePosition
+	return nil
+}
+
+// check returns an error if the row is invalid in any forest.
+func (row *TokenRow) check() error {
+	switch rec := &row.Record; {
+	case row.State < Active || row.State > Orphaning:
+		return fmt.Errorf("unknown state %d", row.State)
+	case (row.State == Active) != (row.QueuePosition == 0):
+		return fmt.Errorf("state %d at place %d of the reclaim queue", row.State, row.QueuePosition)
+	case rec.UsesLeft > rec.NumUses:
+		return fmt.Errorf("%d of %d uses left", rec.UsesLeft, rec.NumUses)
+	case rec.Hash.IsZero() || rec.Accessor == "":
+		return ErrNameless
+	case !row.FormerParent.IsZero() && !rec.Parent.IsZero():
+		return errors.New("has a parent and a former parent")
+	}
+	return nil
+}
+
+// AllocatePages allocates the forest's memory for the rows of the batch, and writes to it. The first
+// write to new memory takes longer than linking a token, so it should not delay Builder.AddBatch, which
+// allocates any missing pages. prefault receives the new memory before that write, and must not change it.
+func (b *Batch) AllocatePages(prefault func(areas [][]byte)) {
+	var areas [][]byte
+	b.nodePages, areas = appendPages(b.nodePages, len(b.rows)/pageSize, areas)
+	b.detailPages, areas = appendPages(b.detailPages, len(b.rows)/pageSize, areas)
+	prefault(areas)
+	for _, area := range areas {
+		clear(area)
+	}
+}
+
+// appendPages extends pages to at least n, and appends the memory of the new ones to areas.
+func appendPages[T node | detail](pages []*[pageSize]T, n int, areas [][]byte) ([]*[pageSize]T, [][]byte) {
+	for len(pages) < n {
+		page := new([pageSize]T)
+		pages = append(pages, page)
+		areas = append(areas, unsafe.Slice((*byte)(unsafe.Pointer(page)), unsafe.Sizeof(*page)))
+	}
+	return pages, areas
+}
+
+// supplyPage gives t one of the batch's pages if t has no free slot.
+func (b *Batch) supplyPage(t *nodeTable) {
+	if n := len(b.nodePages) - 1; n >= 0 && len(t.spare) == 0 {
+		t.addPage(b.nodePages[n])
+		t.details.addPage(b.detailPages[n])
+		b.nodePages, b.detailPages = b.nodePages[:n], b.detailPages[:n]
+	}
+}
