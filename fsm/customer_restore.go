@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
@@ -13,12 +16,37 @@ func (ts *Tokens) keepCustomersOfKeys(present *Tokens) {
 	if present.budgets.table.NumCustomers() == 0 {
 		return
 	}
+	ts.rejoinKeys(func(ref forest.Ref, chain budget.Chain) token.BudgetID {
+		return present.customerSince(ts.forest.Token(ref).Hash(), chain)
+	})
+}
+
+// keepJoins is keepCustomersOfKeys for keys that have ended after their join, so that only the log names
+// their customer. A key whose customer is deleted stays revoked.
+func (ts *Tokens) keepJoins(joined map[token.Accessor]token.BudgetID) {
+	customers := map[forest.Ref]token.BudgetID{}
+	for _, accessor := range slices.Sorted(maps.Keys(joined)) {
+		switch ref, id := ts.findLive(Target{Accessor: accessor}), joined[accessor]; {
+		case ref == 0 || ts.budgets.Chain(ts.forest.Token(ref).Budget(), 0).Customer() != nil:
+		case ts.budgets.table.Has(id):
+			customers[ref] = id
+		default:
+			ts.forest.Revoke(ref)
+		}
+	}
+	if len(customers) > 0 {
+		ts.rejoinKeys(func(ref forest.Ref, _ budget.Chain) token.BudgetID { return customers[ref] })
+	}
+}
+
+// rejoinKeys puts each token for which customerOf is not 0 into that customer, with its descendants.
+func (ts *Tokens) rejoinKeys(customerOf func(forest.Ref, budget.Chain) token.BudgetID) {
 	var keys []forest.Ref
 	customers := map[forest.Ref]token.BudgetID{}
 	tooDeep := map[token.BudgetID]bool{} // outermost budgets that no customer can enclose
 	for ref := range ts.forest.Walk {
 		chain := ts.budgets.Chain(ts.forest.Token(ref).Budget(), 0)
-		if id := present.customerSince(ts.forest.Token(ref).Hash(), chain); id != 0 {
+		if id := customerOf(ref, chain); id != 0 {
 			keys, customers[ref] = append(keys, ref), id
 			if len(chain) == budget.MaxDepth {
 				tooDeep[chain[len(chain)-1].ID] = true

@@ -43,6 +43,8 @@ type Rewind struct {
 	revived map[token.Hash]bool
 	// formerKeys leads to a token from the hash that the history gives its key after an undone rotation.
 	formerKeys map[token.Hash]token.Hash
+	// joined has the customers that keys have joined since the moment.
+	joined map[token.Accessor]token.BudgetID
 	// disabled has the entities that were disabled since the moment; false if that is undone.
 	disabled map[identity.ID]bool
 	// certificates has the last certificates of the mounts that RewindForRecovery has kept, by UUID.
@@ -75,7 +77,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 	rw := &Rewind{
 		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
-		certificates: map[string]certificate.View{},
+		certificates: map[string]certificate.View{}, joined: map[token.Accessor]token.BudgetID{},
 	}
 	for _, name := range cfg.Undo {
 		rw.undo[name] = false
@@ -234,6 +236,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	rw.history.revokedPaths = rw.history.revokedPaths.onlyJoins()
 	m.meta.index, m.meta.at, m.maintenance.lastRestore = rw.moment.index, rw.moment.at, rw.restore
 	report = m.MergeClusterState(rw.history)
+	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = append(report.Effects.Changes, omitted...)
 	report.Later = &rw.later
 	return m, report, present, nil

@@ -187,6 +187,8 @@ func (rw *Rewind) keepCommand(c Command) {
 		rw.revokeRevivedKey(c)
 	case *RevokeLease:
 		rw.revokeRevivedLease(c.ID)
+	case *JoinCustomer:
+		rw.joined[c.Key] = c.ID
 	case *RevokeOwn:
 		rw.revokeRevivedOwn(c)
 	case *RevokeOrphan:

@@ -36,7 +36,7 @@ var rewindKinds = map[rewindRule][]Kind{
 	},
 	rewindRepeats: {
 		KindTransact, KindBatchLogin, KindPrepare, KindIssueLease, KindBeginLease, KindRenewLease,
-		KindChangeCertificates, KindChangeSecretVersions, KindDeleteCubbyhole, KindAddCeilings,
+		KindChangeCertificates, KindChangeSecretVersions, KindDeleteCubbyhole, KindAddCeilings, KindJoinCustomer,
 	},
 	rewindPresent: {
 		KindInitialize, KindOpenSession, KindTick, KindSetClusterVersion, KindAnnounceMember, KindAdmitNode,
@@ -57,7 +57,7 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindPutSecretMetadata, KindConfigureSecrets, KindWriteCubbyhole,
 		KindDeleteLock, KindUnlockOwn, KindDeleteHolderLocks, KindDeleteMFAMethod,
 		KindPutRateQuota, KindDeleteRateQuota, KindConfigureQuotas, KindPutLeaseQuota, KindDeleteLeaseQuota,
-		KindDeletePlan, KindDeleteCustomer, KindJoinCustomer, KindPutNotice, KindDeleteNotice, KindRecordNotices,
+		KindDeletePlan, KindDeleteCustomer, KindPutNotice, KindDeleteNotice, KindRecordNotices,
 		KindPurgeDead, KindSettleTokens, KindPruneEntities, KindCheckpoint, KindConfirmCheckpoint,
 	},
 }

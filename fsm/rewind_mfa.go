@@ -109,4 +109,73 @@ func (rw *Rewind) keepEnforcedIdentities() {
 			}
 		}
 	})
+	for _, e := range rw.past.mfa.Enforcements {
+		rw.keepEnforcedAccounts(e, hasMount)
+	}
+}
+
+// keepEnforcedAccounts extends e to the accounts that it selects in the history, but not in the copy: later
+// members of its groups, and later aliases of its entities. It names their entities, because a membership
+// or an alias would grant rights. If its list is full, it names their login method.
+func (rw *Rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor string) bool) {
+	if rw.cfg.Mode == RewindExactly {
+		return
+	}
+	extended := false
+	rw.changeIdentities(func(s *identity.Store, stamp identity.Stamp) {
+		for _, entity := range selectedEntities(rw.history.Identities(), &e) {
+			for a := range entity.Aliases.All {
+				if !hasMount(a.Mount) {
+					continue
+				}
+				switch holder := s.KeepAccount(entity, a, stamp); {
+				case e.Selects(loginOf(s, &holder, a.Mount)):
+				case len(e.Entities) < mfa.MaxTargets:
+					e.Entities, extended = mfa.SortedSet(append(slices.Clone(e.Entities), holder.ID.String())), true
+				default:
+					e.MountAccessors, extended = mfa.SortedSet(append(slices.Clone(e.MountAccessors), a.Mount)), true
+				}
+			}
+		}
+	})
+	if extended {
+		rw.putEnforcement(e, rw.history.mfa)
+	}
+}
+
+// selectedEntities returns the entities that e names, and the direct and indirect members of its groups.
+func selectedEntities(s *identity.Store, e *mfa.Enforcement) (selected []identity.Entity) {
+	ids, seen := slices.Clone(e.Entities), map[identity.ID]bool{}
+	var addMembers func(identity.ID)
+	addMembers = func(id identity.ID) {
+		if g := s.Group(id); g != nil && !seen[id] {
+			seen[id] = true
+			for _, member := range s.Members(g) {
+				ids = append(ids, member.String())
+			}
+			for _, sub := range s.Subgroups(g) {
+				addMembers(sub)
+			}
+		}
+	}
+	for _, text := range e.Groups {
+		if id, ok := identity.ParseID(text); ok {
+			addMembers(id)
+		}
+	}
+	for _, id := range mfa.SortedSet(ids) {
+		if entity, stored := s.OfToken(id); stored {
+			selected = append(selected, entity)
+		}
+	}
+	return selected
+}
+
+// loginOf describes a login of the entity, without the type of its mount.
+func loginOf(s *identity.Store, e *identity.Entity, mountAccessor string) *mfa.Login {
+	l := &mfa.Login{MountAccessor: mountAccessor, Entities: append(e.Merged.Strings(), e.ID.String())}
+	for _, g := range s.Groups(e) {
+		l.Groups = append(l.Groups, g.ID.String())
+	}
+	return l
 }

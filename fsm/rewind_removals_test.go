@@ -181,6 +181,43 @@ func TestRewindKeepsWhatAnEnforcementNeeds(t *testing.T) {
 	}
 }
 
+func TestRewindKeepsLaterAccountsUnderTheirEnforcement(t *testing.T) {
+	b := newRightsFixture(t)
+	_, bob := b.logIn(b.mt, "bob")
+	b.mustApply(b.enforce(mfa.Enforcement{Groups: []string{idOf("team").String()}}))
+	other := b.enableAuthMount("other")
+	rw := b.markMoment(RewindConfig{})
+	_, cy := b.logIn(b.mt, "cy")
+	_, second := b.logIn(other, "amy")
+	b.mustApply(&MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: b.amy, From: []identity.ID{second}}})
+	b.mustApply(b.group(identity.GroupChange{ID: idOf("team"), Members: &[]identity.ID{b.amy, bob, cy}}))
+	b.rewind(rw)
+	s := b.m.Identities()
+	for _, account := range [][2]string{{b.mt.Accessor, "bob"}, {b.mt.Accessor, "cy"}, {other.Accessor, "amy"}} {
+		entity, _ := s.EntityByAlias(account[0], account[1])
+		enforced := false
+		for _, e := range b.m.mfa.Enforcements {
+			enforced = enforced || e.Selects(loginOf(s, &entity, account[0]))
+		}
+		if !enforced || len(s.Policies(&entity)) > 0 {
+			t.Errorf("%s: got enforced %v with the policies %q, want a passcode and no policy", account, enforced, s.Policies(&entity))
+		}
+	}
+}
+
+func TestRewindKeepsARevivedKeyInItsCustomer(t *testing.T) {
+	b := newCustomerFixture(t)
+	key := b.createPlainKey(b.root, nil)
+	rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+	b.mustApply(joinCommand(key, "acme"))
+	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: key.Hash}}))
+	b.m.tokens.forest.Reclaim(100)
+	b.rewind(rw)
+	if rec, alive := b.m.Lookup(key.Hash, b.at); !alive || rec.Budget == 0 || rec.Meta["customer"] != "acme" {
+		t.Errorf("got alive %v, the budget %s and the metadata %v, want a key of acme", alive, rec.Budget, rec.Meta)
+	}
+}
+
 func TestRewindKeepsARecoveredMount(t *testing.T) {
 	b := newCurrentFixture(t)
 	mt := b.enableAuthMount("people")

@@ -75,6 +75,17 @@ func (s *Store) KeepAccounts(e Entity, stamp Stamp) {
 	s.put(&e)
 }
 
+// KeepAccount returns the entity that has an account of e, which is an entity of another state. If s has
+// none, it adds one without rights, under another ID if that of e is in use.
+func (s *Store) KeepAccount(e Entity, a Alias, stamp Stamp) Entity {
+	if _, stored := s.EntityByAlias(a.Mount, a.Name); !stored {
+		e.ID, e.Aliases = s.unusedID(e.ID), packAliases([]Alias{a})
+		s.KeepAccounts(e, stamp)
+	}
+	holder, _ := s.EntityByAlias(a.Mount, a.Name)
+	return holder
+}
+
 // withoutUsedKeys returns an entity of another state without its groups, and without the merged IDs
 // and the accounts that s has.
 func (s *Store) withoutUsedKeys(e Entity) Entity {
