@@ -158,6 +158,7 @@ func (s *session) printKeys(keys []any) error {
 // addKeysFlags are the flags of `grove customer add-keys`.
 type addKeysFlags struct {
 	filter, customer, plan string
+	trustMetadata          bool
 	command                *cobra.Command
 }
 
@@ -170,7 +171,9 @@ func newCustomerAddKeys(env *process.Env) *cobra.Command {
 		"refused key, and is safe to repeat."
 	fl := c.Flags()
 	fl.StringVar(&f.filter, "filter", "", "add all tokens that match this filter, instead of the arguments")
-	fl.StringVar(&f.customer, "customer", "", "customer of all keys (default: the one in the metadata of each)")
+	fl.StringVar(&f.customer, "customer", "", "customer of all keys")
+	fl.BoolVar(&f.trustMetadata, "trust-metadata", false,
+		"add each key to the customer in its metadata, which the creator of the key has chosen")
 	fl.StringVar(&f.plan, "plan", "", "plan of the customers that do not exist yet; without it, they are refused")
 	f.command = c
 	return c
@@ -210,6 +213,9 @@ func (f *addKeysFlags) run(s *session, accessors []string) (err error) {
 // add reports false for a key that its customer has already.
 func (f *addKeysFlags) add(s *session, accessor string) (joined bool, err error) {
 	body := map[string]any{"accessor": accessor}
+	if f.trustMetadata {
+		body["trust_metadata"] = true
+	}
 	for field, value := range map[string]string{"customer": f.customer, "plan": f.plan} {
 		if value != "" {
 			body[field] = value

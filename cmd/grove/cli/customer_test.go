@@ -39,8 +39,8 @@ issue globex -plan=pro -format=json → "customer": "globex"
 !issue initech ACME → shop_live_
 read globex -field=plan → pro
 !add-keys → either accessors or -filter
-!add-keys -filter=role=="old" → Added 1 key, and found 0 added already, but could not add 2
-!add-keys -filter=role=="old" -plan=pro → Added 1 key, and found 1 added already, but could not add 1
+!add-keys -trust-metadata -filter=role=="old" → Added 1 key, and found 0 added already, but could not add 2
+!add-keys -trust-metadata -filter=role=="old" -plan=pro → Added 1 key, and found 1 added already, but could not add 1
 read acme -field=keys → 3
 setup wiki -plan=free=5 -policy=admin → Kept the plan free
 !issue acme → found ["shop" "wiki"]`)

@@ -151,7 +151,7 @@ var examples = map[string]string{
 	"certificate list":   "grove certificate list -name=example.com -expires-within=30d -revoked=false",
 	"certificate revoke": "grove certificate revoke pki 3f:0a:91:5c",
 
-	"customer add-keys":    `grove customer add-keys -filter='role == "api-key"' -plan=free`,
+	"customer add-keys":    `grove customer add-keys -filter='role == "api-key"' -trust-metadata -plan=free`,
 	"customer issue":       "grove customer issue acme initech",
 	"customer setup":       "grove customer setup shop -plan=free=1000 -plan=pro=100000",
 	"customer delete":      "grove customer delete initech",

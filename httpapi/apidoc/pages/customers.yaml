@@ -87,8 +87,9 @@ routes:
       their metadata. They [cannot leave it again](../customers.md#add-existing-keys). A repeat changes nothing.
     parameters:
       accessor: (required) The accessor of the key.
-      customer: The name of the customer. For the key of a role, the default is `customer` in its metadata,
-        unless the keys of that role may be able to use the role themselves.
+      customer: The name of the customer.
+      trust_metadata: Without `customer`, takes the name from the metadata of a role's key. It is refused if the
+        keys of that role may be able to use the role themselves.
       plan: The plan of a customer that does not exist yet. Without it, such a customer is refused.
     data:
       customer: (string) The name of the customer.

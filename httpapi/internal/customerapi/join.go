@@ -14,7 +14,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var joinFields = engine.Fields{"accessor": engine.Text, "customer": engine.Text, "plan": engine.Text}
+var joinFields = engine.Fields{
+	"accessor": engine.Text, "customer": engine.Text, "plan": engine.Text, "trust_metadata": engine.Boolean,
+}
 
 // joinKey adds an existing key to a customer.
 func joinKey(rq *request.Context) (_ *wire.Response, err error) {
@@ -42,6 +44,8 @@ func joinKey(rq *request.Context) (_ *wire.Response, err error) {
 	}
 	if r.Count > 0 {
 		adviseOfMaxCost(rq, c.ID)
+		rq.Advise("Earlier orphan batch tokens have ended if they have a policy of an added key or name a customer, " +
+			"also those of other creators: issue new ones where they are needed")
 	}
 	return respond(&wire.JoinedKey{Customer: c.Name, Tokens: r.Count})
 }
@@ -61,7 +65,8 @@ func adviseOfMaxCost(rq *request.Context, id token.BudgetID) {
 }
 
 // customerOfKey returns the name in the metadata of a key. It trusts only a key of a role or of a customer,
-// because any holder can choose the metadata of its children.
+// because any holder can choose the metadata of its children. An orphan does not name its creator, so the
+// operator must vouch for those who could use its role.
 func customerOfKey(rq *request.Context, accessor token.Accessor) (string, error) {
 	var key token.Record
 	var alive, hasCustomer bool
@@ -79,6 +84,9 @@ func customerOfKey(rq *request.Context, accessor token.Accessor) (string, error)
 	case !hasCustomer && holdersMayIssue(rq, &key):
 		return "", apierror.BadRequest("customer: want a name, because the keys of the role %q may be able to create "+
 			"keys of that role, with any customer in their metadata: check who has this key", key.Role)
+	case !hasCustomer && !rq.Fields.Boolean("trust_metadata"):
+		return "", apierror.BadRequest("customer: want a name, or trust_metadata=true (-trust-metadata) if everybody "+
+			"who could create keys of the role %q may choose the customer that pays for them", key.Role)
 	default:
 		return name, nil
 	}

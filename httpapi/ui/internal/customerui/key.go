@@ -134,7 +134,8 @@ func addExistingKey(c *page.Context) error {
 	if isPosted(c) {
 		body := map[string]any{"accessor": strings.TrimSpace(c.Form("accessor")), "customer": f.Customer}
 		if f.Err = c.Write(page.Path(joinPath).Sudo(), body, nil); f.Err == nil {
-			return c.RedirectWithFlash(urlOfCustomer(f.Customer), "The key belongs to this customer now.")
+			return c.RedirectWithFlash(urlOfCustomer(f.Customer), "The key belongs to this customer now. "+
+				"Earlier orphan batch tokens have ended if they have one of its policies or name a customer.")
 		}
 	}
 	return render(c, page.View{Template: "join", Title: "Add an existing key", Data: f, Status: page.Status(f.Err)})
