@@ -112,10 +112,11 @@ var bugs = []bug{
 		{"fsm/apply.go", "if charged.UsesLeft > 0 {", "if PLANTED || charged.UsesLeft > 0 {"},
 	}},
 	{"uses-restored", "a snapshot brings uses back", []string{"P1", "P6", "lin"}, []edit{
-		{"fsm/snapshot_restorer.go", "\tif err := r.forest.Add(rows...)", `	for i := 0; PLANTED && i < len(rows); i++ {
-		rows[i].Record.UsesLeft = rows[i].Record.NumUses
+		{"fsm/forest/batch.go", "\trec := &row.Record\n", `	rec := &row.Record
+	if PLANTED {
+		rec.UsesLeft = rec.NumUses
 	}
-	if err := r.forest.Add(rows...)`},
+`},
 	}},
 	{"late-deadline", "a token lives ten times its TTL", []string{"P9"}, []edit{
 		{"fsm/token_create.go", "return at.Add(rec.TTL)", `if PLANTED {
