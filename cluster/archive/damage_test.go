@@ -79,6 +79,32 @@ func (h *history) wantStatesOrDamage(a *Archive, file, kind string) {
 	}
 }
 
+func TestTimelinesListOnlyTheMomentsThatALostObjectLeavesRestorable(t *testing.T) {
+	h := startHistory(t, folderStore(t.TempDir()))
+	h.ship(2)
+	h.ship(1)
+	h.shipWithBase(1)
+	h.ship(1)
+	h.ship(1)
+	h.write(1)
+	h.begin()
+	h.ship(1)
+	for number := uint64(1); number < h.writer.end.number; number++ {
+		file := h.store.URL(chainName(number))
+		h.check(os.Rename(file, file+"~"))
+		spans := must(h.archive.Timelines(t.Context()))
+		for m := range h.hashes {
+			listed := len(spans) > 0 && slices.ContainsFunc(spans[0].Spans, func(s fsm.ArchiveSpan) bool {
+				return s.From.Index <= m.Index && m.Index <= s.To.Index
+			})
+			if _, err := h.archive.Replay(t.Context(), Target{Index: m.Index}); listed != (err == nil) {
+				t.Errorf("without object %d, a replay to %v returns %v, but the list is %+v", number, m, err, spans)
+			}
+		}
+		h.check(os.Rename(file+"~", file))
+	}
+}
+
 func TestObjectsThatHaveChangedPlacesAreRefused(t *testing.T) {
 	h := startHistory(t, folderStore(t.TempDir()))
 	h.ship(1)

@@ -18,7 +18,7 @@ func (w *Writer) FindHole(ctx context.Context) error {
 	if base == 0 {
 		err = w.verifyFirstBase(ctx)
 	} else {
-		err = w.archive.findMissing(ctx, base, w.end.number)
+		_, err = w.archive.findMissing(ctx, base, w.end.number)
 	}
 	if isDamage(err) {
 		if now, listErr := w.newestBase(ctx); listErr != nil || now != base {
@@ -47,16 +47,20 @@ func (w *Writer) verifyFirstBase(ctx context.Context) error {
 	return w.archive.verifyBase(ctx, o)
 }
 
-// findMissing returns the damage of the first missing chain object from first to last.
-func (a *Archive) findMissing(ctx context.Context, first, last uint64) (err error) {
+// findMissing returns the number and the damage of the first missing chain object from first to last. The
+// number is 0 with any other result.
+func (a *Archive) findMissing(ctx context.Context, first, last uint64) (number uint64, err error) {
 	var listed []uint64
 	for n := first; n <= last && err == nil; n++ {
 		if n == first || n%objectsPerFolder == 0 {
 			listed, err = a.listNumbers(ctx, chainSubfolder(n/objectsPerFolder))
 		}
 		if _, ok := slices.BinarySearch(listed, n); !ok && err == nil {
-			_, err = a.get(ctx, chainName(n)) // the listing of a network file system may be out of date
+			// The listing of a network file system may be out of date.
+			if _, err = a.get(ctx, chainName(n)); isDamage(err) {
+				return n, err
+			}
 		}
 	}
-	return err
+	return 0, err
 }

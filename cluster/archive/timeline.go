@@ -91,25 +91,55 @@ func (a *Archive) lastReadable(ctx context.Context, first, last uint64) (good *o
 	return good, damage, nil
 }
 
-// restorable returns the moments of the span that a base leads to.
-func (s *span) restorable() (fsm.ArchiveSpan, bool) {
+// restorable returns the moments of the span that a base leads to, and the object that names that base. The
+// object is 0 if there is none.
+func (s *span) restorable() (moments fsm.ArchiveSpan, object uint64) {
 	for _, b := range s.bases {
 		// The orphan of a failed attempt to begin the span has the number of its first object, too.
 		if b.number >= s.first && (b.number != s.Span || b.index == s.From.Index) {
 			from := fsm.ArchiveMoment{Timeline: s.To.Timeline, Index: b.index, At: b.at}
-			return fsm.ArchiveSpan{From: from, To: s.To}, true
+			return fsm.ArchiveSpan{From: from, To: s.To}, b.number
 		}
 	}
-	return fsm.ArchiveSpan{}, false
+	return fsm.ArchiveSpan{}, 0
 }
 
-// Timelines returns the restorable moments, oldest first. It reads only the last object of each span;
-// Verify reads all.
+// listedObjects is the least number of objects at the end of a span in which Timelines looks for holes. A week
+// of objects would take 600 listings.
+const listedObjects = 5 * objectsPerFolder
+
+// splitAtHoles returns the restorable moments of a span, without those from a missing object to the next base.
+// It finds at least the holes that Writer.FindHole does.
+func (a *Archive) splitAtHoles(ctx context.Context, s span) (parts []fsm.ArchiveSpan, err error) {
+	for {
+		moments, first := s.restorable()
+		if first == 0 {
+			return parts, nil
+		}
+		listFrom := min(s.bases[len(s.bases)-1].number, s.last-min(s.last, listedObjects))
+		hole, err := a.findMissing(ctx, max(first, listFrom), s.last)
+		if hole == 0 {
+			return append(parts, moments), err
+		}
+		o, _, err := a.lastReadable(ctx, first, hole-1)
+		if err != nil {
+			return nil, err
+		} else if o != nil {
+			parts = append(parts, fsm.ArchiveSpan{From: moments.From, To: o.Position.To})
+		}
+		s.first = hole + 1
+	}
+}
+
+// Timelines returns the restorable moments, oldest first. It reads only the last object of each span, and lists
+// its newer ones; Verify reads all.
 func (a *Archive) Timelines(ctx context.Context) (timelines []fsm.ArchiveTimeline, err error) {
 	spans, err := a.spans(ctx)
 	for _, s := range spans {
-		moments, ok := s.restorable()
-		if !ok {
+		parts, err := a.splitAtHoles(ctx, s)
+		if err != nil {
+			return nil, err
+		} else if len(parts) == 0 {
 			continue
 		}
 		if len(timelines) == 0 || timelines[len(timelines)-1].ID != s.To.Timeline {
@@ -117,7 +147,7 @@ func (a *Archive) Timelines(ctx context.Context) (timelines []fsm.ArchiveTimelin
 				fsm.ArchiveTimeline{ID: s.To.Timeline, ClusterID: s.Cluster, StoreEpoch: s.StoreEpoch})
 		}
 		t := &timelines[len(timelines)-1]
-		t.Spans = append(t.Spans, moments)
+		t.Spans = append(t.Spans, parts...)
 	}
 	return timelines, err
 }
@@ -147,7 +177,7 @@ func findSpan(spans []span, t Target) (int, error) {
 
 func outsideError(spans []span) error {
 	for _, s := range spans {
-		if moments, ok := s.restorable(); ok {
+		if moments, object := s.restorable(); object != 0 {
 			return fmt.Errorf("%w: it reaches from %v to %v; see `grove operator archive timelines`",
 				ErrNoMoment, moments.From, spans[len(spans)-1].To)
 		}
