@@ -54,7 +54,11 @@ func TestPagesOfAStandby(t *testing.T) {
 	u.post("/ui/sign-in", url.Values{"token": {s.Root}}).want(200, "This cluster follows the archive", "standby promote").
 		wantNo("Restore to a moment")
 	u.post("/ui/archive/drill", nil).want(200, "The drill has restored the archive")
-	u.get("/ui/").want(200, "This cluster is a standby", "node1").wantNo("catching up", "needs a quorum", "data-live")
+	r := u.get("/ui/").want(200, "This cluster is a standby", "node1", `href="/ui/"`)
+	r.wantNo("catching up", "needs a quorum", "data-live")
+	for _, link := range regexp.MustCompile(`<a [^>]*href="(/ui/[^"]*)"`).FindAllStringSubmatch(r.Body, -1) {
+		u.get(link[1]).want(200)
+	}
 	u.post("/ui/new-token", url.Values{"create": {"1"}}).want(503, "This cluster is a standby")
 	u.post("/ui/sign-out", nil).want(200, "You are signed out")
 }

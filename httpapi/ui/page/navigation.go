@@ -21,7 +21,8 @@ var groupOrder = []string{"", TokensGroup, CustomersGroup, SecretsGroup, PeopleG
 // shows those of one group.
 const maxUnfoldedLinks = 8
 
-// Link is an entry of the navigation. It is hidden from users without its permission.
+// Link is an entry of the navigation. It is hidden from users without its permission, and on a
+// standby that refuses its page.
 type Link struct {
 	Group, Label, URL, Icon string
 	Needs                   Permission
@@ -34,6 +35,9 @@ type Link struct {
 }
 
 func (l Link) isShown(c *Context, granted grants) bool {
+	if c.Node.Standby() && !c.site.onStandby[l.URL] {
+		return false
+	}
 	hasNeeds := granted.allow(l.Needs) && (l.Needs.Path != "" || l.OrIf == nil)
 	return hasNeeds || slices.ContainsFunc(l.Or, granted.allow) || l.OrIf != nil && l.OrIf(c)
 }

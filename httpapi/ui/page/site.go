@@ -13,6 +13,7 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -59,13 +60,15 @@ type Route struct {
 // needsLiveToken reports whether the token is checked before anything else.
 func (r Route) needsLiveToken() bool { return !r.Public && !r.EndsSession }
 
+func (r Route) runsOnStandby() bool { return r.OnStandby || r.WithoutQuorum }
+
 // runsOn reports whether the route runs in the present state of a node.
 func (r Route) runsOn(n Node, signedIn bool) bool {
 	switch {
 	case n.Serving():
 		return true
 	case n.Standby():
-		return r.OnStandby || r.WithoutQuorum
+		return r.runsOnStandby()
 	}
 	return r.WithoutQuorum && n.Initialized && (signedIn || r.Public) // nobody can sign in now
 }
@@ -78,6 +81,8 @@ type site struct {
 	assets *assets
 	links  []Link
 	shared *templates // of this package
+	// onStandby has the addresses of the pages that a standby serves.
+	onStandby map[string]bool
 }
 
 // NewSite returns the handler of the families' pages, which get their data from api.
@@ -98,7 +103,10 @@ func newSite(api API, log hclog.Logger, families []Family) *site {
 		{Pattern: "POST " + findURL, Handle: showMatches},
 		{Pattern: Home, Handle: notFound},
 	}}
-	s := &site{api: api, log: log, mux: http.NewServeMux(), assets: loadAssets(append([]Family{own}, families...))}
+	s := &site{
+		api: api, log: log, mux: http.NewServeMux(), assets: loadAssets(append([]Family{own}, families...)),
+		onStandby: map[string]bool{},
+	}
 	s.mux.Handle("/{$}", http.RedirectHandler(Home, http.StatusTemporaryRedirect))
 	s.mux.Handle("GET /ui/assets/{version}/{name...}", s.assets)
 	s.shared = s.register(own)
@@ -112,6 +120,9 @@ func (s *site) register(f Family) *templates {
 	t := &templates{family: f, assets: s.assets}
 	s.links = append(s.links, f.Links...)
 	for _, route := range f.Routes {
+		if address, isPage := strings.CutPrefix(route.Pattern, "GET "); isPage && route.runsOnStandby() {
+			s.onStandby[strings.TrimSuffix(address, "{$}")] = true
+		}
 		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 			c := &Context{Request: r, Cookies: Cookies{r, w}, writer: w, site: s, templates: t, start: time.Now()}
 			defer s.api.CountBody(r)()

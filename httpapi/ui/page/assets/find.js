@@ -108,6 +108,7 @@ function handleKey(event) {
 }
 
 export function startSearch() {
+  if (!opener) return; // a standby has no search
   if (navigator.platform.startsWith("Mac")) opener.querySelector("kbd").textContent = "⌘ K";
   opener.addEventListener("click", openDialog);
   document.addEventListener("keydown", (event) => {
