@@ -109,14 +109,3 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 		t.Errorf("got %+v, %v, want a warning", p, err)
 	}
 }
-
-func TestAnIdlePrimaryFindsAClaimInItsNextStep(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	standby, old := c.startStandby(new(atomic.Int32)), c.Leader()
-	if _, err := standby.PromoteStandby(ctx, false); err != nil {
-		t.Fatal(err)
-	}
-	old.FlushArchive(ctx) // one step, which fails unless an earlier one has found the claim
-	checkError(t, old.CheckServing(ctx), "was replaced")
-}

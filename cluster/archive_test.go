@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/harness"
+	"github.com/tokengrove/grove/test/s3test"
 )
 
 // archivedCluster is a cluster with an archive in a folder.
@@ -320,16 +323,56 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 		return standby.LocalArchiveStatus().Verified == report.Index && standbyDuties.Load() == 0
 	})
 	p, err := standby.PromoteStandby(ctx, false)
-	if err != nil || p.Complete || p.Missing <= 0 || !hasToken(standby, kept) {
-		t.Fatalf("got %+v, %v, want the primary's token and a span that may be missing", p, err)
+	if err != nil || p.Complete || p.Missing < 3*time.Second || !hasToken(standby, kept) {
+		t.Fatalf("got %+v, %v, want the primary's token, and a span that includes the wait for the primary", p, err)
 	}
-	old.Propose(ctx, &fsm.Tick{}) // it runs into the claim
+	old.FlushArchive(ctx) // one idle step, which fails unless an earlier one has found the claim
+	checkError(t, old.CheckServing(ctx), "was replaced")
 	harness.Await(t, "the tasks to move", func() bool { return primaryDuties.Load() == 0 && standbyDuties.Load() == 1 })
 	harness.Await(t, "the old primary to follow", func() bool { return old.LocalArchiveStatus().Last.Timeline == 2 })
-	checkError(t, old.CheckServing(ctx), "was replaced")
 	if r, err := old.Propose(ctx, newToken(c.Cluster, 0)); err == nil && r.Code != fsm.Unavailable {
 		t.Errorf("the replaced primary has answered a write with %+v", r)
 	}
+}
+
+func TestAPrimaryFindsAClaimWhileItUploadsABase(t *testing.T) {
+	t.Parallel()
+	store, err := s3test.NewMemory()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var uploading atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/base/") {
+			uploading.Store(true)
+			<-t.Context().Done()
+		}
+		store.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	n := startWith(t, harness.Options{Nodes: 1}).Leader()
+	target := &fsm.S3Target{
+		Bucket: s3test.MemoryBucket, Region: "us-east-1", Endpoint: server.URL, AccessKeyID: s3test.AccessKeyID,
+	}
+	access := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{S3: target}}
+	harness.Await(t, "the archive", func() bool {
+		target.Secret, err = n.Keys().Seal([]byte(s3test.SecretKey), []byte(fsm.ArchiveSecretContext))
+		return err == nil && n.PrepareArchive(ctx, access, false) == nil
+	})
+	apply(t, n, &fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Location: access.Location, Retention: time.Hour, BaseInterval: time.Hour, HasStandby: true,
+	}})
+	harness.Await(t, "the upload", func() bool { return uploading.Load() && n.CheckServing(ctx) == nil })
+	a, err := n.OpenArchive(ctx, access)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	if err := a.Claim(ctx, "other", archive.Openers{Key: a.SealKeys()[0]}); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	checkError(t, n.CheckServing(ctx), "was replaced")
 }
 
 func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {

@@ -86,6 +86,11 @@ func Open(ctx context.Context, store Store, keys Keys) (*Archive, error) {
 	return a, nil
 }
 
+// Reopen is Open for the store of a, whose connections it keeps. The result owns the store from then on.
+func (a *Archive) Reopen(ctx context.Context, keys Keys) (*Archive, error) {
+	return Open(ctx, a.store, keys)
+}
+
 func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 	for _, key := range keys.Seal {
 		a.learn(key)

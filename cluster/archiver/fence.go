@@ -19,14 +19,18 @@ const (
 	MaxInterruption = 10 * time.Second
 	// lookWait is how long requests wait for a look at the claims.
 	lookWait = 2 * time.Second
-	// lookInterval is the pause between the looks of a primary with StopAfter.
-	lookInterval = 2 * time.Second
+	// A primary with StopAfter looks so many times within it, but pauses for at least minLookInterval.
+	looksBeforeStop = 10
+	minLookInterval = 2 * time.Second
 )
 
 // fence holds what this node knows about claims.
 type fence struct {
 	last   atomic.Pointer[look]
 	wanted chan struct{} // wakes WatchClaims
+	// uploads counts the bases for which a shipper waits. It finds no claim meanwhile.
+	uploads atomic.Int32
+	conn    connection // only WatchClaims uses it
 }
 
 // look is the outcome of reading the claims.
@@ -124,14 +128,16 @@ func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed ti
 	return l
 }
 
-// WatchClaims looks at the claims whenever CheckServing needs that, until ctx ends.
+// WatchClaims looks at the claims whenever CheckServing needs that or the shipper cannot, until ctx ends.
 func (s *Service) WatchClaims(ctx context.Context) {
+	defer s.fence.conn.close()
 	for ctx.Err() == nil {
 		c, l := s.config(), s.fence.last.Load()
 		age, resumed := s.cfg.Freshness()
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
 			(!l.covers(c, resumed) || l.successor != "" || c.HasStandby && l.cleared.Before(resumed) ||
-				c.StopAfter != 0 && elapsed(l.cleared) >= lookInterval) {
+				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop) ||
+				s.fence.uploads.Load() > 0) {
 			s.look(ctx, c, l)
 		}
 		select {
@@ -144,11 +150,14 @@ func (s *Service) WatchClaims(ctx context.Context) {
 
 func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look) {
 	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
-	a, err := s.open(ctx, c, archive.Keys{})
+	conn := &s.fence.conn
+	err := conn.open(ctx, s, c)
 	if err == nil {
 		// The end of the chain shows a successor too, if its claim is damaged.
-		_, err = a.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID()})
-		a.Close()
+		_, err = conn.archive.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID()})
+	}
+	if err != nil || c.StopAfter == 0 {
+		conn.close()
 	}
 	replaced, isReplaced := errors.AsType[*archive.ReplacedError](err)
 	switch l.err = err; {

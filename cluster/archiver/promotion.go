@@ -7,12 +7,18 @@ import (
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// forcedReadTimeout is how long each step of a forced promotion waits for a store that does not answer.
-const forcedReadTimeout = 10 * time.Second
+const (
+	// forcedReadTimeout is how long each step of a forced promotion waits for a store that does not answer.
+	forcedReadTimeout = 10 * time.Second
+	// claimWait is the time in which a running primary finds a claim and stops, with a step to spare for the
+	// requests to its store and the change of its role.
+	claimWait = idleCheckInterval + stepInterval
+)
 
 // Promote makes this standby, which the node leads, the primary. With force, it settles for the state that
 // the follower has if the archive is damaged or unreachable.
@@ -74,17 +80,20 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	if err != nil {
 		return p, rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim after all, the primary stops", err))
 	}
-	claimedAt := token.InstantOf(f.svc.cfg.Now())
+	primaryStops := time.Now().Add(claimWait)
 	if _, err := attempt(incomplete, readAll); err != nil {
 		return p, rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
 	if err := f.checkAbandoned(); err != nil {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %v", abandoned, err))
+	} else if claimed && !f.isComplete(1) {
+		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
+		task.Sleep(ctx, time.Until(primaryStops))
 	}
 	st := f.status()
 	p.Primary, p.Last, p.Verified = st.Primary, st.Last, st.Verified
 	if p.Complete = len(p.Warnings) == 0 && f.isComplete(1); !p.Complete {
-		p.Missing = max(0, claimedAt.Sub(p.Last.At))
+		p.Missing = max(0, token.InstantOf(f.svc.cfg.Now()).Sub(p.Last.At))
 	}
 	p.Restore, err = f.install(ctx, claimed)
 	return p, err

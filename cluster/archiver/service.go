@@ -113,24 +113,32 @@ func (s *Service) Open(ctx context.Context, access fsm.ArchiveAccess) (*archive.
 	return s.open(ctx, c, keys)
 }
 
-// open adds the keys that this cluster holds to the given ones.
 func (s *Service) open(ctx context.Context, c fsm.ArchiveConfig, keys archive.Keys) (*archive.Archive, error) {
-	own := s.cfg.SealKeys()
-	keys.Seal = append(slices.Concat(keys.Seal, own.Others), own.Current)
-	if len(c.SealKeys) > 0 {
-		stored, err := s.cfg.Keyring.Open(c.SealKeys, []byte(fsm.ArchiveSealKeysContext))
-		if err != nil || len(stored)%seal.KeyLength != 0 {
-			return nil, errors.Join(errors.New("the stored keys of the archive cannot be decrypted"), err)
-		}
-		for key := range slices.Chunk(stored, seal.KeyLength) {
-			keys.Seal = append(keys.Seal, seal.Key(key))
-		}
+	keys, err := s.withOwnKeys(c, keys)
+	if err != nil {
+		return nil, err
 	}
 	store, err := s.openStore(c.Location)
 	if err != nil {
 		return nil, err
 	}
 	return archive.Open(ctx, store, keys)
+}
+
+// withOwnKeys adds the keys that this cluster holds to the given ones.
+func (s *Service) withOwnKeys(c fsm.ArchiveConfig, keys archive.Keys) (archive.Keys, error) {
+	own := s.cfg.SealKeys()
+	keys.Seal = append(slices.Concat(keys.Seal, own.Others), own.Current)
+	if len(c.SealKeys) > 0 {
+		stored, err := s.cfg.Keyring.Open(c.SealKeys, []byte(fsm.ArchiveSealKeysContext))
+		if err != nil || len(stored)%seal.KeyLength != 0 {
+			return keys, errors.Join(errors.New("the stored keys of the archive cannot be decrypted"), err)
+		}
+		for key := range slices.Chunk(stored, seal.KeyLength) {
+			keys.Seal = append(keys.Seal, seal.Key(key))
+		}
+	}
+	return keys, nil
 }
 
 func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {

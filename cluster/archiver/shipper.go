@@ -23,6 +23,9 @@ const (
 	// reconnectInterval is how long a writer trusts what it knows of the store. The store may lose objects,
 	// and after much longer a successor could have pruned the object that occupies the next number.
 	reconnectInterval = 30 * time.Second
+	// idleCheckInterval is how often a leader with nothing to ship looks for a claim. These requests are most of
+	// the archive's share in the CPU time of an idle cluster.
+	idleCheckInterval = 2 * stepInterval
 	// abandonTimeout bounds how long an unreachable old location delays a new one.
 	abandonTimeout = 5 * time.Second
 )
@@ -33,10 +36,11 @@ type shipper struct {
 	term  *term
 	tasks *upkeep
 
-	archive   *archive.Archive // nil after an error
-	writer    *archive.Writer
-	config    configVersion // that opened them
+	conn      connection
+	writer    *archive.Writer // nil after an error
 	connected time.Time
+	// idleChecked is the start of the idleCheckInterval in which the last check ran.
+	idleChecked time.Time
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
@@ -53,10 +57,8 @@ func (sh *shipper) close() {
 }
 
 func (sh *shipper) disconnect() {
-	if sh.archive != nil {
-		sh.archive.Close()
-	}
-	sh.archive, sh.writer = nil, nil
+	sh.conn.close()
+	sh.writer = nil
 }
 
 func (sh *shipper) status() fsm.ArchiveStatus {
@@ -84,7 +86,7 @@ func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
 }
 
 func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error) {
-	if sh.writer == nil || sh.config != versionOf(c) || elapsed(sh.connected) > reconnectInterval {
+	if sh.writer == nil || sh.conn.config != versionOf(c) || elapsed(sh.connected) > reconnectInterval {
 		if err = sh.connect(ctx, c); err == nil {
 			err = sh.repair(ctx)
 		}
@@ -97,20 +99,17 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 		sh.disconnect()
 		return err
 	}
-	sh.tasks.pruneIfDue(sh.archive, c.Retention)
+	sh.tasks.pruneIfDue(sh.conn.archive, c.Retention)
 	return nil
 }
 
 func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error) {
-	sh.disconnect()
-	if sh.archive, err = sh.svc.open(ctx, c, archive.Keys{}); err != nil {
+	if err := sh.conn.open(ctx, sh.svc, c); err != nil {
 		return err
 	}
-	if sh.writer, err = sh.svc.newWriter(ctx, sh.archive); err != nil {
-		return err
-	}
-	sh.config, sh.connected = versionOf(c), time.Now()
-	return nil
+	sh.writer, err = sh.svc.newWriter(ctx, sh.conn.archive)
+	sh.connected = time.Now()
+	return err
 }
 
 // repair keeps the end of the archive restorable if the store has lost objects. It writes missing key files
@@ -242,6 +241,11 @@ func (sh *shipper) wantsBase(c fsm.ArchiveConfig, now token.Instant) bool {
 
 // checkIdle finds the claim that a write would have run into.
 func (sh *shipper) checkIdle(ctx context.Context) error {
+	interval := time.Now().Truncate(idleCheckInterval)
+	if interval.Equal(sh.idleChecked) {
+		return nil
+	}
+	sh.idleChecked = interval
 	overtaken, err := sh.writer.Overtaken(ctx)
 	if overtaken {
 		return fmt.Errorf("another node has written to the archive: %w", fs.ErrExist)
@@ -258,7 +262,7 @@ func (sh *shipper) beginTimeline(ctx context.Context, storeEpoch uint64) error {
 	if err := sh.writer.LinkKey(ctx, r.sealKey); err != nil {
 		return err
 	}
-	err := sh.writer.Begin(ctx, r.image, archive.Mark{}, r.at)
+	err := sh.begin(ctx, r.image, archive.Mark{}, r.at)
 	if err == nil {
 		sh.afterRestore = r.firstEntry
 	}
@@ -275,7 +279,14 @@ func (sh *shipper) beginSpan(ctx context.Context) error {
 		return err
 	}
 	sh.afterRestore = 0
-	return sh.writer.Begin(ctx, f, sh.svc.markOf(f.Index()), 0)
+	return sh.begin(ctx, f, sh.svc.markOf(f.Index()), 0)
+}
+
+// begin leaves the claims to WatchClaims, because the upload of a base can take minutes and runs into none.
+func (sh *shipper) begin(ctx context.Context, f *fsm.Frozen, mark archive.Mark, since token.Instant) error {
+	sh.svc.fence.uploads.Add(1)
+	defer sh.svc.fence.uploads.Add(-1)
+	return sh.writer.Begin(ctx, f, mark, since)
 }
 
 // shipObject adds the next entries up to the index last. base is nil, or the state at that index.

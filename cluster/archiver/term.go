@@ -137,6 +137,14 @@ func (t *term) step(ctx context.Context) (err error) {
 	return err
 }
 
+// flush is a step that always asks the store.
+func (t *term) flush(ctx context.Context) error {
+	if t.shipper != nil {
+		t.shipper.idleChecked = time.Time{}
+	}
+	return t.step(ctx)
+}
+
 // Status returns the progress of this node. It is zero unless the node leads.
 func (s *Service) Status() fsm.ArchiveStatus {
 	t := s.term.Load()
@@ -170,7 +178,7 @@ func (s *Service) Flush(ctx context.Context) error {
 	case follows(c):
 		return rpc.RefusedError("this cluster is not the primary of its archive")
 	}
-	switch err := t.exclusively(ctx, t.step); {
+	switch err := t.exclusively(ctx, t.flush); {
 	case t.ctx.Err() != nil:
 		return rpc.ErrNotLeader
 	case err != nil:

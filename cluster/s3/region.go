@@ -33,8 +33,11 @@ type regionalTransport struct {
 
 func (t regionalTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	bucket, isFallback := strings.CutSuffix(r.URL.Host, fallbackHost)
+	if !isFallback {
+		return t.next.RoundTrip(r)
+	}
 	scope := signedRegion.FindStringSubmatch(r.Header.Get("Authorization"))
-	if !isFallback || scope == nil || scope[1] == fallbackRegion {
+	if scope == nil || scope[1] == fallbackRegion {
 		return t.next.RoundTrip(r)
 	}
 	keys, err := t.credentials.GetWithContext(nil) // cached since the first signature

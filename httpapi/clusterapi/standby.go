@@ -54,7 +54,8 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, p.Warnings...)
 	if !p.Complete {
 		rq.Warn("writes that the old primary has acknowledged after %s are lost, revocations too: "+
-			"repeat them from its audit trail", formatInstant(p.Last.At))
+			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
+			"until its stop_after, if it has one", formatInstant(p.Last.At))
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
 	return &wire.Response{MountType: "system", Data: wire.Promotion{

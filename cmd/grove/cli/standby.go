@@ -51,7 +51,8 @@ func newStandbyPromote(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			missing := fmt.Sprintf("the writes of at most the last %.1fs", p.MissingSeconds)
+			span := time.Duration(p.MissingSeconds * float64(time.Second)).Round(100 * time.Millisecond)
+			missing := fmt.Sprint("the writes of at most the last ", span)
 			if p.Complete {
 				missing = "nothing"
 			}

@@ -113,7 +113,8 @@ routes:
   - route: POST sys/storage/raft/standby/promote
     summary: Makes this standby the primary.
     description: It claims the archive, which stops the old primary, reads it to the end, and replaces
-      its own state. Afterwards only the tokens of the old primary work.
+      its own state. Unless the old primary was demoted, it first gives it three seconds to find the claim.
+      Afterwards only the tokens of the old primary work.
     permission: It needs a root token.
     parameters:
       force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
@@ -122,8 +123,8 @@ routes:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.
       complete: (boolean) Whether the old primary was demoted, so that no write is missing.
-      missing_seconds: (number) Otherwise, the time from that state to the claim. Writes that the old
-        primary has acknowledged in it are lost.
+      missing_seconds: (number) Otherwise, the time from that state to the end of the wait for the old
+        primary. Writes that it has acknowledged in that time are lost.
       verified_index: (integer) As in the status.
       tokens: (integer) The number of live tokens.
       index: (integer) The log index of the promotion.
