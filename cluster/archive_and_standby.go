@@ -86,7 +86,19 @@ func (n *Node) FlushArchive(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) serveFlushArchive(ctx context.Context, _ []byte) ([]byte, error) {
+// abandonArg is the argument of the flush that also marks the archive as abandoned.
+const abandonArg = "abandon"
+
+// AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
+func (n *Node) AbandonArchive(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallFlushArchive, []byte(abandonArg))
+	return err
+}
+
+func (n *Node) serveFlushArchive(ctx context.Context, arg []byte) ([]byte, error) {
+	if string(arg) == abandonArg {
+		return nil, n.archiver.Abandon(ctx)
+	}
 	return nil, n.archiver.Flush(ctx)
 }
 

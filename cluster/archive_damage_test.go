@@ -97,13 +97,35 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 			return strings.Contains(standby.LocalArchiveStatus().Error, abandoned) == want
 		})
 	}
+	abandon := func() {
+		if err := c.Any().AbandonArchive(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	abandon()
 	c.configure(fsm.ArchiveLocation{})
 	awaitError(true)
 	c.configure(c.location)
 	awaitError(false)
+
+	// The mark outlasts a change of the leader, and the writes before the command completes.
+	abandon()
+	c.Nodes[0].Kill()
+	restartAlone(t, c.Nodes[0])
+	c.write()
+	c.flush()
+	if st := c.Leader().LocalArchiveStatus(); !strings.Contains(st.Error, "unfinished command") {
+		t.Errorf("got %+v, want an error about the mark", st)
+	}
 	c.configure(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
-	awaitError(true)
-	_, err := standby.PromoteStandby(ctx, false)
+	restore := fsm.ArchiveRestore{Force: true, DryRun: true}
+	_, err := standby.RestoreMoment(ctx, restore)
+	checkError(t, err, abandoned, "allow_gaps")
+	restore.AllowGaps = true
+	if _, err := standby.RestoreMoment(ctx, restore); err != nil {
+		t.Error(err)
+	}
+	_, err = standby.PromoteStandby(ctx, false)
 	checkError(t, err, "not promoted", abandoned)
 	if p, err := standby.PromoteStandby(ctx, true); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") {
 		t.Errorf("got %+v, %v, want a warning", p, err)

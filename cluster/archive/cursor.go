@@ -112,7 +112,7 @@ func (c *Cursor) Verified() fsm.StateHash { return c.verified }
 func (c *Cursor) Claims() int { return c.claims }
 
 // Abandoned reports whether the cluster has gone on without the archive after the cursor's object.
-func (c *Cursor) Abandoned() bool { return c.object.Position.Abandoned }
+func (c *Cursor) Abandoned() bool { return c.object.Position.Abandoned != "" }
 
 // Failed reports whether an entry has left the machine in a state that cannot be trusted.
 func (c *Cursor) Failed() bool { return c.failure != nil }

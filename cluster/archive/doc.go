@@ -17,7 +17,7 @@
 // Each chain object has the SHA-256 of the one before it. A span is a part of the chain with consecutive
 // log entries. Its first object has no entries, and names a base. A span begins with each timeline, and
 // after a gap or a lost object. Later objects may name a base too, which is uploaded afterwards and may
-// never arrive. A cluster that disables or moves its archive adds a last object that says so.
+// never arrive. Before a cluster disables or moves its archive, it adds an object that says so.
 //
 // # Format
 //

@@ -67,8 +67,9 @@ type Position struct {
 	LastBase token.Instant `cbor:"8,keyasint"`
 	// Claimant is the cluster whose claim has ended the span, or "".
 	Claimant string `cbor:"9,keyasint,omitempty"`
-	// Abandoned reports that the cluster has disabled or moved its archive, and serves on without this one.
-	Abandoned bool `cbor:"10,keyasint,omitempty"`
+	// Abandoned is "" unless the cluster disables or moves its archive, and serves on without this one. It is then
+	// the WriterConfig.Configuration that ends.
+	Abandoned string `cbor:"11,keyasint,omitempty"`
 }
 
 // object is an object of the chain.

@@ -35,6 +35,8 @@ func (e *ReplacedError) Error() string {
 // WriterConfig describes a writer.
 type WriterConfig struct {
 	Cluster string
+	// Configuration identifies the present settings of the cluster's archive. Abandon needs it.
+	Configuration string
 	// TempDir holds a base during its upload, encrypted. It is "" for the directory of the system.
 	TempDir string
 }
@@ -146,7 +148,7 @@ func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since toke
 	}
 	o := &object{Base: w.nextBase(moment), Position: Position{
 		Cluster: w.cfg.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
-		AfterGap: w.Continues(epoch), LastBase: moment.At,
+		AfterGap: w.Continues(epoch), LastBase: moment.At, Abandoned: w.keptAbandonment(),
 	}}
 	if _, err := w.baseUpload(o.Base, f)(ctx); err != nil {
 		return err
@@ -160,14 +162,23 @@ func (w *Writer) Append(ctx context.Context, entries []Entry, mark Mark) error {
 	return w.append(ctx, w.objectOf(entries, mark))
 }
 
-// Abandon tells readers that the cluster goes on without this archive. The next Append takes that back.
+// Abandon tells readers that the cluster is about to go on without this archive. Later objects repeat that,
+// also those of the next leader, until a writer has another Configuration.
 func (w *Writer) Abandon(ctx context.Context) error {
 	if w.end == nil {
 		return nil
 	}
 	o := &object{Position: w.End()}
-	o.Position.Abandoned, w.key = true, w.end.key
+	o.Position.Abandoned, w.key = w.cfg.Configuration, w.end.key
 	return w.append(ctx, o)
+}
+
+// keptAbandonment returns the Position.Abandoned of the next object.
+func (w *Writer) keptAbandonment() string {
+	if w.End().Abandoned == w.cfg.Configuration {
+		return w.cfg.Configuration
+	}
+	return ""
 }
 
 // BaseUpload uploads a base and returns its size. It may run while its Writer goes on.
@@ -185,7 +196,7 @@ func (w *Writer) AppendWithBase(ctx context.Context, entries []Entry, mark Mark,
 
 func (w *Writer) objectOf(entries []Entry, mark Mark) *object {
 	o := &object{Position: w.End(), Entries: entries}
-	o.Position.Abandoned = false
+	o.Position.Abandoned = w.keptAbandonment()
 	for i := range entries {
 		to := &o.Position.To
 		to.Index, to.At, o.Position.Mark = entries[i].Index, max(to.At, fsm.EntryTime(entries[i].Data)), mark

@@ -18,7 +18,7 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 		return Refusal(err)
 	}
 	defer a.Close()
-	_, err = s.newWriter(ctx, a)
+	_, err = s.newWriter(ctx, a, s.config())
 	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) ||
 		errors.Is(err, errForked) {
 		if !takeOver {

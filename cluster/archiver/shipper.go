@@ -26,8 +26,6 @@ const (
 	// idleCheckInterval is how often a leader with nothing to ship looks for a claim. These requests are most of
 	// the archive's share in the CPU time of an idle cluster.
 	idleCheckInterval = 2 * stepInterval
-	// abandonTimeout bounds how long an unreachable old location delays a new one.
-	abandonTimeout = 5 * time.Second
 )
 
 // shipper copies the applied part of the log to the archive.
@@ -65,6 +63,10 @@ func (sh *shipper) status() fsm.ArchiveStatus {
 	st := fsm.ArchiveStatus{Last: sh.end.To, LastBase: sh.end.LastBase, Error: sh.tasks.failure()}
 	if sh.end.AfterGap {
 		st.LastGap = sh.end.From.At
+	}
+	if sh.end.Abandoned != "" {
+		st.Error = "an unfinished command has marked the archive as abandoned: disable or move it again, " +
+			"or keep it with `grove operator archive enable`"
 	}
 	return st
 }
@@ -107,7 +109,7 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	if err := sh.conn.open(ctx, sh.svc, c); err != nil {
 		return err
 	}
-	sh.writer, err = sh.svc.newWriter(ctx, sh.conn.archive)
+	sh.writer, err = sh.svc.newWriter(ctx, sh.conn.archive, c)
 	sh.connected = time.Now()
 	return err
 }
@@ -129,29 +131,16 @@ func (sh *shipper) repair(ctx context.Context) error {
 	return sh.setKeys(ctx)
 }
 
-// abandon tells a standby that the cluster goes on without the archive of c. The standby would otherwise take
-// the silence for an idle primary.
-func (sh *shipper) abandon(ctx context.Context, c fsm.ArchiveConfig) {
-	ctx, cancel := context.WithTimeout(ctx, abandonTimeout)
-	defer cancel()
-	err := sh.connect(ctx, c)
-	if err == nil {
-		err = sh.writer.Abandon(ctx)
-	}
-	if err != nil {
-		sh.svc.cfg.Logger.Warn("failed to mark the end of the former archive: do not promote a standby that follows it",
-			"error", err)
-	}
-}
-
 // errForked is wrapped if the archive has a log of this cluster that the local one does not continue.
 var errForked = errors.New("the archive has writes of this cluster that its log lacks: a copy of the cluster " +
 	"writes there, or this one was recovered from an earlier state")
 
 // newWriter returns a writer if the local log continues the archive, or may begin a timeline in it.
-func (s *Service) newWriter(ctx context.Context, a *archive.Archive) (*archive.Writer, error) {
+func (s *Service) newWriter(ctx context.Context, a *archive.Archive, c fsm.ArchiveConfig) (*archive.Writer, error) {
 	cluster := s.clusterID()
-	w, err := a.NewWriter(ctx, archive.WriterConfig{Cluster: cluster, TempDir: s.cfg.DataDir})
+	w, err := a.NewWriter(ctx, archive.WriterConfig{
+		Cluster: cluster, Configuration: fmt.Sprint(versionOf(c)), TempDir: s.cfg.DataDir,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -72,9 +72,6 @@ func (t *term) exclusively(ctx context.Context, f func(context.Context) error) e
 	}
 	c := t.svc.config()
 	if !c.Location.SamePlace(t.config.Location) || follows(c) != follows(t.config) {
-		if t.shipper != nil && !follows(c) {
-			t.shipper.abandon(ctx, t.config)
-		}
 		t.reset(c)
 	}
 	t.config = c

@@ -157,6 +157,10 @@ func (svc *Service) foreignState(r *replay, force bool, limit int) (*fsm.Machine
 	case !force:
 		return nil, f, fsm.Errorf(fsm.Invalid, "the moment belongs to the cluster %s, whose state this cluster does "+
 			"not continue: to restore it anyway, add force", r.history.ClusterIdentity().ClusterID)
+	case r.cursor.Abandoned() && !r.ask.AllowGaps:
+		return nil, f, fsm.Errorf(fsm.Invalid, "the cluster has disabled or moved its archive after %v, and went on "+
+			"without this one, so its later revocations would be undone unnoticed: accept that with allow_gaps",
+			r.cursor.Moment())
 	case r.rewind == nil:
 		return r.history, f, nil
 	}

@@ -30,6 +30,8 @@ type Archive interface {
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
 	// FlushArchive returns when the archive has all acknowledged writes.
 	FlushArchive(ctx context.Context) error
+	// AbandonArchive tells the readers of the archive that the cluster is about to go on without it.
+	AbandonArchive(ctx context.Context) error
 	// ArchiveStatus asks the leader. LocalArchiveStatus is zero on other nodes.
 	ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error)
 	LocalArchiveStatus() fsm.ArchiveStatus
@@ -40,6 +42,7 @@ const (
 	defaultRetention    = 7 * 24 * time.Hour
 	defaultBaseInterval = time.Hour
 	firstBaseWait       = 10 * time.Second
+	abandonWait         = 5 * time.Second
 )
 
 var (
@@ -53,6 +56,7 @@ var (
 	archiveFields = accessFields.With(engine.Fields{
 		"retention": engine.Seconds, "base_interval": engine.Seconds,
 		"has_standby": engine.Boolean, "stop_after": engine.Seconds, "take_over": engine.Boolean,
+		"force": engine.Boolean,
 	})
 	forceFields = engine.Fields{"force": engine.Boolean}
 
@@ -78,7 +82,7 @@ func (a *API) archiveRoutes() []request.Route {
 		{Path: "sys/storage/raft/archive/config", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(readArchive),
 			acl.Update: write(archiveFields, a.writeArchive),
-			acl.Delete: write(forceFields, deleteArchive),
+			acl.Delete: write(forceFields, a.deleteArchive),
 		}},
 		{Path: "sys/storage/raft/archive/status", Workload: request.WithoutQuorum, Ops: request.Ops{
 			acl.Read: request.Read(a.withArchive(a.readArchiveStatus)),
@@ -176,7 +180,9 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Boolean("take_over") && !rq.CallerIsRoot() {
 		return nil, errNeedsRoot
 	}
-	if c.HasStandby && !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
+	present := archiveConfig(rq.Node)
+	moves := present.Enabled() && !c.Location.SamePlace(present.Location)
+	if c.HasStandby && moves {
 		return nil, errStandbyFollows
 	}
 	readArchiveSettings(rq.Fields, &c)
@@ -187,6 +193,11 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if takeOver := rq.Fields.Boolean("take_over"); takeOver || !access.Location.IsZero() {
 		access.Location = c.Location
 		if err := a.Archive.PrepareArchive(rq.Ctx, access, takeOver); err != nil {
+			return nil, err
+		}
+	}
+	if moves {
+		if err := a.abandonArchive(rq); err != nil {
 			return nil, err
 		}
 	}
@@ -236,7 +247,7 @@ func putArchive(rq *request.Context, c fsm.ArchiveConfig) (*wire.Response, error
 }
 
 // deleteArchive stops writing or following the archive, and deletes no object.
-func deleteArchive(rq *request.Context) (*wire.Response, error) {
+func (a *API) deleteArchive(rq *request.Context) (*wire.Response, error) {
 	c := archiveConfig(rq.Node)
 	if c.Role != fsm.RolePrimary && !rq.Fields.Boolean("force") {
 		return nil, apierror.BadRequest("this cluster is not the primary, and without the archive it would serve its " +
@@ -245,7 +256,29 @@ func deleteArchive(rq *request.Context) (*wire.Response, error) {
 	if c.Role == fsm.RolePrimary && c.HasStandby {
 		return nil, errStandbyFollows
 	}
+	if c.Enabled() {
+		if err := a.abandonArchive(rq); err != nil {
+			return nil, err
+		}
+	}
 	return putArchive(rq, fsm.ArchiveConfig{Revision: c.Revision})
+}
+
+// abandonArchive marks the archive that the request leaves. Only force goes on without the mark.
+func (a *API) abandonArchive(rq *request.Context) error {
+	const risk = "a standby or a restore can take it for current, and bring revoked tokens back"
+	ctx, cancel := context.WithTimeout(rq.Ctx, abandonWait)
+	defer cancel()
+	switch err := a.Archive.AbandonArchive(ctx); {
+	case err == nil:
+	case rq.Fields.Boolean("force"):
+		rq.Warn("the former archive is NOT MARKED as abandoned: %v. Unless another cluster writes it, delete it or "+
+			"end its standby: %s", err, risk)
+	default:
+		return apierror.BadRequest("the present archive cannot be marked as abandoned: %v. Without the mark, %s. "+
+			"Try again, or accept that with force=true", err, risk)
+	}
+	return nil
 }
 
 func readArchive(rq *request.Context) (*wire.Response, error) {

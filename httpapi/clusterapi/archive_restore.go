@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -50,6 +51,10 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 		show = showPreview
 	}
 	data := show(rq, &c, "moment")
+	if !ask.Access.Location.IsZero() && ask.Point == (fsm.RestorePoint{}) {
+		rq.Warn("the last write in the archive is %v old. If its cluster has served since, those writes are lost, "+
+			"revocations too", max(0, rq.State.Now.Sub(c.At)).Round(time.Second))
+	}
 	warnOfEdits(rq, c.Effects)
 	addLaterChanges(rq, data, c.Later)
 	return &wire.Response{Data: data, MountType: "system"}, nil

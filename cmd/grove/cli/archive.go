@@ -49,6 +49,7 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 	settings.Bool("has-standby", false, "after an outage, serve only once the archive shows no promotion of a standby")
 	settings.String("stop-after", "", "with -has-standby, stop serving when the archive was unreachable for so long")
 	settings.Bool("take-over", false, "write to the archive of another cluster, which then stops serving")
+	settings.Bool("force", false, "move the archive also if the former one cannot be marked as abandoned")
 	c.Flags().AddFlagSet(settings)
 	return c
 }
@@ -66,7 +67,8 @@ func newArchiveDisable(env *process.Env) *cobra.Command {
 			return s.printLine("Success! The cluster has no archive any more.")
 		})
 	c.Long = "Stop writing or following the archive. No object is deleted, and none is pruned any more."
-	c.Flags().BoolVar(&force, "force", false, "let a standby or a replaced primary serve its own, outdated state")
+	c.Flags().BoolVar(&force, "force", false, "go on if the archive cannot be marked as abandoned, "+
+		"or let a standby serve its own, outdated state")
 	return c
 }
 

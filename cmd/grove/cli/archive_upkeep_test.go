@@ -16,7 +16,7 @@ func (l *archiveLab) objects(pattern string) []string {
 	return files
 }
 
-func TestAPrimaryWithAStandbyKeepsItsArchive(t *testing.T) {
+func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	t.Parallel()
 	l, elsewhere := newArchiveLab(t), t.TempDir()
 	l.run("operator archive enable -has-standby")
@@ -25,7 +25,16 @@ func TestAPrimaryWithAStandbyKeepsItsArchive(t *testing.T) {
 		l.refuses("a standby follows this archive", "operator archive "+command)
 	}
 	l.run("operator archive enable -has-standby=false")
-	l.run("operator archive enable -has-standby", elsewhere)
+	if err := os.Rename(l.folder, l.folder+".away"); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"disable", "enable " + elsewhere} {
+		l.refuses("cannot be marked as abandoned", "operator archive "+command)
+	}
+	l.run("operator archive enable -force -has-standby", elsewhere)
+	l.run("operator archive enable -has-standby=false")
+	l.run("operator archive disable")
+	l.run("operator archive restore -end -dry-run -allow-gaps", elsewhere)
 }
 
 func TestADrillNamesAnAlteredKeyFile(t *testing.T) {

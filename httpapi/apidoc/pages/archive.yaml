@@ -20,10 +20,12 @@ routes:
       take_over: Claims an archive that another cluster has written, and begins a new timeline with the
         state of this one. The other cluster stops serving. This needs a root token, because the keys
         that open the archive then also open this cluster's part of it.
+      force: Changes the location also if the former archive cannot be marked as abandoned.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
-        The location of an archive with `has_standby` cannot change.
+        The location of an archive with `has_standby` cannot change, and that of one that cannot be marked
+        as abandoned needs `force`.
 
   - route: GET sys/storage/raft/archive/config
     summary: Reads the location and the settings of the archive.
@@ -50,9 +52,11 @@ routes:
   - route: DELETE sys/storage/raft/archive/config
     summary: Stops writing or following the archive. Its objects stay.
     parameters:
-      force: Allows this on a standby, which then serves its own, outdated state.
+      force: Goes on if the archive cannot be marked as abandoned. Also allows this on a standby, which then
+        serves its own, outdated state.
     errors:
-      400: The cluster is a primary with `has_standby`, or a standby and `force` is missing.
+      400: The cluster is a primary with `has_standby`. Without `force`, also if it is a standby, or if the
+        archive cannot be marked as abandoned.
 
   - route: GET sys/storage/raft/archive/status
     summary: Reports the role of the cluster, and how far its leader has written or read the archive.
