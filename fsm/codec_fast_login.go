@@ -32,9 +32,9 @@ func (c *EntityLogin) readFields(r *cbor.Reader) {
 	}
 }
 
-// writeTransact leaves a transaction with a listing or a renewal to the library.
+// writeTransact leaves a transaction with a listing, a renewal or Sets to the library.
 func writeTransact(w *cbor.Writer, k byte, t *Transact) {
-	if len(t.Listed) > 0 || t.Renew != nil {
+	if len(t.Listed) > 0 || t.Renew != nil || len(t.Sets) > 0 {
 		w.Fail()
 	}
 	outer := w.BeginMap(k)

@@ -86,7 +86,7 @@ func TestFastCodec(t *testing.T) {
 			c := commandTypes[k]()
 			randomize(reflect.ValueOf(c).Elem(), r)
 			if login, ok := c.(*EntityLogin); ok { // no login has these
-				login.Transact.Listed, login.Transact.Renew = nil, nil
+				login.Transact.Listed, login.Transact.Renew, login.Transact.Sets = nil, nil, nil
 			}
 			want, err := encMode.Marshal(c)
 			if err != nil {

@@ -91,6 +91,12 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[Notice]():         {"Dialect", "Certificates"},
 	reflect.TypeFor[RevokeByFilter](): {"Dialect"},
 
+	reflect.TypeFor[Transact]():       {"Sets"},
+	reflect.TypeFor[DeleteEntities](): {"Name"},
+	reflect.TypeFor[DeleteGroup]():    {"Name"},
+	reflect.TypeFor[PutEntityAlias](): {"Repeats"},
+	reflect.TypeFor[PutGroupAlias]():  {"Repeats"},
+
 	reflect.TypeFor[DeleteSecrets](): {"Extra"},
 	reflect.TypeFor[CopySecrets]():   {"Writer", "Extra"},
 
@@ -276,6 +282,11 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&ImportKeys{Keys: []ImportedKey{{FullName: "ö"}}}, "\x07\x62ö"},
 		{&ConfigureAdoption{ReleaseHold: true}, "\x03\xf5"},
 		{&ConfigureAdoption{Detach: true}, "\x04\xf5"},
+		{&Transact{Sets: []string{"f"}}, "\x09\x81\x61f"},
+		{&DeleteEntities{Name: "n"}, "\x03\x61n"},
+		{&DeleteGroup{Name: "n"}, "\x03\x61n"},
+		{&PutEntityAlias{Repeats: true}, "\x03\xf5"},
+		{&PutGroupAlias{Repeats: true}, "\x03\xf5"},
 		{&AdoptToken{Lead: 7}, "\x03\x07"},
 		{&UpdateAdopted{Owed: []OwedRevocation{{"k", "s", 8}}}, "\x04\x81\xa3\x01\x61k\x02\x61s\x05\x08"},
 		{&UpdateAdopted{Settled: []token.Accessor{"k"}}, "\x05\x81\x61k"},

@@ -24,6 +24,9 @@ type Transact struct {
 	Writes []Write   `cbor:"6,keyasint,omitempty"`
 	Login  *Login    `cbor:"7,keyasint,omitempty"`
 	Renew  *Renewal  `cbor:"8,keyasint,omitempty"`
+	// Sets names the request fields that an operator's write sets, sorted. Only a Rewind reads it: the
+	// written entries do not tell a repeated value from an untouched one. Since RecoveryVersion.
+	Sets []string `cbor:"9,keyasint,omitempty"`
 }
 
 // Bounds of one transaction.

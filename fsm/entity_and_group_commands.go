@@ -53,6 +53,9 @@ func growthOfWrite(creates bool) growth {
 type DeleteEntities struct {
 	Caller Caller        `cbor:"1,keyasint"`
 	IDs    []identity.ID `cbor:"2,keyasint,omitempty"`
+	// Name is that of a deletion by name. Only a Rewind reads it, because its moment may have an entity
+	// of that name that the present lacks. Since RecoveryVersion.
+	Name string `cbor:"3,keyasint,omitempty"`
 }
 
 func (*DeleteEntities) Kind() Kind       { return KindDeleteEntities }
@@ -118,6 +121,9 @@ func (c *MergeEntities) apply(m *Machine, _ *applyContext) Result {
 type PutEntityAlias struct {
 	Caller Caller               `cbor:"1,keyasint"`
 	Change identity.AliasChange `cbor:"2,keyasint"`
+	// Repeats marks a request that changes nothing. The command then has no effect, except in a Rewind whose
+	// moment has the alias under another name or owner. Since RecoveryVersion.
+	Repeats bool `cbor:"3,keyasint,omitempty"`
 }
 
 func (*PutEntityAlias) Kind() Kind               { return KindPutEntityAlias }
@@ -135,6 +141,9 @@ func (c *PutEntityAlias) conflicts(m *Machine) bool {
 }
 
 func (c *PutEntityAlias) apply(m *Machine, _ *applyContext) Result {
+	if c.Repeats {
+		return Result{}
+	}
 	return m.identities.write(func(stamp identity.Stamp) error {
 		if err := m.mounts.checkAuthAccessor(c.Change.Mount); err != nil {
 			return err
@@ -198,6 +207,7 @@ func (c *PutGroup) apply(m *Machine, _ *applyContext) Result {
 type DeleteGroup struct {
 	Caller Caller      `cbor:"1,keyasint"`
 	ID     identity.ID `cbor:"2,keyasint"`
+	Name   string      `cbor:"3,keyasint,omitempty"` // as in DeleteEntities
 }
 
 func (*DeleteGroup) Kind() Kind       { return KindDeleteGroup }
@@ -216,8 +226,9 @@ func (c *DeleteGroup) apply(m *Machine, _ *applyContext) Result {
 
 // PutGroupAlias creates, changes or moves the alias of a group.
 type PutGroupAlias struct {
-	Caller Caller                    `cbor:"1,keyasint"`
-	Change identity.GroupAliasChange `cbor:"2,keyasint"`
+	Caller  Caller                    `cbor:"1,keyasint"`
+	Change  identity.GroupAliasChange `cbor:"2,keyasint"`
+	Repeats bool                      `cbor:"3,keyasint,omitempty"` // as in PutEntityAlias
 }
 
 func (*PutGroupAlias) Kind() Kind               { return KindPutGroupAlias }
@@ -229,6 +240,9 @@ func (*PutGroupAlias) needs() requirement {
 }
 
 func (c *PutGroupAlias) apply(m *Machine, _ *applyContext) Result {
+	if c.Repeats {
+		return Result{}
+	}
 	return m.identities.write(func(stamp identity.Stamp) error {
 		if err := m.mounts.checkAuthAccessor(c.Change.Mount); err != nil {
 			return err

@@ -20,8 +20,6 @@ type Secrets struct {
 	tables ordered.Map[kv.Table] // by the UUID of the mount, without empty ones
 	// restored collects the rows of a snapshot until link.
 	restored ordered.Map[*kv.Builder]
-	// arrivals is empty except in the copy that a Rewind makes. It is not part of the state.
-	arrivals []secretArrival
 }
 
 // Secrets returns the content of the KV mounts.

@@ -19,8 +19,7 @@ type secretArrival struct {
 // noteArrival remembers the secrets at a destination if a Rewind observes m.
 func (m *Machine) noteArrival(to SecretPath) {
 	if rw := m.rewind; rw != nil && rw.past != nil && rw.cfg.Mode != RewindExactly {
-		s := &rw.past.secrets
-		s.arrivals = append(s.arrivals, secretArrival{to, m.secrets.Table(to.UUID)})
+		rw.arrivals = append(rw.arrivals, secretArrival{to, m.secrets.Table(to.UUID)})
 	}
 }
 
@@ -29,7 +28,7 @@ func (m *Machine) noteArrival(to SecretPath) {
 func (rw *Rewind) arrivedValues(p SecretPath, numbers []uint64) map[string]bool {
 	values := map[string]bool{}
 	numbers = slices.Clone(numbers)
-	for _, a := range slices.Backward(rw.past.secrets.arrivals) {
+	for _, a := range slices.Backward(rw.arrivals) {
 		if a.to.UUID != p.UUID || !kv.Selection(a.to.Name).Overlaps(kv.Selection(p.Name)) {
 			continue
 		}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/footprint"
@@ -113,8 +114,11 @@ func (t *MFA) memory() []memoryCount {
 	}}}
 }
 
-// changeOfMFASecret is the kind of secrets in the report of a restore.
-const changeOfMFASecret = "mfa_secret"
+// The kinds of secrets and enforcements in the report of a restore.
+const (
+	changeOfMFASecret   = "mfa_secret"
+	changeOfEnforcement = "mfa_enforcement"
+)
 
 // merge takes methods and enforcements from the snapshot, like policies. Secrets are protections:
 // where both states have the method and the entity, the present secret, or its absence, stays. So a
@@ -188,11 +192,20 @@ func (t MFA) rows() []rowSet {
 func (t MFA) compare(c *restoreComparison) {
 	present := frozenOf[MFA](c.present)
 	compareByName(&c.changes, "mfa_method", t.Methods(), present.Methods(),
-		func(m mfa.Method) (string, mfa.Method) { return m.ID, m })
-	compareByName(&c.changes, "mfa_enforcement",
-		slices.Collect(values(t.Enforcements)), slices.Collect(values(present.Enforcements)),
-		func(e mfa.Enforcement) (string, mfa.Enforcement) { return e.Name, e })
+		func(m mfa.Method) (string, mfa.Method) { m.Version = 0; return m.ID, m })
+	unlisted := func(t MFA) []mfa.Enforcement { // a Rewind has listed those that it has only extended
+		return slices.DeleteFunc(slices.Collect(values(t.Enforcements)), func(e mfa.Enforcement) bool {
+			return c.changes.has(changeOfEnforcement, e.Name)
+		})
+	}
+	compareByName(&c.changes, changeOfEnforcement, unlisted(t), unlisted(present),
+		func(e mfa.Enforcement) (string, string) { return e.Name, demandOf(e) })
 	compareByName(&c.changes, changeOfMFASecret,
 		slices.Collect(values(t.table.Secrets)), slices.Collect(values(present.table.Secrets)),
 		func(s mfa.Secret) (string, string) { return s.Key(), s.ID })
+}
+
+// demandOf returns the methods and targets of e in a comparable form. Its ID and version have no effect.
+func demandOf(e mfa.Enforcement) string {
+	return fmt.Sprintf("%q", [][]string{e.Methods, e.MountAccessors, e.MountTypes, e.Groups, e.Entities})
 }

@@ -98,6 +98,13 @@ func (cs *restoreChanges) add(kind string, effect RestoreEffect, name string) {
 	}
 }
 
+// has reports whether an object is among the listed names.
+func (cs *restoreChanges) has(kind, name string) bool {
+	return slices.ContainsFunc(*cs, func(c RestoreChange) bool {
+		return c.Kind == kind && slices.Contains(c.Names, name)
+	})
+}
+
 // restoreComparer is implemented by frozen areas whose objects a restore can bring back or remove.
 type restoreComparer interface {
 	// compare adds the differences between the restored area and the present one to c.

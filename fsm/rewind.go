@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -36,6 +37,16 @@ type Rewind struct {
 	later    LaterChanges
 	step     rewindStep
 	removals []removal // in the order of the log
+	// taken has the elements of lists that later writes have taken away; see takeElement.
+	taken map[listElement]bool
+	// enforcedMethods has the methods that each MFA enforcement has had since the moment, by its name.
+	enforcedMethods map[string][]string
+	// secrets has the last TOTP secrets of the history, by their keys. A destroyed one has no ID.
+	secrets ordered.Map[mfa.Secret]
+	// The removals of these objects follow all others. Only Merge fills the lists.
+	endedMethods   []endedMethod
+	endedCustomers []token.BudgetID
+	arrivals       []secretArrival // in the order of the log
 	// momentStorage has the storage of the mounts at the moment, by UUID.
 	momentStorage ordered.Map[storage.Store]
 
@@ -78,6 +89,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
 		certificates: map[string]certificate.View{}, joined: map[token.Accessor]token.BudgetID{},
+		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{},
 	}
 	for _, name := range cfg.Undo {
 		rw.undo[name] = false
@@ -194,7 +206,7 @@ func (rw *Rewind) followHistory() {
 }
 
 // Past returns the state at the moment with the later changes that hold so far. Only Merge
-// applies the removals of policies, token roles, mounts and rights of identities, and MFA enforcements.
+// applies the removals, such as those of policies, mounts and rights of identities, and the changes of MFA.
 func (rw *Rewind) Past() (*Machine, error) {
 	switch {
 	case rw.err != nil:
@@ -224,6 +236,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	present, rw.history.rewind = rw.history.Freeze(), nil
 	rw.followHistory()
 	rw.applyRemovals()
+	kept := rw.keepEnforcedIdentities()
 	rw.keepDeaths()
 	rw.keepDisabled()
 	omitted := rw.keepLeaseEnds()
@@ -237,7 +250,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	m.meta.index, m.meta.at, m.maintenance.lastRestore = rw.moment.index, rw.moment.at, rw.restore
 	report = m.MergeClusterState(rw.history)
 	m.tokens.keepJoins(rw.joined)
-	report.Effects.Changes = append(report.Effects.Changes, omitted...)
+	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
 	report.Later = &rw.later
 	return m, report, present, nil
 }

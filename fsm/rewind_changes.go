@@ -65,6 +65,9 @@ type rewindStep struct {
 	LaterChange // Kind is "" until the command has an effect on the copy
 	// byCaller reports that only the accessor of its caller undoes the command.
 	byCaller bool
+	// repeats reports that the history lacked the elements that takeElement is given now.
+	repeats bool
+	isLogin bool
 
 	// These fields describe the history before the command.
 	events, revoked int           // numbers of events, and of tokens that filters have selected
@@ -84,8 +87,8 @@ func (rw *Rewind) beginStep(c Command, request string) {
 		events:      len(h.meta.events.list), revoked: h.tokens.forest.SetRevocations().Len(),
 		rights: rightsBefore(h.Identities(), c), mfa: h.mfa,
 	}
-	if t, _ := transactionOf(c); t != nil {
-		s.storage = h.mounts.stores.At(t.UUID)
+	if t, isLogin := transactionOf(c); t != nil {
+		s.storage, s.isLogin = h.mounts.stores.At(t.UUID), isLogin
 	}
 	if ref := h.tokens.forest.Find(callerOf(c).Token); ref != 0 {
 		s.Caller = new(h.tokens.forest.Token(ref).Copy()).Accessor()
@@ -160,6 +163,13 @@ func (rw *Rewind) finishStep() {
 	}
 }
 
+// annotate adds a note to the target of a listed change.
+func (rw *Rewind) annotate(change, note string) {
+	if i := slices.IndexFunc(rw.later.Listed, func(c LaterChange) bool { return c.Name == change }); i >= 0 {
+		rw.later.Listed[i].Target += shortTarget(note)
+	}
+}
+
 // keepEffects repeats on the copy what c has taken away in the history. The events name all tokens that
 // were alive there. The command itself is needed for revived tokens, and for all other objects.
 func (rw *Rewind) keepEffects(c Command, r *Result) {
@@ -167,6 +177,7 @@ func (rw *Rewind) keepEffects(c Command, r *Result) {
 	if r.Code == 0 || orphans && r.Code == NotFound {
 		rw.keepCommand(c)
 		rw.keepIdentityRemovals()
+		rw.keepRepeatedRemovals(c)
 	}
 	if rw.undoesRemovalsOf(c) {
 		rw.confirmRemovals()
@@ -202,7 +213,7 @@ func (rw *Rewind) keepCommand(c Command) {
 			rw.noteDisabled(c.Change.ID, *c.Change.Disabled)
 		}
 	case *DeleteEntities:
-		rw.keepEntityDeletions()
+		rw.keepEntityDeletions(c.Name)
 	case *DisableMount:
 		rw.keepDisabledMount(c.Path)
 	case *DeletePolicy:
@@ -211,13 +222,22 @@ func (rw *Rewind) keepCommand(c Command) {
 		rw.keepRoleDeletion(c.Name)
 	case *PutSetting:
 		rw.keepSettingDeletion(c)
-	case *DeleteEntityAlias:
-		rw.keepAliasDeletion(c.ID)
 	case *DeleteGroup:
-		rw.keepGroupDeletion(c.ID)
-	case *DeleteGroupAlias:
-		if len(rw.step.rights.groups) == 0 { // only the copy can have it
-			rw.keepGroupAliasRemoval(rw.past.Identities().GroupByAliasID(c.ID))
+		rw.keepGroupDeletion(rw.past.Identities().Group(c.ID))
+		rw.keepGroupDeletion(rw.past.Identities().GroupByName(c.Name))
+	case *DeleteCustomer:
+		rw.keepCustomerDeletion(c)
+	case *DeleteNotice:
+		rw.keepNoticeDeletion(c.Name)
+	case *DeleteMFAMethod:
+		rw.keepMethodDeletion(c.ID)
+	case *AddMFASecret:
+		rw.followSecret(c.Secret.Method, c.Secret.Entity)
+	case *DestroyMFASecret:
+		rw.followSecret(c.Method, c.Entity)
+	case *VerifyMFA:
+		for _, a := range c.Attempts {
+			rw.followSecret(a.Method, c.Entity)
 		}
 	case *PutMFAEnforcement:
 		rw.keepEnforcement(c.Enforcement.Name)
@@ -253,20 +273,35 @@ func (rw *Rewind) keepOffboarding(c *Offboard) {
 // noteDisabled follows the flag of an entity for keepDisabled.
 func (rw *Rewind) noteDisabled(id identity.ID, disabled bool) {
 	e, stored := rw.past.Identities().Entity(id)
+	if !stored {
+		there, _ := rw.history.Identities().Entity(id)
+		e, stored = rw.lostEntity(there.Name)
+	}
 	switch {
-	case !disabled:
+	case !disabled && !rw.step.Undone:
 		delete(rw.disabled, id)
-	case stored && !e.Disabled:
+	case disabled && stored && !e.Disabled:
 		rw.record(LaterDisable, "entity "+entityLabel(&e))
-		rw.disabled[id] = rw.disabled[id] || !rw.step.Undone
+		rw.disabled[e.ID] = rw.disabled[e.ID] || !rw.step.Undone
 	}
 }
 
-func (rw *Rewind) keepEntityDeletions() {
+// lostEntity returns the entity of the copy with that name, unless the history has it too.
+func (rw *Rewind) lostEntity(name string) (identity.Entity, bool) {
+	e, stored := rw.past.Identities().EntityByName(name)
+	_, survives := rw.history.Identities().Entity(e.ID)
+	return e, stored && !survives
+}
+
+// keepEntityDeletions deletes the entities of the step from the copy. name may be "".
+func (rw *Rewind) keepEntityDeletions(name string) {
 	var ids []identity.ID
 	var names []string
+	if e, lost := rw.lostEntity(name); lost {
+		rw.step.entities = append(rw.step.entities, e.ID.String())
+	}
 	for _, id := range rw.step.entities {
-		if e, stored := rw.past.Identities().OfToken(id); stored && e.ID.String() == id {
+		if e, stored := rw.past.Identities().OfToken(id); stored && e.ID.String() == id && !slices.Contains(ids, e.ID) {
 			ids, names = append(ids, e.ID), append(names, entityLabel(&e))
 		}
 	}
@@ -286,7 +321,9 @@ func (rw *Rewind) keepDestruction(c *ChangeSecretVersions) {
 	if c.Action != kv.Destroy {
 		return
 	}
-	past, history, name := rw.past.secrets.Table(c.Path.UUID), rw.history.secrets.Table(c.Path.UUID), c.Path.Name
+	own := c.Path
+	own.UUID = rw.pastMount(own.Mount, own.UUID).UUID
+	past, history, name := rw.past.secrets.Table(own.UUID), rw.history.secrets.Table(c.Path.UUID), c.Path.Name
 	numbers := c.Versions
 	if s, _ := history.Secret(name); len(numbers) == 0 {
 		numbers = []uint64{s.Current}
@@ -300,7 +337,7 @@ func (rw *Rewind) keepDestruction(c *ChangeSecretVersions) {
 	}
 	destroyed := rw.originsOf(rw.arrivedValues(c.Path, numbers))
 	if len(same) > 0 {
-		destroyed = append([]secretVersions{{c.Path, same}}, destroyed...)
+		destroyed = append([]secretVersions{{own, same}}, destroyed...)
 	}
 	for _, d := range destroyed {
 		rw.record(LaterDestruction, fmt.Sprint(d.path.Mount, d.path.Name, ", versions ", d.numbers))

@@ -34,8 +34,7 @@ func (r *identityRights) addGroup(s *identity.Store, g *identity.Group) {
 	}
 }
 
-// rightsBefore returns the rights that c can take away. A write of a list takes only what the list had
-// in the history, so that it does not repeat an undone removal.
+// rightsBefore returns the rights in the history that c can take away.
 func rightsBefore(s *identity.Store, c Command) (r identityRights) {
 	add := func(e identity.Entity, _ bool) { r.addEntity(s, e) }
 	switch c := c.(type) {
@@ -94,6 +93,76 @@ func (rw *Rewind) keepIdentityRemovals() {
 	}
 }
 
+// keepRepeatedRemovals notes the rights of the copy that c excludes, although the history had lost them
+// before. A write of a list excludes all that it omits, and the write of an alias its other names and owners.
+func (rw *Rewind) keepRepeatedRemovals(c Command) {
+	s := rw.past.Identities()
+	rw.step.repeats = true
+	switch c := c.(type) {
+	case *PutEntity:
+		if e, _ := s.Entity(c.Change.ID); c.Change.Policies != nil {
+			for name := range e.Policies.All {
+				rw.keepEntityPolicyRemoval(&e, name)
+			}
+		}
+	case *PutGroup:
+		if g := s.Group(c.Change.ID); g != nil {
+			rw.keepGroupLists(g, &c.Change)
+		}
+	case *PutEntityAlias:
+		rw.keepAliasEnd(c.Change.ID)
+	case *DeleteEntityAlias:
+		rw.keepAliasEnd(c.ID)
+	case *PutGroupAlias:
+		rw.keepGroupAliasRemoval(s.GroupByAliasID(c.Change.ID))
+		rw.keepGroupAliasRemoval(s.Group(c.Change.Group))
+	case *DeleteGroupAlias:
+		rw.keepGroupAliasRemoval(s.GroupByAliasID(c.ID))
+	case *EntityLogin:
+		rw.keepClaim(&c.Claim)
+	case *EntityRenewal:
+		rw.keepClaim(&c.Claim)
+	case *ImportLogin:
+		rw.keepClaim(&c.Claim)
+	}
+}
+
+// keepGroupLists handles the lists of a group of the copy that c replaces.
+func (rw *Rewind) keepGroupLists(g *identity.Group, c *identity.GroupChange) {
+	s := rw.past.Identities()
+	if c.Policies != nil {
+		for _, name := range g.Policies {
+			rw.keepGroupPolicyRemoval(g, name)
+		}
+	}
+	if c.Subgroups != nil {
+		for _, id := range s.Subgroups(g) {
+			rw.keepSubgroupRemoval(g, id)
+		}
+	}
+	if c.Members != nil && !g.External {
+		for _, id := range s.Members(g) {
+			rw.keepMemberRemoval(g, id)
+		}
+	}
+}
+
+// keepClaim ends the memberships in external groups that a login would end in the copy.
+func (rw *Rewind) keepClaim(c *identity.Claim) {
+	s := rw.past.Identities()
+	e, _ := s.EntityByAlias(c.Mount, c.Name)
+	groups := s.DirectGroups(&e)
+	if len(groups) == 0 {
+		return
+	}
+	stays := s.DirectGroups(new(s.Preview(c, rw.past.meta.at).Entity))
+	for _, g := range groups {
+		if !slices.Contains(stays, g) {
+			rw.keepMemberRemoval(g, e.ID)
+		}
+	}
+}
+
 // changeIdentities changes the entities and groups of the copy.
 func (rw *Rewind) changeIdentities(change func(*identity.Store, identity.Stamp)) {
 	a := &rw.past.identities
@@ -117,7 +186,7 @@ func entityLabel(e *identity.Entity) string {
 
 func (rw *Rewind) keepEntityPolicyRemoval(e *identity.Entity, name string) {
 	id := e.ID.String()
-	rw.takeAway(LaterRemoval, "policy "+name+" of entity "+entityLabel(e),
+	rw.takeElement(listElement{"policies", id, name}, LaterRemoval, "policy "+name+" of entity "+entityLabel(e),
 		func(m *Machine) bool {
 			e, _ := m.Identities().OfToken(id)
 			return slices.Contains(e.Policies.List(), name)
@@ -137,7 +206,8 @@ func (rw *Rewind) keepAliasRemoval(e *identity.Entity, a identity.Alias) {
 		owner, _ := m.Identities().EntityByAlias(a.Mount, a.Name)
 		return stored && owner.ID == e.ID
 	}
-	rw.takeAway(LaterDeletion, "alias "+a.Name+" of entity "+e.Name, exists, func() {
+	element := listElement{"aliases", id, a.Mount + "/" + a.Name}
+	rw.takeElement(element, LaterDeletion, "alias "+a.Name+" of entity "+e.Name, exists, func() {
 		if owner, _ := rw.past.Identities().EntityByAlias(a.Mount, a.Name); exists(rw.past) {
 			stored, _ := owner.Aliases.On(a.Mount)
 			new(DeleteEntityAlias{ID: stored.ID}).apply(rw.past, nil)
@@ -145,9 +215,9 @@ func (rw *Rewind) keepAliasRemoval(e *identity.Entity, a identity.Alias) {
 	})
 }
 
-// keepAliasDeletion also handles an alias that only the copy has.
-func (rw *Rewind) keepAliasDeletion(id identity.ID) {
-	if e, stored := rw.past.Identities().EntityByAliasID(id); stored && len(rw.step.rights.entities) == 0 {
+// keepAliasEnd is keepAliasRemoval for the alias that has an ID in the copy.
+func (rw *Rewind) keepAliasEnd(id identity.ID) {
+	if e, stored := rw.past.Identities().EntityByAliasID(id); stored {
 		a, _ := e.Aliases.WithID(id)
 		rw.keepAliasRemoval(&e, a)
 	}
@@ -160,13 +230,14 @@ func (rw *Rewind) keepMemberRemoval(g *identity.Group, entity identity.ID) {
 		return slices.ContainsFunc(m.Identities().DirectGroups(&e), func(g *identity.Group) bool { return g.ID == group })
 	}
 	e, _ := rw.past.Identities().OfToken(id)
-	rw.takeAway(LaterRemoval, "member "+entityLabel(&e)+" of group "+g.Name, exists, func() {
+	element := listElement{"members", group.String(), id}
+	rw.takeElement(element, LaterRemoval, "member "+entityLabel(&e)+" of group "+g.Name, exists, func() {
 		rw.changeIdentities(func(s *identity.Store, stamp identity.Stamp) { s.RemoveMember(group, e.ID, stamp) })
 	})
 }
 
 func (rw *Rewind) keepGroupPolicyRemoval(g *identity.Group, name string) {
-	rw.takeAway(LaterRemoval, "policy "+name+" of group "+g.Name,
+	rw.takeElement(listElement{"policies", g.ID.String(), name}, LaterRemoval, "policy "+name+" of group "+g.Name,
 		func(m *Machine) bool {
 			g := m.Identities().Group(g.ID)
 			return g != nil && slices.Contains(g.Policies, name)
@@ -185,7 +256,8 @@ func (rw *Rewind) keepSubgroupRemoval(g *identity.Group, id identity.ID) {
 	if sub == nil {
 		return
 	}
-	rw.takeAway(LaterRemoval, "subgroup "+sub.Name+" of group "+g.Name,
+	element := listElement{"subgroups", g.ID.String(), id.String()}
+	rw.takeElement(element, LaterRemoval, "subgroup "+sub.Name+" of group "+g.Name,
 		func(m *Machine) bool {
 			sub := m.Identities().Group(id)
 			return sub != nil && slices.Contains(sub.Parents, g.ID)
@@ -207,17 +279,19 @@ func (rw *Rewind) keepGroupAliasRemoval(g *identity.Group) {
 		owner := m.Identities().GroupByAlias(g.Alias.Mount, g.Alias.Name)
 		return owner != nil && owner.ID == g.ID
 	}
-	rw.takeAway(LaterDeletion, "alias "+g.Alias.Name+" of group "+g.Name, exists, func() {
+	element := listElement{"aliases", g.ID.String(), g.Alias.Mount + "/" + g.Alias.Name}
+	rw.takeElement(element, LaterDeletion, "alias "+g.Alias.Name+" of group "+g.Name, exists, func() {
 		if exists(rw.past) {
 			new(DeleteGroupAlias{ID: rw.past.Identities().Group(g.ID).Alias.ID}).apply(rw.past, nil)
 		}
 	})
 }
 
-func (rw *Rewind) keepGroupDeletion(id identity.ID) {
-	if g := rw.past.Identities().Group(id); g != nil {
+// keepGroupDeletion handles a group of the copy, which may be nil.
+func (rw *Rewind) keepGroupDeletion(g *identity.Group) {
+	if g != nil {
 		rw.takeAway(LaterDeletion, "group "+g.Name,
-			func(m *Machine) bool { return m.Identities().Group(id) != nil },
-			func() { new(DeleteGroup{ID: id}).apply(rw.past, nil) })
+			func(m *Machine) bool { return m.Identities().Group(g.ID) != nil },
+			func() { new(DeleteGroup{ID: g.ID}).apply(rw.past, nil) })
 	}
 }

@@ -32,7 +32,8 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindPutEntity, KindDeleteEntities, KindMergeEntities, KindPutEntityAlias, KindDeleteEntityAlias,
 		KindPutGroup, KindDeleteGroup, KindPutGroupAlias, KindDeleteGroupAlias,
 		KindEntityLogin, KindEntityRenewal, KindImportLogin,
-		KindPutMFAMethod, KindPutMFAEnforcement, KindDeleteMFAEnforcement,
+		KindPutMFAMethod, KindDeleteMFAMethod, KindPutMFAEnforcement, KindDeleteMFAEnforcement,
+		KindPutCustomer, KindDeleteCustomer, KindPutNotice, KindDeleteNotice,
 	},
 	rewindRepeats: {
 		KindTransact, KindBatchLogin, KindPrepare, KindIssueLease, KindBeginLease, KindRenewLease,
@@ -47,7 +48,7 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindAdoptUnsealKeys, KindDeriveMemoryBudget, KindPutMemoryBudget, KindConfigureAdoption,
 		KindRecordLoginFailure, KindUnlockUser, KindPutLock, KindLockOwn, KindPutDelegation, KindPutSwitch,
 		KindAddMFASecret, KindDestroyMFASecret, KindUnlockMFASecret, KindVerifyMFA,
-		KindSpendBudget, KindResizeBudget, KindPutPlan, KindPutCustomer, KindRecordUses, KindRecordUsage,
+		KindSpendBudget, KindResizeBudget, KindPutPlan, KindRecordUses, KindRecordUsage,
 		KindAbandonLease, KindFinishRevocation, KindFailRevocation, KindRetryRevocation, KindEndLeases,
 	},
 	rewindUndoes: {
@@ -55,9 +56,9 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindEnableMount, KindPutMount, KindTuneMount, KindReplaceUnusedMount,
 		KindWriteSecret, KindImportSecret, KindDeleteSecret, KindDeleteSecrets, KindCopySecrets, KindRecoverSecrets,
 		KindPutSecretMetadata, KindConfigureSecrets, KindWriteCubbyhole,
-		KindDeleteLock, KindUnlockOwn, KindDeleteHolderLocks, KindDeleteMFAMethod,
+		KindDeleteLock, KindUnlockOwn, KindDeleteHolderLocks,
 		KindPutRateQuota, KindDeleteRateQuota, KindConfigureQuotas, KindPutLeaseQuota, KindDeleteLeaseQuota,
-		KindDeletePlan, KindDeleteCustomer, KindPutNotice, KindDeleteNotice, KindRecordNotices,
+		KindDeletePlan, KindRecordNotices,
 		KindPurgeDead, KindSettleTokens, KindPruneEntities, KindCheckpoint, KindConfirmCheckpoint,
 	},
 }

@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
@@ -13,7 +15,7 @@ func enforcementTargets(e *mfa.Enforcement) [4]*[]string {
 }
 
 // keepEnforcement notes what the write of an enforcement takes away: the logins without a passcode of
-// its new targets, and the methods that it no longer accepts.
+// its targets, and the methods that it does not accept.
 func (rw *Rewind) keepEnforcement(name string) {
 	written := rw.history.mfa
 	before, _ := rw.step.mfa.Enforcement(name)
@@ -21,10 +23,9 @@ func (rw *Rewind) keepEnforcement(name string) {
 	target := "MFA enforcement " + name
 	for i, list := range enforcementTargets(&after) {
 		for _, added := range *list {
-			if slices.Contains(*enforcementTargets(&before)[i], added) {
-				continue
-			}
-			rw.takeAway(LaterEnforcement, target, func(m *Machine) bool {
+			rw.step.repeats = slices.Contains(*enforcementTargets(&before)[i], added)
+			element := listElement{"targets " + strconv.Itoa(i), name, added}
+			rw.takeElement(element, LaterEnforcement, target, func(m *Machine) bool {
 				e, _ := m.mfa.Enforcement(name)
 				return !slices.Contains(*enforcementTargets(&e)[i], added)
 			}, func() {
@@ -38,8 +39,11 @@ func (rw *Rewind) keepEnforcement(name string) {
 			})
 		}
 	}
-	for _, method := range before.Methods {
-		rw.takeAway(LaterEnforcement, target, func(m *Machine) bool {
+	own, _ := rw.past.mfa.Enforcement(name)
+	rw.enforcedMethods[name] = mfa.SortedSet(slices.Concat(rw.enforcedMethods[name], own.Methods, before.Methods))
+	for _, method := range rw.enforcedMethods[name] {
+		rw.step.repeats = !slices.Contains(before.Methods, method)
+		rw.takeElement(listElement{"methods", name, method}, LaterEnforcement, target, func(m *Machine) bool {
 			e, stored := m.mfa.Enforcement(name)
 			return !stored || slices.Contains(e.Methods, method)
 		}, func() {
@@ -65,33 +69,115 @@ func (rw *Rewind) putEnforcement(e mfa.Enforcement, written MFA) {
 			if _, taken := t.Method(method.Name); taken {
 				method.Name = ""
 			}
+			present, _ := rw.history.mfa.Method(id)
+			method.SelfEnrollment = method.SelfEnrollment && present.SelfEnrollment
 			_ = t.PutMethod(method) // the history has accepted it, and the bound is for version 0
 		}
 	}
 	_ = t.PutEnforcement(e) // likewise
 }
 
-// keepSelfEnrollmentEnd notes that a method no longer lets a password alone enroll.
+// keepSelfEnrollmentEnd notes that a method does not let a password alone enroll.
 func (rw *Rewind) keepSelfEnrollmentEnd(id string) {
-	if before, _ := rw.step.mfa.Method(id); !before.SelfEnrollment {
+	before, _ := rw.step.mfa.Method(id)
+	if own, _ := rw.past.mfa.Method(id); !before.SelfEnrollment && !own.SelfEnrollment {
 		return
 	}
-	rw.takeAway(LaterEnforcement, "end of self-enrollment for MFA method "+id, func(m *Machine) bool {
+	rw.step.repeats = !before.SelfEnrollment
+	element := listElement{"self-enrollment", id, ""}
+	rw.takeElement(element, LaterEnforcement, "end of self-enrollment for MFA method "+id, func(m *Machine) bool {
 		method, stored := m.mfa.Method(id)
 		return !stored || method.SelfEnrollment
-	}, func() {
-		if method, stored := rw.past.mfa.Method(id); stored {
-			method.SelfEnrollment = false
-			_ = rw.past.mfa.table.PutMethod(method) // it was valid before
+	}, func() { rw.endSelfEnrollment(id) })
+}
+
+func (rw *Rewind) endSelfEnrollment(id string) {
+	if method, _ := rw.past.mfa.Method(id); method.SelfEnrollment {
+		method.SelfEnrollment = false
+		_ = rw.past.mfa.table.PutMethod(method) // it was valid before
+	}
+}
+
+// endedMethod is an MFA method whose deletion holds, with the name of that change.
+type endedMethod struct{ id, change string }
+
+// keepMethodDeletion also handles a later method, which an enforcement may bring into the copy.
+func (rw *Rewind) keepMethodDeletion(id string) {
+	ended := endedMethod{id, rw.stepName()}
+	exists := func(m *Machine) bool { return m.mfa.table.HasMethod(id) }
+	remove := func() { rw.endedMethods = append(rw.endedMethods, ended) }
+	if method, _ := rw.past.mfa.Method(id); exists(rw.past) {
+		rw.takeAway(LaterDeletion, "MFA method "+method.Label(), exists, remove)
+	} else if rw.step.mfa.table.HasMethod(id) {
+		rw.addRemoval(exists, remove)
+	}
+}
+
+// endMethods deletes methods from the copy, whose enforcements must have their final methods.
+func (rw *Rewind) endMethods() {
+	for _, m := range rw.endedMethods {
+		if names := rw.deleteMethod(m.id); len(names) > 0 {
+			rw.annotate(m.change, " (stays without secrets for the enforcement "+strings.Join(names, ", ")+")")
 		}
-	})
+	}
+}
+
+// deleteMethod deletes a method from the copy, with its secrets, and makes no enforcement weaker. The
+// enforcements that name it lose it. Their methods lose self-enrollment, which would be open to the users
+// who have no secret now. An enforcement without another method is returned: it keeps this one, and admits
+// nobody.
+func (rw *Rewind) deleteMethod(id string) (dependents []string) {
+	t := &rw.past.mfa.table
+	for name, e := range rw.past.mfa.Enforcements {
+		if !slices.Contains(e.Methods, id) {
+			continue
+		}
+		for _, other := range e.Methods {
+			rw.endSelfEnrollment(other)
+		}
+		if e.Methods = without(e.Methods, id); t.PutEnforcement(e) != nil {
+			dependents = append(dependents, name)
+		}
+	}
+	t.DeleteSecretsOfMethod(id)
+	_ = t.DeleteMethod(id) // it is refused if there are dependents
+	return dependents
+}
+
+// followSecret notes the secret that an entity has in the history, or that it has none.
+func (rw *Rewind) followSecret(method, entity string) {
+	if rw.step.Undone {
+		return
+	}
+	if s, stored := rw.history.mfa.Secret(method, entity); stored {
+		rw.secrets = rw.secrets.Put(s.Key(), s, 0)
+		return
+	}
+	for _, id := range rw.history.Identities().AllIDs(entity) { // a merge may have moved the secret
+		rw.secrets = rw.secrets.Put(mfa.SecretKey(method, id), mfa.Secret{Method: method, Entity: id}, 0)
+	}
+}
+
+// keepLastSecrets gives the entities and methods that return their last secrets instead of those of the
+// moment. The merge takes all other secrets from the history.
+func (rw *Rewind) keepLastSecrets() {
+	for _, s := range rw.secrets.All {
+		switch {
+		case rw.history.hasMFAMethodAndEntity(&s) || !rw.past.hasMFAMethodAndEntity(&s):
+		case s.ID == "":
+			rw.past.mfa.table.DeleteSecret(s.Method, s.Entity)
+		default:
+			rw.past.mfa.table.PutSecret(s)
+		}
+	}
 }
 
 // keepEnforcedIdentities adds the later entities and groups that the enforcements of the copy name,
-// without their rights. Their users would otherwise log in without a passcode.
-func (rw *Rewind) keepEnforcedIdentities() {
+// without their rights. Their users would otherwise log in without a passcode. It lists the enforcements
+// that differ from the present ones only by these additions.
+func (rw *Rewind) keepEnforcedIdentities() (kept restoreChanges) {
 	if !rw.past.mfa.Enforced() {
-		return
+		return nil
 	}
 	present := rw.history.Identities()
 	hasMount := func(accessor string) bool { return rw.past.mounts.checkAuthAccessor(accessor) == nil }
@@ -109,19 +195,22 @@ func (rw *Rewind) keepEnforcedIdentities() {
 			}
 		}
 	})
-	for _, e := range rw.past.mfa.Enforcements {
-		rw.keepEnforcedAccounts(e, hasMount)
+	for name, e := range rw.past.mfa.Enforcements {
+		there, _ := rw.history.mfa.Enforcement(name)
+		if rw.keepEnforcedAccounts(e, hasMount) && demandOf(e) == demandOf(there) {
+			kept.add(changeOfEnforcement, RestoreKeeps, name)
+		}
 	}
+	return kept
 }
 
 // keepEnforcedAccounts extends e to the accounts that it selects in the history, but not in the copy: later
 // members of its groups, and later aliases of its entities. It names their entities, because a membership
 // or an alias would grant rights. If its list is full, it names their login method.
-func (rw *Rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor string) bool) {
+func (rw *Rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor string) bool) (extended bool) {
 	if rw.cfg.Mode == RewindExactly {
-		return
+		return false
 	}
-	extended := false
 	rw.changeIdentities(func(s *identity.Store, stamp identity.Stamp) {
 		for _, entity := range selectedEntities(rw.history.Identities(), &e) {
 			for a := range entity.Aliases.All {
@@ -141,6 +230,7 @@ func (rw *Rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor
 	if extended {
 		rw.putEnforcement(e, rw.history.mfa)
 	}
+	return extended
 }
 
 // selectedEntities returns the entities that e names, and the direct and indirect members of its groups.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -28,11 +29,35 @@ func (rw *Rewind) takeAway(kind LaterChangeKind, target string, exists func(*Mac
 	if s := &rw.step; s.Kind == kind && !strings.Contains(s.Target, target) {
 		s.Target = shortTarget(s.Target + "; " + target)
 	}
-	if rw.record(kind, target); rw.step.Undone {
-		return false
+	rw.record(kind, target)
+	return rw.addRemoval(exists, remove)
+}
+
+// addRemoval notes a removal of the step, and reports whether it holds.
+func (rw *Rewind) addRemoval(exists func(*Machine) bool, remove func()) bool {
+	if !rw.step.Undone {
+		rw.removals = append(rw.removals, removal{exists: exists, remove: remove, change: rw.stepName()})
 	}
-	rw.removals = append(rw.removals, removal{exists: exists, remove: remove, change: rw.stepName()})
-	return true
+	return !rw.step.Undone
+}
+
+// listElement identifies a right in a list that each write replaces, such as the members of a group.
+type listElement struct{ list, owner, element string }
+
+// takeElement is takeAway for an element of a list. Each later write of that list repeats the removal, which
+// matters only if the first one is undone. All those repeats are then listed, so that the operator can name
+// them at once. The exception are logins, and the writes that no longer fit into the list of changes.
+func (rw *Rewind) takeElement(
+	e listElement, kind LaterChangeKind, target string, exists func(*Machine) bool, remove func(),
+) {
+	s := &rw.step
+	if s.repeats && rw.taken[e] {
+		return
+	}
+	holds := rw.takeAway(kind, target, exists, remove)
+	if holds && (!s.repeats || s.isLogin || len(rw.later.Listed) >= maxLaterChanges) {
+		rw.taken[e] = true
+	}
 }
 
 // dropGivenAgain forgets the removals that the history has made good, and says so in their changes.
@@ -50,6 +75,7 @@ func (rw *Rewind) dropGivenAgain() {
 	if len(dropped) == 0 {
 		return
 	}
+	clear(rw.taken)
 	for _, r := range rw.removals {
 		left[r.change] = true
 	}
@@ -77,7 +103,9 @@ func (rw *Rewind) applyRemovals() {
 	for _, r := range rw.removals {
 		r.remove()
 	}
-	rw.keepEnforcedIdentities()
+	rw.keepLastSecrets()
+	rw.endMethods()
+	rw.endCustomers()
 }
 
 func (rw *Rewind) keepPolicyDeletion(name string) {
@@ -90,6 +118,38 @@ func (rw *Rewind) keepRoleDeletion(name string) {
 	rw.takeAway(LaterDeletion, "token role "+name,
 		func(m *Machine) bool { _, ok := m.rules.Role(name); return ok },
 		func() { new(DeleteRole{Name: name}).apply(rw.past, nil) })
+}
+
+func (rw *Rewind) keepNoticeDeletion(name string) {
+	rw.takeAway(LaterDeletion, "notice "+name,
+		func(m *Machine) bool { _, ok := m.Notices().Get(name); return ok },
+		func() { new(DeleteNotice{Name: name}).apply(rw.past, nil) })
+}
+
+func (rw *Rewind) keepCustomerDeletion(c *DeleteCustomer) {
+	rw.takeAway(LaterDeletion, "customer "+c.Name,
+		func(m *Machine) bool { a := m.tokens.budgets.table.Customer(c.ID); return a != nil && a.Name == c.Name },
+		func() { rw.endedCustomers = append(rw.endedCustomers, c.ID) })
+}
+
+// endCustomers deletes customers from the copy, with the keys that an undone revocation would give them.
+func (rw *Rewind) endCustomers() {
+	if len(rw.endedCustomers) == 0 {
+		return
+	}
+	ts, ended := &rw.past.tokens, slices.Compact(slices.Sorted(slices.Values(rw.endedCustomers)))
+	rw.countEnded(func() {
+		for ref := range ts.forest.Walk {
+			if c := ts.budgets.Chain(ts.forest.Token(ref).Budget(), 0).Customer(); c != nil {
+				if _, found := slices.BinarySearch(ended, c.ID); found {
+					ts.forest.Revoke(ref)
+				}
+			}
+		}
+	})
+	for _, id := range ended {
+		ts.budgets.table.DeleteCustomer(id)
+	}
 }
 
 // grantingSettings has the prefixes of the settings that give access: gateways, and the roles of
@@ -106,15 +166,40 @@ func (rw *Rewind) keepSettingDeletion(c *PutSetting) {
 	}
 }
 
-// keepDisabledMount disables the mount wherever the copy has it. If the history had none at path, the
-// request meant the one whose earlier disabling is undone. The tokens and the group aliases end at once,
-// because no recovery brings them back.
-func (rw *Rewind) keepDisabledMount(path string) {
-	past := rw.past
-	mt := past.mounts.byPath.At(path)
-	if uuid := rw.step.mount.UUID; uuid != "" {
-		mt = past.mounts.mountByUUID(uuid)
+// pastMount returns the mount of the copy that a request for a mount of the history means: the same one
+// wherever it is, or else a mount of the same type at its path that the history has lost. It may be zero.
+func (rw *Rewind) pastMount(path, uuid string) mount.Mount {
+	past, history := &rw.past.mounts, &rw.history.mounts
+	if mt, ok := past.mountAt(path, uuid); ok {
+		return mt
 	}
+	if mt := past.mountByUUID(uuid); mt.Path != "" {
+		return mt
+	}
+	if mt, ok := past.byPath.Get(path); ok && mt.Type == history.byPath.At(path).Type &&
+		history.mountByUUID(mt.UUID).Path == "" {
+		return mt
+	}
+	return mount.Mount{}
+}
+
+// keepDisabledMount disables the mount wherever the copy has it. It also disables a mount at path that the
+// history has lost. The exception is a KV mount whose replacement is disabled: that request takes no access
+// away from the secrets of the moment.
+func (rw *Rewind) keepDisabledMount(path string) {
+	uuid := rw.step.mount.UUID
+	if uuid != "" {
+		rw.keepDisabling(rw.past.mounts.mountByUUID(uuid))
+	}
+	if mt := rw.past.mounts.byPath.At(path); mt.UUID != uuid && (uuid == "" || mt.Type != SecretsMountType) {
+		rw.keepDisabling(mt)
+	}
+}
+
+// keepDisabling disables a mount of the copy, which may be zero. The tokens and the group aliases end at once,
+// because no recovery brings them back.
+func (rw *Rewind) keepDisabling(mt mount.Mount) {
+	past := rw.past
 	if mt.Path == "" || rw.cfg.Mode == RewindForRecovery {
 		return
 	}

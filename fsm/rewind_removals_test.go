@@ -99,7 +99,7 @@ func TestRewindKeepsRemovalsUnlessTheyAreUndone(t *testing.T) {
 		"entity policy": func(b fx) Command { return b.entityPolicies() },
 		"alias":         func(b fx) Command { return &DeleteEntityAlias{b.as(b.root), aliasOf(b)} },
 		"renamed alias": func(b fx) Command {
-			return &PutEntityAlias{b.as(b.root), identity.AliasChange{ID: aliasOf(b), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
+			return &PutEntityAlias{Change: identity.AliasChange{ID: aliasOf(b), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
 		},
 		"merge": func(b fx) Command {
 			b.mustApply(b.newEntity(7))
@@ -107,7 +107,7 @@ func TestRewindKeepsRemovalsUnlessTheyAreUndone(t *testing.T) {
 		},
 		"member":          func(b fx) Command { return b.members() },
 		"external member": func(b fx) Command { return b.entityLogin(b.mt, "amy") },
-		"group":           func(b fx) Command { return &DeleteGroup{b.as(b.root), idOf("team")} },
+		"group":           func(b fx) Command { return &DeleteGroup{ID: idOf("team")} },
 		"group alias":     func(b fx) Command { return &DeleteGroupAlias{b.as(b.root), nthID(1)} },
 		"group policy":    func(b fx) Command { return b.group(identity.GroupChange{ID: idOf("team"), Policies: &[]string{}}) },
 		"subgroup":        func(b fx) Command { return b.group(identity.GroupChange{ID: idOf("all"), Subgroups: &[]identity.ID{}}) },

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"path"
 	"slices"
 	"strings"
 
@@ -67,7 +68,7 @@ var keptWrites = []struct {
 	{"database", "role/", deletesEntry | recreatesEntry, ""},
 	{"pki", "role/", deletesEntry | recreatesEntry, ""},
 	{"ssh", "role/", deletesEntry | recreatesEntry, ""},
-	{"ssh", "zero-address", deletesEntry | recreatesEntry, ""},
+	{"ssh", "zero-address", anyEffectOnEntry, ""},
 	{"webhook", "config", anyEffectOnEntry, ""},
 	{"ssh", "otp/", deletesEntry, LaterUse},
 	{"", storage.KeptPrefix, deletesEntry, ""},
@@ -79,15 +80,15 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	if len(t.Writes) == 0 {
 		return
 	}
-	mounts := &rw.past.mounts
-	mt, ok := mounts.mountAt(t.Mount, t.UUID)
-	if !ok {
-		if mt = mounts.mountByUUID(t.UUID); mt.Path == "" {
-			return
-		}
+	mounts, mt := &rw.past.mounts, rw.pastMount(t.Mount, t.UUID)
+	if mt.Path == "" {
+		return
 	}
-	s := mounts.stores.At(mt.UUID)
-	writes, overridden := rw.writesForCopy(&mt, s, t.Writes)
+	s, writes, f := mounts.stores.At(mt.UUID), t.Writes, fieldMerge{sets: storedFields(t.Sets)}
+	if mt.UUID != t.UUID {
+		writes = slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return !w.deletesByName() })
+	}
+	writes = rw.writesForCopy(&mt, s, writes, &f)
 	var kind LaterChangeKind
 	var key string
 	for _, w := range writes { // engines write the entry of an object after its indexes
@@ -103,8 +104,12 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	if kind != "" && isLogin {
 		kind = LaterUse
 	}
-	if len(overridden) > 0 && rw.later.Undone > 0 && !rw.step.Undone {
-		key += " (replaces the undone " + strings.Join(overridden, ", ") + ")"
+	holdsValues := kind != LaterDeletion && !rw.step.Undone
+	if holdsValues && len(f.overridden) > 0 && rw.later.Undone > 0 {
+		key += " (replaces the undone " + strings.Join(f.overridden, ", ") + ")"
+	}
+	if holdsValues && len(f.repeated) > 0 {
+		key += " (repeats the undone " + strings.Join(f.repeated, ", ") + ")"
 	}
 	if kind != "" {
 		rw.record(kind, mt.Path+key)
@@ -120,15 +125,22 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	}
 }
 
+// namedObjects has the prefixes of the keys that operators choose, and whose entries give access.
+var namedObjects = []string{"user/", "group/", "role/", "cert/", "map/", "secret_id/", "accessor/", "config", "static/"}
+
+// deletesByName reports whether w has a meaning in an earlier mount at the same path.
+func (w *Write) deletesByName() bool {
+	return w.Kind != WritePut &&
+		slices.ContainsFunc(namedObjects, func(prefix string) bool { return strings.HasPrefix(w.Key, prefix) })
+}
+
 // writesForCopy returns the writes that have the same effect on s as those of the step have on the history.
-// See fieldMerge for overridden.
-func (rw *Rewind) writesForCopy(mt *mount.Mount, s storage.Store, all []Write) (writes []Write, overridden []string) {
-	var f fieldMerge
+func (rw *Rewind) writesForCopy(mt *mount.Mount, s storage.Store, all []Write, f *fieldMerge) (writes []Write) {
 	for i, w := range all {
 		own, before := s.Find(w.Key), rw.step.storage.Find(w.Key)
 		if w.Kind == WritePut && own.Version != 0 && !strings.HasPrefix(w.Key, storage.KeptPrefix) {
 			if before.Version != 0 {
-				w.Value = f.merge("entry", own.Value, before.Value, w.Value)
+				w.Value = f.merge(wholeEntry, own.Value, before.Value, w.Value, false)
 			} else if !bytes.Equal(own.Value, w.Value) {
 				f.overridden = append(f.overridden, "deletion")
 			}
@@ -140,33 +152,56 @@ func (rw *Rewind) writesForCopy(mt *mount.Mount, s storage.Store, all []Write) (
 			if w.Kind == WritePut && isNew && isSecretIDKey(w.Key) {
 				continue // a new secret ID comes with the deletion of expired ones, and must not hold with that
 			}
-			writes = append(writes, staleAppRoleIndex(&w, own.Value)...)
+			writes = append(writes, appRoleIndexWrites(&w, s)...)
+		}
+		if mt.Type == "pki" && w.Kind == WriteDelete && before.Version == 0 {
+			writes = append(writes, deletionsByName(w.Key, s)...)
 		}
 		writes = append(writes, w)
 	}
-	return writes, f.overridden
+	return writes
 }
 
 func isSecretIDKey(key string) bool {
 	return strings.HasPrefix(key, "secret_id/") || strings.HasPrefix(key, "accessor/")
 }
 
-// staleAppRoleIndex deletes the index entry of the role ID or the accessor that w replaces in the copy,
-// whose entry is old. The engine has deleted only the one that it found in the history.
-func staleAppRoleIndex(w *Write, old []byte) []Write {
+// appRoleIndexWrites returns the writes with which the indexes of the copy follow w. The engine has changed
+// only those of the role ID or the accessor that it found in the history.
+func appRoleIndexWrites(w *Write, s storage.Store) (writes []Write) {
+	old := s.Find(w.Key).Value
+	roleIDKey := func(id string) string {
+		sum := sha256.Sum256([]byte(id))
+		return "role_id/" + hex.EncodeToString(sum[:])
+	}
 	switch kind, rest, _ := strings.Cut(w.Key, "/"); kind {
 	case "role":
-		if id := textField(old, "role_id"); id != "" && id != textField(w.Value, "role_id") {
-			sum := sha256.Sum256([]byte(id))
-			return []Write{{Kind: WriteDelete, Key: "role_id/" + hex.EncodeToString(sum[:])}}
+		if from, to := textField(old, "role_id"), textField(w.Value, "role_id"); from != "" && from != to {
+			if writes = append(writes, Write{Kind: WriteDelete, Key: roleIDKey(from)}); to != "" {
+				writes = append(writes, Write{Kind: WritePut, Key: roleIDKey(to), Value: []byte(rest)})
+			}
 		}
 	case "secret_id":
 		if accessor := textField(old, "accessor"); accessor != "" && w.Kind == WriteDelete {
 			role, _, _ := strings.Cut(rest, "/")
-			return []Write{{Kind: WriteDelete, Key: "accessor/" + role + "/" + accessor}}
+			writes = append(writes, Write{Kind: WriteDelete, Key: "accessor/" + role + "/" + accessor})
 		}
 	}
-	return nil
+	return writes
+}
+
+// deletionsByName resolves the deletion of an issuer or a key that the history lacks. The last segment of
+// key is the reference of the request, which may be a name instead of an ID.
+func deletionsByName(key string, s storage.Store) (writes []Write) {
+	if folder, name := path.Split(key); strings.HasPrefix(folder, storage.KeptPrefix) && name != "" {
+		s.Walk(folder, func(key string, e storage.Entry) bool {
+			if textField(e.Value, "name") == name || textField(e.Value, "issuer_name") == name {
+				writes = append(writes, Write{Kind: WriteDelete, Key: key})
+			}
+			return true
+		})
+	}
+	return writes
 }
 
 // classifyWrite returns the kind of a write that must hold, and "" for any other.

@@ -263,7 +263,7 @@ func TestRewindOfEntitiesAndMounts(t *testing.T) {
 		"disabled": func(b *fixture, id identity.ID) Command {
 			return &PutEntity{b.as(b.root), identity.EntityChange{ID: id, Disabled: new(true)}}
 		},
-		"deleted":    func(b *fixture, id identity.ID) Command { return &DeleteEntities{b.as(b.root), []identity.ID{id}} },
+		"deleted":    func(b *fixture, id identity.ID) Command { return &DeleteEntities{IDs: []identity.ID{id}} },
 		"offboarded": func(b *fixture, id identity.ID) Command { return &Offboard{b.as(b.root), id, true, nil} },
 		"unmounted":  func(b *fixture, _ identity.ID) Command { return &DisableMount{b.as(b.root), "auth/people/"} },
 	} {

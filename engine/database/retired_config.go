@@ -42,11 +42,19 @@ func deleteConfig(_ context.Context, rq *engine.Request) (*engine.Response, erro
 	name := rq.Text("name")
 	c := &config{}
 	ok, err := rq.Storage.Load(configPrefix+name, c)
-	if err != nil || !ok {
+	if err != nil {
 		return nil, err
 	}
 	rq.Storage.Delete(configPrefix + name)
-	return nil, c.retire(rq, name)
+	if ok {
+		return nil, c.retire(rq, name)
+	}
+	// A restore to a moment may undo the first deletion and keep this one. The leases then need the copies too.
+	for _, n := range rq.Storage.List(retiredPrefix + name + "/") {
+		stored, _ := rq.Storage.Find(retiredPrefix + name + "/" + n)
+		rq.Storage.Put(retiredPrefix+name+"/"+n, stored)
+	}
+	return nil, nil
 }
 
 // assignGeneration sets the generation of a new or redirected connection. If a retired version

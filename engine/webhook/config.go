@@ -188,11 +188,16 @@ func (c *config) nextSecret(v engine.Values, rand io.Reader) (secret, generated 
 }
 
 // deleteConfig deletes the configuration but keeps a copy. Existing leases use the copy until a new
-// configuration is written.
+// configuration is written. A repeated deletion has the same writes, because a restore to a moment
+// may undo the first one.
 func deleteConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if c, ok := rq.Storage.Find(configKey); ok {
-		rq.Storage.Put(retiredKey, c)
-		rq.Storage.Delete(configKey)
+	c, ok := rq.Storage.Find(configKey)
+	if !ok {
+		c, ok = rq.Storage.Find(retiredKey)
 	}
+	if ok {
+		rq.Storage.Put(retiredKey, c)
+	}
+	rq.Storage.Delete(configKey)
 	return nil, nil
 }

@@ -129,9 +129,12 @@ func (t *Table) DeleteMethod(id string) error {
 		}
 	}
 	t.methods = t.methods.Delete(id)
-	t.secrets, _ = t.secrets.Cut(SecretKey(id, ""))
+	t.DeleteSecretsOfMethod(id)
 	return nil
 }
+
+// DeleteSecretsOfMethod deletes the secrets of all entities for a method.
+func (t *Table) DeleteSecretsOfMethod(id string) { t.secrets, _ = t.secrets.Cut(SecretKey(id, "")) }
 
 // PutEnforcement writes the next version of an enforcement.
 func (t *Table) PutEnforcement(e Enforcement) error {

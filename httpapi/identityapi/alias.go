@@ -29,14 +29,20 @@ func aliasRoutes(path string) []request.Route {
 func putAlias(rq *request.Context) (*wire.Response, error) {
 	var c *identity.AliasChange
 	var err error
-	rq.Node.Store.View(func(m *fsm.Machine) { c, err = aliasChange(rq, m) })
-	if err == nil && (c == nil || !c.Create) {
+	var changes bool
+	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = aliasChange(rq, m) })
+	if err == nil && !c.Create {
 		err = requireBarrier(rq)
 	}
-	if err != nil || c == nil {
+	if err != nil {
 		return nil, err
 	}
-	if err := guardEntities(rq, c.Entity); err != nil {
+	switch err := guardEntities(rq, c.Entity); {
+	case !changes && (err != nil || !rq.Node.Archives()):
+		return nil, nil
+	case !changes:
+		return propose(rq, &fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: *c, Repeats: true}, nil)
+	case err != nil:
 		return nil, err
 	}
 	return propose(rq, &fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{
@@ -45,12 +51,12 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 }
 
 // aliasChange returns the change of the alias with the field "id", or else with the mount and the
-// name, or of a new one. It returns nil if nothing changes.
-func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, error) {
+// name, or of a new one. It reports whether anything changes.
+func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, bool, error) {
 	s := m.Identities()
 	owner, old, err := findAliasForWrite(rq, s)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	c := &identity.AliasChange{
 		ID: old.ID, Create: old.ID.IsZero(), Entity: owner, Custom: pairsField(rq, "custom_metadata"),
@@ -59,16 +65,17 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, er
 	if text := cmp.Or(rq.Fields.Text("canonical_id"), rq.Fields.Text("entity_id")); text != "" {
 		c.Entity, _ = identity.ParseID(text)
 		if _, ok := s.Entity(c.Entity); !ok {
-			return nil, apierror.BadRequest("invalid canonical ID %.64q: it is not associated with an entity", text)
+			return nil, false, apierror.BadRequest(
+				"invalid canonical ID %.64q: it is not associated with an entity", text)
 		}
 	}
 	if c.Entity == owner && c.Mount == old.Mount && c.Name == old.Name &&
 		(c.Custom == nil || identity.PackPairs(*c.Custom) == old.AllCustom()) {
-		return nil, nil
+		return c, false, nil
 	}
 	kind, err := mountTypeOf(m, c.Mount)
 	if err := cmp.Or(err, invalid(c.Check())); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	loginName := c.Name
 	if kind == "userpass" {
@@ -78,7 +85,7 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, er
 	if c.CreateEntity = c.Entity.IsZero(); c.CreateEntity {
 		c.Entity = c.Derived
 	}
-	return c, fillIDs(rq, &c.ID, &c.Entity)
+	return c, true, fillIDs(rq, &c.ID, &c.Entity)
 }
 
 // findAliasForWrite returns the alias that a write names, with its entity. Both are zero for a new one.

@@ -94,7 +94,8 @@ func deleteEntityByName(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	id, _ := entities.find(rq)
-	return proposeDeletion(rq, id)
+	c := &fsm.DeleteEntities{Caller: rq.CommandCaller(), IDs: []identity.ID{id}, Name: nameForArchive(rq)}
+	return propose(rq, c, nil)
 }
 
 func deleteEntities(rq *request.Context) (*wire.Response, error) {

@@ -97,5 +97,5 @@ func deleteGroupByName(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	id, _ := groups.find(rq)
-	return propose(rq, &fsm.DeleteGroup{Caller: rq.CommandCaller(), ID: id}, nil)
+	return propose(rq, &fsm.DeleteGroup{Caller: rq.CommandCaller(), ID: id, Name: nameForArchive(rq)}, nil)
 }

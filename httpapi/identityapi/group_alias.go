@@ -31,21 +31,25 @@ func groupAliasRoutes() []request.Route {
 func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 	var c *identity.GroupAliasChange
 	var err error
-	rq.Node.Store.View(func(m *fsm.Machine) { c, err = groupAliasChange(rq, m) })
-	if err == nil && (c == nil || !c.Create) {
+	var changes bool
+	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = groupAliasChange(rq, m) })
+	if err == nil && !c.Create {
 		err = requireBarrier(rq)
 	}
-	if err != nil || c == nil {
+	switch {
+	case err != nil || !changes && !rq.Node.Archives():
 		return nil, err
+	case !changes:
+		return propose(rq, &fsm.PutGroupAlias{Caller: rq.CommandCaller(), Change: *c, Repeats: true}, nil)
 	}
 	return propose(rq, &fsm.PutGroupAlias{Caller: rq.CommandCaller(), Change: *c}, map[string]any{
 		"id": c.ID.String(), "canonical_id": c.Group.String(),
 	})
 }
 
-// groupAliasChange returns the change of the alias with the field "id", or of a new one. It returns
-// nil if nothing changes, so that the group keeps its members.
-func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAliasChange, error) {
+// groupAliasChange returns the change of the alias with the field "id", or of a new one. It reports
+// whether anything changes, because the group then loses its members.
+func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAliasChange, bool, error) {
 	s, text := m.Identities(), rq.Fields.Text("id")
 	c := &identity.GroupAliasChange{
 		ID: idField(rq, "id"), Create: text == "", Mount: rq.Fields.Text("mount_accessor"),
@@ -54,25 +58,25 @@ func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAlias
 	former := s.GroupByAliasID(c.ID)
 	switch {
 	case !c.Create && former == nil:
-		return nil, apierror.BadRequest("invalid group alias ID %.64q", text)
+		return nil, false, apierror.BadRequest("invalid group alias ID %.64q", text)
 	case c.Name == "":
-		return nil, apierror.BadRequest("missing alias name")
+		return nil, false, apierror.BadRequest("missing alias name")
 	case c.Mount == "":
-		return nil, apierror.BadRequest("missing mount_accessor")
+		return nil, false, apierror.BadRequest("missing mount_accessor")
 	case rq.Fields.Text("canonical_id") != "":
 		if c.Group = idField(rq, "canonical_id"); s.Group(c.Group) == nil {
-			return nil, apierror.BadRequest("invalid group ID given in 'canonical_id': %.64q",
+			return nil, false, apierror.BadRequest("invalid group ID given in 'canonical_id': %.64q",
 				rq.Fields.Text("canonical_id"))
 		}
 	case former != nil:
 		c.Group = former.ID
 	}
 	if former != nil && former.ID == c.Group && former.Alias.Name == c.Name && former.Alias.Mount == c.Mount {
-		return nil, nil
+		return c, false, nil
 	}
 	_, err := mountTypeOf(m, c.Mount)
 	c.CreateGroup = c.Group.IsZero()
-	return c, cmp.Or(err, invalid(c.Check()), fillIDs(rq, &c.ID, &c.Group, &c.Key))
+	return c, true, cmp.Or(err, invalid(c.Check()), fillIDs(rq, &c.ID, &c.Group, &c.Key))
 }
 
 // fillIDs replaces the IDs that are zero with new ones.

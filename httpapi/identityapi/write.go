@@ -98,6 +98,15 @@ func nameField(rq *request.Context) *string {
 	return nil
 }
 
+// nameForArchive returns the name in a deletion if the cluster has an archive. A restore to a moment may bring
+// back an object of that name that the cluster lacks now.
+func nameForArchive(rq *request.Context) string {
+	if name := rq.Fields.Text("name"); len(name) <= identity.MaxName && rq.Node.Archives() {
+		return name
+	}
+	return ""
+}
+
 // policiesField returns the field "policies" in canonical form, nil if it was not sent.
 func policiesField(rq *request.Context) (*[]string, error) {
 	if !rq.Fields.Has("policies") {

@@ -2,6 +2,8 @@ package kvapi
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -29,10 +31,11 @@ type recoveredSecrets struct {
 // recoverer is a copier whose source is a mount at an earlier moment.
 type recoverer struct {
 	copier
-	data      recoveredSecrets
-	steps     []*fsm.RecoverSecrets
-	size      int      // of the last step
-	shortened []string // the paths of the secrets that return without their oldest versions
+	data          recoveredSecrets
+	steps         []*fsm.RecoverSecrets
+	secretsOfStep []int
+	size          int      // of the last step
+	shortened     []string // the paths of the secrets that return without their oldest versions
 }
 
 // recoverSecrets brings back a folder or a secret. The caller is a root token.
@@ -71,14 +74,30 @@ func (r *recoverer) proposeSteps() (rs *wire.Response, err error) {
 		} else {
 			rs, err = moment.Finish(r.rq, &r.data, step)
 		}
-		if err != nil && i > 0 {
-			return nil, fsm.Errorf(fsm.OutcomeUnknown,
-				"only some of the secrets have returned, so repeat the recovery for the others: %v", err)
-		} else if err != nil {
-			return nil, err
+		if err != nil {
+			return nil, r.failureOfStep(i, err)
 		}
 	}
 	return rs, nil
+}
+
+// failureOfStep tells what the earlier steps have done. A repeat finds those secrets unchanged.
+func (r *recoverer) failureOfStep(step int, err error) error {
+	e, _ := errors.AsType[*fsm.Error](err)
+	unknown := e != nil && e.Code == fsm.OutcomeUnknown ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	if step == 0 && (!unknown || len(r.steps) == 1) {
+		return err
+	}
+	done, when := 0, "the same moment"
+	for _, n := range r.secretsOfStep[:step] {
+		done += n
+	}
+	if r.rq.Fields.Has("time") { // an age would name a later moment by now
+		when = "the time " + r.rq.Fields.Text("time")
+	}
+	return fsm.Errorf(fsm.OutcomeUnknown, "the recovery has stopped after at least %d of %d secrets: "+
+		"repeat it with %s to get the others: %v", done, len(r.data.Recovered)+len(r.data.Overwritten), when, err)
 }
 
 // stepFor returns the command that takes one more secret of that size.
@@ -87,7 +106,9 @@ func (r *recoverer) stepFor(size int) *fsm.RecoverSecrets {
 		r.size, r.steps = size, append(r.steps, &fsm.RecoverSecrets{Copy: fsm.CopySecrets{
 			Caller: r.rq.CommandCaller(), From: fsm.SecretPath{Name: r.from.Name}, To: r.to.SecretPath,
 		}})
+		r.secretsOfStep = append(r.secretsOfStep, 0)
 	}
+	r.secretsOfStep[len(r.steps)-1]++
 	return r.steps[len(r.steps)-1]
 }
 

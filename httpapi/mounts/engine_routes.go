@@ -106,7 +106,7 @@ func routeOf(p *engine.Path) *request.Route {
 			if err := guardCredentials(rq, p, op); err != nil {
 				return nil, err
 			}
-			return runEngine(rq, h)
+			return runEngine(rq, p, h)
 		}}
 		switch op {
 		case engine.Write:

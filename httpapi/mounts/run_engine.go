@@ -15,7 +15,7 @@ import (
 )
 
 // runEngine runs an engine's handler and commits its result.
-func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
+func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Response, error) {
 	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
 	defer cancel()
 	call := enginecall.Request(rq)
@@ -51,7 +51,11 @@ func runEngine(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 		out, err = rq.Prerender(out) // stored by the command, or else by the charge
 	}
 	if err == nil && written {
-		_, err = rq.Propose(enginecall.Transaction(rq))
+		c := enginecall.Transaction(rq)
+		if rq.Node.Archives() {
+			c.Sets = enginecall.SetFields(p, call.Op, rq.Fields)
+		}
+		_, err = rq.Propose(c)
 	}
 	if err != nil {
 		return nil, err

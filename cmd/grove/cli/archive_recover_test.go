@@ -34,7 +34,10 @@ func TestRecoverSecretsInSeveralSteps(t *testing.T) {
 	}
 	recovery := "operator archive recover secrets " + l.now() + " "
 	l.run("kv erase -recursive -yes secret/big")
-	l.prints(recovery+"secret/big/", "4 recovered")
+	once := *l // its only use ends with the first step
+	once.root = l.run("token create -field=token -policy=root -use-limit=1")
+	once.refuses("stopped after at least 2 of 4 secrets: repeat it", recovery+"secret/big/")
+	l.prints(recovery+"secret/big/", "2 recovered, 0 overwritten, 0 skipped, 2 unchanged")
 	for secret, n := range map[string]string{"secret/big/a": "0", "secret/big/c": "2", "-version=2 secret/big/long": "4"} {
 		l.prints("kv get -field=n "+secret, n)
 	}

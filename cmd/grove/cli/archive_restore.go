@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,9 +55,20 @@ func (s *session) replay(action, route string, body map[string]any) (*client.Res
 type archiveRestore struct {
 	moment                        momentFlags
 	access                        accessFlags
-	undo                          []string
-	hasUndo                       func() bool
+	undo                          nameList
 	end, allowGaps, force, dryRun bool
+}
+
+// nameList is a flag that may be repeated, and takes names with commas. Unlike a string slice of pflag, it
+// keeps an empty value, which usually comes from an unset variable.
+type nameList []string
+
+func (l *nameList) String() string { return strings.Join(*l, ",") }
+func (*nameList) Type() string     { return "stringSlice" }
+
+func (l *nameList) Set(text string) error {
+	*l = append(*l, strings.Split(text, ",")...)
+	return nil
 }
 
 func newArchiveRestore(env *process.Env) *cobra.Command {
@@ -71,9 +83,8 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	f.moment.register(c, true)
 	f.access.register(c)
 	c.Flags().BoolVar(&f.end, "end", false, "the moment: the end of the archive, or of -timeline")
-	c.Flags().StringSliceVar(&f.undo, "undo", nil,
+	c.Flags().Var(&f.undo, "undo",
 		"undo the later changes with this name, request ID or caller's accessor; may be repeated")
-	f.hasUndo = func() bool { return c.Flags().Changed("undo") }
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
@@ -81,7 +92,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 }
 
 func (f *archiveRestore) run(s *session, args []string) error {
-	if f.hasUndo() && (len(f.undo) == 0 || slices.Contains(f.undo, "")) {
+	if slices.Contains(f.undo, "") {
 		return errors.New("-undo is empty: give the name of a change, the ID of a request or an accessor")
 	}
 	body, err := f.access.fields(s, optionalArg(args))

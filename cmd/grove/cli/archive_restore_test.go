@@ -165,12 +165,41 @@ func TestRestoreKeepsTheRevocationOfALeaseOfADeadToken(t *testing.T) {
 	l.prints("operator archive restore -dry-run "+mistake, `tokens_returned +0\n`)
 }
 
+// The handlers must put into the log what a request asks for, also if that changes nothing.
+func TestRestoreKeepsRepeatedWrites(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	for _, command := range []string{
+		"auth enable approle", "write auth/approle/role/web bind_secret_id=false token_bound_cidrs=10.0.0.0/8 token_ttl=1h",
+		"write identity/entity/name/amy policies=default", "write identity/group/name/team policies=default",
+		"secrets enable pki", "write pki/root/generate/internal common_name=root key_type=ec ttl=24h issuer_name=old",
+		"secrets enable webhook", "write webhook/config allowed_hosts=example.com",
+	} {
+		l.run(command)
+	}
+	mistaken, moment := l.as(`path "*" { capabilities = ["update", "delete"] }`), l.now()
+	for _, caller := range []*archiveLab{mistaken, l} {
+		for _, path := range []string{"identity/entity/name/amy", "identity/group/name/team", "pki/issuer/old", "webhook/config"} {
+			caller.run("delete " + path)
+		}
+		caller.run("write auth/approle/role/web bind_secret_id=true")
+	}
+	mistaken.run("write auth/approle/role/web token_ttl=2h")
+	l.run("write auth/approle/role/web bind_secret_id=true")
+	l.prints("operator archive restore "+moment+" -undo="+l.run("token lookup -field=accessor", mistaken.root),
+		`deletion +entity amy +0 +false`, `deletion +group team +0 +false`, `deletion +webhook/config +0 +false`,
+		`deletion +pki/kept/issuer/\S+ +0 +false`)
+	l.prints("read auth/approle/role/web", `bind_secret_id +true`, `token_ttl +1h`)
+}
+
 func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
 	for flags, want := range map[string]string{
 		"":                           "exactly one of",
 		"-end -undo=":                "-undo is empty",
+		"-end -undo=a -undo=":        "-undo is empty",
+		"-end -undo=a,":              "-undo is empty",
 		"-end -index=3":              "exactly one of",
 		"-time=1m -before=x":         "send only one",
 		"-before=":                   "want the ID of a request",

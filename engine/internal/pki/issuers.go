@@ -236,6 +236,9 @@ func (i *issuer) crlAlgorithm() (x509.SignatureAlgorithm, error) {
 
 func deleteIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
 	i := a.findIssuer(rq.Text("issuer_ref"))
+	if i == nil {
+		deleteMissing(rq, issuerPrefix, rq.Text("issuer_ref"))
+	}
 	a.Issuers = slices.DeleteFunc(a.Issuers, func(other *issuer) bool { return other == i })
 	if i == nil || i.ID != a.DefaultIssuer {
 		return nil, nil
@@ -244,7 +247,9 @@ func deleteIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 	return &engine.Response{Warnings: []string{"The mount has no default issuer now: set one in config/issuers."}}, nil
 }
 
-func deleteAllIssuers(_ context.Context, a *authority, _ *engine.Request) (*engine.Response, error) {
+func deleteAllIssuers(_ context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
+	rq.Storage.DeletePrefix(issuerPrefix) // for the reason in deleteMissing
+	rq.Storage.DeletePrefix(keyPrefix)
 	a.Issuers, a.Keys, a.DefaultIssuer, a.DefaultKey = nil, nil, "", ""
 	return &engine.Response{Warnings: []string{"All issuers and keys of the mount are deleted."}}, nil
 }

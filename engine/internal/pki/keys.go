@@ -48,6 +48,7 @@ func renameKey(_ context.Context, a *authority, rq *engine.Request) (*engine.Res
 func deleteKey(_ context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
 	k := a.findKey(rq.Text("key_ref"))
 	if k == nil {
+		deleteMissing(rq, keyPrefix, rq.Text("key_ref"))
 		return nil, nil
 	}
 	if i := find(a.Issuers, func(i *issuer) bool { return i.key == k }); i != nil {

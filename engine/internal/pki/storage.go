@@ -110,6 +110,10 @@ func loadFolder[T any](tx *engine.Tx, prefix string) (all []*T, err error) {
 	return all, nil
 }
 
+// deleteMissing puts the deletion of an unknown issuer or key into the log, under its ID or name. A restore
+// to a moment may bring it back otherwise.
+func deleteMissing(rq *engine.Request, prefix, ref string) { rq.Storage.Delete(prefix + ref) }
+
 // saveFolder writes the values that have changed, and deletes all other entries below prefix.
 func saveFolder[T interface{ entry() string }](tx *engine.Tx, prefix string, all []T) error {
 	for _, name := range tx.Names(prefix, "", math.MaxInt) {

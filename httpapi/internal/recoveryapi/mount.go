@@ -98,9 +98,11 @@ func recoveryOf(rw *fsm.Rewind, mt mount.Mount) (*fsm.RecoverMount, error) {
 	if fits {
 		return c, nil
 	}
-	advice := "restore the whole cluster to that moment instead"
+	advice := "it can return only with a restore of the whole cluster, which loses all later writes: " +
+		"see what that changes with `grove operator archive restore -dry-run` and the same moment"
 	if mt.Type == fsm.SecretsMountType {
-		advice = "enable a new KV mount, and recover the secrets into it"
+		advice = "enable a new KV mount, and run `grove operator archive recover secrets -to=NEW/ FORMER/`"
 	}
-	return nil, apierror.BadRequest("the mount is too large to return in one step: %s", advice)
+	return nil, apierror.BadRequest("the mount has more than the %d KiB that one recovery carries, "+
+		"and nothing was done; %s", fsm.MaxRecoveredBytes>>10, advice)
 }
