@@ -35,6 +35,8 @@ type entity struct {
 	email      string // in its metadata
 	disabled   bool
 	wasStopped bool // disabled or offboarded, at any time
+	// mayNeedPasscode is set if it was an admin before a rewind, which keeps it under the MFA enforcement.
+	mayNeedPasscode bool
 	entityState
 }
 
@@ -114,9 +116,11 @@ type token struct {
 type tokenState struct {
 	parent  *token
 	revoked bool
-	end     time.Time
-	uses    int
-	current *key
+	// mistaken is set by a revocation that the administrator may undo. Other revocations still hold then.
+	mistaken bool
+	end      time.Time
+	uses     int
+	current  *key
 }
 
 // descendsFrom reports whether t is ancestor or below it.
@@ -230,7 +234,7 @@ func (m *model) refusal(k *key, a access) reason {
 func (m *model) endOf(t *token) reason {
 	for up := t; up != nil; up = up.parent {
 		switch {
-		case up.revoked || up.offboarded:
+		case up.revoked || up.mistaken || up.offboarded:
 			return isRevoked
 		case m.now.After(up.end):
 			return isExpired
@@ -381,11 +385,13 @@ func (m *model) restore(b *backup, stored map[*token]bool) {
 }
 
 // rewind returns to a moment of the archive. Beyond what outlasts a restore, the later revocations, spent
-// uses, shortened lifetimes, rotations, deletions of entities and changes of the password hold.
+// uses, shortened lifetimes, rotations, deletions of entities and policies, lost memberships and changes of the
+// password hold.
 func (m *model) rewind(moment *backup, stored map[*token]bool) {
 	present := m.save()
 	m.restore(moment, stored)
 	m.password = present.password
+	maps.DeleteFunc(m.policies, func(name string, _ policy) bool { _, ok := present.policies[name]; return !ok })
 	for t, then := range moment.tokens {
 		t.tokenState = present.tokens[t]
 		t.end = earlier(t.end, then.end)
@@ -395,5 +401,11 @@ func (m *model) rewind(moment *backup, stored map[*token]bool) {
 	}
 	for _, e := range m.entities {
 		e.deleted = present.entities[e].deleted
+		for _, g := range present.entities[e].groups {
+			e.mayNeedPasscode = e.mayNeedPasscode || g&admins != 0
+		}
+		for source := range e.groups {
+			e.groups[source] &= present.entities[e].groups[source]
+		}
 	}
 }

@@ -25,6 +25,8 @@ import (
 // node serves the API, the pages and Envoy's protocol over one state machine. Unlike apitest.Store,
 // it applies each command once and can replace its state.
 type node struct {
+	httpapi.History // only ReadMoment is implemented
+
 	t           *testing.T
 	http, envoy http.Handler
 	events      *event.Buffer
@@ -44,7 +46,7 @@ func newNode(f *fixture) *node {
 	keys := seal.New(n.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
 	api, err := httpapi.New(httpapi.Config{
 		Store: n, Cluster: &apitest.Cluster{State: f.status}, Now: func() time.Time { return n.now }, Version: "1.2.3",
-		Operations: httpapi.Operations{Keys: keys, Events: n.events},
+		Operations: httpapi.Operations{Keys: keys, Events: n.events, History: n},
 		Engines:    f.engines(keys),
 		Limits:     httpapi.Limits{LoginRate: -1},
 	})
@@ -157,21 +159,50 @@ func (n *node) restore(s state) {
 }
 
 // markMoment makes the present state the one to which rewind returns.
-func (n *node) markMoment() { n.base, n.log = n.machine.Freeze(), nil }
+// It enables the archive, without which requests to revoke a dead token do not reach the log.
+func (n *node) markMoment() {
+	_, err := n.Propose(n.t.Context(), &fsm.PutArchive{Config: fsm.ArchiveConfig{ // stale after the first time
+		Location: fsm.ArchiveLocation{PathPrefix: "/unused"}, Retention: time.Hour, BaseInterval: time.Hour,
+	}})
+	n.check(err)
+	n.base, n.log = n.machine.Freeze(), nil
+}
 
-// rewind does what the leader does when an operator restores a moment of the archive, and undoes nothing.
-func (n *node) rewind() {
+// replay returns the finished Rewind of the marked moment.
+func (n *node) replay(cfg fsm.RewindConfig) *fsm.Rewind {
 	history, err := n.base.Thaw()
 	n.check(err)
-	rewind, err := fsm.NewRewind(history, fsm.RewindConfig{})
+	rewind, err := fsm.NewRewind(history, cfg)
 	n.check(err)
 	for _, entry := range n.log {
 		_, err := history.Apply(history.Index()+1, entry)
 		n.check(err)
 	}
-	m, _, _, err := rewind.Merge()
+	return rewind
+}
+
+// ReadMoment implements httpapi.History. Every request means the marked moment.
+func (n *node) ReadMoment(_ context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error {
+	return read(n.replay(fsm.RewindConfig{Mode: ask.Mode}))
+}
+
+// rewind does what the leader does when an operator restores a moment of the archive.
+func (n *node) rewind(undo ...string) {
+	m, _, _, err := n.replay(fsm.RewindConfig{Undo: undo}).Merge()
 	n.check(err)
 	n.install(m)
+}
+
+// revocationOf returns the name that a dry run gives the first revocation of a token, or "".
+func (n *node) revocationOf(accessor string) string {
+	_, report, _, err := n.replay(fsm.RewindConfig{}).Merge()
+	n.check(err)
+	for _, c := range report.Later.Listed {
+		if c.Kind == fsm.LaterRevocation && c.Target == "token "+accessor {
+			return c.Name
+		}
+	}
+	return ""
 }
 
 // reset starts over with a state, because a new handler costs as much as a script. Index, epoch and

@@ -87,6 +87,9 @@ var plantedBugs = []plantedBug{
 	{"rewind-undoes-rotation", "a restore to a moment brings a replaced key back", "goes back to the moment", []edit{
 		{"fsm/rewind_tokens.go", "if r == nil || r.Token != h ||", "if PLANTED || r == nil || r.Token != h ||"},
 	}},
+	{"undo-forgets-revocation", "undoing a mistake revives a token that was then revoked on purpose", "undoes the mistake", []edit{
+		{"fsm/rewind_tokens.go", "revokeRevived(ref forest.Ref) {\n", "revokeRevived(ref forest.Ref) {\n\tif PLANTED {\n\t\treturn\n\t}\n"},
+	}},
 	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
 		{"fsm/api_key_commands.go", "case replaced.Overlaps(x.at) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.at) &&"},
 	}},

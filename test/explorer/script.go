@@ -50,7 +50,8 @@ var stepKinds = []stepKind{
 	{5, spendingStep}, {3, rateStep}, {3, folderStep}, {2, listStep}, {2, openRequestStep},
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
 	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep},
-	{14, administratorStep}, {1, saveStep}, {4, restoreStep}, {4, rewindStep},
+	{14, administratorStep}, {1, saveStep}, {4, restoreStep}, {3, rewindStep},
+	{6, mistakeStep}, {2, recoveryStep},
 }
 
 // generator draws steps that fit the present state of a world. Each script has a few accounts, and

@@ -89,11 +89,15 @@ func mountRevocationStep(g *generator) step {
 	mount := pick(g, g.accounts...).mount
 	return adminStep("revoke a mount's tokens", "revokes the prefix auth/"+mount, func(w *world) bool {
 		w.mustAdminister(post("sys/leases/revoke-prefix/auth/"+mount+"/", object{}))
-		for _, t := range w.tokens {
-			t.revoked = t.revoked || t.isLogin && t.proof.account.mount == mount
-		}
+		w.revokeLogins(mount)
 		return true
 	})
+}
+
+func (w *world) revokeLogins(mount string) {
+	for _, t := range w.tokens {
+		t.revoked = t.revoked || t.isLogin && t.proof.account.mount == mount
+	}
 }
 
 func groupLockStep(g *generator) step {
@@ -192,9 +196,11 @@ func membershipStep(g *generator) step {
 	})
 }
 
+var changingPolicies = []string{"staff", "staff", "guarded", "customer", "contractor", "auditor", "operator"}
+
 // policyStep rewrites a policy with one right less or one more deny, or deletes it.
 func policyStep(g *generator) step {
-	name := pick(g, "staff", "staff", "guarded", "customer", "contractor", "auditor", "operator")
+	name := pick(g, changingPolicies...)
 	p := initialPolicies[name]
 	right := pick(g, readShop, readPayroll, useSecrets, createOrphan, useRoles, followEvents, createWithSudo,
 		encrypt|signRequests|revokeCertificates)
@@ -230,7 +236,7 @@ func saveStep(*generator) step {
 		w.node.check(err)
 		w.node.markMoment()
 		w.backup = w.save()
-		w.moment = w.backup
+		w.moment, w.mistake = w.backup, nil
 		// A backup is a position in the log. Until the next entry, a new batch token counts as part of it.
 		w.mustAdminister(post("cubbyhole/backup", object{"saved": true}))
 		return true
@@ -258,7 +264,7 @@ func rewindStep(g *generator) step {
 		if w.moment == nil {
 			return false
 		}
-		w.goBack(w.moment, w.node.rewind, w.rewind)
+		w.goBack(w.moment, func() { w.node.rewind() }, w.rewind)
 		return true
 	})
 }
@@ -274,7 +280,7 @@ func (w *world) goBack(b *backup, server func(), model func(b *backup, stored ma
 	}
 	server()
 	model(b, stored)
-	w.moment = nil
+	w.moment, w.mistake = nil, nil
 	clear(w.rates) // the quota is written again
 	for _, seen := range w.seen {
 		seen.repeatable = nil

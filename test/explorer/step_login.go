@@ -141,7 +141,8 @@ func (l login) play(w *world) {
 			owner.groups[a.mount] = before
 		}
 		hasAuthenticator := owner.id == w.entityIDs[a.holder]
-		if why == admitted && (hasAuthenticator || !needsPasscode && !sentPasscode) && !w.mayBeDisabled(a) {
+		proves := hasAuthenticator && sentPasscode || !needsPasscode && !sentPasscode && !owner.mayNeedPasscode
+		if why == admitted && proves && !w.mayBeDisabled(a) {
 			w.fail("a correct login is refused", "%s: %s", a, w.outcome)
 		}
 		return

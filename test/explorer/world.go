@@ -30,6 +30,7 @@ type world struct {
 	backup   *backup
 	snapshot state
 	moment   *backup // of the archive; nil after a restore
+	mistake  *token  // revoked by mistake since the moment, or nil
 
 	ciphertexts  []string
 	certificates []*certificate
