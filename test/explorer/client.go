@@ -67,7 +67,7 @@ func (c call) request(ctx context.Context) *http.Request {
 		RemoteAddr: address(c.outside) + ":4711", TLS: c.tls,
 	}
 	if c.token != "" {
-		r.Header["X-Vault-Token"] = []string{c.token}
+		r.Header["X-Vault-Token"] = []string{strings.Trim(c.token, " \t")} // as a server reads it
 	}
 	for pair := range slices.Chunk(c.headers, 2) {
 		r.Header.Set(pair[0], pair[1])
