@@ -94,6 +94,10 @@ func decodePath(rq *request.Context, rt *request.Route) error {
 
 func (p *pipeline) readBody(rt *request.Route) (err error) {
 	rq := p.rq
+	if rq.Input.Part != nil {
+		rq.Input.Data, err = field.ReadJSON(rq.Input.Part.Body())
+		return err
+	}
 	var single []string
 	if rt != nil {
 		single = rt.SingleFields

@@ -10,10 +10,13 @@ package combinedapi
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -33,24 +36,82 @@ func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *ht
 	if err != nil {
 		return err
 	}
-	ex := &exchange{node: node, w: w, r: r, header: sharedHeader(r.Header)}
-	ex.barrier = sync.OnceValue(func() error { return node.Store.Barrier(context.WithoutCancel(r.Context())) })
-	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
-
-	parts := make([]part, len(specs))
-	var running sync.WaitGroup
-	for i := range parts {
-		p := &parts[i]
-		running.Go(func() {
-			growStack(i)
-			router.ServeHTTP(p, p.start(ex, &specs[i]))
-		})
+	ex := &exchange{
+		node: node, router: router, w: w, r: r, header: sharedHeader(r.Header),
+		specs: specs, responses: make([][]byte, len(specs)),
 	}
-	running.Wait()
-	if _, err := w.Write(encode(parts)); err != nil {
+	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
+	ex.runParts()
+	ex.workers.Wait()
+	body := joinResponses(ex.responses)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	if _, err := w.Write(body); err != nil {
 		node.Log.Debug("client disconnected before the response was sent", "error", err)
 	}
 	return nil
+}
+
+// exchange holds what the parts of one combined request share.
+type exchange struct {
+	node   *request.Node
+	router http.Handler
+	w      http.ResponseWriter
+	r      *http.Request
+	header http.Header // of the parts, which only read it
+
+	specs     []spec
+	responses [][]byte     // in the order of specs
+	started   atomic.Int64 // counts the specs that workers have taken
+	workers   sync.WaitGroup
+
+	barrierMu   sync.Mutex // held during the barrier
+	barrierDone bool
+	barrierErr  error
+
+	mu       sync.Mutex
+	reserved int64
+	large    int64 // of reserved
+	memory   limit.Response
+}
+
+// runParts is a worker that serves one part after another. It first starts a successor, which gets a
+// processor when one is idle or when this worker waits. So no part waits for another one's write or audit
+// record, and parts that never wait share a few goroutines.
+func (ex *exchange) runParts() {
+	var p *part
+	for {
+		ex.awaitBarrier()
+		i := int(ex.started.Add(1)) - 1
+		if i >= len(ex.specs) {
+			return
+		}
+		if p == nil {
+			if p = newPart(ex); i+1 < len(ex.specs) {
+				ex.workers.Go(func() {
+					growStack(i)
+					ex.runParts()
+				})
+			}
+		}
+		ex.responses[i] = p.serve(&ex.specs[i])
+	}
+}
+
+// barrier passes the shared read barrier, or returns its earlier result.
+func (ex *exchange) barrier() error {
+	ex.barrierMu.Lock()
+	defer ex.barrierMu.Unlock()
+	if !ex.barrierDone {
+		ex.barrierErr = ex.node.Store.Barrier(context.WithoutCancel(ex.r.Context()))
+		ex.barrierDone = true
+	}
+	return ex.barrierErr
+}
+
+// awaitBarrier waits while the barrier is under way. Otherwise each read would start a worker, only to wait.
+func (ex *exchange) awaitBarrier() {
+	ex.barrierMu.Lock()
+	defer ex.barrierMu.Unlock()
 }
 
 // growStack gives a new goroutine the stack of a request in one step, while there are no frames to move.

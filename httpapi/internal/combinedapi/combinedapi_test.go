@@ -3,6 +3,7 @@ package combinedapi_test
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -72,6 +73,21 @@ func TestPartsSeeEarlierWritesOnALaggingReplica(t *testing.T) {
 	created := s.Token(obj{"policies": "default"})
 	if _, got := send(s, []obj{lookup(revoked), lookup(created)}); !slices.Equal(got, []int{403, 200}) {
 		t.Errorf("got the statuses %v, want 403 for the revoked token and 200 for the new one", got)
+	}
+}
+
+func TestPartsThatWaitDoNotHoldUpOthers(t *testing.T) {
+	s := apitest.NewServer(t)
+	var proposing sync.WaitGroup
+	proposing.Add(client.MaxCombinedRequests)
+	s.Store.ProposeError = func() error {
+		proposing.Done()
+		proposing.Wait() // until all parts have proposed
+		return nil
+	}
+	parts := slices.Repeat([]obj{{"path": "auth/token/create", "token": root}}, client.MaxCombinedRequests)
+	if _, got := send(s, parts); countOf(got, 200) != len(parts) {
+		t.Errorf("got the statuses %v, want 200 for each", got)
 	}
 }
 

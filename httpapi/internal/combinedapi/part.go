@@ -3,20 +3,16 @@ package combinedapi
 import (
 	"bytes"
 	"encoding/json"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
-	"github.com/tokengrove/grove/httpapi/limit"
-	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // A holder chooses the size of its lookups and renewals. Large responses share one bound, and small ones
@@ -33,52 +29,45 @@ var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
 const droppedResponse = `{"errors":["the request has had its effect, but its response does not fit into this ` +
 	`combined request: send such requests alone"]}`
 
-// exchange holds what the parts of one combined request share.
-type exchange struct {
-	node    *request.Node
-	w       http.ResponseWriter
-	r       *http.Request
-	header  http.Header // of the parts, which only read it
-	barrier func() error
-
-	mu       sync.Mutex
-	reserved int64
-	large    int64 // of reserved
-	memory   limit.Response
-}
-
-// part is the http.ResponseWriter of one request, and implements request.Part.
+// part is the http.ResponseWriter of one request, and implements request.Part. A worker reuses it for all
+// of its requests.
 type part struct {
 	exchange *exchange
-	token    token.ID
+	request  http.Request
 	url      url.URL
-	input    bytes.Reader
+	header   http.Header
+	body     []byte
 
+	spec          *spec
+	status        int
 	passedBarrier bool
 	reserved      int64
 	dropsBody     bool
-
-	status int
-	header http.Header
-	body   []byte
 }
 
-// start returns the request that s describes.
-func (p *part) start(ex *exchange, s *spec) *http.Request {
-	p.exchange, p.token, p.url.Path = ex, token.ID(strings.Trim(s.Token, " \t")), "/v1/"+s.Path
-	p.status, p.header = http.StatusOK, http.Header{}
-	p.input.Reset(s.Body)
-	r := *ex.r
-	r.Method, r.URL, r.RequestURI, r.Header = client.CombinedMethod(s.Path), &p.url, p.url.Path, ex.header
-	r.Body, r.ContentLength = io.NopCloser(&p.input), int64(len(s.Body))
+func newPart(ex *exchange) *part {
+	p := &part{exchange: ex, request: *ex.r, header: http.Header{}}
+	p.request.URL, p.request.Body, p.request.ContentLength = &p.url, http.NoBody, 0
+	return p
+}
+
+// serve runs the request that s describes, and returns its element of the combined response.
+func (p *part) serve(s *spec) []byte {
+	p.spec, p.status, p.passedBarrier, p.reserved, p.dropsBody = s, http.StatusOK, false, 0, false
+	p.url.Path, p.body = "/v1/"+s.Path, p.body[:0]
+	clear(p.header)
+	r := &p.request
+	r.Method, r.RequestURI, r.Header = client.CombinedMethod(s.Path), p.url.Path, p.exchange.header
 	if s.Key != "" {
-		r.Header = maps.Clone(ex.header)
+		r.Header = maps.Clone(r.Header)
 		r.Header["Idempotency-Key"] = []string{s.Key}
 	}
-	return &r
+	p.exchange.router.ServeHTTP(p, r)
+	return p.appendTo(make([]byte, 0, len(p.body)+48))
 }
 
-func (p *part) Token() token.ID { return p.token }
+func (p *part) Token() token.ID { return token.ID(strings.Trim(p.spec.Token, " \t")) }
+func (p *part) Body() []byte    { return p.spec.Body }
 
 func (p *part) SharedBarrier() (passed bool, err error) {
 	if p.passedBarrier {
@@ -129,19 +118,20 @@ func (p *part) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// encode returns the body of the combined response. The bodies of the parts are JSON already.
-func encode(parts []part) []byte {
-	size := 0
-	for i := range parts {
-		size += len(parts[i].body) + 100
+// joinResponses returns the body of the combined response.
+func joinResponses(responses [][]byte) []byte {
+	size := 32
+	for _, rs := range responses {
+		size += len(rs) + len(",")
 	}
 	b := append(make([]byte, 0, size), `{"responses":[`...)
-	for i := range parts {
-		b = append(parts[i].appendTo(b), ',')
+	for _, rs := range responses {
+		b = append(append(b, rs...), ',')
 	}
 	return append(b[:len(b)-1], "]}\n"...)
 }
 
+// appendTo appends the response. Its body is JSON already.
 func (p *part) appendTo(b []byte) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.status), 10)
 	for _, common := range [...]string{"Cache-Control", "Content-Type", "Strict-Transport-Security", "X-Vault-Index"} {
