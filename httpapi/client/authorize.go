@@ -22,6 +22,12 @@ const (
 	chargeWindow = 30 * time.Second
 )
 
+// The short forms of an answer in a combined request.
+const (
+	briefDecision = "decision"
+	briefCaller   = "caller"
+)
+
 // question is the body of a request to sys/grove/authorize.
 type question struct {
 	Path          string `json:"path"`
@@ -32,7 +38,7 @@ type question struct {
 	RequestID     string `json:"request_id"`
 }
 
-// decision is the data of its answer. Token is nil for an invalid token.
+// decision is the data of its answer. Token is nil for an invalid token, and in briefDecision.
 type decision struct {
 	Allowed bool `json:"allowed"`
 	Token   *struct {
@@ -68,13 +74,13 @@ func (c *Client) Allowed(ctx context.Context, token, capability, path string) (b
 // AllowedFrom is Allowed for a token that came from an address. The token's bound CIDRs must
 // include that address, and also the service's own unless Config.Gateway trusts the service.
 func (c *Client) AllowedFrom(ctx context.Context, from netip.Addr, token, capability, path string) (bool, error) {
-	_, allowed, err := c.check(ctx, from, token, capability, path)
+	_, allowed, err := c.check(ctx, from, token, capability, path, briefDecision)
 	return allowed, err
 }
 
-// check returns no Caller for an invalid token.
+// check returns no Caller for an invalid token, and need not return one for briefDecision.
 func (c *Client) check(
-	ctx context.Context, from netip.Addr, token, capability, path string,
+	ctx context.Context, from netip.Addr, token, capability, path, brief string,
 ) (_ *Caller, allowed bool, err error) {
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
 		return nil, false, nil
@@ -86,16 +92,17 @@ func (c *Client) check(
 	var entry cacheEntry
 	cached := c.config.CacheSize > 0
 	if cached {
+		brief = "" // an entry needs the type and the limits of the token
 		key = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", token, capability, path, from))
 		var found bool
 		if entry, found = c.cache.get(key); found {
 			return entry.caller, entry.allowed, nil
 		}
 	}
-	d, err := c.authorize(ctx, token, question{Path: path, Capability: capability, ClientAddress: from.String()})
+	d, err := c.authorize(ctx, token, brief, question{Path: path, Capability: capability, ClientAddress: from.String()})
 	t := d.Token
 	if err != nil || t == nil {
-		return nil, false, err
+		return nil, err == nil && d.Allowed && brief == briefDecision, err
 	}
 	if cached && t.Type == "service" && !t.Limited && t.Budget == nil { // a batch token dies without an event
 		entry.allowed, entry.caller, entry.expires = d.Allowed, &t.Caller, t.ExpireTime
@@ -105,17 +112,19 @@ func (c *Client) check(
 }
 
 // authorize asks Grove. The decision about an invalid token is the zero value.
-func (c *Client) authorize(ctx context.Context, token string, q question) (d decision, err error) {
+func (c *Client) authorize(ctx context.Context, token, brief string, q question) (d decision, err error) {
 	ctx, cancel := context.WithTimeout(ctx, chargeWindow)
 	defer cancel()
 	q.Gateway, q.Charge, q.RequestID = c.config.Gateway, true, rand.Text()
 	body, _ := json.Marshal(q) // texts and a boolean cannot fail
-	rs, err := c.call(ctx, request{method: http.MethodPost, path: authorizePath, token: token, body: body})
+	rs, err := c.call(ctx, request{method: http.MethodPost, path: authorizePath, token: token, brief: brief, body: body})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:
 		return d, nil
 	case err != nil:
 		return d, err
+	case rs.brief != nil:
+		return *rs.brief, nil
 	}
 	if err := json.Unmarshal(rs.Data, &d); err != nil {
 		return d, fmt.Errorf("grove: answer of sys/grove/authorize: %w", err)

@@ -133,6 +133,8 @@ type Response struct {
 	Warnings      []string        `json:"warnings"`
 	Index         uint64          `json:"-"` // the log index of a write, for ReadAt
 	Replayed      bool            `json:"-"` // an earlier request with the same key had the effect
+
+	brief *decision // replaces Data if a combined request has asked for that
 }
 
 // Error is an answer with a status other than 2xx.
@@ -206,6 +208,7 @@ type request struct {
 	method, path string
 	token, key   string
 	index        string // that a stale read waits for
+	brief        string // the short form of a check's answer that suffices, if the request is combined
 	body         []byte
 	writes       bool
 }

@@ -50,11 +50,14 @@ func (rq *request) isCombinable() bool {
 
 // encodePart returns rq as a part of a combined request.
 func (rq *request) encodePart() []byte {
-	b := make([]byte, 0, len(rq.path)+len(rq.token)+len(rq.key)+len(rq.body)+64)
+	b := make([]byte, 0, len(rq.path)+len(rq.token)+len(rq.key)+len(rq.body)+80)
 	b = appendJSONString(append(b, `{"path":`...), rq.path)
 	b = appendJSONString(append(b, `,"token":`...), rq.token)
 	if rq.key != "" {
 		b = appendJSONString(append(b, `,"idempotency_key":`...), rq.key)
+	}
+	if rq.brief != "" {
+		b = appendJSONString(append(b, `,"brief":`...), rq.brief)
 	}
 	if len(rq.body) > 0 {
 		b = append(append(b, `,"body":`...), rq.body...)
@@ -77,15 +80,19 @@ type partResponse struct {
 	Headers http.Header `json:"headers"`
 	Body    struct {
 		Response
+		decision
 		Errors []string `json:"errors"`
 	} `json:"body"`
 }
 
 // result returns what attemptAlone would.
-func (p *partResponse) result() (*Response, error) {
+func (p *partResponse) result(isBrief bool) (*Response, error) {
 	if p.Status/100 == 2 {
 		rs := p.Body.Response
 		rs.Index, rs.Replayed = p.Index, p.Headers.Get("Idempotency-Replayed") == "true"
+		if isBrief {
+			rs.brief = &p.Body.decision
+		}
 		return &rs, nil
 	}
 	refusal := &Error{Status: p.Status, Messages: p.Body.Errors}

@@ -46,8 +46,9 @@ type group struct {
 
 // call is one part of a group.
 type call struct {
-	ctx  context.Context
-	part []byte
+	ctx     context.Context
+	part    []byte
+	isBrief bool
 
 	response *Response
 	err      error
@@ -58,7 +59,7 @@ func (c *combiner) attempt(ctx context.Context, rq request) (*Response, error) {
 		defer c.finish()
 		return c.client.attemptAlone(ctx, c.node, rq)
 	}
-	own := &call{ctx: ctx, part: rq.encodePart()}
+	own := &call{ctx: ctx, part: rq.encodePart(), isBrief: rq.brief != ""}
 	select {
 	case <-c.join(own).done:
 	case <-ctx.Done():
@@ -147,7 +148,7 @@ func (c *combiner) send(all []*call) {
 	}
 	for i, call := range calls {
 		if call.err = err; err == nil {
-			call.response, call.err = responses[i].result()
+			call.response, call.err = responses[i].result(call.isBrief)
 		}
 	}
 }

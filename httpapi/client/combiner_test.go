@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -117,6 +119,34 @@ func TestFailureOfACombinedRequestKeepsItsOutcome(t *testing.T) {
 			errs := createConcurrently(t, n.client(t), 3, "")
 			if len(errs) != tc.failed || errors.Is(errors.Join(errs...), ErrOutcomeUnknown) != tc.unknown {
 				t.Errorf("%s: got the errors %v, want %d with an unknown outcome %v", tc.name, errs, tc.failed, tc.unknown)
+			}
+		})
+	}
+}
+
+func TestCombinedCheckReadsABriefAnswer(t *testing.T) {
+	for _, tc := range []struct {
+		brief, response, accessor string
+		allowed                   bool
+	}{
+		{briefDecision, `{"status":200,"body":{"allowed":true}}`, "", true},
+		{briefDecision, `{"status":200,"body":{"allowed":false}}`, "", false},
+		{briefDecision, `{"status":200}`, "", false},
+		{briefDecision, `{"status":401,"body":{"allowed":true}}`, "", false},
+		{briefCaller, `{"status":200,"body":{"allowed":true,"token":{"accessor":"a"}}}`, "a", true},
+		{briefCaller, `{"status":200,"body":{"allowed":true}}`, "", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &combiningNode{delay: time.Millisecond, combined: func() (*http.Response, error) {
+				return respond(200, `{"responses":[`+tc.response+`]}`)
+			}}
+			c := n.client(t)
+			var others sync.WaitGroup
+			others.Go(func() { createConcurrently(t, c, maxExchanges, "") })
+			synctest.Wait()
+			caller, allowed, err := c.check(t.Context(), netip.IPv4Unspecified(), "key", "read", "app/a", tc.brief)
+			if others.Wait(); err != nil || allowed != tc.allowed || cmp.Or(caller, &Caller{}).Accessor != tc.accessor {
+				t.Errorf("%s: got %v, %v, %v, want the accessor %q and %v", tc.response, caller, allowed, err, tc.accessor, tc.allowed)
 			}
 		})
 	}

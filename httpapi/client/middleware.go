@@ -46,7 +46,7 @@ func (c *Client) Require(capability, path string, next http.Handler) http.Handle
 			http.Error(w, "invalid path", http.StatusBadRequest)
 			return
 		}
-		caller, allowed, err := c.check(r.Context(), remoteAddress(r), tokenOf(r), capability, path)
+		caller, allowed, err := c.check(r.Context(), remoteAddress(r), tokenOf(r), capability, path, briefCaller)
 		switch {
 		case statusOf(err) == http.StatusTooManyRequests:
 			if e, ok := errors.AsType[throttledError](err); ok {

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -40,12 +41,29 @@ type tokenData struct {
 	fsm.Owner
 }
 
+// briefDecision is the whole body for a part of a combined request that asks for a short form.
+type briefDecision struct {
+	Allowed bool        `json:"allowed"`
+	Token   *briefToken `json:"token,omitempty"`
+}
+
+// briefToken has some fields of tokenData.
+type briefToken struct {
+	Accessor    token.Accessor    `json:"accessor"`
+	DisplayName string            `json:"display_name"`
+	Meta        map[string]string `json:"meta,omitempty"`
+	EntityID    string            `json:"entity_id,omitempty"`
+}
+
 // Response returns the result of a check that has not failed. A gateway receives no body: nginx
 // does not read one, and would close the connection.
 func (c *Check) Response() *wire.Response {
 	if c.FromGateway() {
 		c.rq.Outcome.Index = 0 // a gateway receives only its configured X-Grove-* headers
 		return &wire.Response{RenderedBody: []byte{}}
+	}
+	if part := c.rq.Input.Part; part != nil && part.Brief() != "" {
+		return &wire.Response{PlainBody: c.briefDecision(part.Brief())}
 	}
 	d := &decision{Allowed: c.rq.Auth.Decision.Allowed}
 	if c.rq.Op == acl.Update {
@@ -62,6 +80,15 @@ func (c *Check) Response() *wire.Response {
 		}
 	}
 	return &wire.Response{Data: d, MountType: "system"}
+}
+
+func (c *Check) briefDecision(form request.Brief) *briefDecision {
+	d := &briefDecision{Allowed: c.rq.Auth.Decision.Allowed}
+	if form == request.BriefCaller {
+		rec := c.rq.Tokens().Vouched(&c.rq.Caller, c.rq.Input.Token)
+		d.Token = &briefToken{rec.Accessor, rec.DisplayName, rec.Meta, c.rq.Node.VouchedOwner(&rec).ID}
+	}
+	return d
 }
 
 // SetHeaders describes the token of a successful check, or sets the challenge of a 401 (RFC 6750).

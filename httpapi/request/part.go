@@ -8,9 +8,20 @@ type Part interface {
 	Token() token.ID
 	// Body returns the JSON of the part, which has passed the limits on bodies with the combined request.
 	Body() []byte
+	// Brief returns the short form that the response to a check is to have, or "".
+	Brief() Brief
 	// SharedBarrier waits for the read barrier of all parts. Only its first call does: a part that asks
 	// again has seen a later write, and needs a barrier of its own.
 	SharedBarrier() (passed bool, err error)
 	// Reserve raises the memory of the part's response to n bytes, until all parts are sent.
 	Reserve(n int64) error
 }
+
+// Brief names a response to a check that has no envelope and few fields.
+type Brief string
+
+// The short forms.
+const (
+	BriefDecision Brief = "decision" // only whether the check is allowed
+	BriefCaller   Brief = "caller"   // also who holds the token
+)

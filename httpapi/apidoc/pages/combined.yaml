@@ -21,7 +21,9 @@ routes:
       requests: (required; direct; type objects) The parts. Each has a `path`, a `token`, and optionally a
         `body` and an `idempotency_key`. The path is `sys/grove/authorize`, or one of `lookup`, `lookup-self`,
         `lookup-accessor`, `create`, `create-orphan`, `create/ROLE`, `renew`, `renew-self`, `renew-accessor`,
-        `revoke`, `revoke-self`, `revoke-accessor` and `revoke-orphan` below `auth/token/`.
+        `revoke`, `revoke-self`, `revoke-accessor` and `revoke-orphan` below `auth/token/`. A check may
+        have `brief`. With the value `decision`, its body has no envelope and only `allowed`. With `caller`, it
+        also has a `token` with `accessor`, `display_name`, and if present `meta` and `entity_id`.
     response: The status is 200 if the parts have run, so **check the status of each**.
     plain:
       responses: (list of combined_response) The responses, in the order of the parts.

@@ -56,6 +56,27 @@ func TestEachPartHasItsOwnTokenAndResponse(t *testing.T) {
 	s.Get(victim, "auth/token/lookup-self").Want(403)
 }
 
+func TestBriefAnswersAgreeWithFullOnes(t *testing.T) {
+	s := apitest.NewServer(t)
+	key := s.TokenWithPolicy(`path "app/a" { capabilities = ["read"] }`, obj{"meta": obj{"team": "shop"}})
+	check := func(token, capability, brief string) obj {
+		return obj{"path": "sys/grove/authorize", "token": token, "brief": brief, "body": obj{"path": "app/a", "capability": capability}}
+	}
+	r, got := send(s, []obj{
+		check(key, "read", ""), check(key, "read", "decision"), check(key, "delete", "decision"), check(key, "read", "caller"),
+		check("unknown", "read", "decision"),
+	})
+	if want := []int{200, 200, 200, 200, 401}; !slices.Equal(got, want) {
+		t.Fatalf("got the statuses %v, want %v: %s", got, want, r.Raw)
+	}
+	full := partOf(r, 0).At("body.data.token").(obj)
+	partOf(r, 1).Is("body", obj{"allowed": true})
+	partOf(r, 2).Is("body", obj{"allowed": false})
+	partOf(r, 3).Is("body", obj{"allowed": true, "token": obj{
+		"accessor": full["accessor"], "display_name": full["display_name"], "meta": full["meta"],
+	}})
+}
+
 func TestPartsThatRaceSpendEachUseOnce(t *testing.T) {
 	s := apitest.NewServer(t)
 	limited := s.Token(obj{"policies": "default", "num_uses": 5})
@@ -164,6 +185,8 @@ func TestMalformedRequestRunsNoPart(t *testing.T) {
 	}
 	s.Post("", combinedapi.Path, with(obj{"path": "auth/token/create", "key": "k"})).Refused(400, "unknown field")
 	s.Post("", combinedapi.Path, with(obj{"path": "auth/token/lookup-self", "body": obj{}})).Refused(400, "takes no body")
+	s.Post("", combinedapi.Path, with(obj{"path": "auth/token/create", "brief": "caller"})).Refused(400, "only a check")
+	s.Post("", combinedapi.Path, with(obj{"path": "sys/grove/authorize", "brief": "all"})).Refused(400, "brief must be")
 	s.Post("", combinedapi.Path, with(lookup(strings.Repeat("x", 64<<10)))).Refused(413, "65536 bytes")
 	s.Post("", combinedapi.Path, obj{"requests": slices.Repeat([]obj{create}, 257)}).Refused(400, "1 to 256")
 	s.Post("", combinedapi.Path, obj{}).Refused(400, "1 to 256")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -21,6 +22,7 @@ type spec struct {
 	Token string          `json:"token"`
 	Body  json.RawMessage `json:"body"`
 	Key   string          `json:"idempotency_key"`
+	Brief request.Brief   `json:"brief"`
 }
 
 const wantedForm = `want {"requests": [{"path": …, "token": …, "body": {…}, "idempotency_key": …}, …]}`
@@ -75,6 +77,9 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 				"or a lookup, creation, renewal or revocation below auth/token/", i+1, s.Path)
 		case method == http.MethodGet && len(s.Body) > 0:
 			return nil, apierror.BadRequest("part %d: %s takes no body", i+1, s.Path)
+		case s.Brief == "":
+		case s.Path != policycheck.Route || s.Brief != request.BriefDecision && s.Brief != request.BriefCaller:
+			return nil, apierror.BadRequest(`part %d: brief must be "decision" or "caller", and only a check takes it`, i+1)
 		}
 	}
 	return body.Requests, nil

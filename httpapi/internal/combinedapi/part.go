@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // A holder chooses the size of its lookups and renewals. Large responses share one bound, and small ones
@@ -66,8 +67,9 @@ func (p *part) serve(s *spec) []byte {
 	return p.appendTo(make([]byte, 0, len(p.body)+48))
 }
 
-func (p *part) Token() token.ID { return token.ID(strings.Trim(p.spec.Token, " \t")) }
-func (p *part) Body() []byte    { return p.spec.Body }
+func (p *part) Token() token.ID      { return token.ID(strings.Trim(p.spec.Token, " \t")) }
+func (p *part) Body() []byte         { return p.spec.Body }
+func (p *part) Brief() request.Brief { return p.spec.Brief }
 
 func (p *part) SharedBarrier() (passed bool, err error) {
 	if p.passedBarrier {
