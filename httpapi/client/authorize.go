@@ -30,12 +30,20 @@ const (
 
 // question is the body of a request to sys/grove/authorize.
 type question struct {
-	Path          string `json:"path"`
-	Capability    string `json:"capability"`
-	ClientAddress string `json:"client_address"`
-	Gateway       string `json:"gateway,omitempty"`
-	Charge        bool   `json:"charge"`
-	RequestID     string `json:"request_id"`
+	path, capability string
+	from             netip.Addr
+}
+
+// encode returns the body with a new request ID.
+func (q question) encode(gateway string) []byte {
+	b := make([]byte, 0, len(q.path)+len(gateway)+160)
+	b = appendJSONString(append(b, `{"path":`...), q.path)
+	b = appendJSONString(append(b, `,"capability":`...), q.capability)
+	b = appendJSONString(append(b, `,"client_address":`...), q.from.String())
+	if gateway != "" {
+		b = appendJSONString(append(b, `,"gateway":`...), gateway)
+	}
+	return append(appendJSONString(append(b, `,"charge":true,"request_id":`...), rand.Text()), '}')
 }
 
 // decision is the data of its answer. Token is nil for an invalid token, and in briefDecision.
@@ -99,7 +107,7 @@ func (c *Client) check(
 			return entry.caller, entry.allowed, nil
 		}
 	}
-	d, err := c.authorize(ctx, token, brief, question{Path: path, Capability: capability, ClientAddress: from.String()})
+	d, err := c.authorize(ctx, token, brief, question{path, capability, from})
 	t := d.Token
 	if err != nil || t == nil {
 		return nil, err == nil && d.Allowed && brief == briefDecision, err
@@ -113,11 +121,10 @@ func (c *Client) check(
 
 // authorize asks Grove. The decision about an invalid token is the zero value.
 func (c *Client) authorize(ctx context.Context, token, brief string, q question) (d decision, err error) {
-	ctx, cancel := context.WithTimeout(ctx, chargeWindow)
-	defer cancel()
-	q.Gateway, q.Charge, q.RequestID = c.config.Gateway, true, rand.Text()
-	body, _ := json.Marshal(q) // texts and a boolean cannot fail
-	rs, err := c.call(ctx, request{method: http.MethodPost, path: authorizePath, token: token, brief: brief, body: body})
+	rs, err := c.call(ctx, request{
+		method: http.MethodPost, path: authorizePath, token: token, brief: brief, body: q.encode(c.config.Gateway),
+		repeatUntil: time.Now().Add(chargeWindow),
+	})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:
 		return d, nil

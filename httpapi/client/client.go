@@ -211,6 +211,7 @@ type request struct {
 	brief        string // the short form of a check's answer that suffices, if the request is combined
 	body         []byte
 	writes       bool
+	repeatUntil  time.Time // ends all attempts but the first; zero: no limit
 }
 
 func (c *Client) newRequest(method, path, key string) request {
@@ -233,8 +234,13 @@ func (rq *request) header() http.Header {
 func (c *Client) call(ctx context.Context, rq request) (rs *Response, err error) {
 	first, nodes := int(c.preferred.Load()), len(c.baseURLs)
 	unknown := false
-	for attempt := 0; attempt < rounds*nodes && ctx.Err() == nil; attempt++ {
-		if attempt > 0 && attempt%nodes == 0 && !pause(ctx, retryPause) {
+	for attempt := 0; attempt < rounds*nodes; attempt++ {
+		if attempt == 1 && !rq.repeatUntil.IsZero() { // most calls never need this timer
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, rq.repeatUntil)
+			defer cancel()
+		}
+		if ctx.Err() != nil || attempt > 0 && attempt%nodes == 0 && !pause(ctx, retryPause) {
 			break
 		}
 		node := (first + attempt) % nodes
