@@ -25,21 +25,28 @@ var errSendAlone = errors.New("the combined request was refused")
 // combiner sends the concurrent calls for one node together. Its goroutines end with their requests, so
 // Close has nothing to wait for once the calls have returned. A call goes alone and at once while few
 // requests are under way. Otherwise it joins the next group, which leaves when one of them ends.
+//
+// A caller often makes its next call as soon as it has an answer. So a request counts as under way until its
+// callers have woken up, or the first of them would go alone and the others would wait for it.
 type combiner struct {
 	client *Client
 	node   int
 
 	mu        sync.Mutex
 	exchanges int    // under way
+	grouped   int    // calls in all groups whose callers have not left
+	returning int    // those of them that have their results
 	gathering *group // nil if no call waits
 	refused   time.Time
 }
 
 // group holds the calls of one combined request.
 type group struct {
-	calls []*call
-	bytes int
-	timer *time.Timer
+	calls    []*call
+	bytes    int
+	timer    *time.Timer
+	waiting  int // callers that have not left
+	answered bool
 
 	done chan struct{} // closed once each call has its result
 }
@@ -56,13 +63,16 @@ type call struct {
 
 func (c *combiner) attempt(ctx context.Context, rq request) (*Response, error) {
 	if c.startAlone() {
-		defer c.finish()
+		defer c.finishAlone()
 		return c.client.attemptAlone(ctx, c.node, rq)
 	}
 	own := &call{ctx: ctx, part: rq.encodePart(), isBrief: rq.brief != ""}
+	g := c.join(own)
 	select {
-	case <-c.join(own).done:
+	case <-g.done:
+		c.leave(g)
 	case <-ctx.Done():
+		c.leave(g)
 		return nil, ctx.Err()
 	}
 	if own.err == errSendAlone {
@@ -74,7 +84,7 @@ func (c *combiner) attempt(ctx context.Context, rq request) (*Response, error) {
 func (c *combiner) startAlone() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.exchanges >= maxExchanges && (c.refused.IsZero() || time.Since(c.refused) > alonePause) {
+	if (c.exchanges >= maxExchanges || c.returning > 0) && (c.refused.IsZero() || time.Since(c.refused) > alonePause) {
 		return false
 	}
 	c.exchanges++
@@ -93,16 +103,42 @@ func (c *combiner) join(own *call) *group {
 		g.timer, c.gathering = time.AfterFunc(maxGathering, func() { c.dispatchLate(g) }), g
 	}
 	g.calls, g.bytes = append(g.calls, own), g.bytes+len(own.part)+len(",")
-	if len(g.calls) == MaxCombinedRequests || c.exchanges < maxExchanges {
-		c.dispatch()
-	}
+	g.waiting++
+	c.grouped++
+	c.dispatchIfDue()
 	return g
 }
 
-func (c *combiner) finish() {
+func (c *combiner) leave(g *group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.exchanges--; c.gathering != nil && c.exchanges < maxExchanges {
+	g.waiting--
+	if c.grouped--; g.answered {
+		c.returning--
+		c.dispatchIfDue()
+	}
+}
+
+func (c *combiner) finishAlone() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exchanges--
+	c.dispatchIfDue()
+}
+
+func (c *combiner) finishGroup(g *group) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exchanges--
+	g.answered, c.returning = true, c.returning+g.waiting
+	c.dispatchIfDue()
+}
+
+// dispatchIfDue lets a group with its share of all calls leave before the other callers have woken up, which
+// keeps the groups at the same size. c.mu is held.
+func (c *combiner) dispatchIfDue() {
+	if g := c.gathering; g != nil && (len(g.calls) == MaxCombinedRequests ||
+		c.exchanges < maxExchanges && (c.returning == 0 || len(g.calls)*maxExchanges >= c.grouped)) {
 		c.dispatch()
 	}
 }
@@ -122,8 +158,8 @@ func (c *combiner) dispatch() {
 	c.gathering = nil
 	c.exchanges++
 	go func() {
-		defer c.finish()
 		defer close(g.done)
+		defer c.finishGroup(g)
 		c.send(g.calls)
 	}()
 }
