@@ -154,7 +154,7 @@ func inRootNamespace(h http.Header) bool {
 }
 
 func readWrapTTL(rq *request.Context) error {
-	v := rq.Input.HTTP.Header.Get("X-Vault-Wrap-TTL")
+	v := rq.Input.HTTP.Header.Get("X-Vault-Wrap-Ttl") // another spelling would be copied
 	if v == "" {
 		return nil
 	}

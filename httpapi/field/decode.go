@@ -24,23 +24,29 @@ func Decode(
 		return nil, nil, nil, nil
 	}
 	out = make(engine.Values, len(raw)+len(captured))
-	for _, name := range sortedKeys(raw) {
+	var invalid string // the first in alphabetical order
+	for name, sent := range raw {
 		k, known := s[name]
 		_, inPath := captured[name]
 		switch {
 		case inPath:
-			if raw[name] != nil {
+			if sent != nil {
 				replaced = append(replaced, name)
 			}
 		case !known:
 			ignored = append(ignored, name)
-		case raw[name] != nil || k != engine.Seconds && k != engine.SignedSeconds:
-			if out[name], err = convert(k, raw[name]); err != nil {
-				return nil, nil, nil, apierror.BadRequest(
-					"Field validation failed: error converting input for field %q: %v", name, err)
+		case sent != nil || k != engine.Seconds && k != engine.SignedSeconds:
+			var failure error
+			if out[name], failure = convert(k, sent); failure != nil && (err == nil || name < invalid) {
+				invalid, err = name, failure
 			}
 		}
 	}
+	if err != nil {
+		return nil, nil, nil, apierror.BadRequest("Field validation failed: error converting input for field %q: %v", invalid, err)
+	}
+	slices.Sort(ignored)
+	slices.Sort(replaced)
 	for name, v := range captured {
 		out[name] = v
 	}

@@ -18,6 +18,9 @@ import (
 func convert(k engine.Kind, v any) (any, error) {
 	switch k {
 	case engine.Text:
+		if _, isText := v.(string); isText {
+			return v, nil // without another allocation
+		}
 		return toText("", v)
 	case engine.Integer:
 		return toInt(v)
