@@ -32,8 +32,8 @@ func (c *Check) readCost(fields engine.Values) error {
 // findReceipt reports whether an earlier copy of the check has paid from the caller's budgets.
 func (c *Check) findReceipt() bool {
 	if rq := c.rq; c.requestID != "" && !c.paid {
-		key := c.receiptKey(&rq.Caller)
-		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(key, rq.State.Now) })
+		c.budgetReceipt = c.receiptKey(&rq.Caller)
+		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(c.budgetReceipt, rq.State.Now) })
 	}
 	return c.paid
 }
@@ -49,7 +49,7 @@ func (c *Check) spendBudget() error {
 	case !command.Use && (c.cost == 0 || !rq.Meter().CountsRequests()):
 		return nil
 	case c.requestID != "":
-		command.Key = c.receiptKey(&rq.Caller)
+		command.Key = c.budgetReceipt
 	case rq.Input.HTTP.Header["Idempotency-Key"] != nil && !c.FromGateway():
 		return errIdempotencyKey
 	}

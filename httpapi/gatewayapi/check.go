@@ -54,8 +54,9 @@ type Check struct {
 	cost        uint64 // for a token with a budget
 	preflight   bool   // a CORS preflight that needs no token
 
-	paid  bool   // the request is a repeat of one that was charged
-	index uint64 // the decision has seen all writes up to this index
+	budgetReceipt receipt.Key // set by findReceipt
+	paid          bool        // the request is a repeat of one that was charged
+	index         uint64      // the decision has seen all writes up to this index
 }
 
 // NewCheck starts the check of a request to its route or below it.
