@@ -23,8 +23,24 @@ const (
 // operation is one call through the Go client.
 type operation func(context.Context, *client.Client) error
 
+// combinedRow is one load of measureCombined.
+type combinedRow struct {
+	name, baseline string
+	target         target
+	callers        int
+	prepare        func(context.Context, *client.Client) (operation, error)
+	redisCommand   []string
+}
+
+// column measures one round of a cell.
+type column func(*throughput) error
+
 // measureCombined sends the calls of many goroutines through one Go client that combines them.
 func measureCombined(ctx context.Context, l *lab) (*table, error) {
+	t := &table{
+		header:  []string{"3 nodes", "callers", "baseline, requests a second", "single requests", "combined"},
+		caption: l.roundsCaption() + " The baseline gets single requests of `grove bench` from 32 clients.",
+	}
 	baseline, err := l.startBaseline(ctx)
 	if err != nil {
 		return nil, err
@@ -38,63 +54,97 @@ func measureCombined(ctx context.Context, l *lab) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{
-		header:  []string{"3 nodes", "callers", "baseline, requests a second", "single requests", "combined"},
-		caption: l.roundsCaption() + " The baseline gets single requests of `grove bench` from 32 clients.",
+	redis, err := l.startRedis(ctx)
+	switch {
+	case errors.Is(err, errNoRedis):
+		fmt.Printf("%v\n\n", err)
+	case err != nil:
+		return nil, err
+	default:
+		t.header = append(t.header, "Redis", "Redis, pipelined")
 	}
-	for _, row := range []struct {
-		name, baseline string
-		target         target
-		callers        int
-		prepare        func(context.Context, *client.Client) (operation, error)
-	}{
-		{"checks", "lookup", plain, combinedCallers, checksOfKeys(0)},
-		{"checks, audit file", "lookup", audited, combinedCallers, checksOfKeys(0)},
-		{"checks that spend a budget", "lookup", plain, combinedCallers, checksOfKeys(1e9)},
-		{"creates", "create", plain, combinedCallers, prepareCreates},
-		{"checks", "lookup", plain, 1, checksOfKeys(0)},
+	for _, row := range []combinedRow{
+		{"checks", "lookup", plain, combinedCallers, checksOfKeys(0), redisGet},
+		{"checks, audit file", "lookup", audited, combinedCallers, checksOfKeys(0), redisGet},
+		{"checks that spend a budget", "lookup", plain, combinedCallers, checksOfKeys(1e9), redisDecr},
+		{"checks", "lookup", plain, 1, checksOfKeys(0), redisGet},
+		{"creates", "create", plain, combinedCallers, prepareCreates, redisSet},
 	} {
 		if !l.selects(load{row.name, row.callers}) {
 			continue
 		}
-		var empty samples
-		var results [2]throughput
-		var clients [2]*client.Client
-		for i := range clients {
-			config := client.Config{Addresses: row.target.addresses, Token: row.target.token, Combine: i == 1}
-			if clients[i], err = client.New(config); err != nil {
-				return nil, err
-			}
-			l.stops = append(l.stops, clients[i].Close)
-		}
-		op, err := row.prepare(ctx, clients[1])
+		results, err := l.measureRow(ctx, row, baseline, redis)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", row.name, err)
 		}
-		for turn := range 3 * l.rounds {
-			if i := (turn + turn/3) % 3; i < len(clients) { // no target is always the first
-				err = l.profiled(ctx, row.target, fmt.Sprintf("%s-%d-target%d", row.name, row.callers, i), func() error {
-					return l.callConcurrently(ctx, clients[i], row.callers, op, &results[i])
-				})
-			} else {
-				var r result
-				r, err = l.bench(ctx, baseline, row.baseline, "-clients=32", "-duration="+l.duration.String())
-				empty.add(r.Rate)
+		empty := results[0].rate.median()
+		cells := []string{row.name, count(row.callers), count(empty)}
+		for _, r := range results[1:] {
+			cells = append(cells, fmt.Sprintf("%.2f, p99 %s", r.rate.median()/empty, millis(r.p99.median())))
+		}
+		t.add(append(cells, make([]string, len(t.header)-len(cells))...)...)
+		if row.callers == 1 {
+			t.caption += fmt.Sprintf(" With combining, one caller has %s times its rate without.",
+				ratio(results[2].rate, results[1].rate))
+		}
+	}
+	return t, nil
+}
+
+// measureRow returns the results in the order of the table's columns. redis may be nil.
+func (l *lab) measureRow(ctx context.Context, row combinedRow, baseline target, redis *redis) ([]throughput, error) {
+	clients, err := l.clientColumns(ctx, row)
+	if err != nil {
+		return nil, err
+	}
+	columns := append([]column{func(into *throughput) error {
+		r, err := l.bench(ctx, baseline, row.baseline, "-clients=32", "-duration="+l.duration.String(),
+			"-warmup="+(l.duration/4).String())
+		into.rate.add(r.Rate)
+		return err
+	}}, clients...)
+	// The Go client has two combined requests under way, each with half of the calls.
+	for _, ld := range []redisLoad{{row.redisCommand, min(32, row.callers), 1}, {row.redisCommand, 2, row.callers / 2}} {
+		if redis != nil && ld.depth > 0 {
+			columns = append(columns, func(into *throughput) error { return redis.round(ctx, ld, l.duration.Seconds(), into) })
+		}
+	}
+	results := make([]throughput, len(columns))
+	for round := range l.rounds {
+		for turn := range columns {
+			i := (round + turn) % len(columns) // no target is always the first
+			if err := columns[i](&results[i]); err != nil {
+				return nil, err
 			}
+		}
+	}
+	return results, nil
+}
+
+// clientColumns returns the columns of a Go client without and with combining.
+func (l *lab) clientColumns(ctx context.Context, row combinedRow) (columns []column, err error) {
+	var op operation
+	for i, combine := range []bool{false, true} {
+		c, err := client.New(client.Config{Addresses: row.target.addresses, Token: row.target.token, Combine: combine})
+		if err != nil {
+			return nil, err
+		}
+		if l.stops = append(l.stops, c.Close); op == nil {
+			if op, err = row.prepare(ctx, c); err != nil {
+				return nil, err
+			}
+		}
+		columns = append(columns, func(into *throughput) error {
+			err := l.profiled(ctx, row.target, fmt.Sprintf("%s-%d-target%d", row.name, row.callers, i), func() error {
+				return l.callConcurrently(ctx, c, row.callers, op, into)
+			})
 			if file := row.target.auditFile; err == nil && file != "" {
 				err = os.Truncate(file, 0)
 			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", row.name, err)
-			}
-		}
-		cells := []string{row.name, count(row.callers), count(empty.median())}
-		for _, r := range results {
-			cells = append(cells, fmt.Sprintf("%.3f, p99 %s", r.rate.median()/empty.median(), millis(r.p99.median())))
-		}
-		t.add(cells...)
+			return err
+		})
 	}
-	return t, nil
+	return columns, nil
 }
 
 // checksOfKeys prepares checks of random keys, each with a budget of that many requests unless it is 0.
