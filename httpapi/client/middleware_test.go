@@ -15,7 +15,10 @@ import (
 
 // decideByToken allows the token "good" to read below app/shop/a/ from 192.0.2.1.
 func decideByToken(r *http.Request) (*http.Response, error) {
-	var q question
+	var q struct {
+		Path, Capability string
+		ClientAddress    string `json:"client_address"`
+	}
 	json.NewDecoder(r.Body).Decode(&q)
 	switch r.Header.Get("X-Vault-Token") {
 	case "good":
