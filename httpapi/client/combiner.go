@@ -160,15 +160,15 @@ func (c *combiner) dispatch() {
 	go func() {
 		defer close(g.done)
 		defer c.finishGroup(g)
-		c.send(g.calls)
+		c.send(g)
 	}()
 }
 
 // send gives each call its result. It leaves out those whose callers are gone.
-func (c *combiner) send(all []*call) {
-	var calls []*call
-	body := []byte(`{"requests":[`)
-	for _, call := range all {
+func (c *combiner) send(g *group) {
+	calls := make([]*call, 0, len(g.calls))
+	body := append(make([]byte, 0, g.bytes+32), `{"requests":[`...)
+	for _, call := range g.calls {
 		if call.err = call.ctx.Err(); call.err == nil {
 			calls, body = append(calls, call), append(append(body, call.part...), ',')
 		}
