@@ -119,6 +119,9 @@ func (ex *exchange) awaitBarrier() {
 //
 //go:noinline
 func growStack(i int) byte {
+	if i >= 0 {
+		return 0 // before the frame is cleared
+	}
 	var frame [10 << 10]byte
-	return frame[i]
+	return frame[-i]
 }
