@@ -36,6 +36,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		delete(w.Header(), "Strict-Transport-Security")
 		p := ro.newPipeline(w, r, nil)
 		rq := p.rq
+		defer p.recycle()
 		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check = check

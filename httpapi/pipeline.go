@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"sync"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
@@ -36,15 +37,24 @@ type pipeline struct {
 	loginRateKey string             // under which the login was counted against its rate limit; "" before
 }
 
-// newPipeline starts a request. The pipeline and its context share one allocation.
+// recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and new memory
+// is in no cache of the processor.
+var recycledPipelines = sync.Pool{New: func() any { return &pipeline{rq: new(request.Context)} }}
+
+// newPipeline starts a request.
 func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *request.Route) *pipeline {
-	both := new(struct {
-		p  pipeline
-		rq request.Context
-	})
-	initContext(&both.rq, ro.node, w, r)
-	both.p = pipeline{router: ro, rq: &both.rq, route: rt, audit: auditTrail{rq: &both.rq, route: rt}}
-	return &both.p
+	p := recycledPipelines.Get().(*pipeline)
+	initContext(p.rq, ro.node, w, r)
+	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
+	return p
+}
+
+// recycle offers a finished pipeline to another request. Only checks and token operations call it, because
+// they start no work that could keep their context.
+func (p *pipeline) recycle() {
+	*p.rq = request.Context{}
+	*p = pipeline{rq: p.rq}
+	recycledPipelines.Put(p)
 }
 
 // serve decodes a request, and leads it through the entrance of its route.

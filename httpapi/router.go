@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/client"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
@@ -203,10 +204,14 @@ func (ro *router) recoverPanic(w http.ResponseWriter, r *http.Request) {
 // stands for all paths outside the table; these are timed by the type of their mount.
 func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http.Handler {
 	routeTimer := metrics.RouteTimer(routeLabel(rt))
+	recycles := rt != nil && client.CombinedMethod(rt.Path) != ""
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
 		p := ro.newPipeline(w, r, rt)
 		rq := p.rq
+		if recycles {
+			defer p.recycle()
+		}
 		defer p.releaseListSlot()
 		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()
