@@ -157,6 +157,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	}
 	if t.check != nil {
 		r.Request.Data, r.PlainRequest = t.check.AuditData()
+		r.KnownField = func(string) bool { return true } // no client has chosen these names
 	}
 	host, port, _ := net.SplitHostPort(rq.Input.HTTP.RemoteAddr)
 	r.Request.RemoteAddress, r.Request.WrapTTL = host, wire.Seconds(rq.Input.WrapTTL)
