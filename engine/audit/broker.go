@@ -218,6 +218,7 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 			d.failures.Add(1)
 			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {
+			recycleLine(ls[i].b) // after a failure, the writer may still have it
 			done = true
 		}
 	}

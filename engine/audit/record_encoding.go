@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/token"
@@ -41,6 +42,7 @@ func (f *format) head(r *Record, hs []table.Header) (h head, err error) {
 	if r.Request != nil && err == nil {
 		h.request, err = json.Marshal(f.request(r, hs))
 	}
+	h.auth, h.request = f.hashIDs(h.auth), f.hashIDs(h.request)
 	r.heads.cached = append(r.heads.cached, h)
 	return h, err
 }
@@ -52,33 +54,47 @@ func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
 		r.heads = new(heads)
 	}
 	h, err := f.head(r, hs)
-	var response, reason []byte
-	if r.Response != nil && err == nil {
-		response, err = f.encodeResponse(r)
+	out := append(append((*lineBuffers.Get().(*[]byte))[:0], f.prefix...), `{"time":"`...)
+	out = appendMember(append(append(out, r.Time...), '"'), `,"auth":`, h.auth)
+	if r.Error != "" {
+		reason, _ := json.Marshal(shortenText(r.Error, maxText)) // a text cannot fail
+		out = appendMember(out, `,"error":`, f.hashIDs(reason))
 	}
-	if r.Error != "" && err == nil {
-		reason, err = json.Marshal(shortenText(r.Error, maxText))
+	if out = appendMember(out, `,"request":`, h.request); r.Response != nil && err == nil {
+		start := len(out)
+		if out, err = f.appendResponse(append(out, `,"response":`...), r); err == nil {
+			out = append(out[:start], f.hashIDs(out[start:])...)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encoding an audit record: %w", err)
 	}
-	out := make([]byte, 0, len(f.prefix)+len(h.auth)+len(h.request)+len(response)+len(reason)+128)
-	out = append(append(out, f.prefix...), `{"time":"`...)
-	out = append(append(out, r.Time...), '"')
-	for _, part := range []struct {
-		name string
-		json []byte
-	}{{`,"auth":`, h.auth}, {`,"error":`, reason}, {`,"request":`, h.request}, {`,"response":`, response}} {
-		if part.json != nil {
-			out = append(append(out, part.name...), part.json...)
-		}
+	return append(append(append(out, `,"type":"`...), r.Type...), "\"}\n"...), nil
+}
+
+func appendMember(out []byte, name string, value []byte) []byte {
+	if value == nil {
+		return out
 	}
-	out = append(append(out, `,"type":"`...), r.Type...)
-	if out = append(out, "\"}\n"...); f.raw {
-		return out, nil
+	return append(append(out, name...), value...)
+}
+
+// hashIDs hashes the tokens in JSON. A client can put one into any text that is not hashed, such as the name
+// of a field.
+func (f *format) hashIDs(text []byte) []byte {
+	if f.raw {
+		return text
 	}
-	// A client can put a token into any text that is not hashed, such as the name of a field.
-	return token.ReplaceIDs(out, func(id token.ID) string { return f.text(string(id)) }), nil
+	return token.ReplaceIDs(text, func(id token.ID) string { return f.text(string(id)) })
+}
+
+// lineBuffers holds the memory of lines that were written.
+var lineBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, 2<<10)) }}
+
+func recycleLine(b []byte) {
+	if cap(b) <= safeMessageBytes {
+		lineBuffers.Put(&b)
+	}
 }
 
 func (f *format) request(r *Record, hs []table.Header) *Request {
@@ -89,13 +105,13 @@ func (f *format) request(r *Record, hs []table.Header) *Request {
 	return &q
 }
 
-// encodeResponse returns the "response" object. It decodes r.ResponseJSON only if the data needs more
+// appendResponse appends the "response" object. It decodes r.ResponseJSON only if the data needs more
 // than hashing.
-func (f *format) encodeResponse(r *Record) ([]byte, error) {
+func (f *format) appendResponse(out []byte, r *Record) ([]byte, error) {
 	data := r.Response.Data
 	if bytes.HasPrefix(r.ResponseJSON, []byte(`{"`)) {
 		if !f.raw && !f.elides(r) && len(r.PlainResponse) == 0 {
-			if out, err := f.encodeHashedResponse(r); !errors.Is(err, errTooLong) {
+			if out, err := f.appendHashedResponse(out, r); !errors.Is(err, errTooLong) {
 				return out, err
 			}
 		}
@@ -105,13 +121,14 @@ func (f *format) encodeResponse(r *Record) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return json.Marshal(f.response(r, data))
+	response, err := json.Marshal(f.response(r, data))
+	return append(out, response...), err
 }
 
-// encodeHashedResponse inserts the hashed r.ResponseJSON at its place between the other fields.
-func (f *format) encodeHashedResponse(r *Record) (out []byte, err error) {
+// appendHashedResponse inserts the hashed r.ResponseJSON at its place between the other fields.
+func (f *format) appendHashedResponse(out []byte, r *Record) (_ []byte, err error) {
 	p := f.response(r, nil)
-	out = append(make([]byte, 0, 2048), '{')
+	out = append(out, '{')
 	if p.Auth != nil {
 		auth, err := json.Marshal(p.Auth)
 		if err != nil {
