@@ -28,6 +28,7 @@ type lab struct {
 
 	requestRates  map[load][]throughput // of measureRequests, in the order of its columns
 	busyFailovers failovers             // of measureFailover
+	costs         []costs               // of operationCosts
 
 	dir   string
 	stops []func()

@@ -1,4 +1,4 @@
-// Command measure runs the experiments behind the tables of docs/performance.md and README.md.
+// Command measure runs the experiments behind the tables of the manual and of README.md.
 // scripts/bench starts it from the top of the repository.
 //
 // Each experiment starts its own clusters of processes on loopback and returns one table. With
@@ -29,9 +29,12 @@ type experiment struct {
 }
 
 // longExperiments run only if the caller names them.
-var longExperiments = []string{"elections", "size", "identities", "customers", "idle-archive"}
+var longExperiments = []string{"elections", "size", "identities", "customers", "idle-archive", "costs", "estimates", "model"}
 
-const performancePage = "docs/performance.md"
+const (
+	performancePage = "docs/performance.md"
+	capacityPage    = "docs/capacity.md"
+)
 
 var experiments = []experiment{
 	{"requests", performancePage, measureRequests},
@@ -55,6 +58,9 @@ var experiments = []experiment{
 	{"archive", performancePage, measureArchive},
 	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
+	{"costs", capacityPage, measureCosts},
+	{"estimates", capacityPage, measureEstimates},
+	{"model", capacityPage, measureModel},
 	{"peer", "README.md", measurePeer},
 	{"previous", "", measurePrevious},
 }
