@@ -201,6 +201,7 @@ func (m *Machine) MergePromoted(now *Machine, claimed bool) RestoreReport {
 	} else if theirs.Enabled() {
 		c.Retention, c.BaseInterval = theirs.Retention, theirs.BaseInterval
 		c.HasStandby, c.StopAfter = theirs.HasStandby, theirs.StopAfter
+		c.Drills.Interval, c.Drills.AllObjects = theirs.Drills.Interval, theirs.Drills.AllObjects
 	}
 	return report
 }

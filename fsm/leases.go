@@ -186,6 +186,9 @@ func (ls *Leases) CountByMount(now token.Instant) map[string]int {
 	return counts
 }
 
+// Empty reports whether there is no lease, intent or pending revocation.
+func (ls *Leases) Empty() bool { return ls.table.Len() == 0 }
+
 // NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
 func (ls *Leases) NextDeadline() token.Instant { return ls.table.NextDeadline() }
 
@@ -244,20 +247,36 @@ func (ls *Leases) merge(mg *restoreMerge) {
 // revokeIssuedSince revokes all leases of the present state now that are missing in ls, the
 // restored snapshot. They were issued after the snapshot.
 func (ls *Leases) revokeIssuedSince(now *Leases) {
-	known := map[string]bool{}
-	for _, mt := range ls.mounts.byPath.All {
-		known[mt.UUID] = true
-	}
+	enabled, prepared := ls.mounts.uuids(), map[string]bool{}
 	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
-		if _, disabled := ls.mounts.disabled.Get(uuid); known[uuid] || disabled {
+		if prepared[uuid] {
 			return
 		}
+		prepared[uuid] = true
 		mt, ok := now.mounts.disabled.Get(uuid)
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
-		putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
-		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
+		present := now.mounts.stores.At(uuid)
+		if _, disabled := ls.mounts.disabled.Get(uuid); !enabled[uuid] && !disabled {
+			putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
+			ls.mounts.setStorage(uuid, present)
+		} else if now.meta.supports(KeptStorageVersion) {
+			ls.mounts.setStorage(uuid, keepMeansOfRevocation(mt.Type, ls.mounts.stores.At(uuid), present, ls.meta.at))
+		}
+	})
+}
+
+// compare lists the live leases that the restore ends. Their revocation cannot be taken back.
+func (f frozenLeases) compare(c *restoreComparison) {
+	isLive := func(l *lease.Lease) bool { return l.State == lease.Active && l.Expires > c.now }
+	stays := map[string]bool{}
+	f.table.Leases(func(l *lease.Lease) error { stays[l.ID] = isLive(l); return nil })
+	frozenOf[frozenLeases](c.present).table.Leases(func(l *lease.Lease) error {
+		if isLive(l) && !stays[l.ID] && l.Certificate == nil {
+			c.changes.add(changeOfLease, RestoreRemoves, l.ID)
+		}
+		return nil
 	})
 }
 

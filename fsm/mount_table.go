@@ -308,7 +308,9 @@ func (f frozenMounts) compare(c *restoreComparison) {
 	for _, mt := range f.mounts.All {
 		if enabled[mt.UUID] {
 			f.stores.At(mt.UUID).Differences(present.stores.At(mt.UUID), func(key string, inRestored, inPresent bool) {
-				c.changes.addEntry(&mt, key, effectOf(inRestored, inPresent))
+				if !strings.HasPrefix(key, formerSettings) { // no operator manages those
+					c.changes.addEntry(&mt, key, effectOf(inRestored, inPresent))
+				}
 			})
 		}
 	}

@@ -1,6 +1,12 @@
 package fsm
 
-import "testing"
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/mount"
+)
 
 func newKeepingFixture(t *testing.T) *fixture {
 	b := newFixture(t)
@@ -51,4 +57,29 @@ func TestRestoreOfAnotherClusterNamesTheStorageThatItRemoves(t *testing.T) {
 	mt := b.enableLeaseMount("a/")
 	b.mustApply(b.transaction(mt, put("kept/key/k", "new")))
 	wantChanges(t, b.restore(foreign, 10), "mount removed a/", mt.Type+"/key removed a/key/k")
+}
+
+func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
+	b := newKeepingFixture(t)
+	hook, db := b.enableLeaseMount("hook/"), mount.Mount{Path: "db/", Type: "database", Accessor: "db_1", UUID: "db"}
+	b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: db})
+	b.mustApply(b.transaction(db, put("config/moved", `{"a":1}`), put("config/same", `{"a":1}`)))
+	earlier := b.issueLease(db, b.root, "creds/0", "")
+	past := b.clone()
+	b.mustApply(b.transaction(hook, put("config", "{}")))
+	b.mustApply(b.transaction(db, put("config/moved", `{"place":1}`), put("config/new", `{"a":2}`), put("former/gone/0", "{}")))
+	later := []string{b.issueLease(db, b.root, "creds/1", ""), b.issueLease(hook, b.root, "leases/1", "")}
+
+	report := b.restore(past, 10)
+	b.wantLeasesAlive(true, earlier)
+	b.wantDue(later...)
+	if !slices.ContainsFunc(report.Effects.Changes, func(c RestoreChange) bool {
+		return c.Kind == changeOfLease && c.Effect == RestoreRemoves && slices.Equal(c.Names, later)
+	}) {
+		t.Errorf("got %+v, want the end of the leases %q", report.Effects.Changes, later)
+	}
+	until := fmt.Sprintf(`{"until":%d,`, b.m.Now(0))
+	b.wantStorage(hook, "former={}")
+	b.wantStorage(db, `config/moved={"a":1}`, `config/same={"a":1}`, "former/gone/0={}",
+		"former/moved/1="+until+`"place":1}`, "former/new/0="+until+`"a":2}`)
 }

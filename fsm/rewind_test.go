@@ -306,7 +306,7 @@ func TestRewindRevivesNoLease(t *testing.T) {
 	b.wantLeasesAlive(true, kept)
 	b.wantLeasesAlive(false, dropped, queued, later)
 	b.wantDue(queued, later)
-	wantChanges(t, report, "lease omitted "+dropped+","+queued)
+	wantChanges(t, report, "lease omitted "+dropped+","+queued, "lease removed "+later)
 }
 
 // The second restore goes to the end of the timeline that the first has left.
