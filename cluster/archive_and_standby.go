@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -128,6 +129,10 @@ func (n *Node) PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, e
 		arg = []byte(forceArg)
 	}
 	p, err := queryLeader[fsm.Promotion](ctx, n.leader, rpc.CallPromoteStandby, arg)
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.OutcomeUnknown {
+		return p, fsm.Errorf(e.Code, "%v; whether the cluster was promoted is unknown, and the primary may be stopped. "+
+			"Promote again if `grove operator standby status` still shows a standby", err)
+	}
 	if err == nil && n.WaitIndex(ctx, p.Restore.Applied) != nil {
 		p.Warnings = append(p.Warnings, "this node has not received the promoted state yet")
 	}

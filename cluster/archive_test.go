@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/harness"
 	"github.com/tokengrove/grove/test/s3test"
@@ -50,8 +51,9 @@ func (c *archivedCluster) flush() {
 }
 
 // interruptStore puts a file in the place of the folder, until the result is called.
-func (c *archivedCluster) interruptStore() (resume func()) {
-	dir := c.location.PathPrefix
+func (c *archivedCluster) interruptStore() (resume func()) { return c.interrupt(c.location.PathPrefix) }
+
+func (c *archivedCluster) interrupt(dir string) (resume func()) {
 	must := func(errs ...error) {
 		if err := errors.Join(errs...); err != nil {
 			c.t.Fatal(err)
@@ -209,6 +211,40 @@ func TestARestoreBeginsATimelineAndKeepsTheOldOne(t *testing.T) {
 	got := c.timelines()
 	if len(got) != 2 || len(got[1].Spans) != 1 || got[1].Spans[0].From.Index != got[0].Spans[0].To.Index {
 		t.Errorf("got %+v, want a second timeline that begins where the first one ends", got)
+	}
+}
+
+func TestAnOutageDuringARestoreLosesNoMomentUnnoticed(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	restoreInOutage := func() (after clusterState, at token.Instant, resume func()) {
+		file := saveSnapshot(t, c.Any())
+		c.flush()
+		resume = c.interrupt(filepath.Join(c.location.PathPrefix, "base"))
+		if _, err := c.Any().RestoreSnapshot(ctx, bytes.NewReader(file), false); err != nil {
+			t.Fatal(err)
+		}
+		after, at = c.write(), token.InstantOf(time.Now())
+		c.write()
+		return after, at, resume
+	}
+	after, _, resume := restoreInOutage()
+	checkError(t, c.Any().FlushArchive(ctx), "lacks the end of the log")
+	resume()
+	c.flush()
+	c.wantRestorable(2, after)
+
+	_, lost, resume := restoreInOutage()
+	c.Nodes[0].Kill() // and with it the restored state
+	restartAlone(t, c.Nodes[0])
+	c.write()
+	resume()
+	c.flush()
+	if st := c.Leader().LocalArchiveStatus(); st.LastGap < lost {
+		t.Errorf("got %+v, want a gap", st)
+	}
+	if run, err := c.Any().Drill(ctx, fsm.DrillRequest{Point: fsm.RestorePoint{At: lost}}); err == nil && !strings.Contains(run.Error, "gap") {
+		t.Errorf("the drill of a moment in the gap got %+v, want a refusal", run)
 	}
 }
 

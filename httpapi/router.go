@@ -59,7 +59,7 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	node := &request.Node{
 		Store: cfg.Store, Keys: cfg.Keys, Audit: cfg.Audit, Log: cfg.Logger, Now: cfg.Now, Rand: cfg.Rand,
-		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL, History: cfg.History,
+		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL, History: cfg.History, Archive: cfg.Archive,
 	}
 	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits), maxStaleAge: cfg.Limits.StaleAge}
 	node.BodyMemory, node.Turns, node.LargeLookups = ro.limits.bodyMemory, request.NewTurns(), request.NewLargeLookups()

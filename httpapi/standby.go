@@ -7,14 +7,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// checkServing refuses the requests of clients unless the cluster is the primary. The tokens of any other
-// are out of date.
+// checkServing refuses the requests of clients unless the cluster is the primary.
 func (p *pipeline) checkServing() error {
-	archive := p.router.clusterAPI.Archive
-	if archive == nil || p.route != nil && p.route.InAnyRole {
+	if p.route != nil && p.route.InAnyRole {
 		return nil
 	}
-	return apierror.AsUnavailable(archive.CheckServing(p.rq.Ctx))
+	return p.rq.Node.CheckServing(p.rq.Ctx)
 }
 
 var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+

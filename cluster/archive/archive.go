@@ -122,14 +122,27 @@ func Create(ctx context.Context, store Store, o Openers) error {
 	if err := a.publish(ctx, o.files()...); err != nil {
 		return err
 	}
-	existed, err := a.storeKeyFile(ctx, o.files()[0])
-	if err != nil || existed {
-		return err
+	a.keys = map[keyring.SealID]seal.Key{o.Key.ID(): o.Key}
+	err := a.CheckWrites(ctx)
+	if errors.Is(err, errUnconditional) {
+		for _, name := range a.keyFiles {
+			err = errors.Join(err, store.Delete(ctx, keyFolder+"/"+name))
+		}
 	}
-	for _, name := range a.keyFiles {
-		err = errors.Join(err, store.Delete(ctx, keyFolder+"/"+name))
+	return err
+}
+
+var errUnconditional = errors.New("ignores the header If-None-Match, which an archive needs")
+
+// CheckWrites returns an error unless the store accepts writes, and refuses one to a name that is taken. It
+// writes a key file whose content never varies.
+func (a *Archive) CheckWrites(ctx context.Context) error {
+	for range 2 { // the file may have been missing
+		if existed, err := a.storeKeyFile(ctx, keyFile{ID: a.SealKeys()[0].ID()}); err != nil || existed {
+			return err
+		}
 	}
-	return errors.Join(fmt.Errorf("the store of %s ignores the header If-None-Match, which an archive needs", a.URL()), err)
+	return fmt.Errorf("the store of %s %w", a.URL(), errUnconditional)
 }
 
 // Close closes the store.
@@ -172,23 +185,13 @@ func (a *Archive) readObject(ctx context.Context, number uint64) (*object, error
 		return nil, err
 	}
 	o, err := decrypt[object](key, name, data)
-	if o.number, o.hash, o.key = number, sha256.Sum256(data), key; err == nil {
+	if o.number, o.hash, o.key, o.size = number, sha256.Sum256(data), key, len(data); err == nil {
 		err = o.check()
 	}
 	if err != nil {
 		return nil, a.damage(name, err)
 	}
 	return &o, nil
-}
-
-// readAfter returns the object that follows previous in the chain.
-func (a *Archive) readAfter(ctx context.Context, previous *object) (*object, error) {
-	o, err := a.readObject(ctx, previous.number+1)
-	if err == nil && o.Previous != previous.hash {
-		return nil, a.damage(chainName(o.number), fmt.Errorf("it does not continue %s, so one of the two is "+
-			"from another history", a.store.URL(chainName(previous.number))))
-	}
-	return o, err
 }
 
 // readBase passes the snapshot that o names to read. Errors of read count as damage.

@@ -14,6 +14,7 @@ import (
 // Cursor is a machine at one moment of an archive. The machine is inert: nothing acts on its state.
 type Cursor struct {
 	archive *Archive
+	reader  readAhead
 	machine *fsm.Machine
 	moment  fsm.ArchiveMoment
 	object  *object // the current one; its Entries are those that the machine lacks
@@ -160,7 +161,7 @@ func (c *Cursor) advance(ctx context.Context, to Target, h Hooks, confirmEnd boo
 
 // readNext returns nil at the end of the chain.
 func (c *Cursor) readNext(ctx context.Context, confirmEnd bool) (*object, error) {
-	o, err := c.archive.readAfter(ctx, c.object)
+	o, err := c.reader.after(ctx, c.archive, c.object)
 	if !errors.Is(err, errMissing) {
 		return o, err
 	} else if !confirmEnd {
@@ -172,7 +173,7 @@ func (c *Cursor) readNext(ctx context.Context, confirmEnd bool) (*object, error)
 	case last < c.object.number:
 		return nil, c.archive.damage(chainName(c.object.number), errMissing)
 	}
-	return c.archive.readAfter(ctx, c.object) // it may have arrived before the listing
+	return c.reader.after(ctx, c.archive, c.object) // it may have arrived before the listing
 }
 
 func (c *Cursor) apply(e Entry, h Hooks) (err error) {

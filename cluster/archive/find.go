@@ -18,8 +18,9 @@ func (a *Archive) FindFirst(
 		if timeline != 0 && timeline != s.To.Timeline {
 			continue
 		}
+		reader := readAhead{backwards: true}
 		for number := s.last; number >= s.first; number-- {
-			o, err := a.readObject(ctx, number)
+			o, err := reader.object(ctx, a, number)
 			if err != nil {
 				return found, false, err
 			}

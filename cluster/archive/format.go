@@ -62,7 +62,7 @@ type Position struct {
 	From fsm.ArchiveMoment `cbor:"4,keyasint"`
 	To   fsm.ArchiveMoment `cbor:"5,keyasint"`
 	Mark Mark              `cbor:"6,keyasint,omitzero"` // of the entry at To
-	// AfterGap reports that an earlier span has the same timeline.
+	// AfterGap reports that the archive lacks moments between the span before and this one.
 	AfterGap bool          `cbor:"7,keyasint,omitempty"`
 	LastBase token.Instant `cbor:"8,keyasint"`
 	// Claimant is the cluster whose claim has ended the span, or "".
@@ -81,6 +81,7 @@ type object struct {
 
 	number uint64
 	hash   [sha256.Size]byte // of the stored bytes
+	size   int
 	key    seal.Key
 }
 

@@ -29,6 +29,14 @@ func (t Target) reachedAt(m fsm.ArchiveMoment) bool {
 	return t.Index != 0 && m.Index >= t.Index || t.At != 0 && m.At >= t.At
 }
 
+// liesInGap reports whether a target after the end of a span asks for a moment that is lost before the next one.
+func (t Target) liesInGap(s, next *span) bool {
+	if next.To.Timeline == s.To.Timeline {
+		return t.Index < next.From.Index
+	}
+	return next.AfterGap && t.Timeline == 0 && t.At != 0
+}
+
 // span is a span as the store has it.
 type span struct {
 	Position            // after its last readable object
@@ -166,7 +174,7 @@ func findSpan(spans []span, t Target) (int, error) {
 			return i, nil
 		case s.damage != nil:
 			return 0, s.damage
-		case i+1 < len(spans) && spans[i+1].To.Timeline == s.To.Timeline && t.Index < spans[i+1].From.Index:
+		case i+1 < len(spans) && t.liesInGap(&s, &spans[i+1]):
 			return 0, fmt.Errorf("%w: it has a gap from %v to %v", ErrNoMoment, s.To, spans[i+1].From)
 		case t.Index == 0:
 			return i, nil

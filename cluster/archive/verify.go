@@ -59,7 +59,7 @@ func (a *Archive) verifyChain(ctx context.Context, first uint64) (objects int, e
 	if err == nil && o.Base == "" { // pruning ends at an object with a base
 		return 0, a.damage(chainName(first-1), errMissing)
 	}
-	for ; err == nil; o, err = a.readAfter(ctx, o) {
+	for reader := new(readAhead); err == nil; o, err = reader.after(ctx, a, o) {
 		uploaded := slices.ContainsFunc(bases, func(b baseName) bool { return b.number == o.number && b.String() == o.Base })
 		// Only a base that later moments depend on must exist.
 		if uploaded || o.beginsSpan() || o.number == first {

@@ -148,12 +148,20 @@ func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since toke
 	}
 	o := &object{Base: w.nextBase(moment), Position: Position{
 		Cluster: w.cfg.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
-		AfterGap: w.Continues(epoch), LastBase: moment.At, Abandoned: w.keptAbandonment(),
+		AfterGap: w.Continues(epoch) || w.lacksMomentsBefore(h.Index, since),
+		LastBase: moment.At, Abandoned: w.keptAbandonment(),
 	}}
 	if _, err := w.baseUpload(o.Base, f)(ctx); err != nil {
 		return err
 	}
 	return w.append(ctx, o)
+}
+
+// lacksMomentsBefore reports whether the cluster may have had states between the end and a base. A restored
+// state has the index of the last entry before it.
+func (w *Writer) lacksMomentsBefore(index uint64, restored token.Instant) bool {
+	end := w.End()
+	return w.end != nil && (restored == 0 || w.Continues(end.StoreEpoch) && index != end.To.Index)
 }
 
 // Append adds the entries that follow the end of the span. It sets their times, and mark is that of the

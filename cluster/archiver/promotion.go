@@ -27,6 +27,9 @@ func (s *Service) Promote(ctx context.Context, force bool) (p fsm.Promotion, err
 	if t == nil {
 		return p, rpc.ErrNotLeader
 	}
+	if cancel := t.cancelStep.Load(); force && cancel != nil { // the step may wait for a store that hangs
+		defer time.AfterFunc(stepInterval, *cancel).Stop()
+	}
 	err = t.exclusively(ctx, func(ctx context.Context) error {
 		if t.follower == nil {
 			return rpc.RefusedError(fmt.Sprintf("this cluster is not a standby: its role is %v", t.config.Role))

@@ -3,6 +3,7 @@ package archiver
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
@@ -11,6 +12,11 @@ import (
 // Prepare makes sure that this cluster can write an archive, which it creates if the place is empty. With
 // takeOver, it claims one that has another writer.
 func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error {
+	dataDir, _ := filepath.Abs(s.cfg.DataDir) // "" makes Rel fail
+	if inside, err := filepath.Rel(dataDir, access.Location.PathPrefix); access.Location.S3 == nil && err == nil &&
+		filepath.IsLocal(inside) {
+		return fsm.Errorf(fsm.Invalid, "the folder is in the data directory, and would be lost with it: choose another")
+	}
 	a, err := s.Open(ctx, access)
 	if errors.Is(err, archive.ErrEmpty) {
 		return Refusal(s.create(ctx, access.Location))
@@ -18,6 +24,9 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 		return Refusal(err)
 	}
 	defer a.Close()
+	if err := a.CheckWrites(ctx); err != nil {
+		return Refusal(err)
+	}
 	_, err = s.newWriter(ctx, a, s.config())
 	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) ||
 		errors.Is(err, errForked) {
@@ -60,6 +69,9 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 	defer a.Close()
 	if _, err := a.End(ctx); errors.Is(err, archive.ErrLocked) {
 		return nil, Refusal(err)
+	}
+	if err := a.CheckWrites(ctx); err != nil {
+		return nil, fsm.Errorf(fsm.Invalid, "a promotion must be able to write to the archive: %v", err)
 	}
 	var keys []byte
 	for _, key := range a.SealKeys() {

@@ -242,9 +242,9 @@ func (sh *shipper) checkIdle(ctx context.Context) error {
 	return err
 }
 
-// beginTimeline uses the restored state for the first attempt only, because it is a second copy in memory.
+// beginTimeline starts with the restored state if this leader has it, and otherwise after a gap.
 func (sh *shipper) beginTimeline(ctx context.Context, storeEpoch uint64) error {
-	r := sh.term.restored.Swap(nil)
+	r := sh.term.restored.Load()
 	if r == nil || r.image == nil || r.image.LastRestore().StoreEpoch != storeEpoch {
 		return sh.beginSpan(ctx)
 	}
@@ -254,6 +254,7 @@ func (sh *shipper) beginTimeline(ctx context.Context, storeEpoch uint64) error {
 	err := sh.begin(ctx, r.image, archive.Mark{}, r.at)
 	if err == nil {
 		sh.afterRestore = r.firstEntry
+		sh.term.restored.CompareAndSwap(r, nil)
 	}
 	return err
 }

@@ -32,7 +32,8 @@ type term struct {
 	shipper  *shipper
 	follower *follower
 
-	restored atomic.Pointer[restoredState]
+	restored   atomic.Pointer[restoredState]
+	cancelStep atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
 
 	mu       sync.Mutex
 	status   fsm.ArchiveStatus // without the lag
@@ -53,7 +54,10 @@ func (s *Service) Lead(ctx context.Context) {
 	s.term.Store(t)
 	defer s.term.CompareAndSwap(t, nil)
 	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(stepInterval)) {
-		t.exclusively(ctx, t.step) // the status and the log have the error
+		stepCtx, cancel := context.WithCancel(ctx)
+		t.cancelStep.Store(&cancel)
+		t.exclusively(stepCtx, t.step) // the status and the log have the error
+		cancel()
 	}
 	t.turn <- struct{}{}
 	t.reset(fsm.ArchiveConfig{})
@@ -105,6 +109,7 @@ func (t *term) reset(c fsm.ArchiveConfig) {
 func (t *term) step(ctx context.Context) (err error) {
 	var st fsm.ArchiveStatus
 	begin, applied := time.Now(), t.svc.cfg.Replica.Applied()
+	t.dropUselessRestore()
 	switch {
 	case t.shipper != nil:
 		err = t.shipper.step(ctx, t.config)
@@ -132,6 +137,20 @@ func (t *term) step(ctx context.Context) (err error) {
 		t.caughtUp = begin
 	}
 	return err
+}
+
+// dropUselessRestore frees the restored state, a second copy in memory, when the archive has it although its
+// upload has reported an error, or when the log has lost the entries that follow it.
+func (t *term) dropUselessRestore() {
+	r := t.restored.Load()
+	if r == nil || r.image == nil || t.shipper == nil {
+		return
+	}
+	first, _ := t.svc.cfg.Raft.Store().FirstIndex() // 0 after an error
+	if first > r.firstEntry || t.shipper.end.Cluster == t.svc.clusterID() &&
+		t.shipper.end.StoreEpoch == r.image.LastRestore().StoreEpoch {
+		t.restored.CompareAndSwap(r, nil)
+	}
 }
 
 // flush is a step that always asks the store.

@@ -107,6 +107,7 @@ func endpointOf(t *fsm.S3Target) (*url.URL, error) {
 
 func newTransport(caPEM string) (*http.Transport, error) {
 	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.MaxIdleConnsPerHost = 32 // a replay of the archive reads so many objects at once
 	t.TLSClientConfig, t.DisableCompression = &tls.Config{MinVersion: tls.VersionTLS12}, true
 	if caPEM != "" {
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()

@@ -21,15 +21,12 @@ import (
 
 // Archive writes or follows the archive of the cluster.
 type Archive interface {
-	// CheckServing returns an error if this node must not serve clients.
-	CheckServing(ctx context.Context) error
+	request.Archive
 	// PrepareArchive creates an archive, or checks that the cluster may write to it. takeOver claims it.
 	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error
 	// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
 	UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error)
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
-	// FlushArchive returns when the archive has all acknowledged writes.
-	FlushArchive(ctx context.Context) error
 	// AbandonArchive tells the readers of the archive that the cluster is about to go on without it.
 	AbandonArchive(ctx context.Context) error
 	// ArchiveStatus asks the leader. LocalArchiveStatus is zero on other nodes.
@@ -41,7 +38,7 @@ type Archive interface {
 const (
 	defaultRetention    = 7 * 24 * time.Hour
 	defaultBaseInterval = time.Hour
-	firstBaseWait       = 10 * time.Second
+	flushWait           = 10 * time.Second
 	abandonWait         = 5 * time.Second
 )
 
@@ -201,6 +198,9 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
+	if rq.Fields.Has("retention") && c.Retention < time.Hour {
+		rq.Warn("the retention is only %v, and older moments are deleted: a number without a unit means seconds", c.Retention)
+	}
 	warnOfArchiveKeys(rq)
 	if _, err = putArchive(rq, c); err == nil && !access.Location.IsZero() {
 		a.awaitFirstBase(rq)
@@ -210,10 +210,29 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 
 // awaitFirstBase shows the operator at once if the leader cannot use the location that this node could.
 func (a *API) awaitFirstBase(rq *request.Context) {
-	ctx, cancel := context.WithTimeout(rq.Ctx, firstBaseWait)
+	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
 	defer cancel()
 	if err := a.Archive.FlushArchive(ctx); err != nil {
 		rq.Warn("the archive is enabled but not complete yet, so watch `grove operator archive status`: %v", err)
+	}
+}
+
+// The consequences of an archive that lacks the effect of a request.
+const (
+	archiveLacksKeys    = "keep the old keys: the archive does not open with the new ones yet"
+	archiveLacksRestore = "the archive lacks this restore, so the loss of all nodes would undo it"
+)
+
+// awaitArchive delays the answer to a request whose loss with all nodes would cost more than the last second.
+func awaitArchive(rq *request.Context, consequence string) {
+	if rq.Node.Archive == nil || !rq.Node.Archives() || !rq.Node.IsPrimary() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
+	defer cancel()
+	if err := rq.Node.Archive.FlushArchive(ctx); err != nil {
+		rq.Node.Log.Warn(consequence, "error", err)
+		rq.Advise("%s. Wait until `grove operator archive status` shows no lag", consequence)
 	}
 }
 

@@ -236,6 +236,7 @@ func (a *API) issueKeys(rq *request.Context, at *rekeyAttempt, replaces fsm.Join
 		if err := a.handOver(rq, replaces, next); err != nil {
 			return nil, err
 		}
+		awaitArchive(rq, archiveLacksKeys)
 		a.rekey.attempt = nil
 	}
 	result := rekeyResult{
@@ -345,6 +346,7 @@ func (a *API) verifyRekey(rq *request.Context) (*wire.Response, error) {
 		}
 		warnOfLagging(rq, lagging)
 	}
+	awaitArchive(rq, archiveLacksKeys)
 	a.rekey.attempt = nil
 	return &wire.Response{PlainBody: status}, nil
 }

@@ -45,6 +45,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if err := a.Seals.RotateSealKey(rq.Ctx, rq.Fields.Boolean("revoke_batch_tokens")); err != nil {
 		return nil, err
 	}
+	awaitArchive(rq, archiveLacksKeys)
 	st, err := a.Seals.SealStatus(rq.Ctx)
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)

@@ -44,6 +44,7 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
+	awaitArchive(rq, archiveLacksRestore)
 	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
 		"used up or never created in this cluster and WORK AGAIN; "+
 		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -18,6 +19,10 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("this cluster writes an archive: " +
 			"`grove operator standby demote` makes it a standby without losing a write")
 	}
+	if rq.Node.IsPrimary() && hasLeases(rq) {
+		return nil, apierror.BadRequest("this cluster has leases, and a standby would never revoke them: " +
+			"revoke them first, and wait until `sys/grove/revocations` is empty")
+	}
 	c, access, err := readLocation(rq)
 	if err != nil {
 		return nil, err
@@ -29,6 +34,11 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		c.Role = fsm.RoleStandby
 	}
 	return putArchive(rq, c)
+}
+
+func hasLeases(rq *request.Context) (found bool) {
+	rq.Node.Store.View(func(m *fsm.Machine) { found = !m.Leases().Empty() })
+	return found
 }
 
 // demote stops a primary from serving. It first makes sure that the archive can take the rest of the log.
@@ -45,6 +55,9 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 }
 
 func (a *API) promote(rq *request.Context) (*wire.Response, error) {
+	if err := moment.AllowReplay(rq); err != nil {
+		return nil, err
+	}
 	p, err := a.Archive.PromoteStandby(rq.Ctx, rq.Fields.Boolean("force"))
 	if err != nil {
 		return nil, err

@@ -238,6 +238,7 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if err := a.putUnsealKeys(rq, description, sealing); err != nil {
 		return nil, err
 	}
+	awaitArchive(rq, archiveLacksKeys)
 	note := keysNote
 	switch {
 	case !byRoot:

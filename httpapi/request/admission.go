@@ -113,8 +113,12 @@ var errNoLongerPrimary = fsm.Errorf(fsm.Unavailable, "this cluster is no longer 
 // Readmit checks that the caller of a wait, a stream or other long work would still be admitted. It
 // counts nothing. Only a request that is yet to be charged needs a unit in its budgets.
 func (g Gatekeeper) Readmit(rt *Route) error {
-	if (rt == nil || !rt.InAnyRole) && !g.rq.Node.IsPrimary() {
-		return errNoLongerPrimary
+	if rt == nil || !rt.InAnyRole {
+		if !g.rq.Node.IsPrimary() {
+			return errNoLongerPrimary
+		} else if err := g.rq.Node.CheckServing(g.rq.Ctx); err != nil {
+			return err
+		}
 	}
 	a, err := g.identifyCaller(rt)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
@@ -57,6 +58,14 @@ type History interface {
 	Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillRun, error)
 }
 
+// Archive is the archive of the cluster.
+type Archive interface {
+	// CheckServing returns an error if this node must not serve clients.
+	CheckServing(ctx context.Context) error
+	// FlushArchive returns when the archive has all acknowledged writes.
+	FlushArchive(ctx context.Context) error
+}
+
 // Node holds the dependencies and caches that all requests on this node share.
 type Node struct {
 	Store Store
@@ -70,6 +79,7 @@ type Node struct {
 	Engines            Engines
 	Adopter            Adopter
 	History            History // nil if the node cannot read archives
+	Archive            Archive // nil if the node cannot write one
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory  // also holds large responses
@@ -103,6 +113,15 @@ func (n *Node) SupportsVersion(version uint32) (ok bool) {
 func (n *Node) Archives() (ok bool) {
 	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Enabled() })
 	return ok
+}
+
+// CheckServing returns an error unless the cluster is known to be the primary. The tokens of any other are out
+// of date.
+func (n *Node) CheckServing(ctx context.Context) error {
+	if n.Archive == nil {
+		return nil
+	}
+	return apierror.AsUnavailable(n.Archive.CheckServing(ctx))
 }
 
 // IsPrimary reports whether the local replica shows a cluster that serves clients.

@@ -46,3 +46,16 @@ func TestADrillNamesAnAlteredKeyFile(t *testing.T) {
 	}
 	l.refuses(file, "operator archive drill")
 }
+
+func TestNewKeysAndRestoresAreInTheArchiveBeforeTheirAnswer(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	for command, pattern := range map[string]string{
+		"operator rekey": "key/*-unseal-*", "operator rotate-seal-key": "key/*-used", "operator archive restore -end": "base/0*",
+	} {
+		before, _ := filepath.Glob(filepath.Join(l.folder, pattern))
+		if l.run(command); len(l.objects(pattern)) == len(before) {
+			t.Errorf("after %s the archive has no new %s", command, pattern)
+		}
+	}
+}

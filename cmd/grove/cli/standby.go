@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -43,6 +44,7 @@ func newStandbyPromote(env *process.Env) *cobra.Command {
 	var force bool
 	c := clientCommand(env, "promote", "Make this standby the primary, and stop the old one",
 		cobra.NoArgs, func(s *session, _ []string) error {
+			s.client.ExtendTimeout(fsm.ReplayTimeout)
 			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force})
 			var p wire.Promotion
 			if err == nil {

@@ -1,0 +1,73 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// The bounds of the objects that a reader requests at once.
+const (
+	readAheadObjects = 32
+	readAheadBytes   = 32 << 20
+)
+
+// readAhead reads consecutive chain objects, several at once. A week has 600,000 of them, and each request
+// to a bucket takes tens of milliseconds. The number grows with the objects that were read without an error, so a
+// reader at the end of the chain sends no needless request. The zero value reads forwards.
+type readAhead struct {
+	backwards bool
+	streak    int       // of objects without an error
+	largest   int       // the bytes of the largest object of the last read
+	ahead     []*object // in the order in which the reader is expected to ask for them
+}
+
+// object is Archive.readObject.
+func (r *readAhead) object(ctx context.Context, a *Archive, number uint64) (*object, error) {
+	if len(r.ahead) == 0 || r.ahead[0].number != number {
+		if err := r.fill(ctx, a, number); err != nil {
+			return nil, err
+		}
+	}
+	o := r.ahead[0]
+	r.ahead[0], r.ahead = nil, r.ahead[1:]
+	return o, nil
+}
+
+// fill keeps the objects up to the first error, and returns only an error of the first one.
+func (r *readAhead) fill(ctx context.Context, a *Archive, first uint64) error {
+	n := max(1, min(r.streak/2, readAheadObjects, readAheadBytes/max(r.largest, 1)))
+	if r.backwards {
+		n = int(min(uint64(n), max(first, 1)))
+	}
+	objects, errs := make([]*object, n), make([]error, n)
+	var reading sync.WaitGroup
+	for i := range n {
+		number := first + uint64(i)
+		if r.backwards {
+			number = first - uint64(i)
+		}
+		reading.Go(func() { objects[i], errs[i] = a.readObject(ctx, number) })
+	}
+	reading.Wait()
+	r.ahead, r.largest = nil, 0
+	for i, o := range objects {
+		if errs[i] != nil {
+			r.streak = 0
+			break
+		}
+		r.ahead, r.streak, r.largest = append(r.ahead, o), r.streak+1, max(r.largest, o.size)
+	}
+	return errs[0]
+}
+
+// after returns the object that follows previous in the chain.
+func (r *readAhead) after(ctx context.Context, a *Archive, previous *object) (*object, error) {
+	o, err := r.object(ctx, a, previous.number+1)
+	if err == nil && o.Previous != previous.hash {
+		r.ahead = nil
+		return nil, a.damage(chainName(o.number), fmt.Errorf("it does not continue %s, so one of the two is "+
+			"from another history", a.store.URL(chainName(previous.number))))
+	}
+	return o, err
+}
