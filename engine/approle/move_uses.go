@@ -16,8 +16,6 @@ import (
 const (
 	// moveTime is how long a login keeps others from moving uses. Only a failed node needs all of it.
 	moveTime = 15 * time.Second
-	// moveWait is how long a login waits for the move of another.
-	moveWait = 5 * time.Second
 	movePoll = 20 * time.Millisecond
 )
 
@@ -26,7 +24,7 @@ const (
 func (r *role) moveUses(ctx context.Context, rq *engine.Request, sum string, s *secretEntry) error {
 	switch {
 	case rq.Now < s.MoveEnds:
-		return r.waitForMove(ctx, rq, sum, s.MoveEnds)
+		return r.waitForMove(ctx, rq, sum, s)
 	case rq.Adoption() != engine.Adopting, s.Immovable:
 		return r.refusalOrError(nil)
 	}
@@ -85,15 +83,22 @@ func (r *role) finishMove(
 	}
 }
 
-func (r *role) waitForMove(ctx context.Context, rq *engine.Request, sum string, ends token.Instant) error {
-	ctx, cancel := context.WithTimeout(ctx, moveWait)
+// waitForMove starts the login over when the move of another is finished. It ends a move that outlasts its time,
+// so the failure of one node only delays the logins at the others.
+func (r *role) waitForMove(ctx context.Context, rq *engine.Request, sum string, moving *secretEntry) error {
+	waiting, cancel := context.WithTimeout(ctx, min(moving.MoveEnds.Sub(rq.Now), moveTime))
 	defer cancel()
-	for pause(ctx) {
-		if s, err := r.loadMoving(rq.OldServer.Begin(), sum, ends); s == nil {
+	for pause(waiting) {
+		if s, err := r.loadMoving(rq.OldServer.Begin(), sum, moving.MoveEnds); s == nil {
 			return cmp.Or(err, engine.ErrStartOver)
 		}
 	}
-	return engine.Unreachable("another login is fetching the uses of this secret ID from the old server: try again")
+	if ctx.Err() != nil {
+		return engine.Unreachable("another login is fetching the uses of this secret ID from the old server: try again")
+	}
+	ctx, cancel = context.WithTimeout(ctx, moveTime)
+	defer cancel()
+	return cmp.Or(r.finishMove(ctx, rq, sum, moving.MoveEnds, engine.SpentUses{Left: moving.Unmoved}), engine.ErrStartOver)
 }
 
 // pause returns false if ctx has ended.

@@ -88,7 +88,7 @@ func TestMoveOfANodeThatStopsIsTakenOver(t *testing.T) {
 	p.Store.Leader = atStop
 	p.Store.Replica = p.snapshot()
 	p.down.Store(false)
-	p.advance(time.Minute)
+	p.advance(15*time.Second - 50*time.Millisecond) // the next login waits for the rest, and the clock stands still
 	if got := loginsLeft(p.Server, roleID, id); got != 2 {
 		t.Errorf("got %d tokens, want the 2 uses that the old server still had", got)
 	}
