@@ -90,6 +90,7 @@ func runServer(t *testing.T, multiplier float64, args ...string) *server {
 	case err := <-ended:
 		t.Fatalf("starting the server: %v", err)
 	}
+	t.TempDir() // schedules the removal of all folders of the test, which thus follows the server's end
 	t.Cleanup(func() {
 		if s.stop(); t.Failed() {
 			t.Logf("log of the server:\n%s", env.Stderr)

@@ -50,7 +50,9 @@ func startServer(t *testing.T, vars map[string]string, hangup chan os.Signal, ar
 		cancel()
 		t.Fatalf("the server did not start:\n%s", s.stderr)
 	}
-	// The server must end before the folders that it writes to are removed.
+	// The server must end before the folders that it writes to are removed. The first TempDir of a test
+	// schedules the removal of all later ones, and clean-ups run in reverse order.
+	t.TempDir()
 	t.Cleanup(func() { s.stopAndWait(t) })
 	return s
 }
