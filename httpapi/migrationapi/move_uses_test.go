@@ -96,24 +96,29 @@ func TestMoveOfANodeThatStopsIsTakenOver(t *testing.T) {
 
 func TestManyUsesMoveInPortions(t *testing.T) {
 	p, roleID := newRolePair(t)
-	id, _ := p.oldSecretID(obj{"num_uses": 300})
+	id, _ := p.oldSecretID(obj{"num_uses": 10})
+	p.before = func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/login") {
+			p.advance(time.Second) // so a portion has three uses
+		}
+	}
 	wantUses := func(s *apitest.Server, n int) {
 		t.Helper()
 		s.Post(root, secretIDLookup, obj{"secret_id": id}).Is("data.secret_id_num_uses", n)
 	}
 	appRoleLogin(p.Server, roleID, id).Want(200)
-	wantUses(p.Server, 299)
-	wantUses(p.old, 44)
+	wantUses(p.Server, 9)
+	wantUses(p.old, 7)
 	p.Get(root, dependentsPath).Is("data.secret_ids.count", 2) // with the one that came with the role
 	appRoleLogin(p.old, roleID, id).Want(200)
 
 	p.Delete(root, adoptionPath)
-	if got := loginsLeft(p.Server, roleID, id); got != 255 {
-		t.Errorf("got %d tokens after the end of the adoption, want the other 255 of the first portion", got)
+	if got := loginsLeft(p.Server, roleID, id); got != 2 {
+		t.Errorf("got %d tokens after the end of the adoption, want the other 2 of the first portion", got)
 	}
 	p.start()
-	if got := loginsLeft(p.Server, roleID, id); got != 43 {
-		t.Errorf("got %d tokens in the next adoption, want the 43 that the old server had", got)
+	if got := loginsLeft(p.Server, roleID, id); got != 6 {
+		t.Errorf("got %d tokens in the next adoption, want the 6 that the old server had", got)
 	}
 }
 
