@@ -16,7 +16,7 @@ type distantStore struct {
 
 func (s distantStore) Get(ctx context.Context, name string) ([]byte, error) {
 	s.reads.Add(1)
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	return s.Store.Get(ctx, name)
 }
 
