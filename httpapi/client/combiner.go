@@ -13,8 +13,9 @@ const (
 	// maxExchanges is the number of requests to a node beyond which calls gather. With two, the node works
 	// on one while the client reads the other.
 	maxExchanges = 2
-	// maxGathering is how long calls gather behind slow requests.
-	maxGathering = 5 * time.Millisecond
+	// maxGathering is how long calls gather behind slow requests. It outlasts a full combined request of
+	// writes, or a busy client would split its calls into more and smaller groups.
+	maxGathering = 20 * time.Millisecond
 	// alonePause is how long calls go alone after a node or a proxy has refused a combined request.
 	alonePause = time.Minute
 )
