@@ -63,11 +63,12 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	b := newKeepingFixture(t)
 	hook, db := b.enableLeaseMount("hook/"), mount.Mount{Path: "db/", Type: "database", Accessor: "db_1", UUID: "db"}
 	b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: db})
-	b.mustApply(b.transaction(db, put("config/moved", `{"a":1}`), put("config/same", `{"a":1}`)))
+	b.mustApply(b.transaction(db, put("config/moved", `{"a":1}`), put("config/rotated", `{"a":1}`), put("config/same", `{"a":1}`)))
 	earlier := b.issueLease(db, b.root, "creds/0", "")
 	past := b.clone()
-	b.mustApply(b.transaction(hook, put("config", "{}")))
-	b.mustApply(b.transaction(db, put("config/moved", `{"place":1}`), put("config/new", `{"a":2}`), put("former/gone/0", "{}")))
+	b.mustApply(b.transaction(hook, put("config", `{"a":3}`)))
+	b.mustApply(b.transaction(db, put("config/moved", `{"place":1}`), put("config/new", `{"a":2}`), put("former/gone/0", "{}"),
+		put("config/rotated", `{"a":4}`)))
 	later := []string{b.issueLease(db, b.root, "creds/1", ""), b.issueLease(hook, b.root, "leases/1", "")}
 
 	report := b.restore(past, 10)
@@ -79,7 +80,7 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 		t.Errorf("got %+v, want the end of the leases %q", report.Effects.Changes, later)
 	}
 	until := fmt.Sprintf(`{"until":%d,`, b.m.Now(0))
-	b.wantStorage(hook, "former={}")
-	b.wantStorage(db, `config/moved={"a":1}`, `config/same={"a":1}`, "former/gone/0={}",
-		"former/moved/1="+until+`"place":1}`, "former/new/0="+until+`"a":2}`)
+	b.wantStorage(hook, "former/0="+until+`"a":3}`)
+	b.wantStorage(db, `config/moved={"a":1}`, `config/rotated={"a":1}`, `config/same={"a":1}`, "former/gone/0={}",
+		"former/moved/1="+until+`"place":1}`, "former/new/0="+until+`"a":2}`, "former/rotated/0="+until+`"a":4}`)
 }

@@ -178,8 +178,8 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		return false, false
 	}
 	restored := last.StoreEpoch != h.maintenance.lastRestore.StoreEpoch
-	// A restored state has the index and the time of the last entry before it.
-	if gap = !restored || m.meta.at != last.Restored ||
+	// A restored state has the index and the time of the last entry before it. A demoted cluster archives no more.
+	if gap = !restored || m.meta.at != last.Restored || h.maintenance.archive.Role != RoleDemoting &&
 		m.meta.cluster.ClusterID == h.meta.cluster.ClusterID && m.meta.index != h.meta.index; gap {
 		rw.later.Gaps++
 	}

@@ -100,6 +100,21 @@ func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original,
 	return original, nil, err
 }
 
+// connectionBeforeRestore returns the version of a user's connection that a restore has replaced, or nil. The
+// database may accept only its password.
+func (d *backend) connectionBeforeRestore(rq *engine.Request, user *dynamicUser) *database {
+	retired, err := engine.LoadOrNil(rq.Storage, retiredKey(user.DB, user.Generation), &retiredConfig{})
+	if _, exists := rq.Storage.Find(configPrefix + user.DB); retired == nil || err != nil || !exists {
+		return nil
+	}
+	before, _, err := d.loadRetired(rq, user.DB, retired, false)
+	if err != nil {
+		return nil
+	}
+	before.worker = true
+	return before
+}
+
 func (d *backend) loadRetired(
 	rq *engine.Request, name string, retired *retiredConfig, exists bool,
 ) (original, current *database, err error) {

@@ -37,6 +37,16 @@ func TestDeletedConnection(t *testing.T) {
 	}
 }
 
+func TestUsersAreDroppedWithThePasswordFromBeforeARestore(t *testing.T) {
+	w := newTestMount(t)
+	restored := w.Store
+	w.passwords["root"] = "changed"
+	w.Write("config/main", engine.Values{"password": "changed"})
+	user, lease := w.issue()
+	w.Store = restored.Put(retiredKey("main", 0), w.Store.Find(configPrefix+"main"))
+	w.wantDropped(w.server, user, lease)
+}
+
 // Users are dropped on their original server after the connection points to another one.
 func TestMovedConnection(t *testing.T) {
 	w := newTestMount(t)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 const (
@@ -64,6 +65,19 @@ func loadConfig(rq *engine.Request) (*config, error) {
 		err = engine.Invalid("this mount is not configured: write %sconfig first", rq.Mount.Path)
 	}
 	return c, err
+}
+
+// configBeforeRestore returns the configuration that a restore has replaced while a lease existed, or nil. The
+// restored one may lack its receiver or its secret. See keepMeansOfRevocation in package fsm.
+func configBeforeRestore(rq *engine.Request, l *engine.Lease) *config {
+	var replaced struct {
+		config
+		Until token.Instant `json:"until"`
+	}
+	if ok, err := rq.Storage.Load(retiredKey+"/0", &replaced); !ok || err != nil || l.Issued > replaced.Until {
+		return nil
+	}
+	return &replaced.config
 }
 
 // deliveryConfig returns the current configuration or, if there is none, the last deleted one.

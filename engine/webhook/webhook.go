@@ -125,9 +125,16 @@ func (h *backend) Renew(_ context.Context, _ *engine.Request, l *engine.Lease) (
 // Revoke implements engine.LeaseEngine by calling the URL.
 func (h *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Lease) error {
 	c, err := deliveryConfig(rq)
-	if err != nil {
-		return err
+	if err == nil {
+		err = h.call(ctx, rq, c, l)
 	}
+	if before := configBeforeRestore(rq, l); err != nil && before != nil && h.call(ctx, rq, before, l) == nil {
+		return nil
+	}
+	return err
+}
+
+func (h *backend) call(ctx context.Context, rq *engine.Request, c *config, l *engine.Lease) error {
 	var k hook
 	if err := l.Load(&k); err != nil {
 		return err

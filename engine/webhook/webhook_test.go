@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -162,6 +163,23 @@ func TestConfigDecidesAtEveryCall(t *testing.T) {
 }
 
 // The receiver's certificate is verified against the mount's CA.
+func TestOnlyEarlierLeasesUseTheConfigFromBeforeARestore(t *testing.T) {
+	s, calls := receiver(t, httptest.NewServer, http.StatusOK)
+	w := newTestMount(t)
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL + "/old"}})
+	restored := w.Store
+	w.Write("config", engine.Values{"allowed_urls": []string{s.URL + "/new"}})
+	rs, replaced := w.register(engine.Values{"url": s.URL + "/new/1"}), w.Store.Find(configKey)
+	replaced.Value = fmt.Appendf(nil, `{"until":%d,%s`, w.Now, replaced.Value[1:])
+	w.Store = restored.Put(retiredKey+"/0", replaced)
+	if err := w.revoke(rs); err != nil || len(calls) != 1 {
+		t.Errorf("got %v and %d calls, want one", err, len(calls))
+	}
+	if w.Now++; w.revoke(rs) == nil {
+		t.Error("a lease from after the restore has reached a receiver that is not allowed")
+	}
+}
+
 func TestHTTPS(t *testing.T) {
 	w := newTestMount(t)
 	s, calls := receiver(t, httptest.NewTLSServer, 200)

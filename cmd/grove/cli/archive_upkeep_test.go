@@ -37,6 +37,15 @@ func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	l.run("operator archive restore -end -dry-run -allow-gaps", elsewhere)
 }
 
+func TestASwitchThatIsCalledOffLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	moment := l.now()
+	l.run("operator standby demote")
+	l.run("operator standby promote")
+	l.run("operator archive restore -dry-run " + moment)
+}
+
 func TestADrillNamesAnAlteredKeyFile(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
