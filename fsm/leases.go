@@ -247,24 +247,24 @@ func (ls *Leases) merge(mg *restoreMerge) {
 // revokeIssuedSince revokes all leases of the present state now that are missing in ls, the
 // restored snapshot. They were issued after the snapshot.
 func (ls *Leases) revokeIssuedSince(now *Leases) {
-	enabled, prepared := ls.mounts.uuids(), map[string]bool{}
+	enabled := ls.mounts.uuids()
 	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
-		if prepared[uuid] {
+		if _, disabled := ls.mounts.disabled.Get(uuid); enabled[uuid] || disabled {
 			return
 		}
-		prepared[uuid] = true
 		mt, ok := now.mounts.disabled.Get(uuid)
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
-		present := now.mounts.stores.At(uuid)
-		if _, disabled := ls.mounts.disabled.Get(uuid); !enabled[uuid] && !disabled {
-			putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
-			ls.mounts.setStorage(uuid, present)
-		} else if now.meta.supports(KeptStorageVersion) {
-			ls.mounts.setStorage(uuid, keepMeansOfRevocation(mt.Type, ls.mounts.stores.At(uuid), present, ls.meta.at))
-		}
+		putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
+		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
 	})
+	for _, mt := range append(ls.mounts.byPath.Values(), ls.mounts.disabled.Values()...) {
+		if now.meta.supports(KeptStorageVersion) && ls.table.OfMount(mt.UUID) > 0 {
+			restored, present := ls.mounts.stores.At(mt.UUID), now.mounts.stores.At(mt.UUID)
+			ls.mounts.setStorage(mt.UUID, keepMeansOfRevocation(mt.Type, restored, present, ls.meta.at))
+		}
+	}
 }
 
 // compare lists the live leases that the restore ends. Their revocation cannot be taken back.

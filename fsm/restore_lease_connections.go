@@ -16,7 +16,7 @@ const (
 )
 
 // keepMeansOfRevocation returns the restored storage of a database or webhook mount, with the present settings
-// that the revocation of its later leases may need. Those lie among the former ones, so they issue nothing.
+// that the revocation of its leases may need. Those lie among the former ones, so they issue nothing.
 func keepMeansOfRevocation(mountType string, restored, present storage.Store, now token.Instant) storage.Store {
 	if mountType != "database" && mountType != "webhook" {
 		return restored
@@ -25,7 +25,10 @@ func keepMeansOfRevocation(mountType string, restored, present storage.Store, no
 		if !bytes.Equal(restored.Find(key).Value, e.Value) {
 			key = fmt.Sprint(formerSettings, key[len(currentSettings):], "/", connectionGeneration(e))
 			e.Value = fmt.Appendf(nil, `{"until":%d,%s`, now, bytes.TrimPrefix(e.Value, []byte("{")))
-			restored = restored.Put(key, e)
+			restored = restored.Put(fmt.Sprint(key, "-", e.Version), e) // no later restore overwrites this key
+			if mountType == "database" {
+				restored = restored.Put(key, e) // that of a deleted connection
+			}
 		}
 		return true
 	})

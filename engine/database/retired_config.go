@@ -2,7 +2,9 @@ package database
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -100,19 +102,22 @@ func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original,
 	return original, nil, err
 }
 
-// connectionBeforeRestore returns the version of a user's connection that a restore has replaced, or nil. The
-// database may accept only its password.
-func (d *backend) connectionBeforeRestore(rq *engine.Request, user *dynamicUser) *database {
-	retired, err := engine.LoadOrNil(rq.Storage, retiredKey(user.DB, user.Generation), &retiredConfig{})
-	if _, exists := rq.Storage.Find(configPrefix + user.DB); retired == nil || err != nil || !exists {
-		return nil
-	}
-	before, _, err := d.loadRetired(rq, user.DB, retired, false)
-	if err != nil {
-		return nil
-	}
-	before.worker = true
-	return before
+// tryReplaced reports whether f succeeds with a version of a user's connection that a restore has replaced. The
+// database may accept only the password of that version.
+func (d *backend) tryReplaced(ctx context.Context, rq *engine.Request, user *dynamicUser, f func(Database) error) bool {
+	folder := retiredPrefix + user.DB + "/"
+	return slices.ContainsFunc(rq.Storage.List(folder), func(name string) bool {
+		retired, err := engine.LoadOrNil(rq.Storage, folder+name, &retiredConfig{})
+		if retired == nil || err != nil || !strings.HasPrefix(name, strconv.Itoa(user.Generation)+"-") {
+			return false
+		}
+		db, _, err := d.loadRetired(rq, user.DB, retired, false)
+		if err != nil {
+			return false
+		}
+		db.key, db.worker = db.key+"/"+name, true
+		return db.do(ctx, f) == nil
+	})
 }
 
 func (d *backend) loadRetired(

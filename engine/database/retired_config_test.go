@@ -43,7 +43,7 @@ func TestUsersAreDroppedWithThePasswordFromBeforeARestore(t *testing.T) {
 	w.passwords["root"] = "changed"
 	w.Write("config/main", engine.Values{"password": "changed"})
 	user, lease := w.issue()
-	w.Store = restored.Put(retiredKey("main", 0), w.Store.Find(configPrefix+"main"))
+	w.Store = restored.Put(retiredKey("main", 0)+"-7", w.Store.Find(configPrefix+"main"))
 	w.wantDropped(w.server, user, lease)
 }
 

@@ -16,6 +16,7 @@ import (
 const (
 	configKey      = "config"
 	retiredKey     = "former" // the most recently deleted configuration
+	replacedPrefix = "former/"
 	defaultTimeout = 10 * time.Second
 	maxTimeout     = 20 * time.Second
 	// minSecret is the minimum length of the signing secret in bytes.
@@ -67,17 +68,19 @@ func loadConfig(rq *engine.Request) (*config, error) {
 	return c, err
 }
 
-// configBeforeRestore returns the configuration that a restore has replaced while a lease existed, or nil. The
-// restored one may lack its receiver or its secret. See keepMeansOfRevocation in package fsm.
-func configBeforeRestore(rq *engine.Request, l *engine.Lease) *config {
-	var replaced struct {
-		config
-		Until token.Instant `json:"until"`
+// replacedConfigs returns the configurations that restores have replaced while a lease existed. The restored one
+// may lack its receiver or its secret. See keepMeansOfRevocation in package fsm.
+func replacedConfigs(rq *engine.Request, l *engine.Lease) (found []*config) {
+	for _, name := range rq.Storage.List(replacedPrefix) {
+		var c struct {
+			config
+			Until token.Instant `json:"until"`
+		}
+		if ok, err := rq.Storage.Load(replacedPrefix+name, &c); ok && err == nil && l.Issued <= c.Until {
+			found = append(found, &c.config)
+		}
 	}
-	if ok, err := rq.Storage.Load(retiredKey+"/0", &replaced); !ok || err != nil || l.Issued > replaced.Until {
-		return nil
-	}
-	return &replaced.config
+	return found
 }
 
 // deliveryConfig returns the current configuration or, if there is none, the last deleted one.
@@ -138,6 +141,9 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 		return nil, err
 	}
 	rq.Storage.Delete(retiredKey)
+	for _, name := range rq.Storage.List(replacedPrefix) {
+		rq.Storage.Delete(replacedPrefix + name)
+	}
 	if generated == "" {
 		return nil, nil
 	}

@@ -9,7 +9,8 @@
 // ends with its token enters the queue after the token's death is recorded. If no device works,
 // such leases enter it a second later, in any order.
 //
-// Every call checks the URL and the dialed address against the mount's current configuration.
+// Every call checks the URL and the dialed address against the mount's current configuration. After a
+// restore, the replaced one also counts for the earlier leases, until the configuration is written again.
 // Redirects are not followed. Calls carry an HMAC, never the secret itself.
 package webhook
 
@@ -21,6 +22,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -128,7 +130,7 @@ func (h *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	if err == nil {
 		err = h.call(ctx, rq, c, l)
 	}
-	if before := configBeforeRestore(rq, l); err != nil && before != nil && h.call(ctx, rq, before, l) == nil {
+	if err != nil && slices.ContainsFunc(replacedConfigs(rq, l), func(c *config) bool { return h.call(ctx, rq, c, l) == nil }) {
 		return nil
 	}
 	return err

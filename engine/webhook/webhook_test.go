@@ -171,7 +171,7 @@ func TestOnlyEarlierLeasesUseTheConfigFromBeforeARestore(t *testing.T) {
 	w.Write("config", engine.Values{"allowed_urls": []string{s.URL + "/new"}})
 	rs, replaced := w.register(engine.Values{"url": s.URL + "/new/1"}), w.Store.Find(configKey)
 	replaced.Value = fmt.Appendf(nil, `{"until":%d,%s`, w.Now, replaced.Value[1:])
-	w.Store = restored.Put(retiredKey+"/0", replaced)
+	w.Store = restored.Put(replacedPrefix+"0-7", replaced)
 	if err := w.revoke(rs); err != nil || len(calls) != 1 {
 		t.Errorf("got %v and %d calls, want one", err, len(calls))
 	}
