@@ -2,8 +2,6 @@ package main
 
 import (
 	"bytes"
-	"os/exec"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -32,22 +30,20 @@ func TestShortRun(t *testing.T) {
 	}
 }
 
-// TestPlantedBugsApply compiles the edited packages with all planted bugs.
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	bugs := slices.Concat(bugs, siteBugs)
-	file, err := writeOverlay(t.TempDir(), bugs)
+	overlay, err := overlayOf(slices.Concat(bugs, siteBugs))
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"build", "-overlay", file}
-	for _, b := range bugs {
-		for _, e := range b.edits {
-			args = append(args, "../../"+path.Dir(e.file))
-		}
+	if err := overlay.TypeCheck(); err != nil {
+		t.Error(err)
 	}
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		t.Errorf("go build: %v\n%s", err, out)
+	if err := overlay.Edit("typo", "fsm/kv.go", "const SecretsVersion = 5", "const SecretsVersion = PLANTED + 5"); err != nil {
+		t.Fatal(err)
+	}
+	if overlay.TypeCheck() == nil {
+		t.Error("an edit with a type error passes")
 	}
 }
 

@@ -20,25 +20,29 @@ func plantedServer(o options, dir string, bugs []bug) (string, error) {
 		}
 		return o.binary, err
 	}
-	file, err := writeOverlay(filepath.Join(dir, "overlay"), bugs)
+	overlay, err := overlayOf(bugs)
+	if err != nil {
+		return "", err
+	}
+	file, err := overlay.Write(filepath.Join(dir, "overlay"))
 	if err != nil {
 		return "", err
 	}
 	return grovetest.Build(dir, "-overlay", file)
 }
 
-// writeOverlay writes the sources with the bugs to dir, and returns the file for `go build -overlay`.
-func writeOverlay(dir string, bugs []bug) (string, error) {
+// overlayOf returns the sources with the bugs.
+func overlayOf(bugs []bug) (*planted.Overlay, error) {
 	overlay, err := planted.NewOverlay()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	for _, b := range bugs {
 		for _, e := range b.edits {
 			if err := overlay.Edit(b.name, e.file, e.old, e.new); err != nil {
-				return "", err
+				return nil, err
 			}
 		}
 	}
-	return overlay.Write(dir)
+	return overlay, nil
 }

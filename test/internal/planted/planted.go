@@ -19,6 +19,8 @@ import (
 // Variable is the environment variable that names the active bug. No bug is active if it is empty.
 const Variable = "GROVE_PLANTED_BUG"
 
+const switchFile = "planted_bug.go"
+
 // switchSource is the file that the overlay adds to each edited package.
 const switchSource = `package %s
 
@@ -73,7 +75,7 @@ func (o *Overlay) addSource(name string) error {
 		return err
 	}
 	o.sources[name] = string(text)
-	o.sources[path.Join(path.Dir(name), "planted_bug.go")] = fmt.Sprintf(switchSource, parsed.Name.Name, Variable)
+	o.sources[path.Join(path.Dir(name), switchFile)] = fmt.Sprintf(switchSource, parsed.Name.Name, Variable)
 	return nil
 }
 
