@@ -209,6 +209,11 @@ func TestAStoreWithoutConditionalWritesIsRefused(t *testing.T) {
 	if _, err := Open(t.Context(), store, Keys{}); !errors.Is(err, ErrEmpty) {
 		t.Errorf("got %v, want ErrEmpty", err)
 	}
+	h := startHistory(t, store.Store)
+	h.check(h.archive.CheckWrites(t.Context()))
+	if h.archive.store = store; !errors.Is(h.archive.CheckWrites(t.Context()), errUnconditional) {
+		t.Error("the store passes once it has an archive")
+	}
 }
 
 func TestPruningKeepsTheMomentsWithinTheRetention(t *testing.T) {

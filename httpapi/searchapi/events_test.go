@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -279,6 +280,27 @@ func TestEventStreamEnds(t *testing.T) {
 			r.want(c.want, "")
 		})
 	}
+}
+
+// fencedArchive is the archive of a primary that stops serving although its role stays.
+type fencedArchive struct {
+	httpapi.Archive
+	stopped atomic.Bool
+}
+
+func (a *fencedArchive) CheckServing(context.Context) error {
+	if a.stopped.Load() {
+		return fsm.Errorf(fsm.Unavailable, "the archive is out of reach")
+	}
+	return nil
+}
+
+func TestEventStreamEndsWhenThePrimaryStopsServing(t *testing.T) {
+	s, archive := newEventServer(t, 8), new(fencedArchive)
+	s.Configure(func(c *httpapi.Config) { c.Events, c.Archive = s.buffer, archive })
+	r := s.follow(rootID, "heartbeat=250ms", "").want("ready")
+	archive.stopped.Store(true)
+	r.want("error 503", "")
 }
 
 func TestEventPagesAndNoticeSecretsAreHashedInAudit(t *testing.T) {

@@ -46,6 +46,16 @@ func TestASwitchThatIsCalledOffLeavesNoGap(t *testing.T) {
 	l.run("operator archive restore -dry-run " + moment)
 }
 
+func TestAClusterWithLeasesDoesNotBecomeAStandby(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("operator archive disable")
+	l.run("secrets enable webhook")
+	l.run("write webhook/config allowed_urls=https://hooks.invalid/")
+	l.run("write webhook/leases url=https://hooks.invalid/1 ttl=1h")
+	l.refuses("this cluster has leases", "operator standby follow", l.folder)
+}
+
 func TestADrillNamesAnAlteredKeyFile(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
