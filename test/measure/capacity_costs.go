@@ -55,7 +55,7 @@ func (ld capacityLoad) callersPerNode() int {
 // measureCosts sends each load to one node at a time, and divides what each process uses by the calls.
 func measureCosts(ctx context.Context, l *lab) (*table, error) {
 	t := &table{
-		header: []string{"operation", "sent to", "leader", "follower", "non-voter", "disk of the leader"},
+		header: []string{"operation", "sent to", "leader", "follower", "non-voter"},
 		caption: fmt.Sprintf("A cell has the processor time, the bytes read and the bytes written for one operation. "+
 			"The figures are medians of %d rounds of %v.", l.rounds, l.duration),
 	}
@@ -66,7 +66,7 @@ func measureCosts(ctx context.Context, l *lab) (*table, error) {
 			for _, u := range used[:atGenerator] {
 				row = append(row, fmt.Sprintf("%.1f µs, %s, %s", 1e6*u.seconds, count(u.read), count(u.written)))
 			}
-			t.add(append(row, count(used[atLeader].disk))...)
+			t.add(row...)
 		}
 	}
 	return t, err

@@ -45,7 +45,7 @@ func (c costs) estimate(voters, cores int) (rate float64, limit string) {
 		{"followers", float64(cores) / follower.seconds},
 		{"apply", 1 / c[atNonVoter][atFollower].seconds},
 		{"network", networkSpeed / max(leader.read, leader.written, follower.read, follower.written)},
-		{"disk", diskSpeed / leader.disk},
+		{"disk", diskSpeed / c[atNonVoter][atFollower].written},
 	} {
 		if bound.rate < rate {
 			rate, limit = bound.rate, bound.name

@@ -40,14 +40,14 @@ func cpuTime(pid int) (time.Duration, error) {
 }
 
 // usage holds the processor time of a process, and its bytes. Reads and writes include those of files.
-type usage struct{ seconds, read, written, disk float64 }
+type usage struct{ seconds, read, written float64 }
 
 func (u usage) plus(v usage) usage {
-	return usage{u.seconds + v.seconds, u.read + v.read, u.written + v.written, u.disk + v.disk}
+	return usage{u.seconds + v.seconds, u.read + v.read, u.written + v.written}
 }
 
 func (u usage) times(f float64) usage {
-	return usage{f * u.seconds, f * u.read, f * u.written, f * u.disk}
+	return usage{f * u.seconds, f * u.read, f * u.written}
 }
 
 // usageOf returns what a process on Linux has used since its start.
@@ -60,9 +60,7 @@ func usageOf(pid int) (u usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	var unused int64
 	u.seconds = running.Seconds()
-	_, err = fmt.Sscanf(string(text), "rchar: %f\nwchar: %f\nsyscr: %d\nsyscw: %d\nread_bytes: %d\nwrite_bytes: %f",
-		&u.read, &u.written, &unused, &unused, &unused, &u.disk)
+	_, err = fmt.Sscanf(string(text), "rchar: %f\nwchar: %f", &u.read, &u.written)
 	return u, err
 }
