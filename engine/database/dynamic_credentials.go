@@ -119,10 +119,8 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 		return err
 	}
 	drop := func(x Database) error { return x.Drop(ctx, user.Username, user.Revocation) }
-	original.worker = true
-	if err = original.do(ctx, drop); err != nil && d.tryReplaced(ctx, rq, user, drop) {
-		return nil
-	} else if err != nil && current != nil {
+	versions := append([]*database{original}, d.replacedConnections(rq, user, l.Issued)...)
+	if err = dropInEach(ctx, versions, drop); err != nil && current != nil {
 		// The server may have moved with its users, so also drop the user at the new address. Only
 		// success at the old address completes the revocation: an unrelated server reports success
 		// because the user never existed there.

@@ -2,7 +2,6 @@ package database
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -102,22 +101,39 @@ func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original,
 	return original, nil, err
 }
 
-// tryReplaced reports whether f succeeds with a version of a user's connection that a restore has replaced. The
-// database may accept only the password of that version.
-func (d *backend) tryReplaced(ctx context.Context, rq *engine.Request, user *dynamicUser, f func(Database) error) bool {
+// replacedConnections returns the versions of a user's connection that restores have replaced since its creation.
+func (d *backend) replacedConnections(rq *engine.Request, user *dynamicUser, created token.Instant) (found []*database) {
 	folder := retiredPrefix + user.DB + "/"
-	return slices.ContainsFunc(rq.Storage.List(folder), func(name string) bool {
-		retired, err := engine.LoadOrNil(rq.Storage, folder+name, &retiredConfig{})
-		if retired == nil || err != nil || !strings.HasPrefix(name, strconv.Itoa(user.Generation)+"-") {
-			return false
+	for _, name := range rq.Storage.List(folder) {
+		retired, _ := engine.LoadOrNil(rq.Storage, folder+name, &retiredConfig{}) // nil after an error
+		if retired == nil || retired.RetiredAt < created || !strings.HasPrefix(name, strconv.Itoa(user.Generation)+"-") {
+			continue
 		}
-		db, _, err := d.loadRetired(rq, user.DB, retired, false)
-		if err != nil {
-			return false
+		if db, _, err := d.loadRetired(rq, user.DB, retired, false); err == nil {
+			db.key += "/" + name
+			found = append(found, db)
 		}
-		db.key, db.worker = db.key+"/"+name, true
-		return db.do(ctx, f) == nil
-	})
+	}
+	return found
+}
+
+// dropInEach succeeds if drop does in each database, with any version of its connection. Only one version may have
+// the valid password, and a database that never had the user reports success too.
+func dropInEach(ctx context.Context, versions []*database, drop func(Database) error) error {
+	failures := map[string]error{}
+	for _, db := range versions {
+		id := db.databaseID(db.config)
+		if err, tried := failures[id]; !tried || err != nil {
+			db.worker = true
+			failures[id] = db.do(ctx, drop)
+		}
+	}
+	for _, db := range versions {
+		if err := failures[db.databaseID(db.config)]; err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *backend) loadRetired(

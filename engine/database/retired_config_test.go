@@ -1,11 +1,13 @@
 package database
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -43,8 +45,28 @@ func TestUsersAreDroppedWithThePasswordFromBeforeARestore(t *testing.T) {
 	w.passwords["root"] = "changed"
 	w.Write("config/main", engine.Values{"password": "changed"})
 	user, lease := w.issue()
-	w.Store = restored.Put(retiredKey("main", 0)+"-7", w.Store.Find(configPrefix+"main"))
+	w.restoreOver(restored)
 	w.wantDropped(w.server, user, lease)
+}
+
+func TestUsersAreDroppedOnTheServerOfAConnectionThatReusesAName(t *testing.T) {
+	w := newTestMount(t)
+	restored, other := w.Store, &server{passwords: map[string]string{"root": "second"}, ends: map[string]time.Time{}}
+	w.d.plugins["other"] = other
+	w.Store = w.Store.Delete(configPrefix + "main") // as if it was deleted and pruned
+	w.Write("config/main", engine.Values{
+		"plugin_name": "other", "username": "root", "password": "second", "allowed_roles": []string{"*"},
+	})
+	user, lease := w.issue()
+	w.restoreOver(restored)
+	w.wantDropped(other, user, lease)
+}
+
+// restoreOver restores an earlier storage, and keeps the present connection as a restore does.
+func (w *testMount) restoreOver(earlier storage.Store) {
+	e := w.Store.Find(configPrefix + "main")
+	e.Value = fmt.Appendf(nil, `{"until":%d,%s`, w.Now, e.Value[1:])
+	w.Store = earlier.Put(retiredKey("main", 0)+"-7", e)
 }
 
 // Users are dropped on their original server after the connection points to another one.
