@@ -84,22 +84,23 @@ func (b *rightsFixture) enforce(e mfa.Enforcement) Command {
 	return &PutMFAEnforcement{b.as(b.root), e}
 }
 
+func (b *rightsFixture) aliasOfAmy() identity.ID {
+	e, _ := b.m.Identities().Entity(b.amy)
+	a, _ := e.Aliases.On(b.mt.Accessor)
+	return a.ID
+}
+
 func TestRewindKeepsRemovalsUnlessTheyAreUndone(t *testing.T) {
 	type fx = *rightsFixture
-	aliasOf := func(b fx) identity.ID {
-		e, _ := b.m.Identities().Entity(b.amy)
-		a, _ := e.Aliases.On(b.mt.Accessor)
-		return a.ID
-	}
 	for name, change := range map[string]func(fx) Command{
 		"policy":        func(b fx) Command { return &DeletePolicy{b.as(b.root), "p"} },
 		"role":          func(b fx) Command { return &DeleteRole{b.as(b.root), "r"} },
 		"gateway":       func(fx) Command { return &PutSetting{Entry: setting.Entry{Key: "gateway/g"}} },
 		"cubbyhole":     func(b fx) Command { return &DeleteCubbyhole{b.as(b.root), "c"} },
 		"entity policy": func(b fx) Command { return b.entityPolicies() },
-		"alias":         func(b fx) Command { return &DeleteEntityAlias{b.as(b.root), aliasOf(b)} },
+		"alias":         func(b fx) Command { return &DeleteEntityAlias{b.as(b.root), b.aliasOfAmy()} },
 		"renamed alias": func(b fx) Command {
-			return &PutEntityAlias{Change: identity.AliasChange{ID: aliasOf(b), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
+			return &PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
 		},
 		"merge": func(b fx) Command {
 			b.mustApply(b.newEntity(7))

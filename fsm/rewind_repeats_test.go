@@ -19,13 +19,8 @@ import (
 // A mistake takes something away, and a later request asks for the same, which changes nothing then.
 func TestRewindKeepsARepeatOfAnUndoneRemoval(t *testing.T) {
 	type fx = *rightsFixture
-	aliasOf := func(b fx) identity.ID {
-		e, _ := b.m.Identities().Entity(b.amy)
-		a, _ := e.Aliases.On(b.mt.Accessor)
-		return a.ID
-	}
 	rename := func(b fx) *PutEntityAlias {
-		return &PutEntityAlias{Change: identity.AliasChange{ID: aliasOf(b), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
+		return &PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
 	}
 	renameGroup := func(b fx) *PutGroupAlias {
 		return &PutGroupAlias{Change: identity.GroupAliasChange{
@@ -52,7 +47,7 @@ func TestRewindKeepsARepeatOfAnUndoneRemoval(t *testing.T) {
 			func(b fx) Command { return rename(b) }, func(b fx) Command { c := rename(b); c.Repeats = true; return c },
 		},
 		"renamed and deleted alias": {
-			func(b fx) Command { return rename(b) }, func(b fx) Command { return &DeleteEntityAlias{ID: aliasOf(b)} },
+			func(b fx) Command { return rename(b) }, func(b fx) Command { return &DeleteEntityAlias{ID: b.aliasOfAmy()} },
 		},
 		"renamed group alias": {
 			func(b fx) Command { return renameGroup(b) },
