@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // A rekey must never leave a disk or a snapshot to keys that nobody has received. So it takes two log
@@ -40,6 +41,17 @@ func (n *Node) StageUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next 
 		present.Next = next.Set()
 		return present, n.checkReadable(next)
 	})
+}
+
+// WithdrawUnsealKeys undoes StageUnsealKeys, unless another rekey has staged its keys since.
+func (n *Node) WithdrawUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {
+	_, err := n.changeUnsealKeys(ctx, replaces, func(present fsm.UnsealKeys) (fsm.UnsealKeys, error) {
+		if slices.Equal(present.Next.Fingerprints, next.Fingerprints) {
+			present.Next, present.NextEscrow = fsm.UnsealKeySet{}, keyring.Escrow{}
+		}
+		return present, nil
+	})
+	return err
 }
 
 // ActivateUnsealKeys replaces the keys whose Applicant is replaces. It returns the members that have

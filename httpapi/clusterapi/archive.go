@@ -217,25 +217,6 @@ func (a *API) awaitFirstBase(rq *request.Context) {
 	}
 }
 
-// The consequences of an archive that lacks the effect of a request.
-const (
-	archiveLacksKeys    = "keep the old keys: the archive does not open with the new ones yet"
-	archiveLacksRestore = "the archive lacks this restore, so the loss of all nodes would undo it"
-)
-
-// awaitArchive delays the answer to a request whose loss with all nodes would cost more than the last second.
-func awaitArchive(rq *request.Context, consequence string) {
-	if rq.Node.Archive == nil || !rq.Node.Archives() || !rq.Node.IsPrimary() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
-	defer cancel()
-	if err := rq.Node.Archive.FlushArchive(ctx); err != nil {
-		rq.Node.Log.Warn(consequence, "error", err)
-		rq.Advise("%s. Wait until `grove operator archive status` shows no lag", consequence)
-	}
-}
-
 func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
 	for name, d := range map[string]*time.Duration{
 		"retention": &c.Retention, "base_interval": &c.BaseInterval, "stop_after": &c.StopAfter,

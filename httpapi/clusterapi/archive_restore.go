@@ -21,7 +21,7 @@ const maxUndo = 10_000
 var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
-		"dry_run": engine.Boolean,
+		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -42,13 +42,15 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if err := moment.AllowReplay(rq); err != nil {
 		return nil, err
 	}
-	c, err := rq.Node.History.RestoreMoment(rq.Ctx, ask)
-	if err != nil {
-		return nil, err
-	}
 	show := showRestore
 	if ask.DryRun {
 		show = showPreview
+	} else if err := requireArchive(rq, riskOfRestore); err != nil {
+		return nil, err
+	}
+	c, err := rq.Node.History.RestoreMoment(rq.Ctx, ask)
+	if err != nil {
+		return nil, err
 	}
 	data := show(rq, &c, "moment")
 	if !ask.Access.Location.IsZero() && ask.Point == (fsm.RestorePoint{}) {

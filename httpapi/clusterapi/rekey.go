@@ -25,7 +25,7 @@ var (
 		"secret_shares": engine.Integer, "secret_threshold": engine.Integer, "stored_shares": engine.Integer,
 		"pgp_keys": engine.Strings, "backup": engine.Boolean, "require_verification": engine.Boolean,
 	}
-	rekeyKeyFields = engine.Fields{"key": engine.Text, "nonce": engine.Text}
+	rekeyKeyFields = engine.Fields{"key": engine.Text, "nonce": engine.Text, ignoreArchive: engine.Boolean}
 
 	errNoRekey        = apierror.BadRequest("no rekey in progress: it was not started on this node, or has expired")
 	errNoVerification = apierror.BadRequest("no rekey verification in progress")
@@ -236,7 +236,6 @@ func (a *API) issueKeys(rq *request.Context, at *rekeyAttempt, replaces fsm.Join
 		if err := a.handOver(rq, replaces, next); err != nil {
 			return nil, err
 		}
-		awaitArchive(rq, archiveLacksKeys)
 		a.rekey.attempt = nil
 	}
 	result := rekeyResult{
@@ -252,13 +251,26 @@ func (a *API) handOver(rq *request.Context, replaces fsm.JoinHash, next fsm.Unse
 	if rq.Input.WrapTTL > 0 {
 		return errWrappedKeys
 	}
-	lagging, err := a.UnsealKeys.StageUnsealKeys(rq.Ctx, replaces, next)
+	lagging, err := a.stageKeys(rq, replaces, next)
 	if err != nil {
 		return err
 	}
 	warnOfLagging(rq, lagging)
 	a.activateAfterResponse(rq, replaces, next)
 	return nil
+}
+
+// stageKeys lets the new keys unseal the nodes and open the archive, besides the present ones. It returns
+// the members that have not confirmed it.
+func (a *API) stageKeys(rq *request.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
+	if err := a.requireArchiveForKeys(rq); err != nil {
+		return nil, err
+	}
+	lagging, err := a.UnsealKeys.StageUnsealKeys(rq.Ctx, replaces, next)
+	if err != nil {
+		return nil, err
+	}
+	return lagging, a.archiveStagedKeys(rq, replaces, next)
 }
 
 // activateAfterResponse ends the present keys once the client has the staged ones.
@@ -340,13 +352,17 @@ func (a *API) verifyRekey(rq *request.Context) (*wire.Response, error) {
 		return &wire.Response{PlainBody: status}, nil
 	}
 	if presentKeys(rq).Applicant != at.next.Applicant { // an earlier request may have had an unknown outcome
+		if rq.Node.Archives() {
+			if _, err := a.stageKeys(rq, at.replaces, at.next); err != nil {
+				return nil, err
+			}
+		}
 		lagging, err := a.UnsealKeys.ActivateUnsealKeys(rq.Ctx, at.replaces, at.next)
 		if err != nil {
 			return nil, err
 		}
 		warnOfLagging(rq, lagging)
 	}
-	awaitArchive(rq, archiveLacksKeys)
 	a.rekey.attempt = nil
 	return &wire.Response{PlainBody: status}, nil
 }

@@ -35,17 +35,23 @@ func (a *API) seal(rq *request.Context) (*wire.Response, error) {
 	return nil, nil
 }
 
-var rotateSealKeyFields = engine.Fields{"revoke_batch_tokens": engine.Boolean}
+var rotateSealKeyFields = engine.Fields{"revoke_batch_tokens": engine.Boolean, ignoreArchive: engine.Boolean}
 
 // rotateSealKey replaces the seal key and reports the new one's ID.
 func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if a.Seals == nil {
 		return nil, apierror.ErrUnsupportedPath
 	}
+	if err := a.requireArchiveForKeys(rq); err != nil {
+		return nil, err
+	}
 	if err := a.Seals.RotateSealKey(rq.Ctx, rq.Fields.Boolean("revoke_batch_tokens")); err != nil {
 		return nil, err
 	}
-	awaitArchive(rq, archiveLacksKeys)
+	if err := awaitArchive(rq, riskOfKeys); err != nil {
+		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but not archived. If you keep the seal "+
+			"key, save the new one, and keep the old one until `grove operator archive status` shows no lag: %v", err)
+	}
 	st, err := a.Seals.SealStatus(rq.Ctx)
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)

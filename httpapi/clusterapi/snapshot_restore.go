@@ -13,7 +13,7 @@ import (
 )
 
 // restoreFields come from the query, because the body is the snapshot.
-var restoreFields = engine.Fields{"dry_run": engine.Boolean}
+var restoreFields = engine.Fields{"dry_run": engine.Boolean, ignoreArchive: engine.Boolean}
 
 // restoreSnapshot restores a snapshot that was taken from this cluster.
 func (a *API) restoreSnapshot(rq *request.Context) (*wire.Response, error) {
@@ -32,6 +32,9 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	case rq.Fields.Boolean("dry_run"):
 		return a.previewRestore(rq, force)
 	}
+	if err := requireArchive(rq, riskOfRestore); err != nil {
+		return nil, err
+	}
 	c, err := a.Snapshots.RestoreSnapshot(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
 	if err != nil {
 		return nil, err
@@ -44,7 +47,6 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
-	awaitArchive(rq, archiveLacksRestore)
 	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
 		"used up or never created in this cluster and WORK AGAIN; "+
 		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
@@ -57,6 +59,11 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 	warnOfKeys(rq, c, "CANNOT BE READ")
 	data := restoreData(c)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
+	// An error would withhold the report, which names the tokens that work again.
+	if err := awaitArchive(rq, riskOfRestore); err != nil {
+		riskOfRestore.warn(rq, err)
+		data["archive_pending"] = true
+	}
 	return data
 }
 

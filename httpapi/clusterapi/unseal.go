@@ -50,6 +50,8 @@ type UnsealKeys interface {
 	// Applicant is replaces. Both return the members that have not confirmed the change.
 	StageUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error)
 	ActivateUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error)
+	// WithdrawUnsealKeys undoes StageUnsealKeys.
+	WithdrawUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error
 }
 
 // WrongKeyRate is the number of wrong unseal keys that one client may send in a second.
@@ -82,7 +84,7 @@ var (
 	}
 	unsealKeyFields = engine.Fields{
 		"secret_shares": engine.Integer, "secret_threshold": engine.Integer, "pgp_keys": engine.Strings,
-		"lost_keys": engine.Boolean, "discard_unfinished": engine.Boolean,
+		"lost_keys": engine.Boolean, "discard_unfinished": engine.Boolean, ignoreArchive: engine.Boolean,
 	}
 
 	errSealNeedsRoot = apierror.New(http.StatusForbidden, "the unseal keys are the seal of this cluster: "+
@@ -238,7 +240,6 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if err := a.putUnsealKeys(rq, description, sealing); err != nil {
 		return nil, err
 	}
-	awaitArchive(rq, archiveLacksKeys)
 	note := keysNote
 	switch {
 	case !byRoot:
@@ -282,9 +283,15 @@ func (a *API) putUnsealKeys(rq *request.Context, next fsm.UnsealKeys, sealing bo
 		_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: next})
 		return err
 	}
+	if err := a.requireArchiveForKeys(rq); err != nil {
+		return err
+	}
 	// The request itself proposes the staging, so that its token and its Idempotency-Key apply.
 	present.Next, present.NextEscrow = next.Set(), next.Escrow
 	_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: present, Replaces: present.Applicant})
+	if err == nil {
+		err = a.archiveStagedKeys(rq, present.Applicant, next)
+	}
 	if err == nil {
 		a.activateAfterResponse(rq, present.Applicant, next)
 	}

@@ -3,6 +3,7 @@ package s3test
 import (
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 )
 
@@ -12,12 +13,16 @@ type Faults struct {
 	Down, Corrupt atomic.Bool
 	// Forgetful acknowledges every upload without storing it.
 	Forgetful atomic.Bool
+	// RefusedUploads makes the uploads whose paths contain this text fail with a 403.
+	RefusedUploads atomic.Pointer[string]
 }
 
 func (f *Faults) serveFrom(store http.Handler, w http.ResponseWriter, r *http.Request) {
-	switch {
+	switch refused := f.RefusedUploads.Load(); {
 	case f.Down.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case refused != nil && r.Method == http.MethodPut && strings.Contains(r.URL.Path, *refused):
+		w.WriteHeader(http.StatusForbidden)
 	case f.Forgetful.Load() && r.Method == http.MethodPut:
 		io.Copy(io.Discard, r.Body)
 	case f.Corrupt.Load() && r.Method == http.MethodGet && r.URL.RawQuery == "":

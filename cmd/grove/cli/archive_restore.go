@@ -53,6 +53,7 @@ func (s *session) replay(action, route string, body map[string]any) (*client.Res
 
 // archiveRestore holds the flags of `grove operator archive restore`.
 type archiveRestore struct {
+	ignoreArchive                 ignoreArchiveFlag
 	moment                        momentFlags
 	access                        accessFlags
 	undo                          nameList
@@ -82,6 +83,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 		"On a new cluster, name the location of the archive and its keys, and add -force. " + locationHelp
 	f.moment.register(c, true)
 	f.access.register(c)
+	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.end, "end", false, "the moment: the end of the archive, or of -timeline")
 	c.Flags().Var(&f.undo, "undo",
 		"undo the later changes with this name, request ID or caller's accessor; may be repeated")
@@ -104,14 +106,11 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}
-	a, err := s.replay("restoring from the archive", "restore", body)
+	a, err := s.replay("restoring from the archive", "restore", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	return s.printRestoreReport(a)
+	return s.finishRestore(a)
 }
 
 var laterChangeColumns = []column{

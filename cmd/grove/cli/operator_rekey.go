@@ -22,6 +22,7 @@ type rekeyFlags struct {
 	init, status, cancel, verify bool
 	nonce, target                string
 	remove, lostKeys, discard    bool // only of rekey
+	ignoreArchive                ignoreArchiveFlag
 }
 
 func newRekeyCommand(
@@ -29,6 +30,7 @@ func newRekeyCommand(
 ) *cobra.Command {
 	c := clientCommand(env, use, short, cobra.MaximumNArgs(1), run)
 	f.split = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
+	f.ignoreArchive.register(c)
 	fl := c.Flags()
 	fl.BoolVar(&f.init, "init", false, "start an attempt that the holders of the present keys complete")
 	fl.BoolVar(&f.status, "status", false, "only show the attempt")
@@ -106,6 +108,8 @@ func (f *rekeyFlags) runStep(s *session, args []string) error {
 		return errors.New("-field could discard the new keys, which are shown only once: use -format=json")
 	case f.target != "barrier" && f.target != "recovery":
 		return fmt.Errorf("-target=%s: want barrier or recovery", f.target)
+	case f.init && bool(f.ignoreArchive):
+		return errors.New("-ignore-archive belongs to the step with the last key, not to -init")
 	case f.init:
 		shares, threshold := f.split.values()
 		body := map[string]any{"secret_shares": shares, "secret_threshold": threshold, "require_verification": f.verify}
@@ -129,7 +133,7 @@ func (f *rekeyFlags) runStep(s *session, args []string) error {
 	if !f.verify {
 		attempt = f.path + "update"
 	}
-	return s.printRekey(s.put("rekeying", attempt, map[string]any{"key": key, "nonce": nonce}))
+	return s.printRekey(s.put("rekeying", attempt, f.ignoreArchive.addTo(map[string]any{"key": key, "nonce": nonce})))
 }
 
 // readAttemptKey returns the key for the attempt at path, and its nonce. A person at the prompt is
@@ -224,7 +228,7 @@ func (f *rekeyFlags) replaceAtOnce(s *session) error {
 	if f.discard {
 		body["discard_unfinished"] = true
 	}
-	a, err := s.put("replacing the unseal keys", "sys/grove/unseal-keys", body)
+	a, err := s.put("replacing the unseal keys", "sys/grove/unseal-keys", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err
 	}

@@ -67,13 +67,15 @@ func newOperatorSealStatus(env *process.Env) *cobra.Command {
 
 func newOperatorRotateSealKey(env *process.Env) *cobra.Command {
 	var revokeBatchTokens bool
+	var ignoreArchive ignoreArchiveFlag
 	c := clientCommand(env, "rotate-seal-key", "Replace the seal key, which encrypts the data keys",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			body := map[string]any{"revoke_batch_tokens": revokeBatchTokens}
+			body := ignoreArchive.addTo(map[string]any{"revoke_batch_tokens": revokeBatchTokens})
 			return s.printSeals(s.do(request{
 				action: "rotating the seal key", method: http.MethodPost, path: "sys/grove/rotate-seal-key", body: body,
 			}))
 		})
+	ignoreArchive.register(c)
 	c.Flags().BoolVar(&revokeBatchTokens, "revoke-batch-tokens", false,
 		"end all present batch tokens, so that an earlier copy of a data directory cannot forge any")
 	c.Long = "Replace the seal key on all nodes, and add a data key. Without -revoke-batch-tokens, " +

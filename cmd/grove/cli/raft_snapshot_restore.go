@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ import (
 type restoreFlags struct {
 	force, dryRun bool
 	s3            s3Flags
+	ignoreArchive ignoreArchiveFlag
 }
 
 func newSnapshotRestore(env *process.Env) *cobra.Command {
@@ -30,6 +32,7 @@ func newSnapshotRestore(env *process.Env) *cobra.Command {
 		"Run the command with -dry-run first: it lists the tokens that would work again, " +
 		"and everything else that would change. " + s3Help
 	f.s3.register(c)
+	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
 	return c
@@ -55,10 +58,20 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	if err := s.print.Warnings(a.Fields); err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
+	return s.finishRestore(a)
+}
+
+// finishRestore prints the report. It fails if the archive has stopped working during the restore.
+func (s *session) finishRestore(a *client.Response) error {
+	show := s.print.Response
+	if s.print.ForHumans() {
+		show = s.printRestoreReport
 	}
-	return s.printRestoreReport(a)
+	if err := show(a); err != nil || a.Data()["archive_pending"] != true {
+		return err
+	}
+	return process.Exit(2, errors.New("the cluster is restored, but its archive lacks the restore: "+
+		"do not repeat it, and wait until `grove operator archive status` shows no lag"))
 }
 
 // confirmUnreadable asks a person before a restore whose secrets the cluster cannot decrypt. A script
@@ -82,20 +95,26 @@ func (f *restoreFlags) confirmUnreadable(s *session, file io.ReaderAt, size int6
 }
 
 func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {
-	path, send, activity := snapshotPath, s.client.Upload, "restoring"
+	path, activity := snapshotPath, "restoring"
 	if f.force {
 		path += "-force"
 	}
-	if f.dryRun {
-		send, activity = s.client.DryRunUpload, "comparing"
-	}
 	bar := io.Discard
 	defer func() { finishProgressBar(bar) }()
-	return send(s.ctx, path, func() (io.ReadCloser, error) { // called again after a redirect
+	body := func() (io.ReadCloser, error) { // called again after a redirect
 		finishProgressBar(bar)
 		bar = s.newProgressBar(size, activity)
 		return io.NopCloser(io.TeeReader(io.NewSectionReader(file, 0, size), bar)), nil
-	}, size)
+	}
+	if f.dryRun {
+		activity = "comparing"
+		return s.client.DryRunUpload(s.ctx, path, body, size)
+	}
+	var query url.Values
+	if f.ignoreArchive {
+		query = url.Values{"ignore_archive": {"true"}}
+	}
+	return s.client.Upload(s.ctx, path, query, body, size)
 }
 
 var restoredTokenColumns = []column{

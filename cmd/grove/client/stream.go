@@ -55,9 +55,9 @@ func (c *Client) streamURL(
 
 // Upload posts a file like Stream, and reads the JSON response.
 func (c *Client) Upload(
-	ctx context.Context, path string, body func() (io.ReadCloser, error), size int64,
+	ctx context.Context, path string, query url.Values, body func() (io.ReadCloser, error), size int64,
 ) (*Response, error) {
-	target, err := c.url(path, nil)
+	target, err := c.url(path, query)
 	if err != nil {
 		return nil, err
 	}

@@ -164,6 +164,8 @@ objects:
       tokens: (integer) The number of live tokens after the restore.
       tokens_returned: (integer) The number of those that did not work before it.
       tokens_lost: (integer) The number of tokens that the snapshot does not have.
+      archive_pending: (boolean; optional) It is true if the archive has not received the restore within 30
+        seconds. With `ignore_archive`, there is only a warning.
       secrets_readable: (boolean) Whether this cluster can decrypt the secrets of the snapshot. If not,
         a warning says what it needs.
       seal_key_id: (string; optional) The ID of the seal key that the snapshot needs.

@@ -11,6 +11,8 @@ import (
 
 const (
 	backupPath = "sys/storage/raft/snapshot"
+	// restorePath lets restores meet the outages of the archive.
+	restorePath = backupPath + "?ignore_archive=true"
 	// restoreTimeout is the time during which a restore is repeated. It outlasts any fault.
 	restoreTimeout = 2 * time.Minute
 	// restoreSamples is the number of tokens from before the backup, and of those from after it, that
@@ -97,7 +99,7 @@ func (c *client) save(ctx context.Context, id uint64) []byte {
 func (c *client) restore(id uint64, backup []byte) bool {
 	o := history.Operation{Client: c.index, Kind: history.Restore, Request: history.Request{ID: id}}
 	for begin := time.Now(); time.Since(begin) < restoreTimeout; time.Sleep(4 * retryPause) {
-		if c.record(o, request{method: "POST", path: backupPath, token: c.cfg.Root, file: backup},
+		if c.record(o, request{method: "POST", path: restorePath, token: c.cfg.Root, file: backup},
 			c.anyNode()).outcome == history.Applied {
 			return true
 		}

@@ -15,8 +15,9 @@ const sealKeyInterval = 5 * time.Second
 // rotateSealKeys rotates the seal key until ctx ends, so that faults and restores meet rotations.
 func (c *client) rotateSealKeys(ctx context.Context) {
 	o := history.Operation{Client: c.index, Kind: history.RotateSealKey}
+	body := map[string]any{"ignore_archive": true} // so that rotations meet the outages of the archive
 	for task.Sleep(ctx, sealKeyInterval); ctx.Err() == nil; task.Sleep(ctx, sealKeyInterval) {
-		c.record(o, request{method: "POST", path: "sys/grove/rotate-seal-key", token: c.cfg.Root}, c.anyNode())
+		c.record(o, request{method: "POST", path: "sys/grove/rotate-seal-key", token: c.cfg.Root, body: body}, c.anyNode())
 	}
 }
 

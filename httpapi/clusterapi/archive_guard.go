@@ -1,0 +1,111 @@
+package clusterapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// If all nodes are lost, an ordinary write that the archive lacks costs only itself. A change of the keys
+// costs the whole archive once the operator has discarded the old ones, and a lost restore brings back the
+// state that it has replaced. These requests therefore need a working archive before their effect, and
+// succeed only when the archive has that effect.
+
+// ignoreArchive is the field with which an operator accepts the risk.
+const ignoreArchive = "ignore_archive"
+
+// effectWait leaves time for the base snapshot that follows a restore.
+const effectWait = 30 * time.Second
+
+// archiveRisk is the consequence of an archive that lacks the effect of a request.
+type archiveRisk string
+
+const (
+	riskOfKeys    archiveRisk = "after the loss of all nodes, only the old keys would open the archive"
+	riskOfRestore archiveRisk = "the loss of all nodes would undo the restore"
+)
+
+// refusal is the error of a request that has had no effect. Only the log has the cause, because it can
+// name the store, and the steps of a rekey have no token.
+func (risk archiveRisk) refusal(rq *request.Context, cause error) error {
+	rq.Node.Log.Warn("refused a request that the archive cannot record", "error", cause)
+	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive: %s. "+
+		"See `grove operator archive status` and try again, or accept that with -ignore-archive (%s)", risk, ignoreArchive)
+}
+
+// flushArchive does nothing unless the cluster writes an archive.
+func flushArchive(rq *request.Context, timeout time.Duration) error {
+	if rq.Node.Archive == nil || !rq.Node.Archives() || !rq.Node.IsPrimary() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, timeout)
+	defer cancel()
+	return rq.Node.Archive.FlushArchive(ctx)
+}
+
+// requireArchive refuses a request before its effect unless the archive is current.
+func requireArchive(rq *request.Context, risk archiveRisk) error {
+	if rq.Fields.Boolean(ignoreArchive) {
+		return nil
+	}
+	if err := flushArchive(rq, flushWait); err != nil {
+		return risk.refusal(rq, err)
+	}
+	return nil
+}
+
+// requireArchiveForKeys is requireArchive for a change of the keys. It also refuses at a demoted cluster
+// without a successor: the archive depends on that cluster's keys, but takes no new ones from it.
+func (a *API) requireArchiveForKeys(rq *request.Context) error {
+	if a.Archive == nil || rq.Node.IsPrimary() || rq.Fields.Boolean(ignoreArchive) {
+		return requireArchive(rq, riskOfKeys)
+	}
+	var own string
+	rq.Node.Store.View(func(m *fsm.Machine) { own = m.ClusterIdentity().ClusterID })
+	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err != nil || st.Primary == "" || st.Primary == own {
+		return riskOfKeys.refusal(rq, errors.Join(errors.New("no other cluster is known to be the primary"), err))
+	}
+	rq.Advise("this cluster is a standby, so its new keys open the archive only after its promotion: " +
+		"keep the keys of the primary")
+	return nil
+}
+
+// awaitArchive waits until the archive has the effect of a request. If the operator has accepted the risk,
+// a failure is only a warning.
+func awaitArchive(rq *request.Context, risk archiveRisk) error {
+	if !rq.Fields.Boolean(ignoreArchive) {
+		return flushArchive(rq, effectWait)
+	}
+	if err := flushArchive(rq, flushWait); err != nil {
+		risk.warn(rq, err)
+	}
+	return nil
+}
+
+func (risk archiveRisk) warn(rq *request.Context, cause error) {
+	rq.Node.Log.Warn("the archive lacks the effect of a request", "risk", risk, "error", cause)
+	tell := rq.Warn
+	if risk == riskOfKeys {
+		tell = rq.Advise // the responses of a rekey have no field for warnings
+	}
+	tell("THE ARCHIVE LACKS THIS CHANGE until `grove operator archive status` shows no lag: %s", risk)
+}
+
+// archiveStagedKeys returns when staged unseal keys open the archive. Otherwise it withdraws them.
+func (a *API) archiveStagedKeys(rq *request.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {
+	cause := awaitArchive(rq, riskOfKeys)
+	if cause == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), activationTimeout)
+	defer cancel()
+	if err := a.UnsealKeys.WithdrawUnsealKeys(ctx, replaces, next); err != nil {
+		return fsm.Errorf(fsm.OutcomeUnknown, "the rekey is unfinished, because the archive lacks the new keys: "+
+			"keep the old ones, and rekey again: %v", err)
+	}
+	return riskOfKeys.refusal(rq, cause)
+}
