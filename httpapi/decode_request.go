@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"mime"
 	"net/http"
 	"net/url"
@@ -62,6 +63,7 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 	}
 	switch {
 	case op == acl.Update && rt.Has(request.Streamed): // the handler reads the body
+		rq.Input.Data, err = readStreamedFields(rq.Input.HTTP, rt.Ops[op].Fields)
 	case op == acl.Update, op == acl.Patch:
 		err = p.readBody(rt)
 	case len(query) > 0:
@@ -71,6 +73,16 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 		return err
 	}
 	return checkConsistencyHeader(rq, rt)
+}
+
+// readStreamedFields takes the fields of an upload from its query. routeDryRun reads dry_run.
+func readStreamedFields(r *http.Request, fields engine.Fields) (map[string]any, error) {
+	query := queryOf(r)
+	maps.DeleteFunc(query, func(name string, _ []string) bool { return fields[name] == 0 || name == "dry_run" })
+	if len(query) == 0 {
+		return nil, nil
+	}
+	return field.ReadQuery(query)
 }
 
 // decodePath validates the path and the namespace, and sets the path that policies see.
