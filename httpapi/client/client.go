@@ -251,7 +251,9 @@ func (c *Client) call(ctx context.Context, rq request) (rs *Response, err error)
 			break
 		}
 		unknown = unknown || rq.writes && mayHaveApplied(err)
-		c.preferred.CompareAndSwap(int64(node), int64((node+1)%nodes))
+		if ctx.Err() != context.Canceled { // a caller that hangs up says nothing about the node
+			c.preferred.CompareAndSwap(int64(node), int64((node+1)%nodes))
+		}
 		if unknown && rq.key == "" {
 			break
 		}

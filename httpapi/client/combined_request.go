@@ -75,22 +75,26 @@ func appendJSONString(b []byte, text string) []byte {
 
 // partResponse is the answer to one part.
 type partResponse struct {
-	Status  int         `json:"status"`
-	Index   uint64      `json:"index"`
-	Headers http.Header `json:"headers"`
-	Body    struct {
+	Status   int         `json:"status"`
+	Index    uint64      `json:"index"`
+	Headers  http.Header `json:"headers"`
+	TooLarge bool        `json:"too_large"`
+	Body     struct {
 		Response
 		decision
 		Errors []string `json:"errors"`
 	} `json:"body"`
 }
 
-// result returns what attemptAlone would.
-func (p *partResponse) result(isBrief bool) (*Response, error) {
+// result returns what attemptAlone would, or errSendAlone.
+func (p *partResponse) result(of *call) (*Response, error) {
+	if p.TooLarge && (p.Status == http.StatusServiceUnavailable || of.isCheck) { // a repeated check is charged once
+		return nil, errSendAlone
+	}
 	if p.Status/100 == 2 {
 		rs := p.Body.Response
 		rs.Index, rs.Replayed = p.Index, p.Headers.Get("Idempotency-Replayed") == "true"
-		if isBrief {
+		if of.isBrief {
 			rs.brief = &p.Body.decision
 		}
 		return &rs, nil

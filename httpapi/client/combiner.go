@@ -20,7 +20,7 @@ const (
 	alonePause = time.Minute
 )
 
-// errSendAlone tells a call that its combined request has had no effect.
+// errSendAlone tells a call that only a single request can serve it, and that sending one is safe.
 var errSendAlone = errors.New("the combined request was refused")
 
 // combiner sends the concurrent calls for one node together. Its goroutines end with their requests, so
@@ -54,9 +54,9 @@ type group struct {
 
 // call is one part of a group.
 type call struct {
-	ctx     context.Context
-	part    []byte
-	isBrief bool
+	ctx              context.Context
+	part             []byte
+	isCheck, isBrief bool
 
 	response *Response
 	err      error
@@ -67,7 +67,7 @@ func (c *combiner) attempt(ctx context.Context, rq request) (*Response, error) {
 		defer c.finishAlone()
 		return c.client.attemptAlone(ctx, c.node, rq)
 	}
-	own := &call{ctx: ctx, part: rq.encodePart(), isBrief: rq.brief != ""}
+	own := &call{ctx: ctx, part: rq.encodePart(), isCheck: rq.path == authorizePath, isBrief: rq.brief != ""}
 	g := c.join(own)
 	select {
 	case <-g.done:
@@ -185,7 +185,7 @@ func (c *combiner) send(g *group) {
 	}
 	for i, call := range calls {
 		if call.err = err; err == nil {
-			call.response, call.err = responses[i].result(call.isBrief)
+			call.response, call.err = responses[i].result(call)
 		}
 	}
 }

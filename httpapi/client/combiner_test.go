@@ -110,6 +110,7 @@ func TestFailureOfACombinedRequestKeepsItsOutcome(t *testing.T) {
 		{"part without an effect", 200, `{"responses":[{"status":503,"body":{"errors":["no leader"]}}]}`, 0, false},
 		{"refused part", 200, `{"responses":[{"status":403,"body":{"errors":["permission denied"]}}]}`, 1, false},
 		{"part with an unknown outcome", 200, `{"responses":[{"status":500}]}`, 1, true},
+		{"write whose response did not fit", 200, `{"responses":[{"status":500,"too_large":true}]}`, 1, true},
 		{"proxy", 503, "", 1, true},
 		{"truncated", 200, `{"responses":[`, 1, true},
 		{"too few responses", 200, `{"responses":[]}`, 1, true},
@@ -150,6 +151,22 @@ func TestCombinedCheckReadsABriefAnswer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCheckWhoseResponseDoesNotFitGoesAloneAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &combiningNode{delay: time.Millisecond, combined: func() (*http.Response, error) {
+			return respond(200, `{"responses":[{"status":500,"too_large":true}]}`)
+		}}
+		c, start := n.client(t), time.Now()
+		var others sync.WaitGroup
+		others.Go(func() { createConcurrently(t, c, maxExchanges, "") })
+		synctest.Wait()
+		_, err := c.Allowed(t.Context(), "key", "read", "app/a")
+		if others.Wait(); err != nil || !slices.Equal(n.sizes, []int{0, 0, 1, 0}) || time.Since(start) != 3*n.delay {
+			t.Errorf("got %v and the requests %v in %v, want a single request without a pause", err, n.sizes, time.Since(start))
+		}
+	})
 }
 
 func TestCallThatEndsWhileItGathersIsNotSent(t *testing.T) {

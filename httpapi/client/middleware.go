@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -21,11 +22,13 @@ var wildcard = regexp.MustCompile(`^\{[\pL\d_]+(\.\.\.)?\}$`)
 
 // Require returns a handler that passes a request on to next only if its token has a capability on a path.
 // The token comes from the header X-Vault-Token or "Authorization: Bearer". The check is that of
-// AllowedFrom, with the address in RemoteAddr, and CallerOf tells next who has called.
+// AllowedFrom, with the address in RemoteAddr, and CallerOf tells next who has called. Rate limit
+// quotas tell the addresses apart only with Config.Gateway.
 //
 // A segment {name} of path stands for the wildcard of that name in the pattern of an http.ServeMux, and a
 // last segment {name...} may have slashes. Register the handler at the mux, or else it has no such values.
 // Require panics if path has any other brace, because the policies would not see that wildcard's value.
+// It also panics for a capability or a path that Grove would refuse in every check.
 //
 //	status  cause
 //	400     a wildcard is empty, or has a slash, a backslash, a dot segment or a control character
@@ -34,12 +37,10 @@ var wildcard = regexp.MustCompile(`^\{[\pL\d_]+(\.\.\.)?\}$`)
 //	429     its budget or rate is used up; Retry-After is passed on
 //	503     Grove has not decided
 func (c *Client) Require(capability, path string, next http.Handler) http.Handler {
-	segments := strings.Split(path, "/")
-	for _, segment := range segments {
-		if strings.ContainsAny(segment, "{}") && !wildcard.MatchString(segment) {
-			panic(fmt.Sprintf("grove: path %q: a wildcard must be a whole segment, such as {id}", path))
-		}
+	if err := checkRequirement(capability, path); err != nil {
+		panic(err)
 	}
+	segments := strings.Split(path, "/")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path, ok := expandPath(segments, r)
 		if !ok || len(path) > maxPath {
@@ -54,7 +55,9 @@ func (c *Client) Require(capability, path string, next http.Handler) http.Handle
 			}
 			http.Error(w, "too many requests", http.StatusTooManyRequests)
 		case err != nil:
-			cmp.Or(c.config.ErrorLog, log.Default()).Print(err)
+			if r.Context().Err() != context.Canceled {
+				cmp.Or(c.config.ErrorLog, log.Default()).Print(err)
+			}
 			http.Error(w, "the token cannot be checked: try again", http.StatusServiceUnavailable)
 		case caller == nil:
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -65,6 +68,21 @@ func (c *Client) Require(capability, path string, next http.Handler) http.Handle
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
 		}
 	})
+}
+
+func checkRequirement(capability, path string) error {
+	if known := []string{"create", "read", "update", "patch", "delete", "list", "sudo"}; !slices.Contains(known, capability) {
+		return fmt.Errorf("grove: capability %q: want one of %v", capability, known)
+	}
+	for segment := range strings.SplitSeq(strings.TrimSuffix(path, "/"), "/") {
+		switch {
+		case segment == "" || segment == "." || segment == "..":
+			return fmt.Errorf("grove: path %q has an empty segment or a dot segment: want one such as app/shop/{id}", path)
+		case strings.ContainsAny(segment, "{}") && !wildcard.MatchString(segment):
+			return fmt.Errorf("grove: path %q: a wildcard must be a whole segment, such as {id}", path)
+		}
+	}
+	return nil
 }
 
 type callerKey struct{}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -77,16 +78,44 @@ func TestRequire(t *testing.T) {
 	}
 }
 
-func TestRequireRefusesAWildcardWithinASegment(t *testing.T) {
+func TestRequireRefusesAnInvalidRequirement(t *testing.T) {
 	c := newClient(t, Config{Addresses: []string{"http://node"}})
-	for _, path := range []string{"app/order-{id}", "app/{id}.json", "app/{a}{b}", "app/{}", "app/id}"} {
+	for _, requirement := range []string{
+		"read app/order-{id}", "read app/{id}.json", "read app/{a}{b}", "read app/{}", "read app/id}",
+		"Read app/a", "read /app/a", "read app/../a", "read ",
+	} {
+		capability, path, _ := strings.Cut(requirement, " ")
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s: got a handler, want a panic", path)
+					t.Errorf("%s: got a handler, want a panic", requirement)
 				}
 			}()
-			c.Require("read", path, http.NotFoundHandler())
+			c.Require(capability, path, http.NotFoundHandler())
 		}()
+	}
+}
+
+func TestCallerThatHangsUpIsNoFailureOfTheNode(t *testing.T) {
+	ctx, hangUp := context.WithCancel(t.Context())
+	var logged strings.Builder
+	var hosts []string
+	c := newClient(t, Config{
+		Addresses: []string{"http://first", "http://second"}, ErrorLog: log.New(&logged, "", 0),
+		Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			hosts = append(hosts, r.Host)
+			if hangUp(); r.Context().Err() != nil {
+				return nil, r.Context().Err()
+			}
+			return decideByToken(r)
+		}),
+	})
+	for _, ctx := range []context.Context{ctx, t.Context()} {
+		r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
+		r.Header.Set("X-Vault-Token", "junk")
+		c.Require("read", "app/a", http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+	}
+	if !slices.Equal(hosts, []string{"first", "first"}) || logged.Len() > 0 {
+		t.Errorf("got requests to %v and the log %q, want two to the first node and no log", hosts, &logged)
 	}
 }

@@ -9,6 +9,7 @@ objects:
     fields:
       status: (integer) The HTTP status that the part would have had alone.
       index: (integer; optional) The log index of its write, as in the header `X-Grove-Index`.
+      too_large: (boolean; optional) It is true if the response did not fit, so that only a single request gets it.
       headers: (map of list of string; optional) Its further headers, such as `Retry-After`.
       body: (object; optional) Its body, with the result or the errors.
 routes:
@@ -24,7 +25,8 @@ routes:
         `revoke`, `revoke-self`, `revoke-accessor` and `revoke-orphan` below `auth/token/`. A check may
         have `brief`. With the value `decision`, its body has no envelope and only `allowed`. With `caller`, it
         also has a `token` with `accessor`, `display_name`, and if present `meta` and `entity_id`.
-    response: The status is 200 if the parts have run, so **check the status of each**.
+    response: The status is 200 if the parts have run, so **check the status of each**. A denied check
+      has status 200 too, so also read its `allowed`.
     plain:
       responses: (list of combined_response) The responses, in the order of the parts.
     errors:

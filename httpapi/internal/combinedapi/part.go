@@ -143,6 +143,9 @@ func (p *part) appendTo(b []byte) []byte {
 		b = append(append(b, `,"index":`...), index[0]...)
 		delete(p.header, "X-Grove-Index")
 	}
+	if p.dropsBody && p.status >= http.StatusInternalServerError {
+		b = append(b, `,"too_large":true`...)
+	}
 	if len(p.header) > 0 {
 		header, _ := json.Marshal(p.header) // texts cannot fail
 		b = append(append(b, `,"headers":`...), header...)
