@@ -10,7 +10,7 @@ import (
 )
 
 // TestAdmissionOfCombinedRequests: in every state of a token, a part has the status, the gate, the charge,
-// the rate and the audit records of the same request alone.
+// the rate and the audit records of the same request alone. So has a check that asks for a brief answer.
 func TestAdmissionOfCombinedRequests(t *testing.T) {
 	t.Parallel()
 	check := &routeRequest{
@@ -18,21 +18,25 @@ func TestAdmissionOfCombinedRequests(t *testing.T) {
 	}
 	forEachState(t, parseMatrix(routeMatrix), func(t *testing.T, s *matrixServer, _ string) {
 		alone, compared := s.Handler, 0
-		for _, r := range append([]*routeRequest{check}, s.routeRequests()...) {
-			if method, path, _ := strings.Cut(r.line, " "); client.CombinedMethod(path) != method {
-				continue
-			}
+		compare := func(r *routeRequest, brief string) {
 			want := s.observe(func() *apitest.Response { return s.send(r) })
 			got := s.observe(func() *apitest.Response {
-				s.Handler = combined.Handler(alone, nil)
+				s.Handler = combined.Handler{Next: alone, Brief: brief}
 				defer func() { s.Handler = alone }()
 				return s.send(r)
 			})
 			if got.outcome != want.outcome || got.gate != want.gate || got.response.Status != want.response.Status {
-				t.Errorf("%s: got %v at the gate %q with %d %.100q, want %v at %q with %d", r.line,
+				t.Errorf("%s, brief %q: got %v at the gate %q with %d %.100q, want %v at %q with %d", r.line, brief,
 					got.outcome, got.gate, got.response.Status, got.response.Raw, want.outcome, want.gate, want.response.Status)
 			}
-			compared++
+		}
+		compare(check, "decision")
+		compare(check, "caller")
+		for _, r := range append([]*routeRequest{check}, s.routeRequests()...) {
+			if method, path, _ := strings.Cut(r.line, " "); client.CombinedMethod(path) == method {
+				compare(r, "")
+				compared++
+			}
 		}
 		if compared != 14 {
 			t.Errorf("compared %d routes, want all 14 that can be combined", compared)

@@ -4,12 +4,14 @@ package combined
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +20,9 @@ import (
 
 // Path is the route of combined requests.
 const Path = "/v1/sys/grove/requests"
+
+// SharedHeader marks the response to one of several parts. This package sets it, not the server.
+const SharedHeader = "X-Test-Shared"
 
 // maxBody leaves the tests of large bodies to single requests.
 const maxBody = 32 << 10
@@ -29,47 +34,43 @@ func Takes(r *http.Request) bool {
 		!strings.Contains(r.Header.Get("Content-Type"), "form")
 }
 
-// Transport sends the requests that Takes accepts as parts, if Choose agrees.
-type Transport struct {
-	Next   http.RoundTripper
-	Choose func() bool // nil: all
+// Part is one operation of a combined request.
+type Part struct {
+	Path  string          `json:"path"`
+	Token string          `json:"token"`
+	Key   string          `json:"idempotency_key,omitempty"`
+	Brief string          `json:"brief,omitempty"`
+	Body  json.RawMessage `json:"body,omitempty"`
 }
 
-// RoundTrip implements http.RoundTripper.
-func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !Takes(r) || t.Choose != nil && !t.Choose() {
-		return t.Next.RoundTrip(r)
+// Handler passes each request that Takes accepts to Next as a part.
+type Handler struct {
+	Next       http.Handler
+	Brief      string // the short answer that the part asks for; "": the full one
+	Neighbours []Part // stand before and after the part; their responses are dropped
+}
+
+// ServeHTTP implements http.Handler.
+func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !Takes(r) {
+		h.Next.ServeHTTP(w, r)
+		return
 	}
-	whole, err := wrap(r)
+	part, err := partOf(r)
 	if err != nil {
-		return nil, err
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
 	}
-	rs, err := t.Next.RoundTrip(whole)
-	if err != nil || rs.StatusCode != http.StatusOK {
-		return rs, err
+	part.Brief = h.Brief
+	responses, err := exchange(r.Context(), local{h.Next}, r, slices.Concat(h.Neighbours, []Part{part}, h.Neighbours))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
 	}
-	return rs, unwrap(rs)
-}
-
-// CloseIdleConnections serves http.Client.
-func (t Transport) CloseIdleConnections() { (&http.Client{Transport: t.Next}).CloseIdleConnections() }
-
-// Handler is Transport for a handler in the same process.
-func Handler(next http.Handler, choose func() bool) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !Takes(r) || choose != nil && !choose() {
-			next.ServeHTTP(w, r)
-			return
-		}
-		rs, err := Transport{Next: local{next}}.RoundTrip(r)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadGateway)
-			return
-		}
-		maps.Copy(w.Header(), rs.Header)
-		w.WriteHeader(rs.StatusCode)
-		io.Copy(w, rs.Body)
-	})
+	rs := responses[len(h.Neighbours)]
+	maps.Copy(w.Header(), rs.Header)
+	w.WriteHeader(rs.StatusCode)
+	io.Copy(w, rs.Body)
 }
 
 type local struct{ http.Handler }
@@ -80,56 +81,73 @@ func (l local) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func wrap(r *http.Request) (*http.Request, error) {
-	part := struct {
-		Path  string          `json:"path"`
-		Token string          `json:"token"`
-		Key   string          `json:"idempotency_key,omitempty"`
-		Body  json.RawMessage `json:"body,omitempty"`
-	}{Path: strings.TrimPrefix(r.URL.Path, "/v1/"), Token: r.Header.Get("X-Vault-Token"), Key: r.Header.Get("Idempotency-Key")}
+func partOf(r *http.Request) (part Part, err error) {
+	part.Path = strings.TrimPrefix(r.URL.Path, "/v1/")
+	part.Token, part.Key = r.Header.Get("X-Vault-Token"), r.Header.Get("Idempotency-Key")
 	if r.Body != nil && r.Method != http.MethodGet {
-		var err error
-		if part.Body, err = io.ReadAll(r.Body); err != nil {
-			return nil, err
-		}
+		part.Body, err = io.ReadAll(r.Body)
 	}
-	text, err := json.Marshal(part)
+	return part, err
+}
+
+// exchange sends parts once, with the addresses and headers of r, and returns a response for each.
+// The token of r stays in the header, where it must give the parts no rights.
+func exchange(ctx context.Context, next http.RoundTripper, r *http.Request, parts []Part) ([]*http.Response, error) {
+	text, err := json.Marshal(map[string][]Part{"requests": parts})
 	if err != nil {
 		return nil, err
 	}
-	text = fmt.Appendf(nil, `{"requests":[%s]}`, text)
-	whole := r.Clone(r.Context())
+	whole := r.Clone(ctx)
 	whole.Method, whole.URL.Path, whole.URL.RawPath = http.MethodPost, Path, ""
 	whole.Body, whole.GetBody, whole.ContentLength = io.NopCloser(bytes.NewReader(text)), nil, int64(len(text))
 	whole.Header.Del("Idempotency-Key")
-	return whole, nil
+	rs, err := next.RoundTrip(whole)
+	if err != nil {
+		return nil, err
+	}
+	defer rs.Body.Close()
+	return splitResponse(rs, len(parts))
 }
 
-func unwrap(rs *http.Response) error {
-	defer rs.Body.Close()
-	var whole struct {
-		Responses []struct {
-			Status  int
-			Index   uint64
-			Headers http.Header
-			Body    json.RawMessage
+type partResponse struct {
+	Status  int
+	Index   uint64
+	Headers http.Header
+	Body    json.RawMessage
+}
+
+// splitResponse returns the responses to n parts. A refusal of the whole request holds for each.
+func splitResponse(rs *http.Response, n int) (responses []*http.Response, err error) {
+	text, err := io.ReadAll(rs.Body)
+	if err != nil {
+		return nil, err
+	}
+	var whole struct{ Responses []partResponse }
+	if rs.StatusCode != http.StatusOK {
+		whole.Responses = slices.Repeat([]partResponse{{Status: rs.StatusCode, Body: bytes.TrimSpace(text)}}, n)
+	} else if err := json.Unmarshal(text, &whole); err != nil {
+		return nil, err
+	}
+	if len(whole.Responses) != n {
+		return nil, fmt.Errorf("got %d responses to %d parts", len(whole.Responses), n)
+	}
+	for _, part := range whole.Responses {
+		header, body := rs.Header.Clone(), string(part.Body)
+		if maps.Copy(header, part.Headers); part.Index != 0 {
+			index := []string{strconv.FormatUint(part.Index, 10)}
+			header["X-Vault-Index"], header["X-Grove-Index"] = index, index
 		}
+		if body != "" {
+			body += "\n"
+		}
+		header.Del("Content-Length")
+		if n > 1 && rs.StatusCode == http.StatusOK {
+			header.Set(SharedHeader, "true")
+		}
+		responses = append(responses, &http.Response{
+			StatusCode: part.Status, Header: header,
+			Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body)),
+		})
 	}
-	if err := json.NewDecoder(rs.Body).Decode(&whole); err != nil {
-		return err
-	}
-	if len(whole.Responses) != 1 {
-		return fmt.Errorf("got %d responses to one part", len(whole.Responses))
-	}
-	part := whole.Responses[0]
-	if maps.Copy(rs.Header, part.Headers); part.Index != 0 {
-		index := []string{strconv.FormatUint(part.Index, 10)}
-		rs.Header["X-Vault-Index"], rs.Header["X-Grove-Index"] = index, index
-	}
-	if len(part.Body) > 0 {
-		part.Body = append(part.Body, '\n')
-	}
-	rs.Header.Del("Content-Length")
-	rs.StatusCode, rs.Body, rs.ContentLength = part.Status, io.NopCloser(bytes.NewReader(part.Body)), int64(len(part.Body))
-	return nil
+	return responses, nil
 }

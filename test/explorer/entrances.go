@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -39,8 +40,8 @@ var entrances = []entrance{
 		return w.send(page.with("Cookie", "grove_session="+session).from(a.outside)).contains(secretValue)
 	}},
 	{"check", applicationRights, func(w *world, token string, a access) bool {
-		query := "?charge=true&capability=read&path=" + pathFor(a.needs) + "&client_address=" + address(a.outside)
-		return w.send(get("sys/grove/authorize" + query).as(token)).ok()
+		c := w.readCheck(object{"path": pathFor(a.needs), "charge": true, "client_address": address(a.outside)})
+		return w.send(c.as(token)).allowed()
 	}},
 	{"gateway", applicationRights, func(w *world, token string, a access) bool {
 		headers := []string{
@@ -58,6 +59,22 @@ var entrances = []entrance{
 		return w.send(get("sys/grove/events?follow=false&last=1").as(token).from(a.outside)).ok()
 	}},
 }
+
+// readCheck returns a check of the capability read. Only its POST form can be part of a combined request.
+func (w *world) readCheck(parameters object) call {
+	parameters["capability"] = "read"
+	if w.combines() {
+		return post("sys/grove/authorize", parameters)
+	}
+	query := url.Values{}
+	for name, value := range parameters {
+		query.Set(name, fmt.Sprint(value))
+	}
+	return get("sys/grove/authorize?" + query.Encode())
+}
+
+// allowed reports whether a check has admitted its token. The POST form denies with status 200.
+func (r *reply) allowed() bool { return r.ok() && !r.contains(`"allowed":false`) }
 
 func secretFor(r rights) string {
 	if r.has(useProdSecrets) {

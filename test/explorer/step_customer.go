@@ -119,8 +119,8 @@ func costStep(g *generator) step {
 		if why == admitted {
 			why = refuseIf(by.token.customer() != nil, beyondLimits)
 		}
-		r := w.sendAsStep(get(fmt.Sprint("sys/grove/authorize?capability=read&path=app/shop/1&cost=", cost)).as(by.value))
-		if w.judge("state a cost", by, why, r.ok()) {
+		r := w.sendAsStep(w.readCheck(object{"path": "app/shop/1", "cost": cost}).as(by.value))
+		if w.judge("state a cost", by, why, r.allowed()) {
 			for _, b := range by.token.budgets {
 				b.spent += cost
 			}

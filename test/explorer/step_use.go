@@ -31,8 +31,8 @@ func rateStep(g *generator) step {
 			if why == admitted && w.rates[holder] >= rateLimit {
 				why = overRate
 			}
-			r := w.send(get("sys/grove/authorize?cost=0&capability=read&path=" + meteredPath).as(by.value))
-			if !w.judge("ask under a rate limit", by, why, r.ok()) {
+			r := w.send(w.readCheck(object{"path": meteredPath, "cost": 0}).as(by.value))
+			if !w.judge("ask under a rate limit", by, why, r.allowed()) {
 				break
 			}
 			w.rates[holder]++

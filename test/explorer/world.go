@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/test/combined"
 )
 
@@ -86,9 +87,23 @@ func (w *world) judge(what string, k *key, why reason, wasAdmitted bool) bool {
 	return wasAdmitted
 }
 
+// combines reports whether the present step uses combined requests.
+func (w *world) combines() bool { return w.stepNumber%2 == 1 }
+
+// neighbours surround a part. The model notices a part that gets their rights or their response.
+var neighbours = []combined.Part{{Path: "auth/token/lookup-self", Token: root}}
+
 // send passes the requests of every second step in combined requests, where they can be parts.
 func (w *world) send(c call) *reply {
-	r := serve(combined.Handler(w.node.http, func() bool { return w.stepNumber%2 == 1 }), c)
+	var h http.Handler = w.node.http
+	switch {
+	case !w.combines():
+	case slices.Contains(c.headers, apitest.WrapHeader): // neighbours would create wrapping tokens
+		h = combined.Handler{Next: h}
+	default:
+		h = combined.Handler{Next: h, Neighbours: neighbours}
+	}
+	r := serve(h, c)
 	if r.status >= http.StatusInternalServerError {
 		w.fail("the server fails", "%s: %d %s", c.path, r.status, r.body)
 	}

@@ -85,6 +85,23 @@ func TestPartsThatRaceSpendEachUseOnce(t *testing.T) {
 	}
 }
 
+func TestPartsThatRaceSpendEachUnitOfABudgetOnce(t *testing.T) {
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	for _, brief := range []string{"", "decision", "caller"} {
+		key := s.TokenWithPolicy(`path "app/a" { capabilities = ["read"] }`, obj{"budget_requests": 11})
+		// Five checks leave one unit, which the refused ones must not take.
+		for _, round := range []struct{ cost, want int }{{2, 5}, {1, 1}} {
+			body := obj{"path": "app/a", "capability": "read", "cost": round.cost}
+			check := obj{"path": "sys/grove/authorize", "token": key, "brief": brief, "body": body}
+			_, got := send(s, slices.Repeat([]obj{check}, client.MaxCombinedRequests))
+			if countOf(got, 200) != round.want || countOf(got, 429) != len(got)-round.want {
+				t.Errorf("brief %q, cost %d: got %v, want %d times 200 and otherwise 429", brief, round.cost, got, round.want)
+			}
+		}
+	}
+}
+
 func TestPartsSeeEarlierWritesOnALaggingReplica(t *testing.T) {
 	s := apitest.NewServer(t)
 	revoked := s.Token(obj{"policies": "default"})

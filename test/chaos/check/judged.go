@@ -46,6 +46,8 @@ const (
 	caseSerialOfIssuer     Case = "serial:   of them, roots of a rotation"
 	caseSerialAfterRestore Case = "serial:   of them, after a restore"
 	caseLeaderRefuses      Case = "port: requests that others served while the leader's cluster port refused them"
+	caseSharedUse          Case = "combined: uses of a limited token in a request of several parts"
+	caseSharedSpending     Case = "combined: requests to a budget in a request of several parts"
 	caseIdle               Case = "idle: phases long enough for the leader to quiesce"
 	caseFaultInIdle        Case = "idle: faults that began in such a phase"
 	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
@@ -65,6 +67,7 @@ var cases = []Case{
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
 	caseLeaderRefuses,
+	caseSharedUse, caseSharedSpending,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
 }
 

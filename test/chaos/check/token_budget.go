@@ -61,6 +61,9 @@ func (x *index) checkSpending(o *history.Operation, all []*history.Operation) []
 	if o.Request.Customer {
 		x.judged.add(caseCustomerBudget, o.Number)
 	}
+	if o.Answer.Shared {
+		x.judged.add(caseSharedSpending, o.Number)
+	}
 	var text string
 	switch {
 	case o.Outcome == history.Applied && least+cost > limit:

@@ -21,6 +21,9 @@ func useCounts(w *World) []Violation {
 		c := countUses(t, id)
 		found = append(found, c.served(t, id)...)
 		for _, o := range t.ops {
+			if o.Outcome == history.Applied && o.Kind == history.Use && o.Answer.Shared {
+				w.run.judged.add(caseSharedUse, o.Number)
+			}
 			if o.Outcome == history.Applied && (o.Kind == history.Use || o.Kind == history.Lookup) {
 				found = append(found, c.checkAnswer(t, id, o)...)
 			}

@@ -270,6 +270,8 @@ type Answer struct {
 	Serial   string        `json:"serial,omitempty"`   // of a new certificate
 	// Created is set if an IssueItem reports that the item did not exist before.
 	Created bool `json:"created,omitempty"`
+	// Shared is set if the operation was one of several parts of a combined request.
+	Shared bool `json:"shared,omitempty"`
 
 	Secret SecretAnswer `json:"secret,omitzero"`
 }

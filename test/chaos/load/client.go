@@ -52,6 +52,8 @@ func (c *client) randomRequest(s *poolToken) {
 		c.createChild(s, c.home)
 	case n == 28:
 		c.lockBriefly(s)
+	case n < 6 && s.uses > 0:
+		c.raceForUses(s, c.home)
 	case n < 50:
 		c.use(s, c.home)
 	case n < 56:
@@ -90,7 +92,7 @@ func (c *client) op(k history.Kind, s *poolToken) history.Operation {
 
 func (c *client) use(s *poolToken, node int) {
 	c.moveOnFailure(node,
-		c.record(c.op(history.Use, s), request{method: "POST", path: "auth/token/lookup-self", token: s.id}, node))
+		c.record(c.op(history.Use, s), request{method: "GET", path: "auth/token/lookup-self", token: s.id}, node))
 }
 
 func (c *client) lookup(s *poolToken, node int) {
@@ -154,6 +156,17 @@ func (c *client) createChild(s *poolToken, node int) {
 	case 2:
 		c.passGateway(child)
 	}
+}
+
+// raceForUses sends several uses of s to one node at once, so that some share a combined request.
+func (c *client) raceForUses(s *poolToken, node int) {
+	var running sync.WaitGroup
+	for range 4 {
+		running.Go(func() {
+			c.record(c.op(history.Use, s), request{method: "GET", path: "auth/token/lookup-self", token: s.id}, node)
+		})
+	}
+	running.Wait()
 }
 
 // create creates s and reports whether it succeeded.

@@ -40,7 +40,9 @@ func newTransport(nodes []target.Node, combine bool) *transport {
 				MaxIdleConnsPerHost: 64,
 			}
 		}
-		sender := combined.Transport{Next: t, Choose: func() bool { return combine && rand.IntN(3) == 0 }}
+		sender := &combined.Transport{
+			Next: t, Timeout: requestTimeout, Choose: func() bool { return combine && rand.IntN(3) == 0 },
+		}
 		w.clients = append(w.clients, &http.Client{Transport: sender, Timeout: requestTimeout})
 	}
 	return w
@@ -188,7 +190,9 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	if resp.StatusCode == http.StatusOK && !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json") {
 		return response{outcome: history.Applied, answer: history.Answer{Status: http.StatusOK}, raw: text}
 	}
-	return parseResponse(resp.StatusCode, text)
+	r := parseResponse(resp.StatusCode, text)
+	r.answer.Shared = resp.Header.Get(combined.SharedHeader) != ""
+	return r
 }
 
 // answered reports whether the server has applied or refused the request.

@@ -42,7 +42,7 @@ func TestOnce(t *testing.T) {
 	defer s.Close()
 	w := newTransport([]target.Node{{Name: "a", URL: s.URL}, {Name: "b", URL: "http://" + closedAddress(t, s.Listener.Addr().String())}}, false)
 	defer w.close()
-	a := request{method: "POST", path: "auth/token/lookup-self", token: "x", key: "k"}
+	a := request{method: "GET", path: "auth/token/lookup-self", token: "x", key: "k"}
 	if r := w.send(t.Context(), 0, a); r.outcome != history.Applied {
 		t.Fatalf("%+v", r)
 	}

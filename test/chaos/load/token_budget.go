@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/task"
@@ -41,7 +42,7 @@ func (c *client) spendBudgets(ctx context.Context) {
 			continue
 		}
 		for round, refusals := 0, 0; refusals < 3 && round < maxRounds && ctx.Err() == nil; round++ {
-			responses := c.onAllNodes(func() (history.Operation, request) { return c.spendingRequest(b) })
+			responses := c.spendOnAllNodes(b)
 			if slices.ContainsFunc(responses, func(r response) bool { return r.outcome == history.Refused }) {
 				refusals++
 			}
@@ -54,6 +55,18 @@ func (c *client) spendBudgets(ctx context.Context) {
 			c.moveOnFailure(c.home, c.record(c.budgetOp(history.ManageBudget, b, 0), a, c.home))
 		}
 	}
+}
+
+// spendOnAllNodes sends up to three requests to each node at once, so that some share a combined request.
+func (c *client) spendOnAllNodes(b *tokenBudget) []response {
+	responses := make([]response, len(c.cfg.Nodes)*(1+c.rand.IntN(3)))
+	var running sync.WaitGroup
+	for i := range responses {
+		o, a := c.spendingRequest(b)
+		running.Go(func() { responses[i] = c.record(o, a, i%len(c.cfg.Nodes)) })
+	}
+	running.Wait()
+	return responses
 }
 
 func (c *client) budgetOp(k history.Kind, b *tokenBudget, cost int32) history.Operation {
