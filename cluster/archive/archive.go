@@ -118,6 +118,9 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 // Create prepares an empty store for a writer. It refuses a store that ignores the condition of a write,
 // because two writers could then replace each other's objects.
 func Create(ctx context.Context, store Store, o Openers) error {
+	if err := store.Init(); err != nil {
+		return err
+	}
 	a := &Archive{store: store}
 	if err := a.publish(ctx, o.files()...); err != nil {
 		return err

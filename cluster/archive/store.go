@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ import (
 // Store holds the objects of one archive. Names are relative, with slashes. A Store is safe for
 // concurrent use.
 type Store interface {
+	// Init makes room for a new archive.
+	Init() error
 	// Create stores an object durably. The error wraps fs.ErrExist if the name is taken.
 	Create(ctx context.Context, name string, data []byte) error
 	// Upload stores a large object under a name that no other writer uses.
@@ -56,6 +59,8 @@ type bucketStore struct {
 	bucket *s3.Bucket
 	prefix string
 }
+
+func (bucketStore) Init() error { return nil }
 
 func (s bucketStore) Create(ctx context.Context, name string, data []byte) error {
 	return s.bucket.Create(ctx, s.prefix+name, data)
@@ -93,6 +98,18 @@ func (s bucketStore) Close()                 { s.bucket.Close() }
 // folderStore is a Store in a directory, which the nodes share.
 type folderStore string
 
+func (s folderStore) Init() error { return makeDir(s.URL(keyFolder)) }
+
+// checkMounted fails if the directory is no longer that of Init. Otherwise a writer would fill the empty
+// mount point of a lost file system, and a reader would take that for an archive without claims.
+func (s folderStore) checkMounted() error {
+	_, err := os.Stat(s.URL(keyFolder))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w at %s", ErrEmpty, s)
+	}
+	return err
+}
+
 func (s folderStore) Create(ctx context.Context, name string, data []byte) error {
 	return s.write(ctx, name, bytes.NewReader(data))
 }
@@ -118,7 +135,10 @@ func (s folderStore) Upload(ctx context.Context, name string, content *io.Sectio
 // write fills a temporary file, and links it to its name. Unlike a rename, a link replaces nothing.
 func (s folderStore) write(ctx context.Context, name string, content io.Reader) error {
 	dir := filepath.Dir(s.URL(name))
-	if err := errors.Join(ctx.Err(), makeDir(dir)); err != nil {
+	if err := cmp.Or(ctx.Err(), s.checkMounted()); err != nil {
+		return err
+	}
+	if err := makeDir(dir); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(dir, partialPattern) // mode 0600
@@ -154,13 +174,17 @@ func (s folderStore) Get(ctx context.Context, name string) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return os.ReadFile(s.URL(name))
+	data, err := os.ReadFile(s.URL(name))
+	if err != nil {
+		return nil, cmp.Or(s.checkMounted(), err)
+	}
+	return data, nil
 }
 
 func (s folderStore) List(_ context.Context, folder string) (names []string, err error) {
 	entries, err := os.ReadDir(s.URL(folder))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil, s.checkMounted()
 	}
 	for _, e := range entries {
 		names = append(names, e.Name())

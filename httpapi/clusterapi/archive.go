@@ -203,18 +203,20 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	}
 	warnOfArchiveKeys(rq)
 	if _, err = putArchive(rq, c); err == nil && !access.Location.IsZero() {
-		a.awaitFirstBase(rq)
+		err = a.awaitFirstBase(rq)
 	}
 	return nil, err
 }
 
 // awaitFirstBase shows the operator at once if the leader cannot use the location that this node could.
-func (a *API) awaitFirstBase(rq *request.Context) {
-	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
+func (a *API) awaitFirstBase(rq *request.Context) error {
+	ctx, cancel := context.WithTimeout(rq.Ctx, effectWait)
 	defer cancel()
 	if err := a.Archive.FlushArchive(ctx); err != nil {
-		rq.Warn("the archive is enabled but not complete yet, so watch `grove operator archive status`: %v", err)
+		return errNotArchived(rq, err, "the location is stored",
+			"the leader keeps trying, and the archive cannot be restored until the status shows no lag")
 	}
+	return nil
 }
 
 func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -95,7 +96,24 @@ func (risk archiveRisk) warn(rq *request.Context, cause error) {
 	tell("THE ARCHIVE LACKS THIS CHANGE until `grove operator archive status` shows no lag: %s", risk)
 }
 
-// archiveStagedKeys returns when staged unseal keys open the archive. Otherwise it withdraws them.
+// errNotArchived reports an effect that the archive lacks. Clients would repeat the request after a status of
+// 500, and show only the answer to the repeat.
+func errNotArchived(rq *request.Context, cause error, effect, remedy string) error {
+	rq.Node.Log.Warn("the archive lacks the effect of a request", "effect", effect, "error", cause)
+	return apierror.New(http.StatusConflict, effect+", but not archived yet (see `grove operator archive status`): "+remedy)
+}
+
+// checkEscrowMayEnd refuses to end the keys that open the archive, if no new ones will open it.
+func checkEscrowMayEnd(rq *request.Context) error {
+	if !rq.Node.Archives() || presentKeys(rq).Escrow.IsZero() || rq.Fields.Boolean(ignoreArchive) {
+		return nil
+	}
+	return apierror.BadRequest("nothing was changed, because the cluster would be left without unseal keys that open "+
+		"its archive: rekey with a root token or with -init, or accept that with -ignore-archive (%s)", ignoreArchive)
+}
+
+// archiveStagedKeys returns when staged unseal keys, which nobody has received, open the archive. Otherwise
+// it withdraws them.
 func (a *API) archiveStagedKeys(rq *request.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {
 	cause := awaitArchive(rq, riskOfKeys)
 	if cause == nil {

@@ -179,7 +179,12 @@ func newNonce(rq *request.Context) (string, error) {
 	return nonce, random.Err
 }
 
-func (a *API) cancelRekey(*request.Context) (*wire.Response, error) {
+func (a *API) cancelRekey(rq *request.Context) (*wire.Response, error) {
+	if at := a.rekey.attempt; at != nil && at.verificationNonce != "" &&
+		slices.Equal(presentKeys(rq).Next.Fingerprints, at.next.Fingerprints) {
+		return nil, apierror.BadRequest("the new keys are verified, and valid already: send the last one again to " +
+			"finish the rekey. To end them, then rekey once more and rotate the seal key")
+	}
 	a.rekey.attempt = nil
 	return nil, nil
 }
@@ -251,7 +256,13 @@ func (a *API) handOver(rq *request.Context, replaces fsm.JoinHash, next fsm.Unse
 	if rq.Input.WrapTTL > 0 {
 		return errWrappedKeys
 	}
-	lagging, err := a.stageKeys(rq, replaces, next)
+	if err := a.requireArchiveForKeys(rq); err != nil {
+		return err
+	}
+	lagging, err := a.UnsealKeys.StageUnsealKeys(rq.Ctx, replaces, next)
+	if err == nil {
+		err = a.archiveStagedKeys(rq, replaces, next)
+	}
 	if err != nil {
 		return err
 	}
@@ -260,17 +271,20 @@ func (a *API) handOver(rq *request.Context, replaces fsm.JoinHash, next fsm.Unse
 	return nil
 }
 
-// stageKeys lets the new keys unseal the nodes and open the archive, besides the present ones. It returns
-// the members that have not confirmed it.
-func (a *API) stageKeys(rq *request.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
-	if err := a.requireArchiveForKeys(rq); err != nil {
-		return nil, err
+// archiveVerifiedKeys lets the new keys open the archive before the present ones end. After a failure they
+// stay staged, because people hold them and the store may have taken their key file.
+func (a *API) archiveVerifiedKeys(rq *request.Context, at *rekeyAttempt) error {
+	if err := a.requireArchiveForKeys(rq); err != nil || !rq.Node.Archives() {
+		return err
 	}
-	lagging, err := a.UnsealKeys.StageUnsealKeys(rq.Ctx, replaces, next)
-	if err != nil {
-		return nil, err
+	if _, err := a.UnsealKeys.StageUnsealKeys(rq.Ctx, at.replaces, at.next); err != nil {
+		return err
 	}
-	return lagging, a.archiveStagedKeys(rq, replaces, next)
+	if err := awaitArchive(rq, riskOfKeys); err != nil {
+		return errNotArchived(rq, err, "the new keys are valid besides the old ones",
+			"keep both sets, and send the last key again to finish the rekey, which can no longer be canceled")
+	}
+	return nil
 }
 
 // activateAfterResponse ends the present keys once the client has the staged ones.
@@ -352,10 +366,8 @@ func (a *API) verifyRekey(rq *request.Context) (*wire.Response, error) {
 		return &wire.Response{PlainBody: status}, nil
 	}
 	if presentKeys(rq).Applicant != at.next.Applicant { // an earlier request may have had an unknown outcome
-		if rq.Node.Archives() {
-			if _, err := a.stageKeys(rq, at.replaces, at.next); err != nil {
-				return nil, err
-			}
+		if err := a.archiveVerifiedKeys(rq, at); err != nil {
+			return nil, err
 		}
 		lagging, err := a.UnsealKeys.ActivateUnsealKeys(rq.Ctx, at.replaces, at.next)
 		if err != nil {

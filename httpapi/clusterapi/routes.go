@@ -67,7 +67,7 @@ func (a *API) nodeRoutes() []request.Route {
 		{Path: "sys/grove/unseal-keys", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(unsealKeyFields, a.replaceUnsealKeys, refuseKeyReplay).
 				Needs(unsealKeyFeature),
-			acl.Delete: request.Write(nil, a.deleteUnsealKeys).Needs(unsealKeyFeature),
+			acl.Delete: request.Write(removeKeyFields, a.deleteUnsealKeys).Needs(unsealKeyFeature),
 		}},
 		{Path: "sys/grove/rotate-ca", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(a.readCA),

@@ -49,8 +49,8 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if err := awaitArchive(rq, riskOfKeys); err != nil {
-		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but not archived. If you keep the seal "+
-			"key, save the new one, and keep the old one until `grove operator archive status` shows no lag: %v", err)
+		return nil, errNotArchived(rq, err, "the seal key is rotated",
+			"if you keep the seal key, save the new one, and keep the old one too")
 	}
 	st, err := a.Seals.SealStatus(rq.Ctx)
 	if err != nil {

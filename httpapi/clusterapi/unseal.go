@@ -79,13 +79,14 @@ const restoredKeysWarning = "the secrets of a restored snapshot cannot be read y
 
 var (
 	unsealFields = engine.Fields{
-		"key": engine.Text, "reset": engine.Boolean, "migrate": engine.Boolean,
+		"key": engine.Text, "reset": engine.Boolean, "migrate": engine.Boolean, ignoreArchive: engine.Boolean,
 		"confirm_peers": engine.Text, // only a sealed node reads it
 	}
 	unsealKeyFields = engine.Fields{
 		"secret_shares": engine.Integer, "secret_threshold": engine.Integer, "pgp_keys": engine.Strings,
 		"lost_keys": engine.Boolean, "discard_unfinished": engine.Boolean, ignoreArchive: engine.Boolean,
 	}
+	removeKeyFields = engine.Fields{ignoreArchive: engine.Boolean}
 
 	errSealNeedsRoot = apierror.New(http.StatusForbidden, "the unseal keys are the seal of this cluster: "+
 		"replace them with `grove operator rekey -init` and the present keys, or with a root token and -lost-keys")
@@ -122,7 +123,11 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := a.submitUnsealKey(rq, key, a.UnsealKeys.MigrateWithKey); err != nil {
 			return nil, err
 		}
-	case !st.Initialized || admission.Restored || admission.RekeyUnfinished:
+	case st.Initialized && (admission.Restored || admission.RekeyUnfinished):
+		if err := a.submitReplacingKey(rq, key, admission); err != nil {
+			return nil, err
+		}
+	case !st.Initialized:
 		if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
 			return nil, err
 		}
@@ -131,6 +136,26 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 			"to get keys that open its snapshots")
 	}
 	return a.sealStatus(rq)
+}
+
+// submitReplacingKey takes a key of a restored snapshot or of an unfinished rekey. With the last one, that
+// set replaces the keys of the cluster.
+func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
+	if st.Restored && st.Progress+1 >= st.Threshold {
+		if err := a.requireArchiveForKeys(rq); err != nil {
+			return err
+		}
+	}
+	if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
+		return err
+	}
+	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
+		return nil
+	}
+	if err := awaitArchive(rq, riskOfKeys); err != nil {
+		return errNotArchived(rq, err, "these keys are now those of the cluster", "keep its earlier keys too")
+	}
+	return nil
 }
 
 // submitUnsealKey charges the client's rate for each key that fails.
@@ -280,6 +305,9 @@ func (a *API) putUnsealKeys(rq *request.Context, next fsm.UnsealKeys, sealing bo
 	case sealing:
 		return a.handOver(rq, present.Applicant, next)
 	case next.Escrow.IsZero() || a.UnsealKeys == nil: // no snapshot will depend on these keys
+		if err := checkEscrowMayEnd(rq); err != nil {
+			return err
+		}
 		_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: next})
 		return err
 	}
@@ -304,7 +332,8 @@ func refuseKeyReplay(_ *request.Context, _ *fsm.Result, err error) (*wire.Respon
 		return nil, err
 	}
 	return nil, apierror.New(http.StatusConflict,
-		"the unseal keys were replaced, and cannot be shown again: replace them once more, with a new Idempotency-Key")
+		"the unseal keys of that request cannot be shown again: keep the old ones, and "+
+			"replace them once more, with a new Idempotency-Key")
 }
 
 func (a *API) deleteUnsealKeys(rq *request.Context) (*wire.Response, error) {
@@ -318,6 +347,9 @@ func (a *API) deleteUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if a.sealedByKeys(rq) {
 		return nil, apierror.BadRequest("the unseal keys are the seal of this cluster: " +
 			"remove that seal from all nodes first")
+	}
+	if err := checkEscrowMayEnd(rq); err != nil {
+		return nil, err
 	}
 	_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller()})
 	return nil, err

@@ -1,11 +1,21 @@
 package e2e
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/tokengrove/grove/test/s3test"
 )
+
+// startVerification returns the new key of a rekey, and the command that finishes it.
+func (c *cluster) startVerification(key string) (next string, command []string) {
+	nonce := c.write("sys/rekey/init", map[string]any{"secret_shares": 1, "require_verification": true}).Text("nonce")
+	issued := c.write("sys/rekey/update", map[string]any{"nonce": nonce, "key": key})
+	next = issued.Body["keys"].([]any)[0].(string)
+	return next, []string{"operator", "rekey", "-verify", "-nonce=" + issued.Text("verification_nonce"), next}
+}
 
 // A script that looks only at exit codes must hold keys that open the archive when all nodes are lost.
 func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
@@ -18,10 +28,7 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	later := c.create(nd, c.Root, nil)
 	c.awaitShipped()
 	sealKey := dataField(c.expect(200, nd, "GET", "sys/grove/seal", c.Root, nil), "seal_key_id")
-	nonce := c.write("sys/rekey/init", map[string]any{"secret_shares": 1, "require_verification": true}).Text("nonce")
-	issued := c.write("sys/rekey/update", map[string]any{"nonce": nonce, "key": keys[0]})
-	next := issued.Body["keys"].([]any)[0].(string)
-	verify := []string{"operator", "rekey", "-verify", "-nonce=" + issued.Text("verification_nonce"), next}
+	next, verify := c.startVerification(keys[0])
 
 	store.Down.Store(true)
 	for _, command := range [][]string{
@@ -51,14 +58,20 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=3")
+	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 
 	// Only the effect of a command adds an object to these folders.
 	store.RefusedUploads.Store(new("/key/"))
 	c.wantOutput(nd, 2, "nothing was changed", "operator", "rekey", "-key-shares=5")
-	c.wantSealStatus(nd, map[string]any{"n": 3.0, "warnings": nil})
+	c.wantSealStatus(nd, map[string]any{"n": 1.0, "warnings": nil})
+	_, verify := c.startVerification(keys[0])
+	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
+	c.wantOutput(nd, 2, "valid already", "operator", "rekey", "-cancel")
+	store.RefusedUploads.Store(nil)
+	c.wantOutput(nd, 0, "successful", verify...)
+	store.RefusedUploads.Store(new("/key/"))
 	c.wantOutput(nd, 2, "the seal key is rotated, but", "operator", "rotate-seal-key")
 	store.RefusedUploads.Store(new("/base/"))
 	c.wantOutput(nd, 2, "The cluster is restored, but", "operator", "raft", "snapshot", "restore", backup)
@@ -66,4 +79,42 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	store.RefusedUploads.Store(nil)
 	c.awaitShipped()
 	c.wantOutput(nd, 0, "", "operator", "archive", "drill")
+
+	store.RefusedUploads.Store(new("/base/"))
+	moved := s3Archive(store, map[string]any{})
+	moved["path_prefix"] = "other"
+	c.expect(409, nd, "POST", archiveRoutes+"config", c.Root, moved)
+}
+
+func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c, other := start(t, 1), start(t, 1)
+	nd, folder, backup := c.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
+	c.wantOutput(nd, 0, "", "operator", "rekey")
+	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	c.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["update", "sudo"] }`})
+	admin := c.create(nd, c.Root, map[string]any{"policies": []string{"admin"}})
+	c.expect(400, nd, "POST", "sys/grove/unseal-keys", admin, map[string]any{"secret_shares": 1})
+	c.wantOutput(nd, 2, "without unseal keys that open its archive", "operator", "rekey", "-remove")
+
+	key := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	c.Root = other.Root
+
+	// A lost file system leaves an empty mount point.
+	if err := errors.Join(os.Rename(folder, folder+".away"), os.MkdirAll(folder, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", key)
+	if err := errors.Join(os.RemoveAll(folder), os.Rename(folder+".away", folder)); err != nil {
+		t.Fatal(err)
+	}
+	c.wantOutput(nd, 0, "", "operator", "unseal", key)
+	c.Kill()
+	heir := start(t, 1)
+	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
+	heir.write(standbyRoutes+"promote", nil)
+	heir.wantValid(other.Root)
 }

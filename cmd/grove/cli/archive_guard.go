@@ -1,13 +1,17 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"net/url"
+
+	"github.com/spf13/cobra"
+)
 
 // ignoreArchiveFlag is a flag of the commands that succeed only when the archive has their effect.
 type ignoreArchiveFlag bool
 
 func (f *ignoreArchiveFlag) register(c *cobra.Command) {
 	c.Flags().BoolVar((*bool)(f), "ignore-archive", false,
-		"go on if the archive cannot record this change, which the loss of all nodes would then undo")
+		"go on although the archive would lack this change, or would not open with the new keys")
 }
 
 // addTo returns body. It omits the default, because other servers do not know the field.
@@ -16,4 +20,12 @@ func (f ignoreArchiveFlag) addTo(body map[string]any) map[string]any {
 		body["ignore_archive"] = true
 	}
 	return body
+}
+
+// query is addTo for a request whose fields are in its query.
+func (f ignoreArchiveFlag) query() url.Values {
+	if !f {
+		return nil
+	}
+	return url.Values{"ignore_archive": {"true"}}
 }

@@ -77,7 +77,7 @@ func (f *rekeyFlags) runRekey(s *session, args []string) error {
 		return errors.New("-remove, -lost-keys and -discard-unfinished act in one step: " +
 			"omit KEY and the flags of an attempt")
 	case f.remove:
-		return s.removeUnsealKeys()
+		return f.removeKeys(s)
 	case isStep, !f.lostKeys && !hasShares && !hasThreshold && f.joinsAttempt(s):
 		return f.runStep(s, args)
 	}
@@ -249,9 +249,10 @@ func (s *session) awaitNewKeys() {
 	_, _ = s.client.Preparatory().Call(s.ctx, http.MethodGet, "sys/seal-status", nil, nil)
 }
 
-func (s *session) removeUnsealKeys() error {
+func (f *rekeyFlags) removeKeys(s *session) error {
 	_, err := s.do(request{
 		action: "removing the unseal keys", method: http.MethodDelete, path: "sys/grove/unseal-keys",
+		query: f.ignoreArchive.query(),
 	})
 	if err != nil {
 		return err

@@ -74,6 +74,7 @@ func explainKeys(threshold int, sealing bool) string {
 func newOperatorUnseal(env *process.Env) *cobra.Command {
 	var reset, migrate bool
 	var peers string
+	var ignoreArchive ignoreArchiveFlag
 	c := clientCommand(env, "unseal [KEY]",
 		"Give an unseal key to a node that is sealed or waits to join, or to open a restored snapshot",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
@@ -91,7 +92,7 @@ func newOperatorUnseal(env *process.Env) *cobra.Command {
 			if peers != "" {
 				body["confirm_peers"] = peers
 			}
-			if _, err := s.put("unsealing", "sys/unseal", body); err != nil {
+			if _, err := s.put("unsealing", "sys/unseal", ignoreArchive.addTo(body)); err != nil {
 				return err
 			}
 			whole, rows, err := s.status()
@@ -105,6 +106,7 @@ func newOperatorUnseal(env *process.Env) *cobra.Command {
 		"After the restore of another cluster's snapshot, the keys of that cluster make its secrets readable. " +
 		"On other members, the command succeeds and changes nothing. " +
 		"Without KEY, it asks for the key; - reads it from standard input, and @file from a file."
+	ignoreArchive.register(c)
 	c.Flags().BoolVar(&reset, "reset", false, "discard the keys that the node has received")
 	c.Flags().StringVar(&peers, "confirm-peers", "",
 		"the SHA-256 of the raft/peers.json with which a sealed node is to recover its cluster")

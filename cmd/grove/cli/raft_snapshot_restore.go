@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -110,11 +109,7 @@ func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client
 		activity = "comparing"
 		return s.client.DryRunUpload(s.ctx, path, body, size)
 	}
-	var query url.Values
-	if f.ignoreArchive {
-		query = url.Values{"ignore_archive": {"true"}}
-	}
-	return s.client.Upload(s.ctx, path, query, body, size)
+	return s.client.Upload(s.ctx, path, f.ignoreArchive.query(), body, size)
 }
 
 var restoredTokenColumns = []column{

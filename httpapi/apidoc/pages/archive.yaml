@@ -26,6 +26,7 @@ routes:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
         The location of an archive with `has_standby` cannot change, and that of one that cannot be marked
         as abandoned needs `force`.
+      409: The location is stored, but the leader has not saved the first base yet.
 
   - route: GET sys/storage/raft/archive/config
     summary: Reads the location and the settings of the archive.

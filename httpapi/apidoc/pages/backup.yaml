@@ -131,6 +131,7 @@ routes:
     errors:
       400: A member is down, the leader's key service fails, or an upgrade is unfinished. Nothing
         was changed.
+      409: The key is rotated, but the archive lacks the rotation.
 
   - route: GET sys/grove/seal
     summary: Describes the seal key, and how each node stores it.
