@@ -110,6 +110,8 @@ var libraries = map[string][]string{
 	"github.com/xlab/treeprint": {"cmd"},
 	// Positions in JSON configurations.
 	"github.com/tailscale/hujson": {"cmd"},
+	// The source of encoding/json/v2, which reads the parts of a combined request in one pass.
+	"github.com/go-json-experiment/json": {"httpapi/internal/combinedapi"},
 	// Quantiles in bounded memory.
 	"github.com/HdrHistogram": {"cmd"},
 	// -format=yaml, label selectors, the prose of the reference.

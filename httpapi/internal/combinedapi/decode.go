@@ -1,13 +1,15 @@
 package combinedapi
 
 import (
-	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
@@ -18,11 +20,33 @@ import (
 
 // spec describes one part in the body.
 type spec struct {
-	Path  string          `json:"path"`
-	Token string          `json:"token"`
-	Body  json.RawMessage `json:"body"`
-	Key   string          `json:"idempotency_key"`
-	Brief request.Brief   `json:"brief"`
+	Path  string         `json:"path"`
+	Token string         `json:"token"`
+	Body  jsontext.Value `json:"body"`
+	Key   string         `json:"idempotency_key"`
+	Brief request.Brief  `json:"brief"`
+}
+
+// specList is a list whose decoding stops at the limit, because a small body can hold 20,000 empty parts.
+type specList []spec
+
+var errTooManyParts = errors.New("too many parts")
+
+func (l *specList) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	if start, err := d.ReadToken(); err != nil || start.Kind() != '[' {
+		return cmp.Or(err, errors.New("want a list"))
+	}
+	for d.PeekKind() != ']' {
+		if len(*l) == client.MaxCombinedRequests {
+			return errTooManyParts
+		}
+		*l = append(*l, spec{})
+		if err := json.UnmarshalDecode(d, &(*l)[len(*l)-1]); err != nil {
+			return err
+		}
+	}
+	_, err := d.ReadToken()
+	return err
 }
 
 const wantedForm = `want {"requests": [{"path": …, "token": …, "body": {…}, "idempotency_key": …}, …]}`
@@ -57,25 +81,22 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 		return nil, err
 	}
 	var body struct {
-		Requests []spec `json:"requests"`
+		Requests specList `json:"requests"`
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&body); err != nil {
+	// The bodies of the parts may have whatever that of a single request may.
+	err = json.Unmarshal(text, &body, json.RejectUnknownMembers(true),
+		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if errors.Is(err, errTooManyParts) || err == nil && len(body.Requests) == 0 {
+		return nil, apierror.BadRequest("requests: want 1 to %d parts", client.MaxCombinedRequests)
+	} else if err != nil {
 		return nil, apierror.BadRequest("error parsing JSON: %.200v; %s", err, wantedForm)
-	}
-	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
-		return nil, apierror.BadRequest("error parsing JSON: text follows the object; %s", wantedForm)
-	}
-	if n := len(body.Requests); n == 0 || n > client.MaxCombinedRequests {
-		return nil, apierror.BadRequest("requests has %d parts: want 1 to %d", n, client.MaxCombinedRequests)
 	}
 	for i, s := range body.Requests {
 		switch method := client.CombinedMethod(s.Path); {
 		case method == "":
 			return nil, apierror.BadRequest("part %d: the path %.100q cannot be combined: want sys/grove/authorize, "+
 				"or a lookup, creation, renewal or revocation below auth/token/", i+1, s.Path)
-		case method == http.MethodGet && len(s.Body) > 0:
+		case method == http.MethodGet && len(s.Body) > 0 && string(s.Body) != "null":
 			return nil, apierror.BadRequest("part %d: %s takes no body", i+1, s.Path)
 		case s.Brief == "":
 		case s.Path != policycheck.Route || s.Brief != request.BriefDecision && s.Brief != request.BriefCaller:
