@@ -157,6 +157,8 @@ func (b *decodeBuffer) newFastCommand(k Kind) fastCommand {
 	case KindRevokeToken:
 		b.revokes = append(b.revokes, RevokeToken{})
 		return &b.revokes[len(b.revokes)-1]
+	case KindSpendBudget:
+		return new(SpendBudget)
 	case KindWriteSecret:
 		return new(WriteSecret)
 	}

@@ -145,6 +145,32 @@ func (c *UseToken) readFields(r *cbor.Reader) {
 	}
 }
 
+func (c *SpendBudget) appendFields(b []byte) ([]byte, bool) {
+	w := cbor.NewWriter(b)
+	writeCaller(&w, 1, &c.Caller)
+	w.Uint(2, c.Cost)
+	w.Bool(3, c.Use)
+	w.Hash(4, (*token.Hash)(&c.Key))
+	return w.Finish()
+}
+
+func (c *SpendBudget) readFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			readCaller(r, &c.Caller)
+		case 2:
+			c.Cost = r.Uint(math.MaxUint64)
+		case 3:
+			c.Use = r.Bool()
+		case 4:
+			r.Array(c.Key[:])
+		default:
+			r.Fail()
+		}
+	}
+}
+
 func (c *RenewToken) appendFields(b []byte) ([]byte, bool) {
 	w := cbor.NewWriter(b)
 	writeCaller(&w, 1, &c.Caller)

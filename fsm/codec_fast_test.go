@@ -12,7 +12,7 @@ import (
 )
 
 // fastKinds are the commands that are written and read without reflection.
-var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken, KindWriteSecret, KindEntityLogin}
+var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken, KindWriteSecret, KindEntityLogin, KindSpendBudget}
 
 // randomize sets every field reachable from v to a random value, zero and extreme ones included.
 func randomize(v reflect.Value, r *rand.Rand) {

@@ -110,6 +110,10 @@ func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
 	return r
 }
 
+// From briefSpendingVersion on, the result of SpendBudget has the caller only after a use. A check has
+// read that record after its barrier, and every replica would copy it.
+const briefSpendingVersion = 7
+
 // SpendBudget pays for an authorization check of a caller with a budget. Like ChargeToken, it
 // charges nothing and returns Replayed while the receipt for Key is valid.
 type SpendBudget struct {
@@ -136,7 +140,10 @@ func (c *SpendBudget) apply(m *Machine, x *applyContext) Result {
 		return RefuseSpending(short, c.Cost, x.at)
 	}
 	ts.spend(chain, c.Cost, x)
-	r := ts.describeSpender(chain, x)
+	r := budgetsResult(chain)
+	if !m.meta.supports(briefSpendingVersion) {
+		r = ts.describeSpender(chain, x)
+	}
 	var usedUp *receipt.UsedUp
 	if c.Use && x.caller != 0 && ts.forest.Token(x.caller).UseLimited() {
 		if r.Caller = ts.chargeUse(x.caller); r.Caller.UsesLeft == 0 {
