@@ -19,9 +19,11 @@ func (m *Machine) Check() error {
 
 // Checks returns the parts of Check. They only read, and may run concurrently. Each invariant holds
 // after every log entry.
-func (m *Machine) Checks() []func() error {
+func (m *Machine) Checks() []func() error { return m.checksWith(m.tokens.forest.Checks()) }
+
+func (m *Machine) checksWith(ofForest []func() error) []func() error {
 	checks := []func() error{m.checkAreas}
-	for _, check := range m.tokens.forest.Checks() {
+	for _, check := range ofForest {
 		checks = append(checks, func() error {
 			if err := check(); err != nil {
 				return fmt.Errorf("forest: %w", err)

@@ -106,8 +106,8 @@ func (r *Restorer) Finish() (*Machine, error) {
 	return m, nil
 }
 
-// Link returns the restored machine and the checks of its invariants. The machine must not be used
-// before all checks have passed. They only read, and may run concurrently.
+// Link returns the restored machine and the checks of the invariants that rows can violate. The machine
+// must not be used before all checks have passed. They only read, and may run concurrently.
 func (r *Restorer) Link() (*Machine, []func() error, error) {
 	if r.last == 0 {
 		return nil, nil, fmt.Errorf("snapshot has no header row")
@@ -119,7 +119,7 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 			}
 		}
 	}
-	checks := r.machine.Checks()
+	checks := r.machine.checksWith(r.machine.tokens.forest.ContentChecks())
 	for i, check := range checks {
 		checks[i] = func() error {
 			if err := check(); err != nil {

@@ -436,6 +436,9 @@ func FuzzRows(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if err := m.Check(); err != nil {
+			t.Errorf("restored a state that violates an invariant: %v", err)
+		}
 		if _, err := Digest(m.Freeze()); err != nil {
 			t.Errorf("a restored state has no digest: %v", err)
 		}

@@ -68,7 +68,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	r.cfg.Logger.Info("restored a snapshot", "index", m.Index(), "took", time.Since(begin))
 	// The old state and the decoding buffers are as large as the state itself, and nothing else
 	// would trigger a collection soon.
-	debug.FreeOSMemory()
+	r.cfg.Spawn(debug.FreeOSMemory)
 	return nil
 }
 

@@ -17,13 +17,13 @@ func (f *Forest) Check() error {
 	return nil
 }
 
-// Checks returns the parts of Check, slowest first. They only read, and may run concurrently.
-func (f *Forest) Checks() []func() error {
-	var checks []func() error
-	for _, c := range []struct {
-		part string
-		run  func() error
-	}{
+// Checks returns the parts of Check. They only read, and may run concurrently.
+func (f *Forest) Checks() []func() error { return append(f.structureChecks(), f.ContentChecks()...) }
+
+// structureChecks cover the indexes and links that Builder derives from the rows. No snapshot can violate
+// them, because Builder refuses duplicates and rows out of order.
+func (f *Forest) structureChecks() []func() error {
+	return nameErrors([]namedCheck{
 		{"hashes", f.checkHashes},
 		{"accessors", f.checkAccessors},
 		{"trees", f.checkTrees},
@@ -32,13 +32,28 @@ func (f *Forest) Checks() []func() error {
 		{"deadlines", f.checkDeadlines},
 		{"creation numbers", f.checkNumbers},
 		{"properties", f.checkProperties},
+	})
+}
+
+// ContentChecks returns the parts of Check that a forest needs after a restore.
+func (f *Forest) ContentChecks() []func() error {
+	return nameErrors([]namedCheck{
 		{"order of paths", f.paths.checkOrder},
 		{"reclaim queue", f.queue.check},
 		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
 		{"footprint", f.checkFootprint},
 		{"memory", f.checkMemory},
-	} {
+	})
+}
+
+type namedCheck struct {
+	part string
+	run  func() error
+}
+
+func nameErrors(named []namedCheck) (checks []func() error) {
+	for _, c := range named {
 		checks = append(checks, func() error {
 			if err := c.run(); err != nil {
 				return fmt.Errorf("%s: %w", c.part, err)

@@ -7,7 +7,7 @@ import (
 )
 
 // Builder restores a forest from the rows of a snapshot. The result behaves exactly like the
-// original. Builder refuses invalid rows; Check verifies the remaining invariants.
+// original. Builder refuses invalid rows; ContentChecks verify the remaining invariants.
 type Builder struct {
 	forest     *Forest
 	header     Header
