@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +21,9 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	if l.peer == "" {
 		return nil, errNoBinary
 	}
-	if l.requestRates[load{"lookup", 32}] == nil || l.requestRates[load{"create", 32}] == nil {
-		return nil, errors.New("the table has the lookups and creates of the experiment requests: name that one first")
+	workloads := []string{"lookup", "create", "login"}
+	if slices.ContainsFunc(workloads, func(w string) bool { return l.requestRates[load{w, 32}] == nil }) {
+		return nil, errors.New("the table has the rates of the experiment requests: name that one first")
 	}
 	ours := l.busyFailovers
 	if len(ours.gaps) == 0 {
@@ -44,7 +46,7 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: fmt.Sprintf(
 		"%s Grove's write gap is the median of %d kills, and the other times are single measurements.",
 		l.roundsCaption(), len(ours.gaps))}
-	for _, workload := range []string{"lookup", "create"} {
+	for _, workload := range workloads {
 		r := l.requestRates[load{workload, 32}]
 		t.add(workload+"s a second", count(r[plainColumn].rate.median()), count(r[peerColumn].rate.median()))
 		t.add("the same with an audit file", count(r[auditedColumn].rate.median()), "")

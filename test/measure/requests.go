@@ -31,8 +31,7 @@ func measureRequests(ctx context.Context, l *lab) (*table, error) {
 			continue
 		}
 		able := targets
-		// The peer has no gateway checks, and OpenBao refuses most logins of this workload.
-		if (ld.workload == "gateway" || ld.workload == "login") && l.peer != "" {
+		if ld.workload == "gateway" && l.peer != "" { // the peer has no such checks
 			able = targets[:len(targets)-1]
 		}
 		r, err := l.alternate(ctx, ld, able)

@@ -3,6 +3,9 @@ package bench
 import (
 	"context"
 	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/task"
 )
 
 var approleMountBody = []byte(`{"type":"approle"}`)
@@ -41,5 +44,27 @@ func (r *run) addAppRole(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making a secret ID of %s: %w", path, err)
 	}
+	lookup := &request{
+		method: "POST", path: path + "/secret-id/lookup", token: r.cfg.Token, body: fmt.Appendf(nil, `{"secret_id":%q}`, secret),
+	}
+	for node := range r.nodes {
+		if err := r.awaitSecretID(ctx, node, lookup); err != nil {
+			return nil, fmt.Errorf("looking up the secret ID of %s: %w", path, err)
+		}
+	}
 	return fmt.Appendf(body, `"secret_id":%q}`, secret), nil
+}
+
+// awaitSecretID waits until a node knows the secret ID. A standby of OpenBao may lag, and would lock the role
+// out after the first logins.
+func (r *run) awaitSecretID(ctx context.Context, node int, lookup *request) (err error) {
+	c := newClient(node, r.nodes, r.cfg.Load.Timeout)
+	defer c.close()
+	for range 100 {
+		if _, err = c.sendForField(ctx, lookup, `"secret_id_accessor"`); err == nil || ctx.Err() != nil {
+			break
+		}
+		task.Sleep(ctx, 50*time.Millisecond)
+	}
+	return err
 }
