@@ -28,6 +28,19 @@ func TestTokenBudgetsNeedTheirVersion(t *testing.T) {
 	b.wantRefused(Invalid, "need cluster version", &PutRole{Caller: b.as(b.root), Role: role.Role{Name: "r", Budget: c.Budgets[0]}})
 }
 
+// Sessions keep results, so the replicas of two releases must make the same one.
+func TestSpendingReturnsTheCallerUntilItsVersion(t *testing.T) {
+	for version, want := range map[uint32]bool{briefSpendingVersion - 1: true, briefSpendingVersion: false} {
+		b := newFixture(t)
+		b.mustApply(&SetClusterVersion{Version: version})
+		key := b.createWithBudget(b.root, budget.Limits{Requests: 5})
+		r := b.mustApply(&SpendBudget{Caller: b.as(key.Hash), Cost: 2})
+		if left := r.Budgets()[0].RequestsLeft(); (r.Caller != nil) != want || left != 3 {
+			t.Errorf("version %d: got the caller %v and %d units, want a caller %v and 3", version, r.Caller, left, want)
+		}
+	}
+}
+
 func TestTokenCannotClaimAnotherBudget(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()

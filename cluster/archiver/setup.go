@@ -19,6 +19,10 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	}
 	a, err := s.Open(ctx, access)
 	if errors.Is(err, archive.ErrEmpty) {
+		if c := s.config(); c.Enabled() && c.Location.SamePlace(access.Location) && !takeOver {
+			return fsm.Errorf(fsm.Invalid, "%v, although this cluster has had one there. Mount its file system, or "+
+				"begin a new archive with take_over=true", err)
+		}
 		return Refusal(s.create(ctx, access.Location))
 	} else if err != nil {
 		return Refusal(err)

@@ -5,6 +5,7 @@ package clusterapi
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -38,7 +39,9 @@ type API struct {
 	tokenMetrics tokenMetrics
 	activity     activity
 	rekey        rekey
-	probe        quorumProbe
+	// unarchivedKeys is set while the archive may lack keys that an unseal at this node has installed.
+	unarchivedKeys atomic.Bool
+	probe          quorumProbe
 }
 
 // Cluster reports the status of the node and changes the cluster's membership.

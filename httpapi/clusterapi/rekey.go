@@ -185,6 +185,9 @@ func (a *API) cancelRekey(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("the new keys are verified, and valid already: send the last one again to " +
 			"finish the rekey. To end them, then rekey once more and rotate the seal key")
 	}
+	if !presentKeys(rq).Next.IsZero() {
+		rq.Advise("%s", unfinishedRekeyWarning)
+	}
 	a.rekey.attempt = nil
 	return nil, nil
 }

@@ -84,7 +84,13 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	} else if foreign := foreignKeysWarning(rq.Node); foreign != "" {
 		rq.Warn("%s", foreign)
 	}
-	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
+	data := sealData(rq.Node, st)
+	// A restart changes the key of a service, so this status is the only confirmation that an operator gets.
+	if st.WrappedBy != "" && flushArchive(rq, flushWait) != nil {
+		data["archive_pending"] = true
+		rq.Warn("the archive may not open with the present seal yet: keep the earlier seal and its keys")
+	}
+	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
 // sealKeyWarning is shown while nothing but the seal key decrypts the cluster's snapshots.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -131,6 +132,10 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
 			return nil, err
 		}
+	case a.unarchivedKeys.Load() && a.isPresentKey(rq, key):
+		if err := a.archiveInstalledKeys(rq); err != nil {
+			return nil, err
+		}
 	case admission.Threshold == 0:
 		rq.Advise("the key has changed nothing, and this cluster has no unseal keys: run `grove operator rekey` " +
 			"to get keys that open its snapshots")
@@ -152,10 +157,22 @@ func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.Admissi
 	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
 		return nil
 	}
+	return a.archiveInstalledKeys(rq)
+}
+
+// archiveInstalledKeys also serves the repeats of the last key, which must fail as long as its first attempt would.
+func (a *API) archiveInstalledKeys(rq *request.Context) error {
+	a.unarchivedKeys.Store(true)
 	if err := awaitArchive(rq, riskOfKeys); err != nil {
 		return errNotArchived(rq, err, "these keys are now those of the cluster", "keep its earlier keys too")
 	}
+	a.unarchivedKeys.Store(false)
 	return nil
+}
+
+func (a *API) isPresentKey(rq *request.Context, key string) bool {
+	f, err := a.UnsealKeys.Fingerprint(key)
+	return err == nil && slices.Contains(presentKeys(rq).Fingerprints, f)
 }
 
 // submitUnsealKey charges the client's rate for each key that fails.

@@ -80,7 +80,18 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	c.awaitShipped()
 	c.wantOutput(nd, 0, "", "operator", "archive", "drill")
 
+	other := start(t, 1)
+	key := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	c.Root = other.Root
+	store.RefusedUploads.Store(new("/key/"))
+	for range 2 {
+		c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
+	}
 	store.RefusedUploads.Store(new("/base/"))
+	c.wantOutput(nd, 0, "", "operator", "unseal", key)
+
 	moved := s3Archive(store, map[string]any{})
 	moved["path_prefix"] = "other"
 	c.expect(409, nd, "POST", archiveRoutes+"config", c.Root, moved)
@@ -108,6 +119,7 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", key)
+	c.wantOutput(nd, 2, "has had one there", "operator", "archive", "enable", folder)
 	if err := errors.Join(os.RemoveAll(folder), os.Rename(folder+".away", folder)); err != nil {
 		t.Fatal(err)
 	}
@@ -117,4 +129,22 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(other.Root)
+}
+
+func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), start(t, 1)
+	nd := c.Nodes[0]
+	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	store.RefusedUploads.Store(new("/key/"))
+	nd.Kill()
+	c.configureSeal(nd, staticSeal(false))
+	c.restart(nd)
+	c.await("the wrapped seal key", func() bool {
+		status, _ := call(nd, "GET", "sys/grove/seal", c.Root, nil)
+		return dataField(status, "snapshot_seal") == "static"
+	})
+	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+	store.RefusedUploads.Store(nil)
+	c.wantOutput(nd, 0, "static, done", "operator", "seal-status")
 }

@@ -58,10 +58,15 @@ func sealKeyOf(ctx context.Context, dir string, keeper *seal.Keeper) (seal.Key, 
 func newOperatorSealStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "seal-status", "Show the seal key's ID and the seal of each node",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			return s.printSeals(s.get("reading the seals", "sys/grove/seal"))
+			a, err := s.get("reading the seals", "sys/grove/seal")
+			if err := s.printSeals(a, err); err != nil || a.Data()["archive_pending"] != true {
+				return err
+			}
+			return process.Exit(2, errors.New("the archive has not confirmed the seal: see `grove operator archive status`"))
 		})
 	c.Long = "Show which seal encrypts the keys of each node, and which one opens snapshots. " +
-		"A change of the seal is complete when every node is done."
+		"A change of the seal is complete when every node is done. " +
+		"The exit code is 2 while an archive may not open with the present key service."
 	return c
 }
 

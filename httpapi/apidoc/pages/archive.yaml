@@ -19,7 +19,8 @@ routes:
         archive for so long. It is at least ten seconds, and 0 means never.
       take_over: Claims an archive that another cluster has written, and begins a new timeline with the
         state of this one. The other cluster stops serving. This needs a root token, because the keys
-        that open the archive then also open this cluster's part of it.
+        that open the archive then also open this cluster's part of it. It also begins a new archive if the
+        configured one has disappeared.
       force: Changes the location also if the former archive cannot be marked as abandoned.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:

@@ -18,6 +18,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
+// combinedRequest is the body.
+type combinedRequest struct {
+	Requests specList `json:"requests"`
+}
+
 // spec describes one part in the body.
 type spec struct {
 	Path  string         `json:"path"`
@@ -33,8 +38,8 @@ type specList []spec
 var errTooManyParts = errors.New("too many parts")
 
 func (l *specList) UnmarshalJSONFrom(d *jsontext.Decoder) error {
-	if start, err := d.ReadToken(); err != nil || start.Kind() != '[' {
-		return cmp.Or(err, errors.New("want a list"))
+	if start, err := d.ReadToken(); err != nil || start.Kind() != '[' || len(*l) > 0 {
+		return cmp.Or(err, errors.New("want one list"))
 	}
 	for d.PeekKind() != ']' {
 		if len(*l) == client.MaxCombinedRequests {
@@ -80,9 +85,7 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	var body struct {
-		Requests specList `json:"requests"`
-	}
+	var body combinedRequest
 	// The bodies of the parts may have whatever that of a single request may.
 	err = json.Unmarshal(text, &body, json.RejectUnknownMembers(true),
 		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
