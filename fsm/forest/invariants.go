@@ -32,6 +32,8 @@ func (f *Forest) structureChecks() []func() error {
 		{"deadlines", f.checkDeadlines},
 		{"creation numbers", f.checkNumbers},
 		{"properties", f.checkProperties},
+		{"reclaim queue", f.queue.check},
+		{"memory", f.checkMemory},
 	})
 }
 
@@ -39,11 +41,9 @@ func (f *Forest) structureChecks() []func() error {
 func (f *Forest) ContentChecks() []func() error {
 	return nameErrors([]namedCheck{
 		{"order of paths", f.paths.checkOrder},
-		{"reclaim queue", f.queue.check},
 		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
 		{"footprint", f.checkFootprint},
-		{"memory", f.checkMemory},
 	})
 }
 
