@@ -92,14 +92,18 @@ func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	before := store.CountAfter("")
-	share, err := shareOfCore(ctx, c, period)
+	shares, err := l.sharesOfCore(ctx, c, period)
+	if err != nil {
+		return nil, err
+	}
 	t := &table{
-		header:  []string{"three idle nodes with an archive in S3", "result"},
-		caption: fmt.Sprintf("The period of %v begins %v after the last request.", period, settling),
+		header: []string{"three idle nodes with an archive in S3", "result"},
+		caption: fmt.Sprintf("The time is the median of %d periods of %v, which begin %v after the last request.",
+			l.rounds, period, settling),
 	}
 	t.add("objects written", count(store.CountAfter("")-before))
-	t.add("processor time of all nodes", fmt.Sprintf("%.2f %% of a core", 100*share))
-	return t, err
+	t.add("processor time of all nodes", percentOfCore(shares))
+	return t, nil
 }
 
 // addCatchUp pauses a standby while the primary writes at full speed, and times its replay of those writes.

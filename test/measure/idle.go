@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/test/grovetest"
@@ -18,6 +19,25 @@ func measureIdle(ctx context.Context, l *lab) (*table, error) {
 	if _, err := shareOfCore(ctx, c, period); err != nil { // the leader quiesces meanwhile
 		return nil, err
 	}
+	shares, err := l.sharesOfCore(ctx, c, period)
+	if err != nil {
+		return nil, err
+	}
+	t := &table{
+		header:  []string{"three idle nodes together"},
+		caption: fmt.Sprintf("The figure is the median of %d periods of %v.", l.rounds, period),
+	}
+	t.add(percentOfCore(shares))
+	return t, nil
+}
+
+// percentOfCore formats the median of shares with their range.
+func percentOfCore(shares samples) string {
+	return fmt.Sprintf("%.2f %% of a core (%.2f–%.2f)", 100*shares.median(), 100*slices.Min(shares), 100*slices.Max(shares))
+}
+
+// sharesOfCore measures one period for each round.
+func (l *lab) sharesOfCore(ctx context.Context, c *grovetest.Cluster, period time.Duration) (samples, error) {
 	var shares samples
 	for range l.rounds {
 		share, err := shareOfCore(ctx, c, period)
@@ -26,12 +46,7 @@ func measureIdle(ctx context.Context, l *lab) (*table, error) {
 		}
 		shares.add(share)
 	}
-	t := &table{
-		header:  []string{"three idle nodes together"},
-		caption: fmt.Sprintf("The figure is the median of %d periods of %v.", l.rounds, period),
-	}
-	t.add(fmt.Sprintf("%.2f %% of a core", 100*shares.median()))
-	return t, nil
+	return shares, nil
 }
 
 // shareOfCore returns the part of one core that the nodes use during the next period.
