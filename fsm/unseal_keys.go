@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // UnsealVersion is the cluster version from which the state may describe unseal keys.
@@ -45,6 +46,8 @@ type UnsealKeys struct {
 	// Tag and Authenticator are as in UnsealKeySet. They need EscrowVersion.
 	Tag           []byte `cbor:"9,keyasint,omitempty"`
 	Authenticator []byte `cbor:"10,keyasint,omitempty"`
+	// AdoptedAt is the time of the AdoptUnsealKeys that has installed the keys, or 0.
+	AdoptedAt token.Instant `cbor:"11,keyasint,omitempty"`
 }
 
 // ShamirSeal is the type of the seal whose key is the secret of the unseal keys.

@@ -60,7 +60,7 @@ func (c *AdoptUnsealKeys) conflicts(m *Machine) bool {
 	})
 }
 
-func (c *AdoptUnsealKeys) apply(m *Machine, _ *applyContext) Result {
+func (c *AdoptUnsealKeys) apply(m *Machine, x *applyContext) Result {
 	r := *m.keys.ring
 	r.Keys = slices.Clone(r.Keys)
 	for _, k := range c.DataKeys {
@@ -73,6 +73,7 @@ func (c *AdoptUnsealKeys) apply(m *Machine, _ *applyContext) Result {
 	m.keys.ring, a.restored = &r, neededFor(&r, a.restored)
 	if present := a.keys; present.Escrow.IsZero() || present.Interim {
 		a.keys = c.Keys
+		a.keys.AdoptedAt = x.at
 		a.keys.Next, a.keys.NextEscrow = present.Next, present.NextEscrow // an operator may count on them
 	}
 	return Result{}

@@ -21,7 +21,7 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	if errors.Is(err, archive.ErrEmpty) {
 		if c := s.config(); c.Enabled() && c.Location.SamePlace(access.Location) && !takeOver {
 			return fsm.Errorf(fsm.Invalid, "%v, although this cluster has had one there. Mount its file system, or "+
-				"begin a new archive with take_over=true", err)
+				"begin a new archive with -take-over (take_over=true)", err)
 		}
 		return Refusal(s.create(ctx, access.Location))
 	} else if err != nil {
@@ -35,8 +35,8 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) ||
 		errors.Is(err, errForked) {
 		if !takeOver {
-			return fsm.Errorf(fsm.Invalid, "%v. Choose another folder, or take this one over with take_over=true, "+
-				"which stops the other cluster", err)
+			return fsm.Errorf(fsm.Invalid, "%v. Choose another folder, or take this one over with -take-over "+
+				"(take_over=true), which stops the other cluster", err)
 		}
 		err = s.claim(ctx, a)
 	}

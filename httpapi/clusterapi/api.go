@@ -5,7 +5,6 @@ package clusterapi
 import (
 	"context"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -39,9 +38,7 @@ type API struct {
 	tokenMetrics tokenMetrics
 	activity     activity
 	rekey        rekey
-	// unarchivedKeys is set while the archive may lack keys that an unseal at this node has installed.
-	unarchivedKeys atomic.Bool
-	probe          quorumProbe
+	probe        quorumProbe
 }
 
 // Cluster reports the status of the node and changes the cluster's membership.

@@ -103,6 +103,24 @@ func errNotArchived(rq *request.Context, cause error, effect, remedy string) err
 	return apierror.New(http.StatusConflict, effect+", but not archived yet (see `grove operator archive status`): "+remedy)
 }
 
+// recentAdoption is how long a key counts as the repeat of an adoption while the end of the archive is unknown.
+// Later it is a spare key of a script that starts a node, which must not depend on the store.
+const recentAdoption = 24 * time.Hour
+
+// mayLackAdoptedKeys reports whether the archive may end before the adoption of the present unseal keys.
+func (a *API) mayLackAdoptedKeys(rq *request.Context) bool {
+	adopted := presentKeys(rq).AdoptedAt
+	if adopted == 0 || a.Archive == nil || !rq.Node.Archives() {
+		return false
+	}
+	if a.Cluster.Status().Leader.ID != "" {
+		if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Last.At != 0 {
+			return st.Last.At <= adopted
+		}
+	}
+	return rq.Node.LocalInstant().Sub(adopted) < recentAdoption
+}
+
 // checkEscrowMayEnd refuses to end the keys that open the archive, if no new ones will open it.
 func checkEscrowMayEnd(rq *request.Context) error {
 	if !rq.Node.Archives() || presentKeys(rq).Escrow.IsZero() || rq.Fields.Boolean(ignoreArchive) {

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -132,8 +131,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
 			return nil, err
 		}
-	case a.unarchivedKeys.Load() && a.isPresentKey(rq, key):
-		if err := a.archiveInstalledKeys(rq); err != nil {
+	case a.isKeyOf(presentKeys(rq).Set(), key) && a.mayLackAdoptedKeys(rq):
+		if err := archiveInstalledKeys(rq); err != nil {
 			return nil, err
 		}
 	case admission.Threshold == 0:
@@ -146,7 +145,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 // submitReplacingKey takes a key of a restored snapshot or of an unfinished rekey. With the last one, that
 // set replaces the keys of the cluster.
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
-	if st.Restored && st.Progress+1 >= st.Threshold {
+	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(presentKeys(rq).Next, key) {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
 		}
@@ -157,22 +156,23 @@ func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.Admissi
 	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
 		return nil
 	}
-	return a.archiveInstalledKeys(rq)
+	return archiveInstalledKeys(rq)
 }
 
 // archiveInstalledKeys also serves the repeats of the last key, which must fail as long as its first attempt would.
-func (a *API) archiveInstalledKeys(rq *request.Context) error {
-	a.unarchivedKeys.Store(true)
+func archiveInstalledKeys(rq *request.Context) error {
 	if err := awaitArchive(rq, riskOfKeys); err != nil {
 		return errNotArchived(rq, err, "these keys are now those of the cluster", "keep its earlier keys too")
 	}
-	a.unarchivedKeys.Store(false)
 	return nil
 }
 
-func (a *API) isPresentKey(rq *request.Context, key string) bool {
+func (a *API) isKeyOf(set fsm.UnsealKeySet, key string) bool {
+	if len(set.Fingerprints) == 0 {
+		return false
+	}
 	f, err := a.UnsealKeys.Fingerprint(key)
-	return err == nil && slices.Contains(presentKeys(rq).Fingerprints, f)
+	return err == nil && set.Lists(f)
 }
 
 // submitUnsealKey charges the client's rate for each key that fails.

@@ -66,9 +66,10 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	store.RefusedUploads.Store(new("/key/"))
 	c.wantOutput(nd, 2, "nothing was changed", "operator", "rekey", "-key-shares=5")
 	c.wantSealStatus(nd, map[string]any{"n": 1.0, "warnings": nil})
-	_, verify := c.startVerification(keys[0])
+	next, verify := c.startVerification(keys[0])
 	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
 	c.wantOutput(nd, 2, "valid already", "operator", "rekey", "-cancel")
+	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", next)
 	store.RefusedUploads.Store(nil)
 	c.wantOutput(nd, 0, "successful", verify...)
 	store.RefusedUploads.Store(new("/key/"))
@@ -89,8 +90,21 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	for range 2 {
 		c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	}
+	nd.Kill()
+	c.restart(nd)
+	c.await("the restarted node", func() bool {
+		self, _ := call(nd, "GET", "auth/token/lookup-self", c.Root, nil)
+		return self.Status == 200
+	})
+	c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	store.RefusedUploads.Store(new("/base/"))
 	c.wantOutput(nd, 0, "", "operator", "unseal", key)
+
+	c.create(nd, c.Root, nil)
+	c.awaitShipped()
+	store.Down.Store(true)
+	c.wantOutput(nd, 0, "", "operator", "unseal", key) // a spare key, which the archive has
+	store.Down.Store(false)
 
 	moved := s3Archive(store, map[string]any{})
 	moved["path_prefix"] = "other"
@@ -129,6 +143,26 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(other.Root)
+}
+
+func TestTakeOverReplacesAVanishedArchive(t *testing.T) {
+	t.Parallel()
+	c, folder := start(t, 1), filepath.Join(t.TempDir(), "archive")
+	nd := c.Nodes[0]
+	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	if err := os.Rename(folder, folder+".lost"); err != nil {
+		t.Fatal(err)
+	}
+	created := c.create(nd, c.Root, nil)
+	c.wantOutput(nd, 2, "-take-over", "operator", "archive", "enable", folder)
+	c.wantOutput(nd, 0, "", "operator", "archive", "enable", "-take-over", folder)
+	c.Kill()
+
+	heir := start(t, 1)
+	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	heir.write(standbyRoutes+"promote", nil)
+	heir.wantValid(created)
 }
 
 func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
