@@ -252,6 +252,20 @@ func (n *Node) ResumeWith(shares []shamir.Share) <-chan struct{} {
 	return done
 }
 
+// requireArchive fails unless the archive, if the cluster writes one, is current. Until then the present unseal
+// keys must stay valid, because they may be the only ones that open it.
+func (n *Node) requireArchive(ctx context.Context) error {
+	var c fsm.ArchiveConfig
+	n.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+	if !c.Enabled() || c.Role != fsm.RolePrimary {
+		return nil
+	}
+	if err := n.FlushArchive(ctx); err != nil {
+		return fmt.Errorf("writing to the archive: %v", err) // ResumeWith does not retry plain errors
+	}
+	return nil
+}
+
 // useShares is one attempt of ResumeWith.
 func (n *Node) useShares(ctx context.Context, shares []shamir.Share) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
@@ -260,10 +274,16 @@ func (n *Node) useShares(ctx context.Context, shares []shamir.Share) (err error)
 		return fsm.Errorf(fsm.Unavailable, "%v", err)
 	}
 	if present := n.admission.unsealKeys(); len(sharesOf(present.Next, shares)) > 0 {
+		if err := n.requireArchive(ctx); err != nil {
+			return err
+		}
 		err = n.finishRekeyWith(ctx, present, shares)
 	}
 	for _, restored := range n.restoreUnsealer.awaited() {
 		if len(sharesOf(restored.Set(), shares)) > 0 {
+			if err := n.requireArchive(ctx); err != nil {
+				return err
+			}
 			err = errors.Join(err, n.restoreUnsealer.adopt(ctx, restored, shares))
 		}
 	}

@@ -113,10 +113,8 @@ func (a *API) mayLackAdoptedKeys(rq *request.Context) bool {
 	if adopted == 0 || a.Archive == nil || !rq.Node.Archives() {
 		return false
 	}
-	if a.Cluster.Status().Leader.ID != "" {
-		if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Last.At != 0 {
-			return st.Last.At <= adopted
-		}
+	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Last.At != 0 {
+		return st.LagEntries > 0 && st.Last.At <= adopted // several entries can have one time
 	}
 	return rq.Node.LocalInstant().Sub(adopted) < recentAdoption
 }

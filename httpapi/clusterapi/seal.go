@@ -85,8 +85,11 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("%s", foreign)
 	}
 	data := sealData(rq.Node, st)
-	// A restart changes the key of a service, so this status is the only confirmation that an operator gets.
-	if st.WrappedBy != "" && flushArchive(rq, flushWait) != nil {
+	// A restart changes the key of a service, and the keys that start a node must work without the archive.
+	// In these cases, this status is the only confirmation that an operator gets.
+	keys := presentKeys(rq)
+	unconfirmed := st.WrappedBy != "" || keys.AdoptedAt != 0 || !keys.Next.IsZero() || a.admissionStatus().Restored
+	if unconfirmed && flushArchive(rq, flushWait) != nil {
 		data["archive_pending"] = true
 		rq.Warn("the archive may not open with the present seal yet: keep the earlier seal and its keys")
 	}

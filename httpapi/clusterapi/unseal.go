@@ -105,10 +105,11 @@ func (a *API) admissionStatus() fsm.AdmissionStatus {
 // decrypt. A member also takes keys for a migration and for an unfinished rekey, and ignores others.
 func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 	key := strings.TrimSpace(rq.Fields.Text("key"))
+	var current bool
 	if st := a.Cluster.Status(); key != "" && st.Initialized && st.Leader.ID != "" {
 		// A follower that has not applied a restore yet would ignore the key. Scripts also send spare
 		// keys to nodes without a quorum, so a failure is not an error.
-		_ = rq.Barrier()
+		current = rq.Barrier() == nil
 	}
 	st, admission := a.Cluster.Status(), a.admissionStatus()
 	switch {
@@ -131,7 +132,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := a.submitUnsealKey(rq, key, a.Admission.SubmitUnsealKey); err != nil {
 			return nil, err
 		}
-	case a.isKeyOf(presentKeys(rq).Set(), key) && a.mayLackAdoptedKeys(rq):
+	case current && a.isKeyOf(presentKeys(rq).Set(), key) && a.mayLackAdoptedKeys(rq):
 		if err := archiveInstalledKeys(rq); err != nil {
 			return nil, err
 		}
@@ -145,7 +146,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 // submitReplacingKey takes a key of a restored snapshot or of an unfinished rekey. With the last one, that
 // set replaces the keys of the cluster.
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
-	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(presentKeys(rq).Next, key) {
+	next := presentKeys(rq).Next
+	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold) {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
 		}

@@ -92,10 +92,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	}
 	nd.Kill()
 	c.restart(nd)
-	c.await("the restarted node", func() bool {
-		self, _ := call(nd, "GET", "auth/token/lookup-self", c.Root, nil)
-		return self.Status == 200
-	})
+	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	store.RefusedUploads.Store(new("/base/"))
 	c.wantOutput(nd, 0, "", "operator", "unseal", key)
@@ -143,6 +140,32 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(other.Root)
+}
+
+func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T) {
+	t.Parallel()
+	store := s3test.Start(t)
+	c, _ := startSealed(t, 1)
+	nd := c.Nodes[0]
+	old := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
+	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	next, verify := c.startVerification(old[0])
+	store.RefusedUploads.Store(new("/key/"))
+	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
+
+	for _, key := range []string{next, old[0]} {
+		nd.Kill()
+		c.restart(nd)
+		c.awaitStatus(503, nd, "GET", "sys/health", "", nil)
+		c.wantOutput(nd, 0, "", "operator", "unseal", key)
+		c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+		c.wantOutput(nd, 0, "a rekey was interrupted", "status")
+		c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+	}
+	store.RefusedUploads.Store(nil)
+	c.wantOutput(nd, 0, "", "operator", "unseal", next)
+	c.wantSealStatus(nd, map[string]any{"warnings": nil})
+	c.wantOutput(nd, 0, "", "operator", "seal-status")
 }
 
 func TestTakeOverReplacesAVanishedArchive(t *testing.T) {

@@ -66,7 +66,7 @@ func newOperatorSealStatus(env *process.Env) *cobra.Command {
 		})
 	c.Long = "Show which seal encrypts the keys of each node, and which one opens snapshots. " +
 		"A change of the seal is complete when every node is done. " +
-		"The exit code is 2 while an archive may not open with the present key service."
+		"The exit code is 2 while an archive may not open with the present key service or unseal keys."
 	return c
 }
 

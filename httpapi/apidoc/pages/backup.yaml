@@ -196,7 +196,8 @@ objects:
     fields:
       seal_key_id: (string) The ID of the seal key, which does not reveal the key.
       rotation_time: (time or null) The time of its last rotation.
-      archive_pending: (boolean; optional) It is true while the archive may not open with the present key service.
+      archive_pending: (boolean; optional) It is true while the archive may not open with the present key service
+        or unseal keys.
       snapshot_seal: (string) The type of the seal under which snapshots carry the key. It is empty
         if they do not carry it.
       snapshot_unseal_threshold: (integer) The number of unseal keys that open a snapshot. It is 0 if the
