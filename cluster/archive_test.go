@@ -252,7 +252,7 @@ func TestAnIdleClusterWritesNothing(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	objects := func() []string {
-		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/*"))
+		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
 		return files
 	}
 	index, before := c.Leader().Status().Applied, objects()

@@ -252,7 +252,7 @@ func TestDrill(t *testing.T) {
 
 	l.run("kv put secret/a value=second")
 	l.run("operator archive drill")
-	objects, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "*"))
+	objects, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "0*")) // without unfinished uploads
 	if err := os.WriteFile(objects[1], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
