@@ -84,12 +84,13 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	} else if foreign := foreignKeysWarning(rq.Node); foreign != "" {
 		rq.Warn("%s", foreign)
 	}
+	if a.admissionStatus().RekeyUnfinished {
+		rq.Warn("%s", unfinishedRekeyWarning)
+	}
 	data := sealData(rq.Node, st)
 	// A restart changes the key of a service, and the keys that start a node must work without the archive.
 	// In these cases, this status is the only confirmation that an operator gets.
-	keys := presentKeys(rq)
-	unconfirmed := st.WrappedBy != "" || keys.AdoptedAt != 0 || !keys.Next.IsZero() || a.admissionStatus().Restored
-	if unconfirmed && flushArchive(rq, flushWait) != nil {
+	if flushArchive(rq, flushWait) != nil {
 		data["archive_pending"] = true
 		rq.Warn("the archive may not open with the present seal yet: keep the earlier seal and its keys")
 	}

@@ -124,6 +124,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := a.submitUnsealKey(rq, key, a.UnsealKeys.MigrateWithKey); err != nil {
 			return nil, err
 		}
+	case st.Initialized && !current && a.isKeyOf(presentKeys(rq).Next, key):
+		// Only a quorum finishes a rekey. The status says that it is unfinished.
 	case st.Initialized && (admission.Restored || admission.RekeyUnfinished):
 		if err := a.submitReplacingKey(rq, key, admission); err != nil {
 			return nil, err

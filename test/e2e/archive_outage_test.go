@@ -38,7 +38,7 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 		c.wantOutput(nd, 2, "nothing was changed, because this cluster cannot write to its archive", command...)
 	}
 	c.wantValid(later)
-	c.wantOutput(nd, 0, sealKey, "operator", "seal-status")
+	c.wantOutput(nd, 2, sealKey, "operator", "seal-status") // it cannot confirm any keys
 	c.wantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "rotate-seal-key", "-ignore-archive")
 	store.Down.Store(false)
 	c.wantOutput(nd, 0, "successful", verify...)
@@ -163,6 +163,7 @@ func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T
 		c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	}
 	store.RefusedUploads.Store(nil)
+	c.wantOutput(nd, 0, "a rekey was interrupted", "operator", "seal-status")
 	c.wantOutput(nd, 0, "", "operator", "unseal", next)
 	c.wantSealStatus(nd, map[string]any{"warnings": nil})
 	c.wantOutput(nd, 0, "", "operator", "seal-status")
