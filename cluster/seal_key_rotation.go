@@ -277,14 +277,18 @@ func (s *sealKeyService) followRotationStep(ctx context.Context) error {
 // this node leads.
 func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
 	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
-		c, err := s.wrappedKeyUpdate()
-		if c != nil {
-			_, err = s.proposer.Apply(ctx, c)
-		}
-		if err != nil && ctx.Err() == nil {
+		if err := s.updateWrappedKey(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to store the wrapped seal key for snapshots, will retry", "error", err)
 		}
 	}
+}
+
+func (s *sealKeyService) updateWrappedKey(ctx context.Context) error {
+	c, err := s.wrappedKeyUpdate()
+	if c != nil {
+		_, err = s.proposer.Apply(ctx, c)
+	}
+	return err
 }
 
 // wrappedKeyUpdate returns the command that puts the seal key under this node's envelope key, or
@@ -342,15 +346,17 @@ func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, g
 	return err
 }
 
-// serveStatus returns the leader's fsm.SealStatus.
+// serveStatus returns the leader's fsm.SealStatus. It does not wait for the next round of publishWrappedKey,
+// because an operator who sees that all members are done may discard the earlier key of the service.
 func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, error) {
 	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
+	st := fsm.SealStatus{Members: s.memberSeals(ctx)}
+	st.WrapFailed = s.updateWrappedKey(ctx) != nil
 	r, _ := s.ring()
-	return json.Marshal(fsm.SealStatus{
-		KeyID: r.Last().Seal, Rotated: r.SealKey.Installed, WrappedBy: r.Wrapped.Type, Members: s.memberSeals(ctx),
-	})
+	st.KeyID, st.Rotated, st.WrappedBy = r.Last().Seal, r.SealKey.Installed, r.Wrapped.Type
+	return json.Marshal(st)
 }
 
 // memberSeals asks all members for their seals.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -151,6 +152,17 @@ type SealStatus struct {
 	Rotated   token.Instant  `json:"rotated"`    // 0: never
 	WrappedBy string         `json:"wrapped_by"` // type of the seal that opens snapshots; "" for none
 	Members   []MemberSeal   `json:"members"`
+	// WrapFailed reports that the state lacks the seal key under the present seal of the leader.
+	WrapFailed bool `json:"wrap_failed,omitempty"`
+}
+
+// ServiceChanging reports whether snapshots may still depend on a key service, or a key of one, that the
+// members are about to leave.
+func (st *SealStatus) ServiceChanging() bool {
+	return st.WrapFailed || slices.ContainsFunc(st.Members, func(m MemberSeal) bool {
+		s := m.Seal
+		return s.Configured != "" && s.Configured != ShamirSeal && (s.Pending != "" || s.Configured != st.WrappedBy)
+	})
 }
 
 // MemberSeal is the seal of one member.

@@ -40,7 +40,8 @@ type UnsealKeys struct {
 	// They unseal nodes too, and open snapshots with NextEscrow. They may exist without present keys.
 	Next       UnsealKeySet   `cbor:"6,keyasint,omitzero"`
 	NextEscrow keyring.Escrow `cbor:"7,keyasint,omitzero"`
-	// Interim keys have outlasted the restore of another cluster's snapshot, because they seal nodes.
+	// Interim keys have outlasted the restore of another cluster's snapshot, because they seal nodes
+	// or open the archive.
 	// AdoptUnsealKeys replaces them with those of the snapshot.
 	Interim bool `cbor:"8,keyasint,omitempty"`
 	// Tag and Authenticator are as in UnsealKeySet. They need EscrowVersion.
@@ -206,7 +207,7 @@ func (a *unsealArea) check(*Machine) error {
 
 // merge never lets the keys of the snapshot admit nodes, because they may have been replaced. The
 // state remembers them for AdoptUnsealKeys if the snapshot replaces the keyring. The present keys then
-// end, unless they seal nodes. In that case they need ReencryptUnsealKeys.
+// end, unless they seal nodes or open the archive. In that case they need ReencryptUnsealKeys.
 func (a *unsealArea) merge(mg *restoreMerge) {
 	if mg.sameCluster || !mg.snapshotHasKeys {
 		*a = *areaOf[*unsealArea](mg.present)
@@ -217,7 +218,8 @@ func (a *unsealArea) merge(mg *restoreMerge) {
 		Tag: a.keys.Next.Tag,
 	}
 	*a = unsealArea{restored: neededFor(mg.restored.keys.ring, append([]UnsealKeys{a.keys, next}, a.restored...))}
-	if own := mg.present.UnsealKeys(); !own.Escrow.IsZero() && mg.present.membership.hasSealed() {
+	needed := mg.present.membership.hasSealed() || mg.present.maintenance.archive.Enabled()
+	if own := mg.present.UnsealKeys(); needed && !own.Escrow.IsZero() {
 		own.Interim = true
 		a.keys = own
 	}

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -68,12 +67,16 @@ func (a *API) requireArchiveForKeys(rq *request.Context) error {
 	var own string
 	rq.Node.Store.View(func(m *fsm.Machine) { own = m.ClusterIdentity().ClusterID })
 	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err != nil || st.Primary == "" || st.Primary == own {
-		return riskOfKeys.refusal(rq, errors.Join(errors.New("no other cluster is known to be the primary"), err))
+		return apierror.BadRequest("nothing was changed, because this cluster is not the primary and knows of no "+
+			"other: %s. Promote a site, or wait until `grove operator standby status` names the primary, "+
+			"or accept that with -ignore-archive (%s)", riskOfKeys, ignoreArchive)
 	}
-	rq.Advise("this cluster is a standby, so its new keys open the archive only after its promotion: " +
-		"keep the keys of the primary")
+	rq.Advise("%s", standbyKeysWarning)
 	return nil
 }
+
+const standbyKeysWarning = "this cluster is a standby, so its new keys open the archive only after its promotion: " +
+	"keep the keys of the primary"
 
 // awaitArchive waits until the archive has the effect of a request. If the operator has accepted the risk,
 // a failure is only a warning.

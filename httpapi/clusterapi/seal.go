@@ -90,7 +90,9 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	data := sealData(rq.Node, st)
 	// A restart changes the key of a service, and the keys that start a node must work without the archive.
 	// In these cases, this status is the only confirmation that an operator gets.
-	if flushArchive(rq, flushWait) != nil {
+	if rq.Node.Archives() && !rq.Node.IsPrimary() {
+		rq.Warn("%s", standbyKeysWarning)
+	} else if flushArchive(rq, flushWait) != nil || rq.Node.Archives() && st.ServiceChanging() {
 		data["archive_pending"] = true
 		rq.Warn("the archive may not open with the present seal yet: keep the earlier seal and its keys")
 	}

@@ -57,6 +57,10 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
 	}
 	warnOfKeys(rq, c, "CANNOT BE READ")
+	if rq.Node.Archives() && presentKeys(rq).Interim {
+		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
+			"keep them until a rekey, or an unseal with the keys of the snapshot, has replaced them")
+	}
 	data := restoreData(c)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
 	// An error would withhold the report, which names the tokens that work again.

@@ -2,10 +2,14 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/s3test"
 )
 
@@ -142,6 +146,36 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	heir.wantValid(other.Root)
 }
 
+func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c, other := start(t, 1), start(t, 1)
+	nd, folder, foreign := c.Nodes[0], filepath.Join(dir, "own"), filepath.Join(dir, "foreign")
+	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	c.wantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
+	theirs := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	other.wantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
+	other.Kill()
+	keyFile := filepath.Join(dir, "keys")
+	if err := os.WriteFile(keyFile, []byte(theirs[0]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	c.wantOutput(nd, 0, "still opens with the unseal keys that it had",
+		"operator", "archive", "restore", "-end", "-force", "-keys-file="+keyFile, foreign)
+	c.Root = other.Root
+	c.wantOutput(nd, 0, "", "operator", "rotate-seal-key")
+	later := c.create(nd, c.Root, nil)
+	c.awaitShipped()
+	c.Kill()
+
+	heir := start(t, 1)
+	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	heir.write(standbyRoutes+"promote", nil)
+	heir.wantValid(later)
+}
+
 func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T) {
 	t.Parallel()
 	store := s3test.Start(t)
@@ -198,11 +232,41 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	nd.Kill()
 	c.configureSeal(nd, staticSeal(false))
 	c.restart(nd)
-	c.await("the wrapped seal key", func() bool {
-		status, _ := call(nd, "GET", "sys/grove/seal", c.Root, nil)
-		return dataField(status, "snapshot_seal") == "static"
-	})
+	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	store.RefusedUploads.Store(nil)
-	c.wantOutput(nd, 0, "static, done", "operator", "seal-status")
+	c.awaitSealConfirmed(nd)
+
+	// The new key service is down, so the node stays under the static seal.
+	down := httptest.NewServer(http.NotFoundHandler())
+	defer down.Close()
+	nd.Kill()
+	c.configureSeal(nd, staticSeal(true)+fmt.Sprintf(
+		"seal \"transit\" {\n  address = %q\n  token = \"t\"\n  mount_path = \"transit/\"\n  key_name = \"k\"\n}\n", down.URL))
+	c.restart(nd)
+	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+}
+
+func (c *cluster) awaitSealConfirmed(nd *grovetest.Node) {
+	c.await("the confirmation of the seal", func() bool {
+		_, code := c.operate(nd, "operator", "seal-status")
+		return code == 0
+	})
+}
+
+func TestConfirmedKeyOfAServiceOpensTheArchive(t *testing.T) {
+	t.Parallel()
+	c, folder := start(t, 1), filepath.Join(t.TempDir(), "archive")
+	nd := c.Nodes[0]
+	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	for restarts := 1; restarts <= 3; restarts++ { // each start wraps the seal key anew
+		nd.Kill()
+		c.configureSeal(nd, staticSeal(false))
+		c.restart(nd)
+		c.awaitSealConfirmed(nd)
+		if files, _ := filepath.Glob(filepath.Join(folder, "key", "*-seal-*")); len(files) != restarts {
+			t.Fatalf("got the key files %q after %d restarts, want one for each", files, restarts)
+		}
+	}
 }

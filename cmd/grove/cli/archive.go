@@ -28,7 +28,7 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 	settings := pflag.NewFlagSet("", pflag.ContinueOnError)
 	c := clientCommand(env, "enable [LOCATION]", "Start to archive the log, or change the settings",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			fields, err := access.fields(s, optionalArg(args))
+			fields, err := access.fields(s, args)
 			if err != nil {
 				return err
 			}
@@ -39,6 +39,9 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 			})
 			if _, err := s.put("enabling the archive", archivePath+"config", fields); err != nil {
 				return err
+			}
+			if len(args) == 0 {
+				return s.printLine("Success! The settings are stored. See `grove operator archive status`.")
 			}
 			return s.printLine("Success! The leader writes the archive. See `grove operator archive status`.")
 		})
@@ -118,7 +121,7 @@ func newArchiveTimelines(env *process.Env) *cobra.Command {
 	var access accessFlags
 	c := clientCommand(env, "timelines [LOCATION]", "List the moments that can be restored",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			fields, err := access.fields(s, optionalArg(args))
+			fields, err := access.fields(s, args)
 			if err != nil {
 				return err
 			}

@@ -31,10 +31,14 @@ func (f *accessFlags) register(c *cobra.Command) {
 		"file with the unseal keys or the seal key of the archive's cluster, one on each line; - asks for them")
 }
 
-// fields returns the fields of a request for the archive at a location, or for the configured one if that is "".
-func (f *accessFlags) fields(s *session, location string) (map[string]any, error) {
-	fields := map[string]any{}
+// fields returns the fields of a request for the archive at the location in args, or for the configured one if
+// args is empty.
+func (f *accessFlags) fields(s *session, args []string) (map[string]any, error) {
+	fields, location := map[string]any{}, strings.Join(args, "")
 	switch {
+	case len(args) > 0 && strings.TrimSpace(location) == "":
+		return nil, errors.New("the location is empty: want s3://BUCKET/FOLDER or an absolute path, " +
+			"or no argument for the archive of this cluster")
 	case isS3URL(location):
 		if err := f.addBucket(s, fields, location); err != nil {
 			return nil, err
@@ -93,6 +97,3 @@ func (f *accessFlags) readKeys(s *session) (keys []string, err error) {
 		keys = append(keys, line)
 	}
 }
-
-// optionalArg returns the only argument, or "".
-func optionalArg(args []string) string { return strings.Join(args, "") }

@@ -97,7 +97,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	if slices.Contains(f.undo, "") {
 		return errors.New("-undo is empty: give the name of a change, the ID of a request or an accessor")
 	}
-	body, err := f.access.fields(s, optionalArg(args))
+	body, err := f.access.fields(s, args)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func newArchiveDrill(env *process.Env) *cobra.Command {
 	var every time.Duration
 	c := clientCommand(env, "drill [LOCATION]", "Restore the archive into a temporary replica, and verify it",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			body, err := access.fields(s, optionalArg(args))
+			body, err := access.fields(s, args)
 			if err != nil {
 				return err
 			}

@@ -25,7 +25,7 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 	var access accessFlags
 	c := clientCommand(env, "follow [LOCATION]", "Make this cluster a standby, which serves no client",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			fields, err := access.fields(s, optionalArg(args))
+			fields, err := access.fields(s, args)
 			if err == nil {
 				_, err = s.put("following the archive", standbyPath+"follow", fields)
 			}
