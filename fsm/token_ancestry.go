@@ -34,10 +34,7 @@ func (ts *Tokens) HasAncestor(h token.Hash, a token.Accessor) bool {
 // Lineage returns the stored token that t names and the ancestors on which it depends; see
 // forest.Token.Lineage. It returns nil if there is no such token.
 func (ts *Tokens) Lineage(t Target) []forest.TokenCopy {
-	ref := ts.forest.Find(t.Token)
-	if t.Token.IsZero() {
-		ref = ts.forest.FindAccessor(t.Accessor)
-	}
+	ref := ts.findStored(t)
 	if ref == 0 {
 		return nil
 	}

@@ -62,14 +62,31 @@ func (ts *Tokens) lookup(h token.Hash, now token.Instant) (token.Record, bool) {
 	return ts.liveRecord(ts.forest.Find(h), now)
 }
 
-// Exceeds reports whether the stored form of a token has more than size bytes, without decoding it.
-// size must be at least forest.LargeProperties.
-func (ts *Tokens) Exceeds(h token.Hash, size int) bool {
+// IsAlive reports whether the token h is alive, without decoding it.
+func (ts *Tokens) IsAlive(h token.Hash, now token.Instant) bool {
+	ref := ts.forest.Find(h)
+	return ref != 0 && ts.forest.Alive(ref, ts.meta.now(now))
+}
+
+// Exceeds reports whether a stored token has more than size bytes or more than keys metadata keys,
+// without decoding it. No token within forest.LargeProperties does.
+func (ts *Tokens) Exceeds(t Target, size, keys int) bool {
 	if ts.forest.ExcessBytes() == 0 {
 		return false
 	}
-	ref := ts.forest.Find(h)
-	return ref != 0 && new(ts.forest.Token(ref).Copy()).Size() > size
+	ref := ts.findStored(t)
+	return ref != 0 && ts.forest.Token(ref).Exceeds(size, keys)
+}
+
+// findStored returns the token that t names, alive or not, and 0 if there is none.
+func (ts *Tokens) findStored(t Target) forest.Ref {
+	switch {
+	case !t.Token.IsZero():
+		return ts.forest.Find(t.Token)
+	case t.Accessor != "":
+		return ts.forest.FindAccessor(t.Accessor)
+	}
+	return 0
 }
 
 func (ts *Tokens) liveRecord(ref forest.Ref, now token.Instant) (token.Record, bool) {
@@ -81,12 +98,7 @@ func (ts *Tokens) liveRecord(ref forest.Ref, now token.Instant) (token.Record, b
 
 // findLive returns the live token that t names, 0 if there is none.
 func (ts *Tokens) findLive(t Target) forest.Ref {
-	var ref forest.Ref
-	if !t.Token.IsZero() {
-		ref = ts.forest.Find(t.Token)
-	} else if t.Accessor != "" {
-		ref = ts.forest.FindAccessor(t.Accessor)
-	}
+	ref := ts.findStored(t)
 	if ref == 0 || !ts.forest.Alive(ref, ts.meta.at) {
 		return 0
 	}

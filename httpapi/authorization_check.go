@@ -37,6 +37,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		p := ro.newPipeline(w, r, nil)
 		rq := p.rq
 		defer p.recycle()
+		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check = check
@@ -80,6 +81,9 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 		return nil, err
 	}
 	if err := check.Decide(p); err != nil {
+		return nil, err
+	}
+	if err := p.rq.Pacer().AwaitCostlyTurn(&checkRoute); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

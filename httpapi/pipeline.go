@@ -182,7 +182,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.awaitListSlot(); err != nil {
 		return nil, err
 	}
-	if err := rq.Pacer().AwaitCostlyTurn(); err != nil {
+	if err := rq.Pacer().AwaitCostlyTurn(rt); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

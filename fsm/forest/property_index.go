@@ -142,16 +142,21 @@ func (p *properties) afterHint() decoder {
 	return d
 }
 
-// afterInherited returns a decoder whose next text is the hint, if there is one.
-func (p *properties) afterInherited() decoder {
+// inheritedMeta returns the inherited metadata, or an empty list at its place.
+func (p *properties) inheritedMeta() textList {
 	d := p.afterUses()
 	if p.text[0]&flagLimits != 0 {
 		d.text()
 	}
-	if p.text[0]&flagInherited != 0 {
-		d.offset = listAt(p.text, skipTexts(p.text, d.offset, 1), 1).end()
+	if p.text[0]&flagInherited == 0 {
+		return textList{data: p.text, offset: d.offset}
 	}
-	return d
+	return listAt(p.text, skipTexts(p.text, d.offset, 1), 1) // display name
+}
+
+// afterInherited returns a decoder whose next text is the hint, if there is one.
+func (p *properties) afterInherited() decoder {
+	return decoder{p.withoutBudget(), p.inheritedMeta().end()}
 }
 
 // hasLogin is token.Record.FromLogin without decoding the record.

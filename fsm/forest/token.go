@@ -39,6 +39,13 @@ func (t Token) AnyPolicy(match func(name string) bool) bool {
 	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).anyPolicy(match)
 }
 
+// Exceeds reports whether the properties of the token are large, and have more than size bytes or more
+// than keys keys of own and inherited metadata.
+func (t Token) Exceeds(size, keys int) bool {
+	p := t.forest.properties.at(t.forest.nodes.get(t.ref).properties)
+	return len(p.text) > LargeProperties && (len(p.text) > size || p.meta().count+p.inheritedMeta().count > uint64(keys))
+}
+
 // Charge consumes one use of a use-limited token and returns the remaining uses. The caller must revoke
 // a token that has none left.
 func (t Token) Charge() (left uint32) {

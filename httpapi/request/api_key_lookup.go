@@ -136,8 +136,8 @@ func (k KeyResolver) IsMistyped(id token.ID) bool {
 	var known bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		_, known = m.Lookup(k.TokenHash(id), rq.State.Now)
-		roles, known = m.Rules().RoleTable(), known || m.Adoptions().Active(rq.State.Now)
+		known = m.Tokens().IsAlive(k.TokenHash(id), rq.State.Now) || m.Adoptions().Active(rq.State.Now)
+		roles = m.Rules().RoleTable()
 	})
 	return !known && rq.Node.keyPrefixesOf(roles)[prefix]
 }

@@ -18,13 +18,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		return Admission{}, err
 	}
 	var caller struct { // one allocation
-		known, large bool
-		tree         token.Hash
+		known bool
+		large largeCaller
 	}
 	lookUp := func(m *fsm.Machine) {
 		rq.ReadClock(m)
-		if !caller.large && rq.Node.LargeLookups != nil && m.Tokens().Exceeds(rq.CallerHash(), largeLimits) {
-			caller.large, caller.tree = true, m.Tokens().RootHash(rq.CallerHash())
+		if caller.large.postpones(rq, m, rq.CallerHash()) {
 			return
 		}
 		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Index(), m.Epoch(),
@@ -37,10 +36,8 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		rq.Auth.rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(m, rt)
 	}
-	if rq.Node.Store.View(lookUp); caller.large {
-		if err := g.lookUpLargeCaller(caller.tree, lookUp); err != nil {
-			return Admission{}, err
-		}
+	if err := caller.large.view(rq, lookUp); err != nil {
+		return Admission{}, err
 	}
 	if caller.known {
 		a := g.CallerAdmission(rt)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
@@ -70,27 +69,6 @@ func NewTurns() *limit.SharedSlots {
 	return limit.NewSharedSlots(slots, slots, maxWaitingTurns, maxTurnWait)
 }
 
-// NewLargeLookups returns the slot for Node.LargeLookups.
-func NewLargeLookups() *limit.SharedSlots {
-	return limit.NewSharedSlots(1, 1, maxWaitingTurns, maxTurnWait)
-}
-
-// lookUpLargeCaller runs lookUp in the one slot for that, which then rests. Decoding a large token holds
-// the lock of the state, and precedes every gate, so even refused requests could delay all writes. Each
-// tree has a share.
-func (g Gatekeeper) lookUpLargeCaller(tree token.Hash, lookUp func(*fsm.Machine)) error {
-	rq := g.rq
-	r := rq.Input.HTTP
-	release, err := rq.Node.LargeLookups.Acquire(r.Context(), r.RemoteAddr, limit.Share{Tree: [16]byte(tree[:16])})
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	rq.Node.Store.View(lookUp)
-	time.AfterFunc(restFactor*min(time.Since(began), maxTurn), release)
-	return nil
-}
-
 // costlyWork is the state of a request that has had a turn.
 type costlyWork struct {
 	share                        limit.Share
@@ -98,30 +76,10 @@ type costlyWork struct {
 	turnEnd, nextCheck, deadline time.Time
 }
 
-func metaKeys(rec *token.Record) int {
-	if rec.Inherited == nil {
-		return len(rec.Meta)
-	}
-	return len(rec.Meta) + len(rec.Inherited.Meta)
-}
-
-// involvesLargeToken reports whether the caller is large, or asks for a large token.
-func (p Pacer) involvesLargeToken() bool {
-	rq := p.rq
-	keys := metaKeys(&rq.Caller)
-	switch meta := rq.Input.Data["meta"].(type) {
-	case map[string]any:
-		keys += len(meta)
-	case []any:
-		keys += len(meta)
-	}
-	return keys > largeTokenKeys || len(rq.Caller.Limits) > largeLimits
-}
-
-// AwaitCostlyTurn waits for a turn if the request involves a large token or a long filter.
-func (p Pacer) AwaitCostlyTurn() error {
+// AwaitCostlyTurn waits for a turn if the request involves a large token or a long filter. rt may be nil.
+func (p Pacer) AwaitCostlyTurn(rt *Route) error {
 	filter, _ := p.rq.Input.Data["filter"].(string)
-	large := p.involvesLargeToken()
+	large := p.involvesLargeToken(rt)
 	if p.work != nil || !large && len(filter) <= longFilter {
 		return nil
 	}
@@ -191,6 +149,9 @@ func (p Pacer) checkCallerExists() error {
 // takeTurn waits for a turn, which lasts until EndTurn and at most maxTurn. If rests is true and the
 // caller lacks sudo, the slot then stays unused for a while.
 func (p Pacer) takeTurn(rests bool) error {
+	if part := p.rq.Input.Part; part != nil {
+		return part.RefuseToWait()
+	}
 	if p.work == nil {
 		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
 	}

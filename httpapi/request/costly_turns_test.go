@@ -48,13 +48,13 @@ func TestCostlyRequestsTakeTurns(t *testing.T) {
 		{"long filter, which is never refused", token.Record{}, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, false},
 		{"large child", token.Record{}, map[string]any{"meta": sent}, true},
 	} {
-		if err := newCostlyRequest(turns, c.caller, c.data).Pacer().AwaitCostlyTurn(); (err != nil) != c.waits {
+		if err := newCostlyRequest(turns, c.caller, c.data).Pacer().AwaitCostlyTurn(nil); (err != nil) != c.waits {
 			t.Errorf("%s: got the error %v while the slot is taken, want one: %t", c.name, err, c.waits)
 		}
 	}
 	admin := newCostlyRequest(turns, token.Record{Meta: stored}, nil)
 	admin.Auth.Decision.Sudo = true
-	if err := admin.Pacer().AwaitCostlyTurn(); err != nil {
+	if err := admin.Pacer().AwaitCostlyTurn(nil); err != nil {
 		t.Errorf("with sudo: %v", err)
 	}
 	admin.Pacer().EndTurn()

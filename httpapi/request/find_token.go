@@ -35,9 +35,15 @@ func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
 const MinKeyLength = 12
 
 // IsLive reports whether a text is the value of a service token on the local replica.
+// It decodes no token, because a client chooses both the number of texts and the size of its token.
 func (ts Tokens) IsLive(text string) bool {
-	_, found := ts.Find(fsm.Target{Token: ts.rq.KeyResolver().TokenHash(token.ID(text))})
-	return found
+	rq := ts.rq
+	h := rq.KeyResolver().TokenHash(token.ID(text))
+	alive := h == rq.Caller.Hash
+	if !alive {
+		rq.Node.Store.View(func(m *fsm.Machine) { alive = m.Tokens().IsAlive(h, rq.State.Now) })
+	}
+	return alive
 }
 
 // FindByID is like Find, but also accepts a batch token.

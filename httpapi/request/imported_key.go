@@ -64,8 +64,7 @@ func (k KeyResolver) isIssued(m *fsm.Machine, id token.ID) bool {
 	if r := m.Rotations().Of(h); r != nil {
 		h = r.Token
 	}
-	_, alive := m.Lookup(h, rq.State.Now)
-	return alive
+	return m.Tokens().IsAlive(h, rq.State.Now)
 }
 
 // RequireCurrentHash makes a revocation by value start over after a read barrier if the replica may

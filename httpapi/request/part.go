@@ -13,6 +13,9 @@ type Part interface {
 	// SharedBarrier waits for the read barrier of all parts. Only its first call does: a part that asks
 	// again has seen a later write, and needs a barrier of its own.
 	SharedBarrier() (passed bool, err error)
+	// RefuseToWait returns the error of a part that would have to take a turn, and has had no effect. Its
+	// client sends it alone instead, because the other parts would wait with it.
+	RefuseToWait() error
 	// Reserve raises the memory of the part's response to n bytes, until all parts are sent.
 	Reserve(n int64) error
 }

@@ -19,6 +19,7 @@ type InspectedToken struct {
 	// BatchParent is the accessor of the parent of a batch token.
 	BatchParent token.Accessor
 	alive       bool
+	large       largeCaller
 }
 
 // Inspect looks up a service or batch token by its ID, or by its accessor if id is empty. It
@@ -33,8 +34,11 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 	if id != "" {
 		t.Record.Hash = rq.KeyResolver().TokenHash(id)
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	isCaller := id != "" && id == rq.Input.Token
+	err = t.large.view(rq, func(m *fsm.Machine) {
 		switch {
+		case isCaller && t.large.postpones(rq, m, t.Record.Hash):
+			return
 		case batch != nil:
 			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), m.BatchAlive(batch, now)
 			t.BatchParent = batch.Parent
@@ -45,6 +49,9 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		}
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
 	})
+	if err != nil {
+		return nil, err
+	}
 	if t.alive {
 		rq.KeyResolver().LimitToKey(&t.Record, id, &t.Status)
 		return t, nil

@@ -24,6 +24,8 @@ func (s *session) createTokens(count int, path string, body map[string]any) erro
 		return fmt.Errorf("-count=%d: want 1 to %d", count, maxCreatedTokens)
 	case body["id"] != nil:
 		return errors.New("-count cannot be combined with -id, because each token needs its own value")
+	case s.client.HasIdempotencyKey():
+		return errors.New("-count cannot be combined with -idempotency-key, which stands for one request")
 	case s.client.PrintsOnly():
 		return errors.New("-count sends several requests, so omit it to print the request for one token")
 	case s.print.Field != "" && s.print.Field != field:

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -30,6 +31,16 @@ func TestCreateManyTokens(t *testing.T) {
 	}
 	s.Get(tokens[0], "auth/token/lookup-self").Want(200).Is("data.policies", apitest.Arr{"default"})
 
+	manyKeys := []string{"-count=3", "-field=token"}
+	for i := range 300 {
+		manyKeys = append(manyKeys, fmt.Sprintf("-metadata=key%d=", i))
+	}
+	for _, flags := range [][]string{manyKeys, {"-count=3", "-field=token", "-metadata=text=" + strings.Repeat("<", 12_000)}} {
+		if r := create(flags...); r.code != 0 || len(strings.Fields(r.out)) != 3 {
+			t.Errorf("large metadata: got %q and exit code %d: %s; want 3 tokens", r.out, r.code, r.errOut)
+		}
+	}
+
 	var wrapped struct {
 		Info struct{ Token string } `json:"wrap_info"`
 	}
@@ -51,7 +62,10 @@ func TestCreateManyTokens(t *testing.T) {
 	}
 
 	written := len(s.Store.Log)
-	for _, flags := range []string{"-count=0", "-count=2 -id=x", "-count=2 -field=token_accessor", "-count=2 -field=token -wrap-ttl=1m", "-count=2 -output-curl-string"} {
+	for _, flags := range []string{
+		"-count=0", "-count=2 -id=x", "-count=2 -field=token_accessor", "-count=2 -field=token -wrap-ttl=1m", "-count=2 -output-curl-string",
+		"-count=2 -idempotency-key=the-key-of-the-test",
+	} {
 		if r := create(strings.Fields(flags)...); r.code != 1 || len(s.Store.Log) != written {
 			t.Errorf("%s: got %+v, want exit code 1 and no token", flags, r)
 		}

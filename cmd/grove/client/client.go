@@ -32,6 +32,7 @@ type Client struct {
 	Addr, Token    string
 	http           *http.Client
 	idempotencyKey string // sent as Idempotency-Key with every write; "": none
+	repeatsAlone   bool   // the request of Repeat is too large to be combined
 	WrapTTL        string // TTL for response wrapping; "": no wrapping
 	header         http.Header
 	noRedirects    bool
@@ -66,6 +67,9 @@ func (c *Client) EnsureIdempotencyKey() string {
 	c.idempotencyKey = cmp.Or(c.idempotencyKey, rand.Text())
 	return c.idempotencyKey
 }
+
+// HasIdempotencyKey reports whether writes are sent with a key.
+func (c *Client) HasIdempotencyKey() bool { return c.idempotencyKey != "" }
 
 // Preparatory returns a client for the requests that a command needs to build its main one. They
 // are never wrapped, have no idempotency key, and are sent even if PrintsOnly holds.

@@ -18,17 +18,34 @@ import (
 // maxCombinedBytes leaves room for the text around the parts of a combined request.
 const maxCombinedBytes = 63 << 10
 
+// errSendAlone means that only a single request can serve a part, which has had no effect.
+var errSendAlone = errors.New("the request is too large to be combined")
+
 // Repeat posts the same body up to n times, as far as one combined request takes it. It returns the
-// successful responses, also with an error. Without an error, there is at least one.
+// successful responses, also with an error. Without an error, there is at least one. The client must have
+// no idempotency key.
 func (c *Client) Repeat(ctx context.Context, n int, path string, body map[string]any) ([]*Response, error) {
-	if c.idempotencyKey != "" {
-		return nil, errors.New("an idempotency key stands for one request, and cannot be used for many")
+	if !c.repeatsAlone {
+		responses, err := c.repeatCombined(ctx, n, path, body)
+		if c.repeatsAlone = err == errSendAlone; !c.repeatsAlone {
+			return responses, err
+		}
 	}
+	response, err := c.Call(ctx, http.MethodPost, path, nil, body)
+	if err != nil {
+		return nil, err
+	}
+	return []*Response{response}, nil
+}
+
+func (c *Client) repeatCombined(ctx context.Context, n int, path string, body map[string]any) ([]*Response, error) {
 	part, err := json.Marshal(map[string]any{"path": path, "token": c.Token, "body": body})
 	if err != nil {
 		return nil, fmt.Errorf("encoding the request: %w", err)
 	}
-	n = min(n, api.MaxCombinedRequests, max(1, maxCombinedBytes/(len(part)+len(","))))
+	if n = min(n, api.MaxCombinedRequests, maxCombinedBytes/(len(part)+len(","))); n == 0 {
+		return nil, errSendAlone
+	}
 	parts := map[string][]json.RawMessage{"requests": slices.Repeat([]json.RawMessage{part}, n)}
 	whole, err := c.Call(ctx, http.MethodPost, "sys/grove/requests", nil, parts)
 	if whole != nil && (whole.status == http.StatusNotFound || whole.status == http.StatusForbidden) {
@@ -43,9 +60,10 @@ func (c *Client) Repeat(ctx context.Context, n int, path string, body map[string
 func splitResponses(body []byte) (successes []*Response, failure error) {
 	var whole struct {
 		Responses []struct {
-			Status  int
-			Headers http.Header
-			Body    json.RawMessage
+			Status   int
+			TooLarge bool `json:"too_large"`
+			Headers  http.Header
+			Body     json.RawMessage
 		}
 	}
 	if json.Unmarshal(body, &whole) != nil || len(whole.Responses) == 0 {
@@ -62,10 +80,13 @@ func splitResponses(body []byte) (successes []*Response, failure error) {
 		var refusal struct{ Errors []string }
 		_ = json.Unmarshal(part.Body, &refusal) // the status is the least that it tells
 		err := fmt.Errorf("status %d: %s", part.Status, strings.TrimSpace(strings.Join(refusal.Errors, "; ")))
-		if part.Status == http.StatusServiceUnavailable { // it had no effect, so the next request repeats it
-			overload = err
-		} else {
+		switch {
+		case part.Status != http.StatusServiceUnavailable:
 			failure = cmp.Or(failure, err)
+		case part.TooLarge:
+			overload = errSendAlone
+		default: // it had no effect, so the next request repeats it
+			overload = err
 		}
 	}
 	if len(successes) == 0 {

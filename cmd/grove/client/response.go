@@ -129,7 +129,7 @@ func (a *Response) leavesOutcomeOpen(method string) bool {
 }
 
 const proxyErrorHint = "This answer seems to come from a proxy, so whether the request was applied is unknown. " +
-	"Check that before you repeat it; -idempotency-key makes a repetition safe."
+	"Check that before you repeat it; -idempotency-key makes the repetition of a single request safe."
 
 // readResponse reads and closes the body. For an error status it returns both the response and an
 // error that names method and target.

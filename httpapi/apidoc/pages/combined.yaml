@@ -9,7 +9,8 @@ objects:
     fields:
       status: (integer) The HTTP status that the part would have had alone.
       index: (integer; optional) The log index of its write, as in the header `X-Grove-Index`.
-      too_large: (boolean; optional) It is true if the response did not fit, so that only a single request gets it.
+      too_large: (boolean; optional) It is true if only a single request gets the response, because the
+        response did not fit, or because the part involves a large token.
       headers: (map of list of string; optional) Its further headers, such as `Retry-After`.
       body: (object; optional) Its body, with the result or the errors.
 routes:

@@ -1,6 +1,7 @@
 package combinedapi_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -157,7 +158,7 @@ func TestHeadersHoldForEachPart(t *testing.T) {
 
 func TestResponsesAreBounded(t *testing.T) {
 	s := apitest.NewServer(t)
-	large := s.Token(obj{"policies": "default", "meta": obj{"text": strings.Repeat("x", 60_000)}})
+	large := s.Token(obj{"policies": "default", "meta": obj{"text": strings.Repeat("<", 15_000)}})
 	r, got := send(s, slices.Repeat([]obj{lookup(large)}, client.MaxCombinedRequests))
 	if len(r.Raw) > 9<<20 || countOf(got, 200) == 0 || countOf(got, 200)+countOf(got, 503) != len(got) {
 		t.Errorf("got %d bytes with %d lookups, want at most 8 MiB and status 503 for the others", len(r.Raw), countOf(got, 200))
@@ -166,8 +167,8 @@ func TestResponsesAreBounded(t *testing.T) {
 
 func TestLargeResponsesOfWritesLeaveRoomForOthers(t *testing.T) {
 	s := apitest.NewServer(t)
-	large := s.Token(obj{"policies": "default", "ttl": "1h", "meta": obj{"text": strings.Repeat("<", 60_000)}})
-	parts := slices.Repeat([]obj{{"path": "auth/token/renew-self", "token": large}, {"path": "auth/token/create", "token": root}}, 40)
+	large := s.Token(obj{"policies": "default", "ttl": "1h", "meta": obj{"text": strings.Repeat("<", 15_000)}})
+	parts := slices.Repeat([]obj{{"path": "auth/token/renew-self", "token": large}, {"path": "auth/token/create", "token": root}}, 120)
 	r, got := send(s, parts)
 	for i, status := range got {
 		if status != 200 && (i%2 == 1 || status != 500) {
@@ -176,6 +177,51 @@ func TestLargeResponsesOfWritesLeaveRoomForOthers(t *testing.T) {
 	}
 	if len(r.Raw) > 9<<20 {
 		t.Errorf("got %d bytes, want about 8 MiB at most", len(r.Raw))
+	}
+}
+
+// A part that waited for a turn would delay all others, so it must go alone.
+func TestPartsWithLargeTokensAreRefusedWithoutEffect(t *testing.T) {
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	manyKeys := obj{}
+	for i := range 300 {
+		manyKeys[fmt.Sprint("key", i)] = ""
+	}
+	const rules = `path "app/a" { capabilities = ["read"] }
+		path "auth/token/*" { capabilities = ["read", "update"] }`
+	small := s.TokenWithPolicy(rules, obj{"num_uses": 5})
+	large := s.TokenWithPolicy(rules, obj{"meta": manyKeys, "ttl": "1h"})
+	long := s.TokenWithPolicy(rules, obj{"meta": obj{"text": strings.Repeat("x", 20_000)}})
+	child := func(terms obj) string {
+		return s.Post(large, "auth/token/create", terms).Want(200).Text("auth.client_token")
+	}
+	accessor := s.Get(large, "auth/token/lookup-self").Want(200).Text("data.accessor")
+	check := func(token string) obj {
+		return obj{"path": "sys/grove/authorize", "token": token, "body": obj{"path": "app/a", "capability": "read"}}
+	}
+	for name, part := range map[string]obj{
+		"check with many keys":     check(large),
+		"check with a long text":   check(long),
+		"check by an heir":         check(child(obj{"meta": obj{"own": "value"}})),
+		"check by a batch child":   check(child(obj{"type": "batch", "ttl": "1m"})),
+		"lookup by the token":      lookup(large),
+		"lookup by another token":  {"path": "auth/token/lookup", "token": small, "body": obj{"token": large}},
+		"renewal by its accessor":  {"path": "auth/token/renew-accessor", "token": small, "body": obj{"accessor": accessor}},
+		"creation of such a token": {"path": "auth/token/create", "token": root, "body": obj{"meta": manyKeys}},
+	} {
+		written := len(s.Store.Log)
+		r, got := send(s, []obj{part, lookup(root)})
+		if !slices.Equal(got, []int{503, 200}) || partOf(r, 0).At("too_large") != true || len(s.Store.Log) != written {
+			t.Errorf("%s: got %d commands and %.300s, want no command, and too_large for the first part only",
+				name, len(s.Store.Log)-written, r.Raw)
+		}
+		method, body := client.CombinedMethod(part["path"].(string)), part["body"]
+		s.Call(method, part["token"].(string), part["path"].(string), body).Want(200)
+	}
+	revocation := obj{"path": "auth/token/revoke", "token": small, "body": obj{"token": large}}
+	if _, got := send(s, []obj{revocation}); got[0] != 204 {
+		t.Errorf("got the status %d for the revocation of a large token, want 204", got[0])
 	}
 }
 

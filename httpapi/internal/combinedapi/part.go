@@ -26,6 +26,9 @@ const (
 var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
 	"the large responses of this combined request exceed 8 MiB; nothing was done; send this request alone")
 
+var errCostlyPart = apierror.New(http.StatusServiceUnavailable,
+	"this request involves a large token, and would delay the other parts; nothing was done; send it alone")
+
 // droppedResponse stands for a large response that has no memory, if its request has had an effect.
 const droppedResponse = `{"errors":["the request has had its effect, but its response does not fit into this ` +
 	`combined request: send such requests alone"]}`
@@ -44,6 +47,7 @@ type part struct {
 	passedBarrier bool
 	reserved      int64
 	dropsBody     bool
+	costly        bool
 }
 
 func newPart(ex *exchange) *part {
@@ -54,7 +58,8 @@ func newPart(ex *exchange) *part {
 
 // serve runs the request that s describes, and returns its element of the combined response.
 func (p *part) serve(s *spec) []byte {
-	p.spec, p.status, p.passedBarrier, p.reserved, p.dropsBody = s, http.StatusOK, false, 0, false
+	p.spec, p.status, p.passedBarrier, p.reserved = s, http.StatusOK, false, 0
+	p.dropsBody, p.costly = false, false
 	p.url.Path, p.body = "/v1/"+s.Path, p.body[:0]
 	clear(p.header)
 	r := &p.request
@@ -77,6 +82,11 @@ func (p *part) SharedBarrier() (passed bool, err error) {
 	}
 	p.passedBarrier = true
 	return true, p.exchange.barrier()
+}
+
+func (p *part) RefuseToWait() error {
+	p.costly = true
+	return errCostlyPart
 }
 
 func (p *part) Reserve(n int64) error {
@@ -143,7 +153,7 @@ func (p *part) appendTo(b []byte) []byte {
 		b = append(append(b, `,"index":`...), index[0]...)
 		delete(p.header, "X-Grove-Index")
 	}
-	if p.dropsBody && p.status >= http.StatusInternalServerError {
+	if (p.dropsBody || p.costly) && p.status >= http.StatusInternalServerError {
 		b = append(b, `,"too_large":true`...)
 	}
 	if len(p.header) > 0 {

@@ -1,0 +1,118 @@
+package request
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
+
+// isLarge reports whether a stored token is costly to decode, to describe and to audit.
+func isLarge(m *fsm.Machine, t fsm.Target) bool {
+	return m.Tokens().Exceeds(t, largeLimits, largeTokenKeys)
+}
+
+// NewLargeLookups returns the slot for Node.LargeLookups.
+func NewLargeLookups() *limit.SharedSlots {
+	return limit.NewSharedSlots(1, 1, maxWaitingTurns, maxTurnWait)
+}
+
+// largeCaller moves the lookup of a large caller into the one slot for that, which then rests. Decoding
+// a large token holds the lock of the state, and precedes every gate, so even refused requests could
+// delay all writes. Each tree has a share.
+type largeCaller struct {
+	found bool
+	tree  token.Hash
+}
+
+// postpones reports whether a lookup of the caller h must return at once, because it needs the slot.
+func (l *largeCaller) postpones(rq *Context, m *fsm.Machine, h token.Hash) bool {
+	if l.found || rq.Node.LargeLookups == nil || !isLarge(m, fsm.Target{Token: h}) {
+		return false
+	}
+	l.found, l.tree = true, m.Tokens().RootHash(h)
+	return true
+}
+
+// view runs lookUp inside Store.View, and again in the slot if postpones has stopped it.
+func (l *largeCaller) view(rq *Context, lookUp func(*fsm.Machine)) error {
+	if rq.Node.Store.View(lookUp); !l.found {
+		return nil
+	}
+	if part := rq.Input.Part; part != nil {
+		return part.RefuseToWait()
+	}
+	r := rq.Input.HTTP
+	release, err := rq.Node.LargeLookups.Acquire(r.Context(), r.RemoteAddr, limit.Share{Tree: [16]byte(l.tree[:16])})
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	rq.Node.Store.View(lookUp)
+	time.AfterFunc(restFactor*min(time.Since(began), maxTurn), release)
+	return nil
+}
+
+func metaKeys(rec *token.Record) int {
+	if rec.Inherited == nil {
+		return len(rec.Meta)
+	}
+	return len(rec.Meta) + len(rec.Inherited.Meta)
+}
+
+// involvesLargeToken reports whether the caller is large, asks for a large token, or reads one.
+func (p Pacer) involvesLargeToken(rt *Route) bool {
+	rq := p.rq
+	keys := metaKeys(&rq.Caller)
+	switch meta := rq.Input.Data["meta"].(type) {
+	case map[string]any:
+		keys += len(meta)
+	case []any:
+		keys += len(meta)
+	}
+	return keys > largeTokenKeys || len(rq.Caller.Limits) > largeLimits || p.readsLargeToken(rt)
+}
+
+// readsLargeToken reports whether a token other than the caller is large: the parent of a batch token,
+// or the one in the field "token" or "accessor". A revocation does not wait for the token that it ends.
+func (p Pacer) readsLargeToken(rt *Route) bool {
+	rq := p.rq
+	var read []fsm.Target
+	if rq.Caller.Type == token.Batch {
+		read = append(read, p.storedSource(rq.Input.Token))
+	}
+	if id := p.namedToken(rt, "token"); id != "" {
+		read = append(read, p.storedSource(token.ID(id)))
+	}
+	if accessor := p.namedToken(rt, "accessor"); accessor != "" {
+		read = append(read, fsm.Target{Accessor: token.Accessor(accessor)})
+	}
+	return len(read) > 0 && rq.Node.anyIsLarge(read)
+}
+
+// namedToken returns the text of a field if the route has that field and ends no credentials.
+func (p Pacer) namedToken(rt *Route, field string) string {
+	rq := p.rq
+	text, _ := rq.Input.Data[field].(string)
+	if text == "" || rt == nil || rt.Ops[rq.Op].Fields[field] == 0 || rq.EndsCredentials(rt) {
+		return ""
+	}
+	return text
+}
+
+// storedSource returns the token id itself, or the parent from which a batch token has its profile.
+func (p Pacer) storedSource(id token.ID) fsm.Target {
+	if b, _ := p.rq.Node.openBatch(id); b != nil {
+		return fsm.Target{Accessor: b.Parent}
+	}
+	return fsm.Target{Token: p.rq.KeyResolver().TokenHash(id)}
+}
+
+func (n *Node) anyIsLarge(targets []fsm.Target) (large bool) {
+	n.Store.View(func(m *fsm.Machine) {
+		large = slices.ContainsFunc(targets, func(t fsm.Target) bool { return isLarge(m, t) })
+	})
+	return large
+}
