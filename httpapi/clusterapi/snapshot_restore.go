@@ -59,7 +59,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 	warnOfKeys(rq, c, "CANNOT BE READ")
 	if rq.Node.Archives() && presentKeys(rq).Interim {
 		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
-			"keep them until a rekey, or an unseal with the keys of the snapshot, has replaced them")
+			"keep them until `grove operator rekey` has replaced them")
 	}
 	data := restoreData(c)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied

@@ -138,6 +138,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := archiveInstalledKeys(rq); err != nil {
 			return nil, err
 		}
+	case current && presentKeys(rq).Interim && !a.isKeyOf(presentKeys(rq).Set(), key):
+		rq.Advise("the key has changed nothing: keep the unseal keys that this cluster had before the restore")
 	case admission.Threshold == 0:
 		rq.Advise("the key has changed nothing, and this cluster has no unseal keys: run `grove operator rekey` " +
 			"to get keys that open its snapshots")

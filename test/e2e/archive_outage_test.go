@@ -165,6 +165,7 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.wantOutput(nd, 0, "still opens with the unseal keys that it had",
 		"operator", "archive", "restore", "-end", "-force", "-keys-file="+keyFile, foreign)
 	c.Root = other.Root
+	c.wantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
 	c.wantOutput(nd, 0, "", "operator", "rotate-seal-key")
 	later := c.create(nd, c.Root, nil)
 	c.awaitShipped()
