@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi"
@@ -20,17 +21,21 @@ func takenSlot(t *testing.T) *limit.SharedSlots {
 	return slots
 }
 
+func manyKeys() apitest.Obj {
+	meta := apitest.Obj{}
+	for i := range 300 {
+		meta[fmt.Sprint("key", i)] = ""
+	}
+	return meta
+}
+
 func TestEveryEntrancePacesLargeTokens(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
-	manyKeys := apitest.Obj{}
-	for i := range 300 {
-		manyKeys[fmt.Sprint("key", i)] = ""
-	}
 	const rules = `path "app/a" { capabilities = ["read"] }
 		path "auth/token/*" { capabilities = ["read", "update"] }
 		path "sys/grove/oauth2/*" { capabilities = ["update"] }`
-	small, large := s.TokenWithPolicy(rules, apitest.Obj{}), s.TokenWithPolicy(rules, apitest.Obj{"meta": manyKeys})
+	small, large := s.TokenWithPolicy(rules, apitest.Obj{}), s.TokenWithPolicy(rules, apitest.Obj{"meta": manyKeys()})
 	question := apitest.Obj{"path": "app/a", "capability": "read"}
 	query := "sys/grove/authorize?" + url.Values{"path": {"app/a"}, "capability": {"read"}}.Encode()
 	asCaller := map[string]func(id string) *apitest.Response{
@@ -59,4 +64,28 @@ func TestEveryEntrancePacesLargeTokens(t *testing.T) {
 	wantPaced("the turn", asCaller)
 	wantPaced("the turn", asField)
 	s.Post(small, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
+}
+
+func TestCheckIsRefusedIfItsTokenEndsBeforeItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := apitest.NewServer(t)
+		large := s.TokenWithPolicy(`path "app/a" { capabilities = ["read"] }`, apitest.Obj{"meta": manyKeys()})
+		time.Sleep(time.Second) // on the simulated clock, for the rest after the creation
+		turns := limit.NewSharedSlots(1, 1, 4, time.Minute)
+		httpapi.NodeOf(s.Handler).Turns = turns
+		release, err := turns.Acquire(t.Context(), "", limit.Share{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		status := make(chan int)
+		go func() {
+			status <- s.Post(large, "sys/grove/authorize", apitest.Obj{"path": "app/a", "capability": "read"}).Status
+		}()
+		synctest.Wait()
+		s.Post(apitest.RootID, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
+		release()
+		if got := <-status; got != 401 {
+			t.Errorf("got the status %d, want 401", got)
+		}
+	})
 }

@@ -40,7 +40,7 @@ const (
 	// A request is costly from its start beyond one of these sizes. It decodes, compares and sorts the
 	// metadata keys of its tokens, matches the limits of its caller, and parses its filter.
 	largeTokenKeys = 256
-	largeLimits    = 16 << 10 // bytes
+	largeBytes     = 16 << 10 // bytes of a token or of policies
 	longFilter     = 256      // bytes
 
 	// freeSteps is the number of calls of Pace that need no turn.
@@ -83,8 +83,11 @@ func (p Pacer) AwaitCostlyTurn(rt *Route) error {
 	if p.work != nil || !large && len(filter) <= longFilter {
 		return nil
 	}
-	if err := p.takeTurn(large); err != nil && large {
+	switch err := p.takeTurn(large); {
+	case err != nil && large:
 		return err // a filter runs anyway: a full queue must not prevent a revocation
+	case p.callerHasEnded():
+		return apierror.ErrStale // the next attempt refuses it
 	}
 	return nil
 }
@@ -92,7 +95,7 @@ func (p Pacer) AwaitCostlyTurn(rt *Route) error {
 // AwaitTurnFor waits for a turn if policies are large. It precedes their explanation, which compiles
 // and parses them without a cache.
 func (p Pacer) AwaitTurnFor(policies *TokenPolicies) error {
-	if p.work != nil || policies.textSize() <= largeLimits {
+	if p.work != nil || policies.textSize() <= largeBytes {
 		return nil
 	}
 	return p.takeTurn(true)
@@ -120,8 +123,8 @@ func (p Pacer) Pace() error {
 		return errWorkTooLong
 	}
 	if now.After(w.nextCheck) {
-		if err := p.checkCallerExists(); err != nil {
-			return err
+		if p.callerHasEnded() {
+			return apierror.ErrPermissionDenied
 		}
 		w.nextCheck = now.Add(callerCheck)
 	}
@@ -129,21 +132,24 @@ func (p Pacer) Pace() error {
 	return nil
 }
 
-// checkCallerExists refuses a caller that has ended since it was authorized.
-func (p Pacer) checkCallerExists() error {
+// callerHasEnded reports whether the caller has ended since it was authorized.
+func (p Pacer) callerHasEnded() (ended bool) {
 	rq := p.rq
 	if rq.Caller.UseLimited() && rq.Caller.UsesLeft == 0 {
-		return nil // this request has taken the last use, and is still served
+		return false // this request has taken the last use, and is still served
 	}
-	var known bool
+	batch := rq.Auth.batch
+	if batch == nil {
+		batch, _ = rq.Node.openBatch(rq.Input.Token) // a check has opened it before
+	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		_, known = rq.findCaller(m)
+		if rq.ReadClock(m); batch != nil {
+			ended = !m.BatchAlive(batch, rq.State.Now)
+		} else {
+			ended = !m.Tokens().IsAlive(rq.CallerHash(), rq.State.Now)
+		}
 	})
-	if !known {
-		return apierror.ErrPermissionDenied
-	}
-	return nil
+	return ended
 }
 
 // takeTurn waits for a turn, which lasts until EndTurn and at most maxTurn. If rests is true and the

@@ -11,7 +11,7 @@ import (
 
 // isLarge reports whether a stored token is costly to decode, to describe and to audit.
 func isLarge(m *fsm.Machine, t fsm.Target) bool {
-	return m.Tokens().Exceeds(t, largeLimits, largeTokenKeys)
+	return m.Tokens().Exceeds(t, largeBytes, largeTokenKeys)
 }
 
 // NewLargeLookups returns the slot for Node.LargeLookups.
@@ -72,7 +72,7 @@ func (p Pacer) involvesLargeToken(rt *Route) bool {
 	case []any:
 		keys += len(meta)
 	}
-	return keys > largeTokenKeys || len(rq.Caller.Limits) > largeLimits || p.readsLargeToken(rt)
+	return keys > largeTokenKeys || rq.Caller.Size() > largeBytes || p.readsLargeToken(rt)
 }
 
 // readsLargeToken reports whether a token other than the caller is large: the parent of a batch token,
