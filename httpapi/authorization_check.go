@@ -80,10 +80,7 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 	if err := p.rq.Barrier(); err != nil {
 		return nil, err
 	}
-	if err := check.Decide(p); err != nil {
-		return nil, err
-	}
-	if err := p.rq.Pacer().AwaitCostlyTurn(&checkRoute); err != nil {
+	if err := p.decideInTurn(check); err != nil {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
@@ -93,4 +90,15 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 		return nil, err
 	}
 	return check.Response(), nil
+}
+
+// decideInTurn decides a second time if a large token has had to wait for its turn.
+func (p *pipeline) decideInTurn(check *gatewayapi.Check) error {
+	if err := check.Decide(p); err != nil {
+		return err
+	}
+	if waited, err := p.rq.Pacer().AwaitCostlyTurn(&checkRoute); !waited {
+		return err
+	}
+	return check.Decide(p)
 }

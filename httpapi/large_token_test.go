@@ -66,26 +66,27 @@ func TestEveryEntrancePacesLargeTokens(t *testing.T) {
 	s.Post(small, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
 }
 
-func TestCheckIsRefusedIfItsTokenEndsBeforeItsTurn(t *testing.T) {
+func TestRequestIsAdmittedAgainAfterItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := apitest.NewServer(t)
-		large := s.TokenWithPolicy(`path "app/a" { capabilities = ["read"] }`, apitest.Obj{"meta": manyKeys()})
-		time.Sleep(time.Second) // on the simulated clock, for the rest after the creation
+		const policy = "sys/policies/acl/reader"
+		s.Put(apitest.RootID, policy, apitest.Obj{"policy": `path "*" { capabilities = ["read"] }`})
+		large := s.Token(apitest.Obj{"policies": "reader", "no_default_policy": true, "meta": manyKeys()})
 		turns := limit.NewSharedSlots(1, 1, 4, time.Minute)
 		httpapi.NodeOf(s.Handler).Turns = turns
 		release, err := turns.Acquire(t.Context(), "", limit.Share{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		status := make(chan int)
-		go func() {
-			status <- s.Post(large, "sys/grove/authorize", apitest.Obj{"path": "app/a", "capability": "read"}).Status
-		}()
-		synctest.Wait()
-		s.Post(apitest.RootID, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
+		paths, responses := []string{"sys/grove/authorize?path=app/a&capability=read", "auth/token/lookup-self"}, make(chan *apitest.Response)
+		for _, path := range paths {
+			go func() { responses <- s.Get(large, path) }()
+			time.Sleep(time.Second) // on the simulated clock, until the request waits for the turn
+		}
+		s.Call("DELETE", apitest.RootID, policy, nil).Want(204)
 		release()
-		if got := <-status; got != 401 {
-			t.Errorf("got the status %d, want 401", got)
+		for range paths {
+			(<-responses).Want(403)
 		}
 	})
 }

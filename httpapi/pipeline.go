@@ -182,8 +182,8 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.awaitListSlot(); err != nil {
 		return nil, err
 	}
-	if err := rq.Pacer().AwaitCostlyTurn(rt); err != nil {
-		return nil, err
+	if waited, err := rq.Pacer().AwaitCostlyTurn(rt); waited || err != nil {
+		return nil, cmp.Or(err, errReadmit)
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err

@@ -71,26 +71,30 @@ func NewTurns() *limit.SharedSlots {
 
 // costlyWork is the state of a request that has had a turn.
 type costlyWork struct {
-	share                        limit.Share
-	endTurn                      func() // may be called again
-	turnEnd, nextCheck, deadline time.Time
+	share                                   limit.Share
+	endTurn                                 func() // may be called again
+	turnBegan, turnEnd, nextCheck, deadline time.Time
 }
 
 // AwaitCostlyTurn waits for a turn if the request involves a large token or a long filter. rt may be nil.
-func (p Pacer) AwaitCostlyTurn(rt *Route) error {
+// A request that has waited must be admitted again, and then keeps its turn.
+func (p Pacer) AwaitCostlyTurn(rt *Route) (waited bool, err error) {
+	if p.work != nil {
+		return false, nil
+	}
 	filter, _ := p.rq.Input.Data["filter"].(string)
 	large := p.involvesLargeToken(rt)
-	if p.work != nil || !large && len(filter) <= longFilter {
-		return nil
+	if !large && len(filter) <= longFilter {
+		return false, nil
 	}
-	switch err := p.takeTurn(large); {
-	case err != nil && large:
-		return err // a filter runs anyway: a full queue must not prevent a revocation
-	case p.callerHasEnded():
-		return apierror.ErrStale // the next attempt refuses it
+	if err := p.takeTurn(large); err != nil && large {
+		return false, err // a filter runs anyway: a full queue must not prevent a revocation
 	}
-	return nil
+	return p.work != nil, nil
 }
+
+// hasTurn reports whether the last turn of the request began less than maxTurn ago.
+func (p Pacer) hasTurn() bool { return p.work != nil && time.Since(p.work.turnBegan) < maxTurn }
 
 // AwaitTurnFor waits for a turn if policies are large. It precedes their explanation, which compiles
 // and parses them without a cache.
@@ -123,8 +127,8 @@ func (p Pacer) Pace() error {
 		return errWorkTooLong
 	}
 	if now.After(w.nextCheck) {
-		if p.callerHasEnded() {
-			return apierror.ErrPermissionDenied
+		if err := p.checkCallerExists(); err != nil {
+			return err
 		}
 		w.nextCheck = now.Add(callerCheck)
 	}
@@ -132,24 +136,21 @@ func (p Pacer) Pace() error {
 	return nil
 }
 
-// callerHasEnded reports whether the caller has ended since it was authorized.
-func (p Pacer) callerHasEnded() (ended bool) {
+// checkCallerExists refuses a caller that has ended since it was authorized.
+func (p Pacer) checkCallerExists() error {
 	rq := p.rq
 	if rq.Caller.UseLimited() && rq.Caller.UsesLeft == 0 {
-		return false // this request has taken the last use, and is still served
+		return nil // this request has taken the last use, and is still served
 	}
-	batch := rq.Auth.batch
-	if batch == nil {
-		batch, _ = rq.Node.openBatch(rq.Input.Token) // a check has opened it before
-	}
+	var known bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		if rq.ReadClock(m); batch != nil {
-			ended = !m.BatchAlive(batch, rq.State.Now)
-		} else {
-			ended = !m.Tokens().IsAlive(rq.CallerHash(), rq.State.Now)
-		}
+		rq.ReadClock(m)
+		_, known = rq.findCaller(m)
 	})
-	return ended
+	if !known {
+		return apierror.ErrPermissionDenied
+	}
+	return nil
 }
 
 // takeTurn waits for a turn, which lasts until EndTurn and at most maxTurn. If rests is true and the
@@ -167,6 +168,7 @@ func (p Pacer) takeTurn(rests bool) error {
 		return err
 	}
 	began := time.Now()
+	w.turnBegan = began
 	end := sync.OnceFunc(func() {
 		if !rests || w.share.Sudo {
 			release()

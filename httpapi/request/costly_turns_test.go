@@ -46,16 +46,16 @@ func TestCostlyRequestsTakeTurns(t *testing.T) {
 		{"large by inheritance", token.Record{Inherited: &token.Inherited{Meta: stored}}, nil, true},
 		{"long metadata", token.Record{Meta: map[string]string{"a": strings.Repeat("a", largeBytes+1)}}, nil, true},
 		{"large limits", token.Record{Limits: token.PackedLimits(strings.Repeat("a", largeBytes+1))}, nil, true},
-		{"long filter, which is never refused", lastUse, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, false},
+		{"long filter, which is never refused", token.Record{}, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, false},
 		{"large child", token.Record{}, map[string]any{"meta": sent}, true},
 	} {
-		if err := newCostlyRequest(turns, c.caller, c.data).Pacer().AwaitCostlyTurn(nil); (err != nil) != c.waits {
+		if _, err := newCostlyRequest(turns, c.caller, c.data).Pacer().AwaitCostlyTurn(nil); (err != nil) != c.waits {
 			t.Errorf("%s: got the error %v while the slot is taken, want one: %t", c.name, err, c.waits)
 		}
 	}
-	admin := newCostlyRequest(turns, token.Record{Meta: stored, NumUses: lastUse.NumUses}, nil)
+	admin := newCostlyRequest(turns, token.Record{Meta: stored}, nil)
 	admin.Auth.Decision.Sudo = true
-	if err := admin.Pacer().AwaitCostlyTurn(nil); err != nil {
+	if _, err := admin.Pacer().AwaitCostlyTurn(nil); err != nil {
 		t.Errorf("with sudo: %v", err)
 	}
 	admin.Pacer().EndTurn()

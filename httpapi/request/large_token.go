@@ -28,8 +28,9 @@ type largeCaller struct {
 }
 
 // postpones reports whether a lookup of the caller h must return at once, because it needs the slot.
+// A request in its turn does not, or the turn would pass while it waits.
 func (l *largeCaller) postpones(rq *Context, m *fsm.Machine, h token.Hash) bool {
-	if l.found || rq.Node.LargeLookups == nil || !isLarge(m, fsm.Target{Token: h}) {
+	if l.found || rq.Node.LargeLookups == nil || !isLarge(m, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
 		return false
 	}
 	l.found, l.tree = true, m.Tokens().RootHash(h)
