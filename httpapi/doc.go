@@ -85,7 +85,8 @@
 //	handle    charge, handler, wrapping
 //	audit     the response record
 //
-// The waits for an index, a list slot and Operation.Await hold no slot, and lead back to the gates.
+// The waits for an index, a list slot and Operation.Await hold no slot. They lead back to the gates,
+// and so does the wait for a turn.
 // A stream calls Gatekeeper.Readmit before each write.
 //
 // # Overload
