@@ -11,8 +11,7 @@ func measureBudgets(ctx context.Context, l *lab) (*table, error) {
 	var rates [2]samples
 	for turn := range 2 * l.rounds {
 		i := (turn + turn/2) % 2 // no workload is always the first
-		r, err := l.bench(ctx, targetOf(c), []string{"use", "budget"}[i],
-			"-clients=32", "-duration="+l.duration.String(), "-warmup="+(l.duration/4).String())
+		r, err := l.benchRound(ctx, targetOf(c), load{[]string{"use", "budget"}[i], 32})
 		if err != nil {
 			return nil, err
 		}

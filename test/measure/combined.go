@@ -98,8 +98,7 @@ func (l *lab) measureRow(ctx context.Context, row combinedRow, baseline target, 
 		return nil, err
 	}
 	columns := append([]column{func(into *throughput) error {
-		r, err := l.bench(ctx, baseline, row.baseline, "-clients=32", "-duration="+l.duration.String(),
-			"-warmup="+(l.duration/4).String())
+		r, err := l.benchRound(ctx, baseline, load{row.baseline, 32})
 		into.rate.add(r.Rate)
 		return err
 	}}, clients...)
@@ -188,12 +187,19 @@ func prepareCreates(context.Context, *client.Client) (operation, error) {
 	}, nil
 }
 
-// callConcurrently adds one round to result. It counts the calls that end after a warm-up.
+// callConcurrently adds one round to result.
 func (l *lab) callConcurrently(ctx context.Context, c *client.Client, callers int, op operation, result *throughput) error {
+	return l.lengthened(func(length time.Duration) error { return countCalls(ctx, c, callers, op, length, result) })
+}
+
+// countCalls adds the calls to result that end in a period of the given length, after a warm-up.
+func countCalls(
+	ctx context.Context, c *client.Client, callers int, op operation, length time.Duration, result *throughput,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	start := time.Now().Add(l.duration / 4)
-	end, latencies := start.Add(l.duration), make([][]time.Duration, callers)
+	start := time.Now().Add(length / 4)
+	end, latencies := start.Add(length), make([][]time.Duration, callers)
 	var running sync.WaitGroup
 	for i := range callers {
 		running.Go(func() {
@@ -212,10 +218,10 @@ func (l *lab) callConcurrently(ctx context.Context, c *client.Client, callers in
 	running.Wait()
 	all := slices.Concat(latencies...)
 	if err := context.Cause(ctx); err != nil || len(all) == 0 {
-		return cmp.Or(err, errors.New("no call has ended in time"))
+		return cmp.Or(err, errRoundTooShort)
 	}
 	slices.Sort(all)
-	result.rate.add(float64(len(all)) / l.duration.Seconds())
+	result.rate.add(float64(len(all)) / length.Seconds())
 	result.p99.add(all[len(all)*99/100].Seconds() * 1000)
 	return nil
 }

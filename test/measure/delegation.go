@@ -15,8 +15,7 @@ func measureDelegation(ctx context.Context, l *lab) (*table, error) {
 	rates := make([]samples, len(rows))
 	for turn := range len(rows) * l.rounds {
 		i := (turn + turn/len(rows)) % len(rows) // no workload is always the first
-		r, err := l.bench(ctx, targetOf(c), rows[i].workload, "-clients=32", "-duration="+l.duration.String(),
-			"-warmup="+(l.duration/4).String())
+		r, err := l.benchRound(ctx, targetOf(c), load{rows[i].workload, 32})
 		if err != nil {
 			return nil, err
 		}

@@ -184,8 +184,6 @@ type throughput struct{ rate, p99 samples }
 // alternate runs a load on each target in turn, once in every round, so that a slow phase of the
 // machine affects all of them.
 func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ...string) ([]throughput, error) {
-	flags = append(flags, "-clients="+strconv.Itoa(ld.clients), "-duration="+l.duration.String(),
-		"-warmup="+(l.duration/4).String())
 	results := make([]throughput, len(targets))
 	for round := range l.rounds {
 		for turn := range targets {
@@ -197,7 +195,7 @@ func (l *lab) alternate(ctx context.Context, ld load, targets []target, flags ..
 			var r result
 			err := l.profiled(ctx, targets[i],
 				fmt.Sprintf("%s-%d-target%d", workload, ld.clients, i), func() (err error) {
-					r, err = l.bench(ctx, targets[i], workload, slices.Concat(flags, targets[i].flags)...)
+					r, err = l.benchRound(ctx, targets[i], load{workload, ld.clients}, slices.Concat(flags, targets[i].flags)...)
 					return err
 				})
 			if file := targets[i].auditFile; err == nil && file != "" {

@@ -72,6 +72,9 @@ type redisLoad struct {
 	connections, depth int
 }
 
+// maxRedisRate is more commands a second than one Redis server answers.
+const maxRedisRate = 1e7
+
 // round adds one round to result. redis-benchmark takes no duration, so the number of commands follows
 // from the earlier rounds, or from a short trial.
 func (r *redis) round(ctx context.Context, ld redisLoad, seconds float64, result *throughput) error {
@@ -81,7 +84,9 @@ func (r *redis) round(ctx context.Context, ld redisLoad, seconds float64, result
 			return err
 		}
 	}
-	return r.bench(ctx, ld, int(known.rate.median()*seconds), result)
+	// redis-benchmark reports an infinite rate for a run that is shorter than the tick of its clock.
+	commands := int(min(known.rate.median(), maxRedisRate) * seconds)
+	return r.bench(ctx, ld, max(commands, ld.connections*ld.depth), result)
 }
 
 func (r *redis) bench(ctx context.Context, ld redisLoad, commands int, result *throughput) error {

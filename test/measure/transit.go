@@ -13,8 +13,7 @@ func measureTransit(ctx context.Context, l *lab) (*table, error) {
 		i := (turn + turn/2) % 2 // no workload is always the first
 		workload := []string{"kv-read", "encrypt"}[i]
 		err := l.profiled(ctx, targetOf(c), workload, func() error {
-			r, err := l.bench(ctx, targetOf(c), workload,
-				"-clients=32", "-duration="+l.duration.String(), "-warmup="+(l.duration/4).String())
+			r, err := l.benchRound(ctx, targetOf(c), load{workload, 32})
 			rates[i].add(r.Rate)
 			return err
 		})

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -90,13 +91,16 @@ type Baseline struct {
 	Ratio float64 `json:"ratio"` // the workload's rate divided by the baseline's
 }
 
+// ErrNothingMeasured reports a load that has sent no request after its warm-up.
+var ErrNothingMeasured = errors.New("no request was measured")
+
 // invalid returns an error if the result does not allow conclusions.
 func (r *Result) invalid() error {
 	switch {
 	case r.Interrupted && r.Figures.Count+r.Figures.Errors == 0:
 		return nil // Run reports the interruption
 	case r.Figures.Count == 0 && r.Figures.FirstError == "":
-		return fmt.Errorf("%s: no request was measured", r.Workload)
+		return fmt.Errorf("%s: %w", r.Workload, ErrNothingMeasured)
 	case r.Figures.Count == 0:
 		return fmt.Errorf("%s: no request succeeded: %s", r.Workload, r.Figures.FirstError)
 	case r.Failover != nil && r.Failover.Unverified > 0:
