@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -63,6 +64,33 @@ func TestTheLeaderRepairsTheEndOfTheArchiveAfterALoss(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFlushNoticesLostKeyFiles(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	first := c.lastObject("key/*")
+	if err := c.Any().RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	c.flush()
+	files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "key", "*-used"))
+	present := slices.DeleteFunc(files, func(name string) bool { return name == first })[0]
+	if err := os.Remove(present); err != nil {
+		t.Fatal(err)
+	}
+	c.flush()
+	if _, err := os.Stat(present); err != nil {
+		t.Errorf("got %v after a flush that has succeeded, want the file of the present key", err)
+	}
+
+	files, _ = filepath.Glob(filepath.Join(c.location.PathPrefix, "key", "*"))
+	for _, name := range files {
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkError(t, c.Any().FlushArchive(ctx), "there is no archive")
 }
 
 func TestAFailedDrillMakesTheLeaderSaveABase(t *testing.T) {

@@ -159,6 +159,14 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	return nil
 }
 
+// HasItsKeyFiles reports whether the store is known to have all key files that this Archive has seen.
+func (a *Archive) HasItsKeyFiles(ctx context.Context) bool {
+	stored, err := a.store.List(ctx, keyFolder)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return err == nil && !slices.ContainsFunc(a.keyFiles, func(name string) bool { return !slices.Contains(stored, name) })
+}
+
 // SealKeys returns the known keys that the archive uses. They decrypt the data keys of replayed states.
 func (a *Archive) SealKeys() []seal.Key {
 	a.mu.Lock()

@@ -105,6 +105,15 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	return nil
 }
 
+// recheckStore makes the next step look for a claim, and repair the archive if a key file is gone. An
+// operator may discard the earlier keys as soon as that step has succeeded.
+func (sh *shipper) recheckStore(ctx context.Context) {
+	sh.idleChecked = time.Time{}
+	if sh.writer != nil && !sh.conn.archive.HasItsKeyFiles(ctx) {
+		sh.connected = time.Time{}
+	}
+}
+
 func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error) {
 	if err := sh.conn.open(ctx, sh.svc, c); err != nil {
 		return err

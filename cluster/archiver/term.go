@@ -156,7 +156,7 @@ func (t *term) dropUselessRestore() {
 // flush is a step that always asks the store.
 func (t *term) flush(ctx context.Context) error {
 	if t.shipper != nil {
-		t.shipper.idleChecked = time.Time{}
+		t.shipper.recheckStore(ctx)
 	}
 	return t.step(ctx)
 }
