@@ -1,15 +1,17 @@
 package cluster_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -23,7 +25,7 @@ func (c *archivedCluster) lastObject(pattern string) string {
 	return files[len(files)-1]
 }
 
-// configure changes the configuration of the archive, which makes the leader read the store again.
+// configure changes the configuration of the archive.
 func (c *archivedCluster) configure(location fsm.ArchiveLocation) {
 	c.t.Helper()
 	var config fsm.ArchiveConfig
@@ -47,14 +49,14 @@ func TestTheLeaderRepairsTheEndOfTheArchiveAfterALoss(t *testing.T) {
 			c := startArchived(t, harness.Options{Nodes: 1})
 			c.write()
 			c.flush()
-			if err := os.Remove(c.lastObject(tc.pattern)); err != nil {
-				t.Fatal(err)
-			}
+			lost := c.lastObject(tc.pattern)
 			if tc.chainsOn {
 				c.write()
 				c.flush()
 			}
-			c.configure(c.location)
+			if err := os.Remove(lost); err != nil {
+				t.Fatal(err)
+			}
 			c.flush()
 			after := c.write()
 			c.flush()
@@ -66,31 +68,92 @@ func TestTheLeaderRepairsTheEndOfTheArchiveAfterALoss(t *testing.T) {
 	}
 }
 
-func TestAFlushNoticesLostKeyFiles(t *testing.T) {
-	t.Parallel()
+// replayAsNewCluster returns the state at the end of the archive, for a reader with the present seal key alone.
+func (c *archivedCluster) replayAsNewCluster() (clusterState, error) {
+	a, err := c.Any().OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		return clusterState{}, err
+	}
+	defer a.Close()
+	if a, err = a.WithLastKey(ctx); err != nil {
+		return clusterState{}, err
+	}
+	if _, err := a.VerifyKeys(ctx); err != nil {
+		return clusterState{}, err
+	}
+	cursor, err := a.Replay(ctx, archive.Target{})
+	if err != nil {
+		return clusterState{}, err
+	}
+	return stateOf(c.t, cursor.Machine().Freeze()), nil
+}
+
+// startRotated returns a cluster whose archive has its only base under an earlier seal key.
+func startRotated(t *testing.T) *archivedCluster {
+	t.Helper()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	first := c.lastObject("key/*")
 	if err := c.Any().RotateSealKey(ctx, false); err != nil {
 		t.Fatal(err)
 	}
 	c.flush()
-	files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "key", "*-used"))
-	present := slices.DeleteFunc(files, func(name string) bool { return name == first })[0]
-	if err := os.Remove(present); err != nil {
-		t.Fatal(err)
-	}
-	c.flush()
-	if _, err := os.Stat(present); err != nil {
-		t.Errorf("got %v after a flush that has succeeded, want the file of the present key", err)
-	}
+	return c
+}
 
-	files, _ = filepath.Glob(filepath.Join(c.location.PathPrefix, "key", "*"))
+// damage applies a function to all files of the archive that match a pattern.
+func (c *archivedCluster) damage(pattern string, f func(name string) error) {
+	c.t.Helper()
+	c.lastObject(pattern) // fails without a match
+	files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, pattern))
 	for _, name := range files {
-		if err := os.Remove(name); err != nil {
-			t.Fatal(err)
+		if err := f(name); err != nil {
+			c.t.Fatal(err)
 		}
 	}
-	checkError(t, c.Any().FlushArchive(ctx), "there is no archive")
+}
+
+func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(*archivedCluster){
+		"a lost link between keys": func(c *archivedCluster) { c.damage("key/*-key-*", os.Remove) },
+		"lost marks of the keys":   func(c *archivedCluster) { c.damage("key/*-used", os.Remove) },
+		"an emptied file of the present key": func(c *archivedCluster) {
+			var present keyring.SealID
+			c.Leader().View(func(m *fsm.Machine) { present = m.Keyring().Last().Seal })
+			c.damage(fmt.Sprintf("key/%x-*", present), func(name string) error { return os.Truncate(name, 0) })
+		},
+		"a lost base":        func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
+		"a lost chain":       func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
+		"a lost last object": func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
+		"a take-over without key files": func(c *archivedCluster) {
+			c.damage("key/*", os.Remove)
+			checkError(c.t, c.Any().FlushArchive(ctx), "there is no archive")
+			if err := c.Any().PrepareArchive(ctx, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
+				c.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startRotated(t)
+			last := c.write()
+			c.flush()
+			damage(c)
+			c.flush()
+			if got, err := c.replayAsNewCluster(); err != nil || got.index < last.index {
+				t.Errorf("got the index %d and %v, want at least %d", got.index, err, last.index)
+			}
+		})
+	}
+}
+
+func TestADrillOfAllObjectsNamesALostLinkBetweenKeys(t *testing.T) {
+	t.Parallel()
+	c := startRotated(t)
+	c.damage("key/*-key-*", os.Remove)
+	run, err := c.Any().Drill(ctx, fsm.DrillRequest{AllObjects: true})
+	if err != nil || !strings.Contains(run.Error, "-key-*") {
+		t.Errorf("got %v, %q, want a drill that names the missing key file", err, run.Error)
+	}
 }
 
 func TestAFailedDrillMakesTheLeaderSaveABase(t *testing.T) {

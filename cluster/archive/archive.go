@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/shamir"
@@ -69,6 +70,8 @@ type Archive struct {
 	store  Store
 	shares []shamir.Share
 	unwrap func(context.Context, keyring.WrappedKey) (seal.Key, error)
+	// sharesFit is true once a key file for the shares was found.
+	sharesFit atomic.Bool
 
 	mu       sync.Mutex
 	keys     map[keyring.SealID]seal.Key

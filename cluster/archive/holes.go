@@ -1,12 +1,30 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
 
-// FindHole returns a DamageError if the store has lost an object that a replay to the end needs. It lists
-// the objects since the newest base, so it does not notice an altered one.
+// RenewKeyFiles replaces the files that give the key of o to its seal and its unseal keys, if they are
+// altered.
+func (w *Writer) RenewKeyFiles(ctx context.Context, o Openers) error {
+	for _, f := range o.files() {
+		_, err := w.archive.readKeyFile(ctx, f.name())
+		if isDamage(err) {
+			if err = w.archive.store.Delete(ctx, keyFolder+"/"+f.name()); err == nil {
+				_, err = w.archive.storeKeyFile(ctx, f)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FindHole returns a DamageError if the store has lost an object or a key file that a replay to the end needs.
+// It lists the objects since the newest base, so it may not notice an altered one. SetKeys must precede it.
 func (w *Writer) FindHole(ctx context.Context) error {
 	if w.end == nil {
 		return nil
@@ -20,10 +38,27 @@ func (w *Writer) FindHole(ctx context.Context) error {
 	} else {
 		_, err = w.archive.findMissing(ctx, base, w.end.number)
 	}
+	if err == nil {
+		err = w.checkKeyReaches(ctx, cmp.Or(base, w.End().Span))
+	}
 	if isDamage(err) {
 		if now, listErr := w.newestBase(ctx); listErr != nil || now != base {
 			return listErr // a base has arrived, and pruning may have followed
 		}
+	}
+	return err
+}
+
+// checkKeyReaches returns a DamageError unless the key of the writer alone opens a chain object. Each key
+// leads only to the one before it, so it then opens all later objects too.
+func (w *Writer) checkKeyReaches(ctx context.Context, number uint64) error {
+	o, err := w.archive.readObject(ctx, number)
+	if err != nil || o.key == w.key {
+		return err
+	}
+	reader, err := w.archive.withOnly(ctx, w.key)
+	if err == nil {
+		_, err = reader.readObject(ctx, number)
 	}
 	return err
 }

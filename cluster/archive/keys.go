@@ -159,12 +159,22 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	return nil
 }
 
-// HasItsKeyFiles reports whether the store is known to have all key files that this Archive has seen.
-func (a *Archive) HasItsKeyFiles(ctx context.Context) bool {
-	stored, err := a.store.List(ctx, keyFolder)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return err == nil && !slices.ContainsFunc(a.keyFiles, func(name string) bool { return !slices.Contains(stored, name) })
+// withOnly returns a reader that has one key, and those to which the key files lead from it. It shares the
+// store of a.
+func (a *Archive) withOnly(ctx context.Context, key seal.Key) (*Archive, error) {
+	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{key.ID(): key}}
+	_, err := reader.loadKeys(ctx)
+	return reader, err
+}
+
+// WithLastKey returns a reader that has only the key of the last object, as a new cluster has. The nodes of the
+// writer also hold earlier keys, and would not miss a key file. The result shares the store of a.
+func (a *Archive) WithLastKey(ctx context.Context) (*Archive, error) {
+	w := &Writer{archive: a}
+	if err := w.findEnd(ctx); err != nil || w.end == nil {
+		return a, err
+	}
+	return a.withOnly(ctx, w.end.key)
 }
 
 // SealKeys returns the known keys that the archive uses. They decrypt the data keys of replayed states.
@@ -215,7 +225,8 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
-	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x", id), problems))
+	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, which a later key opens only "+
+		"through a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
 }
 
 func lockedError(detail string, problems []string) error {
@@ -233,7 +244,6 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 	a.mu.Lock()
 	a.keyFiles = slices.Clone(names)
 	a.mu.Unlock()
-	sharesFit := len(a.shares) == 0
 	for learned := true; learned; {
 		learned, problems = false, nil
 		for _, name := range names {
@@ -245,7 +255,9 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 			if err != nil && !isDamage(err) {
 				return nil, err
 			} else if err == nil {
-				sharesFit = sharesFit || len(a.sharesOf(f)) > 0
+				if len(a.sharesOf(f)) > 0 {
+					a.sharesFit.Store(true)
+				}
 				key, err = a.openKeyFile(ctx, f)
 			}
 			if err != nil {
@@ -256,7 +268,7 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 			}
 		}
 	}
-	if !sharesFit && len(problems) == 0 {
+	if len(a.shares) > 0 && !a.sharesFit.Load() && len(problems) == 0 {
 		problems = append(problems, fmt.Sprintf("no file %s is for these unseal keys, so they are other keys or "+
 			"that file is missing", a.store.URL(keyFolder+"/*-unseal-*")))
 	}

@@ -105,14 +105,8 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	return nil
 }
 
-// recheckStore makes the next step look for a claim, and repair the archive if a key file is gone. An
-// operator may discard the earlier keys as soon as that step has succeeded.
-func (sh *shipper) recheckStore(ctx context.Context) {
-	sh.idleChecked = time.Time{}
-	if sh.writer != nil && !sh.conn.archive.HasItsKeyFiles(ctx) {
-		sh.connected = time.Time{}
-	}
-}
+// distrustStore makes the next step read the end of the archive again, and repair it.
+func (sh *shipper) distrustStore() { sh.connected = time.Time{} }
 
 func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error) {
 	if err := sh.conn.open(ctx, sh.svc, c); err != nil {
@@ -123,21 +117,26 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	return err
 }
 
-// repair keeps the end of the archive restorable if the store has lost objects. It writes missing key files
-// again, and begins a span after a hole. The last objects need no repair, because the new writer ships their
-// entries again.
+// repair keeps the end of the archive restorable with the present keys if the store has lost objects. It writes
+// their key files again, and begins a span after a hole. The last objects need no repair, because the new writer
+// ships their entries again.
 func (sh *shipper) repair(ctx context.Context) error {
-	if !sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
-		return nil
+	o, err := sh.svc.cfg.Openers()
+	if err == nil {
+		err = sh.setKeys(ctx)
 	}
-	err := sh.writer.FindHole(ctx)
+	if err == nil {
+		err = sh.writer.RenewKeyFiles(ctx, o)
+	}
+	if err != nil || !sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
+		return err
+	}
+	err = sh.writer.FindHole(ctx)
 	if _, damaged := errors.AsType[*archive.DamageError](err); damaged {
 		sh.svc.cfg.Logger.Error("the store has lost an object: the archive gets a gap", "error", err)
 		return sh.beginSpan(ctx)
-	} else if err != nil {
-		return err
 	}
-	return sh.setKeys(ctx)
+	return err
 }
 
 // errForked is wrapped if the archive has a log of this cluster that the local one does not continue.

@@ -153,10 +153,11 @@ func (t *term) dropUselessRestore() {
 	}
 }
 
-// flush is a step that always asks the store.
+// flush is a step that trusts nothing that it knows of the store. An operator may discard the earlier keys, and
+// lose all nodes, as soon as it has succeeded.
 func (t *term) flush(ctx context.Context) error {
 	if t.shipper != nil {
-		t.shipper.recheckStore(ctx)
+		t.shipper.distrustStore()
 	}
 	return t.step(ctx)
 }

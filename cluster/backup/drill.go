@@ -64,6 +64,11 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 		return err
 	}
 	defer a.Close()
+	if writes {
+		if a, err = a.WithLastKey(ctx); err != nil {
+			return err
+		}
+	}
 	c, err := a.Replay(ctx, target)
 	if err != nil {
 		return err
