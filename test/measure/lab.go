@@ -30,6 +30,8 @@ type lab struct {
 	busyFailovers failovers             // of measureFailover
 	costs         []costs               // of operationCosts
 
+	repeatedRounds int // of the current experiment; see lengthened
+
 	dir   string
 	stops []func()
 }

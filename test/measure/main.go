@@ -144,6 +144,7 @@ func selectExperiments(names []string) ([]experiment, error) {
 func runExperiment(ctx context.Context, l *lab, e experiment, write bool) error {
 	defer l.stopServers()
 	fmt.Printf("## %s\n\n", e.name)
+	l.repeatedRounds = 0
 	t, err := e.run(ctx, l)
 	if errors.Is(err, errNoBinary) {
 		fmt.Printf("%v\n\n", err)
@@ -151,6 +152,9 @@ func runExperiment(ctx context.Context, l *lab, e experiment, write bool) error 
 	}
 	if err != nil {
 		return err
+	}
+	if l.repeatedRounds > 0 {
+		t.caption += fmt.Sprintf(" %d rounds had no response, and ran again with twice the length.", l.repeatedRounds)
 	}
 	t.caption += fmt.Sprintf(" Machine: %d cores, %s/%s.", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH)
 	fmt.Println(t)

@@ -72,21 +72,17 @@ type redisLoad struct {
 	connections, depth int
 }
 
-// maxRedisRate is more commands a second than one Redis server answers.
-const maxRedisRate = 1e7
-
 // round adds one round to result. redis-benchmark takes no duration, so the number of commands follows
 // from the earlier rounds, or from a short trial.
 func (r *redis) round(ctx context.Context, ld redisLoad, seconds float64, result *throughput) error {
-	known := *result
+	known, trial := *result, 200*ld.connections*ld.depth
 	if len(known.rate) == 0 {
-		if err := r.bench(ctx, ld, 200*ld.connections*ld.depth, &known); err != nil {
+		if err := r.bench(ctx, ld, trial, &known); err != nil {
 			return err
 		}
 	}
 	// redis-benchmark reports an infinite rate for a run that is shorter than the tick of its clock.
-	commands := int(min(known.rate.median(), maxRedisRate) * seconds)
-	return r.bench(ctx, ld, max(commands, ld.connections*ld.depth), result)
+	return r.bench(ctx, ld, max(trial, int(known.rate.median()*seconds)), result)
 }
 
 func (r *redis) bench(ctx context.Context, ld redisLoad, commands int, result *throughput) error {

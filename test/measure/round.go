@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,7 @@ import (
 // errRoundTooShort reports a round in which no request has ended, so that it has no rate.
 var errRoundTooShort = errors.New("no request has ended within the round")
 
-// longestRound ends the repeats of a round: a server that answers nothing for so long is broken.
+// longestRound limits the repeats of a round: a server that answers nothing for so long is broken.
 const longestRound = 30 * time.Second
 
 // lengthened runs one round of a load. On a busy machine, a short round can pass before its first
@@ -23,10 +22,10 @@ const longestRound = 30 * time.Second
 func (l *lab) lengthened(round func(length time.Duration) error) error {
 	for length := l.duration; ; length *= 2 {
 		err := round(length)
-		if !errors.Is(err, errRoundTooShort) || length >= longestRound {
+		if !errors.Is(err, errRoundTooShort) || 2*length > longestRound {
 			return err
 		}
-		fmt.Printf("No request has ended within %v. The round is repeated with twice that length.\n\n", length)
+		l.repeatedRounds++
 	}
 }
 

@@ -24,7 +24,7 @@ func TestRoundIsLengthenedUntilACallEndsInIt(t *testing.T) {
 		{"a fast call needs one round", 10 * time.Millisecond, nil, 1, samples{100}, nil},
 		{"a slow call needs longer rounds", 300 * time.Millisecond, nil, 3, samples{2.5}, nil},
 		{"a failed call is not repeated", 300 * time.Millisecond, errRefused, 1, nil, errRefused},
-		{"the repeats end", time.Hour, nil, 10, nil, errRoundTooShort},
+		{"the repeats end", time.Hour, nil, 9, nil, errRoundTooShort},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
