@@ -5,3 +5,10 @@ case $(go env GOFLAGS) in
 *-dwarf=false*) ;; # a calling script has set the flags
 *) GOFLAGS="-trimpath -gcflags=all=-dwarf=false -ldflags=-w $(go env GOFLAGS)" && export GOFLAGS ;;
 esac
+
+# These flags save a third of the compiler's time, for programs whose speed does not matter: tools, earlier
+# releases, and tests with the race detector. The standard library keeps its flags, so it is compiled once.
+no_inlining=("-gcflags=all=-dwarf=false -l" -gcflags=std=-dwarf=false)
+
+# goflags FLAG... prints GOFLAGS with further flags, for programs that run the go command themselves.
+goflags() { printf '%s' "$(go env GOFLAGS)" && printf " '%s'" "$@"; }
