@@ -172,10 +172,7 @@ func TestAFailedDrillMakesTheLeaderSaveABase(t *testing.T) {
 	}
 	after := c.write()
 	c.flush()
-	harness.Await(t, "a base after the damage", func() bool {
-		got, err := c.replay(1, after.index)
-		return err == nil && got == after
-	})
+	c.wantRestorable(1, after)
 }
 
 func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {

@@ -166,7 +166,7 @@ func TestOneClusterWritesAtATime(t *testing.T) {
 		if _, err := standby.NewWriter(ctx, WriterConfig{Cluster: "b"}); !errors.Is(err, ErrForeign) {
 			t.Errorf("a second cluster: got %v, want ErrForeign", err)
 		}
-		h.check(store.Create(ctx, claimName(1), must(encrypt(newSealKey(), claimName(1), claim{"stranger"}))))
+		h.check(store.Create(ctx, claimName(1), must(encrypt(newSealKey(), claimName(1), claim{Cluster: "stranger"}))))
 		h.elect()
 
 		h.check(standby.Claim(ctx, "b", theirs))

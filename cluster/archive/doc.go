@@ -37,7 +37,8 @@
 //
 //   - The seal key is the key of the archive, so whatever opens a snapshot opens the archive. After a
 //     rotation, a key file leads from the new key to the old one, but none leads the other way. A claim
-//     links the keys of the two clusters in both directions, so that each can follow the other.
+//     links the keys of the two clusters in both directions, so that each can follow the other. A cluster
+//     whose key was linked before a rotation at the other one therefore cannot claim with that key.
 //   - There is one chain for all timelines and clusters. A claim occupies the next number, which makes
 //     the end of the replaced primary's log definite.
 //   - No object is ever changed, so there is no index to corrupt. The end of the chain takes two listings.

@@ -33,7 +33,7 @@ func TestGolden(t *testing.T) {
 	must(a.Verify(t.Context()))
 	must(a.Replay(t.Context(), Target{Timeline: 1}))
 	c := must(a.Replay(t.Context(), Target{}))
-	if claimant := must(a.lastClaimant(t.Context())); c.Verified().Index == 0 || c.Claims() != 1 || claimant != "b" {
+	if claimant := must(a.lastClaim(t.Context())).Cluster; c.Verified().Index == 0 || c.Claims() != 1 || claimant != "b" {
 		t.Errorf("got the hash %+v and %d claims, the last of %q; want an equal hash and the claim of b",
 			c.Verified(), c.Claims(), claimant)
 	}

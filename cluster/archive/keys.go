@@ -225,8 +225,8 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
-	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, which a later key opens only "+
-		"through a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
+	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, so the known keys are too old, "+
+		"or the store has lost a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
 }
 
 func lockedError(detail string, problems []string) error {

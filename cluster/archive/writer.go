@@ -56,7 +56,11 @@ func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, err
 	w := &Writer{archive: a, cfg: cfg}
 	// A claim precedes its chain object, so the later look at the claims explains whatever the end shows.
 	endErr := w.findEnd(ctx)
-	claimant, err := a.lastClaimant(ctx)
+	last, err := a.lastClaim(ctx)
+	claimant := last.Cluster
+	if last.outdatedAt(w.End()) && w.End().Cluster == cfg.Cluster {
+		claimant = ""
+	}
 	switch end := w.End(); {
 	case err != nil:
 		return nil, err

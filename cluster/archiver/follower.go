@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -30,6 +31,11 @@ type follower struct {
 
 	checkedEnd, reloaded time.Time
 
+	// keyRetired is the result of checkOwnKey for checkedKey, at the time checkedKeyAt.
+	keyRetired   bool
+	checkedKey   keyring.SealID
+	checkedKeyAt time.Time
+
 	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
 	// the search for them.
 	roots []token.Hash
@@ -49,6 +55,9 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Complete, st.Expected = f.isComplete(0), primary.HasStandby
+	if f.keyRetired {
+		st.Error = "this standby cannot be promoted: " + archive.ErrRetiredKey.Error()
+	}
 	return st
 }
 
@@ -65,7 +74,22 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval); err != nil {
 		return err
 	}
-	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned())
+	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKey(ctx))
+}
+
+// checkOwnKey finds out whether a promotion would refuse the seal key of this cluster, so that an operator
+// learns of that before the primary is lost.
+func (f *follower) checkOwnKey(ctx context.Context) error {
+	o, err := f.svc.cfg.Openers()
+	if err != nil || o.Key.ID() == f.checkedKey && f.checkedKeyAt.After(f.checkedEnd) {
+		return err
+	}
+	err = f.archive.CheckSuccessorKey(ctx, o.Key)
+	if retired := errors.Is(err, archive.ErrRetiredKey); retired || err == nil {
+		f.keyRetired, f.checkedKey, f.checkedKeyAt = retired, o.Key.ID(), time.Now()
+		return nil
+	}
+	return err
 }
 
 // checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.
@@ -90,6 +114,7 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.archive, f.config, f.reloaded = a, versionOf(c), (time.Time{}); f.cursor != nil {
 		f.cursor.MoveTo(a)
 	}
+	f.checkedKeyAt = time.Time{}
 	return nil
 }
 

@@ -2,9 +2,11 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
@@ -78,9 +80,16 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	if err := f.checkAbandoned(); err != nil && !force {
 		return p, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, abandoned))
 	}
+	var retired bool // then no claim was sent
 	claimed, err := attempt("the primary is NOT STOPPED, and this cluster goes on without an archive",
-		func(ctx context.Context) error { return f.svc.claim(ctx, f.archive) })
-	if err != nil {
+		func(ctx context.Context) error {
+			err := f.svc.claim(ctx, f.archive)
+			retired = errors.Is(err, archive.ErrRetiredKey)
+			return err
+		})
+	if err != nil && retired {
+		return p, err
+	} else if err != nil {
 		return p, rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim after all, the primary stops", err))
 	}
 	primaryStops := time.Now().Add(claimWait)

@@ -182,8 +182,8 @@ func (s *Service) Status() fsm.ArchiveStatus {
 	return st
 }
 
-// Flush returns when the archive has all entries that this node, the leader, has applied. It proposes
-// nothing as long as the cluster stays the primary.
+// Flush returns when the archive has all entries that this node, the leader, has applied, and the base
+// that follows a failed drill. It proposes nothing as long as the cluster stays the primary.
 func (s *Service) Flush(ctx context.Context) error {
 	t := s.term.Load()
 	if t == nil {
@@ -195,7 +195,17 @@ func (s *Service) Flush(ctx context.Context) error {
 	case follows(c):
 		return rpc.RefusedError("this cluster is not the primary of its archive")
 	}
-	switch err := t.exclusively(ctx, t.flush); {
+	var repairs *upkeep
+	err := t.exclusively(ctx, func(ctx context.Context) error {
+		if t.shipper != nil && t.config.Drills.Last.Error != "" {
+			repairs = t.shipper.tasks
+		}
+		return t.flush(ctx)
+	})
+	if err == nil && repairs != nil {
+		err = repairs.awaitBase(ctx) // without the turn, so that the log keeps flowing
+	}
+	switch {
 	case t.ctx.Err() != nil:
 		return rpc.ErrNotLeader
 	case err != nil:

@@ -3,6 +3,7 @@ package archiver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -38,6 +39,7 @@ type upkeep struct {
 // job is the last run of a background task.
 type job struct {
 	running bool
+	done    chan struct{} // closed when a running job has ended
 	ended   time.Time
 	err     error
 }
@@ -65,8 +67,10 @@ func (u *upkeep) failure() string {
 
 // start runs a task. The caller holds u.mu.
 func (u *upkeep) start(j *job, action string, run func() error) {
-	j.running = true
+	done := make(chan struct{})
+	j.running, j.done = true, done
 	u.running.Go(func() {
+		defer close(done)
 		err := run()
 		if err != nil {
 			err = fmt.Errorf("%s: %w", action, err)
@@ -95,6 +99,23 @@ func (u *upkeep) uploadBase(upload archive.BaseUpload) {
 		u.baseSize = size
 		return err
 	})
+}
+
+// awaitBase returns the outcome of the last upload of a base, when that has ended.
+func (u *upkeep) awaitBase(ctx context.Context) error {
+	for {
+		u.mu.Lock()
+		last := u.base
+		u.mu.Unlock()
+		if !last.running {
+			return last.err
+		}
+		select {
+		case <-last.done:
+		case <-ctx.Done():
+			return errors.New("the base snapshot that follows a failed drill is not stored yet")
+		}
+	}
 }
 
 func (u *upkeep) pruneIfDue(a *archive.Archive, retention time.Duration) {

@@ -1,0 +1,107 @@
+package cluster_test
+
+import (
+	"encoding/hex"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/harness"
+)
+
+// changeArchive changes the configuration of the archive of a node's cluster.
+func changeArchive(t *testing.T, n *harness.Node, change func(*fsm.ArchiveConfig)) {
+	t.Helper()
+	var config fsm.ArchiveConfig
+	n.View(func(m *fsm.Machine) { config = m.Maintenance().Archive() })
+	change(&config)
+	apply(t, n, &fsm.PutArchive{Config: config})
+}
+
+func demote(t *testing.T, n *harness.Node) {
+	t.Helper()
+	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.Role = fsm.RoleDemoting })
+	harness.Await(t, "the demotion", func() bool { return n.LocalArchiveStatus().Complete })
+}
+
+func promote(t *testing.T, n *harness.Node) {
+	t.Helper()
+	if _, err := n.PromoteStandby(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	promote(t, b)
+	before, err := b.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer before.Close()
+	leaked := archive.Keys{Seal: before.SealKeys()}
+
+	if err := b.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	keys, err := b.InitUnsealKeys(ctx, 1, 1)
+	if err == nil {
+		err = b.FlushArchive(ctx)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	sealKeys, err := a.UnlockArchive(ctx, fsm.ArchiveAccess{UnsealKeys: []string{hex.EncodeToString(keys[0])}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
+	harness.Await(t, "the status to ask for a rotation", func() bool {
+		return strings.Contains(a.LocalArchiveStatus().Error, "rotate-seal-key")
+	})
+	_, err = a.PromoteStandby(ctx, false)
+	checkError(t, err, "not promoted", "rotate-seal-key")
+	if err := b.FlushArchive(ctx); err != nil {
+		t.Fatalf("the refused promotion has stopped the primary: %v", err)
+	}
+
+	if err := a.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "a status without an error", func() bool { return a.LocalArchiveStatus().Error == "" })
+	demote(t, b)
+	promote(t, a)
+	reader, err := before.Reopen(ctx, leaked)
+	if err == nil {
+		_, err = reader.End(ctx)
+	}
+	checkError(t, err, archive.ErrLocked.Error())
+}
+
+func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	promote(t, b)
+	demote(t, b)
+	promote(t, a)
+	if err := os.Remove(c.lastObject("claim/0*")); err != nil {
+		t.Fatal(err)
+	}
+	c.flush()
+	if err := a.CheckServing(ctx); err != nil {
+		t.Errorf("got %v, want the primary to serve", err)
+	}
+	promote(t, b)
+	harness.Await(t, "a new claim to stop it", func() bool { return a.CheckServing(ctx) != nil })
+}
