@@ -1,7 +1,7 @@
 package cluster_test
 
 import (
-	"encoding/hex"
+	"errors"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -37,6 +37,28 @@ func promote(t *testing.T, n *harness.Node) {
 	}
 }
 
+// rotateAndShareKeys rotates the seal key of the primary, and lets the standby follow with the new one.
+func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
+	t.Helper()
+	if err := errors.Join(primary.RotateSealKey(ctx, false), primary.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	opened, err := primary.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	var access fsm.ArchiveAccess
+	for _, key := range opened.SealKeys() {
+		access.SealKeys = append(access.SealKeys, key.Text())
+	}
+	sealKeys, err := standby.UnlockArchive(ctx, access)
+	if err != nil {
+		t.Fatal(err)
+	}
+	changeArchive(t, standby, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
+}
+
 func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
@@ -50,21 +72,7 @@ func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
 	defer before.Close()
 	leaked := archive.Keys{Seal: before.SealKeys()}
 
-	if err := b.RotateSealKey(ctx, false); err != nil {
-		t.Fatal(err)
-	}
-	keys, err := b.InitUnsealKeys(ctx, 1, 1)
-	if err == nil {
-		err = b.FlushArchive(ctx)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	sealKeys, err := a.UnlockArchive(ctx, fsm.ArchiveAccess{UnsealKeys: []string{hex.EncodeToString(keys[0])}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
+	rotateAndShareKeys(t, b, a)
 	harness.Await(t, "the status to ask for a rotation", func() bool {
 		return strings.Contains(a.LocalArchiveStatus().Error, "rotate-seal-key")
 	})
@@ -104,4 +112,27 @@ func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	}
 	promote(t, b)
 	harness.Await(t, "a new claim to stop it", func() bool { return a.CheckServing(ctx) != nil })
+}
+
+func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	a.Kill()
+	promote(t, b)
+	c.damage("claim/0*", os.Remove)
+	restartAlone(t, a)
+	a.FlushArchive(ctx) // one step, which fails unless an earlier one has changed the role
+	checkError(t, a.CheckServing(ctx), "was replaced")
+}
+
+func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+	rotateAndShareKeys(t, a, b)
+	if p, err := b.PromoteStandby(ctx, true); err != nil || len(p.Warnings) > 0 {
+		t.Errorf("got %+v, %v, want a promotion without a warning", p, err)
+	}
 }

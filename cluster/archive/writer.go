@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
@@ -71,10 +72,24 @@ func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, err
 	case end.Claimant != "" && end.Claimant != cfg.Cluster && claimant == "": // the store has lost the claim
 		return nil, &ReplacedError{end.Claimant}
 	case w.end != nil && cmp.Or(end.Claimant, end.Cluster) != cfg.Cluster:
-		return nil, fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, a.URL(),
-			cmp.Or(end.Claimant, end.Cluster))
+		return nil, w.otherWriterError(ctx, last)
 	}
 	return w, nil
+}
+
+// otherWriterError explains why another cluster has written the end of the chain. If this cluster has written
+// an earlier part and has not claimed the archive since, the store has lost the claim of its successor.
+func (w *Writer) otherWriterError(ctx context.Context, last claim) error {
+	spans, err := w.archive.spans(ctx)
+	if err != nil {
+		return err
+	}
+	writer := cmp.Or(w.End().Claimant, w.End().Cluster)
+	hasWritten := slices.ContainsFunc(spans, func(s span) bool { return s.Cluster == w.cfg.Cluster })
+	if hasClaimed := last.Cluster == w.cfg.Cluster && last.After >= w.end.number; hasWritten && !hasClaimed {
+		return &ReplacedError{writer}
+	}
+	return fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, w.archive.URL(), writer)
 }
 
 // End returns the position after the last object. It is zero if the chain is empty.

@@ -83,7 +83,7 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	var retired bool // then no claim was sent
 	claimed, err := attempt("the primary is NOT STOPPED, and this cluster goes on without an archive",
 		func(ctx context.Context) error {
-			err := f.svc.claim(ctx, f.archive)
+			err := f.claim(ctx, c)
 			retired = errors.Is(err, archive.ErrRetiredKey)
 			return err
 		})
@@ -109,6 +109,14 @@ func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool)
 	}
 	p.Restore, err = f.install(ctx, claimed)
 	return p, err
+}
+
+// claim uses the keys and credentials of c, which may be newer than the last step.
+func (f *follower) claim(ctx context.Context, c fsm.ArchiveConfig) error {
+	if err := f.connect(ctx, c); err != nil {
+		return err
+	}
+	return f.svc.claim(ctx, f.archive)
 }
 
 // install uses the cursor up, also if it fails.

@@ -76,7 +76,7 @@ func (a *API) requireArchiveForKeys(rq *request.Context) error {
 }
 
 const standbyKeysWarning = "this cluster is a standby, so its new keys open the archive only after its promotion: " +
-	"keep the keys of the primary"
+	"keep the keys of the primary. Only a rotation at the primary locks earlier keys out of the archive"
 
 // awaitArchive waits until the archive has the effect of a request. If the operator has accepted the risk,
 // a failure is only a warning.

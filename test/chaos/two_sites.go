@@ -30,12 +30,10 @@ var siteBugs = []bug{
 	}`},
 	}},
 	{"no-claim", "a promotion does not claim the archive", []string{sites.Promotion, sites.Fence}, []edit{
-		{"cluster/archiver/promotion.go", "{ return f.svc.claim(ctx, f.archive) }", `{
-			if PLANTED {
-				return nil
-			}
-			return f.svc.claim(ctx, f.archive)
-		}`},
+		{"cluster/archiver/promotion.go", "return f.svc.claim(ctx, f.archive)", `if PLANTED {
+		return nil
+	}
+	return f.svc.claim(ctx, f.archive)`},
 	}},
 	{"blind-return", "a primary that cannot read the archive serves", []string{sites.Fence}, []edit{
 		{"cluster/archiver/fence.go", "case !c.HasStandby || l.clears(c, resumed):",

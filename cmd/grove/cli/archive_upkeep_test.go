@@ -56,13 +56,19 @@ func TestAClusterWithLeasesDoesNotBecomeAStandby(t *testing.T) {
 	l.refuses("this cluster has leases", "operator standby follow", l.folder)
 }
 
-func TestADrillNamesAnAlteredKeyFile(t *testing.T) {
+func TestAnAlteredKeyFileIsRenewedOrNamedByADrill(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
-	file := l.objects("key/*")[0]
-	if err := os.Truncate(file, 20); err != nil {
-		t.Fatal(err)
+	file := l.objects("key/*-unseal-*")[0]
+	alter := func() {
+		if err := os.Truncate(file, 20); err != nil {
+			t.Fatal(err)
+		}
 	}
+	alter()
+	l.run("operator archive drill") // reads all key files, after the leader has renewed those of the present key
+	l.run("operator rotate-seal-key")
+	alter()
 	l.refuses(file, "operator archive drill")
 }
 
