@@ -126,6 +126,27 @@ func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
 	checkError(t, a.CheckServing(ctx), "was replaced")
 }
 
+func TestAPrimaryKeepsServingIfTheStoreLosesItsWholeTimeline(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	promote(t, b)
+	demote(t, b)
+	kept := c.lastObject("log/*/0*")
+	promote(t, a)
+	c.damage("claim/0*", os.Remove)
+	for last := c.lastObject("log/*/0*"); last != kept; last = c.lastObject("log/*/0*") {
+		if err := os.Remove(last); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkError(t, a.FlushArchive(ctx), "another cluster writes")
+	if err := a.CheckServing(ctx); err != nil {
+		t.Errorf("got %v, want the primary to serve", err)
+	}
+}
+
 func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})

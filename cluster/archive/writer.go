@@ -36,6 +36,8 @@ func (e *ReplacedError) Error() string {
 // WriterConfig describes a writer.
 type WriterConfig struct {
 	Cluster string
+	// StoreEpoch is that of the cluster's present state.
+	StoreEpoch uint64
 	// Configuration identifies the present settings of the cluster's archive. Abandon needs it.
 	Configuration string
 	// TempDir holds a base during its upload, encrypted. It is "" for the directory of the system.
@@ -72,21 +74,21 @@ func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, err
 	case end.Claimant != "" && end.Claimant != cfg.Cluster && claimant == "": // the store has lost the claim
 		return nil, &ReplacedError{end.Claimant}
 	case w.end != nil && cmp.Or(end.Claimant, end.Cluster) != cfg.Cluster:
-		return nil, w.otherWriterError(ctx, last)
+		return nil, w.otherWriterError(ctx)
 	}
 	return w, nil
 }
 
-// otherWriterError explains why another cluster has written the end of the chain. If this cluster has written
-// an earlier part and has not claimed the archive since, the store has lost the claim of its successor.
-func (w *Writer) otherWriterError(ctx context.Context, last claim) error {
+// otherWriterError explains why another cluster has written the end of the chain. If the present timeline of
+// this cluster precedes that, the store has lost the claim of its successor. A span of an earlier timeline
+// proves nothing: the store may have lost all objects since this cluster's own promotion.
+func (w *Writer) otherWriterError(ctx context.Context) error {
 	spans, err := w.archive.spans(ctx)
 	if err != nil {
 		return err
 	}
 	writer := cmp.Or(w.End().Claimant, w.End().Cluster)
-	hasWritten := slices.ContainsFunc(spans, func(s span) bool { return s.Cluster == w.cfg.Cluster })
-	if hasClaimed := last.Cluster == w.cfg.Cluster && last.After >= w.end.number; hasWritten && !hasClaimed {
+	if slices.ContainsFunc(spans, func(s span) bool { return s.Cluster == w.cfg.Cluster && s.StoreEpoch == w.cfg.StoreEpoch }) {
 		return &ReplacedError{writer}
 	}
 	return fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, w.archive.URL(), writer)

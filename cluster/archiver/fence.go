@@ -154,7 +154,7 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look)
 	err := conn.open(ctx, s, c)
 	if err == nil {
 		// The end of the chain shows a successor too, if its claim is damaged.
-		_, err = conn.archive.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID()})
+		_, err = conn.archive.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID(), StoreEpoch: s.logPosition().storeEpoch})
 	}
 	if err != nil || c.StopAfter == 0 {
 		conn.close()

@@ -147,7 +147,8 @@ var errForked = errors.New("the archive has writes of this cluster that its log 
 func (s *Service) newWriter(ctx context.Context, a *archive.Archive, c fsm.ArchiveConfig) (*archive.Writer, error) {
 	cluster := s.clusterID()
 	w, err := a.NewWriter(ctx, archive.WriterConfig{
-		Cluster: cluster, Configuration: fmt.Sprint(versionOf(c)), TempDir: s.cfg.DataDir,
+		Cluster: cluster, StoreEpoch: s.logPosition().storeEpoch, Configuration: fmt.Sprint(versionOf(c)),
+		TempDir: s.cfg.DataDir,
 	})
 	if err != nil {
 		return nil, err
