@@ -37,6 +37,16 @@ func promote(t *testing.T, n *harness.Node) {
 	}
 }
 
+// startSwitched returns two sites after a planned switch from a to b.
+func startSwitched(t *testing.T) (c *archivedCluster, a, b *harness.Node) {
+	t.Helper()
+	c = startArchived(t, harness.Options{Nodes: 1})
+	a, b = c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	promote(t, b)
+	return c, a, b
+}
+
 // rotateAndShareKeys rotates the seal key of the primary, and lets the standby follow with the new one.
 func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
 	t.Helper()
@@ -61,10 +71,7 @@ func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
 
 func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
 	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	demote(t, a)
-	promote(t, b)
+	_, a, b := startSwitched(t)
 	before, err := b.OpenArchive(ctx, fsm.ArchiveAccess{})
 	if err != nil {
 		t.Fatal(err)
@@ -97,10 +104,7 @@ func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
 
 func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	demote(t, a)
-	promote(t, b)
+	c, a, b := startSwitched(t)
 	demote(t, b)
 	promote(t, a)
 	if err := os.Remove(c.lastObject("claim/0*")); err != nil {
@@ -128,10 +132,7 @@ func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
 
 func TestAPrimaryKeepsServingIfTheStoreLosesItsWholeTimeline(t *testing.T) {
 	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	demote(t, a)
-	promote(t, b)
+	c, a, b := startSwitched(t)
 	demote(t, b)
 	kept := c.lastObject("log/*/0*")
 	promote(t, a)
