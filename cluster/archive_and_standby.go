@@ -61,7 +61,7 @@ func (n *Node) OpenArchive(ctx context.Context, access fsm.ArchiveAccess) (*arch
 }
 
 // PrepareArchive creates or checks the archive that a PutArchive is about to enable.
-func (n *Node) PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error {
+func (n *Node) PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error) {
 	return n.archiver.Prepare(ctx, access, takeOver)
 }
 

@@ -1,13 +1,13 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
@@ -23,15 +23,6 @@ func (c *archivedCluster) lastObject(pattern string) string {
 		c.t.Fatalf("the archive has no %s", pattern)
 	}
 	return files[len(files)-1]
-}
-
-// configure changes the configuration of the archive.
-func (c *archivedCluster) configure(location fsm.ArchiveLocation) {
-	c.t.Helper()
-	var config fsm.ArchiveConfig
-	c.Leader().View(func(m *fsm.Machine) { config = m.Maintenance().Archive() })
-	config.Location, config.Retention, config.BaseInterval = location, time.Hour, time.Hour
-	apply(c.t, c.Leader(), &fsm.PutArchive{Config: config})
 }
 
 func TestTheLeaderRepairsTheEndOfTheArchiveAfterALoss(t *testing.T) {
@@ -111,6 +102,15 @@ func (c *archivedCluster) damage(pattern string, f func(name string) error) {
 	}
 }
 
+func alterLastByte(name string) error {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	data[len(data)-1]++
+	return os.WriteFile(name, data, 0o600)
+}
+
 func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(*archivedCluster){
@@ -121,13 +121,17 @@ func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 			c.Leader().View(func(m *fsm.Machine) { present = m.Keyring().Last().Seal })
 			c.damage(fmt.Sprintf("key/%x-*", present), func(name string) error { return os.Truncate(name, 0) })
 		},
-		"a lost base":        func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
-		"a lost chain":       func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
-		"a lost last object": func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
+		"a truncated base": func(c *archivedCluster) {
+			c.damage("base/0*", func(name string) error { return os.Truncate(name, 100) })
+		},
+		"an altered log object": func(c *archivedCluster) { c.damage("log/*/0*2", alterLastByte) },
+		"a lost base":           func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
+		"a lost chain":          func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
+		"a lost last object":    func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
 		"a take-over without key files": func(c *archivedCluster) {
 			c.damage("key/*", os.Remove)
 			checkError(c.t, c.Any().FlushArchive(ctx), "there is no archive")
-			if err := c.Any().PrepareArchive(ctx, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
+			if err := prepareArchive(c.Any(), fsm.ArchiveAccess{Location: c.location}, true); err != nil {
 				c.t.Fatal(err)
 			}
 		},
@@ -164,7 +168,12 @@ func TestAFailedDrillMakesTheLeaderSaveABase(t *testing.T) {
 	altered := c.lastObject("log/*/0*")
 	c.write()
 	c.flush()
-	if err := os.Truncate(altered, 20); err != nil {
+	// The listing does not show this damage.
+	info, err := os.Stat(altered)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(alterLastByte(altered), os.Chtimes(altered, info.ModTime(), info.ModTime())); err != nil {
 		t.Fatal(err)
 	}
 	if run, err := c.Any().Drill(ctx, fsm.DrillRequest{}); err != nil || !strings.Contains(run.Error, altered) {
@@ -191,9 +200,9 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 		}
 	}
 	abandon()
-	c.configure(fsm.ArchiveLocation{})
+	changeArchive(t, c.Leader(), func(c *fsm.ArchiveConfig) { c.Location = fsm.ArchiveLocation{} })
 	awaitError(true)
-	c.configure(c.location)
+	c.archiveTo(c.location)
 	awaitError(false)
 
 	// The mark outlasts a change of the leader, and the writes before the command completes.
@@ -205,7 +214,7 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 	if st := c.Leader().LocalArchiveStatus(); !strings.Contains(st.Error, "unfinished command") {
 		t.Errorf("got %+v, want an error about the mark", st)
 	}
-	c.configure(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
+	c.archiveTo(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
 	restore := fsm.ArchiveRestore{Force: true, DryRun: true}
 	_, err := standby.RestoreMoment(ctx, restore)
 	checkError(t, err, abandoned, "allow_gaps")

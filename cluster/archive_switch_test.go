@@ -3,11 +3,10 @@ package cluster_test
 import (
 	"errors"
 	"os"
-	"strings"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
-	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
 )
@@ -53,13 +52,13 @@ func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
 	if err := errors.Join(primary.RotateSealKey(ctx, false), primary.FlushArchive(ctx)); err != nil {
 		t.Fatal(err)
 	}
-	opened, err := primary.OpenArchive(ctx, fsm.ArchiveAccess{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer opened.Close()
+	shareKeys(t, primary, standby)
+}
+
+func shareKeys(t *testing.T, primary, standby *harness.Node) {
+	t.Helper()
 	var access fsm.ArchiveAccess
-	for _, key := range opened.SealKeys() {
+	for _, key := range archiveKeys(t, primary) {
 		access.SealKeys = append(access.SealKeys, key.Text())
 	}
 	sealKeys, err := standby.UnlockArchive(ctx, access)
@@ -69,37 +68,17 @@ func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
 	changeArchive(t, standby, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
 }
 
-func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
-	t.Parallel()
-	_, a, b := startSwitched(t)
-	before, err := b.OpenArchive(ctx, fsm.ArchiveAccess{})
-	if err != nil {
-		t.Fatal(err)
+func wantServing(t *testing.T, n *harness.Node) {
+	t.Helper()
+	if err := n.CheckServing(ctx); err != nil {
+		t.Errorf("got %v, want the primary to serve", err)
 	}
-	defer before.Close()
-	leaked := archive.Keys{Seal: before.SealKeys()}
+}
 
-	rotateAndShareKeys(t, b, a)
-	harness.Await(t, "the status to ask for a rotation", func() bool {
-		return strings.Contains(a.LocalArchiveStatus().Error, "rotate-seal-key")
-	})
-	_, err = a.PromoteStandby(ctx, false)
-	checkError(t, err, "not promoted", "rotate-seal-key")
-	if err := b.FlushArchive(ctx); err != nil {
-		t.Fatalf("the refused promotion has stopped the primary: %v", err)
-	}
-
-	if err := a.RotateSealKey(ctx, false); err != nil {
-		t.Fatal(err)
-	}
-	harness.Await(t, "a status without an error", func() bool { return a.LocalArchiveStatus().Error == "" })
-	demote(t, b)
-	promote(t, a)
-	reader, err := before.Reopen(ctx, leaked)
-	if err == nil {
-		_, err = reader.End(ctx)
-	}
-	checkError(t, err, archive.ErrLocked.Error())
+func wantReplaced(t *testing.T, n *harness.Node) {
+	t.Helper()
+	n.FlushArchive(ctx) // one step, which fails unless an earlier one has changed the role
+	checkError(t, n.CheckServing(ctx), "was replaced")
 }
 
 func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
@@ -107,13 +86,11 @@ func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	c, a, b := startSwitched(t)
 	demote(t, b)
 	promote(t, a)
-	if err := os.Remove(c.lastObject("claim/0*")); err != nil {
+	if err := os.Remove(c.lastObject("claim/*")); err != nil {
 		t.Fatal(err)
 	}
 	c.flush()
-	if err := a.CheckServing(ctx); err != nil {
-		t.Errorf("got %v, want the primary to serve", err)
-	}
+	wantServing(t, a)
 	promote(t, b)
 	harness.Await(t, "a new claim to stop it", func() bool { return a.CheckServing(ctx) != nil })
 }
@@ -124,28 +101,90 @@ func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	a.Kill()
 	promote(t, b)
-	c.damage("claim/0*", os.Remove)
+	// Nothing that the seal key of a opens is left.
+	earlier, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
+	if err := errors.Join(b.RotateSealKey(ctx, false), b.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range earlier {
+		os.Remove(name)
+	}
+	c.damage("claim/*", os.Remove)
 	restartAlone(t, a)
-	a.FlushArchive(ctx) // one step, which fails unless an earlier one has changed the role
-	checkError(t, a.CheckServing(ctx), "was replaced")
+	wantReplaced(t, a)
+	checkError(t, prepareArchive(a, fsm.ArchiveAccess{Location: c.location}, true), "taken the archive over")
+	wantServing(t, b)
 }
 
-func TestAPrimaryKeepsServingIfTheStoreLosesItsWholeTimeline(t *testing.T) {
+// copyStore returns a function that puts the present content of the store back.
+func (c *archivedCluster) copyStore() (rollBack func()) {
+	dir, saved := c.location.PathPrefix, filepath.Join(c.t.TempDir(), "saved")
+	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
+		c.t.Fatal(err)
+	}
+	return func() {
+		if err := errors.Join(os.Rename(dir, saved+".lost"), os.Rename(saved, dir)); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func TestAPrimaryClaimsAgainIfTheStoreLosesItsWholeTenure(t *testing.T) {
 	t.Parallel()
 	c, a, b := startSwitched(t)
 	demote(t, b)
-	kept := c.lastObject("log/*/0*")
+	rollBack := c.copyStore()
 	promote(t, a)
-	c.damage("claim/0*", os.Remove)
-	for last := c.lastObject("log/*/0*"); last != kept; last = c.lastObject("log/*/0*") {
-		if err := os.Remove(last); err != nil {
-			t.Fatal(err)
-		}
+	last := c.write()
+	c.flush()
+	rollBack()
+	c.flush()
+	wantServing(t, a)
+	if got, err := c.replayAsNewCluster(); err != nil || got.index < last.index {
+		t.Errorf("got the index %d and %v, want at least %d", got.index, err, last.index)
 	}
-	checkError(t, a.FlushArchive(ctx), "another cluster writes")
-	if err := a.CheckServing(ctx); err != nil {
-		t.Errorf("got %v, want the primary to serve", err)
+}
+
+func TestASuccessorStopsAPrimaryThatHasReturnedToAnEarlierStore(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	a.Kill()
+	rollBack := c.copyStore()
+	promote(t, b)
+	b.Kill()
+	rollBack()
+	restartAlone(t, a)
+	c.write()
+	c.flush()
+	restartAlone(t, b)
+	if err := b.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
 	}
+	wantServing(t, b)
+	wantReplaced(t, a)
+}
+
+func TestAPromotionKeepsTheWritesThatOnlyTheClusterItselfHas(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a := c.Leader()
+	a.Kill()
+	rollBack := c.copyStore()
+	restartAlone(t, a)
+	kept := create(c.Cluster, a, 0)
+	demote(t, a)
+	a.Kill()
+	rollBack()
+	restartAlone(t, a)
+	promote(t, a)
+	wantServing(t, a)
+	if !hasToken(a, kept) {
+		t.Error("the promotion has lost a token")
+	}
+	last := c.write()
+	c.flush()
+	c.wantRestorable(2, last)
 }
 
 func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {

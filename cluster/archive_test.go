@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
@@ -32,15 +33,35 @@ type archivedCluster struct {
 
 func startArchived(t *testing.T, o harness.Options) *archivedCluster {
 	t.Helper()
-	c := &archivedCluster{startWith(t, o), t, fsm.ArchiveLocation{PathPrefix: filepath.Join(t.TempDir(), "archive")}}
-	harness.Await(t, "the archive", func() bool {
-		return c.Any().PrepareArchive(ctx, fsm.ArchiveAccess{Location: c.location}, false) == nil
-	})
-	apply(t, c.Any(), &fsm.PutArchive{Config: fsm.ArchiveConfig{
-		Location: c.location, Retention: time.Hour, BaseInterval: time.Hour,
-	}})
-	c.flush()
+	c := &archivedCluster{Cluster: startWith(t, o), t: t}
+	c.archiveTo(fsm.ArchiveLocation{PathPrefix: filepath.Join(t.TempDir(), "archive")})
 	return c
+}
+
+// archiveTo enables or moves the archive.
+func (c *archivedCluster) archiveTo(location fsm.ArchiveLocation) {
+	c.t.Helper()
+	c.location = location
+	enableArchive(c.t, c.Any(), location)
+	c.flush()
+}
+
+func enableArchive(t *testing.T, n *harness.Node, location fsm.ArchiveLocation) {
+	t.Helper()
+	put := &fsm.PutArchive{Config: fsm.ArchiveConfig{Location: location, Retention: time.Hour, BaseInterval: time.Hour}}
+	harness.Await(t, "the archive", func() bool {
+		var err error
+		put.Setup, err = n.PrepareArchive(ctx, fsm.ArchiveAccess{Location: location}, false)
+		return err == nil
+	})
+	n.View(func(m *fsm.Machine) { put.Config.Revision = m.Maintenance().Archive().Revision })
+	apply(t, n, put)
+}
+
+// prepareArchive returns only the error of PrepareArchive.
+func prepareArchive(n *harness.Node, access fsm.ArchiveAccess, takeOver bool) error {
+	_, err := n.PrepareArchive(ctx, access, takeOver)
+	return err
 }
 
 func (c *archivedCluster) flush() {
@@ -303,8 +324,8 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	}
 	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")
 	access := fsm.ArchiveAccess{Location: c.location}
-	checkError(t, n.PrepareArchive(ctx, access, false), "take_over")
-	if err := n.PrepareArchive(ctx, access, true); err != nil {
+	checkError(t, prepareArchive(n, access, false), "take_over")
+	if err := prepareArchive(n, access, true); err != nil {
 		t.Fatal(err)
 	}
 	c.flush()
@@ -317,16 +338,23 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 // startStandby starts a cluster that follows c. duties counts its running leader tasks.
 func (c *archivedCluster) startStandby(duties *atomic.Int32) *harness.Node {
 	c.t.Helper()
-	n := startWith(c.t, harness.Options{Nodes: 1, Duty: countDuty(duties)}).Leader()
+	return c.follow(startWith(c.t, harness.Options{Nodes: 1, Duty: countDuty(duties)}).Leader())
+}
+
+// follow makes the cluster of a node a standby of c, with new unseal keys of c.
+func (c *archivedCluster) follow(n *harness.Node) *harness.Node {
+	c.t.Helper()
 	keys, err := c.Any().InitUnsealKeys(ctx, 1, 1)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	c.flush()
 	access := fsm.ArchiveAccess{Location: c.location}
-	checkError(c.t, n.PrepareArchive(ctx, access, false), "no known key opens it")
+	checkError(c.t, prepareArchive(n, access, false), "no known key opens it")
 	access.UnsealKeys = []string{hex.EncodeToString(keys[0])}
-	checkError(c.t, n.PrepareArchive(ctx, access, false), "another cluster writes")
+	for _, takeOver := range []bool{false, true} {
+		checkError(c.t, prepareArchive(n, access, takeOver), "another cluster writes", "standby follow")
+	}
 	config := fsm.ArchiveConfig{Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleStandby}
 	harness.Await(c.t, "the keyring", func() bool {
 		config.SealKeys, err = n.UnlockArchive(ctx, access)
@@ -371,6 +399,26 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	}
 }
 
+// claimAs takes the archive of a primary over for a cluster that never writes to it.
+func claimAs(t *testing.T, primary *harness.Node, cluster string) {
+	t.Helper()
+	var own fsm.ArchiveTenure
+	primary.View(func(m *fsm.Machine) { own = m.Maintenance().Archive().Tenure })
+	key, keyErr := primary.Keys().Open(own.ClaimKey, []byte(fsm.ArchiveClaimKeyContext))
+	a, err := primary.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err := errors.Join(keyErr, err); err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	s := archive.Successor{
+		Tenure:  archive.Tenure{Cluster: cluster, Since: own.Since + 1, ClaimKey: seal.Key(key)},
+		Openers: archive.Openers{Key: a.SealKeys()[0]},
+	}
+	if err := errors.Join(archive.Claim(ctx, a.Store(), s.Tenure), a.TakeOver(ctx, s)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestAPrimaryFindsAClaimWhileItUploadsABase(t *testing.T) {
 	t.Parallel()
 	store, err := s3test.NewMemory()
@@ -393,20 +441,11 @@ func TestAPrimaryFindsAClaimWhileItUploadsABase(t *testing.T) {
 	access := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{S3: target}}
 	harness.Await(t, "the archive", func() bool {
 		target.Secret, err = n.Keys().Seal([]byte(s3test.SecretKey), []byte(fsm.ArchiveSecretContext))
-		return err == nil && n.PrepareArchive(ctx, access, false) == nil
+		return err == nil
 	})
-	apply(t, n, &fsm.PutArchive{Config: fsm.ArchiveConfig{
-		Location: access.Location, Retention: time.Hour, BaseInterval: time.Hour, HasStandby: true,
-	}})
+	enableArchive(t, n, access.Location)
 	harness.Await(t, "the upload", func() bool { return uploading.Load() && n.CheckServing(ctx) == nil })
-	a, err := n.OpenArchive(ctx, access)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer a.Close()
-	if err := a.Claim(ctx, "other", archive.Openers{Key: a.SealKeys()[0]}); err != nil {
-		t.Fatal(err)
-	}
+	claimAs(t, n, "other")
 	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
 	checkError(t, n.CheckServing(ctx), "was replaced")
 }
@@ -420,13 +459,7 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	}})
 	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Complete })
 	// A third cluster is promoted, and is lost before it has saved a base.
-	a, err := old.OpenArchive(ctx, fsm.ArchiveAccess{})
-	if err == nil {
-		err = a.Claim(ctx, "third", archive.Openers{Key: a.SealKeys()[0]})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	claimAs(t, old, "third")
 	if p, err := standby.PromoteStandby(ctx, false); err != nil || p.Complete {
 		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)
 	}
@@ -453,18 +486,24 @@ func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
 func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	standby := c.startStandby(new(atomic.Int32))
+	old, standby := c.Leader(), c.startStandby(new(atomic.Int32))
+	changeArchive(t, old, func(c *fsm.ArchiveConfig) { c.HasStandby = true })
 	kept, end := create(c.Cluster, c.Any(), 0), c.write()
 	c.flush()
 	harness.Await(t, "the standby", func() bool { return standby.LocalArchiveStatus().Last.Index >= end.index })
-	c.interruptStore()
+	resume := c.interruptStore()
 	_, err := standby.PromoteStandby(ctx, false)
 	checkError(t, err, "not promoted", "With force")
 	p, err := standby.PromoteStandby(ctx, true)
 	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
 		t.Fatalf("got %+v, %v, want the primary's token and a warning", p, err)
 	}
-	if err := standby.CheckServing(ctx); err != nil {
-		t.Error(err)
+	wantServing(t, standby)
+
+	resume()
+	if err := standby.FlushArchive(ctx); err != nil {
+		t.Fatalf("the promoted cluster does not continue the archive: %v", err)
 	}
+	wantReplaced(t, old)
+	wantServing(t, standby)
 }

@@ -33,7 +33,9 @@ func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
 	}
 	m.ReencryptUnsealKeys(k)
 	c := m.Maintenance().Archive()
-	if err = reencrypt(&c.SealKeys, fsm.ArchiveSealKeysContext); c.Location.S3 != nil {
+	err = cmp.Or(reencrypt(&c.SealKeys, fsm.ArchiveSealKeysContext),
+		reencrypt(&c.Tenure.ClaimKey, fsm.ArchiveClaimKeyContext))
+	if c.Location.S3 != nil {
 		c.Location.S3 = new(*c.Location.S3)
 		err = cmp.Or(err, reencrypt(&c.Location.S3.Secret, fsm.ArchiveSecretContext))
 	}

@@ -33,6 +33,7 @@ func (l ArchiveLocation) SamePlace(o ArchiveLocation) bool {
 const (
 	ArchiveSecretContext   = "archive secret"
 	ArchiveSealKeysContext = "archive seal keys"
+	ArchiveClaimKeyContext = "archive claim key"
 )
 
 // ArchiveRole is the relation of a cluster to its archive. The numbers are on disk.
@@ -83,7 +84,11 @@ type ArchiveConfig struct {
 	// Successor is the ID of the cluster that has replaced this one.
 	Successor string `cbor:"9,keyasint,omitempty"`
 	// SealKeys are the concatenated keys with which a standby reads the archive, encrypted with the keyring.
+	// They stay after a promotion, because the store may lose the files that lead to them.
 	SealKeys []byte `cbor:"10,keyasint,omitempty"`
+
+	// Tenure is that of the last time as the primary of this location, or zero. An ArchiveSetup sets it.
+	Tenure ArchiveTenure `cbor:"11,keyasint,omitzero"`
 
 	// Drills has commands of its own, and PutArchive keeps it.
 	Drills Drills `cbor:"20,keyasint,omitzero"`
@@ -91,6 +96,16 @@ type ArchiveConfig struct {
 
 // Enabled reports whether the cluster has an archive, in any role.
 func (c ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
+
+// Promoted returns c in the role of the primary. A cluster that could not claim the archive must serve
+// without the store.
+func (c ArchiveConfig) Promoted(claimed bool) ArchiveConfig {
+	c.Role, c.Successor = RolePrimary, ""
+	if !claimed {
+		c.HasStandby, c.StopAfter = false, 0
+	}
+	return c
+}
 
 // Check returns the refusal of an enabled configuration that is invalid.
 func (c *ArchiveConfig) Check() error {
@@ -118,6 +133,7 @@ func (m *Machine) ReencryptArchive(c ArchiveConfig) { m.maintenance.archive = c 
 type PutArchive struct {
 	Caller Caller        `cbor:"1,keyasint,omitzero"`
 	Config ArchiveConfig `cbor:"2,keyasint"`
+	Setup  ArchiveSetup  `cbor:"3,keyasint,omitzero"`
 }
 
 func (*PutArchive) Kind() Kind       { return KindPutArchive }
@@ -143,8 +159,12 @@ func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.at
 	}
-	next.Revision, next.Drills = next.Revision+1, present.Drills
+	next.Revision, next.Drills, next.Tenure = next.Revision+1, present.Drills, ArchiveTenure{}
+	if next.Location.SamePlace(present.Location) {
+		next.Tenure = present.Tenure
+	}
 	*present = next
+	m.maintenance.begin(c.Setup)
 	return Result{}
 }
 
@@ -181,27 +201,28 @@ func (m *Machine) applyInRole(c Command) Result {
 // MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive. It
 // takes only the operation of the cluster from now, whose tokens, locks and leases may be those of an
 // earlier time as the primary. The result is the primary of the archive, with the settings of its
-// predecessor. If the standby could not claim the archive, the result has none.
-func (m *Machine) MergePromoted(now *Machine, claimed bool) RestoreReport {
+// predecessor.
+func (m *Machine) MergePromoted(now *Machine, setup ArchiveSetup, claimed bool) RestoreReport {
 	site := New()
 	site.meta, site.rules.epoch = now.meta, now.rules.epoch
 	site.meta.cluster.Salt = token.Salt{} // so that no area takes m for a state of this cluster
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
 	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
-	adoptions, theirs := m.adoptions, m.maintenance.archive
+	adoptions, theirs, theirKeys := m.adoptions, m.maintenance.archive, m.maintenance.formerSealKeys
 	report := m.MergeClusterState(site)
 	if theirs.Role == RoleDemoting {
 		m.adoptions = adoptions // no death of an adopted token is missing
 	}
 	areaOf[*unsealArea](m).keys = now.UnsealKeys()
 	c := &m.maintenance.archive
-	c.Revision, c.Role, c.RoleSince, c.Successor, c.SealKeys = c.Revision+1, RolePrimary, m.meta.at, "", nil
-	if !claimed {
-		*c = ArchiveConfig{}
-	} else if theirs.Enabled() {
+	if theirs.Enabled() {
 		c.Retention, c.BaseInterval = theirs.Retention, theirs.BaseInterval
 		c.HasStandby, c.StopAfter = theirs.HasStandby, theirs.StopAfter
 		c.Drills.Interval, c.Drills.AllObjects = theirs.Drills.Interval, theirs.Drills.AllObjects
 	}
+	*c = c.Promoted(claimed)
+	c.Revision, c.RoleSince = c.Revision+1, m.meta.at
+	m.maintenance.begin(setup)
+	m.maintenance.addFormerSealKeys(theirKeys...)
 	return report
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -14,6 +15,8 @@ type Maintenance struct {
 	schedules   map[string]Schedule
 	lastBackup  token.Instant // see RowLastBackup
 	archive     ArchiveConfig
+	// formerSealKeys is sorted. See IsFormerSealKey.
+	formerSealKeys []keyring.SealID
 
 	// The other fields are not part of the state. They inform the replica about the last entry.
 	checkpoint   uint64    // index of the last Checkpoint
@@ -50,6 +53,7 @@ func (u *Maintenance) merge(mg *restoreMerge) {
 	report.StoreEpoch = max(u.lastRestore.StoreEpoch, now.lastRestore.StoreEpoch) + 1
 	*u = Maintenance{
 		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive,
+		formerSealKeys: now.formerSealKeys,
 		lastRestore: LastRestore{
 			StoreEpoch: report.StoreEpoch, Restored: mg.restored.meta.at, Snapshot: report.At, Cluster: report.Cluster,
 		},
@@ -58,10 +62,11 @@ func (u *Maintenance) merge(mg *restoreMerge) {
 
 // The kinds of the snapshot rows of Maintenance.
 const (
-	RowLastRestore RowKind = 70
-	RowSchedule    RowKind = 71
-	RowLastBackup  RowKind = 200 // start of the last backup that an operator has saved
-	RowArchive     RowKind = 199
+	RowLastRestore    RowKind = 70
+	RowSchedule       RowKind = 71
+	RowLastBackup     RowKind = 200 // start of the last backup that an operator has saved
+	RowArchive        RowKind = 199
+	RowFormerSealKeys RowKind = 198
 )
 
 func (u *Maintenance) rowTypes(*Restorer) []rowType {
@@ -73,6 +78,10 @@ func (u *Maintenance) rowTypes(*Restorer) []rowType {
 		},
 		{RowLastBackup, "last_backup", decoding(func(at token.Instant) error { u.lastBackup = at; return nil })},
 		{RowArchive, "archive", decoding(func(c ArchiveConfig) error { u.archive = c; return c.Check() })},
+		{
+			RowFormerSealKeys, "former_seal_keys",
+			decoding(func(ids []keyring.SealID) error { u.addFormerSealKeys(ids...); return nil }),
+		},
 	}
 }
 
@@ -87,14 +96,15 @@ func (u *Maintenance) setLastRestore(l LastRestore) error {
 
 // frozenMaintenance is an immutable copy of the replicated part of Maintenance.
 type frozenMaintenance struct {
-	lastRestore LastRestore
-	schedules   []Schedule
-	lastBackup  token.Instant
-	archive     ArchiveConfig
+	lastRestore    LastRestore
+	schedules      []Schedule
+	lastBackup     token.Instant
+	archive        ArchiveConfig
+	formerSealKeys []keyring.SealID
 }
 
 func (u *Maintenance) freeze(*Machine) frozenArea {
-	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup, u.archive}
+	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup, u.archive, u.formerSealKeys}
 }
 
 // LastRestore returns the last restore, zero if there was none.
@@ -108,5 +118,6 @@ func (f frozenMaintenance) rows() []rowSet {
 		rowsOf(RowSchedule, f.schedules),
 		rowIf(f.lastBackup != 0, RowLastBackup, f.lastBackup),
 		rowIf(f.archive.Enabled(), RowArchive, f.archive),
+		rowIf(len(f.formerSealKeys) > 0, RowFormerSealKeys, f.formerSealKeys),
 	}
 }

@@ -50,6 +50,9 @@ func (c *RotateSealKey) apply(m *Machine, x *applyContext) Result {
 	case !c.Escrow.IsValid(), !c.NextEscrow.IsValid():
 		return refuse(Invalid, refusal.InvalidSealKey, keyring.MaxWrapped)
 	}
+	if m.ClusterVersion() >= ArchiveVersion {
+		m.maintenance.addFormerSealKeys(m.keys.ring.Last().Seal)
+	}
 	keys := &areaOf[*unsealArea](m).keys
 	m.keys.ring, keys.Escrow, keys.NextEscrow = r, c.Escrow, c.NextEscrow
 	return Result{}

@@ -336,6 +336,8 @@ func sampleArchive(t testing.TB) *fsm.Machine {
 		Location:  fsm.ArchiveLocation{PathPrefix: "grove", S3: &fsm.S3Target{Bucket: "b", Secret: []byte("sealed")}},
 		Retention: 24 * time.Hour, BaseInterval: time.Hour, HasStandby: true, StopAfter: time.Minute,
 		Role: fsm.RoleStandby, Successor: "other", SealKeys: []byte("sealed"),
+	}, Setup: fsm.ArchiveSetup{
+		Tenure: fsm.ArchiveTenure{Since: b.at, ClaimKey: []byte("sealed")}, FormerSealKeys: []keyring.SealID{{1}, {2}},
 	}})
 	return b.machine
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -89,11 +88,6 @@ func Open(ctx context.Context, store Store, keys Keys) (*Archive, error) {
 	return a, nil
 }
 
-// Reopen is Open for the store of a, whose connections it keeps. The result owns the store from then on.
-func (a *Archive) Reopen(ctx context.Context, keys Keys) (*Archive, error) {
-	return Open(ctx, a.store, keys)
-}
-
 func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 	for _, key := range keys.Seal {
 		a.learn(key)
@@ -154,21 +148,30 @@ func (a *Archive) CheckWrites(ctx context.Context) error {
 // Close closes the store.
 func (a *Archive) Close() { a.store.Close() }
 
+// Store returns the store of the archive.
+func (a *Archive) Store() Store { return a.store }
+
 // URL returns the location of the archive.
 func (a *Archive) URL() string { return a.store.URL("") }
 
-// damage returns a DamageError, or nil if err is.
-func (a *Archive) damage(name string, err error) error {
+func (a *Archive) damage(name string, err error) error { return damageOf(a.store, name, err) }
+
+// damageOf returns a DamageError, or nil if err is.
+func damageOf(store Store, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &DamageError{Object: a.store.URL(name), Err: err}
+	return &DamageError{Object: store.URL(name), Err: err}
 }
 
 func (a *Archive) get(ctx context.Context, name string) ([]byte, error) {
-	data, err := a.store.Get(ctx, name)
+	return getObject(ctx, a.store, name)
+}
+
+func getObject(ctx context.Context, store Store, name string) ([]byte, error) {
+	data, err := store.Get(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, a.damage(name, errMissing)
+		return nil, damageOf(store, name, errMissing)
 	}
 	return data, err
 }
@@ -185,19 +188,12 @@ func (a *Archive) getEncrypted(ctx context.Context, name string) ([]byte, seal.K
 
 // readObject returns an authentic object of the chain.
 func (a *Archive) readObject(ctx context.Context, number uint64) (*object, error) {
-	name := chainName(number)
-	data, key, err := a.getEncrypted(ctx, name)
+	data, key, err := a.getEncrypted(ctx, chainName(number))
 	if err != nil {
 		return nil, err
 	}
-	o, err := decrypt[object](key, name, data)
-	if o.number, o.hash, o.key, o.size = number, sha256.Sum256(data), key, len(data); err == nil {
-		err = o.check()
-	}
-	if err != nil {
-		return nil, a.damage(name, err)
-	}
-	return &o, nil
+	o, err := decodeObject(key, number, data)
+	return o, a.damage(chainName(number), err)
 }
 
 // readBase passes the snapshot that o names to read. Errors of read count as damage.
@@ -226,8 +222,8 @@ func (a *Archive) verifyBase(ctx context.Context, o *object) error {
 }
 
 // listNumbers returns the numbers in a folder in ascending order, and ignores other names.
-func (a *Archive) listNumbers(ctx context.Context, folder string) (numbers []uint64, err error) {
-	names, err := a.store.List(ctx, folder)
+func listNumbers(ctx context.Context, store Store, folder string) (numbers []uint64, err error) {
+	names, err := store.List(ctx, folder)
 	for _, name := range names {
 		if n, err := strconv.ParseUint(name, 10, 64); err == nil {
 			numbers = append(numbers, n)
@@ -238,16 +234,20 @@ func (a *Archive) listNumbers(ctx context.Context, folder string) (numbers []uin
 }
 
 // firstNumber and lastNumber return the ends of the chain, or 0 if it has no object.
-func (a *Archive) firstNumber(ctx context.Context) (uint64, error) { return a.endOfChain(ctx, false) }
-func (a *Archive) lastNumber(ctx context.Context) (uint64, error)  { return a.endOfChain(ctx, true) }
+func (a *Archive) firstNumber(ctx context.Context) (uint64, error) {
+	return endOfChain(ctx, a.store, false)
+}
+func (a *Archive) lastNumber(ctx context.Context) (uint64, error) {
+	return endOfChain(ctx, a.store, true)
+}
 
-func (a *Archive) endOfChain(ctx context.Context, last bool) (uint64, error) {
-	folders, err := a.listNumbers(ctx, chainFolder)
+func endOfChain(ctx context.Context, store Store, last bool) (uint64, error) {
+	folders, err := listNumbers(ctx, store, chainFolder)
 	if last {
 		slices.Reverse(folders)
 	}
 	for _, folder := range folders {
-		switch numbers, err := a.listNumbers(ctx, chainSubfolder(folder)); {
+		switch numbers, err := listNumbers(ctx, store, chainSubfolder(folder)); {
 		case err != nil:
 			return 0, err
 		case len(numbers) > 0 && last:

@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"strings"
 	"testing"
@@ -150,48 +149,6 @@ func TestAnEscrowNeedsTheProofOfAMember(t *testing.T) {
 	if _, err := Open(t.Context(), store, Keys{Unseal: keys}); !errors.Is(err, ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)
 	}
-}
-
-func TestOneClusterWritesAtATime(t *testing.T) {
-	inEachStore(t, func(t *testing.T, store Store) {
-		h, ctx := startHistory(t, store), t.Context()
-		deposed := h.writer
-		h.elect()
-		h.ship(1)
-		if err := deposed.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) || !must(deposed.Overtaken(ctx)) {
-			t.Errorf("a deposed leader: got %v, want a conflict", err)
-		}
-		theirs := Openers{Key: newSealKey()}
-		standby := h.open(Keys{Seal: []seal.Key{h.openers.Key}})
-		if _, err := standby.NewWriter(ctx, WriterConfig{Cluster: "b"}); !errors.Is(err, ErrForeign) {
-			t.Errorf("a second cluster: got %v, want ErrForeign", err)
-		}
-		h.check(store.Create(ctx, claimName(1), must(encrypt(newSealKey(), claimName(1), claim{Cluster: "stranger"}))))
-		h.elect()
-
-		h.check(standby.Claim(ctx, "b", theirs))
-		if err := h.writer.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) {
-			t.Errorf("the replaced primary: got %v, want a conflict", err)
-		}
-		intact := must(store.Get(ctx, claimName(2)))
-		h.check(store.Delete(ctx, claimName(2)))
-		if _, err := h.archive.NewWriter(ctx, WriterConfig{Cluster: "a"}); err == nil || err.Error() != (&ReplacedError{"b"}).Error() {
-			t.Errorf("the replaced primary without the file of the claim: got %v, want to be replaced", err)
-		}
-		h.check(store.Create(ctx, claimName(2), intact))
-		w := must(standby.NewWriter(ctx, WriterConfig{Cluster: "b", TempDir: t.TempDir()}))
-		h.check(w.SetKeys(ctx, theirs))
-		h.check(w.Begin(ctx, h.machine.Freeze(), Mark{}, 0))
-		if got := must(h.archive.Replay(ctx, Target{})).Moment(); got.Timeline != 2 {
-			t.Errorf("the old site has reached %v, want the timeline of its successor", got)
-		}
-		h.check(w.SetKeys(ctx, Openers{Key: newSealKey()}))
-		h.check(w.Append(ctx, nil, Mark{}))
-		_, err := h.archive.NewWriter(ctx, WriterConfig{Cluster: "a"})
-		if replaced, ok := errors.AsType[*ReplacedError](err); !ok || replaced.Successor != "b" {
-			t.Errorf("the old site after a rotation at the new one: got %v, want to be replaced", err)
-		}
-	})
 }
 
 // carelessStore ignores the condition of Create.

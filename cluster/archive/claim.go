@@ -3,115 +3,163 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
-// claim is the body of a claim.
-type claim struct {
+// Tenure is the time of one cluster as the writer of an archive. The cluster with the latest one is the primary.
+type Tenure struct {
 	Cluster string `cbor:"1,keyasint"`
-	// After is the number of the last chain object before the claim, 0 for an empty chain.
-	After uint64 `cbor:"2,keyasint,omitempty"`
+	// Since tells the order of the tenures. It is later than all that the cluster knew of, whatever its clock says.
+	Since token.Instant `cbor:"2,keyasint"`
+	// ClaimKey is the same for all tenures of an archive. It authenticates their claims, and opens nothing else.
+	ClaimKey seal.Key `cbor:"3,keyasint,omitzero"`
 }
 
-// outdatedAt reports whether the chain shows that another cluster has taken the archive over since the claim.
-// The store may have lost the claim of that cluster, which must not stop it.
-func (c claim) outdatedAt(end Position) bool {
-	// The previous writer may add one object before it finds the claim.
-	return c.After != 0 && end.Span > c.After+1 && end.Cluster != c.Cluster && end.Claimant == ""
+// ReplacedError reports the later tenure of another cluster.
+type ReplacedError struct{ Successor string }
+
+// Error implements error.
+func (e *ReplacedError) Error() string {
+	return "cluster " + e.Successor + " has taken the archive over"
 }
 
-// lastClaim returns the zero claim if there is none.
-//
-// A claim that no known key opens does not count, because anybody with access to the store could stop
-// the primary with one. The claim that replaces a primary is encrypted with that primary's key.
-func (a *Archive) lastClaim(ctx context.Context) (claim, error) {
-	numbers, err := a.listNumbers(ctx, claimFolder)
-	for _, number := range slices.Backward(numbers) {
-		name := claimName(number)
-		data, key, err := a.getEncrypted(ctx, name)
-		if isDamage(err) {
-			continue
-		} else if err != nil {
-			return claim{}, err
-		}
-		if c, err := decrypt[claim](key, name, data); err == nil {
-			return c, nil
-		}
+// ErrUnclaimed reports that the chain ends with an earlier tenure of another cluster. The store was unreachable
+// during the promotion, or has lost the objects since.
+var ErrUnclaimed = errors.New("the archive does not show the promotion of this cluster")
+
+// compareWith returns nil, a ReplacedError or ErrUnclaimed for the tenure that has written an object.
+func (t Tenure) compareWith(writer Tenure) error {
+	switch {
+	case writer.Cluster == t.Cluster:
+		return nil
+	case writer.Since >= t.Since:
+		return &ReplacedError{writer.Cluster}
 	}
-	return claim{}, err
+	return ErrUnclaimed
 }
 
-// ErrRetiredKey reports a seal key that the archive has used before a rotation at its present writer.
-var ErrRetiredKey = errors.New("a rotation at the primary has locked out everybody who knows the seal key of this " +
-	"cluster, and writing with that key would let them in again: run `grove operator rotate-seal-key` on this cluster")
+// sealClaim returns the claim of t for the object with that name.
+func (t Tenure) sealClaim(name string) ([]byte, error) {
+	return encrypt(t.ClaimKey, name, Tenure{Cluster: t.Cluster, Since: t.Since})
+}
 
-// CheckSuccessorKey returns ErrRetiredKey if the archive has used a key that does not open its end. Earlier
-// keys lead to such a key, and after a claim it would lead to all later ones.
-func (a *Archive) CheckSuccessorKey(ctx context.Context, key seal.Key) error {
-	reader, err := a.withOnly(ctx, key)
-	if err != nil || !slices.Contains(reader.SealKeys(), key) {
+// readClaim returns the claim in a file of claimFolder or in a chain object.
+func (t Tenure) readClaim(ctx context.Context, store Store, name string) (Tenure, error) {
+	data, err := getObject(ctx, store, name)
+	if err != nil {
+		return Tenure{}, err
+	}
+	var writer Tenure
+	claim, _, err := splitObject(data)
+	if err == nil {
+		writer, err = decrypt[Tenure](t.ClaimKey, name, claim)
+	}
+	return writer, damageOf(store, name, err)
+}
+
+// CheckTenure compares t with the claims in a store. It returns a ReplacedError if any of them is later, and
+// otherwise ErrUnclaimed or a DamageError unless the chain ends with a claim of this cluster. It needs no seal
+// key, so that a cluster finds its successor also after a rotation there.
+func CheckTenure(ctx context.Context, store Store, t Tenure) error {
+	writer, endErr := t.lastWriter(ctx, store)
+	if endErr != nil && !isDamage(endErr) && !errors.Is(endErr, ErrEmpty) {
+		return endErr
+	}
+	claimant, err := t.laterClaim(ctx, store)
+	switch {
+	case err != nil:
 		return err
+	case claimant.Cluster != "":
+		return &ReplacedError{claimant.Cluster}
+	case writer.Cluster != "" && writer.Cluster != t.Cluster:
+		return t.compareWith(writer)
 	}
-	if _, err = reader.End(ctx); errors.Is(err, ErrLocked) {
-		return ErrRetiredKey
-	}
-	return err
+	return endErr
 }
 
-// Claim makes a cluster the writer of the archive. When it returns, no entry of the previous writer can
-// be added. After an error the previous writer may have stopped nevertheless.
-func (a *Archive) Claim(ctx context.Context, cluster string, o Openers) error {
+// maxDamagedEnd is the number of objects at the end of the chain in which CheckTenure looks for a claim.
+const maxDamagedEnd = 16
+
+// lastWriter returns the last authentic claim of the chain, and the damage after it. An archive without
+// a chain counts as written by t.
+func (t Tenure) lastWriter(ctx context.Context, store Store) (writer Tenure, damage error) {
+	last, err := endOfChain(ctx, store, true)
+	if err != nil {
+		return Tenure{}, err
+	}
+	if last == 0 {
+		keyFiles, err := store.List(ctx, keyFolder)
+		if err == nil && len(keyFiles) == 0 {
+			err = fmt.Errorf("%w at %s", ErrEmpty, store.URL(""))
+		}
+		return t, err
+	}
+	for number := last; number > 0 && last-number < maxDamagedEnd; number-- {
+		switch writer, err := t.readClaim(ctx, store, chainName(number)); {
+		case err == nil:
+			return writer, damage
+		case !isDamage(err):
+			return Tenure{}, err
+		case damage == nil:
+			damage = err
+		}
+	}
+	return Tenure{}, damage
+}
+
+// laterClaim returns the latest claim of another cluster in claimFolder, or zero if none is later than t. A file
+// that is not authentic does not count, because anybody with access to the store could stop the primary with one.
+func (t Tenure) laterClaim(ctx context.Context, store Store) (Tenure, error) {
+	times, err := listNumbers(ctx, store, claimFolder)
+	for _, since := range slices.Backward(times) {
+		if since <= uint64(t.Since) {
+			break
+		}
+		switch claimant, err := t.readClaim(ctx, store, claimName(token.Instant(since))); {
+		case err == nil && claimant.Cluster != t.Cluster:
+			return claimant, nil
+		case err != nil && !isDamage(err):
+			return Tenure{}, err
+		}
+	}
+	return Tenure{}, err
+}
+
+// LastTenure returns the tenure that has written the last object. It is zero if the chain is empty.
+func (a *Archive) LastTenure(ctx context.Context) (Tenure, error) {
 	w := &Writer{archive: a}
-	if err := w.findEnd(ctx); err != nil {
-		return err
+	if err := w.findEnd(ctx); err != nil || w.end == nil {
+		return Tenure{}, err
 	}
-	if err := a.CheckSuccessorKey(ctx, o.Key); err != nil {
-		return err
-	}
-	theirs := o.Key
-	if w.end != nil {
-		theirs = w.end.key
-	}
-	if err := w.SetKeys(ctx, o); err != nil {
-		return err
-	}
-	if theirs != o.Key {
-		if err := a.publish(ctx, linkFile(o.Key, theirs)); err != nil {
-			return err
-		}
-	}
-	if err := a.storeClaim(ctx, claim{cluster, w.nextNumber() - 1}, theirs); err != nil {
-		return err
-	}
-	// The previous writer looks for claims after each conflict, so it wins at most a few times.
-	for w.end != nil {
-		closing := &object{Position: w.end.Position}
-		closing.Position.Claimant, w.key = cluster, w.end.key
-		if err := w.append(ctx, closing); !errors.Is(err, fs.ErrExist) {
-			return err
-		}
-		if err := w.findEnd(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.end.Tenure, nil
 }
 
-func (a *Archive) storeClaim(ctx context.Context, c claim, key seal.Key) error {
-	numbers, err := a.listNumbers(ctx, claimFolder)
-	if err != nil {
-		return err
+// Outrank returns t, later than the claims of all other clusters.
+func (a *Archive) Outrank(ctx context.Context, t Tenure) (Tenure, error) {
+	writer, err := t.lastWriter(ctx, a.store)
+	if err != nil && !isDamage(err) {
+		return t, err
 	}
-	name := claimName(slices.Max(append(numbers, 0)) + 1)
-	data, err := encrypt(key, name, c)
-	if err != nil {
-		return err
+	claimant, err := t.laterClaim(ctx, a.store)
+	t.Since = max(t.Since, writer.Since+1, claimant.Since+1)
+	return t, err
+}
+
+// Claim stores the claim of a tenure, unless it is there. Earlier writers stop when they next call CheckTenure.
+// After an error they may stop nevertheless.
+func Claim(ctx context.Context, store Store, t Tenure) error {
+	name := claimName(t.Since)
+	claim, err := t.sealClaim(name)
+	if err == nil {
+		err = store.Create(ctx, name, joinObject(t.ClaimKey, claim, nil))
 	}
-	if err = a.store.Create(ctx, name, data); errors.Is(err, fs.ErrExist) {
-		return errors.New("another cluster is claiming the archive at this moment")
+	if errors.Is(err, fs.ErrExist) {
+		return nil
 	}
 	return err
 }

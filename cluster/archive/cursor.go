@@ -20,6 +20,7 @@ type Cursor struct {
 	object  *object // the current one; its Entries are those that the machine lacks
 	next    *object // the first one of the next span, once the cursor has reached it
 
+	tenure Tenure
 	claims int // that the cursor has passed in its span
 
 	checkpoint *fsm.Frozen // the state at the last checkpoint, until the primary's hash of it arrives
@@ -95,7 +96,7 @@ func (c *Cursor) load(ctx context.Context, o *object) error {
 	})
 	if err == nil {
 		o.Entries = nil
-		*c = Cursor{archive: c.archive, machine: m, moment: o.Position.To, object: o}
+		*c = Cursor{archive: c.archive, machine: m, moment: o.Position.To, object: o, tenure: o.Tenure}
 	}
 	return err
 }
@@ -105,6 +106,12 @@ func (c *Cursor) Machine() *fsm.Machine { return c.machine }
 
 // Moment returns the position of the cursor.
 func (c *Cursor) Moment() fsm.ArchiveMoment { return c.moment }
+
+// Position describes the archive after the cursor's object.
+func (c *Cursor) Position() Position { return c.object.Position }
+
+// Tenure returns the tenure that has written the state at the cursor.
+func (c *Cursor) Tenure() Tenure { return c.tenure }
 
 // Verified returns the last state hash of the primary that the machine has matched since its base.
 func (c *Cursor) Verified() fsm.StateHash { return c.verified }
@@ -153,7 +160,7 @@ func (c *Cursor) advance(ctx context.Context, to Target, h Hooks, confirmEnd boo
 		case o.Position.Claimant != "":
 			c.object, c.claims = o, c.claims+1
 		default:
-			c.object = o
+			c.object, c.tenure = o, o.Tenure
 		}
 	}
 	return c.failure

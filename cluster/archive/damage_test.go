@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fxamacker/cbor/v2"
+
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -38,7 +40,7 @@ func TestDamageIsNamedAndNeverGivesAWrongState(t *testing.T) {
 		flip := func(at int) []byte { return slices.Concat(intact[:at], []byte{^intact[at]}, intact[at+1:]) }
 		for kind, content := range map[string][]byte{
 			"missing": nil, "empty": {}, "truncated": intact[:len(intact)-1], "extended": append(slices.Clone(intact), 0),
-			"altered": flip(len(intact) / 2), "of another key": flip(prefixLength - 1), "of another version": flip(len(objectMagic)),
+			"altered": flip(len(intact) / 2), "of another claim": flip(prefixLength + 5), "of another key": flip(prefixLength - 1), "of another version": flip(len(objectMagic)),
 			"swapped": must(os.ReadFile(files[(i+1)%len(files)])),
 		} {
 			h.check(os.Remove(file))
@@ -158,12 +160,11 @@ func TestAFollowerNoticesTheLossOfTheLastObject(t *testing.T) {
 
 func TestObjectsRevealNoNameAndNoKey(t *testing.T) {
 	h, _, _ := eventfulHistory(t)
-	successor := Openers{Key: newSealKey()}
-	h.check(h.archive.Claim(t.Context(), "payroll-site", successor))
+	successor := h.succeed("payroll-site").Openers
 	for _, file := range slices.Concat(must(filepath.Glob(h.store.URL("log/*/*"))), must(filepath.Glob(h.store.URL("[^l]*/*")))) {
 		content := append(must(os.ReadFile(file)), file...)
 		for _, secret := range [][]byte{[]byte("payroll"), []byte("GROVESNP"), h.openers.Key[:], successor.Key[:],
-			h.openers.Unseal[0].Authenticator} {
+			h.openers.Unseal[0].Authenticator, h.tenure.ClaimKey[:]} {
 			if bytes.Contains(content, secret) {
 				t.Errorf("%s contains %q", file, secret)
 			}
@@ -174,16 +175,17 @@ func TestObjectsRevealNoNameAndNoKey(t *testing.T) {
 // FuzzFormats feeds each parser, also the one behind the encryption.
 func FuzzFormats(f *testing.F) {
 	key := seal.Key{1}
-	valid := must(encrypt(key, "name", object{Position: Position{Span: 1}, Entries: []Entry{{Index: 1, Data: []byte{1}}}}))
-	f.Add(valid)
-	f.Add(must(seal.DiskKey(key).Decrypt(valid[prefixLength:], objectContext(key, "name"))))
+	valid := &object{
+		number: 2, key: key, Position: Position{Span: 1, To: fsm.ArchiveMoment{Index: 1}},
+		Entries: []Entry{{Index: 1, Data: []byte{1}}},
+	}
+	f.Add(must(valid.encode()))
+	f.Add(must(cbor.Marshal(valid)))
 	f.Add(must(new(linkFile(key, key)).encode()))
 	f.Add([]byte("000000000001-2-3-ABC"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := sealKeyOf(data); err == nil {
-			if o, err := decrypt[object](key, "name", data); err == nil && o.Position.Span != 1 {
-				t.Errorf("a forged object decrypts to %+v", o)
-			}
+		if o, err := decodeObject(key, valid.number, data); err == nil && o.Position != valid.Position {
+			t.Errorf("a forged object decrypts to %+v", o)
 		}
 		if o, err := decode[object](data); err == nil && o.check() == nil {
 			t.Errorf("%+v is valid without a number", o)

@@ -5,13 +5,14 @@
 //   - A replay gives exactly the state that the cluster had, or a DamageError with the object at fault
 //     and the last good moment. Only the loss of the very last objects leaves no trace in the store.
 //   - Each object has one writer: objects are created on the condition that their name is free.
+//   - A cluster finds its successor as long as the store has the successor's claim or its last objects.
 //   - Without a seal key, the objects reveal their sizes and times, and the indexes of the bases.
 //
 // # Layout
 //
 //	log/<number ÷ 1000>/<number>            the chain: log entries, in objects numbered from 1
 //	base/<number>-<index>-<time>-<random>   a snapshot of the state after the chain object of that number
-//	claim/<number>                          a cluster takes the archive over; the last claim holds
+//	claim/<time>                            a cluster takes the archive over; the latest claim holds
 //	key/<seal key ID>-<opener>              a seal key, encrypted for one means of opening it
 //
 // Each chain object has the SHA-256 of the one before it. A span is a part of the chain with consecutive
@@ -21,14 +22,19 @@
 //
 // # Format
 //
-// Chain objects, claims and bases have this form in version 1:
+// Bases and chain objects have these forms in version 1:
 //
 //	0           8         9             17
-//	| GROVEARC  | version | seal key ID | ciphertext |
+//	| GROVEARC  | version | seal key ID | snapshot |
 //
-// The ciphertext of a base is a snapshot in a seal.DiskKey stream. That of the others is a CBOR body in a
-// seal.DiskKey message. The key derives from the seal key, the first 17 bytes and the object's name, so
-// an object opens only in its own place. Key files are read before any key is known:
+//	0           8         9             17                19
+//	| GROVEARC  | version | seal key ID | length of claim | claim | body |
+//
+// A file in the folder claim has the second form without a body, and with the ID of the claim key.
+//
+// The snapshot is a seal.DiskKey stream, and the claim and the body are CBOR in seal.DiskKey messages. Their
+// keys derive from the seal key or the claim key, the first 17 bytes and the object's name, so an object opens
+// only in its own place. The key of a body also depends on the claim. Key files are read before any key is known:
 //
 //	0           8         9
 //	| GROVEKEY  | version | CBOR body | SHA-256 of all bytes before it |
@@ -36,11 +42,13 @@
 // # Decisions
 //
 //   - The seal key is the key of the archive, so whatever opens a snapshot opens the archive. After a
-//     rotation, a key file leads from the new key to the old one, but none leads the other way. A claim
+//     rotation, a key file leads from the new key to the old one, but none leads the other way. A promotion
 //     links the keys of the two clusters in both directions, so that each can follow the other. A cluster
-//     whose key was linked before a rotation at the other one therefore cannot claim with that key.
-//   - There is one chain for all timelines and clusters. A claim occupies the next number, which makes
+//     whose key was linked before a rotation at the other one therefore cannot take over with that key.
+//   - There is one chain for all timelines and clusters. A successor occupies the next number, which makes
 //     the end of the replaced primary's log definite.
+//   - Each chain object repeats the claim of its writer, under a key that no rotation changes. Each cluster
+//     replicates its own tenure, so the loss of objects makes no earlier writer the primary again.
 //   - No object is ever changed, so there is no index to corrupt. The end of the chain takes two listings.
 //   - Entries are not compressed. Sizes would otherwise tell whether a guessed name is in an object.
 package archive

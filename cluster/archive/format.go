@@ -2,8 +2,10 @@ package archive
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
@@ -38,7 +40,7 @@ func chainName(number uint64) string {
 	return fmt.Sprintf("%s/%012d", chainSubfolder(number/objectsPerFolder), number)
 }
 
-func claimName(number uint64) string { return fmt.Sprintf("%s/%06d", claimFolder, number) }
+func claimName(since token.Instant) string { return fmt.Sprintf("%s/%019d", claimFolder, since) }
 
 // Entry is an entry of the Raft log. The CBOR keys of this file are in the archive: never reuse one.
 type Entry struct {
@@ -78,6 +80,7 @@ type object struct {
 	Position Position          `cbor:"2,keyasint"`
 	Base     string            `cbor:"3,keyasint,omitempty"` // the name of a snapshot at Position.To
 	Entries  []Entry           `cbor:"4,keyasint,omitempty"`
+	Tenure   Tenure            `cbor:"5,keyasint"` // of its writer
 
 	number uint64
 	hash   [sha256.Size]byte // of the stored bytes
@@ -128,22 +131,67 @@ func objectContext(key seal.Key, name string) string {
 	return "archive\x00" + string(objectPrefix(key)) + name
 }
 
-// encrypt returns the stored form of a chain object or a claim.
+// encrypt returns a claim, or the body of a chain object.
 func encrypt[T any](key seal.Key, name string, v T) ([]byte, error) {
 	body, err := cbor.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
-	return append(objectPrefix(key), seal.DiskKey(key).Encrypt(body, objectContext(key, name))...), nil
+	return seal.DiskKey(key).Encrypt(body, objectContext(key, name)), nil
 }
 
-// decrypt is the inverse of encrypt. data has passed sealKeyOf.
-func decrypt[T any](key seal.Key, name string, data []byte) (v T, err error) {
-	body, err := seal.DiskKey(key).Decrypt(data[prefixLength:], objectContext(key, name))
+// decrypt is the inverse of encrypt.
+func decrypt[T any](key seal.Key, name string, ciphertext []byte) (v T, err error) {
+	body, err := seal.DiskKey(key).Decrypt(ciphertext, objectContext(key, name))
 	if err != nil {
 		return v, errNotAuthentic
 	}
 	return decode[T](body)
+}
+
+// joinObject returns the stored form of a chain object, or of a claim without a body.
+func joinObject(key seal.Key, claim, body []byte) []byte {
+	return slices.Concat(binary.BigEndian.AppendUint16(objectPrefix(key), uint16(len(claim))), claim, body)
+}
+
+// splitObject is the inverse of joinObject.
+func splitObject(data []byte) (claim, body []byte, err error) {
+	const start = prefixLength + 2
+	if err := checkMagic(data, objectMagic, start); err != nil {
+		return nil, nil, err
+	}
+	end := start + int(binary.BigEndian.Uint16(data[prefixLength:]))
+	if end > len(data) {
+		return nil, nil, errNotAuthentic
+	}
+	return data[start:end], data[end:], nil
+}
+
+// encode returns the stored form of o. The key of the body depends on the claim, so an altered claim is damage.
+func (o *object) encode() ([]byte, error) {
+	name := chainName(o.number)
+	claim, err := o.Tenure.sealClaim(name)
+	if err != nil {
+		return nil, err
+	}
+	body, err := encrypt(o.key, name+string(claim), o)
+	return joinObject(o.key, claim, body), err
+}
+
+// decodeObject is the inverse of object.encode.
+func decodeObject(key seal.Key, number uint64, data []byte) (*object, error) {
+	claim, body, err := splitObject(data)
+	if err != nil {
+		return nil, err
+	}
+	o, err := decrypt[object](key, chainName(number)+string(claim), body)
+	if o.number, o.hash, o.key, o.size = number, sha256.Sum256(data), key, len(data); err == nil {
+		err = o.check()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &o, nil
 }
 
 var errNotAuthentic = errors.New("it is truncated or altered, or is another object under this name")

@@ -25,7 +25,7 @@ func TestGolden(t *testing.T) {
 		hash := fsm.StateHash{Index: h.machine.Index(), Hash: must(snapshot.Digest(h.machine.Freeze()))}
 		h.apply(&fsm.ConfirmCheckpoint{Majority: hash})
 		h.ship(1)
-		h.check(h.archive.Claim(t.Context(), "b", Openers{Key: newSealKey()}))
+		h.succeed("b")
 		h.check(os.CopyFS(dir, os.DirFS(h.store.URL(""))))
 		h.check(os.WriteFile(keysFile, []byte(strings.Join(keys, "\n")+"\n"), 0o644))
 	}
@@ -33,7 +33,7 @@ func TestGolden(t *testing.T) {
 	must(a.Verify(t.Context()))
 	must(a.Replay(t.Context(), Target{Timeline: 1}))
 	c := must(a.Replay(t.Context(), Target{}))
-	if claimant := must(a.lastClaim(t.Context())).Cluster; c.Verified().Index == 0 || c.Claims() != 1 || claimant != "b" {
+	if claimant := must(c.Tenure().laterClaim(t.Context(), a.store)).Cluster; c.Verified().Index == 0 || c.Claims() != 1 || claimant != "b" {
 		t.Errorf("got the hash %+v and %d claims, the last of %q; want an equal hash and the claim of b",
 			c.Verified(), c.Claims(), claimant)
 	}

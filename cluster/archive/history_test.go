@@ -22,6 +22,7 @@ type history struct {
 	archive *Archive
 	writer  *Writer
 	openers Openers
+	tenure  Tenure
 	machine *fsm.Machine
 	now     token.Instant
 	pending []Entry
@@ -48,7 +49,8 @@ func newSealKey() seal.Key { return must(seal.NewKey(rand.Reader)) }
 func startHistory(t *testing.T, store Store) *history {
 	h := &history{
 		T: t, store: store, openers: Openers{Key: newSealKey()}, machine: fsm.New(),
-		now: token.InstantOf(time.Unix(1_800_000_000, 0)), hashes: map[fsm.ArchiveMoment][sha256.Size]byte{},
+		tenure: Tenure{"a", 1000, newSealKey()},
+		now:    token.InstantOf(time.Unix(1_800_000_000, 0)), hashes: map[fsm.ArchiveMoment][sha256.Size]byte{},
 	}
 	h.check(Create(t.Context(), store, h.openers))
 	h.archive = h.open(Keys{Seal: []seal.Key{h.openers.Key}})
@@ -63,8 +65,18 @@ func startHistory(t *testing.T, store Store) *history {
 func (h *history) open(keys Keys) *Archive { return must(Open(h.Context(), h.store, keys)) }
 
 func (h *history) elect() {
-	h.writer = must(h.archive.NewWriter(h.Context(), WriterConfig{Cluster: "a", TempDir: h.TempDir()}))
+	h.writer = must(h.archive.NewWriter(h.Context(), WriterConfig{Tenure: h.tenure, TempDir: h.TempDir()}))
 	h.check(h.writer.SetKeys(h.Context(), h.openers))
+}
+
+// succeed takes the archive over for another cluster with a seal key of its own, as a promotion does.
+func (h *history) succeed(cluster string) Successor {
+	s := Successor{Openers: Openers{Key: newSealKey()}}
+	s.Tenure = must(h.archive.Outrank(h.Context(), Tenure{Cluster: cluster, ClaimKey: h.tenure.ClaimKey}))
+	h.check(Claim(h.Context(), h.store, s.Tenure))
+	h.check(h.archive.TakeOver(h.Context(), s))
+	h.check(h.archive.ShareKey(h.Context(), s.Openers.Key, nil))
+	return s
 }
 
 func (h *history) apply(c fsm.Command) { h.check(h.try(c)) }

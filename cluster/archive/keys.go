@@ -159,10 +159,13 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	return nil
 }
 
-// withOnly returns a reader that has one key, and those to which the key files lead from it. It shares the
-// store of a.
-func (a *Archive) withOnly(ctx context.Context, key seal.Key) (*Archive, error) {
-	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{key.ID(): key}}
+// withOnly returns a reader that has the given keys, and those to which the key files lead from them. It shares
+// the store of a.
+func (a *Archive) withOnly(ctx context.Context, keys ...seal.Key) (*Archive, error) {
+	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{}}
+	for _, key := range keys {
+		reader.learn(key)
+	}
 	_, err := reader.loadKeys(ctx)
 	return reader, err
 }

@@ -36,7 +36,7 @@ func (a *Archive) Prune(ctx context.Context, keep token.Instant) (deleted int, e
 // deleteBefore deletes the chain before an object, and then the older bases. Those remind the next Prune
 // of unfinished work.
 func (a *Archive) deleteBefore(ctx context.Context, cut uint64, bases []baseName) (deleted int, err error) {
-	folders, err := a.listNumbers(ctx, chainFolder)
+	folders, err := listNumbers(ctx, a.store, chainFolder)
 	if err != nil {
 		return 0, err
 	}
@@ -44,7 +44,7 @@ func (a *Archive) deleteBefore(ctx context.Context, cut uint64, bases []baseName
 		if folder > cut/objectsPerFolder {
 			break
 		}
-		numbers, err := a.listNumbers(ctx, chainSubfolder(folder))
+		numbers, err := listNumbers(ctx, a.store, chainSubfolder(folder))
 		for ; err == nil && len(numbers) > 0 && numbers[0] < cut; numbers = numbers[1:] {
 			err = a.store.Delete(ctx, chainName(numbers[0]))
 			deleted++

@@ -66,8 +66,13 @@ func (r *readAhead) after(ctx context.Context, a *Archive, previous *object) (*o
 	o, err := r.object(ctx, a, previous.number+1)
 	if err == nil && o.Previous != previous.hash {
 		r.ahead = nil
-		return nil, a.damage(chainName(o.number), fmt.Errorf("it does not continue %s, so one of the two is "+
-			"from another history", a.store.URL(chainName(previous.number))))
+		return nil, a.brokenLink(o.number)
 	}
 	return o, err
+}
+
+// brokenLink returns the damage of an object that lacks the hash of the one before it.
+func (a *Archive) brokenLink(number uint64) error {
+	return a.damage(chainName(number), fmt.Errorf("it does not continue %s, so one of the two is from another history",
+		a.store.URL(chainName(number-1))))
 }

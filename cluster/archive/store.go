@@ -32,12 +32,17 @@ type Store interface {
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the sorted names of the objects and folders in a folder, without the folder's name.
 	List(ctx context.Context, folder string) ([]string, error)
+	// ListVersions is List with the versions of the objects.
+	ListVersions(ctx context.Context, folder string) ([]Listed, error)
 	// Delete deletes an object, or an empty folder. A missing one is no error.
 	Delete(ctx context.Context, name string) error
 	// URL returns the location of an object for an operator.
 	URL(name string) string
 	Close()
 }
+
+// Listed is an object in a folder. Its Version changes when somebody writes to it.
+type Listed struct{ Name, Version string }
 
 // OpenStore returns the store at a location. It sends nothing. s3Secret is the S3Target.Secret in clear, and
 // getenv provides the credentials for a bucket without an access key ID.
@@ -79,13 +84,21 @@ func (s bucketStore) Get(ctx context.Context, name string) ([]byte, error) {
 }
 
 func (s bucketStore) List(ctx context.Context, folder string) (names []string, err error) {
+	files, err := s.ListVersions(ctx, folder)
+	for _, file := range files {
+		names = append(names, file.Name)
+	}
+	return names, err
+}
+
+func (s bucketStore) ListVersions(ctx context.Context, folder string) (files []Listed, err error) {
 	prefix := s.prefix + folder + "/"
 	objects, err := s.bucket.List(ctx, prefix)
 	for _, o := range objects {
-		names = append(names, strings.TrimSuffix(strings.TrimPrefix(o.Key, prefix), "/"))
+		files = append(files, Listed{strings.TrimSuffix(strings.TrimPrefix(o.Key, prefix), "/"), o.Version})
 	}
-	slices.Sort(names)
-	return names, err
+	slices.SortFunc(files, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
+	return files, err
 }
 
 func (s bucketStore) Delete(ctx context.Context, name string) error {
@@ -190,6 +203,18 @@ func (s folderStore) List(_ context.Context, folder string) (names []string, err
 		names = append(names, e.Name())
 	}
 	return names, err
+}
+
+func (s folderStore) ListVersions(ctx context.Context, folder string) (files []Listed, err error) {
+	names, err := s.List(ctx, folder)
+	for _, name := range names {
+		if info, err := os.Stat(s.URL(folder + "/" + name)); err == nil {
+			files = append(files, Listed{name, fmt.Sprint(info.Size(), info.ModTime().UnixNano())})
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return files, err
 }
 
 func (s folderStore) Delete(ctx context.Context, name string) error {

@@ -117,7 +117,6 @@ func (s *span) restorable() (moments fsm.ArchiveSpan, object uint64) {
 const listedObjects = 5 * objectsPerFolder
 
 // splitAtHoles returns the restorable moments of a span, without those from a missing object to the next base.
-// It finds at least the holes that Writer.FindHole does.
 func (a *Archive) splitAtHoles(ctx context.Context, s span) (parts []fsm.ArchiveSpan, err error) {
 	for {
 		moments, first := s.restorable()
@@ -137,6 +136,23 @@ func (a *Archive) splitAtHoles(ctx context.Context, s span) (parts []fsm.Archive
 		}
 		s.first = hole + 1
 	}
+}
+
+// findMissing returns the number of the first missing chain object from first to last, or 0.
+func (a *Archive) findMissing(ctx context.Context, first, last uint64) (number uint64, err error) {
+	var listed []uint64
+	for n := first; n <= last && err == nil; n++ {
+		if n == first || n%objectsPerFolder == 0 {
+			listed, err = listNumbers(ctx, a.store, chainSubfolder(n/objectsPerFolder))
+		}
+		if _, ok := slices.BinarySearch(listed, n); !ok && err == nil {
+			// The listing of a network file system may be out of date.
+			if _, err = a.get(ctx, chainName(n)); isDamage(err) {
+				return n, nil
+			}
+		}
+	}
+	return 0, err
 }
 
 // Timelines returns the restorable moments, oldest first. It reads only the last object of each span, and lists

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -10,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
@@ -25,19 +23,9 @@ const TempPattern = "archive-*.tmp"
 // ErrForeign is wrapped if the archive belongs to another cluster, which has not replaced this one.
 var ErrForeign = errors.New("another cluster writes to the archive")
 
-// ReplacedError reports the claim of another cluster.
-type ReplacedError struct{ Successor string }
-
-// Error implements error.
-func (e *ReplacedError) Error() string {
-	return "cluster " + e.Successor + " has taken the archive over"
-}
-
 // WriterConfig describes a writer.
 type WriterConfig struct {
-	Cluster string
-	// StoreEpoch is that of the cluster's present state.
-	StoreEpoch uint64
+	Tenure Tenure
 	// Configuration identifies the present settings of the cluster's archive. Abandon needs it.
 	Configuration string
 	// TempDir holds a base during its upload, encrypted. It is "" for the directory of the system.
@@ -53,45 +41,30 @@ type Writer struct {
 	end     *object // nil while the chain is empty
 }
 
-// NewWriter finds the end of the chain. It fails with a ReplacedError or ErrForeign unless the cluster
-// may write there. The caller must call SetKeys before it writes.
+// NewWriter finds the end of the chain. It fails with a ReplacedError, ErrUnclaimed or ErrForeign unless the
+// cluster has written that. CheckTenure must precede it, and the caller must call SetKeys before it writes.
 func (a *Archive) NewWriter(ctx context.Context, cfg WriterConfig) (*Writer, error) {
 	w := &Writer{archive: a, cfg: cfg}
-	// A claim precedes its chain object, so the later look at the claims explains whatever the end shows.
-	endErr := w.findEnd(ctx)
-	last, err := a.lastClaim(ctx)
-	claimant := last.Cluster
-	if last.outdatedAt(w.End()) && w.End().Cluster == cfg.Cluster {
-		claimant = ""
+	err := w.findEnd(ctx)
+	if err == nil {
+		err = w.checkEnd()
 	}
-	switch end := w.End(); {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case claimant != "" && claimant != cfg.Cluster:
-		return nil, &ReplacedError{claimant}
-	case endErr != nil:
-		return nil, endErr
-	case end.Claimant != "" && end.Claimant != cfg.Cluster && claimant == "": // the store has lost the claim
-		return nil, &ReplacedError{end.Claimant}
-	case w.end != nil && cmp.Or(end.Claimant, end.Cluster) != cfg.Cluster:
-		return nil, w.otherWriterError(ctx)
 	}
 	return w, nil
 }
 
-// otherWriterError explains why another cluster has written the end of the chain. If the present timeline of
-// this cluster precedes that, the store has lost the claim of its successor. A span of an earlier timeline
-// proves nothing: the store may have lost all objects since this cluster's own promotion.
-func (w *Writer) otherWriterError(ctx context.Context) error {
-	spans, err := w.archive.spans(ctx)
-	if err != nil {
-		return err
+// checkEnd compares the tenure of w with that of the last object.
+func (w *Writer) checkEnd() error {
+	if w.end == nil {
+		return nil
 	}
-	writer := cmp.Or(w.End().Claimant, w.End().Cluster)
-	if slices.ContainsFunc(spans, func(s span) bool { return s.Cluster == w.cfg.Cluster && s.StoreEpoch == w.cfg.StoreEpoch }) {
-		return &ReplacedError{writer}
+	own, last := w.cfg.Tenure, w.end.Tenure
+	if last.Cluster != own.Cluster && last.ClaimKey != own.ClaimKey {
+		return fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, w.archive.URL(), last.Cluster)
 	}
-	return fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, w.archive.URL(), writer)
+	return own.compareWith(last)
 }
 
 // End returns the position after the last object. It is zero if the chain is empty.
@@ -139,6 +112,23 @@ func (w *Writer) SetKeys(ctx context.Context, o Openers) error {
 	return w.archive.publish(ctx, files...)
 }
 
+// RenewKeyFiles replaces the files that give the key of o to its seal and its unseal keys, if they are
+// altered.
+func (w *Writer) RenewKeyFiles(ctx context.Context, o Openers) error {
+	for _, f := range o.files() {
+		_, err := w.archive.readKeyFile(ctx, f.name())
+		if isDamage(err) {
+			if err = w.archive.store.Delete(ctx, keyFolder+"/"+f.name()); err == nil {
+				_, err = w.archive.storeKeyFile(ctx, f)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // EndsWithKey reports whether the last object is encrypted with key. It is true for an empty chain.
 func (w *Writer) EndsWithKey(key seal.Key) bool { return w.end == nil || w.end.key == key }
 
@@ -155,7 +145,7 @@ func (w *Writer) LinkKey(ctx context.Context, earlier seal.Key) error {
 // Continues reports whether a state with that store epoch belongs to the timeline at the end.
 func (w *Writer) Continues(storeEpoch uint64) bool {
 	end := w.End()
-	return end.Cluster == w.cfg.Cluster && end.StoreEpoch == storeEpoch && end.Claimant == ""
+	return end.Cluster == w.cfg.Tenure.Cluster && end.StoreEpoch == storeEpoch && end.Claimant == ""
 }
 
 // Begin uploads a base and begins a span with it: after a gap if the state continues the timeline, and
@@ -168,7 +158,7 @@ func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since toke
 		moment.Timeline++
 	}
 	o := &object{Base: w.nextBase(moment), Position: Position{
-		Cluster: w.cfg.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
+		Cluster: w.cfg.Tenure.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
 		AfterGap: w.Continues(epoch) || w.lacksMomentsBefore(h.Index, since),
 		LastBase: moment.At, Abandoned: w.keptAbandonment(),
 	}}
@@ -246,14 +236,14 @@ func (w *Writer) nextBase(m fsm.ArchiveMoment) string {
 }
 
 func (w *Writer) append(ctx context.Context, o *object) error {
-	if o.number, o.key = w.nextNumber(), w.key; w.end != nil {
+	if o.number, o.key, o.Tenure = w.nextNumber(), w.key, w.cfg.Tenure; w.end != nil {
 		o.Previous = w.end.hash
 	}
 	name := chainName(o.number)
-	if err := o.check(); err != nil || len(o.Entries) > MaxEntries || o.key.IsZero() {
+	if err := o.check(); err != nil || len(o.Entries) > MaxEntries || o.key.IsZero() || o.Tenure.ClaimKey.IsZero() {
 		return errors.Join(fmt.Errorf("refusing to write an invalid %s", name), err)
 	}
-	data, err := encrypt(o.key, name, o)
+	data, err := o.encode()
 	if err == nil {
 		err = w.archive.store.Create(ctx, name, data)
 	}

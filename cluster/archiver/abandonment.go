@@ -32,13 +32,23 @@ func (t *term) abandon(ctx context.Context) error {
 	if t.shipper != nil {
 		t.step(ctx) // the mark is needed also if the last entries cannot be shipped
 	}
+	if t.config.Tenure.Since == 0 {
+		return nil // the cluster has only followed it
+	}
+	tenure, err := t.svc.tenure(t.config)
+	if err != nil {
+		return err
+	}
 	a, err := t.svc.open(ctx, t.config, archive.Keys{})
 	if err != nil {
 		return err
 	}
 	defer a.Close()
-	w, err := t.svc.newWriter(ctx, a, t.config)
-	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) {
+	var w *archive.Writer
+	if err = archive.CheckTenure(ctx, a.Store(), tenure); !isReplaced(err) {
+		w, err = t.svc.newWriter(ctx, a, t.config, tenure)
+	}
+	if isReplaced(err) || errors.Is(err, archive.ErrForeign) {
 		return nil // the archive goes on with another cluster
 	} else if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -151,10 +152,12 @@ func (s *Service) WatchClaims(ctx context.Context) {
 func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look) {
 	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
 	conn := &s.fence.conn
-	err := conn.open(ctx, s, c)
-	if err == nil {
-		// The end of the chain shows a successor too, if its claim is damaged.
-		_, err = conn.archive.NewWriter(ctx, archive.WriterConfig{Cluster: s.clusterID(), StoreEpoch: s.logPosition().storeEpoch})
+	tenure, err := s.tenure(c)
+	if err = cmp.Or(err, conn.open(s, c)); err == nil {
+		err = archive.CheckTenure(ctx, conn.store, tenure)
+	}
+	if errors.Is(err, archive.ErrUnclaimed) {
+		err = nil // the shipper claims it
 	}
 	if err != nil || c.StopAfter == 0 {
 		conn.close()

@@ -31,9 +31,10 @@ type follower struct {
 
 	checkedEnd, reloaded time.Time
 
-	// keyRetired is the result of checkOwnKey for checkedKey, at the time checkedKeyAt.
+	// keyRetired is the result of checkOwnKey at the time checkedKeyAt, for the seal keys of this cluster and
+	// the primary.
 	keyRetired   bool
-	checkedKey   keyring.SealID
+	checkedKeys  [2]keyring.SealID
 	checkedKeyAt time.Time
 
 	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
@@ -66,6 +67,16 @@ func (f *follower) isComplete(ownClaims int) bool {
 	return f.cursor.Machine().Maintenance().Archive().Role == fsm.RoleDemoting && f.cursor.Claims() == ownClaims
 }
 
+// isBehindOwnState reports whether the archive ends before the last write of this cluster as the primary. Either
+// its successor has archived nothing, or the store has lost objects.
+func (f *follower) isBehindOwnState(c fsm.ArchiveConfig) bool {
+	if since := f.cursor.Tenure().Since; since != c.Tenure.Since {
+		return since < c.Tenure.Since
+	}
+	return f.cursor.Machine().Maintenance().Archive().Role != fsm.RoleDemoting &&
+		!f.svc.lacksWritesUpTo(f.cursor.Position())
+}
+
 // step replays all that has arrived.
 func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := f.connect(ctx, c); err != nil {
@@ -80,13 +91,14 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 // checkOwnKey finds out whether a promotion would refuse the seal key of this cluster, so that an operator
 // learns of that before the primary is lost.
 func (f *follower) checkOwnKey(ctx context.Context) error {
-	o, err := f.svc.cfg.Openers()
-	if err != nil || o.Key.ID() == f.checkedKey && f.checkedKeyAt.After(f.checkedEnd) {
+	s, err := f.successor(archive.Tenure{})
+	keys := [2]keyring.SealID{s.Openers.Key.ID(), f.cursor.Machine().Keyring().Last().Seal}
+	if err != nil || keys == f.checkedKeys && f.checkedKeyAt.After(f.checkedEnd) {
 		return err
 	}
-	err = f.archive.CheckSuccessorKey(ctx, o.Key)
+	err = f.archive.CheckSuccessorKey(ctx, s)
 	if retired := errors.Is(err, archive.ErrRetiredKey); retired || err == nil {
-		f.keyRetired, f.checkedKey, f.checkedKeyAt = retired, o.Key.ID(), time.Now()
+		f.keyRetired, f.checkedKeys, f.checkedKeyAt = retired, keys, time.Now()
 		return nil
 	}
 	return err
@@ -121,7 +133,7 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 func (f *follower) catchUp(ctx context.Context, confirmEnd bool) (err error) {
 	if f.cursor != nil {
 		err = f.advance(ctx, confirmEnd || f.damage != nil)
-		if _, damaged := errors.AsType[*archive.DamageError](err); !damaged {
+		if !isDamage(err) {
 			f.damage = nil
 			return err
 		}
@@ -182,6 +194,9 @@ func (f *follower) isAhead(m fsm.ArchiveMoment) bool {
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
 // standby, and one that the present primary has revoked must not.
 func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
+	if f.isBehindOwnState(c) {
+		return nil // it lacks root tokens that nobody has revoked
+	}
 	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
 	if f.roots == nil {
 		own, err := f.svc.cfg.Replica.Freeze()

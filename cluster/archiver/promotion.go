@@ -2,7 +2,6 @@ package archiver
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -24,113 +23,199 @@ const (
 
 // Promote makes this standby, which the node leads, the primary. With force, it settles for the state that
 // the follower has if the archive is damaged or unreachable.
-func (s *Service) Promote(ctx context.Context, force bool) (p fsm.Promotion, err error) {
-	t := s.term.Load()
+func (s *Service) Promote(ctx context.Context, force bool) (fsm.Promotion, error) {
+	t, p := s.term.Load(), &promotion{force: force}
 	if t == nil {
-		return p, rpc.ErrNotLeader
+		return p.report, rpc.ErrNotLeader
 	}
 	if cancel := t.cancelStep.Load(); force && cancel != nil { // the step may wait for a store that hangs
 		defer time.AfterFunc(stepInterval, *cancel).Stop()
 	}
-	err = t.exclusively(ctx, func(ctx context.Context) error {
+	err := t.exclusively(ctx, func(ctx context.Context) error {
 		if t.follower == nil {
 			return rpc.RefusedError(fmt.Sprintf("this cluster is not a standby: its role is %v", t.config.Role))
 		}
-		p, err = t.follower.promote(ctx, t.config, force)
-		return err
+		p.follower, p.config = t.follower, t.config
+		return p.run(ctx)
 	})
-	return p, err
+	if err == nil {
+		s.cfg.Logger.Warn("this cluster was promoted, and is now the primary", "replaced", p.report.Primary)
+	}
+	return p.report, err
 }
 
-func (f *follower) promote(ctx context.Context, c fsm.ArchiveConfig, force bool) (p fsm.Promotion, err error) {
-	// attempt runs a step that only force may skip.
-	attempt := func(consequence string, step func(context.Context) error) (bool, error) {
-		stepCtx, cancel := ctx, func() {}
-		if force && f.cursor != nil {
-			stepCtx, cancel = context.WithTimeout(ctx, forcedReadTimeout)
-		}
-		defer cancel()
-		switch err := step(stepCtx); {
-		case err == nil:
-			return true, nil
-		case f.cursor == nil:
-			return false, rpc.RefusedError(fmt.Sprintf("not promoted: the standby has no state of the primary: %v", err))
-		case !force:
-			return false, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, consequence))
-		default:
-			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %v", consequence, err))
-			return false, nil
-		}
+// promotion is one run of Promote.
+type promotion struct {
+	*follower
+	config fsm.ArchiveConfig
+	force  bool
+	report fsm.Promotion
+}
+
+// What a forced promotion accepts.
+const (
+	incomplete = "the end of the archive is left out"
+	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
+	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
+	unarchived = "the primary may serve for another 30 seconds, and the writes of this cluster are NOT ARCHIVED " +
+		"while its status has an error"
+)
+
+func (p *promotion) run(ctx context.Context) error {
+	if err := p.checkBeforeClaim(ctx); err != nil {
+		return err
 	}
-	const incomplete = "the end of the archive is left out"
-	readAll := func(ctx context.Context) error {
-		if err := f.connect(ctx, c); err != nil {
-			return err
-		}
-		f.reloaded = time.Time{}
-		return f.catchUp(ctx, true)
-	}
-	// The claim stops the primary, so it waits until nothing else is likely to fail.
-	if !force || f.cursor == nil {
-		if _, err := attempt(incomplete, readAll); err != nil {
-			return p, err
-		}
-	}
-	const abandoned = "the primary is NOT STOPPED, and all its later writes are left out"
-	if err := f.checkAbandoned(); err != nil && !force {
-		return p, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, abandoned))
-	}
-	var retired bool // then no claim was sent
-	claimed, err := attempt("the primary is NOT STOPPED, and this cluster goes on without an archive",
-		func(ctx context.Context) error {
-			err := f.claim(ctx, c)
-			retired = errors.Is(err, archive.ErrRetiredKey)
-			return err
-		})
-	if err != nil && retired {
-		return p, err
-	} else if err != nil {
-		return p, rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim after all, the primary stops", err))
+	tenure, claimed, closed, err := p.stopPrimary(ctx)
+	if err != nil {
+		return rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim, the primary stops nevertheless", err))
 	}
 	primaryStops := time.Now().Add(claimWait)
-	if _, err := attempt(incomplete, readAll); err != nil {
-		return p, rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
+	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil {
+		return rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
-	if err := f.checkAbandoned(); err != nil {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %v", abandoned, err))
-	} else if claimed && !f.isComplete(1) {
+	if err := p.checkAbandoned(); err != nil {
+		p.warn(abandoned, err)
+	} else if closed && !p.isComplete(1) {
 		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
 		task.Sleep(ctx, time.Until(primaryStops))
 	}
-	st := f.status()
-	p.Primary, p.Last, p.Verified = st.Primary, st.Last, st.Verified
-	if p.Complete = len(p.Warnings) == 0 && f.isComplete(1); !p.Complete {
-		p.Missing = max(0, token.InstantOf(f.svc.cfg.Now()).Sub(p.Last.At))
+	resumes, st, r := p.isBehindOwnState(p.config), p.status(), &p.report
+	if resumes {
+		r.Warnings = append(r.Warnings, "this cluster keeps its own state, which is newer than all that it could "+
+			"read in the archive")
 	}
-	p.Restore, err = f.install(ctx, claimed)
-	return p, err
+	r.Primary, r.Last, r.Verified = st.Primary, st.Last, st.Verified
+	if r.Complete = len(r.Warnings) == 0 && p.isComplete(1); !r.Complete {
+		r.Missing = max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
+	}
+	setup, err := p.svc.setupOf(tenure, p.cursor.Machine().Keyring().Last().Seal)
+	if err != nil {
+		return err
+	} else if resumes {
+		return p.resume(ctx, setup, claimed)
+	}
+	return p.install(ctx, setup, claimed)
 }
 
-// claim uses the keys and credentials of c, which may be newer than the last step.
-func (f *follower) claim(ctx context.Context, c fsm.ArchiveConfig) error {
-	if err := f.connect(ctx, c); err != nil {
+// attempt runs a step that only force may skip, and reports whether it has succeeded.
+func (p *promotion) attempt(ctx context.Context, consequence string, step func(context.Context) error) (bool, error) {
+	if p.force && p.cursor != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, forcedReadTimeout)
+		defer cancel()
+	}
+	switch err := step(ctx); {
+	case err == nil:
+		return true, nil
+	case p.cursor == nil:
+		return false, rpc.RefusedError(fmt.Sprintf("not promoted: the standby has no state of the primary: %v", err))
+	case !p.force:
+		return false, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, consequence))
+	default:
+		p.warn(consequence, err)
+		return false, nil
+	}
+}
+
+func (p *promotion) warn(consequence string, cause error) {
+	p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("%s: %v", consequence, cause))
+}
+
+func (p *promotion) readAll(ctx context.Context) error {
+	if err := p.connect(ctx, p.config); err != nil {
 		return err
 	}
-	return f.svc.claim(ctx, f.archive)
+	p.reloaded = time.Time{}
+	return p.catchUp(ctx, true)
+}
+
+// checkBeforeClaim finds what is likely to fail, because the claim stops the primary.
+func (p *promotion) checkBeforeClaim(ctx context.Context) error {
+	if p.force && p.cursor != nil {
+		return nil
+	}
+	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil || p.force {
+		return err
+	}
+	if _, err := p.attempt(ctx, abandoned, func(context.Context) error { return p.checkAbandoned() }); err != nil {
+		return err
+	}
+	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
+		s, err := p.successor(archive.Tenure{})
+		if err != nil {
+			return err
+		}
+		return p.archive.CheckSuccessorKey(ctx, s)
+	})
+	return err
+}
+
+// stopPrimary claims the archive, and closes the span of the primary. The shipper repeats what force has skipped.
+func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed, closed bool, err error) {
+	t = p.cursor.Tenure()
+	t.Cluster = p.svc.clusterID()
+	t.Since = max(token.InstantOf(p.svc.cfg.Now()), t.Since+1, p.config.Tenure.Since+1)
+	claimed, err = p.attempt(ctx, unclaimed, func(ctx context.Context) (err error) {
+		// The keys and the credentials may be newer than the last step.
+		if err = p.connect(ctx, p.config); err == nil {
+			t, err = p.archive.Outrank(ctx, t)
+		}
+		if err != nil {
+			return err
+		}
+		return archive.Claim(ctx, p.archive.Store(), t)
+	})
+	if claimed {
+		closed, err = p.attempt(ctx, unarchived, func(ctx context.Context) error { return p.takeOver(ctx, t) })
+	}
+	return t, claimed, closed, err
+}
+
+// takeOver also gives the primary the key with which it can follow this cluster.
+func (f *follower) takeOver(ctx context.Context, t archive.Tenure) error {
+	s, err := f.successor(t)
+	if err == nil {
+		err = f.archive.TakeOver(ctx, s)
+	}
+	if err != nil {
+		return err
+	}
+	return f.archive.ShareKey(ctx, s.Openers.Key, f.svc.cfg.SealKeys().Others)
+}
+
+// successor describes this cluster as the successor of the followed one.
+func (f *follower) successor(t archive.Tenure) (archive.Successor, error) {
+	o, err := f.svc.cfg.Openers()
+	m, id := f.cursor.Machine(), o.Key.ID()
+	used := m.Maintenance().IsFormerSealKey(id) || m.Keyring().Last().Seal == id
+	return archive.Successor{Tenure: t, Openers: o, KeyWasUsed: used}, err
 }
 
 // install uses the cursor up, also if it fails.
-func (f *follower) install(ctx context.Context, claimed bool) (fsm.RestoreReport, error) {
-	m := f.cursor.Machine()
-	f.cursor, f.damage = nil, nil
-	report, err := f.svc.cfg.Install(ctx, m, backup.Installation{
-		Force: true, Promotion: true, SealKeys: f.archive.SealKeys(),
-		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, claimed) },
+func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) (err error) {
+	m := p.cursor.Machine()
+	p.cursor, p.damage = nil, nil
+	p.report.Restore, err = p.svc.cfg.Install(ctx, m, backup.Installation{
+		Force: true, Promotion: true, SealKeys: p.archive.SealKeys(),
+		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, setup, claimed) },
 	})
 	if refused, ok := err.(rpc.RefusedError); ok {
-		return report, "not promoted, although the primary stops serving: " + refused
-	} else if err == nil {
-		f.svc.cfg.Logger.Warn("this cluster was promoted, and is now the primary", "replaced", report.Cluster)
+		return "not promoted, although the primary stops serving: " + refused
 	}
-	return report, err
+	return err
+}
+
+// resume makes the cluster the primary with its own state.
+func (p *promotion) resume(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) error {
+	r, err := p.svc.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: p.config.Promoted(claimed), Setup: setup})
+	if err != nil {
+		return err
+	} else if r.Stale || r.Err() != nil {
+		return rpc.RefusedError("not promoted, although the primary stops serving: the configuration has changed meanwhile")
+	}
+	own, err := p.svc.cfg.Replica.Freeze()
+	if err == nil {
+		p.report.Restore = fsm.RestoreReport{Applied: r.Index, Tokens: own.TokenCount(token.InstantOf(p.svc.cfg.Now()))}
+	}
+	return err
 }

@@ -13,6 +13,9 @@
 // The progress of the shipper is not replicated, because recording it would be a write to ship. Each
 // leader finds the end in the archive.
 //
+// The tenure is replicated. A primary that finds an earlier one at the end of the archive therefore knows
+// that the store has missed its promotion, and claims the archive without an operator.
+//
 // A standby is an ordinary cluster with its own members, keys and log. The state of the primary is only
 // in its leader's memory, so nothing can act on it, and a promotion is a restore. A new leader reads
 // the newest base again.

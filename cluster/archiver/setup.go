@@ -3,6 +3,7 @@ package archiver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -10,37 +11,67 @@ import (
 )
 
 // Prepare makes sure that this cluster can write an archive, which it creates if the place is empty. With
-// takeOver, it claims one that has another writer.
-func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error {
+// takeOver, it goes on although the archive has writes of this cluster that its log lacks, or has disappeared.
+// Only a promotion replaces another cluster, because only a standby has that cluster's writes.
+func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error) {
 	dataDir, _ := filepath.Abs(s.cfg.DataDir) // "" makes Rel fail
 	if inside, err := filepath.Rel(dataDir, access.Location.PathPrefix); access.Location.S3 == nil && err == nil &&
 		filepath.IsLocal(inside) {
-		return fsm.Errorf(fsm.Invalid, "the folder is in the data directory, and would be lost with it: choose another")
+		return fsm.ArchiveSetup{}, fsm.Errorf(fsm.Invalid,
+			"the folder is in the data directory, and would be lost with it: choose another")
+	}
+	t, err := s.prepare(ctx, access, takeOver)
+	if isReplaced(err) || errors.Is(err, archive.ErrForeign) {
+		err = fmt.Errorf("%w. Choose another folder. To replace that cluster and keep its writes, use "+
+			"`grove operator standby follow` and `promote`", err)
+	}
+	if err != nil {
+		return fsm.ArchiveSetup{}, Refusal(err)
+	}
+	return s.setupOf(t)
+}
+
+func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (t archive.Tenure, err error) {
+	c := s.config()
+	configured := c.Enabled() && c.Location.SamePlace(access.Location)
+	if configured {
+		t, err = s.tenure(c)
+	} else {
+		t, err = s.firstTenure()
+	}
+	if err != nil {
+		return t, err
 	}
 	a, err := s.Open(ctx, access)
-	if errors.Is(err, archive.ErrEmpty) {
-		if c := s.config(); c.Enabled() && c.Location.SamePlace(access.Location) && !takeOver {
-			return fsm.Errorf(fsm.Invalid, "%v, although this cluster has had one there. Mount its file system, or "+
-				"begin a new archive with -take-over (take_over=true)", err)
-		}
-		return Refusal(s.create(ctx, access.Location))
-	} else if err != nil {
-		return Refusal(err)
+	switch {
+	case errors.Is(err, archive.ErrEmpty) && configured && !takeOver:
+		return t, fmt.Errorf("%w, although this cluster has had one there. Mount its file system, or "+
+			"begin a new archive with -take-over (take_over=true)", err)
+	case errors.Is(err, archive.ErrEmpty):
+		return t, s.create(ctx, access.Location)
+	case err != nil:
+		return t, err
 	}
 	defer a.Close()
 	if err := a.CheckWrites(ctx); err != nil {
-		return Refusal(err)
+		return t, err
 	}
-	_, err = s.newWriter(ctx, a, s.config())
-	if _, replaced := errors.AsType[*archive.ReplacedError](err); replaced || errors.Is(err, archive.ErrForeign) ||
-		errors.Is(err, errForked) {
-		if !takeOver {
-			return fsm.Errorf(fsm.Invalid, "%v. Choose another folder, or take this one over with -take-over "+
-				"(take_over=true), which stops the other cluster", err)
+	if !configured {
+		if last, err := a.LastTenure(ctx); err != nil {
+			return t, err
+		} else if last.Cluster == t.Cluster { // the cluster returns to an archive that it has left
+			t = last
 		}
-		err = s.claim(ctx, a)
 	}
-	return Refusal(err)
+	if err := s.confirmTenure(ctx, a.Store(), t, func() (*archive.Archive, error) { return s.Open(ctx, access) }); err != nil {
+		return t, err
+	}
+	if _, err = s.newWriter(ctx, a, c, t); !errors.Is(err, errForked) {
+		return t, err
+	} else if !takeOver {
+		return t, fmt.Errorf("%w. To leave them out and begin a new timeline, use -take-over (take_over=true)", err)
+	}
+	return t, s.takeOver(ctx, a, t)
 }
 
 func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
@@ -54,14 +85,6 @@ func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
 	}
 	defer store.Close()
 	return archive.Create(ctx, store, o)
-}
-
-func (s *Service) claim(ctx context.Context, a *archive.Archive) error {
-	o, err := s.cfg.Openers()
-	if err != nil {
-		return err
-	}
-	return a.Claim(ctx, s.clusterID(), o)
 }
 
 // Unlock returns the fsm.ArchiveConfig.SealKeys with which this cluster can follow an archive to its end.

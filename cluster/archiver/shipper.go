@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -35,7 +36,8 @@ type shipper struct {
 	tasks *upkeep
 
 	conn      connection
-	writer    *archive.Writer // nil after an error
+	archive   *archive.Archive // of the writer
+	writer    *archive.Writer  // nil after an error
 	connected time.Time
 	// idleChecked is the start of the idleCheckInterval in which the last check ran.
 	idleChecked time.Time
@@ -93,6 +95,9 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 			err = sh.repair(ctx)
 		}
 	}
+	if err == nil && sh.tasks.damagedSpan.Load() == sh.writer.End().Span && sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
+		err = sh.beginSpan(ctx)
+	}
 	if err == nil {
 		err = sh.ship(ctx, c)
 		sh.end = sh.writer.End()
@@ -101,25 +106,40 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 		sh.disconnect()
 		return err
 	}
-	sh.tasks.pruneIfDue(sh.conn.archive, c.Retention)
+	sh.tasks.pruneIfDue(sh.archive, c.Retention)
+	sh.tasks.scrubIfDue(sh.writer)
 	return nil
 }
 
 // distrustStore makes the next step read the end of the archive again, and repair it.
 func (sh *shipper) distrustStore() { sh.connected = time.Time{} }
 
-func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) (err error) {
-	if err := sh.conn.open(ctx, sh.svc, c); err != nil {
+func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
+	s := sh.svc
+	tenure, err := s.tenure(c)
+	if err := cmp.Or(err, sh.conn.open(s, c)); err != nil {
 		return err
 	}
-	sh.writer, err = sh.svc.newWriter(ctx, sh.conn.archive, c)
+	withSeal := func() (*archive.Archive, error) {
+		return s.open(ctx, c, archive.Keys{Unwrap: s.cfg.Seal.UnwrapSealKey})
+	}
+	if err := s.confirmTenure(ctx, sh.conn.store, tenure, withSeal); err != nil {
+		return err
+	}
+	keys, err := s.withOwnKeys(c, archive.Keys{})
+	if err != nil {
+		return err
+	}
+	if sh.archive, err = archive.Open(ctx, sh.conn.store, keys); err != nil {
+		return err
+	}
+	sh.writer, err = s.newWriter(ctx, sh.archive, c, tenure)
 	sh.connected = time.Now()
 	return err
 }
 
-// repair keeps the end of the archive restorable with the present keys if the store has lost objects. It writes
-// their key files again, and begins a span after a hole. The last objects need no repair, because the new writer
-// ships their entries again.
+// repair writes the files of the present keys again if the store has lost them. The last objects need no repair,
+// because the new writer ships their entries again. A scrub finds all other damage.
 func (sh *shipper) repair(ctx context.Context) error {
 	o, err := sh.svc.cfg.Openers()
 	if err == nil {
@@ -127,14 +147,6 @@ func (sh *shipper) repair(ctx context.Context) error {
 	}
 	if err == nil {
 		err = sh.writer.RenewKeyFiles(ctx, o)
-	}
-	if err != nil || !sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
-		return err
-	}
-	err = sh.writer.FindHole(ctx)
-	if _, damaged := errors.AsType[*archive.DamageError](err); damaged {
-		sh.svc.cfg.Logger.Error("the store has lost an object: the archive gets a gap", "error", err)
-		return sh.beginSpan(ctx)
 	}
 	return err
 }
@@ -144,23 +156,27 @@ var errForked = errors.New("the archive has writes of this cluster that its log 
 	"writes there, or this one was recovered from an earlier state")
 
 // newWriter returns a writer if the local log continues the archive, or may begin a timeline in it.
-func (s *Service) newWriter(ctx context.Context, a *archive.Archive, c fsm.ArchiveConfig) (*archive.Writer, error) {
-	cluster := s.clusterID()
+func (s *Service) newWriter(
+	ctx context.Context, a *archive.Archive, c fsm.ArchiveConfig, t archive.Tenure,
+) (*archive.Writer, error) {
 	w, err := a.NewWriter(ctx, archive.WriterConfig{
-		Cluster: cluster, StoreEpoch: s.logPosition().storeEpoch, Configuration: fmt.Sprint(versionOf(c)),
-		TempDir: s.cfg.DataDir,
+		Tenure: t, Configuration: fmt.Sprint(versionOf(c)), TempDir: s.cfg.DataDir,
 	})
 	if err != nil {
 		return nil, err
 	}
-	end, at := w.End(), s.logPosition()
-	mark := s.markOf(end.To.Index)
-	unknown := mark == archive.Mark{} || end.Mark == archive.Mark{}
-	if end.Cluster == cluster && end.Claimant == "" && end.StoreEpoch > at.storeEpoch ||
-		w.Continues(at.storeEpoch) && (end.To.Index > at.index || !unknown && mark != end.Mark) {
+	if end := w.End(); end.Cluster == t.Cluster && end.Claimant == "" && s.lacksWritesUpTo(end) {
 		return nil, fmt.Errorf("%w; the archive ends at %v", errForked, end.To)
 	}
 	return w, nil
+}
+
+// lacksWritesUpTo reports whether the local log is neither the one that this cluster has archived up to a
+// position, nor that of a later restore.
+func (s *Service) lacksWritesUpTo(p archive.Position) bool {
+	at, mark := s.logPosition(), s.markOf(p.To.Index)
+	differs := mark != p.Mark && mark != archive.Mark{} && p.Mark != archive.Mark{}
+	return p.StoreEpoch > at.storeEpoch || p.StoreEpoch == at.storeEpoch && (p.To.Index > at.index || differs)
 }
 
 // logPosition is the end of the applied log.
@@ -285,7 +301,11 @@ func (sh *shipper) beginSpan(ctx context.Context) error {
 func (sh *shipper) begin(ctx context.Context, f *fsm.Frozen, mark archive.Mark, since token.Instant) error {
 	sh.svc.fence.uploads.Add(1)
 	defer sh.svc.fence.uploads.Add(-1)
-	return sh.writer.Begin(ctx, f, mark, since)
+	err := sh.writer.Begin(ctx, f, mark, since)
+	if err == nil {
+		sh.tasks.damagedSpan.Store(0)
+	}
+	return err
 }
 
 // shipObject adds the next entries up to the index last. base is nil, or the state at that index.

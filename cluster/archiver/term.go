@@ -2,7 +2,6 @@ package archiver
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-const (
-	// stepInterval is how often the leader ships its log, or looks for new objects.
-	stepInterval = time.Second
-	// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
-	restoreFlushTimeout = 5 * time.Second
-)
+// stepInterval is how often the leader ships its log, or looks for new objects.
+const stepInterval = time.Second
 
 // term is the work of one leadership.
 type term struct {
@@ -153,15 +148,6 @@ func (t *term) dropUselessRestore() {
 	}
 }
 
-// flush is a step that trusts nothing that it knows of the store. An operator may discard the earlier keys, and
-// lose all nodes, as soon as it has succeeded.
-func (t *term) flush(ctx context.Context) error {
-	if t.shipper != nil {
-		t.shipper.distrustStore()
-	}
-	return t.step(ctx)
-}
-
 // Status returns the progress of this node. It is zero unless the node leads.
 func (s *Service) Status() fsm.ArchiveStatus {
 	t := s.term.Load()
@@ -180,50 +166,6 @@ func (s *Service) Status() fsm.ArchiveStatus {
 		st.LagEntries = applied - min(applied, st.Last.Index)
 	}
 	return st
-}
-
-// Flush returns when the archive has all entries that this node, the leader, has applied, and the base
-// that follows a failed drill. It proposes nothing as long as the cluster stays the primary.
-func (s *Service) Flush(ctx context.Context) error {
-	t := s.term.Load()
-	if t == nil {
-		return rpc.ErrNotLeader
-	}
-	switch c := s.config(); {
-	case !c.Enabled():
-		return rpc.RefusedError(ErrDisabled.Error())
-	case follows(c):
-		return rpc.RefusedError("this cluster is not the primary of its archive")
-	}
-	var repairs *upkeep
-	err := t.exclusively(ctx, func(ctx context.Context) error {
-		if t.shipper != nil && t.config.Drills.Last.Error != "" {
-			repairs = t.shipper.tasks
-		}
-		return t.flush(ctx)
-	})
-	if err == nil && repairs != nil {
-		err = repairs.awaitBase(ctx) // without the turn, so that the log keeps flowing
-	}
-	switch {
-	case t.ctx.Err() != nil:
-		return rpc.ErrNotLeader
-	case err != nil:
-		return rpc.RefusedError(fmt.Sprintf("the archive lacks the end of the log: %v", err))
-	}
-	return nil
-}
-
-// FlushBeforeRestore is Flush for a leader that is about to delete its log.
-func (s *Service) FlushBeforeRestore(ctx context.Context) {
-	if c := s.config(); !c.Enabled() || follows(c) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, restoreFlushTimeout)
-	defer cancel()
-	if err := s.Flush(ctx); err != nil {
-		s.cfg.Logger.Warn("the timeline before the restore will lack its last entries", "error", err)
-	}
 }
 
 // NoteRestore offers the state that this leader is about to restore as the base of the next timeline.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -21,9 +22,11 @@ const (
 	retryInterval = time.Minute
 	// maxPruneInterval is the longest time between two prunings.
 	maxPruneInterval = time.Hour
+	// scrubInterval is the pause between two searches for damage.
+	scrubInterval = 30 * time.Second
 )
 
-// upkeep uploads bases and prunes the archive in the background, so that the log keeps flowing.
+// upkeep uploads bases, and scrubs and prunes the archive in the background, so that the log keeps flowing.
 type upkeep struct {
 	svc     *Service
 	ctx     context.Context
@@ -31,9 +34,13 @@ type upkeep struct {
 	running sync.WaitGroup
 	shipped int64 // bytes of entries since the last base; only the shipper uses it
 
-	mu          sync.Mutex
-	base, prune job
-	baseSize    int64
+	scrubber *archive.Scrubber
+	// damagedSpan is the archive.Position.Span whose end a scrub could not reach, or 0.
+	damagedSpan atomic.Uint64
+
+	mu                 sync.Mutex
+	base, prune, scrub job
+	baseSize           int64
 }
 
 // job is the last run of a background task.
@@ -45,7 +52,7 @@ type job struct {
 }
 
 func newUpkeep(t *term) *upkeep {
-	u := &upkeep{svc: t.svc}
+	u := &upkeep{svc: t.svc, scrubber: archive.NewScrubber()}
 	u.ctx, u.cancel = context.WithCancel(t.ctx)
 	return u
 }
@@ -115,6 +122,28 @@ func (u *upkeep) awaitBase(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.New("the base snapshot that follows a failed drill is not stored yet")
 		}
+	}
+}
+
+// scrubOf returns the check of the present end of w. After damage, the next step of the shipper begins a span.
+func (u *upkeep) scrubOf(w *archive.Writer) archive.Scrub {
+	scrub, span := w.Scrub(u.scrubber), w.End().Span
+	return func(ctx context.Context) error {
+		err := scrub(ctx)
+		if isDamage(err) && u.damagedSpan.Swap(span) != span {
+			u.svc.cfg.Logger.Error("the store has lost or altered an object: the archive gets a gap", "error", err)
+		}
+		return err
+	}
+}
+
+// scrubIfDue leaves it to the shipper to report a store that fails.
+func (u *upkeep) scrubIfDue(w *archive.Writer) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.scrub.running && time.Since(u.scrub.ended) >= scrubInterval {
+		scrub := u.scrubOf(w)
+		u.start(&u.scrub, "scrubbing", func() error { return scrub(u.ctx) })
 	}
 }
 

@@ -128,6 +128,8 @@ func (b *Bucket) URL(key string) string { return "s3://" + b.name + "/" + key }
 type Object struct {
 	Key  string
 	Size int64
+	// Version changes with the content.
+	Version string
 }
 
 // List returns the objects whose keys start with prefix and have no further slash.
@@ -141,7 +143,7 @@ func (b *Bucket) List(ctx context.Context, prefix string) (all []Object, err err
 		if err != nil {
 			break
 		}
-		all = append(all, Object{o.Key, o.Size})
+		all = append(all, Object{o.Key, o.Size, fmt.Sprint(o.ETag, o.Size, o.LastModified.UnixNano())})
 	}
 	// The iterator ends without an error when its context does.
 	if err := cmp.Or(err, ctx.Err()); err != nil {

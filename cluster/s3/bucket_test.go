@@ -40,7 +40,8 @@ func TestUploadAndList(t *testing.T) {
 	if got := store.LastUpload.Load().Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"); got != "alias/backups" {
 		t.Errorf("got the KMS key %q, want alias/backups", got)
 	}
-	if got, err := b.List(t.Context(), "a b/"); err != nil || len(got) != 2 || got[1] != want[1] || got[0].Size != want[0].Size {
+	if got, err := b.List(t.Context(), "a b/"); err != nil || len(got) != 2 || got[1].Key != want[1].Key ||
+		got[1].Size != want[1].Size || got[1].Version == got[0].Version || got[0].Size != want[0].Size {
 		t.Errorf("got %v and the error %v, want %v", got, err, want)
 	}
 }

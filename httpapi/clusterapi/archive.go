@@ -22,8 +22,9 @@ import (
 // Archive writes or follows the archive of the cluster.
 type Archive interface {
 	request.Archive
-	// PrepareArchive creates an archive, or checks that the cluster may write to it. takeOver claims it.
-	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) error
+	// PrepareArchive creates an archive, or checks that the cluster may write to it. takeOver accepts
+	// that the archive has disappeared, or has writes of this cluster that its log lacks.
+	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error)
 	// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
 	UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error)
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
@@ -61,6 +62,8 @@ var (
 		"this cluster: run `grove operator archive enable -has-standby=false` first, and then move or end the standby")
 	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a claim "+
 		"gives the seal key of this cluster to those who can open the archive")
+	errTakeOverNeedsRoot = apierror.New(http.StatusForbidden,
+		"permission denied: take_over needs a root token, because it can leave out archived revocations")
 	errOtherArchive = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because "+
 		"other tokens may read only the archive of this cluster, with the keys that it has")
 )
@@ -175,7 +178,7 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 			"change its location or keys with `grove operator standby follow`")
 	}
 	if rq.Fields.Boolean("take_over") && !rq.CallerIsRoot() {
-		return nil, errNeedsRoot
+		return nil, errTakeOverNeedsRoot
 	}
 	present := archiveConfig(rq.Node)
 	moves := present.Enabled() && !c.Location.SamePlace(present.Location)
@@ -186,10 +189,11 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if err := c.Check(); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
+	put := &fsm.PutArchive{Caller: rq.CommandCaller(), Config: c}
 	// The other settings can be changed while the store is down.
 	if takeOver := rq.Fields.Boolean("take_over"); takeOver || !access.Location.IsZero() {
 		access.Location = c.Location
-		if err := a.Archive.PrepareArchive(rq.Ctx, access, takeOver); err != nil {
+		if put.Setup, err = a.Archive.PrepareArchive(rq.Ctx, access, takeOver); err != nil {
 			return nil, err
 		}
 	}
@@ -202,7 +206,7 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the retention is only %v, and older moments are deleted: a number without a unit means seconds", c.Retention)
 	}
 	warnOfArchiveKeys(rq)
-	if _, err = putArchive(rq, c); err == nil && !access.Location.IsZero() {
+	if _, err = rq.Propose(put); err == nil && !access.Location.IsZero() {
 		err = a.awaitFirstBase(rq)
 	}
 	return nil, err

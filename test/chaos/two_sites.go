@@ -29,11 +29,17 @@ var siteBugs = []bug{
 		keys.Others = slices.Concat(keys.Others, given)
 	}`},
 	}},
-	{"no-claim", "a promotion does not claim the archive", []string{sites.Promotion, sites.Fence}, []edit{
-		{"cluster/archiver/promotion.go", "return f.svc.claim(ctx, f.archive)", `if PLANTED {
+	{"no-successor", "a primary overlooks the claims of its successor", []string{sites.Promotion, sites.Fence}, []edit{
+		{"cluster/archive/claim.go", "	writer, endErr := t.lastWriter(ctx, store)\n", `	if PLANTED {
 		return nil
 	}
-	return f.svc.claim(ctx, f.archive)`},
+	writer, endErr := t.lastWriter(ctx, store)
+`},
+		{"cluster/archive/writer.go", "	return own.compareWith(last)\n", `	if PLANTED && last.Since > own.Since {
+		return ErrForeign
+	}
+	return own.compareWith(last)
+`},
 	}},
 	{"blind-return", "a primary that cannot read the archive serves", []string{sites.Fence}, []edit{
 		{"cluster/archiver/fence.go", "case !c.HasStandby || l.clears(c, resumed):",

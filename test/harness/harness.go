@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
@@ -31,6 +32,8 @@ type Options struct {
 	Multiplier float64
 	// NoKey leaves the nodes without a cluster key: each joins with a join token.
 	NoKey bool
+	// SealKey is the optional cluster.Config.SealKey.
+	SealKey seal.Key
 	// Log shows the nodes' logs.
 	Log bool
 	// Logged is called synchronously with each message that a node logs, at any level.

@@ -52,7 +52,7 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 	settings.Bool("has-standby", false, "after an outage, serve only once the archive shows no promotion of a standby")
 	settings.String("stop-after", "", "with -has-standby, stop serving when the archive was unreachable for so long")
 	settings.Bool("take-over", false,
-		"write to the archive of another cluster, which then stops serving, or replace one that has disappeared")
+		"go on although the archive has writes that this cluster has lost, or has disappeared")
 	settings.Bool("force", false, "move the archive also if the former one cannot be marked as abandoned")
 	c.Flags().AddFlagSet(settings)
 	return c

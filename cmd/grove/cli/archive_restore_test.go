@@ -251,13 +251,16 @@ func TestDrill(t *testing.T) {
 	l.prints("operator archive drill -status", `last_ok +true`, `last_secrets_decrypted +1\n`, `last_objects_verified +[1-9]`)
 
 	l.run("kv put secret/a value=second")
+	before := time.Now().Format(time.RFC3339Nano)
 	l.run("operator archive drill")
 	objects, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "0*")) // without unfinished uploads
 	if err := os.WriteFile(objects[1], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l.refuses("the last good moment is", "operator archive restore -end")
-	l.refuses(filepath.Base(objects[1]), "operator archive drill")
+	l.run("operator archive drill") // the leader has saved a new base
+	l.prints("operator archive status", "Last Gap Ended")
+	l.refuses(filepath.Base(objects[1]), "operator archive drill -all-objects")
+	l.refuses("the last good moment is", "operator archive restore -time="+before)
 	_, metrics := callAPI(t, l.addr, l.root, "GET", "sys/metrics?format=prometheus", "")
 	for _, want := range []string{"\ngrove_archive_drill_failures 1\n", "\ngrove_archive_drill_age_seconds "} {
 		if !strings.Contains(string(metrics), want) {

@@ -17,10 +17,9 @@ routes:
         has read in the archive that no standby was promoted.
       stop_after: (default 0) With `has_standby`, makes a node refuse clients when it could not read the
         archive for so long. It is at least ten seconds, and 0 means never.
-      take_over: Claims an archive that another cluster has written, and begins a new timeline with the
-        state of this one. The other cluster stops serving. This needs a root token, because the keys
-        that open the archive then also open this cluster's part of it. It also begins a new archive if the
-        configured one has disappeared.
+      take_over: Begins a new timeline with the state of this cluster although the archive has writes of it that
+        its log lacks, or a new archive if the configured one has disappeared. It needs a root token, and never
+        replaces another cluster.
       force: Changes the location also if the former archive cannot be marked as abandoned.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
@@ -120,11 +119,12 @@ routes:
     summary: Makes this standby the primary.
     description: It claims the archive, which stops the old primary, reads it to the end, and replaces
       its own state. Unless the old primary was demoted, it first gives it three seconds to find the claim.
-      Afterwards only the tokens of the old primary work.
+      Afterwards only the tokens of the old primary work. A former primary keeps its own state if that is newer
+      than the archive.
     permission: It needs a root token.
     parameters:
       force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
-        fails, the old primary is not stopped, and this cluster goes on without an archive.
+        fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
     data:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.

@@ -1,0 +1,125 @@
+package archive
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/tokengrove/grove/cluster/seal"
+)
+
+// writeAs begins a timeline of a successor.
+func (h *history) writeAs(s Successor) *Writer {
+	w := must(h.archive.NewWriter(h.Context(), WriterConfig{Tenure: s.Tenure, TempDir: h.TempDir()}))
+	h.check(w.SetKeys(h.Context(), s.Openers))
+	h.check(w.Begin(h.Context(), h.machine.Freeze(), Mark{}, 0))
+	return w
+}
+
+func (h *history) remove(pattern string) {
+	for _, file := range must(filepath.Glob(h.store.URL(pattern))) {
+		h.check(os.Remove(file))
+	}
+}
+
+func (h *history) wantReplaced(t Tenure, successor string) {
+	h.Helper()
+	err := CheckTenure(h.Context(), h.store, t)
+	if replaced, ok := errors.AsType[*ReplacedError](err); !ok || replaced.Successor != successor {
+		h.Errorf("got %v, want %s to be replaced by %s", err, t.Cluster, successor)
+	}
+}
+
+func TestOneClusterWritesAtATime(t *testing.T) {
+	inEachStore(t, func(t *testing.T, store Store) {
+		h, ctx := startHistory(t, store), t.Context()
+		deposed := h.writer
+		h.elect()
+		h.ship(1)
+		if err := deposed.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) || !must(deposed.Overtaken(ctx)) {
+			t.Errorf("a deposed leader: got %v, want a conflict", err)
+		}
+		if _, err := h.archive.NewWriter(ctx, WriterConfig{Tenure: Tenure{"b", 2000, newSealKey()}}); !errors.Is(err, ErrForeign) {
+			t.Errorf("a second cluster: got %v, want ErrForeign", err)
+		}
+		old := h.open(Keys{Seal: []seal.Key{h.openers.Key}})
+		b := h.succeed("b")
+		if err := h.writer.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) {
+			t.Errorf("the replaced primary: got %v, want a conflict", err)
+		}
+		h.wantReplaced(h.tenure, "b")
+		h.writeAs(b)
+		if got := must(old.Replay(ctx, Target{})).Moment(); got.Timeline != 2 {
+			t.Errorf("the old site has reached %v, want the timeline of its successor", got)
+		}
+		h.succeed("c")
+		if _, replaced := errors.AsType[*ReplacedError](h.archive.TakeOver(ctx, b)); !replaced {
+			t.Error("an earlier tenure has taken the archive over from a later one")
+		}
+	})
+}
+
+func TestAPrimaryFindsItsSuccessorInWhateverTheStoreHasKept(t *testing.T) {
+	for name, damage := range map[string]func(h *history, last uint64){
+		"only the claim": func(h *history, _ uint64) { h.remove("log/*/*"); h.remove("key/*") },
+		"only the last object": func(h *history, last uint64) {
+			for number := range last {
+				h.remove(chainName(number))
+			}
+			h.remove("claim/*")
+			h.remove("key/*")
+		},
+		"an end that is damaged": func(h *history, last uint64) {
+			h.remove("claim/*")
+			h.check(os.Truncate(h.store.URL(chainName(last)), 20))
+			h.check(h.store.Create(h.Context(), chainName(last+2), []byte("junk")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := startHistory(t, folderStore(t.TempDir()))
+			w := h.writeAs(h.succeed("b"))
+			h.check(w.SetKeys(t.Context(), Openers{Key: newSealKey()}))
+			h.check(errors.Join(w.Append(t.Context(), nil, Mark{}), w.Append(t.Context(), nil, Mark{})))
+			damage(h, w.end.number)
+			h.wantReplaced(h.tenure, "b")
+		})
+	}
+}
+
+func TestAStrangerCannotReplaceThePrimary(t *testing.T) {
+	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
+	stranger := Tenure{"stranger", 1 << 62, newSealKey()}
+	h.check(Claim(ctx, h.store, stranger))
+	h.check(CheckTenure(ctx, h.store, h.tenure))
+	if got := must(h.archive.Outrank(ctx, h.tenure)).Since; got >= stranger.Since {
+		t.Errorf("the next tenure is %d, want one that ignores the stranger's", got)
+	}
+	forger := &Writer{archive: h.archive, cfg: WriterConfig{Tenure: stranger}, key: newSealKey(), end: h.writer.end}
+	h.check(forger.Append(ctx, nil, Mark{}))
+	if err := CheckTenure(ctx, h.store, h.tenure); !isDamage(err) {
+		t.Errorf("got %v, want damage", err)
+	}
+}
+
+func TestALaterTenureOutlastsTheLossOfItsObjects(t *testing.T) {
+	h := startHistory(t, folderStore(t.TempDir()))
+	h.writeAs(h.succeed("b"))
+	h.succeed("c")
+	again := must(h.archive.Outrank(t.Context(), h.tenure))
+	if err := CheckTenure(t.Context(), h.store, again); !errors.Is(err, ErrUnclaimed) {
+		t.Errorf("got %v, want ErrUnclaimed", err)
+	}
+}
+
+func TestASuccessorDoesNotShareItsKeyWithThoseThatItHasLockedOut(t *testing.T) {
+	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
+	s := Successor{Tenure: Tenure{"b", 2000, h.tenure.ClaimKey}, Openers: Openers{Key: newSealKey()}}
+	h.check(h.archive.TakeOver(ctx, s))
+	h.check(h.archive.ShareKey(ctx, s.Openers.Key, []seal.Key{h.openers.Key}))
+	h.writeAs(s)
+	if _, err := h.open(Keys{Seal: []seal.Key{h.openers.Key}}).End(ctx); !errors.Is(err, ErrLocked) {
+		t.Errorf("got %v, want ErrLocked", err)
+	}
+}

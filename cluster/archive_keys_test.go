@@ -1,0 +1,140 @@
+package cluster_test
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/harness"
+)
+
+// archiveKeys returns the seal keys with which a cluster opens its archive.
+func archiveKeys(t *testing.T, n *harness.Node) []seal.Key {
+	t.Helper()
+	a, err := n.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	return a.SealKeys()
+}
+
+func (c *archivedCluster) wantLockedOut(keys ...seal.Key) {
+	c.t.Helper()
+	store, _ := archive.OpenStore(c.location, "", nil) // a folder has no error
+	a, err := archive.Open(ctx, store, archive.Keys{Seal: keys})
+	if err == nil {
+		_, err = a.End(ctx)
+	}
+	if !errors.Is(err, archive.ErrLocked) {
+		c.t.Errorf("got %v, want the old keys to be locked out", err)
+	}
+}
+
+// switchAfterRotation switches to a standby that must first rotate its seal key.
+func switchAfterRotation(t *testing.T, primary, standby *harness.Node) {
+	t.Helper()
+	harness.Await(t, "the status to ask for a rotation", func() bool {
+		return strings.Contains(standby.LocalArchiveStatus().Error, "rotate-seal-key")
+	})
+	_, err := standby.PromoteStandby(ctx, false)
+	checkError(t, err, "not promoted", "rotate-seal-key")
+	if err := primary.FlushArchive(ctx); err != nil {
+		t.Fatalf("the refused promotion has stopped the primary: %v", err)
+	}
+	if err := standby.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "a status without an error", func() bool { return standby.LocalArchiveStatus().Error == "" })
+	demote(t, primary)
+	promote(t, standby)
+}
+
+func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	leaked := archiveKeys(t, b)
+	rotateAndShareKeys(t, b, a)
+	switchAfterRotation(t, b, a)
+	c.wantLockedOut(leaked...)
+}
+
+// startWithLockedOutKey returns a primary that has rotated a seal key before it enabled its archive, and a standby
+// that still has that key.
+func startWithLockedOutKey(t *testing.T, old seal.Key) (c *archivedCluster, standby *harness.Node) {
+	t.Helper()
+	c = &archivedCluster{Cluster: startWith(t, harness.Options{Nodes: 1, SealKey: old}), t: t}
+	harness.Await(t, "the rotation", func() bool { return c.Any().RotateSealKey(ctx, false) == nil })
+	c.archiveTo(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
+	return c, c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: old}).Leader())
+}
+
+func TestAKeyFromBeforeTheArchiveStaysLockedOut(t *testing.T) {
+	t.Parallel()
+	c, standby := startWithLockedOutKey(t, seal.Key{1})
+	switchAfterRotation(t, c.Leader(), standby)
+	c.wantLockedOut(seal.Key{1})
+}
+
+func TestAForcedPromotionWithALockedOutKeyStopsThePrimaryAndWaitsForARotation(t *testing.T) {
+	t.Parallel()
+	c, standby := startWithLockedOutKey(t, seal.Key{1})
+	if p, err := standby.PromoteStandby(ctx, true); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT ARCHIVED") {
+		t.Fatalf("got %+v, %v, want a warning", p, err)
+	}
+	wantReplaced(t, c.Leader())
+	checkError(t, standby.FlushArchive(ctx), "rotate-seal-key")
+	if err := errors.Join(standby.RotateSealKey(ctx, false), standby.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLockedOut(seal.Key{1})
+}
+
+func TestOldKeysStayLockedOutAfterAMove(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	leaked := archiveKeys(t, b)
+	if err := b.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	c.location = fsm.ArchiveLocation{PathPrefix: t.TempDir()}
+	enableArchive(t, b, c.location)
+	if err := b.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	changeArchive(t, a, func(config *fsm.ArchiveConfig) { config.Location = c.location })
+	shareKeys(t, b, a)
+	switchAfterRotation(t, b, a)
+	c.wantLockedOut(leaked...)
+}
+
+func TestOldKeysStayLockedOutIfTheStoreLosesTheirFiles(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	leaked := archiveKeys(t, b)
+	rotateAndShareKeys(t, b, a)
+	harness.Await(t, "the rotation to arrive", func() bool { return a.LocalArchiveStatus().Error != "" })
+	c.damage("key/*", os.Remove)
+	if err := prepareArchive(b, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
+		t.Fatal(err)
+	}
+	_, err := a.PromoteStandby(ctx, false)
+	checkError(t, err, "not promoted", "rotate-seal-key")
+	c.wantLockedOut(leaked...)
+}
+
+func TestARotationAtTheStandbyLocksOutFromItsPromotionOn(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	leaked := archiveKeys(t, b)
+	if err := a.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	demote(t, b)
+	promote(t, a)
+	c.wantLockedOut(leaked...)
+}

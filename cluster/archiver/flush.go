@@ -1,0 +1,84 @@
+package archiver
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/rpc"
+)
+
+// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
+const restoreFlushTimeout = 5 * time.Second
+
+// Flush returns when the present keys restore all entries that this node, the leader, has applied. An operator
+// may discard the earlier keys, and lose all nodes, as soon as it has succeeded. It proposes nothing as long as
+// the cluster stays the primary.
+func (s *Service) Flush(ctx context.Context) error {
+	t := s.term.Load()
+	if t == nil {
+		return rpc.ErrNotLeader
+	}
+	switch c := s.config(); {
+	case !c.Enabled():
+		return rpc.RefusedError(ErrDisabled.Error())
+	case follows(c):
+		return rpc.RefusedError("this cluster is not the primary of its archive")
+	}
+	err := t.flushAndVerify(ctx)
+	if isDamage(err) { // the next step begins a span
+		err = t.flushAndVerify(ctx)
+	}
+	switch {
+	case t.ctx.Err() != nil:
+		return rpc.ErrNotLeader
+	case err != nil:
+		return rpc.RefusedError(fmt.Sprintf("the archive lacks the end of the log: %v", err))
+	}
+	return nil
+}
+
+// flushAndVerify verifies without the turn, so that the log keeps flowing.
+func (t *term) flushAndVerify(ctx context.Context) error {
+	var scrub archive.Scrub
+	var repairs *upkeep
+	err := t.exclusively(ctx, func(ctx context.Context) error {
+		if err := t.flush(ctx); err != nil || t.shipper == nil {
+			return err
+		}
+		if scrub = t.shipper.tasks.scrubOf(t.shipper.writer); t.config.Drills.Last.Error != "" {
+			repairs = t.shipper.tasks
+		}
+		return nil
+	})
+	if err == nil && repairs != nil {
+		err = repairs.awaitBase(ctx)
+	}
+	if err == nil && scrub != nil {
+		err = scrub(ctx)
+	}
+	return err
+}
+
+// flush is a step that trusts nothing that it knows of the store.
+func (t *term) flush(ctx context.Context) error {
+	if t.shipper != nil {
+		t.shipper.distrustStore()
+	}
+	return t.step(ctx)
+}
+
+// FlushBeforeRestore ships the log of a leader that is about to delete it. Writes wait meanwhile, so it verifies
+// no earlier object.
+func (s *Service) FlushBeforeRestore(ctx context.Context) {
+	t := s.term.Load()
+	if c := s.config(); t == nil || !c.Enabled() || follows(c) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreFlushTimeout)
+	defer cancel()
+	if err := t.exclusively(ctx, t.flush); err != nil {
+		s.cfg.Logger.Warn("the timeline before the restore will lack its last entries", "error", err)
+	}
+}

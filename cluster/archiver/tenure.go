@@ -1,0 +1,87 @@
+package archiver
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// tenure returns the tenure of this cluster in c.
+func (s *Service) tenure(c fsm.ArchiveConfig) (archive.Tenure, error) {
+	key, err := s.cfg.Keyring.Open(c.Tenure.ClaimKey, []byte(fsm.ArchiveClaimKeyContext))
+	if err != nil || len(key) != seal.KeyLength {
+		return archive.Tenure{}, errors.Join(errors.New("the claim key of the archive cannot be decrypted"), err)
+	}
+	return archive.Tenure{Cluster: s.clusterID(), Since: c.Tenure.Since, ClaimKey: seal.Key(key)}, nil
+}
+
+// firstTenure returns the tenure of a new archive.
+func (s *Service) firstTenure() (archive.Tenure, error) {
+	key, err := seal.NewKey(rand.Reader)
+	return archive.Tenure{Cluster: s.clusterID(), Since: token.InstantOf(s.cfg.Now()), ClaimKey: key}, err
+}
+
+// setupOf returns the replicated form of a tenure. former are seal keys besides those that this node holds.
+func (s *Service) setupOf(t archive.Tenure, former ...keyring.SealID) (fsm.ArchiveSetup, error) {
+	for _, key := range s.cfg.SealKeys().Others {
+		former = append(former, key.ID())
+	}
+	sealed, err := s.cfg.Keyring.Seal(t.ClaimKey[:], []byte(fsm.ArchiveClaimKeyContext))
+	return fsm.ArchiveSetup{Tenure: fsm.ArchiveTenure{Since: t.Since, ClaimKey: sealed}, FormerSealKeys: former}, err
+}
+
+// confirmTenure fails with a ReplacedError if the store shows a successor. If the store does not show the
+// promotion of this cluster, it makes up for that. open returns the archive with the keys for its end.
+func (s *Service) confirmTenure(
+	ctx context.Context, store archive.Store, t archive.Tenure, open func() (*archive.Archive, error),
+) error {
+	err := archive.CheckTenure(ctx, store, t)
+	if isDamage(err) || errors.Is(err, archive.ErrEmpty) {
+		return nil // a writer has the seal keys, and can tell more
+	} else if !errors.Is(err, archive.ErrUnclaimed) {
+		return err
+	}
+	if err := archive.Claim(ctx, store, t); err != nil {
+		return err
+	}
+	a, err := open()
+	if err == nil {
+		defer a.Close()
+		err = s.takeOver(ctx, a, t)
+	}
+	if err != nil {
+		return fmt.Errorf("this cluster has claimed the archive, but cannot continue it: %w", err)
+	}
+	s.cfg.Logger.Warn("claimed the archive, which did not show the promotion of this cluster")
+	return nil
+}
+
+func isReplaced(err error) bool {
+	_, replaced := errors.AsType[*archive.ReplacedError](err)
+	return replaced
+}
+
+func isDamage(err error) bool {
+	_, damaged := errors.AsType[*archive.DamageError](err)
+	return damaged
+}
+
+// takeOver ends the span of another cluster, or of a copy of this one. Unlike a promotion, it gives them no key:
+// a rotation may have locked theirs out since.
+func (s *Service) takeOver(ctx context.Context, a *archive.Archive, t archive.Tenure) (err error) {
+	successor := archive.Successor{Tenure: t}
+	if successor.Openers, err = s.cfg.Openers(); err != nil {
+		return err
+	}
+	s.cfg.Replica.View(func(m *fsm.Machine) {
+		successor.KeyWasUsed = m.Maintenance().IsFormerSealKey(successor.Openers.Key.ID())
+	})
+	return a.TakeOver(ctx, successor)
+}
