@@ -466,9 +466,6 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 }
 
 func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the shortest stop_after")
-	}
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	n := c.Leader()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"sync"
 	"testing"
@@ -156,6 +157,27 @@ func (n *node) restore(s state) {
 	m := n.load(s)
 	m.MergeClusterState(n.machine)
 	n.install(m)
+}
+
+// switchSites demotes the machine, and promotes a standby whose own state is outdated. It returns the state of
+// the demoted one.
+func (n *node) switchSites(standby state) state {
+	config := fsm.ArchiveConfig{
+		Revision: n.machine.Maintenance().Archive().Revision, Role: fsm.RoleDemoting,
+		Location: fsm.ArchiveLocation{PathPrefix: "/unused"}, Retention: time.Hour, BaseInterval: time.Hour,
+	}
+	r, err := n.Propose(n.t.Context(), &fsm.PutArchive{Config: config})
+	n.check(errors.Join(err, r.Err()))
+	demoted, err := stateOf(n.machine)
+	n.check(err)
+	n.machine = n.load(standby)
+	config.Revision, config.Role = n.machine.Maintenance().Archive().Revision, fsm.RoleStandby
+	r, err = n.Propose(n.t.Context(), &fsm.PutArchive{Config: config})
+	n.check(errors.Join(err, r.Err()))
+	m := n.load(demoted)
+	m.MergePromoted(n.machine, fsm.ArchiveSetup{}, true)
+	n.install(m)
+	return demoted
 }
 
 // markMoment makes the present state the one to which rewind returns.

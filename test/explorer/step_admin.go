@@ -269,6 +269,15 @@ func rewindStep(g *generator) step {
 	})
 }
 
+// switchStep changes nothing in the model, because a planned switch loses no write.
+func switchStep(*generator) step {
+	return adminStep("switch sites", "demotes the primary, and promotes the standby", func(w *world) bool {
+		w.standby = w.node.switchSites(w.standby)
+		w.beginTimeline()
+		return true
+	})
+}
+
 // goBack returns the server and the model to an earlier state.
 func (w *world) goBack(b *backup, server func(), model func(b *backup, stored map[*token]bool)) {
 	stored := map[*token]bool{}
@@ -280,6 +289,11 @@ func (w *world) goBack(b *backup, server func(), model func(b *backup, stored ma
 	}
 	server()
 	model(b, stored)
+	w.beginTimeline()
+}
+
+// beginTimeline forgets what the server does when it replaces its state.
+func (w *world) beginTimeline() {
 	w.moment, w.mistake = nil, nil
 	clear(w.rates) // the quota is written again
 	for _, seen := range w.seen {

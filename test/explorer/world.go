@@ -31,6 +31,7 @@ type world struct {
 	backup   *backup
 	snapshot state
 	moment   *backup // of the archive; nil after a restore
+	standby  state   // the own state of the other site
 	mistake  *token  // revoked by mistake since the moment, or nil
 
 	ciphertexts  []string
@@ -51,7 +52,7 @@ func newWorld(f *fixture, counts tally, thorough bool) *world {
 	}
 	f.node.reset(f.state)
 	w := &world{
-		fixture: f, tally: counts, thorough: thorough,
+		fixture: f, standby: f.state, tally: counts, thorough: thorough,
 		named: map[string]*key{}, seen: map[*key]*observation{}, actions: map[int]*action{}, rates: map[*token]int{},
 		serials: map[string]bool{f.rootSerial: true},
 	}
