@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -102,13 +105,15 @@ func (c *archivedCluster) damage(pattern string, f func(name string) error) {
 	}
 }
 
+// alterLastByte keeps the size and the time of a file.
 func alterLastByte(name string) error {
+	info, statErr := os.Stat(name)
 	data, err := os.ReadFile(name)
-	if err != nil {
+	if err := errors.Join(statErr, err); err != nil {
 		return err
 	}
 	data[len(data)-1]++
-	return os.WriteFile(name, data, 0o600)
+	return errors.Join(os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime()))
 }
 
 func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
@@ -124,10 +129,15 @@ func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 		"a truncated base": func(c *archivedCluster) {
 			c.damage("base/0*", func(name string) error { return os.Truncate(name, 100) })
 		},
-		"an altered log object": func(c *archivedCluster) { c.damage("log/*/0*2", alterLastByte) },
-		"a lost base":           func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
-		"a lost chain":          func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
-		"a lost last object":    func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
+		"an altered log object": func(c *archivedCluster) {
+			if runtime.GOOS != "linux" {
+				c.t.Skip("only Linux has a time of the last change that no program can set")
+			}
+			c.damage("log/*/0*2", alterLastByte)
+		},
+		"a lost base":        func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
+		"a lost chain":       func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
+		"a lost last object": func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
 		"a take-over without key files": func(c *archivedCluster) {
 			c.damage("key/*", os.Remove)
 			checkError(c.t, c.Any().FlushArchive(ctx), "there is no archive")
@@ -163,25 +173,30 @@ func TestADrillOfAllObjectsNamesALostLinkBetweenKeys(t *testing.T) {
 func TestAFailedDrillMakesTheLeaderSaveABase(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	c.write()
+	first, end := c.lastObject("base/0*"), token.InstantOf(time.Now())
+	apply(t, c.Any(), &fsm.RecordDrill{Run: fsm.DrillRun{Start: end, End: end, Error: "a disk has changed an object"}})
 	c.flush()
-	altered := c.lastObject("log/*/0*")
-	c.write()
-	c.flush()
-	// The listing does not show this damage.
-	info, err := os.Stat(altered)
-	if err != nil {
+	if c.lastObject("base/0*") == first {
+		t.Error("the flush has succeeded without a new base")
+	}
+}
+
+func TestAStandbyFollowsAnArchiveThatHasBegunAgain(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	harness.Await(t, "the second timeline", func() bool { return a.LocalArchiveStatus().Last.Timeline == 2 })
+	if err := os.Rename(c.location.PathPrefix, c.location.PathPrefix+".lost"); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(alterLastByte(altered), os.Chtimes(altered, info.ModTime(), info.ModTime())); err != nil {
+	if err := prepareArchive(b, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
 		t.Fatal(err)
 	}
-	if run, err := c.Any().Drill(ctx, fsm.DrillRequest{}); err != nil || !strings.Contains(run.Error, altered) {
-		t.Fatalf("got %v, %q, want a drill that names %s", err, run.Error, altered)
+	kept := create(c.Cluster, b, 0)
+	demote(t, b)
+	shareKeys(t, b, a)
+	if _, err := a.PromoteStandby(ctx, true); err != nil || !hasToken(a, kept) {
+		t.Errorf("got %v, want the state of the new archive", err)
 	}
-	after := c.write()
-	c.flush()
-	c.wantRestorable(1, after)
 }
 
 func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
@@ -219,9 +234,8 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 	_, err := standby.RestoreMoment(ctx, restore)
 	checkError(t, err, abandoned, "allow_gaps")
 	restore.AllowGaps = true
-	if _, err := standby.RestoreMoment(ctx, restore); err != nil {
-		t.Error(err)
-	}
+	_, err = standby.RestoreMoment(ctx, restore)
+	checkError(t, err, "this cluster is a standby")
 	_, err = standby.PromoteStandby(ctx, false)
 	checkError(t, err, "not promoted", abandoned)
 	if p, err := standby.PromoteStandby(ctx, true); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") {

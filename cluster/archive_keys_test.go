@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -88,6 +89,8 @@ func TestAForcedPromotionWithALockedOutKeyStopsThePrimaryAndWaitsForARotation(t 
 	}
 	wantReplaced(t, c.Leader())
 	checkError(t, standby.FlushArchive(ctx), "rotate-seal-key")
+	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
+	checkError(t, prepareArchive(standby, elsewhere, false), "rotate-seal-key")
 	if err := errors.Join(standby.RotateSealKey(ctx, false), standby.FlushArchive(ctx)); err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +138,49 @@ func TestARotationAtTheStandbyLocksOutFromItsPromotionOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	demote(t, b)
+	shareKeys(t, b, a)
+	c.damage("key/*-key-*", os.Remove) // so the store does not tell what the old key of a opens
 	promote(t, a)
 	c.wantLockedOut(leaked...)
+}
+
+func TestOldKeysStayLockedOutIfTheStoreLosesTheRotation(t *testing.T) {
+	t.Parallel()
+	for name, standbyHasSeenIt := range map[string]bool{"followed": true, "only its key is known": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startArchived(t, harness.Options{Nodes: 1})
+			a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+			leaked := archiveKeys(t, a)
+			rollBack := c.copyStore()
+			rotateAndShareKeys(t, a, b)
+			rotated := c.write()
+			harness.Await(t, "the rotation", func() bool { return b.LocalArchiveStatus().Last.Index >= rotated.index })
+			a.Kill()
+			if rollBack(); !standbyHasSeenIt {
+				b.Kill()
+				restartAlone(t, b)
+			}
+			harness.Await(t, "the promotion", func() bool { _, err := b.PromoteStandby(ctx, true); return err == nil })
+			if err := b.FlushArchive(ctx); err != nil {
+				t.Fatal(err)
+			}
+			c.wantLockedOut(leaked...)
+		})
+	}
+}
+
+func TestAKeyStaysLockedOutAfterARestoreOnItsCluster(t *testing.T) {
+	t.Parallel()
+	c, other := startWithLockedOutKey(t, seal.Key{1})
+	changeArchive(t, other, func(c *fsm.ArchiveConfig) { c.Location = fsm.ArchiveLocation{} })
+	access := fsm.ArchiveAccess{Location: c.location}
+	for _, key := range archiveKeys(t, c.Leader()) {
+		access.SealKeys = append(access.SealKeys, key.Text())
+	}
+	if _, err := other.RestoreMoment(ctx, fsm.ArchiveRestore{ArchiveRewind: fsm.ArchiveRewind{Access: access}, Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
+	checkError(t, prepareArchive(other, elsewhere, false), "rotate-seal-key")
 }

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -185,6 +186,57 @@ func TestAPromotionKeepsTheWritesThatOnlyTheClusterItselfHas(t *testing.T) {
 	last := c.write()
 	c.flush()
 	c.wantRestorable(2, last)
+}
+
+func TestAFormerPrimaryKeepsItsWritesAtAnotherPathOfTheArchive(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, other := c.Leader(), fsm.ArchiveLocation{PathPrefix: filepath.Join(t.TempDir(), "copy")}
+	file := saveSnapshot(t, a)
+	c.flush()
+	if err := os.CopyFS(other.PathPrefix, os.DirFS(c.location.PathPrefix)); err != nil {
+		t.Fatal(err)
+	}
+	kept := create(c.Cluster, a, 0)
+	demote(t, a)
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.Location = other })
+	_, err := a.RestoreSnapshot(ctx, bytes.NewReader(file), false)
+	checkError(t, err, "this cluster is a standby")
+	if p, err := a.PromoteStandby(ctx, false); err != nil || !p.Resumed || !hasToken(a, kept) {
+		t.Errorf("got %+v, %v, want the cluster's own state", p, err)
+	}
+}
+
+func TestAnArchiveThatIsEnabledAgainOutranksEarlierPromotions(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	rollBack := c.copyStore()
+	promote(t, b)
+	demote(t, b)
+	promote(t, a)
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.Location = fsm.ArchiveLocation{} })
+	rollBack()
+	c.archiveTo(c.location)
+	kept := create(c.Cluster, a, 0)
+	demote(t, a)
+	if p, err := b.PromoteStandby(ctx, true); err != nil || p.Resumed || !hasToken(b, kept) {
+		t.Errorf("got %+v, %v, want the state of the archive", p, err)
+	}
+}
+
+func TestJunkAtTheEndDoesNotStopAReturningPrimary(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a := c.Leader()
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.HasStandby = true })
+	a.Kill()
+	if err := os.WriteFile(filepath.Join(c.location.PathPrefix, "log/000000000/000000000900"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	restartAlone(t, a)
+	harness.Await(t, "service", func() bool { return a.CheckServing(ctx) == nil })
 }
 
 func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {

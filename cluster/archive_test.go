@@ -323,6 +323,8 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	for c.write().index <= lost.index+2 {
 	}
 	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")
+	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	checkError(t, n.CheckServing(ctx), "writes that its cluster has lost")
 	access := fsm.ArchiveAccess{Location: c.location}
 	checkError(t, prepareArchive(n, access, false), "take_over")
 	if err := prepareArchive(n, access, true); err != nil {
@@ -331,6 +333,7 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	c.flush()
 	after := c.write()
 	c.flush()
+	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
 	c.wantRestorable(1, lost)
 	c.wantRestorable(2, after)
 }
@@ -399,7 +402,7 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	}
 }
 
-// claimAs takes the archive of a primary over for a cluster that never writes to it.
+// claimAs claims the archive of a primary for a cluster that never writes to it.
 func claimAs(t *testing.T, primary *harness.Node, cluster string) {
 	t.Helper()
 	var own fsm.ArchiveTenure
@@ -410,11 +413,7 @@ func claimAs(t *testing.T, primary *harness.Node, cluster string) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	s := archive.Successor{
-		Tenure:  archive.Tenure{Cluster: cluster, Since: own.Since + 1, ClaimKey: seal.Key(key)},
-		Openers: archive.Openers{Key: a.SealKeys()[0]},
-	}
-	if err := errors.Join(archive.Claim(ctx, a.Store(), s.Tenure), a.TakeOver(ctx, s)); err != nil {
+	if err := archive.Claim(ctx, a.Store(), archive.Tenure{Cluster: cluster, Since: own.Since + 1, ClaimKey: seal.Key(key)}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -503,4 +502,8 @@ func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
 	}
 	wantReplaced(t, old)
 	wantServing(t, standby)
+	harness.Await(t, "the old primary to follow", func() bool {
+		st := old.LocalArchiveStatus()
+		return st.Last.Timeline == 2 && st.Error == ""
+	})
 }

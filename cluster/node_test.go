@@ -36,7 +36,9 @@ func newToken(c *harness.Cluster, uses uint32) *fsm.CreateToken {
 // create makes a token through n.
 func create(c *harness.Cluster, n *harness.Node, uses uint32) token.Hash {
 	c.T.Helper()
-	return apply(c.T, n, newToken(c, uses)).Token.Hash
+	command := newToken(c, uses)
+	n.View(func(m *fsm.Machine) { command.Caller.Epoch = max(command.Caller.Epoch, m.Epoch()) })
+	return apply(c.T, n, command).Token.Hash
 }
 
 func revoke(c *harness.Cluster, n *harness.Node, h token.Hash) {

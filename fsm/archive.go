@@ -87,7 +87,7 @@ type ArchiveConfig struct {
 	// They stay after a promotion, because the store may lose the files that lead to them.
 	SealKeys []byte `cbor:"10,keyasint,omitempty"`
 
-	// Tenure is that of the last time as the primary of this location, or zero. An ArchiveSetup sets it.
+	// Tenure is that of the last time as a primary, or zero. An ArchiveSetup sets it.
 	Tenure ArchiveTenure `cbor:"11,keyasint,omitzero"`
 
 	// Drills has commands of its own, and PutArchive keeps it.
@@ -159,12 +159,9 @@ func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.at
 	}
-	next.Revision, next.Drills, next.Tenure = next.Revision+1, present.Drills, ArchiveTenure{}
-	if next.Location.SamePlace(present.Location) {
-		next.Tenure = present.Tenure
-	}
+	next.Revision, next.Drills, next.Tenure = next.Revision+1, present.Drills, present.Tenure
 	*present = next
-	m.maintenance.begin(c.Setup)
+	m.setUpArchive(c.Setup)
 	return Result{}
 }
 
@@ -208,7 +205,8 @@ func (m *Machine) MergePromoted(now *Machine, setup ArchiveSetup, claimed bool) 
 	site.meta.cluster.Salt = token.Salt{} // so that no area takes m for a state of this cluster
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
 	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
-	adoptions, theirs, theirKeys := m.adoptions, m.maintenance.archive, m.maintenance.formerSealKeys
+	site.setUpArchive(setup)
+	adoptions, theirs := m.adoptions, m.maintenance.archive
 	report := m.MergeClusterState(site)
 	if theirs.Role == RoleDemoting {
 		m.adoptions = adoptions // no death of an adopted token is missing
@@ -222,7 +220,5 @@ func (m *Machine) MergePromoted(now *Machine, setup ArchiveSetup, claimed bool) 
 	}
 	*c = c.Promoted(claimed)
 	c.Revision, c.RoleSince = c.Revision+1, m.meta.at
-	m.maintenance.begin(setup)
-	m.maintenance.addFormerSealKeys(theirKeys...)
 	return report
 }

@@ -73,7 +73,10 @@ type Promotion struct {
 	// lost. It is zero if Complete is true.
 	Missing  time.Duration
 	Verified uint64 // see ArchiveStatus
-	Restore  RestoreReport
+	// Resumed reports that a former primary has kept its own state, which is newer than the archive. Last is then
+	// the moment at which it had stopped serving.
+	Resumed bool
+	Restore RestoreReport
 	// Warnings name the steps that a forced promotion has skipped.
 	Warnings []string
 }

@@ -1,9 +1,6 @@
 package fsm
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -19,31 +16,20 @@ type ArchiveTenure struct {
 // ArchiveSetup is what a cluster records when it becomes the writer of an archive.
 type ArchiveSetup struct {
 	Tenure ArchiveTenure `cbor:"1,keyasint,omitzero"`
-	// FormerSealKeys are the earlier seal keys that the node holds. The state has no record of rotations
-	// before ArchiveVersion.
-	FormerSealKeys []keyring.SealID `cbor:"2,keyasint,omitempty"`
+	// HeldKeys are the seal keys that the node holds besides its current one. They count as retired, because the
+	// state has no record of rotations before ArchiveVersion.
+	HeldKeys []keyring.SealID `cbor:"2,keyasint,omitempty"`
+	// Predecessor adds the keys of the replaced cluster to the history.
+	Predecessor KeyHistory `cbor:"3,keyasint,omitzero"`
 }
 
-// begin records a setup. A zero tenure keeps the present one.
-func (u *Maintenance) begin(s ArchiveSetup) {
+// setUpArchive records a setup. A zero tenure keeps the present one.
+func (m *Machine) setUpArchive(s ArchiveSetup) {
+	u := &m.maintenance
 	if s.Tenure.Since != 0 {
 		u.archive.Tenure = s.Tenure
 	}
-	u.addFormerSealKeys(s.FormerSealKeys...)
-}
-
-// IsFormerSealKey reports whether a seal key has protected this state before the present one did: before
-// a rotation, or at another cluster before a promotion. The record outlasts archives and restores.
-func (u *Maintenance) IsFormerSealKey(id keyring.SealID) bool {
-	_, found := slices.BinarySearchFunc(u.formerSealKeys, id, compareSealIDs)
-	return found
-}
-
-func compareSealIDs(a, b keyring.SealID) int { return bytes.Compare(a[:], b[:]) }
-
-// addFormerSealKeys replaces the slice, because frozen states share it.
-func (u *Maintenance) addFormerSealKeys(ids ...keyring.SealID) {
-	all := slices.DeleteFunc(slices.Concat(u.formerSealKeys, ids), keyring.SealID.IsZero)
-	slices.SortFunc(all, compareSealIDs)
-	u.formerSealKeys = slices.Compact(all)
+	// The node may not have followed the last rotation yet.
+	held := KeyHistory{Retired: withoutKeys(s.HeldKeys, m.keys.ring.Last().Seal)}
+	u.keyHistory = u.keyHistory.with(held).with(s.Predecessor)
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -96,35 +95,13 @@ func TestPromotionTakesNothingFromAnEarlierTimeAsPrimary(t *testing.T) {
 	}
 }
 
-func TestATenureBelongsToOneLocation(t *testing.T) {
+func TestATenureOutlastsChangesOfTheArchive(t *testing.T) {
 	b := newCurrentFixture(t)
 	b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: 5, ClaimKey: []byte{1}}}})
 	b.takeRole(RoleStandby)
 	b.snapshotAndRestore()
-	c := b.m.Maintenance().Archive()
-	if c.Tenure.Since != 5 {
-		t.Errorf("got %+v after a change of the role, want the tenure", c.Tenure)
-	}
-	c.Location.PathPrefix = "/other"
-	b.mustApply(&PutArchive{Config: c})
-	if got := b.m.Maintenance().Archive().Tenure; got.Since != 0 {
-		t.Errorf("got %+v for another location, want none", got)
-	}
-}
-
-func TestFormerSealKeysOutlastArchivesRestoresAndPromotions(t *testing.T) {
-	primary, standby := newCurrentFixture(t), newCurrentFixture(t)
-	past := primary.clone()
-	primary.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{FormerSealKeys: []keyring.SealID{{3}}}})
-	primary.mustApply(&PutArchive{Config: ArchiveConfig{Revision: 1}})
-	primary.snapshotAndRestore()
-	past.MergeClusterState(primary.m)
-	standby.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{FormerSealKeys: []keyring.SealID{{2}}}})
-	past.MergePromoted(standby.m, ArchiveSetup{FormerSealKeys: []keyring.SealID{{1}}}, true)
-	for id := range byte(5) {
-		if got, want := past.Maintenance().IsFormerSealKey(keyring.SealID{id}), id >= 1 && id <= 3; got != want {
-			t.Errorf("key %d: got %v, want %v", id, got, want)
-		}
+	if got := b.m.Maintenance().Archive().Tenure; got.Since != 5 {
+		t.Errorf("got %+v after a change of the role, want the tenure", got)
 	}
 }
 

@@ -5,18 +5,17 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Maintenance holds the schedules of automatic snapshots, the archive and the origin of a restored state.
+// Maintenance holds the schedules of automatic snapshots, the archive, the history of the keys, and the origin of
+// a restored state.
 type Maintenance struct {
 	lastRestore LastRestore
 	schedules   map[string]Schedule
 	lastBackup  token.Instant // see RowLastBackup
 	archive     ArchiveConfig
-	// formerSealKeys is sorted. See IsFormerSealKey.
-	formerSealKeys []keyring.SealID
+	keyHistory  KeyHistory
 
 	// The other fields are not part of the state. They inform the replica about the last entry.
 	checkpoint   uint64    // index of the last Checkpoint
@@ -53,7 +52,7 @@ func (u *Maintenance) merge(mg *restoreMerge) {
 	report.StoreEpoch = max(u.lastRestore.StoreEpoch, now.lastRestore.StoreEpoch) + 1
 	*u = Maintenance{
 		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive,
-		formerSealKeys: now.formerSealKeys,
+		keyHistory: now.keyHistory.afterRestore(mg.snapshotKeys),
 		lastRestore: LastRestore{
 			StoreEpoch: report.StoreEpoch, Restored: mg.restored.meta.at, Snapshot: report.At, Cluster: report.Cluster,
 		},
@@ -62,11 +61,11 @@ func (u *Maintenance) merge(mg *restoreMerge) {
 
 // The kinds of the snapshot rows of Maintenance.
 const (
-	RowLastRestore    RowKind = 70
-	RowSchedule       RowKind = 71
-	RowLastBackup     RowKind = 200 // start of the last backup that an operator has saved
-	RowArchive        RowKind = 199
-	RowFormerSealKeys RowKind = 198
+	RowLastRestore RowKind = 70
+	RowSchedule    RowKind = 71
+	RowLastBackup  RowKind = 200 // start of the last backup that an operator has saved
+	RowArchive     RowKind = 199
+	RowKeyHistory  RowKind = 198
 )
 
 func (u *Maintenance) rowTypes(*Restorer) []rowType {
@@ -78,10 +77,7 @@ func (u *Maintenance) rowTypes(*Restorer) []rowType {
 		},
 		{RowLastBackup, "last_backup", decoding(func(at token.Instant) error { u.lastBackup = at; return nil })},
 		{RowArchive, "archive", decoding(func(c ArchiveConfig) error { u.archive = c; return c.Check() })},
-		{
-			RowFormerSealKeys, "former_seal_keys",
-			decoding(func(ids []keyring.SealID) error { u.addFormerSealKeys(ids...); return nil }),
-		},
+		{RowKeyHistory, "key_history", decoding(func(h KeyHistory) error { u.keyHistory = u.keyHistory.with(h); return nil })},
 	}
 }
 
@@ -96,15 +92,15 @@ func (u *Maintenance) setLastRestore(l LastRestore) error {
 
 // frozenMaintenance is an immutable copy of the replicated part of Maintenance.
 type frozenMaintenance struct {
-	lastRestore    LastRestore
-	schedules      []Schedule
-	lastBackup     token.Instant
-	archive        ArchiveConfig
-	formerSealKeys []keyring.SealID
+	lastRestore LastRestore
+	schedules   []Schedule
+	lastBackup  token.Instant
+	archive     ArchiveConfig
+	keyHistory  KeyHistory
 }
 
 func (u *Maintenance) freeze(*Machine) frozenArea {
-	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup, u.archive, u.formerSealKeys}
+	return frozenMaintenance{u.lastRestore, u.Schedules(), u.lastBackup, u.archive, u.keyHistory}
 }
 
 // LastRestore returns the last restore, zero if there was none.
@@ -118,6 +114,6 @@ func (f frozenMaintenance) rows() []rowSet {
 		rowsOf(RowSchedule, f.schedules),
 		rowIf(f.lastBackup != 0, RowLastBackup, f.lastBackup),
 		rowIf(f.archive.Enabled(), RowArchive, f.archive),
-		rowIf(len(f.formerSealKeys) > 0, RowFormerSealKeys, f.formerSealKeys),
+		rowIf(!f.keyHistory.isZero(), RowKeyHistory, f.keyHistory),
 	}
 }

@@ -119,6 +119,7 @@ type restoreMerge struct {
 	// These fields describe the snapshot before the merge.
 	snapshotVersion        revokedpath.Version
 	snapshotHasKeys        bool
+	snapshotKeys           OpeningKeys
 	snapshotClusterVersion uint32
 
 	report RestoreReport
@@ -129,8 +130,8 @@ func (m *Machine) merge(now *Machine, preview bool) RestoreReport {
 	mg := &restoreMerge{
 		restored: m, present: now, preview: preview, sameCluster: OriginMismatch(m, now) == "",
 		snapshotVersion: m.StateVersion(), snapshotHasKeys: len(m.keys.ring.Keys) > 0,
-		snapshotClusterVersion: m.meta.version,
-		report:                 RestoreReport{Cluster: m.meta.cluster.ClusterID, Index: m.meta.index, At: m.meta.at},
+		snapshotKeys: m.OpeningKeys(), snapshotClusterVersion: m.meta.version,
+		report: RestoreReport{Cluster: m.meta.cluster.ClusterID, Index: m.meta.index, At: m.meta.at},
 	}
 	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version
 	m.meta.cluster.ClusterID, m.meta.cluster.ClusterName = now.meta.cluster.ClusterID, now.meta.cluster.ClusterName

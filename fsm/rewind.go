@@ -197,6 +197,15 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 	return gap, true
 }
 
+// NoteGap records lost entries that Continue cannot see. atEnd reports that no later state follows them.
+func (rw *Rewind) NoteGap(atEnd bool) {
+	if atEnd {
+		rw.later.LostEnd = true
+	} else {
+		rw.later.Gaps++
+	}
+}
+
 // followHistory gives the copy the position of the history, so that repeated changes get its stamps.
 func (rw *Rewind) followHistory() {
 	p, h := rw.past, rw.history

@@ -23,6 +23,8 @@ type LaterChanges struct {
 	Uses   uint64        `json:"uses"` // requests whose spent uses hold; not counted in Kept
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
+	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.
+	LostEnd bool `json:"lost_end,omitempty"`
 }
 
 // LaterChange is one command after the moment of a restore.

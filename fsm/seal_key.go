@@ -51,7 +51,7 @@ func (c *RotateSealKey) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.InvalidSealKey, keyring.MaxWrapped)
 	}
 	if m.ClusterVersion() >= ArchiveVersion {
-		m.maintenance.addFormerSealKeys(m.keys.ring.Last().Seal)
+		m.maintenance.keyHistory = m.OpeningKeys().afterRotation(next.Seal)
 	}
 	keys := &areaOf[*unsealArea](m).keys
 	m.keys.ring, keys.Escrow, keys.NextEscrow = r, c.Escrow, c.NextEscrow

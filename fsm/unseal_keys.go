@@ -167,6 +167,7 @@ func (c *PutUnsealKeys) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.InvalidUnsealKeys, MaxUnsealKeys)
 	}
 	areaOf[*unsealArea](m).keys = c.Keys
+	m.linkUnsealKeys()
 	return Result{}
 }
 

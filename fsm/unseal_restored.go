@@ -38,8 +38,8 @@ func (m *Machine) ReencryptUnsealKeys(k UnsealKeys) { areaOf[*unsealArea](m).key
 
 // AdoptUnsealKeys follows the restore of another cluster's snapshot, once an operator has supplied
 // that cluster's unseal keys. It makes the snapshot's data keys readable, and its unseal keys those of
-// this cluster, unless an operator has got others since the restore. The result is Stale if the seal key
-// or the keyring was replaced meanwhile.
+// this cluster, unless an operator has got others since the restore, or a rotation has locked them out.
+// The result is Stale if the seal key or the keyring was replaced meanwhile.
 type AdoptUnsealKeys struct {
 	// DataKeys are the recovered data keys, encrypted with the seal key of this cluster.
 	DataKeys []keyring.Key `cbor:"1,keyasint"`
@@ -71,10 +71,11 @@ func (c *AdoptUnsealKeys) apply(m *Machine, x *applyContext) Result {
 	}
 	a := areaOf[*unsealArea](m)
 	m.keys.ring, a.restored = &r, neededFor(&r, a.restored)
-	if present := a.keys; present.Escrow.IsZero() || present.Interim {
+	if present := a.keys; (present.Escrow.IsZero() || present.Interim) && !m.maintenance.keyHistory.Retires(c.Keys.Set().ID()) {
 		a.keys = c.Keys
 		a.keys.AdoptedAt = x.at
 		a.keys.Next, a.keys.NextEscrow = present.Next, present.NextEscrow // an operator may count on them
+		m.linkUnsealKeys()
 	}
 	return Result{}
 }

@@ -337,7 +337,7 @@ func sampleArchive(t testing.TB) *fsm.Machine {
 		Retention: 24 * time.Hour, BaseInterval: time.Hour, HasStandby: true, StopAfter: time.Minute,
 		Role: fsm.RoleStandby, Successor: "other", SealKeys: []byte("sealed"),
 	}, Setup: fsm.ArchiveSetup{
-		Tenure: fsm.ArchiveTenure{Since: b.at, ClaimKey: []byte("sealed")}, FormerSealKeys: []keyring.SealID{{1}, {2}},
+		Tenure: fsm.ArchiveTenure{Since: b.at, ClaimKey: []byte("sealed")}, HeldKeys: []keyring.SealID{{1}, {2}},
 	}})
 	return b.machine
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"slices"
 	"strconv"
 	"sync"
@@ -235,28 +236,41 @@ func listNumbers(ctx context.Context, store Store, folder string) (numbers []uin
 
 // firstNumber and lastNumber return the ends of the chain, or 0 if it has no object.
 func (a *Archive) firstNumber(ctx context.Context) (uint64, error) {
-	return endOfChain(ctx, a.store, false)
+	return a.endOfChain(ctx, slices.All)
 }
 func (a *Archive) lastNumber(ctx context.Context) (uint64, error) {
-	return endOfChain(ctx, a.store, true)
+	return a.endOfChain(ctx, slices.Backward)
 }
 
-func endOfChain(ctx context.Context, store Store, last bool) (uint64, error) {
-	folders, err := listNumbers(ctx, store, chainFolder)
-	if last {
-		slices.Reverse(folders)
+func (a *Archive) endOfChain(ctx context.Context, order direction) (uint64, error) {
+	for number, err := range chainNumbers(ctx, a.store, order) {
+		return number, err
 	}
-	for _, folder := range folders {
-		switch numbers, err := listNumbers(ctx, store, chainSubfolder(folder)); {
-		case err != nil:
-			return 0, err
-		case len(numbers) > 0 && last:
-			return numbers[len(numbers)-1], nil
-		case len(numbers) > 0:
-			return numbers[0], nil
+	return 0, nil
+}
+
+// direction is slices.All or slices.Backward.
+type direction func([]uint64) iter.Seq2[int, uint64]
+
+// chainNumbers yields the numbers of the chain objects in a store, and ends with the first error.
+func chainNumbers(ctx context.Context, store Store, order direction) iter.Seq2[uint64, error] {
+	return func(yield func(uint64, error) bool) {
+		folders, err := listNumbers(ctx, store, chainFolder)
+		for _, folder := range order(folders) {
+			var numbers []uint64
+			if numbers, err = listNumbers(ctx, store, chainSubfolder(folder)); err != nil {
+				break
+			}
+			for _, number := range order(numbers) {
+				if !yield(number, nil) {
+					return
+				}
+			}
+		}
+		if err != nil {
+			yield(0, err)
 		}
 	}
-	return 0, err
 }
 
 // listBases returns the bases in the order of the chain. The upload of some may never have been completed

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,14 @@ type Tenure struct {
 	// Since tells the order of the tenures. It is later than all that the cluster knew of, whatever its clock says.
 	Since token.Instant `cbor:"2,keyasint"`
 	// ClaimKey is the same for all tenures of an archive. It authenticates their claims, and opens nothing else.
-	ClaimKey seal.Key `cbor:"3,keyasint,omitzero"`
+	ClaimKey seal.Key `cbor:"3,keyasint"`
+}
+
+// claim is the part of an object that the claim key opens.
+type claim struct {
+	Cluster string        `cbor:"1,keyasint"`
+	Since   token.Instant `cbor:"2,keyasint"`
+	End     LogEnd        `cbor:"3,keyasint,omitzero"` // after a chain object
 }
 
 // ReplacedError reports the later tenure of another cluster.
@@ -32,102 +40,105 @@ func (e *ReplacedError) Error() string {
 // during the promotion, or has lost the objects since.
 var ErrUnclaimed = errors.New("the archive does not show the promotion of this cluster")
 
-// compareWith returns nil, a ReplacedError or ErrUnclaimed for the tenure that has written an object.
-func (t Tenure) compareWith(writer Tenure) error {
+// compareWith returns nil, a ReplacedError or ErrUnclaimed for the writer of an object.
+func (t Tenure) compareWith(cluster string, since token.Instant) error {
 	switch {
-	case writer.Cluster == t.Cluster:
+	case cluster == t.Cluster:
 		return nil
-	case writer.Since >= t.Since:
-		return &ReplacedError{writer.Cluster}
+	case since >= t.Since:
+		return &ReplacedError{cluster}
 	}
 	return ErrUnclaimed
 }
 
 // sealClaim returns the claim of t for the object with that name.
-func (t Tenure) sealClaim(name string) ([]byte, error) {
-	return encrypt(t.ClaimKey, name, Tenure{Cluster: t.Cluster, Since: t.Since})
+func (t Tenure) sealClaim(name string, end LogEnd) ([]byte, error) {
+	return encrypt(t.ClaimKey, name, claim{t.Cluster, t.Since, end})
 }
 
 // readClaim returns the claim in a file of claimFolder or in a chain object.
-func (t Tenure) readClaim(ctx context.Context, store Store, name string) (Tenure, error) {
+func (t Tenure) readClaim(ctx context.Context, store Store, name string) (c claim, err error) {
 	data, err := getObject(ctx, store, name)
 	if err != nil {
-		return Tenure{}, err
+		return c, err
 	}
-	var writer Tenure
-	claim, _, err := splitObject(data)
+	sealed, _, err := splitObject(data)
 	if err == nil {
-		writer, err = decrypt[Tenure](t.ClaimKey, name, claim)
+		c, err = decrypt[claim](t.ClaimKey, name, sealed)
 	}
-	return writer, damageOf(store, name, err)
+	return c, damageOf(store, name, err)
 }
 
-// CheckTenure compares t with the claims in a store. It returns a ReplacedError if any of them is later, and
-// otherwise ErrUnclaimed or a DamageError unless the chain ends with a claim of this cluster. It needs no seal
-// key, so that a cluster finds its successor also after a rotation there.
-func CheckTenure(ctx context.Context, store Store, t Tenure) error {
-	writer, endErr := t.lastWriter(ctx, store)
+// CheckTenure compares t with the claims in a store, and returns the end of the cluster's log in the archive. It
+// fails with a ReplacedError if any claim is later, with ErrUnclaimed if the last one in the chain is of another
+// cluster, and with a DamageError if the chain has none. It needs no seal key, so that a cluster finds its
+// successor also after a rotation there.
+func CheckTenure(ctx context.Context, store Store, t Tenure) (LogEnd, error) {
+	last, endErr := t.lastInChain(ctx, store)
 	if endErr != nil && !isDamage(endErr) && !errors.Is(endErr, ErrEmpty) {
-		return endErr
+		return LogEnd{}, endErr
 	}
-	claimant, err := t.laterClaim(ctx, store)
-	switch {
-	case err != nil:
-		return err
-	case claimant.Cluster != "":
-		return &ReplacedError{claimant.Cluster}
-	case writer.Cluster != "" && writer.Cluster != t.Cluster:
-		return t.compareWith(writer)
+	if err := CheckClaims(ctx, store, t); err != nil || endErr != nil {
+		return LogEnd{}, cmp.Or(err, endErr)
 	}
-	return endErr
+	return last.End, t.compareWith(last.Cluster, last.Since)
 }
 
-// maxDamagedEnd is the number of objects at the end of the chain in which CheckTenure looks for a claim.
-const maxDamagedEnd = 16
+// CheckClaims is the part of CheckTenure that needs only one listing.
+func CheckClaims(ctx context.Context, store Store, t Tenure) error {
+	later, err := t.laterClaim(ctx, store)
+	if later.Cluster != "" {
+		return &ReplacedError{later.Cluster}
+	}
+	return err
+}
 
-// lastWriter returns the last authentic claim of the chain, and the damage after it. An archive without
-// a chain counts as written by t.
-func (t Tenure) lastWriter(ctx context.Context, store Store) (writer Tenure, damage error) {
-	last, err := endOfChain(ctx, store, true)
-	if err != nil {
-		return Tenure{}, err
-	}
-	if last == 0 {
-		keyFiles, err := store.List(ctx, keyFolder)
-		if err == nil && len(keyFiles) == 0 {
-			err = fmt.Errorf("%w at %s", ErrEmpty, store.URL(""))
+// maxDamagedEnd is the number of objects at the end of the chain in which CheckTenure looks for a claim. All
+// objects of another archive count as damaged.
+const maxDamagedEnd = 256
+
+// lastInChain returns the last authentic claim of the chain. An archive without a chain counts as written by t.
+func (t Tenure) lastInChain(ctx context.Context, store Store) (claim, error) {
+	var damage error
+	tried := 0
+	for number, err := range chainNumbers(ctx, store, slices.Backward) {
+		if err != nil {
+			return claim{}, err
 		}
-		return t, err
-	}
-	for number := last; number > 0 && last-number < maxDamagedEnd; number-- {
-		switch writer, err := t.readClaim(ctx, store, chainName(number)); {
-		case err == nil:
-			return writer, damage
-		case !isDamage(err):
-			return Tenure{}, err
-		case damage == nil:
-			damage = err
+		c, err := t.readClaim(ctx, store, chainName(number))
+		if !isDamage(err) {
+			return c, err
+		}
+		if damage, tried = cmp.Or(damage, err), tried+1; tried == maxDamagedEnd {
+			break
 		}
 	}
-	return Tenure{}, damage
+	if damage != nil {
+		return claim{}, damage
+	}
+	keyFiles, err := store.List(ctx, keyFolder)
+	if err == nil && len(keyFiles) == 0 {
+		err = fmt.Errorf("%w at %s", ErrEmpty, store.URL(""))
+	}
+	return claim{Cluster: t.Cluster}, err
 }
 
 // laterClaim returns the latest claim of another cluster in claimFolder, or zero if none is later than t. A file
 // that is not authentic does not count, because anybody with access to the store could stop the primary with one.
-func (t Tenure) laterClaim(ctx context.Context, store Store) (Tenure, error) {
+func (t Tenure) laterClaim(ctx context.Context, store Store) (claim, error) {
 	times, err := listNumbers(ctx, store, claimFolder)
 	for _, since := range slices.Backward(times) {
 		if since <= uint64(t.Since) {
 			break
 		}
-		switch claimant, err := t.readClaim(ctx, store, claimName(token.Instant(since))); {
-		case err == nil && claimant.Cluster != t.Cluster:
-			return claimant, nil
+		switch c, err := t.readClaim(ctx, store, claimName(token.Instant(since))); {
+		case err == nil && c.Cluster != t.Cluster:
+			return c, nil
 		case err != nil && !isDamage(err):
-			return Tenure{}, err
+			return claim{}, err
 		}
 	}
-	return Tenure{}, err
+	return claim{}, err
 }
 
 // LastTenure returns the tenure that has written the last object. It is zero if the chain is empty.
@@ -139,24 +150,30 @@ func (a *Archive) LastTenure(ctx context.Context) (Tenure, error) {
 	return w.end.Tenure, nil
 }
 
-// Outrank returns t, later than the claims of all other clusters.
-func (a *Archive) Outrank(ctx context.Context, t Tenure) (Tenure, error) {
-	writer, err := t.lastWriter(ctx, a.store)
+// LatestRival returns the latest tenure of another cluster that the store shows. It is zero unless that is later
+// than t.
+func (a *Archive) LatestRival(ctx context.Context, t Tenure) (Tenure, error) {
+	last, err := t.lastInChain(ctx, a.store)
 	if err != nil && !isDamage(err) {
-		return t, err
+		return Tenure{}, err
 	}
-	claimant, err := t.laterClaim(ctx, a.store)
-	t.Since = max(t.Since, writer.Since+1, claimant.Since+1)
-	return t, err
+	later, err := t.laterClaim(ctx, a.store)
+	if last.Cluster != t.Cluster && last.Since > max(t.Since, later.Since) {
+		later = last
+	}
+	if later.Cluster == "" {
+		return Tenure{}, err
+	}
+	return Tenure{later.Cluster, later.Since, t.ClaimKey}, err
 }
 
-// Claim stores the claim of a tenure, unless it is there. Earlier writers stop when they next call CheckTenure.
+// Claim stores the claim of a tenure, unless it is there. Earlier writers stop when they next look for claims.
 // After an error they may stop nevertheless.
 func Claim(ctx context.Context, store Store, t Tenure) error {
 	name := claimName(t.Since)
-	claim, err := t.sealClaim(name)
+	sealed, err := t.sealClaim(name, LogEnd{})
 	if err == nil {
-		err = store.Create(ctx, name, joinObject(t.ClaimKey, claim, nil))
+		err = store.Create(ctx, name, joinObject(t.ClaimKey, sealed, nil))
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // writeAs begins a timeline of a successor.
@@ -26,7 +27,7 @@ func (h *history) remove(pattern string) {
 
 func (h *history) wantReplaced(t Tenure, successor string) {
 	h.Helper()
-	err := CheckTenure(h.Context(), h.store, t)
+	_, err := CheckTenure(h.Context(), h.store, t)
 	if replaced, ok := errors.AsType[*ReplacedError](err); !ok || replaced.Successor != successor {
 		h.Errorf("got %v, want %s to be replaced by %s", err, t.Cluster, successor)
 	}
@@ -74,7 +75,7 @@ func TestAPrimaryFindsItsSuccessorInWhateverTheStoreHasKept(t *testing.T) {
 		"an end that is damaged": func(h *history, last uint64) {
 			h.remove("claim/*")
 			h.check(os.Truncate(h.store.URL(chainName(last)), 20))
-			h.check(h.store.Create(h.Context(), chainName(last+2), []byte("junk")))
+			h.check(h.store.Create(h.Context(), chainName(last+5000), []byte("junk")))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -88,36 +89,38 @@ func TestAPrimaryFindsItsSuccessorInWhateverTheStoreHasKept(t *testing.T) {
 	}
 }
 
-func TestAStrangerCannotReplaceThePrimary(t *testing.T) {
+func TestAStrangerCannotStopThePrimary(t *testing.T) {
 	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
+	h.ship(1)
 	stranger := Tenure{"stranger", 1 << 62, newSealKey()}
-	h.check(Claim(ctx, h.store, stranger))
-	h.check(CheckTenure(ctx, h.store, h.tenure))
-	if got := must(h.archive.Outrank(ctx, h.tenure)).Since; got >= stranger.Since {
-		t.Errorf("the next tenure is %d, want one that ignores the stranger's", got)
-	}
 	forger := &Writer{archive: h.archive, cfg: WriterConfig{Tenure: stranger}, key: newSealKey(), end: h.writer.end}
-	h.check(forger.Append(ctx, nil, Mark{}))
-	if err := CheckTenure(ctx, h.store, h.tenure); !isDamage(err) {
-		t.Errorf("got %v, want damage", err)
+	h.check(errors.Join(Claim(ctx, h.store, stranger), forger.Append(ctx, nil, Mark{})))
+	if end, err := CheckTenure(ctx, h.store, h.tenure); err != nil || end != h.writer.End().LogEnd() {
+		t.Errorf("got %+v, %v, want the end of the primary's log", end, err)
+	}
+	if got := must(h.archive.LatestRival(ctx, h.tenure)); got != (Tenure{}) {
+		t.Errorf("got the rival %s, want none", got.Cluster)
+	}
+	if _, err := CheckTenure(ctx, h.store, Tenure{"elsewhere", 1, newSealKey()}); !isDamage(err) {
+		t.Errorf("the writer of another archive: got %v, want damage", err)
 	}
 }
 
 func TestALaterTenureOutlastsTheLossOfItsObjects(t *testing.T) {
 	h := startHistory(t, folderStore(t.TempDir()))
 	h.writeAs(h.succeed("b"))
-	h.succeed("c")
-	again := must(h.archive.Outrank(t.Context(), h.tenure))
-	if err := CheckTenure(t.Context(), h.store, again); !errors.Is(err, ErrUnclaimed) {
+	again := h.tenure
+	again.Since = h.succeed("c").Tenure.Since + 1
+	if _, err := CheckTenure(t.Context(), h.store, again); !errors.Is(err, ErrUnclaimed) {
 		t.Errorf("got %v, want ErrUnclaimed", err)
 	}
 }
 
-func TestASuccessorDoesNotShareItsKeyWithThoseThatItHasLockedOut(t *testing.T) {
+func TestASuccessorDoesNotShareItsKeyWithTheEndOfAStoreThatHasLostARotation(t *testing.T) {
 	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
 	s := Successor{Tenure: Tenure{"b", 2000, h.tenure.ClaimKey}, Openers: Openers{Key: newSealKey()}}
 	h.check(h.archive.TakeOver(ctx, s))
-	h.check(h.archive.ShareKey(ctx, s.Openers.Key, []seal.Key{h.openers.Key}))
+	h.check(h.archive.ShareKey(ctx, s.Openers.Key, []keyring.SealID{newSealKey().ID()}))
 	h.writeAs(s)
 	if _, err := h.open(Keys{Seal: []seal.Key{h.openers.Key}}).End(ctx); !errors.Is(err, ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)

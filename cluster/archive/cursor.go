@@ -231,6 +231,27 @@ func (c *Cursor) compareHash() error {
 	return nil
 }
 
+// SkipDamage moves a cursor that damage has stopped to the next usable base, with a new machine. It reports false
+// if there is none.
+func (c *Cursor) SkipDamage(ctx context.Context) (bool, error) {
+	bases, err := c.archive.listBases(ctx)
+	for _, b := range bases {
+		if b.number <= c.object.number {
+			continue
+		}
+		o, err := c.archive.readObject(ctx, b.number)
+		if err == nil && o.Base != b.String() {
+			continue
+		} else if err == nil {
+			err = c.load(ctx, o)
+		}
+		if !isDamage(err) {
+			return err == nil, err
+		}
+	}
+	return false, err
+}
+
 // NextSpan moves a cursor at the end of a span to the start of the next one, with a new machine. It
 // reports false if the cursor has not reached another span.
 func (c *Cursor) NextSpan(ctx context.Context) (bool, error) {

@@ -48,7 +48,8 @@
 //   - There is one chain for all timelines and clusters. A successor occupies the next number, which makes
 //     the end of the replaced primary's log definite.
 //   - Each chain object repeats the claim of its writer, under a key that no rotation changes. Each cluster
-//     replicates its own tenure, so the loss of objects makes no earlier writer the primary again.
+//     replicates its own tenure, so the loss of objects makes no earlier writer the primary again. The claim
+//     also has the end of the log, by which a node tells that its cluster has started from an earlier state.
 //   - No object is ever changed, so there is no index to corrupt. The end of the chain takes two listings.
 //   - Entries are not compressed. Sizes would otherwise tell whether a guessed name is in an object.
 package archive

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -13,15 +14,20 @@ import (
 func (a *Archive) FindFirst(
 	ctx context.Context, timeline uint32, within time.Duration, match func(Entry) bool,
 ) (found fsm.ArchiveMoment, ok bool, err error) {
+	var reader readAhead
+	var damage error
 	spans, err := a.spans(ctx)
 	for _, s := range slices.Backward(spans) {
 		if timeline != 0 && timeline != s.To.Timeline {
 			continue
 		}
-		reader := readAhead{backwards: true}
+		reader, damage = readAhead{backwards: true}, cmp.Or(s.damage, damage)
 		for number := s.last; number >= s.first; number-- {
 			o, err := reader.object(ctx, a, number)
-			if err != nil {
+			if isDamage(err) && !ok {
+				damage = err
+				continue
+			} else if err != nil {
 				return found, false, err
 			}
 			if ok && o.Position.To.At.Add(within) < found.At {
@@ -34,9 +40,7 @@ func (a *Archive) FindFirst(
 		}
 		if ok {
 			return found, true, nil
-		} else if s.damage != nil { // the entry may be in the damaged part
-			return found, false, s.damage
 		}
 	}
-	return found, false, err
+	return found, false, cmp.Or(err, damage) // the entry may be in the damaged part
 }

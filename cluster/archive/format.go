@@ -74,6 +74,21 @@ type Position struct {
 	Abandoned string `cbor:"11,keyasint,omitempty"`
 }
 
+// LogEnd identifies the last entry of a log. The zero LogEnd precedes all logs.
+type LogEnd struct {
+	StoreEpoch uint64 `cbor:"1,keyasint,omitempty"`
+	Index      uint64 `cbor:"2,keyasint,omitempty"`
+	Mark       Mark   `cbor:"3,keyasint,omitzero"`
+}
+
+// LogEnd returns the end of the log that the span's cluster must continue. It is zero after a claim.
+func (p Position) LogEnd() LogEnd {
+	if p.Claimant != "" {
+		return LogEnd{}
+	}
+	return LogEnd{p.StoreEpoch, p.To.Index, p.Mark}
+}
+
 // object is an object of the chain.
 type object struct {
 	Previous [sha256.Size]byte `cbor:"1,keyasint"`
@@ -170,7 +185,7 @@ func splitObject(data []byte) (claim, body []byte, err error) {
 // encode returns the stored form of o. The key of the body depends on the claim, so an altered claim is damage.
 func (o *object) encode() ([]byte, error) {
 	name := chainName(o.number)
-	claim, err := o.Tenure.sealClaim(name)
+	claim, err := o.Tenure.sealClaim(name, o.Position.LogEnd())
 	if err != nil {
 		return nil, err
 	}

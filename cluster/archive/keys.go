@@ -159,13 +159,10 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	return nil
 }
 
-// withOnly returns a reader that has the given keys, and those to which the key files lead from them. It shares
-// the store of a.
-func (a *Archive) withOnly(ctx context.Context, keys ...seal.Key) (*Archive, error) {
-	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{}}
-	for _, key := range keys {
-		reader.learn(key)
-	}
+// withOnly returns a reader that has one key, and those to which the key files lead from it. It shares the
+// store of a.
+func (a *Archive) withOnly(ctx context.Context, key seal.Key) (*Archive, error) {
+	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{key.ID(): key}}
 	_, err := reader.loadKeys(ctx)
 	return reader, err
 }
@@ -229,7 +226,7 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 		return key, err
 	}
 	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, so the known keys are too old, "+
-		"or the store has lost a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
+		"the object is altered, or the store has lost a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
 }
 
 func lockedError(detail string, problems []string) error {

@@ -6,18 +6,23 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
 // Scrubber verifies the objects that a replay to the end needs: the newest base, and the chain from there.
-// It reads each object once, and again when the listing shows a change. It is safe for concurrent use.
+// It reads each object once, and again when the listing shows a change, or after maxScrubAge. It is safe for concurrent use.
 type Scrubber struct {
 	turn  task.Semaphore // guards the other fields
+	since time.Time
 	base  Listed
 	chain map[uint64]scrubbed
 }
+
+// maxScrubAge bounds the time for which a disk can have changed an object unnoticed.
+const maxScrubAge = 24 * time.Hour
 
 // scrubbed is what a Scrubber remembers of an authentic chain object.
 type scrubbed struct {
@@ -26,9 +31,7 @@ type scrubbed struct {
 }
 
 // NewScrubber returns a Scrubber that has read nothing yet.
-func NewScrubber() *Scrubber {
-	return &Scrubber{turn: make(task.Semaphore, 1), chain: map[uint64]scrubbed{}}
-}
+func NewScrubber() *Scrubber { return &Scrubber{turn: make(task.Semaphore, 1)} }
 
 // Scrub returns a DamageError unless one seal key alone restores the archive up to one object.
 // It may run while its Writer goes on.
@@ -46,6 +49,9 @@ func (w *Writer) Scrub(s *Scrubber) Scrub {
 			defer s.turn.Release()
 		case <-ctx.Done():
 			return errors.New("the leader is still reading the objects since the last base snapshot")
+		}
+		if time.Since(s.since) > maxScrubAge {
+			s.since, s.base, s.chain = time.Now(), Listed{}, map[uint64]scrubbed{}
 		}
 		return s.scrub(ctx, a, key, end)
 	}

@@ -209,7 +209,7 @@ func (s folderStore) ListVersions(ctx context.Context, folder string) (files []L
 	names, err := s.List(ctx, folder)
 	for _, name := range names {
 		if info, err := os.Stat(s.URL(folder + "/" + name)); err == nil {
-			files = append(files, Listed{name, fmt.Sprint(info.Size(), info.ModTime().UnixNano())})
+			files = append(files, Listed{name, fileVersion(info)})
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

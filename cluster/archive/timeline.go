@@ -55,7 +55,7 @@ func (a *Archive) spans(ctx context.Context) (all []span, err error) {
 		return nil, err
 	}
 	if number == 0 {
-		return nil, fmt.Errorf("%w: %s has no base snapshot yet", ErrNoMoment, a.URL())
+		return nil, fmt.Errorf("%w: %s has no object yet, or has lost all", ErrNoMoment, a.store.URL(chainFolder))
 	}
 	for number >= first {
 		o, damage, err := a.lastReadable(ctx, first, number)

@@ -64,7 +64,7 @@ func (w *Writer) checkEnd() error {
 	if last.Cluster != own.Cluster && last.ClaimKey != own.ClaimKey {
 		return fmt.Errorf("%w at %s: its last writer is cluster %s", ErrForeign, w.archive.URL(), last.Cluster)
 	}
-	return own.compareWith(last)
+	return own.compareWith(last.Cluster, last.Since)
 }
 
 // End returns the position after the last object. It is zero if the chain is empty.

@@ -45,7 +45,7 @@ func (t *term) abandon(ctx context.Context) error {
 	}
 	defer a.Close()
 	var w *archive.Writer
-	if err = archive.CheckTenure(ctx, a.Store(), tenure); !isReplaced(err) {
+	if _, err = archive.CheckTenure(ctx, a.Store(), tenure); !isReplaced(err) {
 		w, err = t.svc.newWriter(ctx, a, t.config, tenure)
 	}
 	if isReplaced(err) || errors.Is(err, archive.ErrForeign) {

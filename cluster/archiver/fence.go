@@ -39,6 +39,7 @@ type look struct {
 	began     time.Time
 	err       error
 	successor string // the cluster that has replaced this one, or ""
+	forked    bool   // the archive has writes of this cluster that the local log lacks
 	config    configVersion
 	// cleared is the start of the last look that found no successor.
 	cleared  time.Time
@@ -83,6 +84,9 @@ func (s *Service) CheckServing(ctx context.Context) error {
 	case l.successor != "" && l.config == versionOf(c):
 		c.Role, c.Successor = fsm.RoleReplaced, l.successor
 		return roleError(c)
+	case l.forked && l.config == versionOf(c):
+		return fsm.Errorf(fsm.Unavailable, "this node serves nothing, because the archive has writes that its "+
+			"cluster has lost: see `grove operator archive status`")
 	case !c.HasStandby || l.clears(c, resumed):
 		return nil
 	}
@@ -136,10 +140,11 @@ func (s *Service) WatchClaims(ctx context.Context) {
 		c, l := s.config(), s.fence.last.Load()
 		age, resumed := s.cfg.Freshness()
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
-			(!l.covers(c, resumed) || l.successor != "" || c.HasStandby && l.cleared.Before(resumed) ||
+			(!l.covers(c, resumed) || l.successor != "" || l.forked ||
+				c.HasStandby && l.cleared.Before(resumed) ||
 				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop) ||
 				s.fence.uploads.Load() > 0) {
-			s.look(ctx, c, l)
+			s.look(ctx, c, l, resumed)
 		}
 		select {
 		case <-s.fence.wanted:
@@ -149,15 +154,18 @@ func (s *Service) WatchClaims(ctx context.Context) {
 	}
 }
 
-func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look) {
+func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look, resumed time.Time) {
 	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
 	conn := &s.fence.conn
+	var end archive.LogEnd
 	tenure, err := s.tenure(c)
 	if err = cmp.Or(err, conn.open(s, c)); err == nil {
-		err = archive.CheckTenure(ctx, conn.store, tenure)
+		end, err = archive.CheckTenure(ctx, conn.store, tenure)
 	}
 	if errors.Is(err, archive.ErrUnclaimed) {
 		err = nil // the shipper claims it
+	} else if err == nil && previous.cleared.Before(resumed) { // a copy of a cluster does not stop the one that runs
+		err = s.checkLog(ctx, end)
 	}
 	if err != nil || c.StopAfter == 0 {
 		conn.close()
@@ -166,13 +174,15 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look)
 	switch l.err = err; {
 	case isReplaced:
 		l.successor, l.cleared = replaced.Successor, time.Time{}
+	case errors.Is(err, errForked):
+		l.forked = true
 	case err == nil:
 		l.cleared = l.began
 	case previous.config == l.config:
-		l.successor = previous.successor
+		l.successor, l.forked = previous.successor, previous.forked
 	}
 	if err != nil && !isReplaced && previous.err == nil && ctx.Err() == nil {
-		s.cfg.Logger.Error("failed to read in the archive whether this cluster was replaced", "error", err)
+		s.cfg.Logger.Error("failed to confirm in the archive that this cluster may serve", "error", err)
 	}
 	s.fence.last.Store(l)
 	close(previous.outdated)
@@ -181,6 +191,18 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look)
 			s.cfg.Logger.Warn("failed to record that this cluster was replaced, will retry", "error", err)
 		}
 	}
+}
+
+// checkLog returns errForked if the cluster has started from an earlier state than it has archived. Its revoked
+// tokens would work again.
+func (s *Service) checkLog(ctx context.Context, archived archive.LogEnd) error {
+	if !s.lacksWritesUpTo(archived) {
+		return nil
+	}
+	if err := s.cfg.Node.Barrier(ctx); err != nil || !s.lacksWritesUpTo(archived) { // this replica may only lag
+		return err
+	}
+	return errForked
 }
 
 // WhileServing runs f whenever this node may serve, until ctx ends. f must return when its context does.

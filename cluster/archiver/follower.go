@@ -31,11 +31,11 @@ type follower struct {
 
 	checkedEnd, reloaded time.Time
 
-	// keyRetired is the result of checkOwnKey at the time checkedKeyAt, for the seal keys of this cluster and
+	// keyRefusal is the result of checkOwnKeys at the time checkedKeysAt, for the seal keys of this cluster and
 	// the primary.
-	keyRetired   bool
-	checkedKeys  [2]keyring.SealID
-	checkedKeyAt time.Time
+	keyRefusal    error
+	checkedKeys   [2]keyring.SealID
+	checkedKeysAt time.Time
 
 	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
 	// the search for them.
@@ -56,8 +56,8 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Complete, st.Expected = f.isComplete(0), primary.HasStandby
-	if f.keyRetired {
-		st.Error = "this standby cannot be promoted: " + archive.ErrRetiredKey.Error()
+	if f.keyRefusal != nil {
+		st.Error = "this standby cannot be promoted: " + f.keyRefusal.Error()
 	}
 	return st
 }
@@ -70,11 +70,16 @@ func (f *follower) isComplete(ownClaims int) bool {
 // isBehindOwnState reports whether the archive ends before the last write of this cluster as the primary. Either
 // its successor has archived nothing, or the store has lost objects.
 func (f *follower) isBehindOwnState(c fsm.ArchiveConfig) bool {
-	if since := f.cursor.Tenure().Since; since != c.Tenure.Since {
-		return since < c.Tenure.Since
+	followed := f.cursor.Tenure()
+	if followed.Since > c.Tenure.Since {
+		return false
+	} else if own, err := f.svc.tenure(c); err != nil || own.ClaimKey != followed.ClaimKey {
+		return false // the cluster has written another archive
+	} else if followed.Since < own.Since {
+		return true
 	}
 	return f.cursor.Machine().Maintenance().Archive().Role != fsm.RoleDemoting &&
-		!f.svc.lacksWritesUpTo(f.cursor.Position())
+		!f.svc.lacksWritesUpTo(f.cursor.Position().LogEnd())
 }
 
 // step replays all that has arrived.
@@ -85,23 +90,22 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval); err != nil {
 		return err
 	}
-	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKey(ctx))
+	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKeys(ctx, c))
 }
 
-// checkOwnKey finds out whether a promotion would refuse the seal key of this cluster, so that an operator
-// learns of that before the primary is lost.
-func (f *follower) checkOwnKey(ctx context.Context) error {
-	s, err := f.successor(archive.Tenure{})
-	keys := [2]keyring.SealID{s.Openers.Key.ID(), f.cursor.Machine().Keyring().Last().Seal}
-	if err != nil || keys == f.checkedKeys && f.checkedKeyAt.After(f.checkedEnd) {
-		return err
-	}
-	err = f.archive.CheckSuccessorKey(ctx, s)
-	if retired := errors.Is(err, archive.ErrRetiredKey); retired || err == nil {
-		f.keyRetired, f.checkedKeys, f.checkedKeyAt = retired, keys, time.Now()
+// checkOwnKeys finds out whether a promotion would refuse the keys of this cluster, so that an operator learns of
+// that before the primary is lost.
+func (f *follower) checkOwnKeys(ctx context.Context, c fsm.ArchiveConfig) error {
+	keys := [2]keyring.SealID{f.svc.openingKeys().Seal, f.cursor.Machine().OpeningKeys().Seal}
+	if keys == f.checkedKeys && f.checkedKeysAt.After(f.checkedEnd) {
 		return nil
 	}
-	return err
+	_, err := f.successorKeys(ctx, c)
+	if err != nil && !errors.Is(err, archive.ErrRetiredKey) {
+		return err
+	}
+	f.keyRefusal, f.checkedKeys, f.checkedKeysAt = err, keys, time.Now()
+	return nil
 }
 
 // checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.
@@ -126,7 +130,7 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.archive, f.config, f.reloaded = a, versionOf(c), (time.Time{}); f.cursor != nil {
 		f.cursor.MoveTo(a)
 	}
-	f.checkedKeyAt = time.Time{}
+	f.checkedKeysAt = time.Time{}
 	return nil
 }
 
@@ -188,7 +192,8 @@ func (f *follower) isAhead(m fsm.ArchiveMoment) bool {
 		return m.Timeline != 0
 	}
 	at := f.cursor.Moment()
-	return cmp.Or(cmp.Compare(m.Timeline, at.Timeline), cmp.Compare(m.Index, at.Index)) > 0
+	// The timelines start again if the store has lost the whole chain.
+	return m.At > at.At || cmp.Or(cmp.Compare(m.Timeline, at.Timeline), cmp.Compare(m.Index, at.Index)) > 0
 }
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a

@@ -18,7 +18,7 @@ const (
 	forcedReadTimeout = 10 * time.Second
 	// claimWait is the time in which a running primary finds a claim and stops, with a step to spare for the
 	// requests to its store and the change of its role.
-	claimWait = idleCheckInterval + stepInterval
+	claimWait = claimCheckInterval + stepInterval
 )
 
 // Promote makes this standby, which the node leads, the primary. With force, it settles for the state that
@@ -49,6 +49,7 @@ type promotion struct {
 	*follower
 	config fsm.ArchiveConfig
 	force  bool
+	rival  archive.Tenure // the latest one of another cluster, unless the follower had reached it
 	report fsm.Promotion
 }
 
@@ -57,7 +58,7 @@ const (
 	incomplete = "the end of the archive is left out"
 	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
 	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
-	unarchived = "the primary may serve for another 30 seconds, and the writes of this cluster are NOT ARCHIVED " +
+	unarchived = "an idle primary may serve reads for another 30 seconds, and the writes of this cluster are NOT ARCHIVED " +
 		"while its status has an error"
 )
 
@@ -65,7 +66,7 @@ func (p *promotion) run(ctx context.Context) error {
 	if err := p.checkBeforeClaim(ctx); err != nil {
 		return err
 	}
-	tenure, claimed, closed, err := p.stopPrimary(ctx)
+	tenure, claimed, err := p.stopPrimary(ctx)
 	if err != nil {
 		return rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim, the primary stops nevertheless", err))
 	}
@@ -73,25 +74,27 @@ func (p *promotion) run(ctx context.Context) error {
 	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
+	if p.rival.Since > p.cursor.Tenure().Since {
+		p.warn("its writes are left out", fmt.Errorf("cluster %s was promoted at %s, and has archived nothing that "+
+			"this one can read", p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
+	}
+	complete := len(p.report.Warnings) == 0 && p.isComplete(1)
 	if err := p.checkAbandoned(); err != nil {
+		complete = false
 		p.warn(abandoned, err)
-	} else if closed && !p.isComplete(1) {
+	} else if claimed && !complete {
 		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
 		task.Sleep(ctx, time.Until(primaryStops))
 	}
-	resumes, st, r := p.isBehindOwnState(p.config), p.status(), &p.report
-	if resumes {
-		r.Warnings = append(r.Warnings, "this cluster keeps its own state, which is newer than all that it could "+
-			"read in the archive")
-	}
-	r.Primary, r.Last, r.Verified = st.Primary, st.Last, st.Verified
-	if r.Complete = len(r.Warnings) == 0 && p.isComplete(1); !r.Complete {
+	st, r := p.status(), &p.report
+	r.Primary, r.Last, r.Verified, r.Resumed = st.Primary, st.Last, st.Verified, p.isBehindOwnState(p.config)
+	if r.Complete = complete && !r.Resumed; !r.Complete {
 		r.Missing = max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	}
-	setup, err := p.svc.setupOf(tenure, p.cursor.Machine().Keyring().Last().Seal)
-	if err != nil {
+	setup, err := p.svc.setupOf(tenure)
+	if setup.Predecessor = p.predecessorKeys(p.config); err != nil {
 		return err
-	} else if resumes {
+	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
 	}
 	return p.install(ctx, setup, claimed)
@@ -141,54 +144,45 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 		return err
 	}
 	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
-		s, err := p.successor(archive.Tenure{})
-		if err != nil {
-			return err
-		}
-		return p.archive.CheckSuccessorKey(ctx, s)
+		_, err := p.successorKeys(ctx, p.config)
+		return err
 	})
 	return err
 }
 
 // stopPrimary claims the archive, and closes the span of the primary. The shipper repeats what force has skipped.
-func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed, closed bool, err error) {
+func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed bool, err error) {
 	t = p.cursor.Tenure()
 	t.Cluster = p.svc.clusterID()
+	followed := t
 	t.Since = max(token.InstantOf(p.svc.cfg.Now()), t.Since+1, p.config.Tenure.Since+1)
 	claimed, err = p.attempt(ctx, unclaimed, func(ctx context.Context) (err error) {
 		// The keys and the credentials may be newer than the last step.
 		if err = p.connect(ctx, p.config); err == nil {
-			t, err = p.archive.Outrank(ctx, t)
+			p.rival, err = p.archive.LatestRival(ctx, followed)
 		}
 		if err != nil {
 			return err
 		}
+		t.Since = max(t.Since, p.rival.Since+1)
 		return archive.Claim(ctx, p.archive.Store(), t)
 	})
 	if claimed {
-		closed, err = p.attempt(ctx, unarchived, func(ctx context.Context) error { return p.takeOver(ctx, t) })
+		_, err = p.attempt(ctx, unarchived, func(ctx context.Context) error { return p.takeOver(ctx, t) })
 	}
-	return t, claimed, closed, err
+	return t, claimed, err
 }
 
-// takeOver also gives the primary the key with which it can follow this cluster.
-func (f *follower) takeOver(ctx context.Context, t archive.Tenure) error {
-	s, err := f.successor(t)
+// takeOver also gives the primary the key with which it can follow this cluster, unless its own is locked out.
+func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
+	o, err := p.successorKeys(ctx, p.config)
 	if err == nil {
-		err = f.archive.TakeOver(ctx, s)
+		err = p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o})
 	}
 	if err != nil {
 		return err
 	}
-	return f.archive.ShareKey(ctx, s.Openers.Key, f.svc.cfg.SealKeys().Others)
-}
-
-// successor describes this cluster as the successor of the followed one.
-func (f *follower) successor(t archive.Tenure) (archive.Successor, error) {
-	o, err := f.svc.cfg.Openers()
-	m, id := f.cursor.Machine(), o.Key.ID()
-	used := m.Maintenance().IsFormerSealKey(id) || m.Keyring().Last().Seal == id
-	return archive.Successor{Tenure: t, Openers: o, KeyWasUsed: used}, err
+	return p.archive.ShareKey(ctx, o.Key, p.predecessorKeys(p.config).Linked)
 }
 
 // install uses the cursor up, also if it fails.
@@ -215,6 +209,7 @@ func (p *promotion) resume(ctx context.Context, setup fsm.ArchiveSetup, claimed 
 	}
 	own, err := p.svc.cfg.Replica.Freeze()
 	if err == nil {
+		p.report.Last.Index, p.report.Last.At = r.Index, p.config.RoleSince
 		p.report.Restore = fsm.RestoreReport{Applied: r.Index, Tokens: own.TokenCount(token.InstantOf(p.svc.cfg.Now()))}
 	}
 	return err

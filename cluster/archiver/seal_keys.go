@@ -12,7 +12,7 @@ import (
 // setKeys runs after the end of the entries is chosen, so that its keys are not older than any of them.
 // Several rotations may have passed since the last object, and the moments between them need their keys.
 func (sh *shipper) setKeys(ctx context.Context) error {
-	o, err := sh.svc.cfg.Openers()
+	o, err := sh.svc.writingKeys()
 	if err == nil {
 		err = sh.writer.SetKeys(ctx, o)
 	}

@@ -34,6 +34,9 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (t archive.Tenure, err error) {
 	c := s.config()
 	configured := c.Enabled() && c.Location.SamePlace(access.Location)
+	if _, err := s.writingKeys(); err != nil {
+		return t, err
+	}
 	if configured {
 		t, err = s.tenure(c)
 	} else {
@@ -56,14 +59,12 @@ func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	if err := a.CheckWrites(ctx); err != nil {
 		return t, err
 	}
-	if !configured {
-		if last, err := a.LastTenure(ctx); err != nil {
-			return t, err
-		} else if last.Cluster == t.Cluster { // the cluster returns to an archive that it has left
-			t = last
-		}
+	if configured {
+		err = s.confirmTenure(ctx, a.Store(), t, func() (*archive.Archive, error) { return s.Open(ctx, access) })
+	} else {
+		t, err = returningTenure(ctx, a, t)
 	}
-	if err := s.confirmTenure(ctx, a.Store(), t, func() (*archive.Archive, error) { return s.Open(ctx, access) }); err != nil {
+	if err != nil {
 		return t, err
 	}
 	if _, err = s.newWriter(ctx, a, c, t); !errors.Is(err, errForked) {
@@ -74,8 +75,19 @@ func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	return t, s.takeOver(ctx, a, t)
 }
 
+// returningTenure adapts a first tenure to an archive that the cluster has left, unless it has got a successor there.
+// The tenure stays a new one, because the store may have lost later ones than it shows.
+func returningTenure(ctx context.Context, a *archive.Archive, first archive.Tenure) (archive.Tenure, error) {
+	last, err := a.LastTenure(ctx)
+	if err != nil || last.Cluster != first.Cluster {
+		return first, err
+	}
+	first.Since, first.ClaimKey = max(first.Since, last.Since+1), last.ClaimKey
+	return first, archive.CheckClaims(ctx, a.Store(), last)
+}
+
 func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
-	o, err := s.cfg.Openers()
+	o, err := s.writingKeys()
 	if err != nil {
 		return err
 	}

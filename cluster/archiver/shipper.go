@@ -24,9 +24,9 @@ const (
 	// reconnectInterval is how long a writer trusts what it knows of the store. The store may lose objects,
 	// and after much longer a successor could have pruned the object that occupies the next number.
 	reconnectInterval = 30 * time.Second
-	// idleCheckInterval is how often a leader with nothing to ship looks for a claim. These requests are most of
-	// the archive's share in the CPU time of an idle cluster.
-	idleCheckInterval = 2 * stepInterval
+	// claimCheckInterval is how often a leader looks for a claim. These requests are most of the archive's share
+	// in the CPU time of an idle cluster.
+	claimCheckInterval = 2 * stepInterval
 )
 
 // shipper copies the applied part of the log to the archive.
@@ -38,9 +38,10 @@ type shipper struct {
 	conn      connection
 	archive   *archive.Archive // of the writer
 	writer    *archive.Writer  // nil after an error
+	tenure    archive.Tenure
 	connected time.Time
-	// idleChecked is the start of the idleCheckInterval in which the last check ran.
-	idleChecked time.Time
+	// claimChecked is the start of the claimCheckInterval in which the last check ran.
+	claimChecked time.Time
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
@@ -134,14 +135,14 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 		return err
 	}
 	sh.writer, err = s.newWriter(ctx, sh.archive, c, tenure)
-	sh.connected = time.Now()
+	sh.tenure, sh.connected = tenure, time.Now()
 	return err
 }
 
 // repair writes the files of the present keys again if the store has lost them. The last objects need no repair,
 // because the new writer ships their entries again. A scrub finds all other damage.
 func (sh *shipper) repair(ctx context.Context) error {
-	o, err := sh.svc.cfg.Openers()
+	o, err := sh.svc.writingKeys()
 	if err == nil {
 		err = sh.setKeys(ctx)
 	}
@@ -165,18 +166,18 @@ func (s *Service) newWriter(
 	if err != nil {
 		return nil, err
 	}
-	if end := w.End(); end.Cluster == t.Cluster && end.Claimant == "" && s.lacksWritesUpTo(end) {
+	if end := w.End(); end.Cluster == t.Cluster && s.lacksWritesUpTo(end.LogEnd()) {
 		return nil, fmt.Errorf("%w; the archive ends at %v", errForked, end.To)
 	}
 	return w, nil
 }
 
-// lacksWritesUpTo reports whether the local log is neither the one that this cluster has archived up to a
-// position, nor that of a later restore.
-func (s *Service) lacksWritesUpTo(p archive.Position) bool {
-	at, mark := s.logPosition(), s.markOf(p.To.Index)
+// lacksWritesUpTo reports whether the local log is neither the one that this cluster has archived up to p,
+// nor that of a later restore.
+func (s *Service) lacksWritesUpTo(p archive.LogEnd) bool {
+	at, mark := s.logPosition(), s.markOf(p.Index)
 	differs := mark != p.Mark && mark != archive.Mark{} && p.Mark != archive.Mark{}
-	return p.StoreEpoch > at.storeEpoch || p.StoreEpoch == at.storeEpoch && (p.To.Index > at.index || differs)
+	return p.StoreEpoch > at.storeEpoch || p.StoreEpoch == at.storeEpoch && (p.Index > at.index || differs)
 }
 
 // logPosition is the end of the applied log.
@@ -217,8 +218,9 @@ func markOf(l *raft.Log) archive.Mark {
 
 func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 	to, w := sh.svc.logPosition(), sh.writer
-	if w.Continues(to.storeEpoch) && w.End().To.Index == to.index {
-		return sh.checkIdle(ctx)
+	idle := w.Continues(to.storeEpoch) && w.End().To.Index == to.index
+	if idle {
+		return sh.lookForClaim(ctx, idle)
 	}
 	var base *fsm.Frozen
 	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(sh.wantsBase(c, to.at)) {
@@ -243,7 +245,7 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	return nil
+	return sh.lookForClaim(ctx, idle)
 }
 
 // wantsBase reports whether the interval of the bases is over, or a drill has failed since the last one. The
@@ -253,13 +255,16 @@ func (sh *shipper) wantsBase(c fsm.ArchiveConfig, now token.Instant) bool {
 	return now.Sub(last) >= c.BaseInterval || drill.Error != "" && drill.End > last && drill.End != sh.failedDrill
 }
 
-// checkIdle finds the claim that a write would have run into.
-func (sh *shipper) checkIdle(ctx context.Context) error {
-	interval := time.Now().Truncate(idleCheckInterval)
-	if interval.Equal(sh.idleChecked) {
+// lookForClaim sends one request. A leader that is idle finds the object that a write would have run into. A busy one
+// finds the claim of a successor that lacks the keys to write that object.
+func (sh *shipper) lookForClaim(ctx context.Context, idle bool) error {
+	interval := time.Now().Truncate(claimCheckInterval)
+	if interval.Equal(sh.claimChecked) {
 		return nil
 	}
-	sh.idleChecked = interval
+	if sh.claimChecked = interval; !idle {
+		return archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
+	}
 	overtaken, err := sh.writer.Overtaken(ctx)
 	if overtaken {
 		return fmt.Errorf("another node has written to the archive: %w", fs.ErrExist)

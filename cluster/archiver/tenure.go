@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -28,13 +27,14 @@ func (s *Service) firstTenure() (archive.Tenure, error) {
 	return archive.Tenure{Cluster: s.clusterID(), Since: token.InstantOf(s.cfg.Now()), ClaimKey: key}, err
 }
 
-// setupOf returns the replicated form of a tenure. former are seal keys besides those that this node holds.
-func (s *Service) setupOf(t archive.Tenure, former ...keyring.SealID) (fsm.ArchiveSetup, error) {
+// setupOf returns the replicated form of a tenure.
+func (s *Service) setupOf(t archive.Tenure) (setup fsm.ArchiveSetup, err error) {
 	for _, key := range s.cfg.SealKeys().Others {
-		former = append(former, key.ID())
+		setup.HeldKeys = append(setup.HeldKeys, key.ID())
 	}
-	sealed, err := s.cfg.Keyring.Seal(t.ClaimKey[:], []byte(fsm.ArchiveClaimKeyContext))
-	return fsm.ArchiveSetup{Tenure: fsm.ArchiveTenure{Since: t.Since, ClaimKey: sealed}, FormerSealKeys: former}, err
+	setup.Tenure.Since = t.Since
+	setup.Tenure.ClaimKey, err = s.cfg.Keyring.Seal(t.ClaimKey[:], []byte(fsm.ArchiveClaimKeyContext))
+	return setup, err
 }
 
 // confirmTenure fails with a ReplacedError if the store shows a successor. If the store does not show the
@@ -42,10 +42,13 @@ func (s *Service) setupOf(t archive.Tenure, former ...keyring.SealID) (fsm.Archi
 func (s *Service) confirmTenure(
 	ctx context.Context, store archive.Store, t archive.Tenure, open func() (*archive.Archive, error),
 ) error {
-	err := archive.CheckTenure(ctx, store, t)
+	_, err := archive.CheckTenure(ctx, store, t)
 	if isDamage(err) || errors.Is(err, archive.ErrEmpty) {
 		return nil // a writer has the seal keys, and can tell more
 	} else if !errors.Is(err, archive.ErrUnclaimed) {
+		return err
+	}
+	if s.config().Tenure.Since != t.Since { // an operator has disabled the archive while the store was down
 		return err
 	}
 	if err := archive.Claim(ctx, store, t); err != nil {
@@ -73,15 +76,17 @@ func isDamage(err error) bool {
 	return damaged
 }
 
-// takeOver ends the span of another cluster, or of a copy of this one. Unlike a promotion, it gives them no key:
-// a rotation may have locked theirs out since.
-func (s *Service) takeOver(ctx context.Context, a *archive.Archive, t archive.Tenure) (err error) {
-	successor := archive.Successor{Tenure: t}
-	if successor.Openers, err = s.cfg.Openers(); err != nil {
+// takeOver ends the span of another cluster, or of a copy of this one.
+func (s *Service) takeOver(ctx context.Context, a *archive.Archive, t archive.Tenure) error {
+	o, err := s.writingKeys()
+	if err != nil {
 		return err
 	}
-	s.cfg.Replica.View(func(m *fsm.Machine) {
-		successor.KeyWasUsed = m.Maintenance().IsFormerSealKey(successor.Openers.Key.ID())
-	})
-	return a.TakeOver(ctx, successor)
+	if err := a.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o}); err != nil {
+		return err
+	}
+	if own := s.openingKeys(); own.Seal == o.Key.ID() {
+		return a.ShareKey(ctx, o.Key, own.Linked)
+	}
+	return nil
 }

@@ -266,6 +266,8 @@ func checkRestorable(m, now *fsm.Machine, how Installation) error {
 	switch why := fsm.OriginMismatch(m, now); {
 	case !m.Initialized():
 		return rpc.RefusedError("the snapshot is not restored: " + why)
+	case now.Maintenance().Archive().Role != fsm.RolePrimary && !how.Promotion:
+		return rpc.RefusedError("the snapshot is not restored: this cluster is a standby, so restore it on the primary")
 	case why != "" && !how.Force:
 		return rpc.RefusedError("the snapshot is not restored: " + why +
 			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")

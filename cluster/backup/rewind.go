@@ -25,6 +25,7 @@ type replay struct {
 	// another cluster.
 	history *fsm.Machine
 	ended   bool
+	damaged bool  // damage follows the history, and no later state has been reached
 	flushed error // of the attempt to complete the archive
 }
 
@@ -129,11 +130,15 @@ func (r *replay) findRequest(ctx context.Context) (archive.Target, error) {
 // catchUp applies the rest of the archive, through all later timelines.
 func (r *replay) catchUp(ctx context.Context) error {
 	for r.rewind != nil && !r.ended {
-		if err := r.cursor.Advance(ctx, archive.Target{}, archive.Hooks{}); err != nil {
-			return err
-		}
+		more, err := false, r.cursor.Advance(ctx, archive.Target{}, archive.Hooks{})
 		end := r.cursor.Moment()
-		if more, err := r.cursor.NextSpan(ctx); !more {
+		if err == nil {
+			more, err = r.cursor.NextSpan(ctx)
+		}
+		if _, damaged := errors.AsType[*archive.DamageError](err); damaged && !r.cursor.Failed() {
+			more, err = r.skipDamage(ctx, err)
+		}
+		if !more {
 			return err
 		}
 		if err := r.continueWith(r.cursor.Machine(), end); err != nil {
@@ -143,12 +148,26 @@ func (r *replay) catchUp(ctx context.Context) error {
 	return nil
 }
 
+// skipDamage treats the entries from a damaged object to the next base as a gap. It reports whether there is one.
+func (r *replay) skipDamage(ctx context.Context, damage error) (bool, error) {
+	if !r.ask.AllowGaps {
+		return false, fsm.Errorf(fsm.Invalid, "%v. A revocation or a changed password after that moment could be "+
+			"undone unnoticed. Nothing was changed: accept that with allow_gaps", damage)
+	}
+	r.damaged = true
+	return r.cursor.SkipDamage(ctx)
+}
+
 // continueWith passes the next state to the rewind. end is the last moment before it.
 func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
 	gap, ok := r.rewind.Continue(m)
 	if r.ended = !ok; ok {
 		r.history = m
 	}
+	if r.damaged && !gap {
+		r.rewind.NoteGap(!ok)
+	}
+	r.damaged = false
 	if !gap || r.ask.AllowGaps {
 		return nil
 	}
@@ -173,8 +192,14 @@ func (r *replay) reach(ctx context.Context, present *fsm.Frozen) error {
 	if r.ask.Mode == fsm.RewindExactly {
 		return nil
 	}
-	if err := r.catchUp(ctx); err != nil || !r.leadsTo(present) || r.history.Index() >= present.Index() {
+	if err := r.catchUp(ctx); err != nil {
 		return archiveError(err)
+	}
+	if !r.leadsTo(present) || r.history.Index() >= present.Index() {
+		if r.damaged && !r.leadsTo(present) {
+			r.rewind.NoteGap(true)
+		}
+		return nil
 	}
 	m, err := present.Thaw()
 	if err != nil {

@@ -75,8 +75,8 @@ func (a *API) requireArchiveForKeys(rq *request.Context) error {
 	return nil
 }
 
-const standbyKeysWarning = "this cluster is a standby, so its new keys open the archive only after its promotion: " +
-	"keep the keys of the primary. Only a rotation at the primary locks earlier keys out of the archive"
+const standbyKeysWarning = "this cluster is a standby, so a change of its keys reaches the archive only with its " +
+	"promotion: keep the keys of the primary, and rotate there to lock earlier keys out now"
 
 // awaitArchive waits until the archive has the effect of a request. If the operator has accepted the risk,
 // a failure is only a warning.

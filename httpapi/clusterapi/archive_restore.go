@@ -134,6 +134,10 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+
 			"also names the others", listed)
 	}
+	if l.LostEnd {
+		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +
+			"tokens that they have revoked WORK AGAIN: repeat those revocations from the audit trail")
+	}
 	if l.Gaps > 0 {
 		rq.Warn("THE ARCHIVE LACKS WRITES after the moment. Tokens that they have ended stay dead. " +
 			"All else that they have done is undone, and so are their revocations of tokens that were dead by mistake")

@@ -94,7 +94,7 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("%s", standbyKeysWarning)
 	} else if flushArchive(rq, flushWait) != nil || rq.Node.Archives() && st.ServiceChanging() {
 		data["archive_pending"] = true
-		rq.Warn("the archive may not open with the present seal yet: keep the earlier seal and its keys, " +
+		rq.Warn("the present keys may not restore the archive yet: keep the earlier seal and its keys, " +
 			"and see `grove operator archive status`")
 	}
 	return &wire.Response{Data: data, MountType: "system"}, nil

@@ -65,7 +65,10 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	// Mark the request as charged: the caller's token may not exist in the promoted state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, p.Restore.Applied
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, p.Warnings...)
-	if !p.Complete {
+	if p.Resumed {
+		rq.Warn("this cluster keeps its own state, which is newer than all that it could read in the archive. " +
+			"If another cluster has served since, its writes are lost: repeat its revocations from its audit trail")
+	} else if !p.Complete {
 		rq.Warn("writes that the old primary has acknowledged after %s are lost, revocations too: "+
 			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
 			"until its stop_after, if it has one", formatInstant(p.Last.At))

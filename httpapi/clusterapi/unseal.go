@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -150,7 +151,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 // submitReplacingKey takes a key of a restored snapshot or of an unfinished rekey. With the last one, that
 // set replaces the keys of the cluster.
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
-	next := presentKeys(rq).Next
+	next, retired := presentKeys(rq).Next, a.isRetiredKey(rq, key)
 	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold) {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
@@ -162,7 +163,21 @@ func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.Admissi
 	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
 		return nil
 	}
-	return archiveInstalledKeys(rq)
+	if err := archiveInstalledKeys(rq); err != nil || !retired {
+		return err
+	}
+	return apierror.New(http.StatusConflict, "the restored secrets can be read now, but these keys have NOT become "+
+		"those of the cluster, because a rotation has locked them out: keep the keys that it had before the restore")
+}
+
+// isRetiredKey reports whether a key belongs to a restored snapshot, and to a set that is locked out.
+func (a *API) isRetiredKey(rq *request.Context, key string) bool {
+	var sets []fsm.UnsealKeys
+	var history fsm.KeyHistory
+	rq.Node.Store.View(func(m *fsm.Machine) { sets, history = m.RestoredUnsealKeys(), m.OpeningKeys().KeyHistory })
+	return slices.ContainsFunc(sets, func(k fsm.UnsealKeys) bool {
+		return history.Retires(k.Set().ID()) && a.isKeyOf(k.Set(), key)
+	})
 }
 
 // archiveInstalledKeys also serves the repeats of the last key, which must fail as long as its first attempt would.

@@ -30,16 +30,8 @@ var siteBugs = []bug{
 	}`},
 	}},
 	{"no-successor", "a primary overlooks the claims of its successor", []string{sites.Promotion, sites.Fence}, []edit{
-		{"cluster/archive/claim.go", "	writer, endErr := t.lastWriter(ctx, store)\n", `	if PLANTED {
-		return nil
-	}
-	writer, endErr := t.lastWriter(ctx, store)
-`},
-		{"cluster/archive/writer.go", "	return own.compareWith(last)\n", `	if PLANTED && last.Since > own.Since {
-		return ErrForeign
-	}
-	return own.compareWith(last)
-`},
+		{"cluster/archive/claim.go", "	case cluster == t.Cluster:\n", "	case cluster == t.Cluster || PLANTED && since >= t.Since:\n"},
+		{"cluster/archive/claim.go", "	if later.Cluster != \"\" {\n", "	if later.Cluster != \"\" && !PLANTED {\n"},
 	}},
 	{"blind-return", "a primary that cannot read the archive serves", []string{sites.Fence}, []edit{
 		{"cluster/archiver/fence.go", "case !c.HasStandby || l.clears(c, resumed):",

@@ -177,6 +177,36 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	heir.wantValid(later)
 }
 
+func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	a, b := start(t, 1), start(t, 1)
+	atA, atB, folder, backup := a.Nodes[0], b.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
+	retired := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	adopt := func(code int, output string) {
+		b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+		b.Root = a.Root
+		b.wantOutput(atB, code, output, "operator", "unseal", retired[0])
+	}
+	adopt(0, "")
+	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.wantOutput(atA, 0, "", "operator", "archive", "enable", folder)
+	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
+
+	b.wantOutput(atB, 2, "grove operator rekey", "operator", "standby", "promote")
+	b.wantOutput(atB, 0, "", "operator", "rekey", "-key-shares=1")
+	b.wantOutput(atB, 2, "grove operator rotate-seal-key", "operator", "standby", "promote")
+	b.wantOutput(atB, 0, "", "operator", "rotate-seal-key")
+	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
+	adopt(2, "have NOT become")
+	heir := start(t, 1)
+	heir.expect(400, heir.Nodes[0], "POST", standbyRoutes+"follow", heir.Root,
+		map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": retired})
+}
+
 func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T) {
 	t.Parallel()
 	store := s3test.Start(t)

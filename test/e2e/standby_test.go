@@ -184,3 +184,22 @@ func TestStandbyGuide(t *testing.T) {
 	a.awaitArchive("role", "replaced")
 	p.follow()
 }
+
+func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
+	t.Parallel()
+	store, a, b := s3test.Start(t), start(t, 1), start(t, 1)
+	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	b.awaitArchive("timeline", "1")
+	store.Down.Store(true)
+	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
+	b.Root = a.Root
+	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
+	store.Down.Store(false)
+	// The first base of another archive waits for the attempt that was under way.
+	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "enable", t.TempDir())
+	if got := strings.Join(store.Keys(), " "); strings.Contains(got, "/claim/") {
+		t.Errorf("got the objects %s, want no claim", got)
+	}
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -240,6 +241,41 @@ func TestRestoreOnANewCluster(t *testing.T) {
 		fresh.wantWorking(true, kept)
 		fresh.wantWorking(false, revoked)
 	}
+}
+
+func TestMomentsBeforeADamagedObjectAreRestorable(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	unsealKey := regexp.MustCompile(`Unseal Key 1: +(\S+)`).FindStringSubmatch(l.run("operator rekey -key-shares=1 -key-threshold=1"))[1]
+	keys := " -keys-file=" + filepath.Join(cmdtest.WriteFiles(t, map[string]string{"keys": unsealKey}), "keys") + " "
+	l.run("kv put secret/a value=first")
+	revoked, moment := l.run("token create -field=token"), l.now()
+	l.run("kv put secret/a value=second")
+	l.run("operator archive drill")
+	objects, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "0*"))
+	l.run("token revoke", revoked)
+	l.run("operator archive drill")
+	l.run("kv put secret/a value=third")
+	l.run("operator archive drill")
+	later, _ := filepath.Glob(filepath.Join(l.folder, "log", "*", "0*"))
+	copied, damaged := filepath.Join(t.TempDir(), "copy"), strings.TrimPrefix(later[len(objects)], l.folder)
+	if err := errors.Join(os.CopyFS(copied, os.DirFS(l.folder)), os.Truncate(copied+damaged, 30), os.Remove(l.folder+damaged)); err != nil {
+		t.Fatal(err)
+	}
+
+	// The running cluster knows that the token is dead.
+	l.refuses("allow_gaps", "operator archive restore "+moment)
+	l.prints("operator archive restore -allow-gaps -format=json "+moment, "THE ARCHIVE LACKS WRITES")
+	l.prints("kv get -field=value secret/a", "first")
+	l.wantWorking(false, revoked)
+
+	s := startDevServer(t)
+	fresh := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
+	command := "operator archive restore -force " + moment + keys + copied
+	fresh.refuses(damaged, command)
+	fresh.prints(command+" -allow-gaps -format=json", "THE END OF THE ARCHIVE IS DAMAGED")
+	fresh.root = l.root
+	fresh.prints("kv get -field=value secret/a", "first")
 }
 
 func TestDrill(t *testing.T) {

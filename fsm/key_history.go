@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/keyring"
+)
+
+// KeyHistory records the keys that a rotation of the seal key has locked out, and those that the next one will.
+// It outlasts archives and restores, and passes to a successor, so that no cluster with this state writes an
+// archive that such keys open. An ID names a seal key, or a set of unseal keys.
+//
+// A value is immutable, and its lists are sorted. The CBOR keys are on disk: never reuse one.
+type KeyHistory struct {
+	// Linked are the unseal keys that have had the present seal key in escrow, and the seal keys that a promotion
+	// has linked with it.
+	Linked []keyring.SealID `cbor:"1,keyasint,omitempty"`
+	// Retired are the keys that are locked out.
+	Retired []keyring.SealID `cbor:"2,keyasint,omitempty"`
+}
+
+func (h KeyHistory) isZero() bool { return len(h.Linked)+len(h.Retired) == 0 }
+
+// with returns the union of two histories.
+func (h KeyHistory) with(o KeyHistory) KeyHistory {
+	return KeyHistory{unionOfKeys(h.Linked, o.Linked), unionOfKeys(h.Retired, o.Retired)}
+}
+
+func unionOfKeys(lists ...[]keyring.SealID) []keyring.SealID {
+	all := slices.DeleteFunc(slices.Concat(lists...), keyring.SealID.IsZero)
+	slices.SortFunc(all, func(a, b keyring.SealID) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(all)
+}
+
+func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id keyring.SealID) bool { return slices.Contains(others, id) })
+}
+
+// Retires reports whether one of the keys is locked out.
+func (h KeyHistory) Retires(ids ...keyring.SealID) bool {
+	return len(withoutKeys(ids, h.Retired...)) < len(ids)
+}
+
+// ID names the set in a KeyHistory. It is zero for keys without an escrow, which open nothing.
+func (s UnsealKeySet) ID() (id keyring.SealID) {
+	if len(s.PublicKey) > 0 && len(s.Fingerprints) > 0 {
+		copy(id[:], s.Fingerprints[0][:])
+	}
+	return id
+}
+
+// OpeningKeys names the keys that open a state.
+type OpeningKeys struct {
+	Seal   keyring.SealID
+	Unseal []keyring.SealID // the present sets
+	KeyHistory
+}
+
+// OpeningKeys returns the keys that open the state, and those that must not.
+func (m *Machine) OpeningKeys() OpeningKeys {
+	k := OpeningKeys{Seal: m.keys.ring.Last().Seal, KeyHistory: m.maintenance.keyHistory}
+	for _, set := range m.UnsealKeys().Sets() {
+		k.Unseal = unionOfKeys(k.Unseal, []keyring.SealID{set.ID()})
+	}
+	return k
+}
+
+// All returns the seal key, and all keys that may open it.
+func (k OpeningKeys) All() []keyring.SealID { return unionOfKeys(k.Linked, []keyring.SealID{k.Seal}) }
+
+// EndingWithRotation returns the keys that a rotation of the seal key locks out.
+func (k OpeningKeys) EndingWithRotation() []keyring.SealID { return withoutKeys(k.All(), k.Unseal...) }
+
+// linkUnsealKeys follows a change of the unseal keys.
+func (m *Machine) linkUnsealKeys() {
+	k := m.OpeningKeys()
+	m.maintenance.keyHistory = k.with(KeyHistory{Linked: k.Unseal})
+}
+
+// afterRotation returns the history under the seal key next. A node may have reported that key as an earlier one
+// while the rotation was under way.
+func (k OpeningKeys) afterRotation(next keyring.SealID) KeyHistory {
+	return KeyHistory{Linked: k.Unseal, Retired: withoutKeys(unionOfKeys(k.Retired, k.EndingWithRotation()), next)}
+}
+
+// afterRestore returns the history once the state with the keys restored has replaced the present one.
+func (h KeyHistory) afterRestore(restored OpeningKeys) KeyHistory {
+	h = h.with(KeyHistory{Retired: restored.Retired})
+	return h.with(KeyHistory{Linked: withoutKeys(restored.Linked, slices.Concat(restored.Unseal, h.Retired)...)})
+}
