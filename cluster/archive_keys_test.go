@@ -2,7 +2,10 @@ package cluster_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -183,4 +186,67 @@ func TestAKeyStaysLockedOutAfterARestoreOnItsCluster(t *testing.T) {
 	}
 	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
 	checkError(t, prepareArchive(other, elsewhere, false), "rotate-seal-key")
+}
+
+func TestAStandbyRemembersARotationThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	leaked, rollBack := archiveKeys(t, a), c.copyStore()
+	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+	if err := errors.Join(a.RotateSealKey(ctx, false), a.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "the error", func() bool { return strings.Contains(b.LocalArchiveStatus().Error, "no known key") })
+	a.Kill()
+	b.Kill()
+	rollBack()
+	restartAlone(t, b)
+	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+	promote(t, b)
+	c.wantLockedOut(leaked...)
+}
+
+func TestAPromotionThatIsInterruptedRemembersItsLinks(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	linked, promotion := archiveKeys(t, a)[0].ID(), make(chan error)
+	go func() {
+		_, err := b.PromoteStandby(ctx, false)
+		promotion <- err
+	}()
+	harness.Await(t, "the link", func() bool {
+		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, fmt.Sprintf("key/%x-key-*", linked)))
+		return len(files) > 0
+	})
+	b.View(func(m *fsm.Machine) {
+		if got := m.OpeningKeys().Linked; !slices.Contains(got, linked) {
+			t.Errorf("got the linked keys %x, want %x", got, linked)
+		}
+	})
+	if err := <-promotion; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	if _, err := c.Any().InitUnsealKeys(ctx, 1, 1); err != nil {
+		t.Fatal(err)
+	}
+	access := fsm.ArchiveAccess{Location: c.location}
+	n := c.returnToOlderDisk(func() {
+		n := c.Leader()
+		apply(t, n, &fsm.PutUnsealKeys{})
+		if err := errors.Join(n.RotateSealKey(ctx, false), n.FlushArchive(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range archiveKeys(t, n) {
+			access.SealKeys = append(access.SealKeys, key.Text())
+		}
+	}, func() {})
+	harness.Await(t, "the rotation", func() bool { return n.RotateSealKey(ctx, false) == nil })
+	checkError(t, prepareArchive(n, access, true), "grove operator rekey")
 }

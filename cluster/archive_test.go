@@ -308,23 +308,47 @@ func TestTheLeaderSavesBasesAndPrunes(t *testing.T) {
 	c.wantRestorable(1, kept)
 }
 
+// returnToOlderDisk starts the only node from a copy of its disk that lacks the archived writes of change.
+func (c *archivedCluster) returnToOlderDisk(change, beforeStart func()) *harness.Node {
+	c.t.Helper()
+	n, image := c.Nodes[0], c.t.TempDir()
+	n.Kill()
+	if err := n.Image(image); err != nil {
+		c.t.Fatal(err)
+	}
+	restartAlone(c.t, n)
+	change()
+	c.flush()
+	beforeStart()
+	n.Crash(image)
+	return n
+}
+
+func awaitRefusal(t *testing.T, n *harness.Node, text string) {
+	t.Helper()
+	harness.Await(t, "the refusal "+text, func() bool {
+		err := n.CheckServing(ctx)
+		return err != nil && strings.Contains(err.Error(), text)
+	})
+}
+
 func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	n, image := c.Nodes[0], t.TempDir()
-	n.Kill()
-	if err := n.Image(image); err != nil {
-		t.Fatal(err)
-	}
-	restartAlone(t, n)
-	lost := c.write()
-	c.flush()
-	n.Crash(image)
+	var lost clusterState
+	var resume func()
+	n := c.returnToOlderDisk(func() { lost = c.write() }, func() { resume = c.interruptStore() })
 	for c.write().index <= lost.index+2 {
 	}
+	wantServing(t, n)
+	resume()
+	awaitRefusal(t, n, "writes that its cluster has lost")
 	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")
-	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	resume = c.interruptStore()
+	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.Retention *= 2 })
 	checkError(t, n.CheckServing(ctx), "writes that its cluster has lost")
+	resume()
+
 	access := fsm.ArchiveAccess{Location: c.location}
 	checkError(t, prepareArchive(n, access, false), "take_over")
 	if err := prepareArchive(n, access, true); err != nil {
@@ -336,6 +360,19 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
 	c.wantRestorable(1, lost)
 	c.wantRestorable(2, after)
+}
+
+func TestAClusterFromAnOlderDiskIsPromotedWithTheStateOfTheArchive(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	var kept token.Hash
+	n := c.returnToOlderDisk(func() { kept = create(c.Cluster, c.Leader(), 0) }, func() {})
+	c.write()
+	claimAs(t, n, "other")
+	harness.Await(t, "the standby", func() bool { return n.LocalArchiveStatus().Primary != "" })
+	if p, err := n.PromoteStandby(ctx, false); err != nil || p.Resumed || !hasToken(n, kept) {
+		t.Errorf("got %+v, %v, want the state of the archive", p, err)
+	}
 }
 
 // startStandby starts a cluster that follows c. duties counts its running leader tasks.
@@ -459,6 +496,7 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Complete })
 	// A third cluster is promoted, and is lost before it has saved a base.
 	claimAs(t, old, "third")
+	harness.Await(t, "the status to show it", func() bool { return !standby.LocalArchiveStatus().Complete })
 	if p, err := standby.PromoteStandby(ctx, false); err != nil || p.Complete {
 		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)
 	}

@@ -150,6 +150,7 @@ func (c *PutArchive) conflicts(m *Machine) bool {
 func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	next, present := c.Config, &m.maintenance.archive
 	if !next.Enabled() {
+		m.setUpArchive(c.Setup)
 		*present = ArchiveConfig{}
 		return Result{}
 	}

@@ -13,14 +13,14 @@ type ArchiveTenure struct {
 	ClaimKey []byte `cbor:"2,keyasint"`
 }
 
-// ArchiveSetup is what a cluster records when it becomes the writer of an archive.
+// ArchiveSetup is what a cluster records when it becomes the writer of an archive, or learns of its keys.
 type ArchiveSetup struct {
 	Tenure ArchiveTenure `cbor:"1,keyasint,omitzero"`
 	// HeldKeys are the seal keys that the node holds besides its current one. They count as retired, because the
 	// state has no record of rotations before ArchiveVersion.
 	HeldKeys []keyring.SealID `cbor:"2,keyasint,omitempty"`
-	// Predecessor adds the keys of the replaced cluster to the history.
-	Predecessor KeyHistory `cbor:"3,keyasint,omitzero"`
+	// Learned is added to the history of the keys.
+	Learned KeyHistory `cbor:"3,keyasint,omitzero"`
 }
 
 // setUpArchive records a setup. A zero tenure keeps the present one.
@@ -31,5 +31,5 @@ func (m *Machine) setUpArchive(s ArchiveSetup) {
 	}
 	// The node may not have followed the last rotation yet.
 	held := KeyHistory{Retired: withoutKeys(s.HeldKeys, m.keys.ring.Last().Seal)}
-	u.keyHistory = u.keyHistory.with(held).with(s.Predecessor)
+	u.keyHistory = u.keyHistory.with(held).with(s.Learned)
 }

@@ -37,6 +37,12 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 	return slices.DeleteFunc(slices.Clone(ids), func(id keyring.SealID) bool { return slices.Contains(others, id) })
 }
 
+// Includes reports whether h has all that o records.
+func (h KeyHistory) Includes(o KeyHistory) bool {
+	union := h.with(o)
+	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired)
+}
+
 // Retires reports whether one of the keys is locked out.
 func (h KeyHistory) Retires(ids ...keyring.SealID) bool {
 	return len(withoutKeys(ids, h.Retired...)) < len(ids)

@@ -197,6 +197,9 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 	return gap, true
 }
 
+// HasGaps reports whether the history lacks entries after the moment.
+func (rw *Rewind) HasGaps() bool { return rw.later.Gaps > 0 || rw.later.LostEnd }
+
 // NoteGap records lost entries that Continue cannot see. atEnd reports that no later state follows them.
 func (rw *Rewind) NoteGap(atEnd bool) {
 	if atEnd {

@@ -22,6 +22,14 @@ func (m *Machine) RestoredUnsealKeys() []UnsealKeys {
 	return neededFor(m.keys.ring, areaOf[*unsealArea](m).restored)
 }
 
+// RefusedUnsealKeys describes the unseal keys of restored snapshots that never become those of this cluster,
+// because a rotation has locked them out.
+func (m *Machine) RefusedUnsealKeys() []UnsealKeys {
+	return slices.DeleteFunc(slices.Clone(areaOf[*unsealArea](m).restored), func(k UnsealKeys) bool {
+		return !m.maintenance.keyHistory.Retires(k.Set().ID())
+	})
+}
+
 // neededFor returns the sets whose escrow opens data keys of ring.
 func neededFor(ring *keyring.Ring, sets []UnsealKeys) (needed []UnsealKeys) {
 	for _, k := range sets {
@@ -70,7 +78,9 @@ func (c *AdoptUnsealKeys) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.InvalidUnsealKeys, MaxUnsealKeys)
 	}
 	a := areaOf[*unsealArea](m)
-	m.keys.ring, a.restored = &r, neededFor(&r, a.restored)
+	m.keys.ring, a.restored = &r, slices.DeleteFunc(slices.Clone(a.restored), func(k UnsealKeys) bool {
+		return !r.Needs(k.Escrow.ID) && !m.maintenance.keyHistory.Retires(k.Set().ID())
+	})
 	if present := a.keys; (present.Escrow.IsZero() || present.Interim) && !m.maintenance.keyHistory.Retires(c.Keys.Set().ID()) {
 		a.keys = c.Keys
 		a.keys.AdoptedAt = x.at

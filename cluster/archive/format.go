@@ -81,13 +81,8 @@ type LogEnd struct {
 	Mark       Mark   `cbor:"3,keyasint,omitzero"`
 }
 
-// LogEnd returns the end of the log that the span's cluster must continue. It is zero after a claim.
-func (p Position) LogEnd() LogEnd {
-	if p.Claimant != "" {
-		return LogEnd{}
-	}
-	return LogEnd{p.StoreEpoch, p.To.Index, p.Mark}
-}
+// LogEnd returns the end of the log of the span's cluster.
+func (p Position) LogEnd() LogEnd { return LogEnd{p.StoreEpoch, p.To.Index, p.Mark} }
 
 // object is an object of the chain.
 type object struct {
@@ -185,7 +180,11 @@ func splitObject(data []byte) (claim, body []byte, err error) {
 // encode returns the stored form of o. The key of the body depends on the claim, so an altered claim is damage.
 func (o *object) encode() ([]byte, error) {
 	name := chainName(o.number)
-	claim, err := o.Tenure.sealClaim(name, o.Position.LogEnd())
+	var end LogEnd // a claimant begins a new timeline, so its log need not continue this one
+	if o.Position.Claimant == "" {
+		end = o.Position.LogEnd()
+	}
+	claim, err := o.Tenure.sealClaim(name, end)
 	if err != nil {
 		return nil, err
 	}

@@ -39,8 +39,9 @@ type look struct {
 	began     time.Time
 	err       error
 	successor string // the cluster that has replaced this one, or ""
-	forked    bool   // the archive has writes of this cluster that the local log lacks
-	config    configVersion
+	// forked is the tenure in which the archive has writes that the local log lacks, or 0.
+	forked token.Instant
+	config configVersion
 	// cleared is the start of the last look that found no successor.
 	cleared  time.Time
 	outdated chan struct{} // closed when a later look exists
@@ -84,7 +85,7 @@ func (s *Service) CheckServing(ctx context.Context) error {
 	case l.successor != "" && l.config == versionOf(c):
 		c.Role, c.Successor = fsm.RoleReplaced, l.successor
 		return roleError(c)
-	case l.forked && l.config == versionOf(c):
+	case l.forked == c.Tenure.Since && l.forked != 0:
 		return fsm.Errorf(fsm.Unavailable, "this node serves nothing, because the archive has writes that its "+
 			"cluster has lost: see `grove operator archive status`")
 	case !c.HasStandby || l.clears(c, resumed):
@@ -140,8 +141,7 @@ func (s *Service) WatchClaims(ctx context.Context) {
 		c, l := s.config(), s.fence.last.Load()
 		age, resumed := s.cfg.Freshness()
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
-			(!l.covers(c, resumed) || l.successor != "" || l.forked ||
-				c.HasStandby && l.cleared.Before(resumed) ||
+			(!l.covers(c, resumed) || l.successor != "" || l.cleared.Before(resumed) ||
 				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop) ||
 				s.fence.uploads.Load() > 0) {
 			s.look(ctx, c, l, resumed)
@@ -155,7 +155,10 @@ func (s *Service) WatchClaims(ctx context.Context) {
 }
 
 func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look, resumed time.Time) {
-	l := &look{began: time.Now(), config: versionOf(c), cleared: previous.cleared, outdated: make(chan struct{})}
+	l := &look{
+		began: time.Now(), config: versionOf(c), cleared: previous.cleared, forked: previous.forked,
+		outdated: make(chan struct{}),
+	}
 	conn := &s.fence.conn
 	var end archive.LogEnd
 	tenure, err := s.tenure(c)
@@ -175,11 +178,11 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look,
 	case isReplaced:
 		l.successor, l.cleared = replaced.Successor, time.Time{}
 	case errors.Is(err, errForked):
-		l.forked = true
+		l.forked = c.Tenure.Since
 	case err == nil:
-		l.cleared = l.began
+		l.cleared, l.forked = l.began, 0
 	case previous.config == l.config:
-		l.successor, l.forked = previous.successor, previous.forked
+		l.successor = previous.successor
 	}
 	if err != nil && !isReplaced && previous.err == nil && ctx.Err() == nil {
 		s.cfg.Logger.Error("failed to confirm in the archive that this cluster may serve", "error", err)

@@ -28,6 +28,7 @@ type follower struct {
 	config  configVersion   // that opened it
 	cursor  *archive.Cursor // nil without a state that can be trusted
 	damage  error           // that keeps the cursor from the end
+	rival   archive.Tenure  // the last result of LatestRival
 
 	checkedEnd, reloaded time.Time
 
@@ -55,17 +56,20 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	m := f.cursor.Machine()
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
-	st.Complete, st.Expected = f.isComplete(0), primary.HasStandby
+	st.Complete, st.Expected = f.isComplete(0) && !f.hasRival(), primary.HasStandby
 	if f.keyRefusal != nil {
 		st.Error = "this standby cannot be promoted: " + f.keyRefusal.Error()
 	}
 	return st
 }
 
-// isComplete reports whether the primary was demoted, and no other cluster can have served since.
+// isComplete reports whether the primary was demoted, and no other cluster has written to the chain since.
 func (f *follower) isComplete(ownClaims int) bool {
 	return f.cursor.Machine().Maintenance().Archive().Role == fsm.RoleDemoting && f.cursor.Claims() == ownClaims
 }
+
+// hasRival reports whether another cluster may have served after the followed state.
+func (f *follower) hasRival() bool { return f.rival.Since > f.cursor.Tenure().Since }
 
 // isBehindOwnState reports whether the archive ends before the last write of this cluster as the primary. Either
 // its successor has archived nothing, or the store has lost objects.
@@ -87,8 +91,14 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := f.connect(ctx, c); err != nil {
 		return err
 	}
-	if err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval); err != nil {
+	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
+	if err := cmp.Or(f.recordRotations(ctx, c), err); err != nil {
 		return err
+	}
+	if f.isComplete(0) {
+		if f.rival, err = f.archive.LatestRival(ctx, f.cursor.Tenure()); err != nil {
+			return err
+		}
 	}
 	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKeys(ctx, c))
 }

@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,40 @@ func (s *Service) writingKeys() (archive.Openers, error) {
 		}
 	}
 	return o, nil
+}
+
+// recordKeys adds to the replicated history of the keys, unless that has all of h.
+func (s *Service) recordKeys(ctx context.Context, h fsm.KeyHistory) error {
+	if s.openingKeys().Includes(h) {
+		return nil
+	}
+	r, err := s.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: s.config(), Setup: fsm.ArchiveSetup{Learned: h}})
+	if err == nil && r.Stale {
+		return errors.New("the configuration of the archive has changed meanwhile: try again")
+	}
+	return cmp.Or(err, r.Err())
+}
+
+// recallRetiredKeys records the rotations among the archived writes that this cluster has lost.
+func (s *Service) recallRetiredKeys(ctx context.Context, a *archive.Archive) error {
+	if key, err := a.LastKey(ctx); err != nil || key == s.openingKeys().Seal {
+		return err
+	}
+	end, err := a.Replay(ctx, archive.Target{})
+	if err != nil {
+		return fmt.Errorf("reading which keys a rotation has locked out: %w", err)
+	}
+	return s.recordKeys(ctx, fsm.KeyHistory{Retired: end.Machine().OpeningKeys().Retired})
+}
+
+// recordRotations remembers what the follower knows of rotations at the primary. It may lose its state, and the
+// store its objects, before the promotion.
+func (f *follower) recordRotations(ctx context.Context, c fsm.ArchiveConfig) error {
+	if f.cursor == nil {
+		return nil
+	}
+	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys(c).Retired)
+	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired

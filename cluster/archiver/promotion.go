@@ -49,7 +49,6 @@ type promotion struct {
 	*follower
 	config fsm.ArchiveConfig
 	force  bool
-	rival  archive.Tenure // the latest one of another cluster, unless the follower had reached it
 	report fsm.Promotion
 }
 
@@ -74,8 +73,8 @@ func (p *promotion) run(ctx context.Context) error {
 	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
-	if p.rival.Since > p.cursor.Tenure().Since {
-		p.warn("its writes are left out", fmt.Errorf("cluster %s was promoted at %s, and has archived nothing that "+
+	if p.hasRival() {
+		p.warn("any writes that another primary has acknowledged are left out", fmt.Errorf("cluster %s was promoted at %s, and has archived nothing that "+
 			"this one can read", p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
 	}
 	complete := len(p.report.Warnings) == 0 && p.isComplete(1)
@@ -92,7 +91,7 @@ func (p *promotion) run(ctx context.Context) error {
 		r.Missing = max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	}
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Predecessor = p.predecessorKeys(p.config); err != nil {
+	if setup.Learned = p.predecessorKeys(p.config); err != nil {
 		return err
 	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
@@ -176,13 +175,19 @@ func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed 
 // takeOver also gives the primary the key with which it can follow this cluster, unless its own is locked out.
 func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
 	o, err := p.successorKeys(ctx, p.config)
-	if err == nil {
-		err = p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o})
-	}
 	if err != nil {
 		return err
 	}
-	return p.archive.ShareKey(ctx, o.Key, p.predecessorKeys(p.config).Linked)
+	// The links outlast a promotion that fails, so their record comes first.
+	theirs := p.predecessorKeys(p.config)
+	if err := p.svc.recordKeys(ctx, theirs); err != nil {
+		return err
+	}
+	p.config = p.svc.config()
+	if err := p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o}); err != nil {
+		return err
+	}
+	return p.archive.ShareKey(ctx, o.Key, theirs.Linked)
 }
 
 // install uses the cursor up, also if it fails.

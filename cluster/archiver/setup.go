@@ -67,10 +67,11 @@ func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	if err != nil {
 		return t, err
 	}
-	if _, err = s.newWriter(ctx, a, c, t); !errors.Is(err, errForked) {
+	if _, err = s.newWriter(ctx, a, c, t); !errors.Is(err, errForked) || !takeOver {
 		return t, err
-	} else if !takeOver {
-		return t, fmt.Errorf("%w. To leave them out and begin a new timeline, use -take-over (take_over=true)", err)
+	}
+	if err := s.recallRetiredKeys(ctx, a); err != nil {
+		return t, err
 	}
 	return t, s.takeOver(ctx, a, t)
 }

@@ -154,7 +154,9 @@ func (sh *shipper) repair(ctx context.Context) error {
 
 // errForked is wrapped if the archive has a log of this cluster that the local one does not continue.
 var errForked = errors.New("the archive has writes of this cluster that its log lacks: a copy of the cluster " +
-	"writes there, or this one was recovered from an earlier state")
+	"writes there, or this one has started from an earlier state. Keep those writes with `grove operator standby " +
+	"follow` and `promote` on a new cluster, or leave them out with `grove operator archive enable -take-over` " +
+	"(take_over=true)")
 
 // newWriter returns a writer if the local log continues the archive, or may begin a timeline in it.
 func (s *Service) newWriter(
@@ -166,7 +168,7 @@ func (s *Service) newWriter(
 	if err != nil {
 		return nil, err
 	}
-	if end := w.End(); end.Cluster == t.Cluster && s.lacksWritesUpTo(end.LogEnd()) {
+	if end := w.End(); end.Cluster == t.Cluster && end.Claimant == "" && s.lacksWritesUpTo(end.LogEnd()) {
 		return nil, fmt.Errorf("%w; the archive ends at %v", errForked, end.To)
 	}
 	return w, nil

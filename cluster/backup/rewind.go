@@ -148,11 +148,13 @@ func (r *replay) catchUp(ctx context.Context) error {
 	return nil
 }
 
+const riskOfGaps = "a revocation, a deletion or a changed password of that time could be undone unnoticed. " +
+	"Nothing was changed: accept that with allow_gaps"
+
 // skipDamage treats the entries from a damaged object to the next base as a gap. It reports whether there is one.
 func (r *replay) skipDamage(ctx context.Context, damage error) (bool, error) {
 	if !r.ask.AllowGaps {
-		return false, fsm.Errorf(fsm.Invalid, "%v. A revocation or a changed password after that moment could be "+
-			"undone unnoticed. Nothing was changed: accept that with allow_gaps", damage)
+		return false, fsm.Errorf(fsm.Invalid, "%v. The writes after it are unknown, so %s", damage, riskOfGaps)
 	}
 	r.damaged = true
 	return r.cursor.SkipDamage(ctx)
@@ -175,9 +177,8 @@ func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
 	if r.flushed != nil {
 		cause = " (" + r.flushed.Error() + ")"
 	}
-	return fsm.Errorf(fsm.Invalid, "the archive lacks the writes between %v and %s%s, so a revocation or a "+
-		"changed password of that time could be undone unnoticed. Nothing was changed: accept that with allow_gaps",
-		end, m.Now(0).Time().UTC().Format(time.RFC3339Nano), cause)
+	return fsm.Errorf(fsm.Invalid, "the archive lacks the writes between %v and %s%s, so %s",
+		end, m.Now(0).Time().UTC().Format(time.RFC3339Nano), cause, riskOfGaps)
 }
 
 // leadsTo reports whether the replay is one of the cluster that has the state present.

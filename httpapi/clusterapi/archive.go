@@ -205,6 +205,10 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Has("retention") && c.Retention < time.Hour {
 		rq.Warn("the retention is only %v, and older moments are deleted: a number without a unit means seconds", c.Retention)
 	}
+	if rq.Fields.Boolean("take_over") {
+		rq.Warn("a cluster that has started from an earlier state also has the unseal keys of that time: " +
+			"run `grove operator rekey` unless you have them, and nobody else does")
+	}
 	warnOfArchiveKeys(rq)
 	if _, err = rq.Propose(put); err == nil && !access.Location.IsZero() {
 		err = a.awaitFirstBase(rq)

@@ -139,7 +139,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 			"tokens that they have revoked WORK AGAIN: repeat those revocations from the audit trail")
 	}
 	if l.Gaps > 0 {
-		rq.Warn("THE ARCHIVE LACKS WRITES after the moment. Tokens that they have ended stay dead. " +
-			"All else that they have done is undone, and so are their revocations of tokens that were dead by mistake")
+		rq.Warn("THE ARCHIVE LACKS WRITES after the moment, and what they have done is undone. Only their revocations " +
+			"of tokens hold, but not for tokens that a mistake or another restore has ended too: those WORK AGAIN")
 	}
 }

@@ -139,6 +139,8 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 		if err := archiveInstalledKeys(rq); err != nil {
 			return nil, err
 		}
+	case a.isRefusedKey(rq, key):
+		return nil, errRefusedKey
 	case current && presentKeys(rq).Interim && !a.isKeyOf(presentKeys(rq).Set(), key):
 		rq.Advise("the key has changed nothing: keep the unseal keys that this cluster had before the restore")
 	case admission.Threshold == 0:
@@ -151,7 +153,7 @@ func (a *API) unseal(rq *request.Context) (*wire.Response, error) {
 // submitReplacingKey takes a key of a restored snapshot or of an unfinished rekey. With the last one, that
 // set replaces the keys of the cluster.
 func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.AdmissionStatus) error {
-	next, retired := presentKeys(rq).Next, a.isRetiredKey(rq, key)
+	next := presentKeys(rq).Next
 	if st.Restored && st.Progress+1 >= st.Threshold || a.isKeyOf(next, key) && st.Progress+1 >= int(next.Threshold) {
 		if err := a.requireArchiveForKeys(rq); err != nil {
 			return err
@@ -163,21 +165,22 @@ func (a *API) submitReplacingKey(rq *request.Context, key string, st fsm.Admissi
 	if a.admissionStatus().Progress > 0 || !st.Restored && a.admissionStatus().RekeyUnfinished {
 		return nil
 	}
-	if err := archiveInstalledKeys(rq); err != nil || !retired {
-		return err
+	if a.isRefusedKey(rq, key) {
+		return errRefusedKey
 	}
-	return apierror.New(http.StatusConflict, "the restored secrets can be read now, but these keys have NOT become "+
-		"those of the cluster, because a rotation has locked them out: keep the keys that it had before the restore")
+	return archiveInstalledKeys(rq)
 }
 
-// isRetiredKey reports whether a key belongs to a restored snapshot, and to a set that is locked out.
-func (a *API) isRetiredKey(rq *request.Context, key string) bool {
+var errRefusedKey = apierror.New(http.StatusConflict, "the restored secrets can be read now, but these keys have NOT "+
+	"become those of the cluster, because a rotation has locked them out: keep the cluster's earlier keys, and get new "+
+	"ones with `grove operator rekey` and a root token")
+
+// isRefusedKey reports whether a key of a restored snapshot is locked out, and not one of the cluster.
+func (a *API) isRefusedKey(rq *request.Context, key string) bool {
 	var sets []fsm.UnsealKeys
-	var history fsm.KeyHistory
-	rq.Node.Store.View(func(m *fsm.Machine) { sets, history = m.RestoredUnsealKeys(), m.OpeningKeys().KeyHistory })
-	return slices.ContainsFunc(sets, func(k fsm.UnsealKeys) bool {
-		return history.Retires(k.Set().ID()) && a.isKeyOf(k.Set(), key)
-	})
+	rq.Node.Store.View(func(m *fsm.Machine) { sets = m.RefusedUnsealKeys() })
+	return slices.ContainsFunc(sets, func(k fsm.UnsealKeys) bool { return a.isKeyOf(k.Set(), key) }) &&
+		!a.isKeyOf(presentKeys(rq).Set(), key)
 }
 
 // archiveInstalledKeys also serves the repeats of the last key, which must fail as long as its first attempt would.

@@ -202,6 +202,7 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 	b.wantOutput(atB, 0, "", "operator", "rotate-seal-key")
 	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
 	adopt(2, "have NOT become")
+	b.wantOutput(atB, 2, "have NOT become", "operator", "unseal", retired[0])
 	heir := start(t, 1)
 	heir.expect(400, heir.Nodes[0], "POST", standbyRoutes+"follow", heir.Root,
 		map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": retired})

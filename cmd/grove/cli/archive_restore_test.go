@@ -265,6 +265,7 @@ func TestMomentsBeforeADamagedObjectAreRestorable(t *testing.T) {
 
 	// The running cluster knows that the token is dead.
 	l.refuses("allow_gaps", "operator archive restore "+moment)
+	l.prints("operator archive recover secrets -dry-run -allow-gaps -format=json "+moment+" secret/a", "THE ARCHIVE LACKS WRITES")
 	l.prints("operator archive restore -allow-gaps -format=json "+moment, "THE ARCHIVE LACKS WRITES")
 	l.prints("kv get -field=value secret/a", "first")
 	l.wantWorking(false, revoked)

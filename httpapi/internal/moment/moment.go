@@ -125,6 +125,10 @@ func Read(
 	}
 	ask := fsm.ArchiveRewind{Point: p, Mode: mode, AllowGaps: rq.Fields.Boolean("allow_gaps")}
 	err = rq.Node.History.ReadMoment(rq.Ctx, ask, func(rw *fsm.Rewind) error {
+		if rw.HasGaps() {
+			rq.Warn("THE ARCHIVE LACKS WRITES after the moment. What they have deleted, destroyed or changed comes back " +
+				"as it was at the moment")
+		}
 		past, err := rw.Past()
 		if err != nil {
 			return err
