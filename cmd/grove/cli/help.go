@@ -17,7 +17,8 @@ import (
 const commonAnnotation = "common"
 
 func markCommon(c *cobra.Command) {
-	c.Flags().VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{commonAnnotation: {"true"}} })
+	common := map[string][]string{commonAnnotation: {"true"}} // shared, because each run builds all commands
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Annotations = common })
 }
 
 // printUsage lists a command's own flags before the common ones. Cobra's single list would hide the
