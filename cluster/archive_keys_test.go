@@ -149,7 +149,7 @@ func TestARotationAtTheStandbyLocksOutFromItsPromotionOn(t *testing.T) {
 
 func TestOldKeysStayLockedOutIfTheStoreLosesTheRotation(t *testing.T) {
 	t.Parallel()
-	for name, standbyHasSeenIt := range map[string]bool{"followed": true, "only its key is known": false} {
+	for name, keepsState := range map[string]bool{"followed": true, "restarted since": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := startArchived(t, harness.Options{Nodes: 1})
@@ -160,7 +160,7 @@ func TestOldKeysStayLockedOutIfTheStoreLosesTheRotation(t *testing.T) {
 			rotated := c.write()
 			harness.Await(t, "the rotation", func() bool { return b.LocalArchiveStatus().Last.Index >= rotated.index })
 			a.Kill()
-			if rollBack(); !standbyHasSeenIt {
+			if rollBack(); !keepsState {
 				b.Kill()
 				restartAlone(t, b)
 			}
@@ -236,7 +236,7 @@ func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
 	if _, err := c.Any().InitUnsealKeys(ctx, 1, 1); err != nil {
 		t.Fatal(err)
 	}
-	access := fsm.ArchiveAccess{Location: c.location}
+	access, leaked := fsm.ArchiveAccess{Location: c.location}, archiveKeys(t, c.Leader())
 	n := c.returnToOlderDisk(func() {
 		n := c.Leader()
 		apply(t, n, &fsm.PutUnsealKeys{})
@@ -247,6 +247,32 @@ func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
 			access.SealKeys = append(access.SealKeys, key.Text())
 		}
 	}, func() {})
-	harness.Await(t, "the rotation", func() bool { return n.RotateSealKey(ctx, false) == nil })
+	harness.Await(t, "the status", func() bool { return strings.Contains(n.LocalArchiveStatus().Error, "its log lacks") })
+	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
+	checkError(t, prepareArchive(n, elsewhere, false), "grove operator rekey")
+	if err := n.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
 	checkError(t, prepareArchive(n, access, true), "grove operator rekey")
+	apply(t, n, &fsm.PutUnsealKeys{})
+	if err := errors.Join(n.RotateSealKey(ctx, false), prepareArchive(n, access, true), n.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLockedOut(leaked...)
+}
+
+func TestTheKeyOfASuccessorIsNotTakenForARotation(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	demote(t, a)
+	harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Complete })
+	resume := c.interrupt(filepath.Join(c.location.PathPrefix, "base")) // b cannot begin its timeline
+	if _, err := b.PromoteStandby(ctx, true); err != nil {
+		t.Fatal(err)
+	}
+	b.Kill()
+	resume()
+	shareKeys(t, a, a)
+	promote(t, a)
 }

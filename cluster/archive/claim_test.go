@@ -95,7 +95,7 @@ func TestAStrangerCannotStopThePrimary(t *testing.T) {
 	stranger := Tenure{"stranger", 1 << 62, newSealKey()}
 	forger := &Writer{archive: h.archive, cfg: WriterConfig{Tenure: stranger}, key: newSealKey(), end: h.writer.end}
 	h.check(errors.Join(Claim(ctx, h.store, stranger), forger.Append(ctx, nil, Mark{})))
-	if end, err := CheckTenure(ctx, h.store, h.tenure); err != nil || end != h.writer.End().LogEnd() {
+	if end, err := CheckTenure(ctx, h.store, h.tenure); err != nil || end.Index != h.machine.Index() || end.SealKey != h.openers.Key.ID() {
 		t.Errorf("got %+v, %v, want the end of the primary's log", end, err)
 	}
 	if got := must(h.archive.LatestRival(ctx, h.tenure)); got != (Tenure{}) {

@@ -79,10 +79,14 @@ type LogEnd struct {
 	StoreEpoch uint64 `cbor:"1,keyasint,omitempty"`
 	Index      uint64 `cbor:"2,keyasint,omitempty"`
 	Mark       Mark   `cbor:"3,keyasint,omitzero"`
+	// SealKey encrypts the object with that entry. Only CheckTenure reports it.
+	SealKey keyring.SealID `cbor:"4,keyasint,omitzero"`
 }
 
 // LogEnd returns the end of the log of the span's cluster.
-func (p Position) LogEnd() LogEnd { return LogEnd{p.StoreEpoch, p.To.Index, p.Mark} }
+func (p Position) LogEnd() LogEnd {
+	return LogEnd{StoreEpoch: p.StoreEpoch, Index: p.To.Index, Mark: p.Mark}
+}
 
 // object is an object of the chain.
 type object struct {
@@ -183,6 +187,7 @@ func (o *object) encode() ([]byte, error) {
 	var end LogEnd // a claimant begins a new timeline, so its log need not continue this one
 	if o.Position.Claimant == "" {
 		end = o.Position.LogEnd()
+		end.SealKey = o.key.ID()
 	}
 	claim, err := o.Tenure.sealClaim(name, end)
 	if err != nil {

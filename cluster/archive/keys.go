@@ -167,15 +167,6 @@ func (a *Archive) withOnly(ctx context.Context, key seal.Key) (*Archive, error) 
 	return reader, err
 }
 
-// LastKey returns the ID of the seal key of the last object, or zero if the chain is empty.
-func (a *Archive) LastKey(ctx context.Context) (keyring.SealID, error) {
-	w := &Writer{archive: a}
-	if err := w.findEnd(ctx); err != nil || w.end == nil {
-		return keyring.SealID{}, err
-	}
-	return w.end.key.ID(), nil
-}
-
 // WithLastKey returns a reader that has only the key of the last object, as a new cluster has. The nodes of the
 // writer also hold earlier keys, and would not miss a key file. The result shares the store of a.
 func (a *Archive) WithLastKey(ctx context.Context) (*Archive, error) {
@@ -234,18 +225,9 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
-	if !a.hasKeyFiles(id) {
-		return seal.Key{}, a.damage(name, fmt.Errorf("it is altered, or the store has lost the files %s of its key",
-			a.store.URL(fmt.Sprintf("%s/%x-*", keyFolder, id))))
-	}
 	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, so the known keys are too old, "+
-		"or the store has lost a file %s", id, a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
-}
-
-func (a *Archive) hasKeyFiles(id keyring.SealID) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.ContainsFunc(a.keyFiles, func(name string) bool { return keyGivenBy(name) == id })
+		"the object is altered, or the store has lost a file %s", id,
+		a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
 }
 
 func lockedError(detail string, problems []string) error {

@@ -92,7 +92,7 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 		return err
 	}
 	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
-	if err := cmp.Or(f.recordRotations(ctx, c), err); err != nil {
+	if err := cmp.Or(f.recordRotations(ctx), err); err != nil {
 		return err
 	}
 	if f.isComplete(0) {
@@ -100,17 +100,17 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKeys(ctx, c))
+	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKeys(ctx))
 }
 
 // checkOwnKeys finds out whether a promotion would refuse the keys of this cluster, so that an operator learns of
 // that before the primary is lost.
-func (f *follower) checkOwnKeys(ctx context.Context, c fsm.ArchiveConfig) error {
+func (f *follower) checkOwnKeys(ctx context.Context) error {
 	keys := [2]keyring.SealID{f.svc.openingKeys().Seal, f.cursor.Machine().OpeningKeys().Seal}
 	if keys == f.checkedKeys && f.checkedKeysAt.After(f.checkedEnd) {
 		return nil
 	}
-	_, err := f.successorKeys(ctx, c)
+	_, err := f.successorKeys(ctx)
 	if err != nil && !errors.Is(err, archive.ErrRetiredKey) {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/archive"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
@@ -60,55 +59,46 @@ func (s *Service) recordKeys(ctx context.Context, h fsm.KeyHistory) error {
 	return cmp.Or(err, r.Err())
 }
 
-// recallRetiredKeys records the rotations among the archived writes that this cluster has lost.
-func (s *Service) recallRetiredKeys(ctx context.Context, a *archive.Archive) error {
-	if key, err := a.LastKey(ctx); err != nil || key == s.openingKeys().Seal {
-		return err
+// checkFork is checkLog for a cluster that is about to write. If the lost writes have rotated the seal key, it
+// retires all keys of the earlier state, because it cannot tell whether they have replaced the unseal keys too.
+func (s *Service) checkFork(ctx context.Context, archived archive.LogEnd) error {
+	err := s.checkLog(ctx, archived)
+	if own := s.openingKeys(); errors.Is(err, errForked) && !slices.Contains(own.All(), archived.SealKey) &&
+		!own.Retires(archived.SealKey) {
+		return cmp.Or(s.recordKeys(ctx, fsm.KeyHistory{Retired: append(own.All(), archived.SealKey)}), err)
 	}
-	end, err := a.Replay(ctx, archive.Target{})
-	if err != nil {
-		return fmt.Errorf("reading which keys a rotation has locked out: %w", err)
-	}
-	return s.recordKeys(ctx, fsm.KeyHistory{Retired: end.Machine().OpeningKeys().Retired})
+	return err
 }
 
 // recordRotations remembers what the follower knows of rotations at the primary. It may lose its state, and the
 // store its objects, before the promotion.
-func (f *follower) recordRotations(ctx context.Context, c fsm.ArchiveConfig) error {
+func (f *follower) recordRotations(ctx context.Context) error {
 	if f.cursor == nil {
 		return nil
 	}
-	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys(c).Retired)
+	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys().Retired)
 	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired
-// if a rotation at either site has locked out one of them. Otherwise they become linked.
-func (f *follower) predecessorKeys(c fsm.ArchiveConfig) fsm.KeyHistory {
+// if a rotation at either site has locked out one of them, or if the archive goes on with an unknown key. Otherwise
+// they become linked.
+func (f *follower) predecessorKeys() fsm.KeyHistory {
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
-	if checkKeys(theirs, own.KeyHistory, theirs.KeyHistory) != nil || f.hasMissedRotation(c, own, theirs) {
+	if checkKeys(theirs, own.KeyHistory, theirs.KeyHistory) != nil || errors.Is(f.damage, archive.ErrLocked) {
 		return fsm.KeyHistory{Retired: theirs.EndingWithRotation()}
 	}
 	return fsm.KeyHistory{Linked: []keyring.SealID{theirs.Seal}}
 }
 
-// hasMissedRotation reports whether the primary has used a seal key after the followed state: the archive goes on
-// with an unknown one, or an operator has supplied one whose objects the store has lost since.
-func (f *follower) hasMissedRotation(c fsm.ArchiveConfig, own, theirs fsm.OpeningKeys) bool {
-	known := slices.Concat(own.All(), own.Retired, theirs.All(), theirs.Retired)
-	stored, _ := f.svc.storedKeys(c) // the follower has opened the archive with them
-	return errors.Is(f.damage, archive.ErrLocked) ||
-		slices.ContainsFunc(stored, func(key seal.Key) bool { return !slices.Contains(known, key.ID()) })
-}
-
 // successorKeys returns the keys with which this cluster may take the archive over.
-func (f *follower) successorKeys(ctx context.Context, c fsm.ArchiveConfig) (archive.Openers, error) {
+func (f *follower) successorKeys(ctx context.Context) (archive.Openers, error) {
 	o, err := f.svc.cfg.Openers()
 	if err != nil {
 		return o, err
 	}
 	own := f.svc.openingKeys()
-	if err := checkKeys(own, own.KeyHistory, f.cursor.Machine().OpeningKeys().KeyHistory, f.predecessorKeys(c)); err != nil {
+	if err := checkKeys(own, own.KeyHistory, f.cursor.Machine().OpeningKeys().KeyHistory, f.predecessorKeys()); err != nil {
 		return o, err
 	}
 	return o, f.archive.CheckSuccessorKey(ctx, o.Key)

@@ -85,13 +85,18 @@ func (p *promotion) run(ctx context.Context) error {
 		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
 		task.Sleep(ctx, time.Until(primaryStops))
 	}
+	if claimed {
+		if err := p.checkStillLatest(ctx, tenure); err != nil {
+			return err
+		}
+	}
 	st, r := p.status(), &p.report
 	r.Primary, r.Last, r.Verified, r.Resumed = st.Primary, st.Last, st.Verified, p.isBehindOwnState(p.config)
 	if r.Complete = complete && !r.Resumed; !r.Complete {
 		r.Missing = max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	}
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Learned = p.predecessorKeys(p.config); err != nil {
+	if setup.Learned = p.predecessorKeys(); err != nil {
 		return err
 	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
@@ -143,7 +148,7 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 		return err
 	}
 	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
-		_, err := p.successorKeys(ctx, p.config)
+		_, err := p.successorKeys(ctx)
 		return err
 	})
 	return err
@@ -172,14 +177,24 @@ func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed 
 	return t, claimed, err
 }
 
+// checkStillLatest refuses, also with force, if another standby has been promoted at the same time.
+func (p *promotion) checkStillLatest(ctx context.Context, t archive.Tenure) error {
+	ctx, cancel := context.WithTimeout(ctx, claimWait)
+	defer cancel()
+	if err := archive.CheckClaims(ctx, p.archive.Store(), t); isReplaced(err) {
+		return rpc.RefusedError(fmt.Sprintf("not promoted: meanwhile %v", err))
+	}
+	return nil // the shipper looks again
+}
+
 // takeOver also gives the primary the key with which it can follow this cluster, unless its own is locked out.
 func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
-	o, err := p.successorKeys(ctx, p.config)
+	o, err := p.successorKeys(ctx)
 	if err != nil {
 		return err
 	}
 	// The links outlast a promotion that fails, so their record comes first.
-	theirs := p.predecessorKeys(p.config)
+	theirs := p.predecessorKeys()
 	if err := p.svc.recordKeys(ctx, theirs); err != nil {
 		return err
 	}

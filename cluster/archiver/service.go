@@ -131,22 +131,15 @@ func (s *Service) open(ctx context.Context, c fsm.ArchiveConfig, keys archive.Ke
 // withOwnKeys adds the keys that this cluster holds to the given ones.
 func (s *Service) withOwnKeys(c fsm.ArchiveConfig, keys archive.Keys) (archive.Keys, error) {
 	own := s.cfg.SealKeys()
-	stored, err := s.storedKeys(c)
-	keys.Seal = append(slices.Concat(keys.Seal, own.Others, stored), own.Current)
-	return keys, err
-}
-
-// storedKeys returns the keys with which this cluster has followed the archive.
-func (s *Service) storedKeys(c fsm.ArchiveConfig) (keys []seal.Key, err error) {
-	if len(c.SealKeys) == 0 {
-		return nil, nil
-	}
-	stored, err := s.cfg.Keyring.Open(c.SealKeys, []byte(fsm.ArchiveSealKeysContext))
-	if err != nil || len(stored)%seal.KeyLength != 0 {
-		return nil, errors.Join(errors.New("the stored keys of the archive cannot be decrypted"), err)
-	}
-	for key := range slices.Chunk(stored, seal.KeyLength) {
-		keys = append(keys, seal.Key(key))
+	keys.Seal = append(slices.Concat(keys.Seal, own.Others), own.Current)
+	if len(c.SealKeys) > 0 {
+		stored, err := s.cfg.Keyring.Open(c.SealKeys, []byte(fsm.ArchiveSealKeysContext))
+		if err != nil || len(stored)%seal.KeyLength != 0 {
+			return keys, errors.Join(errors.New("the stored keys of the archive cannot be decrypted"), err)
+		}
+		for key := range slices.Chunk(stored, seal.KeyLength) {
+			keys.Seal = append(keys.Seal, seal.Key(key))
+		}
 	}
 	return keys, nil
 }

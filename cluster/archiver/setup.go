@@ -62,29 +62,30 @@ func (s *Service) prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 	if configured {
 		err = s.confirmTenure(ctx, a.Store(), t, func() (*archive.Archive, error) { return s.Open(ctx, access) })
 	} else {
-		t, err = returningTenure(ctx, a, t)
+		t, err = s.returningTenure(ctx, a, t)
 	}
-	if err != nil {
-		return t, err
+	if err == nil {
+		_, err = s.newWriter(ctx, a, c, t)
 	}
-	if _, err = s.newWriter(ctx, a, c, t); !errors.Is(err, errForked) || !takeOver {
-		return t, err
+	if errors.Is(err, errForked) && takeOver {
+		err = s.takeOver(ctx, a, t)
 	}
-	if err := s.recallRetiredKeys(ctx, a); err != nil {
-		return t, err
-	}
-	return t, s.takeOver(ctx, a, t)
+	return t, err
 }
 
 // returningTenure adapts a first tenure to an archive that the cluster has left, unless it has got a successor there.
 // The tenure stays a new one, because the store may have lost later ones than it shows.
-func returningTenure(ctx context.Context, a *archive.Archive, first archive.Tenure) (archive.Tenure, error) {
+func (s *Service) returningTenure(ctx context.Context, a *archive.Archive, first archive.Tenure) (archive.Tenure, error) {
 	last, err := a.LastTenure(ctx)
 	if err != nil || last.Cluster != first.Cluster {
 		return first, err
 	}
 	first.Since, first.ClaimKey = max(first.Since, last.Since+1), last.ClaimKey
-	return first, archive.CheckClaims(ctx, a.Store(), last)
+	end, err := archive.CheckTenure(ctx, a.Store(), last)
+	if err == nil {
+		err = s.checkFork(ctx, end)
+	}
+	return first, err
 }
 
 func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {

@@ -37,18 +37,21 @@ func (s *Service) setupOf(t archive.Tenure) (setup fsm.ArchiveSetup, err error) 
 	return setup, err
 }
 
-// confirmTenure fails with a ReplacedError if the store shows a successor. If the store does not show the
-// promotion of this cluster, it makes up for that. open returns the archive with the keys for its end.
+// confirmTenure fails with a ReplacedError if the store shows a successor, and with errForked if it has writes that
+// this cluster has lost. If the store does not show the promotion of this cluster, it makes up for that. open
+// returns the archive with the keys for its end.
 func (s *Service) confirmTenure(
 	ctx context.Context, store archive.Store, t archive.Tenure, open func() (*archive.Archive, error),
 ) error {
-	_, err := archive.CheckTenure(ctx, store, t)
-	if isDamage(err) || errors.Is(err, archive.ErrEmpty) {
+	end, err := archive.CheckTenure(ctx, store, t)
+	switch {
+	case err == nil:
+		return s.checkFork(ctx, end)
+	case isDamage(err) || errors.Is(err, archive.ErrEmpty):
 		return nil // a writer has the seal keys, and can tell more
-	} else if !errors.Is(err, archive.ErrUnclaimed) {
+	case !errors.Is(err, archive.ErrUnclaimed):
 		return err
-	}
-	if s.config().Tenure.Since != t.Since { // an operator has disabled the archive while the store was down
+	case s.config().Tenure.Since != t.Since: // an operator has disabled the archive while the store was down
 		return err
 	}
 	if err := archive.Claim(ctx, store, t); err != nil {
