@@ -74,8 +74,9 @@ func (p *promotion) run(ctx context.Context) error {
 		return rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
 	}
 	if p.hasRival() {
-		p.warn("any writes that another primary has acknowledged are left out", fmt.Errorf("cluster %s was promoted at %s, and has archived nothing that "+
-			"this one can read", p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
+		p.warn("any writes that another primary has acknowledged are left out", fmt.Errorf(
+			"cluster %s was promoted at %s, and has archived nothing that this one can read",
+			p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
 	}
 	complete := len(p.report.Warnings) == 0 && p.isComplete(1)
 	if err := p.checkAbandoned(); err != nil {
