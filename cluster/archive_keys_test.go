@@ -276,3 +276,27 @@ func TestTheKeyOfASuccessorIsNotTakenForARotation(t *testing.T) {
 	shareKeys(t, a, a)
 	promote(t, a)
 }
+
+func TestOldKeysStayLockedOutIfOnlyTheKeyFilesShowTheRotation(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	b.Kill()
+	c.flush()
+	leaked, kept := archiveKeys(t, a), c.lastObject("log/*/0*")
+	if err := errors.Join(a.RotateSealKey(ctx, false), a.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	a.Kill()
+	for last := c.lastObject("log/*/0*"); last != kept; last = c.lastObject("log/*/0*") {
+		if err := os.Remove(last); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restartAlone(t, b)
+	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+	_, err := b.UnlockArchive(ctx, fsm.ArchiveAccess{SealKeys: []string{seal.Key{7}.Text()}})
+	checkError(t, err, "the store has lost their rekey or rotation")
+	promote(t, b)
+	c.wantLockedOut(leaked...)
+}

@@ -1,10 +1,12 @@
 package archive
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/seal"
@@ -119,10 +121,39 @@ func TestALaterTenureOutlastsTheLossOfItsObjects(t *testing.T) {
 func TestASuccessorDoesNotShareItsKeyWithTheEndOfAStoreThatHasLostARotation(t *testing.T) {
 	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
 	s := Successor{Tenure: Tenure{"b", 2000, h.tenure.ClaimKey}, Openers: Openers{Key: newSealKey()}}
+	s.ShareWith = []keyring.SealID{newSealKey().ID()}
 	h.check(h.archive.TakeOver(ctx, s))
-	h.check(h.archive.ShareKey(ctx, s.Openers.Key, []keyring.SealID{newSealKey().ID()}))
 	h.writeAs(s)
 	if _, err := h.open(Keys{Seal: []seal.Key{h.openers.Key}}).End(ctx); !errors.Is(err, ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)
+	}
+}
+
+// watchedStore calls a function after each object that it has created.
+type watchedStore struct {
+	Store
+	created func()
+}
+
+func (s *watchedStore) Create(ctx context.Context, name string, data []byte) error {
+	defer s.created()
+	return s.Store.Create(ctx, name, data)
+}
+
+func TestOnlyARotationSupersedesAKey(t *testing.T) {
+	store := &watchedStore{folderStore(t.TempDir()), func() {}}
+	h := startHistory(t, store)
+	first := []keyring.SealID{h.openers.Key.ID()}
+	store.created = func() {
+		if got := must(h.archive.Superseded(t.Context(), first, first)); len(got) > 0 {
+			t.Error("a step of a promotion looks like a rotation")
+		}
+	}
+	s := h.succeed("b")
+	store.created = func() {}
+	h.check(h.writeAs(s).SetKeys(t.Context(), Openers{Key: newSealKey()}))
+	both := append(first, s.Openers.Key.ID())
+	if got := must(h.archive.Superseded(t.Context(), both, both)); !slices.Equal(got, both[1:]) {
+		t.Errorf("got %x, want the rotated key %x", got, both[1])
 	}
 }

@@ -72,12 +72,11 @@ func (h *history) elect() {
 
 // succeed takes the archive over for another cluster with a seal key of its own, as a promotion does.
 func (h *history) succeed(cluster string) Successor {
-	s := Successor{Openers: Openers{Key: newSealKey()}}
+	s := Successor{Openers: Openers{Key: newSealKey()}, ShareWith: []keyring.SealID{h.openers.Key.ID()}}
 	s.Tenure = Tenure{Cluster: cluster, ClaimKey: h.tenure.ClaimKey}
 	s.Tenure.Since = must(h.archive.LatestRival(h.Context(), s.Tenure)).Since + 1
 	h.check(Claim(h.Context(), h.store, s.Tenure))
 	h.check(h.archive.TakeOver(h.Context(), s))
-	h.check(h.archive.ShareKey(h.Context(), s.Openers.Key, []keyring.SealID{h.openers.Key.ID()}))
 	return s
 }
 

@@ -231,7 +231,8 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 }
 
 func lockedError(detail string, problems []string) error {
-	return fmt.Errorf("%w: %s; supply the unseal keys or the seal key of the cluster that wrote it, or use its seal",
+	return fmt.Errorf("%w: %s; supply the unseal keys or the seal key of the cluster that wrote it "+
+		"(-keys-file), or use its seal",
 		ErrLocked, strings.Join(slices.Compact(append([]string{detail}, problems...)), "; "))
 }
 

@@ -1,10 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -14,11 +17,30 @@ import (
 type Successor struct {
 	Tenure  Tenure
 	Openers Openers
+	// ShareWith are the seal keys that may open that of Openers, so that the replaced cluster can follow. Only the
+	// one at the end of the chain gets a link, because the store may have lost a rotation.
+	ShareWith []keyring.SealID
 }
 
 // ErrRetiredKey reports a seal key that must not open an archive.
 var ErrRetiredKey = errors.New("keys that a rotation has locked out open the seal key of this cluster, and writing " +
-	"with it would let them in again: run `grove operator rotate-seal-key` on this cluster")
+	"with it would let them in again")
+
+// ErrNeedsRotation is an ErrRetiredKey with the usual remedy.
+var ErrNeedsRotation = fmt.Errorf("%w: run `grove operator rotate-seal-key` on this cluster", ErrRetiredKey)
+
+// Superseded returns those of keys to which the key files lead from an unknown key, but not back. A rotation leaves
+// that trace also if the store loses the chain objects after it. It reads only the names, so it needs no key.
+func (a *Archive) Superseded(ctx context.Context, keys, known []keyring.SealID) ([]keyring.SealID, error) {
+	names, err := a.store.List(ctx, keyFolder)
+	return slices.DeleteFunc(slices.Clone(keys), func(key keyring.SealID) bool {
+		return !slices.ContainsFunc(names, func(name string) bool {
+			text, isLink := strings.CutPrefix(name, fmt.Sprintf("%x-key-", key))
+			via := keyGivenBy(text)
+			return isLink && !slices.Contains(known, via) && !slices.Contains(names, fmt.Sprintf("%x-key-%x", via, key))
+		})
+	}), err
+}
 
 // CheckSuccessorKey returns ErrRetiredKey if the archive has used a key that does not open its end. Earlier keys
 // lead to such a key, and after TakeOver it would lead to all later ones.
@@ -28,7 +50,7 @@ func (a *Archive) CheckSuccessorKey(ctx context.Context, key seal.Key) error {
 		return err
 	}
 	if _, err = reader.End(ctx); errors.Is(err, ErrLocked) {
-		return ErrRetiredKey
+		return ErrNeedsRotation
 	}
 	return err
 }
@@ -36,17 +58,21 @@ func (a *Archive) CheckSuccessorKey(ctx context.Context, key seal.Key) error {
 // TakeOver ends the span at the end of the chain. When it returns, no entry of the previous writer can be added,
 // and the keys of s open the archive. The Claim must precede it, or a busy writer would win each next number.
 func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
-	if err := a.CheckSuccessorKey(ctx, s.Openers.Key); err != nil {
-		return err
-	}
 	for w := (&Writer{archive: a, cfg: WriterConfig{Tenure: s.Tenure}}); ; {
-		if err := w.findEnd(ctx); err != nil {
+		// An object that follows the check makes the last step fail.
+		if err := cmp.Or(w.findEnd(ctx), a.CheckSuccessorKey(ctx, s.Openers.Key)); err != nil {
 			return err
 		} else if w.end == nil {
 			return w.SetKeys(ctx, s.Openers)
 		}
 		if err := w.checkEnd(); err != nil && !errors.Is(err, ErrUnclaimed) {
 			return err
+		}
+		// This link comes first, because the one of SetKeys alone looks like a rotation.
+		if theirs := w.end.key; theirs != s.Openers.Key && slices.Contains(s.ShareWith, theirs.ID()) {
+			if err := a.publish(ctx, linkFile(s.Openers.Key, theirs)); err != nil {
+				return err
+			}
 		}
 		if err := w.SetKeys(ctx, s.Openers); err != nil {
 			return err
@@ -57,14 +83,4 @@ func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
 			return err
 		}
 	}
-}
-
-// ShareKey lets the seal key of a replaced cluster open that of its successor, so that it can follow. It does
-// nothing unless the chain ends with one of the given keys: the store may have lost a rotation.
-func (a *Archive) ShareKey(ctx context.Context, key seal.Key, with []keyring.SealID) error {
-	w := &Writer{archive: a}
-	if err := w.findEnd(ctx); err != nil || w.EndsWithKey(key) || !slices.Contains(with, w.end.key.ID()) {
-		return err
-	}
-	return a.publish(ctx, linkFile(key, w.end.key))
 }

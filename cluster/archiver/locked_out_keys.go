@@ -24,9 +24,10 @@ func checkKeys(own fsm.OpeningKeys, histories ...fsm.KeyHistory) error {
 	}
 	switch {
 	case retires(own.Unseal):
-		return fmt.Errorf("%w, after `grove operator rekey` with a root token", archive.ErrRetiredKey)
+		return fmt.Errorf("%w: run `grove operator rekey` with a root token and then `grove operator rotate-seal-key` "+
+			"on this cluster", archive.ErrRetiredKey)
 	case retires(own.All()):
-		return archive.ErrRetiredKey
+		return archive.ErrNeedsRotation
 	}
 	return nil
 }
@@ -57,6 +58,17 @@ func (s *Service) recordKeys(ctx context.Context, h fsm.KeyHistory) error {
 		return errors.New("the configuration of the archive has changed meanwhile: try again")
 	}
 	return cmp.Or(err, r.Err())
+}
+
+// recordSuperseded retires the keys of this cluster and of its predecessor whose rotation only the key files show.
+func (s *Service) recordSuperseded(ctx context.Context, a *archive.Archive, theirs fsm.OpeningKeys) error {
+	own := s.openingKeys()
+	present := slices.Concat(own.All(), theirs.All())
+	retired, err := a.Superseded(ctx, present, slices.Concat(present, own.Retired, theirs.Retired))
+	if err != nil {
+		return err
+	}
+	return s.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
 }
 
 // checkFork is checkLog for a cluster that is about to write. If the lost writes have rotated the seal key, it
@@ -93,12 +105,13 @@ func (f *follower) predecessorKeys() fsm.KeyHistory {
 
 // successorKeys returns the keys with which this cluster may take the archive over.
 func (f *follower) successorKeys(ctx context.Context) (archive.Openers, error) {
+	theirs := f.cursor.Machine().OpeningKeys()
 	o, err := f.svc.cfg.Openers()
-	if err != nil {
+	if err := cmp.Or(err, f.svc.recordSuperseded(ctx, f.archive, theirs)); err != nil {
 		return o, err
 	}
 	own := f.svc.openingKeys()
-	if err := checkKeys(own, own.KeyHistory, f.cursor.Machine().OpeningKeys().KeyHistory, f.predecessorKeys()); err != nil {
+	if err := checkKeys(own, own.KeyHistory, theirs.KeyHistory, f.predecessorKeys()); err != nil {
 		return o, err
 	}
 	return o, f.archive.CheckSuccessorKey(ctx, o.Key)

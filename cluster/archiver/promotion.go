@@ -199,11 +199,7 @@ func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
 	if err := p.svc.recordKeys(ctx, theirs); err != nil {
 		return err
 	}
-	p.config = p.svc.config()
-	if err := p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o}); err != nil {
-		return err
-	}
-	return p.archive.ShareKey(ctx, o.Key, theirs.Linked)
+	return p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o, ShareWith: theirs.Linked})
 }
 
 // install uses the cursor up, also if it fails.
@@ -222,7 +218,11 @@ func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed
 
 // resume makes the cluster the primary with its own state.
 func (p *promotion) resume(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) error {
-	r, err := p.svc.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: p.config.Promoted(claimed), Setup: setup})
+	c := p.svc.config() // the promotion may have recorded keys
+	if !c.Location.SamePlace(p.config.Location) || !follows(c) {
+		c = p.config // is stale
+	}
+	r, err := p.svc.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: c.Promoted(claimed), Setup: setup})
 	if err != nil {
 		return err
 	} else if r.Stale || r.Err() != nil {

@@ -105,15 +105,25 @@ func (s *Service) Open(ctx context.Context, access fsm.ArchiveAccess) (*archive.
 	} else if !c.Enabled() {
 		return nil, ErrDisabled
 	}
-	keys := archive.Keys{Unseal: access.UnsealKeys, Unwrap: s.cfg.Seal.UnwrapSealKey}
+	keys, err := givenKeys(access)
+	if err != nil {
+		return nil, err
+	}
+	keys.Unwrap = s.cfg.Seal.UnwrapSealKey
+	return s.open(ctx, c, keys)
+}
+
+// givenKeys returns the keys that an operator has supplied.
+func givenKeys(access fsm.ArchiveAccess) (archive.Keys, error) {
+	keys := archive.Keys{Unseal: access.UnsealKeys}
 	for _, text := range access.SealKeys {
 		key, err := seal.ParseKey(text)
 		if err != nil {
-			return nil, fsm.Errorf(fsm.Invalid, "seal_keys: %v", err)
+			return keys, fsm.Errorf(fsm.Invalid, "seal_keys: %v", err)
 		}
 		keys.Seal = append(keys.Seal, key)
 	}
-	return s.open(ctx, c, keys)
+	return keys, nil
 }
 
 func (s *Service) open(ctx context.Context, c fsm.ArchiveConfig, keys archive.Keys) (*archive.Archive, error) {

@@ -81,15 +81,16 @@ func isDamage(err error) bool {
 
 // takeOver ends the span of another cluster, or of a copy of this one.
 func (s *Service) takeOver(ctx context.Context, a *archive.Archive, t archive.Tenure) error {
+	if err := s.recordSuperseded(ctx, a, fsm.OpeningKeys{}); err != nil {
+		return err
+	}
 	o, err := s.writingKeys()
 	if err != nil {
 		return err
 	}
-	if err := a.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o}); err != nil {
-		return err
-	}
+	successor := archive.Successor{Tenure: t, Openers: o}
 	if own := s.openingKeys(); own.Seal == o.Key.ID() {
-		return a.ShareKey(ctx, o.Key, own.Linked)
+		successor.ShareWith = own.Linked
 	}
-	return nil
+	return a.TakeOver(ctx, successor)
 }

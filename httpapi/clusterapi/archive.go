@@ -207,7 +207,7 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	}
 	if rq.Fields.Boolean("take_over") {
 		rq.Warn("a cluster that has started from an earlier state also has the unseal keys of that time: " +
-			"run `grove operator rekey` unless you have them, and nobody else does")
+			"run `grove operator rekey` unless you have done that since")
 	}
 	warnOfArchiveKeys(rq)
 	if _, err = rq.Propose(put); err == nil && !access.Location.IsZero() {

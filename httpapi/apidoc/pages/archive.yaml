@@ -113,7 +113,7 @@ routes:
     permission: It needs a root token.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
-      400: There is no archive, the keys do not open its end, or this cluster writes an archive.
+      400: There is no archive, the keys do not open its end, the given ones open nothing, or this cluster writes an archive.
 
   - route: POST sys/storage/raft/standby/promote
     summary: Makes this standby the primary.
