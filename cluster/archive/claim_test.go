@@ -152,8 +152,8 @@ func TestOnlyARotationSupersedesAKey(t *testing.T) {
 	s := h.succeed("b")
 	store.created = func() {}
 	h.check(h.writeAs(s).SetKeys(t.Context(), Openers{Key: newSealKey()}))
-	both := append(first, s.Openers.Key.ID())
-	if got := must(h.archive.Superseded(t.Context(), both, both)); !slices.Equal(got, both[1:]) {
-		t.Errorf("got %x, want the rotated key %x", got, both[1])
+	// The rotation of the successor also locks out the first key, for a cluster that has missed the promotion too.
+	if got := must(h.archive.Superseded(t.Context(), first, first)); !slices.Equal(got, first) {
+		t.Errorf("got %x, want %x", got, first)
 	}
 }

@@ -30,16 +30,39 @@ var ErrRetiredKey = errors.New("keys that a rotation has locked out open the sea
 var ErrNeedsRotation = fmt.Errorf("%w: run `grove operator rotate-seal-key` on this cluster", ErrRetiredKey)
 
 // Superseded returns those of keys to which the key files lead from an unknown key, but not back. A rotation leaves
-// that trace also if the store loses the chain objects after it. It reads only the names, so it needs no key.
+// that trace also if the store loses the chain objects around it. It reads only the names, so it needs no key.
 func (a *Archive) Superseded(ctx context.Context, keys, known []keyring.SealID) ([]keyring.SealID, error) {
 	names, err := a.store.List(ctx, keyFolder)
+	opens, openedBy := links{}, links{}
+	for _, name := range names {
+		if _, rest, isLink := strings.Cut(name, "-key-"); isLink {
+			key, via := keyGivenBy(name), keyGivenBy(rest)
+			opens[via], openedBy[key] = append(opens[via], key), append(openedBy[key], via)
+		}
+	}
 	return slices.DeleteFunc(slices.Clone(keys), func(key keyring.SealID) bool {
-		return !slices.ContainsFunc(names, func(name string) bool {
-			text, isLink := strings.CutPrefix(name, fmt.Sprintf("%x-key-", key))
-			via := keyGivenBy(text)
-			return isLink && !slices.Contains(known, via) && !slices.Contains(names, fmt.Sprintf("%x-key-%x", via, key))
-		})
+		reached := opens.from(key)
+		for opener := range openedBy.from(key) {
+			if !reached[opener] && !slices.Contains(known, opener) {
+				return false
+			}
+		}
+		return true
 	}), err
+}
+
+// links is a directed graph of seal keys.
+type links map[keyring.SealID][]keyring.SealID
+
+// from returns a key, and all to which links lead from it.
+func (l links) from(key keyring.SealID) map[keyring.SealID]bool {
+	reached := map[keyring.SealID]bool{}
+	for next := []keyring.SealID{key}; len(next) > 0; next = next[1:] {
+		if !reached[next[0]] {
+			reached[next[0]], next = true, append(next, l[next[0]]...)
+		}
+	}
+	return reached
 }
 
 // CheckSuccessorKey returns ErrRetiredKey if the archive has used a key that does not open its end. Earlier keys
