@@ -27,7 +27,8 @@ var ErrRetiredKey = errors.New("keys that a rotation has locked out open the sea
 	"with it would let them in again")
 
 // ErrNeedsRotation is an ErrRetiredKey with the usual remedy.
-var ErrNeedsRotation = fmt.Errorf("%w: run `grove operator rotate-seal-key` on this cluster", ErrRetiredKey)
+var ErrNeedsRotation = fmt.Errorf("%w: run `grove operator rotate-seal-key` on this cluster, "+
+	"with -ignore-archive if it refuses", ErrRetiredKey)
 
 // Superseded returns those of keys to which the key files lead from an unknown key, but not back. A rotation leaves
 // that trace also if the store loses the chain objects around it. It reads only the names, so it needs no key.

@@ -25,7 +25,7 @@ func checkKeys(own fsm.OpeningKeys, histories ...fsm.KeyHistory) error {
 	switch {
 	case retires(own.Unseal):
 		return fmt.Errorf("%w: run `grove operator rekey` with a root token and then `grove operator rotate-seal-key` "+
-			"on this cluster", archive.ErrRetiredKey)
+			"on this cluster, with -ignore-archive if they refuse", archive.ErrRetiredKey)
 	case retires(own.All()):
 		return archive.ErrNeedsRotation
 	}
@@ -42,7 +42,7 @@ func (s *Service) writingKeys() (archive.Openers, error) {
 	// A restore or a rotation may have come between the two looks.
 	for _, k := range []fsm.OpeningKeys{own, s.openingKeys()} {
 		if err := checkKeys(k, k.KeyHistory); err != nil {
-			return o, fmt.Errorf("%w, with -ignore-archive if it has an archive", err)
+			return o, err
 		}
 	}
 	return o, nil
