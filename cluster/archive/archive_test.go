@@ -60,6 +60,25 @@ func TestEveryMomentIsRestorable(t *testing.T) {
 	})
 }
 
+func TestAnIndexNamesItsEntryAndNotTheRestoreAfterIt(t *testing.T) {
+	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
+	first := h.moment()
+	h.ship(1)
+	archived := h.moment()
+	h.restore(Target{Index: first.Index})
+	restored := h.moment()
+	h.wantState(must(h.archive.Replay(ctx, Target{Index: restored.Index})), archived)
+	h.wantState(must(h.archive.Replay(ctx, Target{Index: restored.Index, Timeline: 2})), restored)
+	h.wantState(must(h.archive.Replay(ctx, Target{Index: restored.Index, StoreEpoch: 1})), restored)
+
+	h.write(1)
+	lost := h.moment()
+	h.restore(Target{Index: first.Index})
+	if _, err := h.archive.Replay(ctx, Target{Index: lost.Index}); !errors.Is(err, ErrNoMoment) {
+		t.Errorf("an entry that the archive lacks: got %v, want ErrNoMoment", err)
+	}
+}
+
 func TestMomentsOutsideTheArchiveAreRefused(t *testing.T) {
 	h := startHistory(t, folderStore(t.TempDir()))
 	first := h.moment()

@@ -72,6 +72,8 @@ type Position struct {
 	// Abandoned is "" unless the cluster disables or moves its archive, and serves on without this one. It is then
 	// the WriterConfig.Configuration that ends.
 	Abandoned string `cbor:"11,keyasint,omitempty"`
+	// Restored reports that the state at From comes from a restore. It has the index of the last entry before that.
+	Restored bool `cbor:"12,keyasint,omitempty"`
 }
 
 // LogEnd identifies the last entry of a log. The zero LogEnd precedes all logs.

@@ -17,6 +17,17 @@ type Target struct {
 	// Index and At select the last entry that is not after them. If both are 0, the timeline's last one.
 	Index uint64
 	At    token.Instant
+	// StoreEpoch lets Index select the state that the restore of that epoch has installed. Otherwise only Timeline
+	// does, because the last entry before the restore has the same index.
+	StoreEpoch uint64
+}
+
+// passesOver reports whether the target is in an earlier span than s, or in another timeline.
+func (t Target) passesOver(s *span) bool {
+	if t.Timeline != 0 && t.Timeline != s.To.Timeline || t.excludes(s.From.Index, s.From.At) {
+		return true
+	}
+	return t.Timeline == 0 && s.Restored && t.Index == s.From.Index && t.StoreEpoch != s.StoreEpoch
 }
 
 // excludes reports whether an entry is after the target.
@@ -182,7 +193,7 @@ func findSpan(spans []span, t Target) (int, error) {
 		if t.Timeline > s.To.Timeline && s.damage != nil {
 			return 0, s.damage
 		}
-		if t.Timeline != 0 && t.Timeline != s.To.Timeline || t.excludes(s.From.Index, s.From.At) {
+		if t.passesOver(&s) {
 			continue
 		}
 		switch {

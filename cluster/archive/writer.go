@@ -149,8 +149,8 @@ func (w *Writer) Continues(storeEpoch uint64) bool {
 }
 
 // Begin uploads a base and begins a span with it: after a gap if the state continues the timeline, and
-// otherwise in a new timeline. mark is that of the state's last entry. since is the time at which a restore
-// has installed the state, or 0.
+// otherwise in a new timeline. mark is that of the state's last entry, and zero if no entry has followed
+// a restore. since is the time at which that restore has installed the state, or 0.
 func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since token.Instant) error {
 	h, epoch := f.Header(), f.LastRestore().StoreEpoch
 	moment := fsm.ArchiveMoment{Timeline: w.End().To.Timeline, Index: h.Index, At: max(h.At, since)}
@@ -161,6 +161,7 @@ func (w *Writer) Begin(ctx context.Context, f *fsm.Frozen, mark Mark, since toke
 		Cluster: w.cfg.Tenure.Cluster, StoreEpoch: epoch, Span: w.nextNumber(), From: moment, To: moment, Mark: mark,
 		AfterGap: w.Continues(epoch) || w.lacksMomentsBefore(h.Index, since),
 		LastBase: moment.At, Abandoned: w.keptAbandonment(),
+		Restored: w.end != nil && epoch != 0 && !w.Continues(epoch) && mark == Mark{},
 	}}
 	if _, err := w.baseUpload(o.Base, f)(ctx); err != nil {
 		return err

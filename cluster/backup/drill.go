@@ -51,7 +51,7 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 		if present, err = svc.cfg.Node.Freeze(); err != nil {
 			return err
 		}
-		target.Index = present.Index()
+		target.Index, target.StoreEpoch = present.Index(), present.LastRestore().StoreEpoch
 	}
 	if writes {
 		if err := svc.cfg.Node.FlushArchive(ctx); err != nil {
