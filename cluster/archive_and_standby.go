@@ -81,26 +81,35 @@ func (n *Node) ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) (
 	return timelines, archiver.Refusal(err)
 }
 
-// FlushArchive returns when the archive has every write that was acknowledged before the call.
-func (n *Node) FlushArchive(ctx context.Context) error {
-	_, err := n.leader.Call(ctx, rpc.CallFlushArchive, nil)
-	return err
-}
+// The arguments of rpc.CallFlushArchive.
+const (
+	flushAndReread  = ""
+	flushForReplay  = "replay"
+	flushAndAbandon = "abandon"
+)
 
-// abandonArg is the argument of the flush that also marks the archive as abandoned.
-const abandonArg = "abandon"
+// FlushArchive returns when the archive has every write that was acknowledged before the call, and the leader has
+// read back all that their restore needs.
+func (n *Node) FlushArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndReread) }
+
+// FlushArchiveForReplay is FlushArchive for a caller that reads the objects itself.
+func (n *Node) FlushArchiveForReplay(ctx context.Context) error {
+	return n.flushArchive(ctx, flushForReplay)
+}
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
-func (n *Node) AbandonArchive(ctx context.Context) error {
-	_, err := n.leader.Call(ctx, rpc.CallFlushArchive, []byte(abandonArg))
+func (n *Node) AbandonArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndAbandon) }
+
+func (n *Node) flushArchive(ctx context.Context, how string) error {
+	_, err := n.leader.Call(ctx, rpc.CallFlushArchive, []byte(how))
 	return err
 }
 
-func (n *Node) serveFlushArchive(ctx context.Context, arg []byte) ([]byte, error) {
-	if string(arg) == abandonArg {
+func (n *Node) serveFlushArchive(ctx context.Context, how []byte) ([]byte, error) {
+	if string(how) == flushAndAbandon {
 		return nil, n.archiver.Abandon(ctx)
 	}
-	return nil, n.archiver.Flush(ctx)
+	return nil, n.archiver.Flush(ctx, string(how) == flushAndReread)
 }
 
 // LocalArchiveStatus returns the progress of this node, which is zero unless it leads.

@@ -3,6 +3,9 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -157,6 +160,30 @@ func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 				t.Errorf("got the index %d and %v, want at least %d", got.index, err, last.index)
 			}
 		})
+	}
+}
+
+func TestAFlushFindsDamageThatNoListingShows(t *testing.T) {
+	t.Parallel()
+	var rotten atomic.Bool
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet || !strings.Contains(r.URL.Path, "/base/000000000001-") || !rotten.Load() {
+			store.ServeHTTP(w, r)
+			return
+		}
+		intact := httptest.NewRecorder()
+		store.ServeHTTP(intact, r)
+		maps.Copy(w.Header(), intact.Header())
+		intact.Body.Bytes()[intact.Body.Len()-1]++
+		w.Write(intact.Body.Bytes())
+	})
+	last := c.write()
+	c.flush()
+	rotten.Store(true)
+	c.Leader().Shift(15 * time.Minute) // also a slow machine reads again after that
+	c.flush()
+	if got, err := c.replayAsNewCluster(); err != nil || got.index < last.index {
+		t.Errorf("got the index %d and %v, want at least %d", got.index, err, last.index)
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -37,6 +38,24 @@ func (c *archivedCluster) wantLockedOut(keys ...seal.Key) {
 	if !errors.Is(err, archive.ErrLocked) {
 		c.t.Errorf("got %v, want the old keys to be locked out", err)
 	}
+}
+
+// rotate returns when the archive of a primary has a new seal key.
+func rotate(t *testing.T, primary *harness.Node) {
+	t.Helper()
+	if err := errors.Join(primary.RotateSealKey(ctx, false), primary.FlushArchive(ctx)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// initUnsealKeys gives a cluster one unseal key.
+func initUnsealKeys(t *testing.T, n *harness.Node) []string {
+	t.Helper()
+	keys, err := n.InitUnsealKeys(ctx, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{hex.EncodeToString(keys[0])}
 }
 
 // switchAfterRotation switches to a standby that must first rotate its seal key.
@@ -94,9 +113,7 @@ func TestAForcedPromotionWithALockedOutKeyStopsThePrimaryAndWaitsForARotation(t 
 	checkError(t, standby.FlushArchive(ctx), "rotate-seal-key")
 	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
 	checkError(t, prepareArchive(standby, elsewhere, false), "rotate-seal-key")
-	if err := errors.Join(standby.RotateSealKey(ctx, false), standby.FlushArchive(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	rotate(t, standby)
 	c.wantLockedOut(seal.Key{1})
 }
 
@@ -194,9 +211,7 @@ func TestAStandbyRemembersARotationThatItCannotRead(t *testing.T) {
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	leaked, rollBack := archiveKeys(t, a), c.copyStore()
 	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	if err := errors.Join(a.RotateSealKey(ctx, false), a.FlushArchive(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	rotate(t, a)
 	harness.Await(t, "the error", func() bool { return strings.Contains(b.LocalArchiveStatus().Error, "no known key") })
 	a.Kill()
 	b.Kill()
@@ -233,16 +248,12 @@ func TestAPromotionThatIsInterruptedRemembersItsLinks(t *testing.T) {
 func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	if _, err := c.Any().InitUnsealKeys(ctx, 1, 1); err != nil {
-		t.Fatal(err)
-	}
+	initUnsealKeys(t, c.Any())
 	access, leaked := fsm.ArchiveAccess{Location: c.location}, archiveKeys(t, c.Leader())
 	n := c.returnToOlderDisk(func() {
 		n := c.Leader()
 		apply(t, n, &fsm.PutUnsealKeys{})
-		if err := errors.Join(n.RotateSealKey(ctx, false), n.FlushArchive(ctx)); err != nil {
-			t.Fatal(err)
-		}
+		rotate(t, n)
 		for _, key := range archiveKeys(t, n) {
 			access.SealKeys = append(access.SealKeys, key.Text())
 		}
@@ -284,9 +295,7 @@ func TestOldKeysStayLockedOutIfOnlyTheKeyFilesShowTheRotation(t *testing.T) {
 	b.Kill()
 	c.flush()
 	leaked, kept := archiveKeys(t, a), c.lastObject("log/*/0*")
-	if err := errors.Join(a.RotateSealKey(ctx, false), a.FlushArchive(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	rotate(t, a)
 	a.Kill()
 	for last := c.lastObject("log/*/0*"); last != kept; last = c.lastObject("log/*/0*") {
 		if err := os.Remove(last); err != nil {
@@ -295,8 +304,61 @@ func TestOldKeysStayLockedOutIfOnlyTheKeyFilesShowTheRotation(t *testing.T) {
 	}
 	restartAlone(t, b)
 	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	_, err := b.UnlockArchive(ctx, fsm.ArchiveAccess{SealKeys: []string{seal.Key{7}.Text()}})
-	checkError(t, err, "the store has lost their rekey or rotation")
 	promote(t, b)
 	c.wantLockedOut(leaked...)
+}
+
+func TestOldKeysStayLockedOutIfOnlyTheOperatorHasTheNewOnes(t *testing.T) {
+	t.Parallel()
+	for name, newKeys := range map[string]func(*testing.T, *harness.Node) fsm.ArchiveAccess{
+		"seal key": func(t *testing.T, a *harness.Node) fsm.ArchiveAccess {
+			old := archiveKeys(t, a)
+			rotate(t, a)
+			added := slices.DeleteFunc(archiveKeys(t, a), func(key seal.Key) bool { return slices.Contains(old, key) })
+			return fsm.ArchiveAccess{SealKeys: []string{added[0].Text()}}
+		},
+		"unseal keys": func(t *testing.T, a *harness.Node) fsm.ArchiveAccess {
+			apply(t, a, &fsm.PutUnsealKeys{})
+			keys := initUnsealKeys(t, a)
+			rotate(t, a)
+			return fsm.ArchiveAccess{UnsealKeys: keys}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startArchived(t, harness.Options{Nodes: 1})
+			a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+			b.Kill()
+			var before fsm.OpeningKeys
+			a.View(func(m *fsm.Machine) { before = m.OpeningKeys() })
+			leaked, rollBack := archiveKeys(t, a), c.copyStore()
+			access := newKeys(t, a)
+			a.Kill()
+			rollBack()
+			restartAlone(t, b)
+			harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+			_, err := b.UnlockArchive(ctx, access)
+			checkError(t, err, "the store has lost their rekey or rotation")
+			promote(t, b)
+			c.wantLockedOut(leaked...)
+			b.View(func(m *fsm.Machine) {
+				if got, want := m.OpeningKeys().Retires(before.Unseal...), access.UnsealKeys != nil; got != want {
+					t.Errorf("the old unseal keys are locked out: got %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestTheKeysOfTheStandbyAreNotTakenForALostRotation(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: seal.Key{2}}).Leader())
+	for _, access := range []fsm.ArchiveAccess{{UnsealKeys: initUnsealKeys(t, b)}, {SealKeys: []string{seal.Key{2}.Text()}}} {
+		_, err := b.UnlockArchive(ctx, access)
+		checkError(t, err, "the keys of this cluster")
+	}
+	demote(t, a)
+	promote(t, b)
+	harness.Await(t, "the old primary to follow", func() bool { return a.LocalArchiveStatus().Last.Timeline == 2 })
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
@@ -50,9 +52,7 @@ func startSwitched(t *testing.T) (c *archivedCluster, a, b *harness.Node) {
 // rotateAndShareKeys rotates the seal key of the primary, and lets the standby follow with the new one.
 func rotateAndShareKeys(t *testing.T, primary, standby *harness.Node) {
 	t.Helper()
-	if err := errors.Join(primary.RotateSealKey(ctx, false), primary.FlushArchive(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	rotate(t, primary)
 	shareKeys(t, primary, standby)
 }
 
@@ -104,9 +104,7 @@ func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
 	promote(t, b)
 	// Nothing that the seal key of a opens is left.
 	earlier, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
-	if err := errors.Join(b.RotateSealKey(ctx, false), b.FlushArchive(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	rotate(t, b)
 	for _, name := range earlier {
 		os.Remove(name)
 	}
@@ -247,5 +245,17 @@ func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {
 	rotateAndShareKeys(t, a, b)
 	if p, err := b.PromoteStandby(ctx, true); err != nil || len(p.Warnings) > 0 {
 		t.Errorf("got %+v, %v, want a promotion without a warning", p, err)
+	}
+}
+
+func TestAPromotionLongAfterTheDemotionWarnsOfALoss(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	standby := c.startStandby(new(atomic.Int32))
+	demote(t, c.Leader())
+	standby.Shift(2 * time.Hour)
+	p, err := standby.PromoteStandby(ctx, false)
+	if err != nil || !p.Complete || !strings.Contains(strings.Join(p.Warnings, ""), "served since the demotion") {
+		t.Errorf("got %+v, %v, want a complete promotion with a warning", p, err)
 	}
 }

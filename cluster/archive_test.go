@@ -3,10 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"context"
-	"encoding/hex"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,12 +13,10 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/archive"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 	"github.com/tokengrove/grove/test/harness"
-	"github.com/tokengrove/grove/test/s3test"
 )
 
 // archivedCluster is a cluster with an archive in a folder.
@@ -229,6 +224,7 @@ func TestARestoreBeginsATimelineAndKeepsTheOldOne(t *testing.T) {
 	c.flush()
 	c.wantRestorable(1, before)
 	c.wantRestorable(2, after)
+	c.wantRestorable(0, before, after) // the restored state has the index of before, too
 	got := c.timelines()
 	if len(got) != 2 || len(got[1].Spans) != 1 || got[1].Spans[0].From.Index != got[0].Spans[0].To.Index {
 		t.Errorf("got %+v, want a second timeline that begins where the first one ends", got)
@@ -368,7 +364,7 @@ func TestAClusterFromAnOlderDiskIsPromotedWithTheStateOfTheArchive(t *testing.T)
 	var kept token.Hash
 	n := c.returnToOlderDisk(func() { kept = create(c.Cluster, c.Leader(), 0) }, func() {})
 	c.write()
-	claimAs(t, n, "other")
+	prepareClaim(t, n, "other")()
 	harness.Await(t, "the standby", func() bool { return n.LocalArchiveStatus().Primary != "" })
 	if p, err := n.PromoteStandby(ctx, false); err != nil || p.Resumed || !hasToken(n, kept) {
 		t.Errorf("got %+v, %v, want the state of the archive", p, err)
@@ -384,19 +380,17 @@ func (c *archivedCluster) startStandby(duties *atomic.Int32) *harness.Node {
 // follow makes the cluster of a node a standby of c, with new unseal keys of c.
 func (c *archivedCluster) follow(n *harness.Node) *harness.Node {
 	c.t.Helper()
-	keys, err := c.Any().InitUnsealKeys(ctx, 1, 1)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	keys := initUnsealKeys(c.t, c.Any())
 	c.flush()
 	access := fsm.ArchiveAccess{Location: c.location}
 	checkError(c.t, prepareArchive(n, access, false), "no known key opens it")
-	access.UnsealKeys = []string{hex.EncodeToString(keys[0])}
+	access.UnsealKeys = keys
 	for _, takeOver := range []bool{false, true} {
 		checkError(c.t, prepareArchive(n, access, takeOver), "another cluster writes", "standby follow")
 	}
 	config := fsm.ArchiveConfig{Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleStandby}
 	harness.Await(c.t, "the keyring", func() bool {
+		var err error
 		config.SealKeys, err = n.UnlockArchive(ctx, access)
 		return err == nil
 	})
@@ -439,53 +433,6 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	}
 }
 
-// claimAs claims the archive of a primary for a cluster that never writes to it.
-func claimAs(t *testing.T, primary *harness.Node, cluster string) {
-	t.Helper()
-	var own fsm.ArchiveTenure
-	primary.View(func(m *fsm.Machine) { own = m.Maintenance().Archive().Tenure })
-	key, keyErr := primary.Keys().Open(own.ClaimKey, []byte(fsm.ArchiveClaimKeyContext))
-	a, err := primary.OpenArchive(ctx, fsm.ArchiveAccess{})
-	if err := errors.Join(keyErr, err); err != nil {
-		t.Fatal(err)
-	}
-	defer a.Close()
-	if err := archive.Claim(ctx, a.Store(), archive.Tenure{Cluster: cluster, Since: own.Since + 1, ClaimKey: seal.Key(key)}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestAPrimaryFindsAClaimWhileItUploadsABase(t *testing.T) {
-	t.Parallel()
-	store, err := s3test.NewMemory()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var uploading atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/base/") {
-			uploading.Store(true)
-			<-t.Context().Done()
-		}
-		store.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	n := startWith(t, harness.Options{Nodes: 1}).Leader()
-	target := &fsm.S3Target{
-		Bucket: s3test.MemoryBucket, Region: "us-east-1", Endpoint: server.URL, AccessKeyID: s3test.AccessKeyID,
-	}
-	access := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{S3: target}}
-	harness.Await(t, "the archive", func() bool {
-		target.Secret, err = n.Keys().Seal([]byte(s3test.SecretKey), []byte(fsm.ArchiveSecretContext))
-		return err == nil
-	})
-	enableArchive(t, n, access.Location)
-	harness.Await(t, "the upload", func() bool { return uploading.Load() && n.CheckServing(ctx) == nil })
-	claimAs(t, n, "other")
-	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
-	checkError(t, n.CheckServing(ctx), "was replaced")
-}
-
 func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
@@ -495,7 +442,7 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	}})
 	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Complete })
 	// A third cluster is promoted, and is lost before it has saved a base.
-	claimAs(t, old, "third")
+	prepareClaim(t, old, "third")()
 	harness.Await(t, "the status to show it", func() bool { return !standby.LocalArchiveStatus().Complete })
 	if p, err := standby.PromoteStandby(ctx, false); err != nil || p.Complete {
 		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)

@@ -27,6 +27,8 @@ var (
 	ErrEmpty    = errors.New("there is no archive")
 	ErrLocked   = errors.New("no known key opens it")
 	ErrNoMoment = errors.New("the archive does not have that moment")
+	// ErrOtherKeys accompanies ErrLocked if no key file is for any of the reader's keys.
+	ErrOtherKeys = errors.New("it uses other seal keys")
 )
 
 var errMissing = errors.New("it is missing")
@@ -107,8 +109,10 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 		return err
 	case len(a.keyFiles) == 0:
 		return fmt.Errorf("%w at %s", ErrEmpty, a.URL())
+	case len(a.SealKeys()) == 0 && a.sharesFit.Load():
+		return fmt.Errorf("the archive at %s: %w", a.URL(), lockedError(errors.New("these keys do not suffice"), problems))
 	case len(a.SealKeys()) == 0:
-		return fmt.Errorf("the archive at %s: %w", a.URL(), lockedError("it uses other seal keys", problems))
+		return fmt.Errorf("the archive at %s: %w", a.URL(), lockedError(ErrOtherKeys, problems))
 	}
 	return nil
 }

@@ -78,19 +78,20 @@ func CheckTenure(ctx context.Context, store Store, t Tenure) (LogEnd, error) {
 	if endErr != nil && !isDamage(endErr) && !errors.Is(endErr, ErrEmpty) {
 		return LogEnd{}, endErr
 	}
-	if err := CheckClaims(ctx, store, t); err != nil || endErr != nil {
+	if _, err := CheckClaims(ctx, store, t); err != nil || endErr != nil {
 		return LogEnd{}, cmp.Or(err, endErr)
 	}
 	return last.End, t.compareWith(last.Cluster, last.Since)
 }
 
-// CheckClaims is the part of CheckTenure that needs only one listing.
-func CheckClaims(ctx context.Context, store Store, t Tenure) error {
-	later, err := t.laterClaim(ctx, store)
+// CheckClaims is the part of CheckTenure that needs only one listing. It also reports whether the store has the
+// claim of t.
+func CheckClaims(ctx context.Context, store Store, t Tenure) (stored bool, err error) {
+	later, stored, err := t.laterClaim(ctx, store)
 	if later.Cluster != "" {
-		return &ReplacedError{later.Cluster}
+		return stored, &ReplacedError{later.Cluster}
 	}
-	return err
+	return stored, err
 }
 
 // maxDamagedEnd is the number of objects at the end of the chain in which CheckTenure looks for a claim. All
@@ -125,20 +126,22 @@ func (t Tenure) lastInChain(ctx context.Context, store Store) (claim, error) {
 
 // laterClaim returns the latest claim of another cluster in claimFolder, or zero if none is later than t. A file
 // that is not authentic does not count, because anybody with access to the store could stop the primary with one.
-func (t Tenure) laterClaim(ctx context.Context, store Store) (claim, error) {
+// hasOwn reports whether the folder has the claim of t.
+func (t Tenure) laterClaim(ctx context.Context, store Store) (later claim, hasOwn bool, err error) {
 	times, err := listNumbers(ctx, store, claimFolder)
+	hasOwn = slices.Contains(times, uint64(t.Since))
 	for _, since := range slices.Backward(times) {
 		if since <= uint64(t.Since) {
 			break
 		}
 		switch c, err := t.readClaim(ctx, store, claimName(token.Instant(since))); {
 		case err == nil && c.Cluster != t.Cluster:
-			return c, nil
+			return c, hasOwn, nil
 		case err != nil && !isDamage(err):
-			return claim{}, err
+			return claim{}, hasOwn, err
 		}
 	}
-	return claim{}, err
+	return claim{}, hasOwn, err
 }
 
 // LastTenure returns the tenure that has written the last object. It is zero if the chain is empty.
@@ -157,7 +160,7 @@ func (a *Archive) LatestRival(ctx context.Context, t Tenure) (Tenure, error) {
 	if err != nil && !isDamage(err) {
 		return Tenure{}, err
 	}
-	later, err := t.laterClaim(ctx, a.store)
+	later, _, err := t.laterClaim(ctx, a.store)
 	if last.Cluster != t.Cluster && last.Since > max(t.Since, later.Since) {
 		later = last
 	}

@@ -41,7 +41,7 @@ func TestOneClusterWritesAtATime(t *testing.T) {
 		deposed := h.writer
 		h.elect()
 		h.ship(1)
-		if err := deposed.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) || !must(deposed.Overtaken(ctx)) {
+		if err := deposed.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("a deposed leader: got %v, want a conflict", err)
 		}
 		if _, err := h.archive.NewWriter(ctx, WriterConfig{Tenure: Tenure{"b", 2000, newSealKey()}}); !errors.Is(err, ErrForeign) {

@@ -177,6 +177,28 @@ func (a *Archive) WithLastKey(ctx context.Context) (*Archive, error) {
 	return a.withOnly(ctx, w.end.key)
 }
 
+// EndKeys returns the seal key of the last object, and the unseal keys that have it in escrow. Both are empty
+// for an empty chain.
+func (a *Archive) EndKeys(ctx context.Context) (k fsm.OpeningKeys, err error) {
+	w := &Writer{archive: a}
+	if err := w.findEnd(ctx); err != nil || w.end == nil {
+		return k, err
+	}
+	k.Seal = w.end.key.ID()
+	names, err := a.store.List(ctx, keyFolder)
+	for _, name := range names {
+		if keyGivenBy(name) != k.Seal {
+			continue
+		}
+		if f, err := a.readKeyFile(ctx, name); err != nil && !isDamage(err) {
+			return k, err
+		} else if err == nil && len(f.Fingerprints) > 0 {
+			k.Unseal = append(k.Unseal, fsm.UnsealKeysID(f.Fingerprints))
+		}
+	}
+	return k, err
+}
+
 // SealKeys returns the known keys that the archive uses. They decrypt the data keys of replayed states.
 func (a *Archive) SealKeys() []seal.Key {
 	a.mu.Lock()
@@ -225,15 +247,15 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
-	return seal.Key{}, a.damage(name, lockedError(fmt.Sprintf("its seal key is %x, so the known keys are too old, "+
+	return seal.Key{}, a.damage(name, lockedError(fmt.Errorf("its seal key is %x, so the known keys are too old, "+
 		"the object is altered, or the store has lost a file %s", id,
 		a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))
 }
 
-func lockedError(detail string, problems []string) error {
-	return fmt.Errorf("%w: %s; supply the unseal keys or the seal key of the cluster that wrote it "+
-		"(-keys-file), or use its seal",
-		ErrLocked, strings.Join(slices.Compact(append([]string{detail}, problems...)), "; "))
+func lockedError(cause error, problems []string) error {
+	details := strings.Join(append([]string{""}, slices.Compact(problems)...), "; ")
+	return fmt.Errorf("%w: %w%s; supply the unseal keys or the seal key of the cluster that wrote it "+
+		"(-keys-file), or use its seal", ErrLocked, cause, details)
 }
 
 // loadKeys opens all key files that it can. problems describes those that it should have been able to.

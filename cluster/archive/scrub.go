@@ -13,16 +13,38 @@ import (
 )
 
 // Scrubber verifies the objects that a replay to the end needs: the newest base, and the chain from there.
-// It reads each object once, and again when the listing shows a change, or after maxScrubAge. It is safe for concurrent use.
+// It reads each object once, and again when the listing shows a change. A disk can also change an object by
+// itself, so a new pass over all begins after maxScrubAge, and on request. It is safe for concurrent use.
 type Scrubber struct {
-	turn  task.Semaphore // guards the other fields
-	since time.Time
+	now  func() time.Time
+	turn task.Semaphore // guards the other fields
+
+	pass  pass
 	base  Listed
 	chain map[uint64]scrubbed
 }
 
-// maxScrubAge bounds the time for which a disk can have changed an object unnoticed.
-const maxScrubAge = 24 * time.Hour
+const (
+	// maxScrubAge is the longest time between two passes.
+	maxScrubAge = 24 * time.Hour
+	// A pass that has taken more than slowPass answers the requests of the next slowPassAge too. The requests that
+	// wait for a large archive would otherwise never succeed.
+	slowPass    = 2 * time.Second
+	slowPassAge = 10 * time.Minute
+)
+
+// pass is the last reading of all objects. It spans several scrubs if they are interrupted.
+type pass struct {
+	began, lastRead time.Time
+	took            time.Duration
+	complete        bool
+}
+
+// isDue reports whether the next pass must begin.
+func (p *pass) isDue(now time.Time, requested bool) bool {
+	answers := p.took > slowPass && now.Sub(p.lastRead).Abs() < slowPassAge
+	return requested && !answers || now.Sub(p.began).Abs() > maxScrubAge
+}
 
 // scrubbed is what a Scrubber remembers of an authentic chain object.
 type scrubbed struct {
@@ -31,16 +53,18 @@ type scrubbed struct {
 }
 
 // NewScrubber returns a Scrubber that has read nothing yet.
-func NewScrubber() *Scrubber { return &Scrubber{turn: make(task.Semaphore, 1)} }
+func NewScrubber(now func() time.Time) *Scrubber {
+	return &Scrubber{now: now, turn: make(task.Semaphore, 1)}
+}
 
-// Scrub returns a DamageError unless one seal key alone restores the archive up to one object.
-// It may run while its Writer goes on.
-type Scrub func(context.Context) error
+// Scrub returns a DamageError unless one seal key alone restores the archive up to one object. reread requests a
+// new pass. It may run while its Writer goes on.
+type Scrub func(ctx context.Context, reread bool) error
 
 // Scrub returns the check of the present end, with the present key. SetKeys must precede it.
 func (w *Writer) Scrub(s *Scrubber) Scrub {
 	a, key, end := w.archive, w.key, w.end
-	return func(ctx context.Context) error {
+	return func(ctx context.Context, reread bool) error {
 		if end == nil {
 			return nil
 		}
@@ -50,10 +74,15 @@ func (w *Writer) Scrub(s *Scrubber) Scrub {
 		case <-ctx.Done():
 			return errors.New("the leader is still reading the objects since the last base snapshot")
 		}
-		if time.Since(s.since) > maxScrubAge {
-			s.since, s.base, s.chain = time.Now(), Listed{}, map[uint64]scrubbed{}
+		begin := s.now()
+		if s.pass.isDue(begin, reread) {
+			s.pass, s.base, s.chain = pass{began: begin}, Listed{}, map[uint64]scrubbed{}
 		}
-		return s.scrub(ctx, a, key, end)
+		err := s.scrub(ctx, a, key, end)
+		if p, now := &s.pass, s.now(); !p.complete {
+			p.lastRead, p.took, p.complete = now, p.took+now.Sub(begin), err == nil
+		}
+		return err
 	}
 }
 

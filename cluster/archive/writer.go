@@ -92,15 +92,6 @@ func (w *Writer) End() Position {
 	return w.end.Position
 }
 
-// Overtaken reports whether another writer has added an object. It takes one request.
-func (w *Writer) Overtaken(ctx context.Context) (bool, error) {
-	_, err := w.archive.get(ctx, chainName(w.nextNumber()))
-	if errors.Is(err, errMissing) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // SetKeys chooses the key of the next objects, and stores the key files that the archive lacks.
 func (w *Writer) SetKeys(ctx context.Context, o Openers) error {
 	files := o.files()

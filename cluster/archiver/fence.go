@@ -31,7 +31,11 @@ type fence struct {
 	wanted chan struct{} // wakes WatchClaims
 	// uploads counts the bases for which a shipper waits. It finds no claim meanwhile.
 	uploads atomic.Int32
-	conn    connection // only WatchClaims uses it
+
+	// Only WatchClaims uses the other fields.
+	conn connection
+	// settled is the last time at which the node had no reason to wait for a renewed claim. A failed look resets it.
+	settled time.Time
 }
 
 // look is the outcome of reading the claims.
@@ -64,6 +68,9 @@ func (l *look) covers(c fsm.ArchiveConfig, resumed time.Time) bool {
 //
 // A primary that has started, or was without a leader for MaxInterruption, waits for a look at the claims.
 // If the store does not answer, a cluster with a standby keeps refusing. Any other serves after lookWait.
+//
+// A cluster with a standby looks a second time after claimWait, also when the store returns from an outage. The
+// store may have lost the promotion, and a running successor needs that time to claim it again.
 func (s *Service) CheckServing(ctx context.Context) error {
 	c := s.config()
 	age, resumed := s.cfg.Freshness()
@@ -114,9 +121,9 @@ func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed ti
 	if l.covers(c, resumed) || l.clears(c, resumed) {
 		return l
 	}
-	wait := lookWait
-	if !c.HasStandby {
-		wait -= time.Since(resumed)
+	wait := lookWait - time.Since(resumed)
+	if c.HasStandby {
+		wait = lookWait + claimWait
 	}
 	for timeout := time.After(wait); wait > 0 && !l.covers(c, resumed); l = s.fence.last.Load() {
 		select {
@@ -138,8 +145,12 @@ func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed ti
 func (s *Service) WatchClaims(ctx context.Context) {
 	defer s.fence.conn.close()
 	for ctx.Err() == nil {
-		c, l := s.config(), s.fence.last.Load()
+		now := time.Now()
 		age, resumed := s.cfg.Freshness()
+		c, l := s.config(), s.fence.last.Load()
+		if age != fsm.UnknownAge && (!c.HasStandby || c.Role != fsm.RolePrimary) {
+			s.fence.settled = now
+		}
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
 			(!l.covers(c, resumed) || l.successor != "" || l.cleared.Before(resumed) ||
 				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop) ||
@@ -159,19 +170,17 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look,
 		began: time.Now(), config: versionOf(c), cleared: previous.cleared, forked: previous.forked,
 		outdated: make(chan struct{}),
 	}
-	conn := &s.fence.conn
-	var end archive.LogEnd
-	tenure, err := s.tenure(c)
-	if err = cmp.Or(err, conn.open(s, c)); err == nil {
-		end, err = archive.CheckTenure(ctx, conn.store, tenure)
+	err := s.checkStore(ctx, c, previous.cleared.Before(resumed))
+	if err == nil && c.HasStandby && s.fence.settled.Before(resumed) && !previous.clears(c, resumed) {
+		task.Sleep(ctx, claimWait)
+		l.began = time.Now()
+		err = cmp.Or(ctx.Err(), s.checkStore(ctx, c, false))
 	}
-	if errors.Is(err, archive.ErrUnclaimed) {
-		err = nil // the shipper claims it
-	} else if err == nil && previous.cleared.Before(resumed) { // a copy of a cluster does not stop the one that runs
-		err = s.checkLog(ctx, end)
+	if s.fence.settled = l.began; err != nil {
+		s.fence.settled = time.Time{}
 	}
 	if err != nil || c.StopAfter == 0 {
-		conn.close()
+		s.fence.conn.close()
 	}
 	replaced, isReplaced := errors.AsType[*archive.ReplacedError](err)
 	switch l.err = err; {
@@ -193,6 +202,23 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look,
 		if err := s.changeRole(ctx, c, fsm.RoleReplaced); err != nil {
 			s.cfg.Logger.Warn("failed to record that this cluster was replaced, will retry", "error", err)
 		}
+	}
+}
+
+// checkStore returns nil unless the store shows a successor. Only a returning node also compares its log, so that
+// a copy of a cluster does not stop the one that runs.
+func (s *Service) checkStore(ctx context.Context, c fsm.ArchiveConfig, returning bool) error {
+	tenure, err := s.tenure(c)
+	if err := cmp.Or(err, s.fence.conn.open(s, c)); err != nil {
+		return err
+	}
+	switch end, err := archive.CheckTenure(ctx, s.fence.conn.store, tenure); {
+	case errors.Is(err, archive.ErrUnclaimed):
+		return nil // the shipper claims it
+	case err == nil && returning:
+		return s.checkLog(ctx, end)
+	default:
+		return err
 	}
 }
 

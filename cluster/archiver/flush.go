@@ -14,8 +14,8 @@ const restoreFlushTimeout = 5 * time.Second
 
 // Flush returns when the present keys restore all entries that this node, the leader, has applied. An operator
 // may discard the earlier keys, and lose all nodes, as soon as it has succeeded. It proposes nothing as long as
-// the cluster stays the primary.
-func (s *Service) Flush(ctx context.Context) error {
+// the cluster stays the primary. Without reread, it trusts the objects that are listed as unchanged.
+func (s *Service) Flush(ctx context.Context, reread bool) error {
 	t := s.term.Load()
 	if t == nil {
 		return rpc.ErrNotLeader
@@ -26,9 +26,9 @@ func (s *Service) Flush(ctx context.Context) error {
 	case follows(c):
 		return rpc.RefusedError("this cluster is not the primary of its archive")
 	}
-	err := t.flushAndVerify(ctx)
+	err := t.flushAndVerify(ctx, reread)
 	if isDamage(err) { // the next step begins a span
-		err = t.flushAndVerify(ctx)
+		err = t.flushAndVerify(ctx, reread)
 	}
 	switch {
 	case t.ctx.Err() != nil:
@@ -40,7 +40,7 @@ func (s *Service) Flush(ctx context.Context) error {
 }
 
 // flushAndVerify verifies without the turn, so that the log keeps flowing.
-func (t *term) flushAndVerify(ctx context.Context) error {
+func (t *term) flushAndVerify(ctx context.Context, reread bool) error {
 	var scrub archive.Scrub
 	var repairs *upkeep
 	err := t.exclusively(ctx, func(ctx context.Context) error {
@@ -56,7 +56,7 @@ func (t *term) flushAndVerify(ctx context.Context) error {
 		err = repairs.awaitBase(ctx)
 	}
 	if err == nil && scrub != nil {
-		err = scrub(ctx)
+		err = scrub(ctx, reread)
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
@@ -69,6 +71,50 @@ func (s *Service) recordSuperseded(ctx context.Context, a *archive.Archive, thei
 		return err
 	}
 	return s.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
+}
+
+// checkGivenKeys returns an error unless the keys of an operator open an archive that the cluster can read without
+// them. Keys that the archive has never had may be the only trace of a rotation, so it then retires those of the end.
+func (s *Service) checkGivenKeys(ctx context.Context, a *archive.Archive, access fsm.ArchiveAccess) error {
+	given, err := givenKeys(access)
+	if err != nil || len(given.Seal)+len(given.Unseal) == 0 {
+		return err
+	}
+	if _, err = archive.Open(ctx, a.Store(), given); !errors.Is(err, archive.ErrOtherKeys) {
+		return err
+	} else if s.ownsAll(given) {
+		return errors.New("these are the keys of this cluster, and they do not open the archive: give those of the primary")
+	}
+	end, err := a.EndKeys(ctx)
+	if err != nil {
+		return err
+	}
+	lost := fsm.KeyHistory{Retired: []keyring.SealID{end.Seal}}
+	if len(given.Unseal) > 0 {
+		lost.Retired = append(lost.Retired, end.Unseal...)
+	}
+	if err := s.recordKeys(ctx, lost); err != nil {
+		return err
+	}
+	return fmt.Errorf("the archive at %s has no file for these keys. If they are the primary's, the store has lost their "+
+		"rekey or rotation. This cluster therefore locks the primary's earlier keys out of all that it writes after a "+
+		"promotion: see `grove operator standby status`", a.URL())
+}
+
+// ownsAll reports whether all keys are this cluster's own.
+func (s *Service) ownsAll(keys archive.Keys) bool {
+	var sets []fsm.UnsealKeySet
+	s.cfg.Replica.View(func(m *fsm.Machine) { sets = m.UnsealKeys().Sets() })
+	for _, text := range keys.Unseal {
+		share, err := shamir.Parse(text)
+		if err != nil || !slices.ContainsFunc(sets, func(set fsm.UnsealKeySet) bool { return set.Lists(share.Fingerprint()) }) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(keys.Seal, func(key seal.Key) bool {
+		_, held := s.cfg.SealKeys().Find(key.ID())
+		return !held
+	})
 }
 
 // checkFork is checkLog for a cluster that is about to write. If the lost writes have rotated the seal key, it

@@ -16,9 +16,11 @@ import (
 const (
 	// forcedReadTimeout is how long each step of a forced promotion waits for a store that does not answer.
 	forcedReadTimeout = 10 * time.Second
-	// claimWait is the time in which a running primary finds a claim and stops, with a step to spare for the
-	// requests to its store and the change of its role.
+	// claimWait is the time in which a running primary finds a claim and stops, or renews its own. It has a step
+	// to spare for the requests to the store and the change of the role.
 	claimWait = claimCheckInterval + stepInterval
+	// longSwitch exceeds the time between the two commands of a planned switch.
+	longSwitch = time.Hour
 )
 
 // Promote makes this standby, which the node leads, the primary. With force, it settles for the state that
@@ -57,8 +59,7 @@ const (
 	incomplete = "the end of the archive is left out"
 	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
 	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
-	unarchived = "an idle primary may serve reads for another 30 seconds, and the writes of this cluster are NOT ARCHIVED " +
-		"while its status has an error"
+	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 )
 
 func (p *promotion) run(ctx context.Context) error {
@@ -93,8 +94,12 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	st, r := p.status(), &p.report
 	r.Primary, r.Last, r.Verified, r.Resumed = st.Primary, st.Last, st.Verified, p.isBehindOwnState(p.config)
+	age := max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	if r.Complete = complete && !r.Resumed; !r.Complete {
-		r.Missing = max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
+		r.Missing = age
+	} else if age > longSwitch {
+		p.warn("if a site has served since the demotion, the store has lost its writes, also revocations and changes "+
+			"of the keys", fmt.Errorf("the archive ends at %v", r.Last))
 	}
 	setup, err := p.svc.setupOf(tenure)
 	if setup.Learned = p.predecessorKeys(); err != nil {
@@ -182,7 +187,7 @@ func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed 
 func (p *promotion) checkStillLatest(ctx context.Context, t archive.Tenure) error {
 	ctx, cancel := context.WithTimeout(ctx, claimWait)
 	defer cancel()
-	if err := archive.CheckClaims(ctx, p.archive.Store(), t); isReplaced(err) {
+	if _, err := archive.CheckClaims(ctx, p.archive.Store(), t); isReplaced(err) {
 		return rpc.RefusedError(fmt.Sprintf("not promoted: meanwhile %v", err))
 	}
 	return nil // the shipper looks again

@@ -111,11 +111,8 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 	if _, err := a.End(ctx); errors.Is(err, archive.ErrLocked) {
 		return nil, Refusal(err)
 	}
-	if given, _ := givenKeys(access); len(given.Seal)+len(given.Unseal) > 0 { // Open has parsed them
-		if _, err := archive.Open(ctx, a.Store(), given); err != nil {
-			return nil, fsm.Errorf(fsm.Invalid, "%v. If they are the primary's keys, the store has lost their rekey or "+
-				"rotation: repeat that after a promotion, because the old keys work again", err)
-		}
+	if err := s.checkGivenKeys(ctx, a, access); err != nil {
+		return nil, Refusal(err)
 	}
 	if err := a.CheckWrites(ctx); err != nil {
 		return nil, fsm.Errorf(fsm.Invalid, "a promotion must be able to write to the archive: %v", err)

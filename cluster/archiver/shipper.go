@@ -77,7 +77,8 @@ func (sh *shipper) status() fsm.ArchiveStatus {
 // step ships all that was applied before the call, and completes a change of the role.
 func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	err := sh.attempt(ctx, c)
-	if errors.Is(err, fs.ErrExist) { // an earlier leader, an earlier attempt or a successor was there
+	// A name is taken if an earlier leader, an earlier attempt or a successor was there.
+	if errors.Is(err, fs.ErrExist) || errors.Is(err, errLostClaim) {
 		err = sh.attempt(ctx, c)
 	}
 	if replaced, ok := errors.AsType[*archive.ReplacedError](err); ok {
@@ -139,9 +140,16 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	return err
 }
 
-// repair writes the files of the present keys again if the store has lost them. The last objects need no repair,
-// because the new writer ships their entries again. A scrub finds all other damage.
+// repair writes the claim and the files of the present keys if the store lacks them. The last objects need no
+// repair, because the new writer ships their entries again. A scrub finds all other damage.
 func (sh *shipper) repair(ctx context.Context) error {
+	stored, err := archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
+	if err == nil && !stored {
+		err = archive.Claim(ctx, sh.conn.store, sh.tenure)
+	}
+	if err != nil {
+		return err
+	}
 	o, err := sh.svc.writingKeys()
 	if err == nil {
 		err = sh.setKeys(ctx)
@@ -220,9 +228,8 @@ func markOf(l *raft.Log) archive.Mark {
 
 func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 	to, w := sh.svc.logPosition(), sh.writer
-	idle := w.Continues(to.storeEpoch) && w.End().To.Index == to.index
-	if idle {
-		return sh.lookForClaim(ctx, idle)
+	if w.Continues(to.storeEpoch) && w.End().To.Index == to.index {
+		return sh.checkClaims(ctx)
 	}
 	var base *fsm.Frozen
 	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(sh.wantsBase(c, to.at)) {
@@ -247,7 +254,7 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	return sh.lookForClaim(ctx, idle)
+	return sh.checkClaims(ctx)
 }
 
 // wantsBase reports whether the interval of the bases is over, or a drill has failed since the last one. The
@@ -257,19 +264,19 @@ func (sh *shipper) wantsBase(c fsm.ArchiveConfig, now token.Instant) bool {
 	return now.Sub(last) >= c.BaseInterval || drill.Error != "" && drill.End > last && drill.End != sh.failedDrill
 }
 
-// lookForClaim sends one request. A leader that is idle finds the object that a write would have run into. A busy one
-// finds the claim of a successor that lacks the keys to write that object.
-func (sh *shipper) lookForClaim(ctx context.Context, idle bool) error {
+var errLostClaim = errors.New("the store has lost the claim of this cluster")
+
+// checkClaims sends one request. It finds a successor, and a store that has returned to a time before the
+// promotion of this cluster, in which the replaced primary would find no successor.
+func (sh *shipper) checkClaims(ctx context.Context) error {
 	interval := time.Now().Truncate(claimCheckInterval)
 	if interval.Equal(sh.claimChecked) {
 		return nil
 	}
-	if sh.claimChecked = interval; !idle {
-		return archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
-	}
-	overtaken, err := sh.writer.Overtaken(ctx)
-	if overtaken {
-		return fmt.Errorf("another node has written to the archive: %w", fs.ErrExist)
+	sh.claimChecked = interval
+	stored, err := archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
+	if err == nil && !stored {
+		return errLostClaim
 	}
 	return err
 }

@@ -52,7 +52,7 @@ type job struct {
 }
 
 func newUpkeep(t *term) *upkeep {
-	u := &upkeep{svc: t.svc, scrubber: archive.NewScrubber()}
+	u := &upkeep{svc: t.svc, scrubber: archive.NewScrubber(t.svc.cfg.Now)}
 	u.ctx, u.cancel = context.WithCancel(t.ctx)
 	return u
 }
@@ -128,8 +128,13 @@ func (u *upkeep) awaitBase(ctx context.Context) error {
 // scrubOf returns the check of the present end of w. After damage, the next step of the shipper begins a span.
 func (u *upkeep) scrubOf(w *archive.Writer) archive.Scrub {
 	scrub, span := w.Scrub(u.scrubber), w.End().Span
-	return func(ctx context.Context) error {
-		err := scrub(ctx)
+	return func(ctx context.Context, reread bool) error {
+		err := scrub(ctx, reread)
+		if err != nil && ctx.Err() != nil {
+			u.mu.Lock()
+			defer u.mu.Unlock()
+			u.scrub.ended = time.Time{} // the next step continues the pass in the background
+		}
 		if isDamage(err) && u.damagedSpan.Swap(span) != span {
 			u.svc.cfg.Logger.Error("the store has lost or altered an object: the archive gets a gap", "error", err)
 		}
@@ -143,7 +148,7 @@ func (u *upkeep) scrubIfDue(w *archive.Writer) {
 	defer u.mu.Unlock()
 	if !u.scrub.running && time.Since(u.scrub.ended) >= scrubInterval {
 		scrub := u.scrubOf(w)
-		u.start(&u.scrub, "scrubbing", func() error { return scrub(u.ctx) })
+		u.start(&u.scrub, "scrubbing", func() error { return scrub(u.ctx, false) })
 	}
 }
 

@@ -39,7 +39,6 @@ type Archive interface {
 const (
 	defaultRetention    = 7 * 24 * time.Hour
 	defaultBaseInterval = time.Hour
-	flushWait           = 10 * time.Second
 	abandonWait         = 5 * time.Second
 )
 

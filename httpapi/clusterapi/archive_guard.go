@@ -18,8 +18,14 @@ import (
 // ignoreArchive is the field with which an operator accepts the risk.
 const ignoreArchive = "ignore_archive"
 
-// effectWait leaves time for the base snapshot that follows a restore.
-const effectWait = 30 * time.Second
+const (
+	// verifyWait leaves the leader time to read a large archive back.
+	verifyWait = 20 * time.Second
+	// effectWait leaves time for the base snapshot that follows a restore.
+	effectWait = 30 * time.Second
+	// ignoredWait applies if the operator has accepted the risk.
+	ignoredWait = 10 * time.Second
+)
 
 // archiveRisk is the consequence of an archive that lacks the effect of a request.
 type archiveRisk string
@@ -33,8 +39,9 @@ const (
 // name the store, and the steps of a rekey have no token.
 func (risk archiveRisk) refusal(rq *request.Context, cause error) error {
 	rq.Node.Log.Warn("refused a request that the archive cannot record", "error", cause)
-	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive: %s. "+
-		"See `grove operator archive status` and try again, or accept that with -ignore-archive (%s)", risk, ignoreArchive)
+	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive, or is still "+
+		"reading it back: %s. See `grove operator archive status` and try again, or accept that with "+
+		"-ignore-archive (%s)", risk, ignoreArchive)
 }
 
 // flushArchive does nothing unless the cluster writes an archive.
@@ -52,7 +59,7 @@ func requireArchive(rq *request.Context, risk archiveRisk) error {
 	if rq.Fields.Boolean(ignoreArchive) {
 		return nil
 	}
-	if err := flushArchive(rq, flushWait); err != nil {
+	if err := flushArchive(rq, verifyWait); err != nil {
 		return risk.refusal(rq, err)
 	}
 	return nil
@@ -84,7 +91,7 @@ func awaitArchive(rq *request.Context, risk archiveRisk) error {
 	if !rq.Fields.Boolean(ignoreArchive) {
 		return flushArchive(rq, effectWait)
 	}
-	if err := flushArchive(rq, flushWait); err != nil {
+	if err := flushArchive(rq, ignoredWait); err != nil {
 		risk.warn(rq, err)
 	}
 	return nil

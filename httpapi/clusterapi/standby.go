@@ -69,8 +69,8 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("this cluster keeps its own state, which is newer than all that it could read in the archive. " +
 			"If another cluster has served since, its writes are lost: repeat its revocations from its audit trail")
 	} else if !p.Complete {
-		rq.Warn("writes that the old primary has acknowledged after %s are lost, revocations too: "+
-			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
+		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations and changes of its "+
+			"keys: repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
 			"until its stop_after, if it has one", formatInstant(p.Last.At))
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")

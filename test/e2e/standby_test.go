@@ -199,7 +199,7 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	store.Down.Store(false)
 	// The first base of another archive waits for the attempt that was under way.
 	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "enable", t.TempDir())
-	if got := strings.Join(store.Keys(), " "); strings.Contains(got, "/claim/") {
-		t.Errorf("got the objects %s, want no claim", got)
+	if got := strings.Join(store.Keys(), " "); strings.Count(got, "/claim/") != 1 {
+		t.Errorf("got the objects %s, want only the claim of the primary", got)
 	}
 }

@@ -214,11 +214,16 @@ func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
 	}
 }
 
+// rekeyToFile returns the flag -keys-file, between spaces, with a new unseal key of the cluster.
+func (l *archiveLab) rekeyToFile() string {
+	key := regexp.MustCompile(`Unseal Key 1: +(\S+)`).FindStringSubmatch(l.run("operator rekey -key-shares=1 -key-threshold=1"))[1]
+	return " -keys-file=" + filepath.Join(cmdtest.WriteFiles(l.T, map[string]string{"keys": key}), "keys") + " "
+}
+
 func TestRestoreOnANewCluster(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
-	unsealKey := regexp.MustCompile(`Unseal Key 1: +(\S+)`).FindStringSubmatch(l.run("operator rekey -key-shares=1 -key-threshold=1"))[1]
-	keys := " -keys-file=" + filepath.Join(cmdtest.WriteFiles(t, map[string]string{"keys": unsealKey}), "keys") + " "
+	keys := l.rekeyToFile()
 	l.run("kv put secret/a value=first")
 	kept, revoked := l.run("token create -field=token"), l.run("token create -field=token")
 	moment := l.now()
@@ -246,8 +251,7 @@ func TestRestoreOnANewCluster(t *testing.T) {
 func TestMomentsBeforeADamagedObjectAreRestorable(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
-	unsealKey := regexp.MustCompile(`Unseal Key 1: +(\S+)`).FindStringSubmatch(l.run("operator rekey -key-shares=1 -key-threshold=1"))[1]
-	keys := " -keys-file=" + filepath.Join(cmdtest.WriteFiles(t, map[string]string{"keys": unsealKey}), "keys") + " "
+	keys := l.rekeyToFile()
 	l.run("kv put secret/a value=first")
 	revoked, moment := l.run("token create -field=token"), l.now()
 	l.run("kv put secret/a value=second")

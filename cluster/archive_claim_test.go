@@ -1,0 +1,188 @@
+package cluster_test
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/harness"
+	"github.com/tokengrove/grove/test/s3test"
+)
+
+// startInBucket returns a cluster of one node, which has enabled an archive in a bucket. serve gets each request.
+func startInBucket(t *testing.T, serve func(store http.Handler, w http.ResponseWriter, r *http.Request)) *archivedCluster {
+	t.Helper()
+	store, err := s3test.NewMemory()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(store, w, r) }))
+	t.Cleanup(server.Close)
+	c := &archivedCluster{Cluster: startWith(t, harness.Options{Nodes: 1}), t: t}
+	c.location = bucketAt(t, c.Leader(), server.URL)
+	enableArchive(t, c.Leader(), c.location)
+	return c
+}
+
+// bucketAt returns a location whose secret the cluster of a node can decrypt.
+func bucketAt(t *testing.T, n *harness.Node, endpoint string) fsm.ArchiveLocation {
+	t.Helper()
+	target := &fsm.S3Target{
+		Bucket: s3test.MemoryBucket, Region: "us-east-1", Endpoint: endpoint, AccessKeyID: s3test.AccessKeyID,
+	}
+	harness.Await(t, "the keyring", func() bool {
+		var err error
+		target.Secret, err = n.Keys().Seal([]byte(s3test.SecretKey), []byte(fsm.ArchiveSecretContext))
+		return err == nil
+	})
+	return fsm.ArchiveLocation{S3: target}
+}
+
+// startStandbyOfBucket returns a standby that has a state of c.
+func (c *archivedCluster) startStandbyOfBucket() *harness.Node {
+	c.t.Helper()
+	n, view := startWith(c.t, harness.Options{Nodes: 1}).Leader(), *c
+	view.location = bucketAt(c.t, n, c.location.S3.Endpoint)
+	view.follow(n)
+	harness.Await(c.t, "a state", func() bool { return n.LocalArchiveStatus().Last.Index != 0 })
+	return n
+}
+
+// prepareClaim returns a function that claims the archive of a primary for a cluster that never writes to it. Its
+// tenure begins an hour after the primary's.
+func prepareClaim(t *testing.T, primary *harness.Node, cluster string) (claim func()) {
+	t.Helper()
+	var own fsm.ArchiveTenure
+	primary.View(func(m *fsm.Machine) { own = m.Maintenance().Archive().Tenure })
+	key, keyErr := primary.Keys().Open(own.ClaimKey, []byte(fsm.ArchiveClaimKeyContext))
+	a, err := primary.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err := errors.Join(keyErr, err); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(a.Close)
+	return func() {
+		successor := archive.Tenure{Cluster: cluster, Since: own.Since.Add(time.Hour), ClaimKey: seal.Key(key)}
+		if err := archive.Claim(ctx, a.Store(), successor); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAPrimaryFindsAClaimWhileItUploadsABase(t *testing.T) {
+	t.Parallel()
+	var uploading atomic.Bool
+	n := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/base/") {
+			uploading.Store(true)
+			<-t.Context().Done()
+		}
+		store.ServeHTTP(w, r)
+	}).Leader()
+	harness.Await(t, "the upload", func() bool { return uploading.Load() && n.CheckServing(ctx) == nil })
+	prepareClaim(t, n, "other")()
+	awaitRefusal(t, n, "was replaced")
+}
+
+func TestAPrimaryFindsAClaimThatNoObjectFollows(t *testing.T) {
+	t.Parallel()
+	for name, busy := range map[string]bool{"idle": false, "busy": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := startArchived(t, harness.Options{Nodes: 1}).Leader()
+			prepareClaim(t, n, "other")()
+			harness.Await(t, "a refusal", func() bool {
+				if busy {
+					apply(t, n, &fsm.Tick{})
+				}
+				return n.CheckServing(ctx) != nil
+			})
+			checkError(t, n.CheckServing(ctx), "was replaced")
+		})
+	}
+}
+
+func TestAnIdlePrimaryStoresALostClaimAgain(t *testing.T) {
+	t.Parallel()
+	c, _, _ := startSwitched(t)
+	claim := c.lastObject("claim/*")
+	if err := os.Remove(claim); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "the claim", func() bool { _, err := os.Stat(claim); return err == nil })
+}
+
+func TestAReturningPrimaryWaitsUntilASuccessorHasRenewedItsClaim(t *testing.T) {
+	t.Parallel()
+	var onListing atomic.Pointer[func()]
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if f := onListing.Load(); f != nil && r.URL.Query().Has("prefix") {
+			(*f)()
+		}
+		store.ServeHTTP(w, r)
+	})
+	n := c.Leader()
+	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.HasStandby = true })
+	c.flush()
+	claim := sync.OnceFunc(prepareClaim(t, n, "other"))
+	n.Kill()
+	// The node finds the claim with each listing from two seconds after its first one.
+	first := sync.OnceValue(time.Now)
+	onListing.Store(new(func() {
+		if time.Since(first()) >= 2*time.Second {
+			claim()
+		}
+	}))
+	restartAlone(t, n)
+	harness.Await(t, "the replacement", func() bool {
+		err := n.CheckServing(ctx)
+		if err == nil {
+			t.Fatal("the replaced primary serves")
+		}
+		return strings.Contains(err.Error(), "was replaced")
+	})
+}
+
+func TestOfTwoForcedPromotionsTheEarlierOneIsRefused(t *testing.T) {
+	t.Parallel()
+	var onClaim atomic.Pointer[func()]
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/claim/") {
+			if f := onClaim.Swap(nil); f != nil {
+				(*f)()
+			}
+		}
+		store.ServeHTTP(w, r)
+	})
+	standby := c.startStandbyOfBucket()
+	onClaim.Store(new(prepareClaim(t, c.Leader(), "other")))
+	_, err := standby.PromoteStandby(ctx, true)
+	checkError(t, err, "not promoted", "cluster other")
+	checkError(t, standby.CheckServing(ctx), "standby")
+}
+
+func TestAForcedPromotionOutlastsAStoreThatHangs(t *testing.T) {
+	t.Parallel()
+	var hangs atomic.Bool
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if hangs.Load() {
+			<-t.Context().Done()
+		}
+		store.ServeHTTP(w, r)
+	})
+	kept := create(c.Cluster, c.Leader(), 0)
+	standby := c.startStandbyOfBucket()
+	hangs.Store(true)
+	p, err := standby.PromoteStandby(ctx, true)
+	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
+		t.Errorf("got %+v, %v, want the primary's token and a warning", p, err)
+	}
+}
