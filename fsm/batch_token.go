@@ -118,7 +118,8 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 // alive, neither its path nor its entity was revoked after it was issued, and no JoinCustomer has ended it.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.meta.now(now)
-	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.batchOwnerRevoked(b) {
+	if b.deadline() <= now || m.revokedPaths.Revokes(b.Path, b.Issued) || m.revokedPaths.LostAtStart(b.Issued, b.Created) ||
+		m.batchOwnerRevoked(b) {
 		return false
 	}
 	if b.Budget != 0 && !m.tokens.budgets.table.Has(b.Budget) {

@@ -260,7 +260,9 @@ func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
 		"unrelated orphan":                {BatchToken{Path: orphan, Policies: []string{"ci", "default"}}, true},
 		"login":                           {BatchToken{Path: "auth/ci/login", Policies: []string{"shop"}, Meta: acme}, true},
 	}
-	issued, backup := b.m.StateVersion(), b.clone()
+	issued := b.m.StateVersion()
+	b.mustApply(&Tick{}) // so the tokens are older than the moment
+	backup := b.clone()
 	want := func(when string, joined bool) {
 		for name, tt := range tests {
 			tt.Created, tt.TTL, tt.Issued = b.at, time.Hour, issued

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -35,6 +36,7 @@ type Rewind struct {
 	position int             // of that command in its entry, from 1
 	undo     map[string]bool // RewindConfig.Undo; true once a name has matched
 	later    LaterChanges
+	listed   map[LaterChangeKind]int // counts later.Listed
 	step     rewindStep
 	removals []removal // in the order of the log
 	// taken has the elements of lists that later writes have taken away; see takeElement.
@@ -81,6 +83,10 @@ type RewindConfig struct {
 	// Undo has names of later changes, IDs of requests, and accessors of the tokens that made them.
 	Undo []string
 	Mode RewindMode
+	// Time is that of the moment, if it is later than the last entry. AtEnd reports the end of a timeline instead.
+	// Both decide only about batch tokens, which are issued between the entries.
+	Time  token.Instant
+	AtEnd bool
 }
 
 // NewRewind observes m from now on.
@@ -89,7 +95,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
 		certificates: map[string]certificate.View{}, joined: map[token.Accessor]token.BudgetID{},
-		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{},
+		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{}, listed: map[LaterChangeKind]int{},
 	}
 	for _, name := range cfg.Undo {
 		rw.undo[name] = false
@@ -260,7 +266,12 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	// The copy has the offboardings that hold. The merge would add the undone ones from this table.
 	rw.history.revokedPaths = rw.history.revokedPaths.onlyJoins()
 	m.meta.index, m.meta.at, m.maintenance.lastRestore = rw.moment.index, rw.moment.at, rw.restore
-	report = m.MergeClusterState(rw.history)
+	moment := m.StateVersion()
+	if report = m.MergeClusterState(rw.history); !rw.cfg.AtEnd {
+		m.revokedPaths.AddLostRange(revokedpath.LostRange{
+			From: moment, Since: max(rw.cfg.Time, rw.moment.at), To: m.StateVersion(), At: m.meta.at,
+		})
+	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
 	report.Later = &rw.later

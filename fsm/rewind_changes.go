@@ -15,7 +15,7 @@ import (
 // LaterChanges lists the changes after the moment of a restore that take access away from its state.
 // The JSON names are part of the wire format between nodes, and of the API.
 type LaterChanges struct {
-	// Listed has the first changes, and then those that are undone or end several tokens. It omits the
+	// Listed has the first changes of each kind, and then those that are undone or end several tokens. It omits the
 	// spent uses that hold.
 	Listed []LaterChange `json:"listed"`
 	Kept   uint64        `json:"kept"`
@@ -58,7 +58,7 @@ const (
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
 const (
-	maxLaterChanges = 1000 // and as many again that are undone or end several tokens
+	maxLaterChanges = 1000 // of each kind, and as many again that are undone or end several tokens
 	maxLaterTarget  = 256
 )
 
@@ -159,8 +159,9 @@ func (rw *Rewind) finishStep() {
 	default:
 		l.Kept++
 	}
-	if n := len(l.Listed); n < maxLaterChanges || n < 2*maxLaterChanges && (s.Undone || s.Tokens > 1) {
-		s.Name = rw.stepName()
+	// The revocations of ordinary traffic must not hide a changed password.
+	if n := rw.listed[s.Kind]; n < maxLaterChanges || n < 2*maxLaterChanges && (s.Undone || s.Tokens > 1) {
+		s.Name, rw.listed[s.Kind] = rw.stepName(), n+1
 		l.Listed = append(l.Listed, s.LaterChange)
 	}
 }

@@ -276,6 +276,7 @@ func TestRewindOfEntitiesAndMounts(t *testing.T) {
 					Path: "auth/people/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion(),
 					Login: token.Login{Entity: id.String()},
 				}
+				b.mustApply(&Tick{})
 				rw := b.markMoment(RewindConfig{Undo: undo})
 				b.mustApply(b.forRequest("request", change(b, id)))
 				report := b.rewind(rw)
@@ -290,6 +291,49 @@ func TestRewindOfEntitiesAndMounts(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRewindEndsTheBatchTokensAfterItsLastEntry(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cfg   RewindConfig
+		after time.Duration // RewindConfig.Time, from the last entry
+		alive bool
+	}{
+		"before a request":      {cfg: RewindConfig{Before: "mistake"}},
+		"at an index":           {},
+		"at an earlier time":    {after: time.Second},
+		"at a later time":       {after: 3 * time.Second, alive: true},
+		"at the timeline's end": {cfg: RewindConfig{AtEnd: true}, alive: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			tc.cfg.Time = b.at.Add(tc.after)
+			rw := b.markMoment(tc.cfg)
+			if tc.cfg.Before != "" {
+				b.mustApply(b.forRequest("mistake", &PutPolicy{Policy: policy.Policy{Name: "shop"}}))
+			}
+			batch := &BatchToken{Path: "auth/token/create", Created: b.at.Add(2 * time.Second), TTL: time.Hour, Issued: b.m.StateVersion()}
+			if b.rewind(rw); b.m.BatchAlive(batch, b.at) != tc.alive {
+				t.Errorf("the token is alive: got %v, want %v", !tc.alive, tc.alive)
+			}
+		})
+	}
+}
+
+func TestRewindListsEachKindOfChange(t *testing.T) {
+	b := newCurrentFixture(t)
+	revoked := b.createToken(b.root, nil)
+	for i := range maxLaterChanges + 1 {
+		b.mustApply(&PutPolicy{Policy: policy.Policy{Name: fmt.Sprint(i)}})
+	}
+	rw := b.markMoment(RewindConfig{})
+	for i := range maxLaterChanges + 1 {
+		b.mustApply(&DeletePolicy{Name: fmt.Sprint(i)})
+	}
+	b.mustApply(&RevokeToken{Target: Target{Token: revoked}})
+	if got := b.rewind(rw).Later.Listed; len(got) != maxLaterChanges+1 || got[maxLaterChanges].Kind != LaterRevocation {
+		t.Errorf("got %d changes, the last is %+v; want the revocation after the deletions", len(got), got[len(got)-1])
 	}
 }
 

@@ -103,7 +103,9 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity) (err error)
 	if p == (fsm.RestorePoint{}) && len(r.ask.Undo) == 0 && r.history.ClusterIdentity() != own {
 		return nil
 	}
-	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode})
+	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{
+		Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode, Time: p.At, AtEnd: p == fsm.RestorePoint{Timeline: p.Timeline},
+	})
 	if err != nil || r.ask.Mode != fsm.RewindExactly {
 		return cmp.Or(err, r.catchUp(ctx))
 	}

@@ -222,12 +222,20 @@ type LostRange struct {
 	From Version       `cbor:"1,keyasint"`
 	To   Version       `cbor:"2,keyasint"`
 	At   token.Instant `cbor:"3,keyasint"`
+	// Since, unless it is 0, is the time from which the tokens that were issued at From are dead too. A state can
+	// issue them for hours, because they need no log entry.
+	Since token.Instant `cbor:"4,keyasint,omitempty"`
 }
 
 // MaxLostRanges is small because each check of a batch token inspects all ranges.
 const MaxLostRanges = 64
 
 func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Before(g.To) }
+
+// LostAtStart reports whether LostRange.Since revokes a token that was issued at version p and that time.
+func (t *Table) LostAtStart(p Version, issued token.Instant) bool {
+	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool { return g.Since != 0 && g.From == p && issued >= g.Since })
+}
 
 // LostRanges returns the ranges, oldest first. The caller must not modify them.
 func (t *Table) LostRanges() []LostRange { return t.lostRanges }
@@ -241,7 +249,7 @@ func (t *Table) AddLostRange(n LostRange) {
 	})
 	ranges = append(ranges, n)
 	if len(ranges) > MaxLostRanges {
-		ranges[1].From = ranges[0].From
+		ranges[1].From, ranges[1].Since = ranges[0].From, ranges[0].Since
 		ranges = ranges[1:]
 	}
 	t.lostRanges = ranges

@@ -193,6 +193,16 @@ func TestRestoreKeepsRepeatedWrites(t *testing.T) {
 	l.prints("read auth/approle/role/web", `bind_secret_id +true`, `token_ttl +1h`)
 }
 
+func TestBatchTokensFromAfterTheMomentEnd(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	const create = "token create -type=batch -orphan -policy=default -field=token"
+	earlier, moment, later := l.run(create), time.Now(), l.run(create) // a batch token needs no log entry
+	l.run("operator archive restore -time=" + moment.Format(time.RFC3339Nano))
+	l.wantWorking(true, earlier)
+	l.wantWorking(false, later)
+}
+
 func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)

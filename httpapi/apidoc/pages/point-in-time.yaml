@@ -135,8 +135,8 @@ routes:
       force: Allows the archive of another cluster.
     data:
       +: restore_report
-      later_changes: (list of later_change) The first 1,000 changes after the moment that take access
-        away, and up to 1,000 more that are undone or end several tokens.
+      later_changes: (list of later_change) The changes after the moment that take access away. Of each kind, it has the
+        first 1,000, and up to 1,000 more that are undone or end several tokens.
       later_kept: (integer) The number of such changes that hold.
       later_undone: (integer) The number of those that are undone.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
