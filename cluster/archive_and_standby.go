@@ -83,19 +83,16 @@ func (n *Node) ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) (
 
 // The arguments of rpc.CallFlushArchive.
 const (
-	flushAndReread  = ""
-	flushForReplay  = "replay"
+	flushOnly       = ""
+	flushAndReread  = "reread"
 	flushAndAbandon = "abandon"
 )
 
-// FlushArchive returns when the archive has every write that was acknowledged before the call, and the leader has
-// read back all that their restore needs.
-func (n *Node) FlushArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndReread) }
+// FlushArchive returns when the archive has every write that was acknowledged before the call.
+func (n *Node) FlushArchive(ctx context.Context) error { return n.flushArchive(ctx, flushOnly) }
 
-// FlushArchiveForReplay is FlushArchive for a caller that reads the objects itself.
-func (n *Node) FlushArchiveForReplay(ctx context.Context) error {
-	return n.flushArchive(ctx, flushForReplay)
-}
+// VerifyArchive is FlushArchive, but the leader also reads all objects again that a restore of the end needs.
+func (n *Node) VerifyArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndReread) }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
 func (n *Node) AbandonArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndAbandon) }
@@ -128,14 +125,11 @@ func (n *Node) serveArchiveStatus(context.Context, []byte) ([]byte, error) {
 	return json.Marshal(st)
 }
 
-// forceArg is the argument of a forced promotion.
-const forceArg = "force"
-
 // PromoteStandby makes this cluster the primary of its archive. After fsm.Invalid it is still a standby.
-func (n *Node) PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, error) {
-	var arg []byte
-	if force {
-		arg = []byte(forceArg)
+func (n *Node) PromoteStandby(ctx context.Context, ask fsm.PromotionRequest) (fsm.Promotion, error) {
+	arg, err := json.Marshal(ask)
+	if err != nil {
+		return fsm.Promotion{}, err
 	}
 	p, err := queryLeader[fsm.Promotion](ctx, n.leader, rpc.CallPromoteStandby, arg)
 	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.OutcomeUnknown {
@@ -149,10 +143,14 @@ func (n *Node) PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, e
 }
 
 func (n *Node) servePromoteStandby(ctx context.Context, arg []byte) ([]byte, error) {
+	var ask fsm.PromotionRequest
+	if err := json.Unmarshal(arg, &ask); err != nil {
+		return nil, rpc.RefusedError("malformed promotion")
+	}
 	// A promotion that has begun goes on without its client, so that one site serves in the end.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.TimeoutOf(rpc.CallPromoteStandby))
 	defer cancel()
-	p, err := n.archiver.Promote(ctx, string(arg) == forceArg)
+	p, err := n.archiver.Promote(ctx, ask)
 	if err != nil {
 		return nil, err
 	}

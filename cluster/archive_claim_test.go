@@ -120,6 +120,26 @@ func TestAnIdlePrimaryStoresALostClaimAgain(t *testing.T) {
 	harness.Await(t, "the claim", func() bool { _, err := os.Stat(claim); return err == nil })
 }
 
+func TestAPrimaryFindsAClaimWhileItsOtherRequestsHang(t *testing.T) {
+	t.Parallel()
+	var hangs, listingHangs atomic.Bool
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		// Only the second look at the claims gets an answer.
+		isClaim := strings.Contains(r.URL.Path+r.URL.Query().Get("prefix"), "claim/")
+		if hangs.Load() && (!isClaim || listingHangs.CompareAndSwap(false, true)) {
+			<-t.Context().Done()
+		}
+		store.ServeHTTP(w, r)
+	})
+	c.flush()
+	claim := prepareClaim(t, c.Leader(), "other")
+	hangs.Store(true)
+	harness.Await(t, "a look that hangs", listingHangs.Load)
+	c.write()
+	claim()
+	awaitRefusal(t, c.Leader(), "was replaced")
+}
+
 func TestAReturningPrimaryWaitsUntilASuccessorHasRenewedItsClaim(t *testing.T) {
 	t.Parallel()
 	var onListing atomic.Pointer[func()]
@@ -164,7 +184,7 @@ func TestOfTwoForcedPromotionsTheEarlierOneIsRefused(t *testing.T) {
 	})
 	standby := c.startStandbyOfBucket()
 	onClaim.Store(new(prepareClaim(t, c.Leader(), "other")))
-	_, err := standby.PromoteStandby(ctx, true)
+	_, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
 	checkError(t, err, "not promoted", "cluster other")
 	checkError(t, standby.CheckServing(ctx), "standby")
 }
@@ -181,7 +201,7 @@ func TestAForcedPromotionOutlastsAStoreThatHangs(t *testing.T) {
 	kept := create(c.Cluster, c.Leader(), 0)
 	standby := c.startStandbyOfBucket()
 	hangs.Store(true)
-	p, err := standby.PromoteStandby(ctx, true)
+	p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
 	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
 		t.Errorf("got %+v, %v, want the primary's token and a warning", p, err)
 	}

@@ -163,7 +163,7 @@ func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 	}
 }
 
-func TestAFlushFindsDamageThatNoListingShows(t *testing.T) {
+func TestVerifyArchiveRepairsDamageThatNoListingShows(t *testing.T) {
 	t.Parallel()
 	var rotten atomic.Bool
 	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -180,8 +180,9 @@ func TestAFlushFindsDamageThatNoListingShows(t *testing.T) {
 	last := c.write()
 	c.flush()
 	rotten.Store(true)
-	c.Leader().Shift(15 * time.Minute) // also a slow machine reads again after that
-	c.flush()
+	if err := c.Any().VerifyArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
 	if got, err := c.replayAsNewCluster(); err != nil || got.index < last.index {
 		t.Errorf("got the index %d and %v, want at least %d", got.index, err, last.index)
 	}
@@ -221,7 +222,7 @@ func TestAStandbyFollowsAnArchiveThatHasBegunAgain(t *testing.T) {
 	kept := create(c.Cluster, b, 0)
 	demote(t, b)
 	shareKeys(t, b, a)
-	if _, err := a.PromoteStandby(ctx, true); err != nil || !hasToken(a, kept) {
+	if _, err := a.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || !hasToken(a, kept) {
 		t.Errorf("got %v, want the state of the new archive", err)
 	}
 }
@@ -263,9 +264,9 @@ func TestAStandbyOfAnAbandonedArchiveSaysSo(t *testing.T) {
 	restore.AllowGaps = true
 	_, err = standby.RestoreMoment(ctx, restore)
 	checkError(t, err, "this cluster is a standby")
-	_, err = standby.PromoteStandby(ctx, false)
+	_, err = standby.PromoteStandby(ctx, fsm.PromotionRequest{})
 	checkError(t, err, "not promoted", abandoned)
-	if p, err := standby.PromoteStandby(ctx, true); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") {
+	if p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") {
 		t.Errorf("got %+v, %v, want a warning", p, err)
 	}
 }

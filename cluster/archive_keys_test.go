@@ -64,7 +64,7 @@ func switchAfterRotation(t *testing.T, primary, standby *harness.Node) {
 	harness.Await(t, "the status to ask for a rotation", func() bool {
 		return strings.Contains(standby.LocalArchiveStatus().Error, "rotate-seal-key")
 	})
-	_, err := standby.PromoteStandby(ctx, false)
+	_, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{})
 	checkError(t, err, "not promoted", "rotate-seal-key")
 	if err := primary.FlushArchive(ctx); err != nil {
 		t.Fatalf("the refused promotion has stopped the primary: %v", err)
@@ -106,7 +106,7 @@ func TestAKeyFromBeforeTheArchiveStaysLockedOut(t *testing.T) {
 func TestAForcedPromotionWithALockedOutKeyStopsThePrimaryAndWaitsForARotation(t *testing.T) {
 	t.Parallel()
 	c, standby := startWithLockedOutKey(t, seal.Key{1})
-	if p, err := standby.PromoteStandby(ctx, true); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT ARCHIVED") {
+	if p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT ARCHIVED") {
 		t.Fatalf("got %+v, %v, want a warning", p, err)
 	}
 	wantReplaced(t, c.Leader())
@@ -145,7 +145,7 @@ func TestOldKeysStayLockedOutIfTheStoreLosesTheirFiles(t *testing.T) {
 	if err := prepareArchive(b, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
 		t.Fatal(err)
 	}
-	_, err := a.PromoteStandby(ctx, false)
+	_, err := a.PromoteStandby(ctx, fsm.PromotionRequest{})
 	checkError(t, err, "not promoted", "rotate-seal-key")
 	c.wantLockedOut(leaked...)
 }
@@ -181,7 +181,7 @@ func TestOldKeysStayLockedOutIfTheStoreLosesTheRotation(t *testing.T) {
 				b.Kill()
 				restartAlone(t, b)
 			}
-			harness.Await(t, "the promotion", func() bool { _, err := b.PromoteStandby(ctx, true); return err == nil })
+			harness.Await(t, "the promotion", func() bool { _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); return err == nil })
 			if err := b.FlushArchive(ctx); err != nil {
 				t.Fatal(err)
 			}
@@ -228,7 +228,7 @@ func TestAPromotionThatIsInterruptedRemembersItsLinks(t *testing.T) {
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	linked, promotion := archiveKeys(t, a)[0].ID(), make(chan error)
 	go func() {
-		_, err := b.PromoteStandby(ctx, false)
+		_, err := b.PromoteStandby(ctx, fsm.PromotionRequest{})
 		promotion <- err
 	}()
 	harness.Await(t, "the link", func() bool {
@@ -279,7 +279,7 @@ func TestTheKeyOfASuccessorIsNotTakenForARotation(t *testing.T) {
 	demote(t, a)
 	harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Complete })
 	resume := c.interrupt(filepath.Join(c.location.PathPrefix, "base")) // b cannot begin its timeline
-	if _, err := b.PromoteStandby(ctx, true); err != nil {
+	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	b.Kill()
@@ -308,57 +308,48 @@ func TestOldKeysStayLockedOutIfOnlyTheKeyFilesShowTheRotation(t *testing.T) {
 	c.wantLockedOut(leaked...)
 }
 
-func TestOldKeysStayLockedOutIfOnlyTheOperatorHasTheNewOnes(t *testing.T) {
-	t.Parallel()
-	for name, newKeys := range map[string]func(*testing.T, *harness.Node) fsm.ArchiveAccess{
-		"seal key": func(t *testing.T, a *harness.Node) fsm.ArchiveAccess {
-			old := archiveKeys(t, a)
-			rotate(t, a)
-			added := slices.DeleteFunc(archiveKeys(t, a), func(key seal.Key) bool { return slices.Contains(old, key) })
-			return fsm.ArchiveAccess{SealKeys: []string{added[0].Text()}}
-		},
-		"unseal keys": func(t *testing.T, a *harness.Node) fsm.ArchiveAccess {
-			apply(t, a, &fsm.PutUnsealKeys{})
-			keys := initUnsealKeys(t, a)
-			rotate(t, a)
-			return fsm.ArchiveAccess{UnsealKeys: keys}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := startArchived(t, harness.Options{Nodes: 1})
-			a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-			b.Kill()
-			var before fsm.OpeningKeys
-			a.View(func(m *fsm.Machine) { before = m.OpeningKeys() })
-			leaked, rollBack := archiveKeys(t, a), c.copyStore()
-			access := newKeys(t, a)
-			a.Kill()
-			rollBack()
-			restartAlone(t, b)
-			harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-			_, err := b.UnlockArchive(ctx, access)
-			checkError(t, err, "the store has lost their rekey or rotation")
-			promote(t, b)
-			c.wantLockedOut(leaked...)
-			b.View(func(m *fsm.Machine) {
-				if got, want := m.OpeningKeys().Retires(before.Unseal...), access.UnsealKeys != nil; got != want {
-					t.Errorf("the old unseal keys are locked out: got %v, want %v", got, want)
-				}
-			})
-		})
-	}
-}
-
-func TestTheKeysOfTheStandbyAreNotTakenForALostRotation(t *testing.T) {
+func TestAPromotionLocksOutTheKeysOfARotationThatOnlyTheOperatorKnows(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: seal.Key{2}}).Leader())
-	for _, access := range []fsm.ArchiveAccess{{UnsealKeys: initUnsealKeys(t, b)}, {SealKeys: []string{seal.Key{2}.Text()}}} {
-		_, err := b.UnlockArchive(ctx, access)
-		checkError(t, err, "the keys of this cluster")
+	a, b := c.Leader(), c.follow(startWith(t, harness.Options{Nodes: 1}).Leader())
+	b.Kill()
+	leaked, rollBack := archiveKeys(t, a), c.copyStore()
+	apply(t, a, &fsm.PutUnsealKeys{})
+	newKeys := initUnsealKeys(t, a)
+	rotate(t, a)
+	a.Kill()
+	rollBack()
+	restartAlone(t, b)
+	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+	_, err := b.UnlockArchive(ctx, fsm.ArchiveAccess{UnsealKeys: newKeys})
+	checkError(t, err, "the store has lost their rekey or rotation", "-lock-out")
+	_, err = b.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true})
+	checkError(t, err, "not promoted", "no unseal keys", "ONLY THE SEAL KEY")
+	initUnsealKeys(t, b)
+	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true}); err != nil {
+		t.Fatal(err)
 	}
-	demote(t, a)
-	promote(t, b)
-	harness.Await(t, "the old primary to follow", func() bool { return a.LocalArchiveStatus().Last.Timeline == 2 })
+	if err := b.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLockedOut(leaked...)
+}
+
+func TestAPromotionThatLocksOutNeedsAKeyThatTheOldPrimaryLacks(t *testing.T) {
+	t.Parallel()
+	c, a, b := startSwitched(t)
+	leaked := archiveKeys(t, b)
+	_, err := a.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true})
+	checkError(t, err, "not promoted", "rotate-seal-key")
+	wantServing(t, b)
+	if err := a.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLockedOut(leaked...)
 }

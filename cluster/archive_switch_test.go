@@ -31,7 +31,7 @@ func demote(t *testing.T, n *harness.Node) {
 
 func promote(t *testing.T, n *harness.Node) {
 	t.Helper()
-	if _, err := n.PromoteStandby(ctx, false); err != nil {
+	if _, err := n.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.FlushArchive(ctx); err != nil {
@@ -144,6 +144,32 @@ func TestAPrimaryClaimsAgainIfTheStoreLosesItsWholeTenure(t *testing.T) {
 	}
 }
 
+func TestTheSitesSwitchAfterARollbackUnderABusyPrimary(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	a.Kill()
+	before, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
+	promote(t, b)
+	// The primary has added an object before it could notice the rollback.
+	lost, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
+	c.damage("key/*-key-*", os.Remove)
+	kept := create(c.Cluster, b, 0)
+	harness.Await(t, "an object", func() bool { return b.LocalArchiveStatus().LagEntries == 0 })
+	for _, name := range lost[len(before):] {
+		os.Remove(name)
+	}
+	if err := b.FlushArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	demote(t, b)
+	restartAlone(t, a)
+	wantReplaced(t, a)
+	if promote(t, a); !hasToken(a, kept) {
+		t.Error("the switch has lost a token")
+	}
+}
+
 func TestASuccessorStopsAPrimaryThatHasReturnedToAnEarlierStore(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
@@ -200,7 +226,7 @@ func TestAFormerPrimaryKeepsItsWritesAtAnotherPathOfTheArchive(t *testing.T) {
 	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.Location = other })
 	_, err := a.RestoreSnapshot(ctx, bytes.NewReader(file), false)
 	checkError(t, err, "this cluster is a standby")
-	if p, err := a.PromoteStandby(ctx, false); err != nil || !p.Resumed || !hasToken(a, kept) {
+	if p, err := a.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil || !p.Resumed || !hasToken(a, kept) {
 		t.Errorf("got %+v, %v, want the cluster's own state", p, err)
 	}
 }
@@ -219,7 +245,7 @@ func TestAnArchiveThatIsEnabledAgainOutranksEarlierPromotions(t *testing.T) {
 	c.archiveTo(c.location)
 	kept := create(c.Cluster, a, 0)
 	demote(t, a)
-	if p, err := b.PromoteStandby(ctx, true); err != nil || p.Resumed || !hasToken(b, kept) {
+	if p, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || p.Resumed || !hasToken(b, kept) {
 		t.Errorf("got %+v, %v, want the state of the archive", p, err)
 	}
 }
@@ -243,7 +269,7 @@ func TestAForcedPromotionClaimsWithTheKeysThatItHasJustReceived(t *testing.T) {
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
 	rotateAndShareKeys(t, a, b)
-	if p, err := b.PromoteStandby(ctx, true); err != nil || len(p.Warnings) > 0 {
+	if p, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || len(p.Warnings) > 0 {
 		t.Errorf("got %+v, %v, want a promotion without a warning", p, err)
 	}
 }
@@ -254,7 +280,7 @@ func TestAPromotionLongAfterTheDemotionWarnsOfALoss(t *testing.T) {
 	standby := c.startStandby(new(atomic.Int32))
 	demote(t, c.Leader())
 	standby.Shift(2 * time.Hour)
-	p, err := standby.PromoteStandby(ctx, false)
+	p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{})
 	if err != nil || !p.Complete || !strings.Contains(strings.Join(p.Warnings, ""), "served since the demotion") {
 		t.Errorf("got %+v, %v, want a complete promotion with a warning", p, err)
 	}

@@ -366,7 +366,7 @@ func TestAClusterFromAnOlderDiskIsPromotedWithTheStateOfTheArchive(t *testing.T)
 	c.write()
 	prepareClaim(t, n, "other")()
 	harness.Await(t, "the standby", func() bool { return n.LocalArchiveStatus().Primary != "" })
-	if p, err := n.PromoteStandby(ctx, false); err != nil || p.Resumed || !hasToken(n, kept) {
+	if p, err := n.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil || p.Resumed || !hasToken(n, kept) {
 		t.Errorf("got %+v, %v, want the state of the archive", p, err)
 	}
 }
@@ -374,7 +374,9 @@ func TestAClusterFromAnOlderDiskIsPromotedWithTheStateOfTheArchive(t *testing.T)
 // startStandby starts a cluster that follows c. duties counts its running leader tasks.
 func (c *archivedCluster) startStandby(duties *atomic.Int32) *harness.Node {
 	c.t.Helper()
-	return c.follow(startWith(c.t, harness.Options{Nodes: 1, Duty: countDuty(duties)}).Leader())
+	n := c.follow(startWith(c.t, harness.Options{Nodes: 1, Duty: countDuty(duties)}).Leader())
+	initUnsealKeys(c.t, n)
+	return n
 }
 
 // follow makes the cluster of a node a standby of c, with new unseal keys of c.
@@ -420,7 +422,7 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	harness.Await(t, "an equal hash and no task", func() bool {
 		return standby.LocalArchiveStatus().Verified == report.Index && standbyDuties.Load() == 0
 	})
-	p, err := standby.PromoteStandby(ctx, false)
+	p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{})
 	if err != nil || p.Complete || p.Missing < 3*time.Second || !hasToken(standby, kept) {
 		t.Fatalf("got %+v, %v, want the primary's token, and a span that includes the wait for the primary", p, err)
 	}
@@ -444,7 +446,7 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	// A third cluster is promoted, and is lost before it has saved a base.
 	prepareClaim(t, old, "third")()
 	harness.Await(t, "the status to show it", func() bool { return !standby.LocalArchiveStatus().Complete })
-	if p, err := standby.PromoteStandby(ctx, false); err != nil || p.Complete {
+	if p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil || p.Complete {
 		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)
 	}
 }
@@ -473,9 +475,9 @@ func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
 	c.flush()
 	harness.Await(t, "the standby", func() bool { return standby.LocalArchiveStatus().Last.Index >= end.index })
 	resume := c.interruptStore()
-	_, err := standby.PromoteStandby(ctx, false)
+	_, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{})
 	checkError(t, err, "not promoted", "With force")
-	p, err := standby.PromoteStandby(ctx, true)
+	p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
 	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
 		t.Fatalf("got %+v, %v, want the primary's token and a warning", p, err)
 	}

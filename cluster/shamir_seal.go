@@ -260,7 +260,7 @@ func (n *Node) requireArchive(ctx context.Context) error {
 	if !c.Enabled() || c.Role != fsm.RolePrimary {
 		return nil
 	}
-	if err := n.FlushArchive(ctx); err != nil {
+	if err := n.VerifyArchive(ctx); err != nil {
 		return fmt.Errorf("writing to the archive: %v", err) // ResumeWith does not retry plain errors
 	}
 	return nil

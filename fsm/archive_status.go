@@ -64,6 +64,14 @@ type ArchiveStatus struct {
 	Expected bool
 }
 
+// PromotionRequest holds the choices of an operator who promotes a standby.
+type PromotionRequest struct {
+	// Force settles for the state that the standby has if the archive is damaged or unreachable.
+	Force bool
+	// LockOut keeps all keys of the replaced cluster from opening the later writes.
+	LockOut bool
+}
+
 // Promotion reports what a standby has taken over.
 type Promotion struct {
 	Primary  string        // ID of the replaced cluster

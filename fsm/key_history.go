@@ -49,17 +49,9 @@ func (h KeyHistory) Retires(ids ...keyring.SealID) bool {
 }
 
 // ID names the set in a KeyHistory. It is zero for keys without an escrow, which open nothing.
-func (s UnsealKeySet) ID() keyring.SealID {
-	if len(s.PublicKey) == 0 {
-		return keyring.SealID{}
-	}
-	return UnsealKeysID(s.Fingerprints)
-}
-
-// UnsealKeysID is UnsealKeySet.ID for a set with an escrow.
-func UnsealKeysID(set []ShareFingerprint) (id keyring.SealID) {
-	if len(set) > 0 {
-		copy(id[:], set[0][:])
+func (s UnsealKeySet) ID() (id keyring.SealID) {
+	if len(s.PublicKey) > 0 && len(s.Fingerprints) > 0 {
+		copy(id[:], s.Fingerprints[0][:])
 	}
 	return id
 }

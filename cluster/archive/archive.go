@@ -104,7 +104,7 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 			a.shares = append(a.shares, share)
 		}
 	}
-	switch problems, err := a.loadKeys(ctx); {
+	switch problems, err := a.loadKeys(ctx, keyring.SealID{}); {
 	case err != nil:
 		return err
 	case len(a.keyFiles) == 0:

@@ -140,13 +140,16 @@ func (a *Archive) storeKeyFile(ctx context.Context, f keyFile) (existed bool, er
 	return false, err
 }
 
+func (a *Archive) hasKeyFile(f keyFile) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Contains(a.keyFiles, f.name())
+}
+
 // publish creates the key files that this Archive has not seen yet.
 func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	for _, f := range files {
-		a.mu.Lock()
-		seen := slices.Contains(a.keyFiles, f.name())
-		a.mu.Unlock()
-		if seen {
+		if a.hasKeyFile(f) {
 			continue
 		}
 		if _, err := a.storeKeyFile(ctx, f); err != nil {
@@ -159,11 +162,16 @@ func (a *Archive) publish(ctx context.Context, files ...keyFile) error {
 	return nil
 }
 
+// readerWith is withOnly for a reader that opens the key files when an object needs them.
+func (a *Archive) readerWith(key seal.Key) *Archive {
+	return &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{key.ID(): key}}
+}
+
 // withOnly returns a reader that has one key, and those to which the key files lead from it. It shares the
 // store of a.
 func (a *Archive) withOnly(ctx context.Context, key seal.Key) (*Archive, error) {
-	reader := &Archive{store: a.store, keys: map[keyring.SealID]seal.Key{key.ID(): key}}
-	_, err := reader.loadKeys(ctx)
+	reader := a.readerWith(key)
+	_, err := reader.loadKeys(ctx, keyring.SealID{})
 	return reader, err
 }
 
@@ -175,28 +183,6 @@ func (a *Archive) WithLastKey(ctx context.Context) (*Archive, error) {
 		return a, err
 	}
 	return a.withOnly(ctx, w.end.key)
-}
-
-// EndKeys returns the seal key of the last object, and the unseal keys that have it in escrow. Both are empty
-// for an empty chain.
-func (a *Archive) EndKeys(ctx context.Context) (k fsm.OpeningKeys, err error) {
-	w := &Writer{archive: a}
-	if err := w.findEnd(ctx); err != nil || w.end == nil {
-		return k, err
-	}
-	k.Seal = w.end.key.ID()
-	names, err := a.store.List(ctx, keyFolder)
-	for _, name := range names {
-		if keyGivenBy(name) != k.Seal {
-			continue
-		}
-		if f, err := a.readKeyFile(ctx, name); err != nil && !isDamage(err) {
-			return k, err
-		} else if err == nil && len(f.Fingerprints) > 0 {
-			k.Unseal = append(k.Unseal, fsm.UnsealKeysID(f.Fingerprints))
-		}
-	}
-	return k, err
 }
 
 // SealKeys returns the known keys that the archive uses. They decrypt the data keys of replayed states.
@@ -221,6 +207,21 @@ func keyGivenBy(file string) (id keyring.SealID) {
 	return id
 }
 
+// viaOf returns the key that opens a key file, and false if that is no link between two seal keys.
+func viaOf(file string) (keyring.SealID, bool) {
+	_, via, isLink := strings.Cut(file, "-key-")
+	return keyGivenBy(via), isLink
+}
+
+// mayOpen reports whether the reader has the kind of opener that the name of a key file shows.
+func (a *Archive) mayOpen(file string) bool {
+	if via, isLink := viaOf(file); isLink {
+		_, known := a.known(via)
+		return known
+	}
+	return len(a.shares) > 0 && strings.Contains(file, "-unseal-") || a.unwrap != nil && strings.Contains(file, "-seal-")
+}
+
 func (a *Archive) learn(key seal.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -243,7 +244,7 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok {
 		return key, nil
 	}
-	problems, err := a.loadKeys(ctx)
+	problems, err := a.loadKeys(ctx, id)
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
@@ -258,8 +259,9 @@ func lockedError(cause error, problems []string) error {
 		"(-keys-file), or use its seal", ErrLocked, cause, details)
 }
 
-// loadKeys opens all key files that it can. problems describes those that it should have been able to.
-func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
+// loadKeys opens key files until it has the wanted key, or all that it can if that is zero. problems describes
+// those that it should have been able to open.
+func (a *Archive) loadKeys(ctx context.Context, wanted keyring.SealID) (problems []string, err error) {
 	names, err := a.store.List(ctx, keyFolder)
 	if err != nil {
 		return nil, err
@@ -271,7 +273,7 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 	for learned := true; learned; {
 		learned, problems = false, nil
 		for _, name := range names {
-			if _, ok := a.known(keyGivenBy(name)); ok {
+			if _, ok := a.known(keyGivenBy(name)); ok || !a.mayOpen(name) {
 				continue
 			}
 			var key seal.Key
@@ -287,7 +289,9 @@ func (a *Archive) loadKeys(ctx context.Context) (problems []string, err error) {
 			if err != nil {
 				problems = append(problems, err.Error())
 			} else if !key.IsZero() && key.ID() == f.ID {
-				a.learn(key)
+				if a.learn(key); f.ID == wanted {
+					return nil, nil
+				}
 				learned = true
 			}
 		}

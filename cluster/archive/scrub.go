@@ -27,23 +27,22 @@ type Scrubber struct {
 const (
 	// maxScrubAge is the longest time between two passes.
 	maxScrubAge = 24 * time.Hour
-	// A pass that has taken more than slowPass answers the requests of the next slowPassAge too. The requests that
-	// wait for a large archive would otherwise never succeed.
-	slowPass    = 2 * time.Second
-	slowPassAge = 10 * time.Minute
+	// repeatWindow is how long a pass waits for the repeat of the request that has timed out on it. The requests
+	// for a large archive would never succeed if each began its own.
+	repeatWindow = 10 * time.Minute
 )
 
 // pass is the last reading of all objects. It spans several scrubs if they are interrupted.
 type pass struct {
 	began, lastRead time.Time
-	took            time.Duration
 	complete        bool
+	awaitsRepeat    bool
 }
 
 // isDue reports whether the next pass must begin.
 func (p *pass) isDue(now time.Time, requested bool) bool {
-	answers := p.took > slowPass && now.Sub(p.lastRead).Abs() < slowPassAge
-	return requested && !answers || now.Sub(p.began).Abs() > maxScrubAge
+	isRepeat := p.awaitsRepeat && now.Sub(p.lastRead).Abs() < repeatWindow
+	return requested && !isRepeat || now.Sub(p.began).Abs() > maxScrubAge
 }
 
 // scrubbed is what a Scrubber remembers of an authentic chain object.
@@ -74,13 +73,15 @@ func (w *Writer) Scrub(s *Scrubber) Scrub {
 		case <-ctx.Done():
 			return errors.New("the leader is still reading the objects since the last base snapshot")
 		}
-		begin := s.now()
-		if s.pass.isDue(begin, reread) {
-			s.pass, s.base, s.chain = pass{began: begin}, Listed{}, map[uint64]scrubbed{}
+		if now := s.now(); s.pass.isDue(now, reread) {
+			s.pass, s.base, s.chain = pass{began: now}, Listed{}, map[uint64]scrubbed{}
 		}
 		err := s.scrub(ctx, a, key, end)
-		if p, now := &s.pass, s.now(); !p.complete {
-			p.lastRead, p.took, p.complete = now, p.took+now.Sub(begin), err == nil
+		if !s.pass.complete {
+			s.pass.lastRead, s.pass.complete = s.now(), err == nil
+		}
+		if reread {
+			s.pass.awaitsRepeat = err != nil && ctx.Err() != nil
 		}
 		return err
 	}
@@ -174,9 +175,6 @@ func (a *Archive) checkKeyReaches(ctx context.Context, key seal.Key, o *object) 
 	if o.key == key {
 		return nil
 	}
-	reader, err := a.withOnly(ctx, key)
-	if err == nil {
-		_, err = reader.readObject(ctx, o.number)
-	}
+	_, err := a.readerWith(key).readObject(ctx, o.number)
 	return err
 }

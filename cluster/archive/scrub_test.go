@@ -4,20 +4,23 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
-// countingStore counts the bytes that it returns.
+// countingStore counts the bytes and the key files that it returns.
 type countingStore struct {
 	Store
-	read atomic.Int64
+	read, keyFiles atomic.Int64
 }
 
 func (s *countingStore) Get(ctx context.Context, name string) ([]byte, error) {
 	data, err := s.Store.Get(ctx, name)
-	s.read.Add(int64(len(data)))
+	if s.read.Add(int64(len(data))); strings.HasPrefix(name, keyFolder) {
+		s.keyFiles.Add(1)
+	}
 	return data, err
 }
 
@@ -84,18 +87,13 @@ func TestAScrubDoesNotReadUnchangedObjectsAgain(t *testing.T) {
 	}
 }
 
-// rottingStore alters the object with the name rotten, and lists it as unchanged. Each read takes the time delay.
+// rottingStore alters the object with the name rotten, and lists it as unchanged.
 type rottingStore struct {
 	Store
 	rotten string
-	delay  time.Duration
-	clock  atomic.Int64
 }
 
-func (s *rottingStore) now() time.Time { return time.Unix(0, s.clock.Load()) }
-
 func (s *rottingStore) Get(ctx context.Context, name string) ([]byte, error) {
-	s.clock.Add(int64(s.delay))
 	data, err := s.Store.Get(ctx, name)
 	if name == s.rotten && err == nil {
 		data[len(data)-1]++
@@ -103,29 +101,77 @@ func (s *rottingStore) Get(ctx context.Context, name string) ([]byte, error) {
 	return data, err
 }
 
+// interruptedStore ends a request when it reads an object.
+type interruptedStore struct {
+	Store
+	name      string
+	interrupt func()
+}
+
+func (s *interruptedStore) Get(ctx context.Context, name string) ([]byte, error) {
+	if name == s.name {
+		s.interrupt()
+	}
+	return s.Store.Get(ctx, name)
+}
+
 func TestAScrubFindsDamageThatNoListingShows(t *testing.T) {
 	for name, tc := range map[string]struct {
-		delay, after  time.Duration
-		reread, found bool
+		timedOut bool // the request before the damage
+		after    time.Duration
+		requests int
+		found    bool
 	}{
-		"on request":                      {0, 0, true, true},
-		"not soon after a slow pass":      {time.Second, slowPassAge / 2, true, false},
-		"on a later request":              {time.Second, slowPassAge, true, true},
-		"not without a request":           {0, time.Hour, false, false},
-		"without a request after one day": {0, maxScrubAge + time.Second, false, true},
+		"on request":                      {false, 0, 1, true},
+		"not on the repeat of a request":  {true, repeatWindow / 2, 1, false},
+		"on the request after the repeat": {true, 0, 2, true},
+		"on a late repeat":                {true, repeatWindow, 1, true},
+		"not without a request":           {false, time.Hour, 0, false},
+		"without a request after one day": {false, maxScrubAge + time.Second, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store := &rottingStore{Store: folderStore(t.TempDir()), delay: tc.delay}
-			h := startHistory(t, store)
+			first, timeOut := context.WithCancel(t.Context())
+			defer timeOut()
+			store, now := &rottingStore{Store: folderStore(t.TempDir())}, time.Now()
+			interrupted := &interruptedStore{Store: store, interrupt: timeOut}
+			h := startHistory(t, interrupted)
 			h.ship(1)
 			h.ship(1)
-			scrub := h.writer.Scrub(NewScrubber(store.now))
-			h.check(scrub(t.Context(), false))
-			store.rotten = chainName(2)
-			store.clock.Add(int64(tc.after))
-			if err := scrub(t.Context(), tc.reread); isDamage(err) != tc.found {
+			if tc.timedOut {
+				interrupted.name = chainName(3)
+			}
+			scrub := h.writer.Scrub(NewScrubber(func() time.Time { return now }))
+			if err := scrub(first, true); (err != nil) != tc.timedOut {
+				t.Fatalf("the first request: got %v", err)
+			}
+			store.rotten, now = chainName(2), now.Add(tc.after)
+			var err error
+			for i := range max(tc.requests, 1) {
+				err = scrub(t.Context(), i < tc.requests)
+			}
+			if isDamage(err) != tc.found {
 				t.Errorf("got %v, want damage: %v", err, tc.found)
 			}
 		})
+	}
+}
+
+func TestAScrubReadsOnlyTheKeyFilesThatTheEndNeeds(t *testing.T) {
+	store := &countingStore{Store: folderStore(t.TempDir())}
+	h := startHistory(t, store)
+	h.addUnsealKeys()
+	var reads []int64
+	for range 2 {
+		for range 5 {
+			h.shipWithBase(0)
+			h.useSealKey(newSealKey())
+			h.ship(1)
+		}
+		store.keyFiles.Store(0)
+		h.check(h.writer.Scrub(NewScrubber(time.Now))(t.Context(), true))
+		reads = append(reads, store.keyFiles.Load())
+	}
+	if want := []int64{1, 1}; !slices.Equal(reads, want) {
+		t.Errorf("after 5 and 10 rotations: read %v key files, want %v", reads, want)
 	}
 }

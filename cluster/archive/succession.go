@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -36,8 +35,8 @@ func (a *Archive) Superseded(ctx context.Context, keys, known []keyring.SealID) 
 	names, err := a.store.List(ctx, keyFolder)
 	opens, openedBy := links{}, links{}
 	for _, name := range names {
-		if _, rest, isLink := strings.Cut(name, "-key-"); isLink {
-			key, via := keyGivenBy(name), keyGivenBy(rest)
+		if via, isLink := viaOf(name); isLink {
+			key := keyGivenBy(name)
 			opens[via], openedBy[key] = append(opens[via], key), append(openedBy[key], via)
 		}
 	}
@@ -79,6 +78,24 @@ func (a *Archive) CheckSuccessorKey(ctx context.Context, key seal.Key) error {
 	return err
 }
 
+// Link lets a key and each of the others open one another.
+func (a *Archive) Link(ctx context.Context, key seal.Key, others ...seal.Key) error {
+	for _, other := range others {
+		// The second file alone would look like a rotation.
+		if err := a.publish(ctx, linkFile(key, other), linkFile(other, key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LinkedWith returns the known keys for which the archive has both files of Link.
+func (a *Archive) LinkedWith(key seal.Key) []seal.Key {
+	return slices.DeleteFunc(a.SealKeys(), func(other seal.Key) bool {
+		return !a.hasKeyFile(linkFile(key, other)) || !a.hasKeyFile(linkFile(other, key))
+	})
+}
+
 // TakeOver ends the span at the end of the chain. When it returns, no entry of the previous writer can be added,
 // and the keys of s open the archive. The Claim must precede it, or a busy writer would win each next number.
 func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
@@ -92,9 +109,8 @@ func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
 		if err := w.checkEnd(); err != nil && !errors.Is(err, ErrUnclaimed) {
 			return err
 		}
-		// This link comes first, because the one of SetKeys alone looks like a rotation.
 		if theirs := w.end.key; theirs != s.Openers.Key && slices.Contains(s.ShareWith, theirs.ID()) {
-			if err := a.publish(ctx, linkFile(s.Openers.Key, theirs)); err != nil {
+			if err := a.Link(ctx, s.Openers.Key, theirs); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // Verify reads every key file, chain object and base, and returns their number and the first damage.
@@ -33,7 +34,7 @@ func (a *Archive) Verify(ctx context.Context) (objects int, err error) {
 // VerifyKeys reads every key file, also those for other means of opening the archive than the reader's. It
 // returns their number and the first damage.
 func (a *Archive) VerifyKeys(ctx context.Context) (objects int, err error) {
-	if _, err := a.loadKeys(ctx); err != nil {
+	if _, err := a.loadKeys(ctx, keyring.SealID{}); err != nil {
 		return 0, err
 	}
 	a.mu.Lock()

@@ -29,8 +29,6 @@ const (
 type fence struct {
 	last   atomic.Pointer[look]
 	wanted chan struct{} // wakes WatchClaims
-	// uploads counts the bases for which a shipper waits. It finds no claim meanwhile.
-	uploads atomic.Int32
 
 	// Only WatchClaims uses the other fields.
 	conn connection
@@ -141,7 +139,7 @@ func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed ti
 	return l
 }
 
-// WatchClaims looks at the claims whenever CheckServing needs that or the shipper cannot, until ctx ends.
+// WatchClaims looks at the claims whenever CheckServing needs that, until ctx ends.
 func (s *Service) WatchClaims(ctx context.Context) {
 	defer s.fence.conn.close()
 	for ctx.Err() == nil {
@@ -153,8 +151,7 @@ func (s *Service) WatchClaims(ctx context.Context) {
 		}
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
 			(!l.covers(c, resumed) || l.successor != "" || l.cleared.Before(resumed) ||
-				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop) ||
-				s.fence.uploads.Load() > 0) {
+				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop)) {
 			s.look(ctx, c, l, resumed)
 		}
 		select {

@@ -9,8 +9,12 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 )
 
-// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
-const restoreFlushTimeout = 5 * time.Second
+const (
+	// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
+	restoreFlushTimeout = 5 * time.Second
+	// rereadTimeout ends before the wait of any caller, so that the leader knows when to expect a repeat.
+	rereadTimeout = 20 * time.Second
+)
 
 // Flush returns when the present keys restore all entries that this node, the leader, has applied. An operator
 // may discard the earlier keys, and lose all nodes, as soon as it has succeeded. It proposes nothing as long as
@@ -25,6 +29,11 @@ func (s *Service) Flush(ctx context.Context, reread bool) error {
 		return rpc.RefusedError(ErrDisabled.Error())
 	case follows(c):
 		return rpc.RefusedError("this cluster is not the primary of its archive")
+	}
+	if reread {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, rereadTimeout)
+		defer cancel()
 	}
 	err := t.flushAndVerify(ctx, reread)
 	if isDamage(err) { // the next step begins a span

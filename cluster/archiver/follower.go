@@ -57,8 +57,8 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Complete, st.Expected = f.isComplete(0) && !f.hasRival(), primary.HasStandby
-	if f.keyRefusal != nil {
-		st.Error = "this standby cannot be promoted: " + f.keyRefusal.Error()
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(false)); err != nil {
+		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
 }
@@ -110,7 +110,7 @@ func (f *follower) checkOwnKeys(ctx context.Context) error {
 	if keys == f.checkedKeys && f.checkedKeysAt.After(f.checkedEnd) {
 		return nil
 	}
-	_, err := f.successorKeys(ctx)
+	_, err := f.successorKeys(ctx, false)
 	if err != nil && !errors.Is(err, archive.ErrRetiredKey) {
 		return err
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/archive"
-	"github.com/tokengrove/grove/cluster/seal"
-	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
@@ -73,50 +71,6 @@ func (s *Service) recordSuperseded(ctx context.Context, a *archive.Archive, thei
 	return s.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
 }
 
-// checkGivenKeys returns an error unless the keys of an operator open an archive that the cluster can read without
-// them. Keys that the archive has never had may be the only trace of a rotation, so it then retires those of the end.
-func (s *Service) checkGivenKeys(ctx context.Context, a *archive.Archive, access fsm.ArchiveAccess) error {
-	given, err := givenKeys(access)
-	if err != nil || len(given.Seal)+len(given.Unseal) == 0 {
-		return err
-	}
-	if _, err = archive.Open(ctx, a.Store(), given); !errors.Is(err, archive.ErrOtherKeys) {
-		return err
-	} else if s.ownsAll(given) {
-		return errors.New("these are the keys of this cluster, and they do not open the archive: give those of the primary")
-	}
-	end, err := a.EndKeys(ctx)
-	if err != nil {
-		return err
-	}
-	lost := fsm.KeyHistory{Retired: []keyring.SealID{end.Seal}}
-	if len(given.Unseal) > 0 {
-		lost.Retired = append(lost.Retired, end.Unseal...)
-	}
-	if err := s.recordKeys(ctx, lost); err != nil {
-		return err
-	}
-	return fmt.Errorf("the archive at %s has no file for these keys. If they are the primary's, the store has lost their "+
-		"rekey or rotation. This cluster therefore locks the primary's earlier keys out of all that it writes after a "+
-		"promotion: see `grove operator standby status`", a.URL())
-}
-
-// ownsAll reports whether all keys are this cluster's own.
-func (s *Service) ownsAll(keys archive.Keys) bool {
-	var sets []fsm.UnsealKeySet
-	s.cfg.Replica.View(func(m *fsm.Machine) { sets = m.UnsealKeys().Sets() })
-	for _, text := range keys.Unseal {
-		share, err := shamir.Parse(text)
-		if err != nil || !slices.ContainsFunc(sets, func(set fsm.UnsealKeySet) bool { return set.Lists(share.Fingerprint()) }) {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(keys.Seal, func(key seal.Key) bool {
-		_, held := s.cfg.SealKeys().Find(key.ID())
-		return !held
-	})
-}
-
 // checkFork is checkLog for a cluster that is about to write. If the lost writes have rotated the seal key, it
 // retires all keys of the earlier state, because it cannot tell whether they have replaced the unseal keys too.
 func (s *Service) checkFork(ctx context.Context, archived archive.LogEnd) error {
@@ -134,15 +88,18 @@ func (f *follower) recordRotations(ctx context.Context) error {
 	if f.cursor == nil {
 		return nil
 	}
-	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys().Retired)
+	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys(false).Retired)
 	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired
-// if a rotation at either site has locked out one of them, or if the archive goes on with an unknown key. Otherwise
-// they become linked.
-func (f *follower) predecessorKeys() fsm.KeyHistory {
+// with lockOut, if a rotation at either site has locked out one of them, or if the archive goes on with an unknown
+// key. Otherwise they become linked.
+func (f *follower) predecessorKeys(lockOut bool) fsm.KeyHistory {
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
+	if lockOut {
+		return fsm.KeyHistory{Retired: slices.Concat(theirs.All(), theirs.Unseal)}
+	}
 	if checkKeys(theirs, own.KeyHistory, theirs.KeyHistory) != nil || errors.Is(f.damage, archive.ErrLocked) {
 		return fsm.KeyHistory{Retired: theirs.EndingWithRotation()}
 	}
@@ -150,15 +107,29 @@ func (f *follower) predecessorKeys() fsm.KeyHistory {
 }
 
 // successorKeys returns the keys with which this cluster may take the archive over.
-func (f *follower) successorKeys(ctx context.Context) (archive.Openers, error) {
+func (f *follower) successorKeys(ctx context.Context, lockOut bool) (archive.Openers, error) {
 	theirs := f.cursor.Machine().OpeningKeys()
 	o, err := f.svc.cfg.Openers()
 	if err := cmp.Or(err, f.svc.recordSuperseded(ctx, f.archive, theirs)); err != nil {
 		return o, err
 	}
 	own := f.svc.openingKeys()
-	if err := checkKeys(own, own.KeyHistory, theirs.KeyHistory, f.predecessorKeys()); err != nil {
+	if err := checkKeys(own, own.KeyHistory, theirs.KeyHistory, f.predecessorKeys(lockOut)); err != nil {
 		return o, err
 	}
 	return o, f.archive.CheckSuccessorKey(ctx, o.Key)
+}
+
+var errOnlySealKey = errors.New("the keys of the primary are locked out, and this cluster has no unseal keys that " +
+	"open the archive: get some with `grove operator rekey` and a root token")
+
+// checkSavedKeys returns errOnlySealKey if a promotion would leave an archive that only the seal key of this cluster
+// opens. An operator may have kept nothing but the keys of the primary.
+func (f *follower) checkSavedKeys(lockOut bool) error {
+	var own fsm.SnapshotKeys
+	f.svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.SnapshotKeys() })
+	if own.NeedsSealKey() && len(f.predecessorKeys(lockOut).Linked) == 0 {
+		return errOnlySealKey
+	}
+	return nil
 }

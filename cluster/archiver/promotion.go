@@ -3,6 +3,7 @@ package archiver
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -23,14 +24,13 @@ const (
 	longSwitch = time.Hour
 )
 
-// Promote makes this standby, which the node leads, the primary. With force, it settles for the state that
-// the follower has if the archive is damaged or unreachable.
-func (s *Service) Promote(ctx context.Context, force bool) (fsm.Promotion, error) {
-	t, p := s.term.Load(), &promotion{force: force}
+// Promote makes this standby, which the node leads, the primary.
+func (s *Service) Promote(ctx context.Context, ask fsm.PromotionRequest) (fsm.Promotion, error) {
+	t, p := s.term.Load(), &promotion{PromotionRequest: ask}
 	if t == nil {
 		return p.report, rpc.ErrNotLeader
 	}
-	if cancel := t.cancelStep.Load(); force && cancel != nil { // the step may wait for a store that hangs
+	if cancel := t.cancelStep.Load(); ask.Force && cancel != nil { // the step may wait for a store that hangs
 		defer time.AfterFunc(stepInterval, *cancel).Stop()
 	}
 	err := t.exclusively(ctx, func(ctx context.Context) error {
@@ -49,8 +49,8 @@ func (s *Service) Promote(ctx context.Context, force bool) (fsm.Promotion, error
 // promotion is one run of Promote.
 type promotion struct {
 	*follower
+	fsm.PromotionRequest
 	config fsm.ArchiveConfig
-	force  bool
 	report fsm.Promotion
 }
 
@@ -60,6 +60,7 @@ const (
 	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
 	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
+	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
 )
 
 func (p *promotion) run(ctx context.Context) error {
@@ -101,8 +102,11 @@ func (p *promotion) run(ctx context.Context) error {
 		p.warn("if a site has served since the demotion, the store has lost its writes, also revocations and changes "+
 			"of the keys", fmt.Errorf("the archive ends at %v", r.Last))
 	}
+	if err := p.checkSavedKeys(p.LockOut); err != nil {
+		p.warn(unopened, err)
+	}
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Learned = p.predecessorKeys(); err != nil {
+	if setup.Learned = p.predecessorKeys(p.LockOut); err != nil {
 		return err
 	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
@@ -112,7 +116,7 @@ func (p *promotion) run(ctx context.Context) error {
 
 // attempt runs a step that only force may skip, and reports whether it has succeeded.
 func (p *promotion) attempt(ctx context.Context, consequence string, step func(context.Context) error) (bool, error) {
-	if p.force && p.cursor != nil {
+	if p.Force && p.cursor != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, forcedReadTimeout)
 		defer cancel()
@@ -122,8 +126,9 @@ func (p *promotion) attempt(ctx context.Context, consequence string, step func(c
 		return true, nil
 	case p.cursor == nil:
 		return false, rpc.RefusedError(fmt.Sprintf("not promoted: the standby has no state of the primary: %v", err))
-	case !p.force:
-		return false, rpc.RefusedError(fmt.Sprintf("not promoted: %v. With force, %s", err, consequence))
+	case !p.Force:
+		return false, rpc.RefusedError(fmt.Sprintf("not promoted: %s. With force, %s",
+			strings.TrimSuffix(err.Error(), "."), consequence))
 	default:
 		p.warn(consequence, err)
 		return false, nil
@@ -144,19 +149,22 @@ func (p *promotion) readAll(ctx context.Context) error {
 
 // checkBeforeClaim finds what is likely to fail, because the claim stops the primary.
 func (p *promotion) checkBeforeClaim(ctx context.Context) error {
-	if p.force && p.cursor != nil {
+	if p.Force && p.cursor != nil {
 		return nil
 	}
-	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil || p.force {
+	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil || p.Force {
 		return err
 	}
 	if _, err := p.attempt(ctx, abandoned, func(context.Context) error { return p.checkAbandoned() }); err != nil {
 		return err
 	}
 	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
-		_, err := p.successorKeys(ctx)
+		_, err := p.successorKeys(ctx, p.LockOut)
 		return err
 	})
+	if err == nil {
+		_, err = p.attempt(ctx, unopened, func(context.Context) error { return p.checkSavedKeys(p.LockOut) })
+	}
 	return err
 }
 
@@ -195,12 +203,12 @@ func (p *promotion) checkStillLatest(ctx context.Context, t archive.Tenure) erro
 
 // takeOver also gives the primary the key with which it can follow this cluster, unless its own is locked out.
 func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
-	o, err := p.successorKeys(ctx)
+	o, err := p.successorKeys(ctx, p.LockOut)
 	if err != nil {
 		return err
 	}
 	// The links outlast a promotion that fails, so their record comes first.
-	theirs := p.predecessorKeys()
+	theirs := p.predecessorKeys(p.LockOut)
 	if err := p.svc.recordKeys(ctx, theirs); err != nil {
 		return err
 	}

@@ -105,14 +105,16 @@ func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
 func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error) {
 	a, err := s.Open(ctx, access)
 	if err != nil {
-		return nil, Refusal(err)
+		return nil, refuseKeys(err)
 	}
 	defer a.Close()
 	if _, err := a.End(ctx); errors.Is(err, archive.ErrLocked) {
 		return nil, Refusal(err)
 	}
-	if err := s.checkGivenKeys(ctx, a, access); err != nil {
-		return nil, Refusal(err)
+	if given, _ := givenKeys(access); len(given.Seal)+len(given.Unseal) > 0 { // Open has parsed them
+		if _, err := archive.Open(ctx, a.Store(), given); err != nil {
+			return nil, refuseKeys(err)
+		}
 	}
 	if err := a.CheckWrites(ctx); err != nil {
 		return nil, fsm.Errorf(fsm.Invalid, "a promotion must be able to write to the archive: %v", err)
@@ -122,6 +124,15 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 		keys = append(keys, key[:]...)
 	}
 	return s.cfg.Keyring.Seal(keys, []byte(fsm.ArchiveSealKeysContext))
+}
+
+// refuseKeys is Refusal for the keys of a standby.
+func refuseKeys(err error) error {
+	if errors.Is(err, archive.ErrOtherKeys) {
+		err = fmt.Errorf("%w. If you have given the primary's newest keys, the store has lost their rekey or rotation: "+
+			"follow with earlier ones, and promote with -lock-out, or those work again", err)
+	}
+	return Refusal(err)
 }
 
 // Refusal returns an error about an archive in a form that the operator gets to see.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -24,9 +25,6 @@ const (
 	// reconnectInterval is how long a writer trusts what it knows of the store. The store may lose objects,
 	// and after much longer a successor could have pruned the object that occupies the next number.
 	reconnectInterval = 30 * time.Second
-	// claimCheckInterval is how often a leader looks for a claim. These requests are most of the archive's share
-	// in the CPU time of an idle cluster.
-	claimCheckInterval = 2 * stepInterval
 )
 
 // shipper copies the applied part of the log to the archive.
@@ -38,10 +36,10 @@ type shipper struct {
 	conn      connection
 	archive   *archive.Archive // of the writer
 	writer    *archive.Writer  // nil after an error
-	tenure    archive.Tenure
 	connected time.Time
-	// claimChecked is the start of the claimCheckInterval in which the last check ran.
-	claimChecked time.Time
+	// linked are the keys that open linkedKey and that it opens, as the last repair has found them.
+	linkedKey seal.Key
+	linked    []seal.Key
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
@@ -77,8 +75,7 @@ func (sh *shipper) status() fsm.ArchiveStatus {
 // step ships all that was applied before the call, and completes a change of the role.
 func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	err := sh.attempt(ctx, c)
-	// A name is taken if an earlier leader, an earlier attempt or a successor was there.
-	if errors.Is(err, fs.ErrExist) || errors.Is(err, errLostClaim) {
+	if errors.Is(err, fs.ErrExist) { // an earlier leader, an earlier attempt or a successor was there
 		err = sh.attempt(ctx, c)
 	}
 	if replaced, ok := errors.AsType[*archive.ReplacedError](err); ok {
@@ -92,6 +89,10 @@ func (sh *shipper) step(ctx context.Context, c fsm.ArchiveConfig) error {
 }
 
 func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error) {
+	if sh.term.claimWasLost.Swap(false) {
+		sh.distrustStore()
+		sh.tasks.scrubSoon()
+	}
 	if sh.writer == nil || sh.conn.config != versionOf(c) || elapsed(sh.connected) > reconnectInterval {
 		if err = sh.connect(ctx, c); err == nil {
 			err = sh.repair(ctx)
@@ -136,28 +137,26 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 		return err
 	}
 	sh.writer, err = s.newWriter(ctx, sh.archive, c, tenure)
-	sh.tenure, sh.connected = tenure, time.Now()
+	sh.connected = time.Now()
 	return err
 }
 
-// repair writes the claim and the files of the present keys if the store lacks them. The last objects need no
-// repair, because the new writer ships their entries again. A scrub finds all other damage.
+// repair writes the files of the present keys again if the store has lost them. That includes the links of a
+// promotion, without which the other site cannot follow. The last objects need no repair, because the new writer
+// ships their entries again. A scrub finds all other damage.
 func (sh *shipper) repair(ctx context.Context) error {
-	stored, err := archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
-	if err == nil && !stored {
-		err = archive.Claim(ctx, sh.conn.store, sh.tenure)
+	o, err := sh.svc.writingKeys()
+	if err == nil && o.Key == sh.linkedKey {
+		err = sh.archive.Link(ctx, o.Key, sh.linked...)
+	}
+	if err == nil {
+		err = sh.setKeys(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	o, err := sh.svc.writingKeys()
-	if err == nil {
-		err = sh.setKeys(ctx)
-	}
-	if err == nil {
-		err = sh.writer.RenewKeyFiles(ctx, o)
-	}
-	return err
+	sh.linkedKey, sh.linked = o.Key, sh.archive.LinkedWith(o.Key)
+	return sh.writer.RenewKeyFiles(ctx, o)
 }
 
 // errForked is wrapped if the archive has a log of this cluster that the local one does not continue.
@@ -229,7 +228,7 @@ func markOf(l *raft.Log) archive.Mark {
 func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 	to, w := sh.svc.logPosition(), sh.writer
 	if w.Continues(to.storeEpoch) && w.End().To.Index == to.index {
-		return sh.checkClaims(ctx)
+		return nil
 	}
 	var base *fsm.Frozen
 	if w.Continues(to.storeEpoch) && sh.tasks.baseDue(sh.wantsBase(c, to.at)) {
@@ -254,7 +253,7 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	return sh.checkClaims(ctx)
+	return nil
 }
 
 // wantsBase reports whether the interval of the bases is over, or a drill has failed since the last one. The
@@ -262,23 +261,6 @@ func (sh *shipper) ship(ctx context.Context, c fsm.ArchiveConfig) error {
 func (sh *shipper) wantsBase(c fsm.ArchiveConfig, now token.Instant) bool {
 	last, drill := sh.writer.End().LastBase, c.Drills.Last
 	return now.Sub(last) >= c.BaseInterval || drill.Error != "" && drill.End > last && drill.End != sh.failedDrill
-}
-
-var errLostClaim = errors.New("the store has lost the claim of this cluster")
-
-// checkClaims sends one request. It finds a successor, and a store that has returned to a time before the
-// promotion of this cluster, in which the replaced primary would find no successor.
-func (sh *shipper) checkClaims(ctx context.Context) error {
-	interval := time.Now().Truncate(claimCheckInterval)
-	if interval.Equal(sh.claimChecked) {
-		return nil
-	}
-	sh.claimChecked = interval
-	stored, err := archive.CheckClaims(ctx, sh.conn.store, sh.tenure)
-	if err == nil && !stored {
-		return errLostClaim
-	}
-	return err
 }
 
 // beginTimeline starts with the restored state if this leader has it, and otherwise after a gap.
@@ -311,10 +293,7 @@ func (sh *shipper) beginSpan(ctx context.Context) error {
 	return sh.begin(ctx, f, sh.svc.markOf(f.Index()), 0)
 }
 
-// begin leaves the claims to WatchClaims, because the upload of a base can take minutes and runs into none.
 func (sh *shipper) begin(ctx context.Context, f *fsm.Frozen, mark archive.Mark, since token.Instant) error {
-	sh.svc.fence.uploads.Add(1)
-	defer sh.svc.fence.uploads.Add(-1)
 	err := sh.writer.Begin(ctx, f, mark, since)
 	if err == nil {
 		sh.tasks.damagedSpan.Store(0)

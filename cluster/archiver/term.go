@@ -27,8 +27,9 @@ type term struct {
 	shipper  *shipper
 	follower *follower
 
-	restored   atomic.Pointer[restoredState]
-	cancelStep atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
+	restored     atomic.Pointer[restoredState]
+	cancelStep   atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
+	claimWasLost atomic.Bool                        // makes the shipper look for further losses
 
 	mu       sync.Mutex
 	status   fsm.ArchiveStatus // without the lag
@@ -48,6 +49,9 @@ func (s *Service) Lead(ctx context.Context) {
 	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), caughtUp: time.Now()}
 	s.term.Store(t)
 	defer s.term.CompareAndSwap(t, nil)
+	var keeper sync.WaitGroup
+	defer keeper.Wait()
+	keeper.Go(t.keepClaim)
 	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(stepInterval)) {
 		stepCtx, cancel := context.WithCancel(ctx)
 		t.cancelStep.Store(&cancel)

@@ -131,15 +131,20 @@ func (u *upkeep) scrubOf(w *archive.Writer) archive.Scrub {
 	return func(ctx context.Context, reread bool) error {
 		err := scrub(ctx, reread)
 		if err != nil && ctx.Err() != nil {
-			u.mu.Lock()
-			defer u.mu.Unlock()
-			u.scrub.ended = time.Time{} // the next step continues the pass in the background
+			u.scrubSoon() // continues the pass in the background
 		}
 		if isDamage(err) && u.damagedSpan.Swap(span) != span {
 			u.svc.cfg.Logger.Error("the store has lost or altered an object: the archive gets a gap", "error", err)
 		}
 		return err
 	}
+}
+
+// scrubSoon makes the next scrubIfDue start a scrub.
+func (u *upkeep) scrubSoon() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.scrub.ended = time.Time{}
 }
 
 // scrubIfDue leaves it to the shipper to report a store that fails.

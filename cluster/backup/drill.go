@@ -54,7 +54,7 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 		target.Index, target.StoreEpoch = present.Index(), present.LastRestore().StoreEpoch
 	}
 	if writes {
-		if err := svc.cfg.Node.FlushArchiveForReplay(ctx); err != nil {
+		if err := svc.cfg.Node.FlushArchive(ctx); err != nil {
 			return fmt.Errorf("the archive lacks the newest writes: %w", err)
 		}
 	}

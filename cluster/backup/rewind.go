@@ -74,7 +74,7 @@ func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) 
 func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind) (r *replay, err error) {
 	r = &replay{ask: ask}
 	if ask.Access.Location.IsZero() {
-		r.flushed = svc.cfg.Node.FlushArchiveForReplay(ctx)
+		r.flushed = svc.cfg.Node.FlushArchive(ctx)
 	}
 	if r.archive, err = svc.cfg.Node.OpenArchive(ctx, ask.Access); err != nil {
 		return nil, archiveError(err)

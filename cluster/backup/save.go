@@ -43,7 +43,7 @@ type Node interface {
 	Freeze() (*fsm.Frozen, error)
 	Propose(context.Context, fsm.Command) (fsm.Result, error)
 	OpenArchive(context.Context, fsm.ArchiveAccess) (*archive.Archive, error)
-	FlushArchiveForReplay(context.Context) error
+	FlushArchive(context.Context) error
 }
 
 // Config holds the dependencies of a Service. All fields are required.

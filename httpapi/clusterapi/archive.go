@@ -33,7 +33,7 @@ type Archive interface {
 	// ArchiveStatus asks the leader. LocalArchiveStatus is zero on other nodes.
 	ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error)
 	LocalArchiveStatus() fsm.ArchiveStatus
-	PromoteStandby(ctx context.Context, force bool) (fsm.Promotion, error)
+	PromoteStandby(ctx context.Context, ask fsm.PromotionRequest) (fsm.Promotion, error)
 }
 
 const (
@@ -63,6 +63,8 @@ var (
 		"gives the seal key of this cluster to those who can open the archive")
 	errTakeOverNeedsRoot = apierror.New(http.StatusForbidden,
 		"permission denied: take_over needs a root token, because it can leave out archived revocations")
+	errDemoteNeedsRoot = apierror.New(http.StatusForbidden,
+		"permission denied: a demotion needs a root token, because only a root token can promote the cluster again")
 	errOtherArchive = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because "+
 		"other tokens may read only the archive of this cluster, with the keys that it has")
 )
@@ -97,7 +99,7 @@ func (a *API) archiveRoutes() []request.Route {
 			acl.Update: write(nil, a.demote),
 		}},
 		{Path: "sys/storage/raft/standby/promote", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: query(forceFields, a.promote),
+			acl.Update: query(forceFields.With(engine.Fields{"lock_out": engine.Boolean}), a.promote),
 		}},
 	}
 }
@@ -183,6 +185,11 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	moves := present.Enabled() && !c.Location.SamePlace(present.Location)
 	if c.HasStandby && moves {
 		return nil, errStandbyFollows
+	}
+	for _, name := range []string{"has_standby", "stop_after"} {
+		if text, isText := rq.Input.Data[name].(string); isText && strings.TrimSpace(text) == "" {
+			return nil, apierror.BadRequest("%s is empty: send false or 0 to turn it off", name)
+		}
 	}
 	readArchiveSettings(rq.Fields, &c)
 	if err := c.Check(); err != nil {

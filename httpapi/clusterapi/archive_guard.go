@@ -19,12 +19,11 @@ import (
 const ignoreArchive = "ignore_archive"
 
 const (
-	// verifyWait leaves the leader time to read a large archive back.
-	verifyWait = 20 * time.Second
+	// verifyWait exceeds the time after which the leader continues in the background.
+	verifyWait = 25 * time.Second
 	// effectWait leaves time for the base snapshot that follows a restore.
 	effectWait = 30 * time.Second
-	// ignoredWait applies if the operator has accepted the risk.
-	ignoredWait = 10 * time.Second
+	flushWait  = 10 * time.Second
 )
 
 // archiveRisk is the consequence of an archive that lacks the effect of a request.
@@ -40,26 +39,38 @@ const (
 func (risk archiveRisk) refusal(rq *request.Context, cause error) error {
 	rq.Node.Log.Warn("refused a request that the archive cannot record", "error", cause)
 	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive, or is still "+
-		"reading it back: %s. See `grove operator archive status` and try again, or accept that with "+
-		"-ignore-archive (%s)", risk, ignoreArchive)
+		"reading it back: %s. See `grove operator archive status` and the server's log, and try again, "+
+		"or accept that with -ignore-archive (%s)", risk, ignoreArchive)
 }
 
-// flushArchive does nothing unless the cluster writes an archive.
+// flushArchive and verifyArchive do nothing unless the cluster writes an archive.
 func flushArchive(rq *request.Context, timeout time.Duration) error {
+	return callArchive(rq, timeout, request.Archive.FlushArchive)
+}
+
+func verifyArchive(rq *request.Context) error {
+	return callArchive(rq, verifyWait, request.Archive.VerifyArchive)
+}
+
+func callArchive(rq *request.Context, timeout time.Duration, call func(request.Archive, context.Context) error) error {
 	if rq.Node.Archive == nil || !rq.Node.Archives() || !rq.Node.IsPrimary() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, timeout)
 	defer cancel()
-	return rq.Node.Archive.FlushArchive(ctx)
+	return call(rq.Node.Archive, ctx)
 }
 
 // requireArchive refuses a request before its effect unless the archive is current.
-func requireArchive(rq *request.Context, risk archiveRisk) error {
-	if rq.Fields.Boolean(ignoreArchive) {
-		return nil
+func requireArchive(rq *request.Context, risk archiveRisk) (err error) {
+	switch {
+	case rq.Fields.Boolean(ignoreArchive):
+	case risk == riskOfKeys:
+		err = verifyArchive(rq)
+	default: // a restore gets a new base, which needs no earlier object
+		err = flushArchive(rq, flushWait)
 	}
-	if err := flushArchive(rq, verifyWait); err != nil {
+	if err != nil {
 		return risk.refusal(rq, err)
 	}
 	return nil
@@ -91,7 +102,7 @@ func awaitArchive(rq *request.Context, risk archiveRisk) error {
 	if !rq.Fields.Boolean(ignoreArchive) {
 		return flushArchive(rq, effectWait)
 	}
-	if err := flushArchive(rq, ignoredWait); err != nil {
+	if err := flushArchive(rq, flushWait); err != nil {
 		risk.warn(rq, err)
 	}
 	return nil

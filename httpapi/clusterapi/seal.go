@@ -92,7 +92,7 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	// In these cases, this status is the only confirmation that an operator gets.
 	if rq.Node.Archives() && !rq.Node.IsPrimary() {
 		rq.Warn("%s", standbyKeysWarning)
-	} else if flushArchive(rq, verifyWait) != nil || rq.Node.Archives() && st.ServiceChanging() {
+	} else if verifyArchive(rq) != nil || rq.Node.Archives() && st.ServiceChanging() {
 		data["archive_pending"] = true
 		rq.Warn("the present keys may not restore the archive yet: keep the earlier seal and its keys, " +
 			"and see `grove operator archive status`")

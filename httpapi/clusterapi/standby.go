@@ -43,11 +43,14 @@ func hasLeases(rq *request.Context) (found bool) {
 
 // demote stops a primary from serving. It first makes sure that the archive can take the rest of the log.
 func (a *API) demote(rq *request.Context) (*wire.Response, error) {
+	if !rq.CallerIsRoot() {
+		return nil, errDemoteNeedsRoot
+	}
 	c := archiveConfig(rq.Node)
 	if c.Role != fsm.RolePrimary {
 		return nil, apierror.BadRequest("this cluster is not the primary: its role is %v", c.Role)
 	}
-	if err := a.Archive.FlushArchive(rq.Ctx); err != nil {
+	if err := a.Archive.VerifyArchive(rq.Ctx); err != nil {
 		return nil, err
 	}
 	c.Role = fsm.RoleDemoting
@@ -58,7 +61,8 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	if err := moment.AllowReplay(rq); err != nil {
 		return nil, err
 	}
-	p, err := a.Archive.PromoteStandby(rq.Ctx, rq.Fields.Boolean("force"))
+	ask := fsm.PromotionRequest{Force: rq.Fields.Boolean("force"), LockOut: rq.Fields.Boolean("lock_out")}
+	p, err := a.Archive.PromoteStandby(rq.Ctx, ask)
 	if err != nil {
 		return nil, err
 	}

@@ -64,6 +64,8 @@ type Archive interface {
 	CheckServing(ctx context.Context) error
 	// FlushArchive returns when the archive has all acknowledged writes.
 	FlushArchive(ctx context.Context) error
+	// VerifyArchive is FlushArchive, but also reads all objects again that a restore of those writes needs.
+	VerifyArchive(ctx context.Context) error
 }
 
 // Node holds the dependencies and caches that all requests on this node share.

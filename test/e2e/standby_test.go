@@ -78,6 +78,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 
 	a.expect(403, atA, "POST", archiveRoutes+"config", admin, map[string]any{"take_over": true})
 	a.expect(403, atA, "POST", standbyRoutes+"follow", admin, nil)
+	a.expect(403, atA, "POST", standbyRoutes+"demote", admin, nil)
 	b.expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
 	b.awaitStatus(472, atB, "GET", "sys/health", "", nil)
@@ -192,6 +193,7 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	b.awaitArchive("timeline", "1")
+	a.await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
 	store.Down.Store(true)
 	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
 	b.Root = a.Root

@@ -10,9 +10,7 @@ func prepareArchive(l *lab) {
 	l.values["<unseal key>"] = func() string { return l.firstKey(created) }
 	l.standIns["/mnt/archive/grove"] = filepath.Join(l.dir, "archive")
 	l.before["POST sys/storage/raft/archive/timelines"] = func() { l.needsRoot = true }
-	l.before["POST sys/storage/raft/standby/demote"] = func() { l.needsRoot = false }
 	l.before["POST sys/storage/raft/standby/follow"] = func() {
-		l.needsRoot = true
 		l.await("the end of the demotion", func() bool {
 			return l.asRoot("GET sys/storage/raft/archive/status", nil).at("data", "role") == "standby"
 		})

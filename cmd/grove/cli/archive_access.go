@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
@@ -18,7 +19,7 @@ const locationHelp = "LOCATION is s3://BUCKET/FOLDER, or the absolute path of a 
 type accessFlags struct {
 	s3              s3Flags
 	sendCredentials bool
-	keysFile        string
+	keysFile        *pflag.Flag
 }
 
 func (f *accessFlags) register(c *cobra.Command) {
@@ -27,8 +28,9 @@ func (f *accessFlags) register(c *cobra.Command) {
 	fl.Lookup("s3-region").Usage = "region of the bucket, also AWS_REGION (default us-east-1)"
 	fl.BoolVar(&f.sendCredentials, "s3-send-credentials", false,
 		"give the servers AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of this shell")
-	fl.StringVar(&f.keysFile, "keys-file", "",
+	fl.String("keys-file", "",
 		"file with the unseal keys or the seal key of the archive's cluster, one on each line; - asks for them")
+	f.keysFile = fl.Lookup("keys-file")
 }
 
 // fields returns the fields of a request for the archive at the location in args, or for the configured one if
@@ -49,6 +51,9 @@ func (f *accessFlags) fields(s *session, args []string) (map[string]any, error) 
 		fields["storage_type"], fields["path_prefix"] = "local", location
 	}
 	keys, err := f.readKeys(s)
+	if err == nil && len(keys) == 0 && f.keysFile.Changed {
+		return nil, errors.New("-keys-file has given no key: want one unseal key or seal key on each line")
+	}
 	byField := map[string][]string{}
 	for _, key := range keys {
 		name := "unseal_keys"
@@ -80,10 +85,10 @@ func (f *accessFlags) addBucket(s *session, fields map[string]any, location stri
 }
 
 func (f *accessFlags) readKeys(s *session) (keys []string, err error) {
-	if f.keysFile == "" {
+	if file := f.keysFile.Value.String(); file == "" {
 		return nil, nil
-	} else if f.keysFile != "-" {
-		text, err := textfile.Read(f.keysFile)
+	} else if file != "-" {
+		text, err := textfile.Read(file)
 		return strings.Fields(text), err
 	}
 	for {

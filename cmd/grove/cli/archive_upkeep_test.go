@@ -21,6 +21,8 @@ func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	l, elsewhere := newArchiveLab(t), t.TempDir()
 	l.run("operator archive enable -has-standby")
 	l.run("operator archive enable", l.folder)
+	l.refuses("stop_after is empty", "operator archive enable -stop-after=")
+	l.refuses("has_standby is empty", "write sys/storage/raft/archive/config has_standby=")
 	for _, command := range []string{"disable", "disable -force", "enable " + elsewhere, "enable -has-standby=false " + elsewhere} {
 		l.refuses("a standby follows this archive", "operator archive "+command)
 	}
@@ -53,6 +55,8 @@ func TestAClusterWithLeasesDoesNotBecomeAStandby(t *testing.T) {
 	l.run("secrets enable webhook")
 	l.run("write webhook/config allowed_urls=https://hooks.invalid/")
 	l.run("write webhook/leases url=https://hooks.invalid/1 ttl=1h")
+	l.refuses("has given no key", "operator standby follow -keys-file="+os.DevNull, l.folder)
+	l.refuses("has given no key", "operator standby follow -keys-file=", l.folder)
 	l.refuses("this cluster has leases", "operator standby follow", l.folder)
 }
 

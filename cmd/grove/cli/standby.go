@@ -41,11 +41,11 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 }
 
 func newStandbyPromote(env *process.Env) *cobra.Command {
-	var force bool
+	var force, lockOut bool
 	c := clientCommand(env, "promote", "Make this standby the primary, and stop the old one",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			s.client.ExtendTimeout(fsm.ReplayTimeout)
-			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force})
+			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force, "lock_out": lockOut})
 			var p wire.Promotion
 			if err == nil {
 				err = a.DecodeData(&p)
@@ -68,6 +68,7 @@ func newStandbyPromote(env *process.Env) *cobra.Command {
 		"and those of the standby do not."
 	c.Flags().BoolVar(&force, "force", false,
 		"if the archive is damaged or unreachable, use the state that the standby has")
+	c.Flags().BoolVar(&lockOut, "lock-out", false, "keep all keys of the old primary from opening the later writes")
 	return c
 }
 

@@ -104,6 +104,7 @@ routes:
   - route: POST sys/storage/raft/standby/demote
     summary: Stops this primary from serving, and makes it a standby once the archive has every write.
     description: The role is `demoting` until then, which usually takes a second.
+    permission: It needs a root token.
     errors:
       400: The archive cannot be written now. The cluster goes on serving.
 
@@ -125,6 +126,7 @@ routes:
     parameters:
       force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
         fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
+      lock_out: Keeps the seal key and the unseal keys of the old primary from opening what this cluster writes.
     data:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.
@@ -135,8 +137,8 @@ routes:
       tokens: (integer) The number of live tokens.
       index: (integer) The log index of the promotion.
     errors:
-      400: The cluster is not a standby, or the archive is damaged or unreachable. The message says whether
-        the old primary was stopped.
+      400: The cluster is not a standby, the archive is damaged or unreachable, or this cluster needs other keys.
+        The message says whether the old primary was stopped.
 objects:
   - name: archive_span
     summary: A stretch of a timeline in which every moment can be restored.

@@ -1,0 +1,70 @@
+package archiver
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
+)
+
+// claimCheckInterval is how often a leader lists the claims. These requests are most of the archive's share in the
+// CPU time of an idle cluster.
+const claimCheckInterval = 2 * stepInterval
+
+// keepClaim checks the claims while the cluster writes an archive, until the leadership ends. No check waits for
+// the shipper or for an earlier check, because their requests may hang long after the store has returned.
+func (t *term) keepClaim() {
+	var running sync.WaitGroup
+	idle := make(chan *connection, 1)
+	for ; t.ctx.Err() == nil; task.Sleep(t.ctx, task.UntilTick(claimCheckInterval)) {
+		conn := new(connection)
+		select {
+		case conn = <-idle:
+		default:
+		}
+		c := t.svc.config()
+		if !c.Enabled() || follows(c) {
+			conn.close()
+			continue
+		}
+		running.Go(func() {
+			t.checkClaims(conn, c) // the shipper reports a store that fails
+			select {
+			case idle <- conn:
+			default:
+				conn.close()
+			}
+		})
+	}
+	running.Wait()
+	close(idle)
+	for conn := range idle {
+		conn.close()
+	}
+}
+
+// checkClaims ends the role of a cluster that has a successor. Otherwise it stores the cluster's claim if that is
+// missing, as it is in a store that has returned to a time before the promotion.
+func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
+	s := t.svc
+	tenure, err := s.tenure(c)
+	if err := cmp.Or(err, conn.open(s, c)); err != nil {
+		return err
+	}
+	stored, err := archive.CheckClaims(t.ctx, conn.store, tenure)
+	if replaced, ok := errors.AsType[*archive.ReplacedError](err); ok {
+		c.Successor = replaced.Successor
+		return s.changeRole(t.ctx, c, fsm.RoleReplaced)
+	}
+	// An operator may have disabled the archive while the store was down.
+	if err != nil || stored || versionOf(s.config()) != versionOf(c) {
+		return err
+	}
+	if err = archive.Claim(t.ctx, conn.store, tenure); err == nil {
+		t.claimWasLost.Store(true)
+	}
+	return err
+}
