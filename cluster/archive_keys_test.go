@@ -333,6 +333,27 @@ func TestAPromotionLocksOutTheKeysOfARotationThatOnlyTheOperatorKnows(t *testing
 		t.Fatal(err)
 	}
 	c.wantLockedOut(leaked...)
+
+	// The keys that the archive has never seen are locked out too.
+	restartAlone(t, a)
+	wantReplaced(t, a)
+	shareKeys(t, b, a)
+	_, err = a.PromoteStandby(ctx, fsm.PromotionRequest{})
+	checkError(t, err, "not promoted", "grove operator rekey")
+	apply(t, a, &fsm.PutUnsealKeys{})
+	initUnsealKeys(t, a)
+	switchAfterRotation(t, b, a)
+}
+
+func TestAForcedPromotionWithoutTheStoreWarnsOfLockedOutKeys(t *testing.T) {
+	t.Parallel()
+	c, a, _ := startSwitched(t)
+	harness.Await(t, "the second timeline", func() bool { return a.LocalArchiveStatus().Last.Timeline == 2 })
+	c.interruptStore()
+	p, err := a.PromoteStandby(ctx, fsm.PromotionRequest{Force: true, LockOut: true})
+	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "rotate-seal-key") {
+		t.Errorf("got %+v, %v, want a warning that names the rotation", p, err)
+	}
 }
 
 func TestAPromotionThatLocksOutNeedsAKeyThatTheOldPrimaryLacks(t *testing.T) {

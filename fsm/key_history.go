@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // KeyHistory records the keys that a rotation of the seal key has locked out, and those that the next one will.
@@ -18,13 +19,16 @@ type KeyHistory struct {
 	Linked []keyring.SealID `cbor:"1,keyasint,omitempty"`
 	// Retired are the keys that are locked out.
 	Retired []keyring.SealID `cbor:"2,keyasint,omitempty"`
+	// LockOut is the start of the last tenure whose promotion has locked out all keys of the earlier primary. That
+	// cluster may have had later keys than the archive knew, so it retires its own when it learns of it.
+	LockOut token.Instant `cbor:"3,keyasint,omitempty"`
 }
 
-func (h KeyHistory) isZero() bool { return len(h.Linked)+len(h.Retired) == 0 }
+func (h KeyHistory) isZero() bool { return len(h.Linked)+len(h.Retired) == 0 && h.LockOut == 0 }
 
 // with returns the union of two histories.
 func (h KeyHistory) with(o KeyHistory) KeyHistory {
-	return KeyHistory{unionOfKeys(h.Linked, o.Linked), unionOfKeys(h.Retired, o.Retired)}
+	return KeyHistory{unionOfKeys(h.Linked, o.Linked), unionOfKeys(h.Retired, o.Retired), max(h.LockOut, o.LockOut)}
 }
 
 func unionOfKeys(lists ...[]keyring.SealID) []keyring.SealID {
@@ -40,7 +44,7 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 // Includes reports whether h has all that o records.
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
-	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired)
+	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) && union.LockOut == h.LockOut
 }
 
 // Retires reports whether one of the keys is locked out.
@@ -87,11 +91,11 @@ func (m *Machine) linkUnsealKeys() {
 // afterRotation returns the history under the seal key next. A node may have reported that key as an earlier one
 // while the rotation was under way.
 func (k OpeningKeys) afterRotation(next keyring.SealID) KeyHistory {
-	return KeyHistory{Linked: k.Unseal, Retired: withoutKeys(unionOfKeys(k.Retired, k.EndingWithRotation()), next)}
+	return KeyHistory{k.Unseal, withoutKeys(unionOfKeys(k.Retired, k.EndingWithRotation()), next), k.LockOut}
 }
 
 // afterRestore returns the history once the state with the keys restored has replaced the present one.
 func (h KeyHistory) afterRestore(restored OpeningKeys) KeyHistory {
-	h = h.with(KeyHistory{Retired: restored.Retired})
+	h = h.with(KeyHistory{Retired: restored.Retired, LockOut: restored.LockOut})
 	return h.with(KeyHistory{Linked: withoutKeys(restored.Linked, slices.Concat(restored.Unseal, h.Retired)...)})
 }

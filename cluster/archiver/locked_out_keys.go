@@ -88,8 +88,12 @@ func (f *follower) recordRotations(ctx context.Context) error {
 	if f.cursor == nil {
 		return nil
 	}
-	retired := slices.Concat(f.cursor.Machine().OpeningKeys().Retired, f.predecessorKeys(false).Retired)
-	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired})
+	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
+	retired := slices.Concat(theirs.Retired, f.predecessorKeys(false).Retired)
+	if served := f.svc.config().Tenure.Since; served != 0 && theirs.LockOut > max(served, own.LockOut) {
+		retired = slices.Concat(retired, own.All(), own.Unseal)
+	}
+	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired, LockOut: theirs.LockOut})
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired
@@ -98,7 +102,7 @@ func (f *follower) recordRotations(ctx context.Context) error {
 func (f *follower) predecessorKeys(lockOut bool) fsm.KeyHistory {
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
 	if lockOut {
-		return fsm.KeyHistory{Retired: slices.Concat(theirs.All(), theirs.Unseal)}
+		return fsm.KeyHistory{Retired: slices.Concat(theirs.All(), theirs.Unseal, f.svc.doubtfulKeys())}
 	}
 	if checkKeys(theirs, own.KeyHistory, theirs.KeyHistory) != nil || errors.Is(f.damage, archive.ErrLocked) {
 		return fsm.KeyHistory{Retired: theirs.EndingWithRotation()}
@@ -106,18 +110,50 @@ func (f *follower) predecessorKeys(lockOut bool) fsm.KeyHistory {
 	return fsm.KeyHistory{Linked: []keyring.SealID{theirs.Seal}}
 }
 
+// doubtfulKeys returns the keys that open this cluster's, and that another cluster may have had: its unseal keys if
+// it has adopted them from a snapshot, and all earlier keys.
+func (s *Service) doubtfulKeys() (ids []keyring.SealID) {
+	s.cfg.Replica.View(func(m *fsm.Machine) {
+		own := m.OpeningKeys()
+		ids = slices.DeleteFunc(slices.Clone(own.Linked), func(id keyring.SealID) bool {
+			return id == own.Seal || m.UnsealKeys().AdoptedAt == 0 && slices.Contains(own.Unseal, id)
+		})
+	})
+	return ids
+}
+
 // successorKeys returns the keys with which this cluster may take the archive over.
 func (f *follower) successorKeys(ctx context.Context, lockOut bool) (archive.Openers, error) {
-	theirs := f.cursor.Machine().OpeningKeys()
 	o, err := f.svc.cfg.Openers()
-	if err := cmp.Or(err, f.svc.recordSuperseded(ctx, f.archive, theirs)); err != nil {
-		return o, err
+	if err == nil {
+		err = f.svc.recordSuperseded(ctx, f.archive, f.cursor.Machine().OpeningKeys())
 	}
-	own := f.svc.openingKeys()
-	if err := checkKeys(own, own.KeyHistory, theirs.KeyHistory, f.predecessorKeys(lockOut)); err != nil {
+	if err := cmp.Or(err, f.checkSuccession(ctx, lockOut)); err != nil {
 		return o, err
 	}
 	return o, f.archive.CheckSuccessorKey(ctx, o.Key)
+}
+
+// checkSuccession is the part of successorKeys that needs no store.
+func (f *follower) checkSuccession(ctx context.Context, lockOut bool) error {
+	if err := f.recordRotations(ctx); err != nil {
+		return err
+	}
+	own := f.svc.openingKeys()
+	return checkKeys(own, own.KeyHistory, f.cursor.Machine().OpeningKeys().KeyHistory, f.predecessorKeys(lockOut))
+}
+
+var errSharedSeal = errors.New("both sites have the same seal: migrate this cluster to another one, or take the " +
+	"old site's access to the key service away")
+
+// checkSharedSeal returns errSharedSeal if the seal of this cluster opens the seal key of the primary.
+func (f *follower) checkSharedSeal(ctx context.Context) error {
+	if theirs := f.cursor.Machine().Keyring().Wrapped; !theirs.IsZero() {
+		if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, theirs); err == nil {
+			return errSharedSeal
+		}
+	}
+	return nil
 }
 
 var errOnlySealKey = errors.New("the keys of the primary are locked out, and this cluster has no unseal keys that " +

@@ -61,6 +61,8 @@ const (
 	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
+	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
+	sharedSeal = "THE SEAL OF THE OLD SITE OPENS the writes of this cluster"
 )
 
 func (p *promotion) run(ctx context.Context) error {
@@ -102,11 +104,13 @@ func (p *promotion) run(ctx context.Context) error {
 		p.warn("if a site has served since the demotion, the store has lost its writes, also revocations and changes "+
 			"of the keys", fmt.Errorf("the archive ends at %v", r.Last))
 	}
-	if err := p.checkSavedKeys(p.LockOut); err != nil {
-		p.warn(unopened, err)
-	}
+	p.Force = true // the primary is stopped, so a failed check is only a warning
+	p.checkOpeners(ctx)
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Learned = p.predecessorKeys(p.LockOut); err != nil {
+	if setup.Learned = p.predecessorKeys(p.LockOut); p.LockOut {
+		setup.Learned.LockOut = tenure.Since
+	}
+	if err != nil {
 		return err
 	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
@@ -162,8 +166,20 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 		_, err := p.successorKeys(ctx, p.LockOut)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return p.checkOpeners(ctx)
+}
+
+// checkOpeners makes sure that the operator's keys open the later writes, and that locked-out ones do not.
+func (p *promotion) checkOpeners(ctx context.Context) error {
+	_, err := p.attempt(ctx, unrotated, func(ctx context.Context) error { return p.checkSuccession(ctx, p.LockOut) })
 	if err == nil {
 		_, err = p.attempt(ctx, unopened, func(context.Context) error { return p.checkSavedKeys(p.LockOut) })
+	}
+	if err == nil && p.LockOut {
+		_, err = p.attempt(ctx, sharedSeal, p.checkSharedSeal)
 	}
 	return err
 }

@@ -187,7 +187,8 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 		return nil, errStandbyFollows
 	}
 	for _, name := range []string{"has_standby", "stop_after"} {
-		if text, isText := rq.Input.Data[name].(string); isText && strings.TrimSpace(text) == "" {
+		sent, isSent := rq.Input.Data[name]
+		if text, isText := sent.(string); isSent && sent == nil || isText && strings.TrimSpace(text) == "" {
 			return nil, apierror.BadRequest("%s is empty: send false or 0 to turn it off", name)
 		}
 	}

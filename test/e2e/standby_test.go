@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -77,6 +78,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 
 	a.expect(403, atA, "POST", archiveRoutes+"config", admin, map[string]any{"take_over": true})
+	a.expect(400, atA, "POST", archiveRoutes+"config", a.Root, map[string]any{"has_standby": nil})
 	a.expect(403, atA, "POST", standbyRoutes+"follow", admin, nil)
 	a.expect(403, atA, "POST", standbyRoutes+"demote", admin, nil)
 	b.expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
@@ -204,4 +206,34 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	if got := strings.Join(store.Keys(), " "); strings.Count(got, "/claim/") != 1 {
 		t.Errorf("got the objects %s, want only the claim of the primary", got)
 	}
+}
+
+func TestAPromotionCannotLockOutKeysThatBothSitesHave(t *testing.T) {
+	t.Parallel()
+	store, a, b := s3test.Start(t), start(t, 1, staticSeal(false)), start(t, 1, staticSeal(false))
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	b.wantOutput(b.Nodes[0], 2, "both sites have the same seal", "operator", "standby", "promote", "-lock-out")
+	a.wantValid(a.Root)
+	b.wantOutput(b.Nodes[0], 0, "THE SEAL OF THE OLD SITE OPENS", "operator", "standby", "promote", "-lock-out", "-force")
+}
+
+func TestAPromotionThatLocksOutReplacesAdoptedKeys(t *testing.T) {
+	t.Parallel()
+	store, a, b, other := s3test.Start(t), start(t, 1), start(t, 1), start(t, 1)
+	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	adopted := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	b.Root = other.Root
+	b.wantOutput(atB, 0, "", "operator", "unseal", adopted[0])
+	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	b.awaitArchive("timeline", "1")
+	for _, command := range []string{"rekey", "rotate-seal-key"} {
+		b.wantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote", "-lock-out")
+		b.wantOutput(atB, 0, "", "operator", command)
+	}
+	b.wantOutput(atB, 0, "", "operator", "standby", "promote", "-lock-out")
 }
