@@ -337,6 +337,9 @@ func TestAPromotionLocksOutTheKeysOfARotationThatOnlyTheOperatorKnows(t *testing
 	// The keys that the archive has never seen are locked out too.
 	restartAlone(t, a)
 	wantReplaced(t, a)
+	var config fsm.ArchiveConfig
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { config, c.Location = *c, fsm.ArchiveLocation{} }) // it forgets its tenure
+	changeArchive(t, a, func(c *fsm.ArchiveConfig) { *c, c.Revision = config, 0 })
 	shareKeys(t, b, a)
 	_, err = a.PromoteStandby(ctx, fsm.PromotionRequest{})
 	checkError(t, err, "not promoted", "grove operator rekey")

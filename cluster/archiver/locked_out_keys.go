@@ -90,10 +90,17 @@ func (f *follower) recordRotations(ctx context.Context) error {
 	}
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
 	retired := slices.Concat(theirs.Retired, f.predecessorKeys(false).Retired)
-	if served := f.svc.config().Tenure.Since; served != 0 && theirs.LockOut > max(served, own.LockOut) {
+	if theirs.LockOut > own.LockOut && f.hasEarlierState() {
 		retired = slices.Concat(retired, own.All(), own.Unseal)
 	}
 	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired, LockOut: theirs.LockOut})
+}
+
+// hasEarlierState reports whether the own state of this cluster is an earlier one of the primary, as that of a
+// former primary is.
+func (f *follower) hasEarlierState() (same bool) {
+	f.svc.cfg.Replica.View(func(m *fsm.Machine) { same = m.ClusterIdentity().Salt == f.cursor.Machine().ClusterIdentity().Salt })
+	return same
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired
@@ -143,15 +150,24 @@ func (f *follower) checkSuccession(ctx context.Context, lockOut bool) error {
 	return checkKeys(own, own.KeyHistory, f.cursor.Machine().OpeningKeys().KeyHistory, f.predecessorKeys(lockOut))
 }
 
-var errSharedSeal = errors.New("both sites have the same seal: migrate this cluster to another one, or take the " +
-	"old site's access to the key service away")
+// wrappedKey returns the seal key in the form that the seal of this cluster opens. It is zero without a seal.
+func (s *Service) wrappedKey() (w keyring.WrappedKey) {
+	s.cfg.Replica.View(func(m *fsm.Machine) { w = m.Keyring().Wrapped })
+	return w
+}
 
-// checkSharedSeal returns errSharedSeal if the seal of this cluster opens the seal key of the primary.
+// checkSharedSeal returns an error if the seal of this cluster opens the seal key of the primary, or does not answer.
 func (f *follower) checkSharedSeal(ctx context.Context) error {
-	if theirs := f.cursor.Machine().Keyring().Wrapped; !theirs.IsZero() {
-		if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, theirs); err == nil {
-			return errSharedSeal
-		}
+	own, theirs := f.svc.wrappedKey(), f.cursor.Machine().Keyring().Wrapped
+	if own.IsZero() || theirs.IsZero() {
+		return nil
+	}
+	if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, theirs); err == nil {
+		return errors.New("both sites have the same seal: migrate this cluster to another one and delete the block of " +
+			"the earlier one, or take the old site's access to the key service away")
+	}
+	if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, own); err != nil {
+		return fmt.Errorf("whether both sites have the same seal is unknown, because the key service fails: %w", err)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ const (
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
 	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
-	sharedSeal = "THE SEAL OF THE OLD SITE OPENS the writes of this cluster"
+	sharedSeal = "THE SEAL OF THE OLD SITE MAY OPEN the writes of this cluster"
 )
 
 func (p *promotion) run(ctx context.Context) error {
@@ -106,6 +106,10 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	p.Force = true // the primary is stopped, so a failed check is only a warning
 	p.checkOpeners(ctx)
+	if p.LockOut && !p.svc.wrappedKey().IsZero() {
+		r.Warnings = append(r.Warnings, "the seal of this cluster opens its writes, and Grove cannot tell who may use it: "+
+			"make sure that the old site has neither its key nor access to its key service")
+	}
 	setup, err := p.svc.setupOf(tenure)
 	if setup.Learned = p.predecessorKeys(p.LockOut); p.LockOut {
 		setup.Learned.LockOut = tenure.Since

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/s3test"
+	"github.com/tokengrove/grove/test/transittest"
 )
 
 const (
@@ -210,12 +211,16 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 
 func TestAPromotionCannotLockOutKeysThatBothSitesHave(t *testing.T) {
 	t.Parallel()
-	store, a, b := s3test.Start(t), start(t, 1, staticSeal(false)), start(t, 1, staticSeal(false))
+	service := transittest.Start(t)
+	store, a, b := s3test.Start(t), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
 	b.wantOutput(b.Nodes[0], 2, "both sites have the same seal", "operator", "standby", "promote", "-lock-out")
+	service.Stop()
+	b.wantOutput(b.Nodes[0], 2, "the key service fails", "operator", "standby", "promote", "-lock-out")
+	service.Resume()
 	a.wantValid(a.Root)
-	b.wantOutput(b.Nodes[0], 0, "THE SEAL OF THE OLD SITE OPENS", "operator", "standby", "promote", "-lock-out", "-force")
+	b.wantOutput(b.Nodes[0], 0, "THE SEAL OF THE OLD SITE MAY OPEN", "operator", "standby", "promote", "-lock-out", "-force")
 }
 
 func TestAPromotionThatLocksOutReplacesAdoptedKeys(t *testing.T) {
