@@ -27,7 +27,7 @@ type ArchiveSetup struct {
 func (m *Machine) setUpArchive(s ArchiveSetup) {
 	u := &m.maintenance
 	if s.Tenure.Since != 0 {
-		u.archive.Tenure = s.Tenure
+		u.archive.Tenure, u.keyHistory.HasWritten = s.Tenure, true
 	}
 	// The node may not have followed the last rotation yet.
 	held := KeyHistory{Retired: withoutKeys(s.HeldKeys, m.keys.ring.Last().Seal)}

@@ -22,13 +22,18 @@ type KeyHistory struct {
 	// LockOut is the start of the last tenure whose promotion has locked out all keys of the earlier primary. That
 	// cluster may have had later keys than the archive knew, so it retires its own when it learns of it.
 	LockOut token.Instant `cbor:"3,keyasint,omitempty"`
+	// HasWritten reports that the cluster has ever been the primary of an archive. It passes to no other cluster.
+	HasWritten bool `cbor:"4,keyasint,omitempty"`
 }
 
-func (h KeyHistory) isZero() bool { return len(h.Linked)+len(h.Retired) == 0 && h.LockOut == 0 }
+func (h KeyHistory) isZero() bool { return KeyHistory{}.Includes(h) }
 
 // with returns the union of two histories.
 func (h KeyHistory) with(o KeyHistory) KeyHistory {
-	return KeyHistory{unionOfKeys(h.Linked, o.Linked), unionOfKeys(h.Retired, o.Retired), max(h.LockOut, o.LockOut)}
+	return KeyHistory{
+		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
+		LockOut: max(h.LockOut, o.LockOut), HasWritten: h.HasWritten || o.HasWritten,
+	}
 }
 
 func unionOfKeys(lists ...[]keyring.SealID) []keyring.SealID {
@@ -44,7 +49,8 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 // Includes reports whether h has all that o records.
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
-	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) && union.LockOut == h.LockOut
+	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
+		union.LockOut == h.LockOut && union.HasWritten == h.HasWritten
 }
 
 // Retires reports whether one of the keys is locked out.
@@ -91,7 +97,9 @@ func (m *Machine) linkUnsealKeys() {
 // afterRotation returns the history under the seal key next. A node may have reported that key as an earlier one
 // while the rotation was under way.
 func (k OpeningKeys) afterRotation(next keyring.SealID) KeyHistory {
-	return KeyHistory{k.Unseal, withoutKeys(unionOfKeys(k.Retired, k.EndingWithRotation()), next), k.LockOut}
+	h := k.KeyHistory
+	h.Linked, h.Retired = k.Unseal, withoutKeys(unionOfKeys(k.Retired, k.EndingWithRotation()), next)
+	return h
 }
 
 // afterRestore returns the history once the state with the keys restored has replaced the present one.

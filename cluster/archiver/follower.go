@@ -218,7 +218,7 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 		if err != nil {
 			return err
 		}
-		if f.roots = []token.Hash{}; !f.hasEarlierState() {
+		if f.roots = []token.Hash{}; own.Header().Salt != followed.ClusterIdentity().Salt {
 			return nil
 		}
 		for t := range own.TokensWithLogin(now, func(token.Login) bool { return true }) {

@@ -90,17 +90,10 @@ func (f *follower) recordRotations(ctx context.Context) error {
 	}
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
 	retired := slices.Concat(theirs.Retired, f.predecessorKeys(false).Retired)
-	if theirs.LockOut > own.LockOut && f.hasEarlierState() {
+	if theirs.LockOut > own.LockOut && own.HasWritten {
 		retired = slices.Concat(retired, own.All(), own.Unseal)
 	}
 	return f.svc.recordKeys(ctx, fsm.KeyHistory{Retired: retired, LockOut: theirs.LockOut})
-}
-
-// hasEarlierState reports whether the own state of this cluster is an earlier one of the primary, as that of a
-// former primary is.
-func (f *follower) hasEarlierState() (same bool) {
-	f.svc.cfg.Replica.View(func(m *fsm.Machine) { same = m.ClusterIdentity().Salt == f.cursor.Machine().ClusterIdentity().Salt })
-	return same
 }
 
 // predecessorKeys returns what a promotion adds to the history of this cluster. The keys of the primary are retired
@@ -158,15 +151,17 @@ func (s *Service) wrappedKey() (w keyring.WrappedKey) {
 
 // checkSharedSeal returns an error if the seal of this cluster opens the seal key of the primary, or does not answer.
 func (f *follower) checkSharedSeal(ctx context.Context) error {
-	own, theirs := f.svc.wrappedKey(), f.cursor.Machine().Keyring().Wrapped
-	if own.IsZero() || theirs.IsZero() {
+	keeper, theirs := f.svc.cfg.Seal, f.cursor.Machine().Keyring().Wrapped
+	if f.svc.wrappedKey().IsZero() || theirs.IsZero() {
 		return nil
 	}
-	if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, theirs); err == nil {
+	// An outage looks like another seal, so the service must answer before and after.
+	before := keeper.TestService(ctx)
+	if _, err := keeper.UnwrapSealKey(ctx, theirs); err == nil {
 		return errors.New("both sites have the same seal: migrate this cluster to another one and delete the block of " +
 			"the earlier one, or take the old site's access to the key service away")
 	}
-	if _, err := f.svc.cfg.Seal.UnwrapSealKey(ctx, own); err != nil {
+	if err := cmp.Or(before, keeper.TestService(ctx)); err != nil {
 		return fmt.Errorf("whether both sites have the same seal is unknown, because the key service fails: %w", err)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (k *Keeper) Check(ctx context.Context) (next time.Duration, err error) {
 	if maintained {
 		due, err = maintainer.Maintain(ctx)
 	}
-	if testErr := k.testService(ctx); testErr != nil {
+	if testErr := k.TestService(ctx); testErr != nil {
 		err = testErr // it says more than a failed renewal
 	}
 	if next = checkInterval; err != nil {
@@ -58,8 +58,10 @@ func (k *Keeper) Check(ctx context.Context) (next time.Duration, err error) {
 	return next, err
 }
 
-// testService unwraps the envelope key, and wraps it again.
-func (k *Keeper) testService(ctx context.Context) error {
+// TestService unwraps the envelope key, and wraps it again.
+func (k *Keeper) TestService(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	defer cancel()
 	key := k.key.Load()
 	if key == nil || !key.ofActiveSeal {
 		return nil // the node is still moving to this seal, and reports a failure of that
