@@ -46,7 +46,7 @@ func keyIDs(firstBytes ...byte) (ids []keyring.SealID) {
 func wantKeyHistory(t *testing.T, m *Machine, want KeyHistory) {
 	t.Helper()
 	if got := m.OpeningKeys().KeyHistory; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %x, want %x", got, want)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

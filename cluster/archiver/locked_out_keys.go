@@ -83,7 +83,7 @@ func (s *Service) checkFork(ctx context.Context, archived archive.LogEnd) error 
 }
 
 // recordRotations remembers what the follower knows of rotations at the primary. It may lose its state, and the
-// store its objects, before the promotion.
+// store its objects, before the promotion. A former primary also retires its own keys when it finds a lock-out.
 func (f *follower) recordRotations(ctx context.Context) error {
 	if f.cursor == nil {
 		return nil
