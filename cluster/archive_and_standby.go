@@ -84,7 +84,7 @@ func (n *Node) ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) (
 // The arguments of rpc.CallFlushArchive.
 const (
 	flushOnly       = ""
-	flushAndReread  = "reread"
+	flushAsStandby  = "catch up"
 	flushAndAbandon = "abandon"
 )
 
@@ -92,7 +92,17 @@ const (
 func (n *Node) FlushArchive(ctx context.Context) error { return n.flushArchive(ctx, flushOnly) }
 
 // VerifyArchive is FlushArchive, but the leader also reads all objects again that a restore of the end needs.
-func (n *Node) VerifyArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndReread) }
+func (n *Node) VerifyArchive(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallVerifyArchive, nil)
+	return err
+}
+
+func (n *Node) serveVerifyArchive(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, n.archiver.Flush(ctx, true)
+}
+
+// CatchUpStandby returns when the leader of a standby has read all that it can. ArchiveStatus has the outcome.
+func (n *Node) CatchUpStandby(ctx context.Context) error { return n.flushArchive(ctx, flushAsStandby) }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
 func (n *Node) AbandonArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndAbandon) }
@@ -103,10 +113,13 @@ func (n *Node) flushArchive(ctx context.Context, how string) error {
 }
 
 func (n *Node) serveFlushArchive(ctx context.Context, how []byte) ([]byte, error) {
-	if string(how) == flushAndAbandon {
+	switch string(how) {
+	case flushAndAbandon:
 		return nil, n.archiver.Abandon(ctx)
+	case flushAsStandby:
+		return nil, n.archiver.CatchUp(ctx)
 	}
-	return nil, n.archiver.Flush(ctx, string(how) == flushAndReread)
+	return nil, n.archiver.Flush(ctx, false)
 }
 
 // LocalArchiveStatus returns the progress of this node, which is zero unless it leads.

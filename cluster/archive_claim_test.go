@@ -52,7 +52,7 @@ func (c *archivedCluster) startStandbyOfBucket() *harness.Node {
 	c.t.Helper()
 	n, view := startWith(c.t, harness.Options{Nodes: 1}).Leader(), *c
 	view.location = bucketAt(c.t, n, c.location.S3.Endpoint)
-	view.follow(n)
+	initUnsealKeys(c.t, view.follow(n))
 	harness.Await(c.t, "a state", func() bool { return n.LocalArchiveStatus().Last.Index != 0 })
 	return n
 }
@@ -205,4 +205,19 @@ func TestAForcedPromotionOutlastsAStoreThatHangs(t *testing.T) {
 	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "NOT STOPPED") || !hasToken(standby, kept) {
 		t.Errorf("got %+v, %v, want the primary's token and a warning", p, err)
 	}
+}
+
+func TestAClaimThatTheStoreRefusesIsReported(t *testing.T) {
+	t.Parallel()
+	var accepts atomic.Bool
+	n := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/claim/") && !accepts.Load() {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			store.ServeHTTP(w, r)
+		}
+	}).Leader()
+	harness.Await(t, "the error", func() bool { return strings.Contains(n.LocalArchiveStatus().Error, "storing the claim") })
+	accepts.Store(true)
+	harness.Await(t, "its end", func() bool { return n.LocalArchiveStatus().Error == "" })
 }

@@ -3,10 +3,8 @@ package cluster_test
 import (
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -81,7 +80,6 @@ func TestASwitchBackKeepsOldKeysLockedOut(t *testing.T) {
 	t.Parallel()
 	c, a, b := startSwitched(t)
 	leaked := archiveKeys(t, b)
-	rotateAndShareKeys(t, b, a)
 	switchAfterRotation(t, b, a)
 	c.wantLockedOut(leaked...)
 }
@@ -93,7 +91,9 @@ func startWithLockedOutKey(t *testing.T, old seal.Key) (c *archivedCluster, stan
 	c = &archivedCluster{Cluster: startWith(t, harness.Options{Nodes: 1, SealKey: old}), t: t}
 	harness.Await(t, "the rotation", func() bool { return c.Any().RotateSealKey(ctx, false) == nil })
 	c.archiveTo(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
-	return c, c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: old}).Leader())
+	standby = c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: old}).Leader())
+	initUnsealKeys(t, standby)
+	return c, standby
 }
 
 func TestAKeyFromBeforeTheArchiveStaysLockedOut(t *testing.T) {
@@ -150,46 +150,6 @@ func TestOldKeysStayLockedOutIfTheStoreLosesTheirFiles(t *testing.T) {
 	c.wantLockedOut(leaked...)
 }
 
-func TestARotationAtTheStandbyLocksOutFromItsPromotionOn(t *testing.T) {
-	t.Parallel()
-	c, a, b := startSwitched(t)
-	leaked := archiveKeys(t, b)
-	if err := a.RotateSealKey(ctx, false); err != nil {
-		t.Fatal(err)
-	}
-	demote(t, b)
-	shareKeys(t, b, a)
-	c.damage("key/*-key-*", os.Remove) // so the store does not tell what the old key of a opens
-	promote(t, a)
-	c.wantLockedOut(leaked...)
-}
-
-func TestOldKeysStayLockedOutIfTheStoreLosesTheRotation(t *testing.T) {
-	t.Parallel()
-	for name, keepsState := range map[string]bool{"followed": true, "restarted since": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := startArchived(t, harness.Options{Nodes: 1})
-			a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-			leaked := archiveKeys(t, a)
-			rollBack := c.copyStore()
-			rotateAndShareKeys(t, a, b)
-			rotated := c.write()
-			harness.Await(t, "the rotation", func() bool { return b.LocalArchiveStatus().Last.Index >= rotated.index })
-			a.Kill()
-			if rollBack(); !keepsState {
-				b.Kill()
-				restartAlone(t, b)
-			}
-			harness.Await(t, "the promotion", func() bool { _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); return err == nil })
-			if err := b.FlushArchive(ctx); err != nil {
-				t.Fatal(err)
-			}
-			c.wantLockedOut(leaked...)
-		})
-	}
-}
-
 func TestAKeyStaysLockedOutAfterARestoreOnItsCluster(t *testing.T) {
 	t.Parallel()
 	c, other := startWithLockedOutKey(t, seal.Key{1})
@@ -203,46 +163,6 @@ func TestAKeyStaysLockedOutAfterARestoreOnItsCluster(t *testing.T) {
 	}
 	elsewhere := fsm.ArchiveAccess{Location: fsm.ArchiveLocation{PathPrefix: t.TempDir()}}
 	checkError(t, prepareArchive(other, elsewhere, false), "rotate-seal-key")
-}
-
-func TestAStandbyRemembersARotationThatItCannotRead(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	leaked, rollBack := archiveKeys(t, a), c.copyStore()
-	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	rotate(t, a)
-	harness.Await(t, "the error", func() bool { return strings.Contains(b.LocalArchiveStatus().Error, "no known key") })
-	a.Kill()
-	b.Kill()
-	rollBack()
-	restartAlone(t, b)
-	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	promote(t, b)
-	c.wantLockedOut(leaked...)
-}
-
-func TestAPromotionThatIsInterruptedRemembersItsLinks(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	linked, promotion := archiveKeys(t, a)[0].ID(), make(chan error)
-	go func() {
-		_, err := b.PromoteStandby(ctx, fsm.PromotionRequest{})
-		promotion <- err
-	}()
-	harness.Await(t, "the link", func() bool {
-		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, fmt.Sprintf("key/%x-key-*", linked)))
-		return len(files) > 0
-	})
-	b.View(func(m *fsm.Machine) {
-		if got := m.OpeningKeys().Linked; !slices.Contains(got, linked) {
-			t.Errorf("got the linked keys %x, want %x", got, linked)
-		}
-	})
-	if err := <-promotion; err != nil {
-		t.Error(err)
-	}
 }
 
 func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
@@ -272,108 +192,90 @@ func TestAClusterFromAnOlderDiskRecallsItsRotation(t *testing.T) {
 	c.wantLockedOut(leaked...)
 }
 
-func TestTheKeyOfASuccessorIsNotTakenForARotation(t *testing.T) {
+func TestAFormerPrimaryRotatesAlthoughItsSuccessorHasArchivedNothing(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	demote(t, a)
 	harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Complete })
+	rollBack := c.copyStore()
 	resume := c.interrupt(filepath.Join(c.location.PathPrefix, "base")) // b cannot begin its timeline
 	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	b.Kill()
 	resume()
-	shareKeys(t, a, a)
-	promote(t, a)
-}
-
-func TestOldKeysStayLockedOutIfOnlyTheKeyFilesShowTheRotation(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
+	leaked := archiveKeys(t, b)
 	b.Kill()
-	c.flush()
-	leaked, kept := archiveKeys(t, a), c.lastObject("log/*/0*")
-	rotate(t, a)
-	a.Kill()
-	for last := c.lastObject("log/*/0*"); last != kept; last = c.lastObject("log/*/0*") {
-		if err := os.Remove(last); err != nil {
-			t.Fatal(err)
-		}
-	}
-	restartAlone(t, b)
-	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	promote(t, b)
-	c.wantLockedOut(leaked...)
-}
-
-func TestAPromotionLocksOutTheKeysOfARotationThatOnlyTheOperatorKnows(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
-	a, b := c.Leader(), c.follow(startWith(t, harness.Options{Nodes: 1}).Leader())
-	b.Kill()
-	leaked, rollBack := archiveKeys(t, a), c.copyStore()
-	apply(t, a, &fsm.PutUnsealKeys{})
-	newKeys := initUnsealKeys(t, a)
-	rotate(t, a)
+	harness.Await(t, "the trace of b", func() (retired bool) {
+		a.View(func(m *fsm.Machine) { retired = m.OpeningKeys().Retires(m.OpeningKeys().Seal) })
+		return retired
+	})
 	a.Kill()
 	rollBack()
-	restartAlone(t, b)
-	harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
-	_, err := b.UnlockArchive(ctx, fsm.ArchiveAccess{UnsealKeys: newKeys})
-	checkError(t, err, "the store has lost their rekey or rotation", "-lock-out")
-	_, err = b.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true})
-	checkError(t, err, "not promoted", "no unseal keys", "ONLY THE SEAL KEY")
-	initUnsealKeys(t, b)
-	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true}); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.FlushArchive(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c.wantLockedOut(leaked...)
-
-	// The keys that the archive has never seen are locked out too.
 	restartAlone(t, a)
-	wantReplaced(t, a)
-	var config fsm.ArchiveConfig
-	changeArchive(t, a, func(c *fsm.ArchiveConfig) { config, c.Location = *c, fsm.ArchiveLocation{} }) // it forgets its tenure
-	changeArchive(t, a, func(c *fsm.ArchiveConfig) { *c, c.Revision = config, 0 })
-	shareKeys(t, b, a)
-	_, err = a.PromoteStandby(ctx, fsm.PromotionRequest{})
-	checkError(t, err, "not promoted", "grove operator rekey")
-	apply(t, a, &fsm.PutUnsealKeys{})
-	initUnsealKeys(t, a)
-	switchAfterRotation(t, b, a)
+	harness.Await(t, "a state", func() bool { return a.LocalArchiveStatus().Last.Index != 0 })
+	_, err := a.PromoteStandby(ctx, fsm.PromotionRequest{})
+	checkError(t, err, "not promoted", "rotate-seal-key")
+	if err := a.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+	promote(t, a)
+	c.wantLockedOut(leaked...)
+}
+
+func TestAPromotionLocksOutTheKeysOfARotationThatTheStoreHasLost(t *testing.T) {
+	t.Parallel()
+	for name, demoted := range map[string]bool{"after a loss": false, "after a demotion that was called off": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startArchived(t, harness.Options{Nodes: 1})
+			a, b := c.Leader(), c.follow(startWith(t, harness.Options{Nodes: 1}).Leader())
+			if b.Kill(); demoted {
+				demote(t, a)
+			}
+			leaked, rollBack := archiveKeys(t, a), c.copyStore()
+			var leakedDataKey keyring.Key
+			if a.View(func(m *fsm.Machine) { leakedDataKey = m.Keyring().Last() }); demoted {
+				promote(t, a)
+			}
+			apply(t, a, &fsm.PutUnsealKeys{})
+			newKeys := initUnsealKeys(t, a)
+			rotate(t, a)
+			a.Kill()
+			rollBack()
+			restartAlone(t, b)
+			harness.Await(t, "a state", func() bool { return b.LocalArchiveStatus().Last.Index != 0 })
+			_, err := b.UnlockArchive(ctx, fsm.ArchiveAccess{UnsealKeys: newKeys})
+			checkError(t, err, "the store has lost their rekey or rotation")
+			_, err = b.PromoteStandby(ctx, fsm.PromotionRequest{})
+			checkError(t, err, "not promoted", "grove operator rekey", "ONLY THE SEAL KEY")
+			initUnsealKeys(t, b)
+			promote(t, b)
+			c.wantLockedOut(leaked...)
+			b.View(func(m *fsm.Machine) {
+				if m.Keyring().Last().SameTerm(leakedDataKey) {
+					t.Error("a data key that the old keys open encrypts the new secrets")
+				}
+			})
+		})
+	}
+}
+
+func TestAStandbyWithTheSealKeyOfThePrimaryRotatesIt(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1, SealKey: seal.Key{1}})
+	standby := c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: seal.Key{1}}).Leader())
+	initUnsealKeys(t, standby)
+	switchAfterRotation(t, c.Leader(), standby)
+	c.wantLockedOut(seal.Key{1})
 }
 
 func TestAForcedPromotionWithoutTheStoreWarnsOfLockedOutKeys(t *testing.T) {
 	t.Parallel()
 	c, a, _ := startSwitched(t)
-	harness.Await(t, "the second timeline", func() bool { return a.LocalArchiveStatus().Last.Timeline == 2 })
 	c.interruptStore()
-	p, err := a.PromoteStandby(ctx, fsm.PromotionRequest{Force: true, LockOut: true})
+	p, err := a.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
 	if err != nil || !strings.Contains(strings.Join(p.Warnings, ""), "rotate-seal-key") {
 		t.Errorf("got %+v, %v, want a warning that names the rotation", p, err)
 	}
-}
-
-func TestAPromotionThatLocksOutNeedsAKeyThatTheOldPrimaryLacks(t *testing.T) {
-	t.Parallel()
-	c, a, b := startSwitched(t)
-	leaked := archiveKeys(t, b)
-	_, err := a.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true})
-	checkError(t, err, "not promoted", "rotate-seal-key")
-	wantServing(t, b)
-	if err := a.RotateSealKey(ctx, false); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := a.PromoteStandby(ctx, fsm.PromotionRequest{LockOut: true}); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.FlushArchive(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c.wantLockedOut(leaked...)
 }

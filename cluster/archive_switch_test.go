@@ -17,10 +17,16 @@ import (
 // changeArchive changes the configuration of the archive of a node's cluster.
 func changeArchive(t *testing.T, n *harness.Node, change func(*fsm.ArchiveConfig)) {
 	t.Helper()
-	var config fsm.ArchiveConfig
-	n.View(func(m *fsm.Machine) { config = m.Maintenance().Archive() })
-	change(&config)
-	apply(t, n, &fsm.PutArchive{Config: config})
+	harness.Await(t, "the change", func() bool { // the leader of a standby changes the configuration too
+		var config fsm.ArchiveConfig
+		n.View(func(m *fsm.Machine) { config = m.Maintenance().Archive() })
+		change(&config)
+		r, err := n.Propose(ctx, &fsm.PutArchive{Config: config})
+		if err := errors.Join(err, r.Err()); err != nil && !r.Stale {
+			t.Fatal(err)
+		}
+		return !r.Stale
+	})
 }
 
 func demote(t *testing.T, n *harness.Node) {
@@ -39,13 +45,23 @@ func promote(t *testing.T, n *harness.Node) {
 	}
 }
 
-// startSwitched returns two sites after a planned switch from a to b.
+// rejoin makes a former primary ready for its next promotion, as its operator does.
+func rejoin(t *testing.T, primary, standby *harness.Node) {
+	t.Helper()
+	shareKeys(t, primary, standby)
+	if err := standby.RotateSealKey(ctx, false); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startSwitched returns two sites after a planned switch from a to b. a has the keys of b, but has not rotated.
 func startSwitched(t *testing.T) (c *archivedCluster, a, b *harness.Node) {
 	t.Helper()
 	c = startArchived(t, harness.Options{Nodes: 1})
 	a, b = c.Leader(), c.startStandby(new(atomic.Int32))
 	demote(t, a)
 	promote(t, b)
+	shareKeys(t, b, a)
 	return c, a, b
 }
 
@@ -67,6 +83,9 @@ func shareKeys(t *testing.T, primary, standby *harness.Node) {
 		t.Fatal(err)
 	}
 	changeArchive(t, standby, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
+	if err := standby.CatchUpStandby(ctx); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func wantServing(t *testing.T, n *harness.Node) {
@@ -85,6 +104,7 @@ func wantReplaced(t *testing.T, n *harness.Node) {
 func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	t.Parallel()
 	c, a, b := startSwitched(t)
+	rejoin(t, b, a)
 	demote(t, b)
 	promote(t, a)
 	if err := os.Remove(c.lastObject("claim/*")); err != nil {
@@ -92,6 +112,7 @@ func TestALostClaimDoesNotStopThePrimaryAfterASwitchBack(t *testing.T) {
 	}
 	c.flush()
 	wantServing(t, a)
+	rejoin(t, a, b)
 	promote(t, b)
 	harness.Await(t, "a new claim to stop it", func() bool { return a.CheckServing(ctx) != nil })
 }
@@ -131,6 +152,7 @@ func (c *archivedCluster) copyStore() (rollBack func()) {
 func TestAPrimaryClaimsAgainIfTheStoreLosesItsWholeTenure(t *testing.T) {
 	t.Parallel()
 	c, a, b := startSwitched(t)
+	rejoin(t, b, a)
 	demote(t, b)
 	rollBack := c.copyStore()
 	promote(t, a)
@@ -165,6 +187,7 @@ func TestTheSitesSwitchAfterARollbackUnderABusyPrimary(t *testing.T) {
 	demote(t, b)
 	restartAlone(t, a)
 	wantReplaced(t, a)
+	rejoin(t, b, a)
 	if promote(t, a); !hasToken(a, kept) {
 		t.Error("the switch has lost a token")
 	}
@@ -238,6 +261,7 @@ func TestAnArchiveThatIsEnabledAgainOutranksEarlierPromotions(t *testing.T) {
 	demote(t, a)
 	rollBack := c.copyStore()
 	promote(t, b)
+	rejoin(t, b, a)
 	demote(t, b)
 	promote(t, a)
 	changeArchive(t, a, func(c *fsm.ArchiveConfig) { c.Location = fsm.ArchiveLocation{} })
@@ -245,6 +269,7 @@ func TestAnArchiveThatIsEnabledAgainOutranksEarlierPromotions(t *testing.T) {
 	c.archiveTo(c.location)
 	kept := create(c.Cluster, a, 0)
 	demote(t, a)
+	rejoin(t, a, b)
 	if p, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || p.Resumed || !hasToken(b, kept) {
 		t.Errorf("got %+v, %v, want the state of the archive", p, err)
 	}

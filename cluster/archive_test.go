@@ -385,7 +385,9 @@ func (c *archivedCluster) follow(n *harness.Node) *harness.Node {
 	keys := initUnsealKeys(c.t, c.Any())
 	c.flush()
 	access := fsm.ArchiveAccess{Location: c.location}
-	checkError(c.t, prepareArchive(n, access, false), "no known key opens it")
+	if prepareArchive(n, access, false) == nil {
+		c.t.Error("a second cluster may write to the archive")
+	}
 	access.UnsealKeys = keys
 	for _, takeOver := range []bool{false, true} {
 		checkError(c.t, prepareArchive(n, access, takeOver), "another cluster writes", "standby follow")
@@ -429,6 +431,7 @@ func TestAPromotionMovesTheLeaderTasksAndStopsTheRunningPrimary(t *testing.T) {
 	old.FlushArchive(ctx) // one idle step, which fails unless an earlier one has found the claim
 	checkError(t, old.CheckServing(ctx), "was replaced")
 	harness.Await(t, "the tasks to move", func() bool { return primaryDuties.Load() == 0 && standbyDuties.Load() == 1 })
+	shareKeys(t, standby, old)
 	harness.Await(t, "the old primary to follow", func() bool { return old.LocalArchiveStatus().Last.Timeline == 2 })
 	if r, err := old.Propose(ctx, newToken(c.Cluster, 0)); err == nil && r.Code != fsm.Unavailable {
 		t.Errorf("the replaced primary has answered a write with %+v", r)
@@ -489,6 +492,7 @@ func TestOnlyForcePromotesWithoutTheArchive(t *testing.T) {
 	}
 	wantReplaced(t, old)
 	wantServing(t, standby)
+	rejoin(t, standby, old)
 	harness.Await(t, "the old primary to follow", func() bool {
 		st := old.LocalArchiveStatus()
 		return st.Last.Timeline == 2 && st.Error == ""

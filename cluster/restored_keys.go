@@ -6,13 +6,17 @@ import (
 
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // completeRestoredKeys makes the keys of a merged state usable before it replaces the present one, so
 // that the next request can encrypt and the next node can join. m is not a replica.
-func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
-	if err := kr.addOwnDataKey(m); err != nil || m.Keyring() == present.Keyring() {
+func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine, promotion bool) error {
+	// The keys of the old primary open its data keys, so those must not encrypt the new secrets in a snapshot.
+	ring := m.Keyring()
+	inherited := promotion && !ring.Last().SameTerm(present.Keyring().Last()) && len(ring.Keys) < keyring.MaxKeys
+	if err := kr.addOwnDataKey(m, inherited); err != nil || m.Keyring() == present.Keyring() {
 		return err
 	}
 	k, from, to := m.UnsealKeys(), kr.keyringOf(present), kr.keyringOf(m)
@@ -46,10 +50,10 @@ func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine) error {
 	return nil
 }
 
-// addOwnDataKey adds a data key to a merged state whose newest one belongs to another cluster.
-func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine) error {
+// addOwnDataKey adds a data key to a merged state whose newest one is inherited, or under another seal key.
+func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine, inherited bool) error {
 	ring := m.Keyring()
-	if len(ring.Keys) == 0 || ring.Last().Seal == kr.peers.tls.SealKeys().Following(ring).Current.ID() {
+	if len(ring.Keys) == 0 || !inherited && ring.Last().Seal == kr.peers.tls.SealKeys().Following(ring).Current.ID() {
 		return nil
 	}
 	k, err := kr.keyringOf(m).Mint()

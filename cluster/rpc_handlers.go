@@ -36,6 +36,7 @@ func (n *Node) handlers() rpc.Handlers {
 
 		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
 		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),
+		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
 		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
 
 		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),

@@ -56,7 +56,7 @@ type ArchiveStatus struct {
 	LastBase, LastGap token.Instant
 
 	// The other fields describe a standby.
-	Primary  string // ID of the cluster whose log it replays
+	Primary  string // ID of the cluster whose log it replays, or that has taken the archive over since
 	Verified uint64 // the last index at which its state hash was compared with the primary's
 	// Complete reports that the primary was demoted, and that the standby has all its writes.
 	Complete bool
@@ -68,8 +68,6 @@ type ArchiveStatus struct {
 type PromotionRequest struct {
 	// Force settles for the state that the standby has if the archive is damaged or unreachable.
 	Force bool
-	// LockOut keeps all keys of the replaced cluster from opening the later writes.
-	LockOut bool
 }
 
 // Promotion reports what a standby has taken over.

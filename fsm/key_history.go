@@ -5,35 +5,25 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/keyring"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
-// KeyHistory records the keys that a rotation of the seal key has locked out, and those that the next one will.
-// It outlasts archives and restores, and passes to a successor, so that no cluster with this state writes an
-// archive that such keys open. An ID names a seal key, or a set of unseal keys.
+// KeyHistory records the keys that a rotation of the seal key or a promotion has locked out, and those that the
+// next one will. It outlasts archives and restores, and passes to a successor, so that no cluster with this state
+// writes an archive that such keys open. An ID names a seal key, or a set of unseal keys.
 //
 // A value is immutable, and its lists are sorted. The CBOR keys are on disk: never reuse one.
 type KeyHistory struct {
-	// Linked are the unseal keys that have had the present seal key in escrow, and the seal keys that a promotion
-	// has linked with it.
+	// Linked are the unseal keys that have had the present seal key in escrow.
 	Linked []keyring.SealID `cbor:"1,keyasint,omitempty"`
 	// Retired are the keys that are locked out.
 	Retired []keyring.SealID `cbor:"2,keyasint,omitempty"`
-	// LockOut is the start of the last tenure whose promotion has locked out all keys of the earlier primary. That
-	// cluster may have had later keys than the archive knew, so it retires its own when it learns of it.
-	LockOut token.Instant `cbor:"3,keyasint,omitempty"`
-	// HasWritten reports that the cluster has ever been the primary of an archive. It passes to no other cluster.
-	HasWritten bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (h KeyHistory) isZero() bool { return KeyHistory{}.Includes(h) }
 
 // with returns the union of two histories.
 func (h KeyHistory) with(o KeyHistory) KeyHistory {
-	return KeyHistory{
-		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
-		LockOut: max(h.LockOut, o.LockOut), HasWritten: h.HasWritten || o.HasWritten,
-	}
+	return KeyHistory{Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired)}
 }
 
 func unionOfKeys(lists ...[]keyring.SealID) []keyring.SealID {
@@ -49,8 +39,7 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 // Includes reports whether h has all that o records.
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
-	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
-		union.LockOut == h.LockOut && union.HasWritten == h.HasWritten
+	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired)
 }
 
 // Retires reports whether one of the keys is locked out.
@@ -104,6 +93,6 @@ func (k OpeningKeys) afterRotation(next keyring.SealID) KeyHistory {
 
 // afterRestore returns the history once the state with the keys restored has replaced the present one.
 func (h KeyHistory) afterRestore(restored OpeningKeys) KeyHistory {
-	h = h.with(KeyHistory{Retired: restored.Retired, LockOut: restored.LockOut})
+	h = h.with(KeyHistory{Retired: restored.Retired})
 	return h.with(KeyHistory{Linked: withoutKeys(restored.Linked, slices.Concat(restored.Unseal, h.Retired)...)})
 }

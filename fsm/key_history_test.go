@@ -78,8 +78,8 @@ func TestRetiredKeysOutlastRestoresAndPromotions(t *testing.T) {
 	restored.MergeClusterState(other.m)
 	wantKeyHistory(t, restored, KeyHistory{Linked: keyIDs(12, 15), Retired: keyIDs(1, 11)})
 	other.takeRole(RoleStandby)
-	promoted.MergePromoted(other.m, ArchiveSetup{Learned: KeyHistory{Linked: keyIDs(2)}}, true)
-	wantKeyHistory(t, promoted, KeyHistory{Linked: keyIDs(2, 12, 15), Retired: keyIDs(1, 11)})
+	promoted.MergePromoted(other.m, ArchiveSetup{Retired: keyIDs(2, 12)}, true)
+	wantKeyHistory(t, promoted, KeyHistory{Linked: keyIDs(15), Retired: keyIDs(1, 2, 11, 12)})
 }
 
 func TestRetiredUnsealKeysAreNotAdopted(t *testing.T) {

@@ -18,11 +18,16 @@ func (p *pipeline) checkServing() error {
 var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+
 	"because its policies and groups are out of date; see `grove operator generate-root`")
 
-// checkStandbyOperator confines the other tokens of a standby to the routes for monitoring.
+// checkStandbyOperator confines the other tokens of a standby to the routes for monitoring. A root token that the
+// primary may have revoked can also give the standby the keys with which it finds that out.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
-	if rt == nil || !rt.InAnyRole || rq.CallerIsRoot() ||
-		rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) || rq.Node.IsPrimary() {
+	switch {
+	case rt == nil || !rt.InAnyRole || rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) || rq.Node.IsPrimary():
 		return nil
+	case !rq.CallerIsRoot():
+		return errStandbyNeedsRoot
+	case rq.CallerMayBeRevoked() && rt.Path != request.FollowPath:
+		return request.ErrRootMayBeRevoked
 	}
-	return errStandbyNeedsRoot
+	return nil
 }

@@ -1,16 +1,13 @@
 package archive
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/seal"
-	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // writeAs begins a timeline of a successor.
@@ -47,15 +44,14 @@ func TestOneClusterWritesAtATime(t *testing.T) {
 		if _, err := h.archive.NewWriter(ctx, WriterConfig{Tenure: Tenure{"b", 2000, newSealKey()}}); !errors.Is(err, ErrForeign) {
 			t.Errorf("a second cluster: got %v, want ErrForeign", err)
 		}
-		old := h.open(Keys{Seal: []seal.Key{h.openers.Key}})
 		b := h.succeed("b")
 		if err := h.writer.Append(ctx, nil, Mark{}); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("the replaced primary: got %v, want a conflict", err)
 		}
 		h.wantReplaced(h.tenure, "b")
 		h.writeAs(b)
-		if got := must(old.Replay(ctx, Target{})).Moment(); got.Timeline != 2 {
-			t.Errorf("the old site has reached %v, want the timeline of its successor", got)
+		if got := must(h.open(Keys{Seal: []seal.Key{b.Openers.Key}}).Replay(ctx, Target{})).Moment(); got.Timeline != 2 {
+			t.Errorf("got %v, want the timeline of the successor", got)
 		}
 		h.succeed("c")
 		if _, replaced := errors.AsType[*ReplacedError](h.archive.TakeOver(ctx, b)); !replaced {
@@ -118,42 +114,18 @@ func TestALaterTenureOutlastsTheLossOfItsObjects(t *testing.T) {
 	}
 }
 
-func TestASuccessorDoesNotShareItsKeyWithTheEndOfAStoreThatHasLostARotation(t *testing.T) {
+func TestAPromotionSupersedesTheKeyOfThePredecessor(t *testing.T) {
 	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
-	s := Successor{Tenure: Tenure{"b", 2000, h.tenure.ClaimKey}, Openers: Openers{Key: newSealKey()}}
-	s.ShareWith = []keyring.SealID{newSealKey().ID()}
-	h.check(h.archive.TakeOver(ctx, s))
-	h.writeAs(s)
-	if _, err := h.open(Keys{Seal: []seal.Key{h.openers.Key}}).End(ctx); !errors.Is(err, ErrLocked) {
-		t.Errorf("got %v, want ErrLocked", err)
-	}
-}
-
-// watchedStore calls a function after each object that it has created.
-type watchedStore struct {
-	Store
-	created func()
-}
-
-func (s *watchedStore) Create(ctx context.Context, name string, data []byte) error {
-	defer s.created()
-	return s.Store.Create(ctx, name, data)
-}
-
-func TestOnlyARotationSupersedesAKey(t *testing.T) {
-	store := &watchedStore{folderStore(t.TempDir()), func() {}}
-	h := startHistory(t, store)
-	first := []keyring.SealID{h.openers.Key.ID()}
-	store.created = func() {
-		if got := must(h.archive.Superseded(t.Context(), first, first)); len(got) > 0 {
-			t.Error("a step of a promotion looks like a rotation")
-		}
+	first := h.openers.Key
+	if must(h.archive.IsSuperseded(ctx, first.ID())) {
+		t.Error("the only key is superseded")
 	}
 	s := h.succeed("b")
-	store.created = func() {}
-	h.check(h.writeAs(s).SetKeys(t.Context(), Openers{Key: newSealKey()}))
-	// The rotation of the successor also locks out the first key, for a cluster that has missed the promotion too.
-	if got := must(h.archive.Superseded(t.Context(), first, first)); !slices.Equal(got, first) {
-		t.Errorf("got %x, want %x", got, first)
+	h.writeAs(s)
+	if _, err := h.open(Keys{Seal: []seal.Key{first}}).End(ctx); !errors.Is(err, ErrLocked) {
+		t.Errorf("got %v, want ErrLocked", err)
+	}
+	if !must(h.archive.IsSuperseded(ctx, first.ID())) || must(h.archive.IsSuperseded(ctx, s.Openers.Key.ID())) {
+		t.Error("want only the first key to be superseded")
 	}
 }

@@ -43,8 +43,8 @@
 //
 //   - The seal key is the key of the archive, so whatever opens a snapshot opens the archive. After a
 //     rotation, a key file leads from the new key to the old one, but none leads the other way. A promotion
-//     links the keys of the two clusters in both directions, so that each can follow the other. A cluster
-//     whose key was linked before a rotation at the other one therefore cannot take over with that key.
+//     is such a rotation, to the key of the successor. No file leads from the replaced cluster's key to that one,
+//     because the store may have lost the rotation that has locked its holders out.
 //   - There is one chain for all timelines and clusters. A successor occupies the next number, which makes
 //     the end of the replaced primary's log definite.
 //   - Each chain object repeats the claim of its writer, under a key that no rotation changes. Each cluster

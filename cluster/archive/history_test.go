@@ -10,7 +10,6 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
@@ -72,7 +71,7 @@ func (h *history) elect() {
 
 // succeed takes the archive over for another cluster with a seal key of its own, as a promotion does.
 func (h *history) succeed(cluster string) Successor {
-	s := Successor{Openers: Openers{Key: newSealKey()}, ShareWith: []keyring.SealID{h.openers.Key.ID()}}
+	s := Successor{Openers: Openers{Key: newSealKey()}}
 	s.Tenure = Tenure{Cluster: cluster, ClaimKey: h.tenure.ClaimKey}
 	s.Tenure.Since = must(h.archive.LatestRival(h.Context(), s.Tenure)).Since + 1
 	h.check(Claim(h.Context(), h.store, s.Tenure))

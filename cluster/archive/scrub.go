@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/seal"
@@ -16,34 +17,17 @@ import (
 // It reads each object once, and again when the listing shows a change. A disk can also change an object by
 // itself, so a new pass over all begins after maxScrubAge, and on request. It is safe for concurrent use.
 type Scrubber struct {
-	now  func() time.Time
-	turn task.Semaphore // guards the other fields
+	now    func() time.Time
+	passes atomic.Uint64  // counts those that have begun
+	turn   task.Semaphore // guards the other fields
 
-	pass  pass
+	began time.Time // of the last pass, which spans several scrubs if they are interrupted
 	base  Listed
 	chain map[uint64]scrubbed
 }
 
-const (
-	// maxScrubAge is the longest time between two passes.
-	maxScrubAge = 24 * time.Hour
-	// repeatWindow is how long a pass waits for the repeat of the request that has timed out on it. The requests
-	// for a large archive would never succeed if each began its own.
-	repeatWindow = 10 * time.Minute
-)
-
-// pass is the last reading of all objects. It spans several scrubs if they are interrupted.
-type pass struct {
-	began, lastRead time.Time
-	complete        bool
-	awaitsRepeat    bool
-}
-
-// isDue reports whether the next pass must begin.
-func (p *pass) isDue(now time.Time, requested bool) bool {
-	isRepeat := p.awaitsRepeat && now.Sub(p.lastRead).Abs() < repeatWindow
-	return requested && !isRepeat || now.Sub(p.began).Abs() > maxScrubAge
-}
+// maxScrubAge is the longest time between two passes.
+const maxScrubAge = 24 * time.Hour
 
 // scrubbed is what a Scrubber remembers of an authentic chain object.
 type scrubbed struct {
@@ -56,8 +40,8 @@ func NewScrubber(now func() time.Time) *Scrubber {
 	return &Scrubber{now: now, turn: make(task.Semaphore, 1)}
 }
 
-// Scrub returns a DamageError unless one seal key alone restores the archive up to one object. reread requests a
-// new pass. It may run while its Writer goes on.
+// Scrub returns a DamageError unless one seal key alone restores the archive up to one object. With reread, it
+// relies on no reading from before the call. It may run while its Writer goes on.
 type Scrub func(ctx context.Context, reread bool) error
 
 // Scrub returns the check of the present end, with the present key. SetKeys must precede it.
@@ -67,23 +51,18 @@ func (w *Writer) Scrub(s *Scrubber) Scrub {
 		if end == nil {
 			return nil
 		}
+		earlier := s.passes.Load() // requests that wait together share the next pass
 		select {
 		case s.turn <- struct{}{}:
 			defer s.turn.Release()
 		case <-ctx.Done():
 			return errors.New("the leader is still reading the objects since the last base snapshot")
 		}
-		if now := s.now(); s.pass.isDue(now, reread) {
-			s.pass, s.base, s.chain = pass{began: now}, Listed{}, map[uint64]scrubbed{}
+		if now := s.now(); reread && s.passes.Load() == earlier || now.Sub(s.began).Abs() > maxScrubAge {
+			s.passes.Add(1)
+			s.began, s.base, s.chain = now, Listed{}, map[uint64]scrubbed{}
 		}
-		err := s.scrub(ctx, a, key, end)
-		if !s.pass.complete {
-			s.pass.lastRead, s.pass.complete = s.now(), err == nil
-		}
-		if reread {
-			s.pass.awaitsRepeat = err != nil && ctx.Err() != nil
-		}
-		return err
+		return s.scrub(ctx, a, key, end)
 	}
 }
 

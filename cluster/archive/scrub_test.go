@@ -119,15 +119,13 @@ func TestAScrubFindsDamageThatNoListingShows(t *testing.T) {
 	for name, tc := range map[string]struct {
 		timedOut bool // the request before the damage
 		after    time.Duration
-		requests int
+		reread   bool
 		found    bool
 	}{
-		"on request":                      {false, 0, 1, true},
-		"not on the repeat of a request":  {true, repeatWindow / 2, 1, false},
-		"on the request after the repeat": {true, 0, 2, true},
-		"on a late repeat":                {true, repeatWindow, 1, true},
-		"not without a request":           {false, time.Hour, 0, false},
-		"without a request after one day": {false, maxScrubAge + time.Second, 0, true},
+		"on request":                      {false, 0, true, true},
+		"on the repeat of a request":      {true, 0, true, true},
+		"not without a request":           {false, time.Hour, false, false},
+		"without a request after one day": {false, maxScrubAge + time.Second, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, timeOut := context.WithCancel(t.Context())
@@ -145,11 +143,7 @@ func TestAScrubFindsDamageThatNoListingShows(t *testing.T) {
 				t.Fatalf("the first request: got %v", err)
 			}
 			store.rotten, now = chainName(2), now.Add(tc.after)
-			var err error
-			for i := range max(tc.requests, 1) {
-				err = scrub(t.Context(), i < tc.requests)
-			}
-			if isDamage(err) != tc.found {
+			if err := scrub(t.Context(), tc.reread); isDamage(err) != tc.found {
 				t.Errorf("got %v, want damage: %v", err, tc.found)
 			}
 		})

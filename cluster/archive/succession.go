@@ -16,53 +16,24 @@ import (
 type Successor struct {
 	Tenure  Tenure
 	Openers Openers
-	// ShareWith are the seal keys that may open that of Openers, so that the replaced cluster can follow. Only the
-	// one at the end of the chain gets a link, because the store may have lost a rotation.
-	ShareWith []keyring.SealID
 }
 
 // ErrRetiredKey reports a seal key that must not open an archive.
-var ErrRetiredKey = errors.New("keys that a rotation has locked out open the seal key of this cluster, and writing " +
-	"with it would let them in again")
+var ErrRetiredKey = errors.New("keys that a rotation or a promotion has locked out open the seal key of this " +
+	"cluster, and writing with it would let them in again")
 
 // ErrNeedsRotation is an ErrRetiredKey with the usual remedy.
 var ErrNeedsRotation = fmt.Errorf("%w: run `grove operator rotate-seal-key` on this cluster, "+
 	"with -ignore-archive if it refuses", ErrRetiredKey)
 
-// Superseded returns those of keys to which the key files lead from an unknown key, but not back. A rotation leaves
-// that trace also if the store loses the chain objects around it. It reads only the names, so it needs no key.
-func (a *Archive) Superseded(ctx context.Context, keys, known []keyring.SealID) ([]keyring.SealID, error) {
+// IsSuperseded reports whether a key file leads from a later key to this one. A rotation or a promotion leaves that
+// trace also if the store loses the chain objects around it. It reads only the names, so it needs no key.
+func (a *Archive) IsSuperseded(ctx context.Context, key keyring.SealID) (bool, error) {
 	names, err := a.store.List(ctx, keyFolder)
-	opens, openedBy := links{}, links{}
-	for _, name := range names {
-		if via, isLink := viaOf(name); isLink {
-			key := keyGivenBy(name)
-			opens[via], openedBy[key] = append(opens[via], key), append(openedBy[key], via)
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(keys), func(key keyring.SealID) bool {
-		reached := opens.from(key)
-		for opener := range openedBy.from(key) {
-			if !reached[opener] && !slices.Contains(known, opener) {
-				return false
-			}
-		}
-		return true
+	return slices.ContainsFunc(names, func(name string) bool {
+		via, _ := viaOf(name)
+		return !via.IsZero() && keyGivenBy(name) == key
 	}), err
-}
-
-// links is a directed graph of seal keys.
-type links map[keyring.SealID][]keyring.SealID
-
-// from returns a key, and all to which links lead from it.
-func (l links) from(key keyring.SealID) map[keyring.SealID]bool {
-	reached := map[keyring.SealID]bool{}
-	for next := []keyring.SealID{key}; len(next) > 0; next = next[1:] {
-		if !reached[next[0]] {
-			reached[next[0]], next = true, append(next, l[next[0]]...)
-		}
-	}
-	return reached
 }
 
 // CheckSuccessorKey returns ErrRetiredKey if the archive has used a key that does not open its end. Earlier keys
@@ -78,24 +49,6 @@ func (a *Archive) CheckSuccessorKey(ctx context.Context, key seal.Key) error {
 	return err
 }
 
-// Link lets a key and each of the others open one another.
-func (a *Archive) Link(ctx context.Context, key seal.Key, others ...seal.Key) error {
-	for _, other := range others {
-		// The second file alone would look like a rotation.
-		if err := a.publish(ctx, linkFile(key, other), linkFile(other, key)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// LinkedWith returns the known keys for which the archive has both files of Link.
-func (a *Archive) LinkedWith(key seal.Key) []seal.Key {
-	return slices.DeleteFunc(a.SealKeys(), func(other seal.Key) bool {
-		return !a.hasKeyFile(linkFile(key, other)) || !a.hasKeyFile(linkFile(other, key))
-	})
-}
-
 // TakeOver ends the span at the end of the chain. When it returns, no entry of the previous writer can be added,
 // and the keys of s open the archive. The Claim must precede it, or a busy writer would win each next number.
 func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
@@ -108,11 +61,6 @@ func (a *Archive) TakeOver(ctx context.Context, s Successor) error {
 		}
 		if err := w.checkEnd(); err != nil && !errors.Is(err, ErrUnclaimed) {
 			return err
-		}
-		if theirs := w.end.key; theirs != s.Openers.Key && slices.Contains(s.ShareWith, theirs.ID()) {
-			if err := a.Link(ctx, s.Openers.Key, theirs); err != nil {
-				return err
-			}
 		}
 		if err := w.SetKeys(ctx, s.Openers); err != nil {
 			return err

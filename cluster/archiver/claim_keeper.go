@@ -31,7 +31,7 @@ func (t *term) keepClaim() {
 			continue
 		}
 		running.Go(func() {
-			t.checkClaims(conn, c) // the shipper reports a store that fails
+			t.checkClaims(conn, c) // the shipper also reads the claims, and reports an error
 			select {
 			case idle <- conn:
 			default:
@@ -59,6 +59,9 @@ func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
 		c.Successor = replaced.Successor
 		return s.changeRole(t.ctx, c, fsm.RoleReplaced)
 	}
+	if stored {
+		t.claimFailure.Store(nil)
+	}
 	// An operator may have disabled the archive while the store was down.
 	if err != nil || stored || versionOf(s.config()) != versionOf(c) {
 		return err
@@ -66,5 +69,6 @@ func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
 	if err = archive.Claim(t.ctx, conn.store, tenure); err == nil {
 		t.claimWasLost.Store(true)
 	}
+	t.claimFailure.Store(&err)
 	return err
 }

@@ -12,8 +12,8 @@ import (
 const (
 	// restoreFlushTimeout bounds how long a restore holds back writes for an unreachable store.
 	restoreFlushTimeout = 5 * time.Second
-	// rereadTimeout ends before the wait of any caller, so that the leader knows when to expect a repeat.
-	rereadTimeout = 20 * time.Second
+	// flushTimeout bounds how long a request waits for the store to take the log. It ends before a client gives up.
+	flushTimeout = 50 * time.Second
 )
 
 // Flush returns when the present keys restore all entries that this node, the leader, has applied. An operator
@@ -29,11 +29,6 @@ func (s *Service) Flush(ctx context.Context, reread bool) error {
 		return rpc.RefusedError(ErrDisabled.Error())
 	case follows(c):
 		return rpc.RefusedError("this cluster is not the primary of its archive")
-	}
-	if reread {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, rereadTimeout)
-		defer cancel()
 	}
 	err := t.flushAndVerify(ctx, reread)
 	if isDamage(err) { // the next step begins a span
@@ -52,7 +47,9 @@ func (s *Service) Flush(ctx context.Context, reread bool) error {
 func (t *term) flushAndVerify(ctx context.Context, reread bool) error {
 	var scrub archive.Scrub
 	var repairs *upkeep
-	err := t.exclusively(ctx, func(ctx context.Context) error {
+	flushCtx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	err := t.exclusively(flushCtx, func(ctx context.Context) error {
 		if err := t.flush(ctx); err != nil || t.shipper == nil {
 			return err
 		}
@@ -89,5 +86,26 @@ func (s *Service) FlushBeforeRestore(ctx context.Context) {
 	defer cancel()
 	if err := t.exclusively(ctx, t.flush); err != nil {
 		s.cfg.Logger.Warn("the timeline before the restore will lack its last entries", "error", err)
+	}
+}
+
+// CatchUp returns when this node, the leader of a standby, has read all that it can. The status has the outcome.
+func (s *Service) CatchUp(ctx context.Context) error {
+	t := s.term.Load()
+	if t == nil {
+		return rpc.ErrNotLeader
+	}
+	// The regular step does the work, so that the end of ctx does not discard a base that is half read.
+	done := make(chan struct{})
+	for wanted := t.stepWanted; ; wanted = nil {
+		select {
+		case wanted <- done:
+		case <-done:
+			return nil
+		case <-t.ctx.Done():
+			return rpc.ErrNotLeader
+		case <-ctx.Done():
+			return rpc.RefusedError("the standby is still reading the archive")
+		}
 	}
 }

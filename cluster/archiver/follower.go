@@ -10,7 +10,6 @@ import (
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -56,11 +55,19 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	m := f.cursor.Machine()
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
+	if claimant := f.cursor.Position().Claimant; claimant != "" && claimant != f.svc.clusterID() {
+		st.Primary = claimant
+	}
 	st.Complete, st.Expected = f.isComplete(0) && !f.hasRival(), primary.HasStandby
-	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(false)); err != nil {
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys()); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
+}
+
+// followsItself reports whether the state at the cursor is that of this cluster as the primary.
+func (f *follower) followsItself() bool {
+	return f.cursor.Machine().ClusterIdentity().ClusterID == f.svc.clusterID()
 }
 
 // isComplete reports whether the primary was demoted, and no other cluster has written to the chain since.
@@ -88,11 +95,15 @@ func (f *follower) isBehindOwnState(c fsm.ArchiveConfig) bool {
 
 // step replays all that has arrived.
 func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
-	if err := f.connect(ctx, c); err != nil {
-		return err
+	err := f.connect(ctx, c)
+	if err == nil {
+		err = f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
+		err = cmp.Or(f.recordRetiredKeys(ctx), err)
 	}
-	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
-	if err := cmp.Or(f.recordRotations(ctx), err); err != nil {
+	if errors.Is(err, archive.ErrLocked) {
+		return cmp.Or(f.svc.recordLockedOut(ctx, true), fmt.Errorf("after a promotion or a rotation, this standby "+
+			"needs the unseal keys of the primary in `grove operator standby follow -keys-file=-`: %w", err))
+	} else if err != nil {
 		return err
 	}
 	if f.isComplete(0) {
@@ -100,7 +111,10 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned(), f.checkOwnKeys(ctx))
+	if err = f.revokeDeadRoots(ctx, c); err == nil {
+		err = f.svc.recordLockedOut(ctx, false)
+	}
+	return cmp.Or(err, f.checkAbandoned(), f.checkOwnKeys(ctx))
 }
 
 // checkOwnKeys finds out whether a promotion would refuse the keys of this cluster, so that an operator learns of
@@ -110,7 +124,7 @@ func (f *follower) checkOwnKeys(ctx context.Context) error {
 	if keys == f.checkedKeys && f.checkedKeysAt.After(f.checkedEnd) {
 		return nil
 	}
-	_, err := f.successorKeys(ctx, false)
+	_, err := f.successorKeys(ctx)
 	if err != nil && !errors.Is(err, archive.ErrRetiredKey) {
 		return err
 	}
@@ -204,37 +218,4 @@ func (f *follower) isAhead(m fsm.ArchiveMoment) bool {
 	at := f.cursor.Moment()
 	// The timelines start again if the store has lost the whole chain.
 	return m.At > at.At || cmp.Or(cmp.Compare(m.Timeline, at.Timeline), cmp.Compare(m.Index, at.Index)) > 0
-}
-
-// revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
-// standby, and one that the present primary has revoked must not.
-func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
-	if f.isBehindOwnState(c) {
-		return nil // it lacks root tokens that nobody has revoked
-	}
-	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
-	if f.roots == nil {
-		own, err := f.svc.cfg.Replica.Freeze()
-		if err != nil {
-			return err
-		}
-		if f.roots = []token.Hash{}; own.Header().Salt != followed.ClusterIdentity().Salt {
-			return nil
-		}
-		for t := range own.TokensWithLogin(now, func(token.Login) bool { return true }) {
-			if t.HasPolicy(policy.Root) && t.Created <= c.RoleSince {
-				f.roots = append(f.roots, t.Hash)
-			}
-		}
-	}
-	for i := len(f.roots) - 1; i >= 0; i-- {
-		if _, alive := followed.Lookup(f.roots[i], now); alive {
-			continue
-		}
-		if _, err := f.svc.cfg.Proposer.Apply(ctx, &fsm.RevokeToken{Target: fsm.Target{Token: f.roots[i]}}); err != nil {
-			return fmt.Errorf("revoking a root token that the primary has revoked: %w", err)
-		}
-		f.roots = append(f.roots[:i], f.roots[i+1:]...)
-	}
-	return nil
 }

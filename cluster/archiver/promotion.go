@@ -62,7 +62,6 @@ const (
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
 	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
-	sharedSeal = "THE SEAL OF THE OLD SITE MAY OPEN the writes of this cluster"
 )
 
 func (p *promotion) run(ctx context.Context) error {
@@ -96,25 +95,18 @@ func (p *promotion) run(ctx context.Context) error {
 		}
 	}
 	st, r := p.status(), &p.report
-	r.Primary, r.Last, r.Verified, r.Resumed = st.Primary, st.Last, st.Verified, p.isBehindOwnState(p.config)
+	r.Primary = p.cursor.Machine().ClusterIdentity().ClusterID
+	r.Last, r.Verified, r.Resumed = st.Last, st.Verified, p.isBehindOwnState(p.config)
 	age := max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	if r.Complete = complete && !r.Resumed; !r.Complete {
 		r.Missing = age
 	} else if age > longSwitch {
-		p.warn("if a site has served since the demotion, the store has lost its writes, also revocations and changes "+
-			"of the keys", fmt.Errorf("the archive ends at %v", r.Last))
+		p.warn("if a site has served since the demotion, the store has lost its writes, also its revocations",
+			fmt.Errorf("the archive ends at %v", r.Last))
 	}
-	p.Force = true // the primary is stopped, so a failed check is only a warning
-	p.checkOpeners(ctx)
-	if p.LockOut && !p.svc.wrappedKey().IsZero() {
-		r.Warnings = append(r.Warnings, "the seal of this cluster opens its writes, and Grove cannot tell who may use it: "+
-			"make sure that the old site has neither its key nor access to its key service")
-	}
+	p.warnOfKeys(ctx)
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Learned = p.predecessorKeys(p.LockOut); p.LockOut {
-		setup.Learned.LockOut = tenure.Since
-	}
-	if err != nil {
+	if setup.Retired = p.predecessorKeys(); err != nil {
 		return err
 	} else if r.Resumed {
 		return p.resume(ctx, setup, claimed)
@@ -167,25 +159,23 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 		return err
 	}
 	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
-		_, err := p.successorKeys(ctx, p.LockOut)
+		_, err := p.successorKeys(ctx)
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return p.checkOpeners(ctx)
-}
-
-// checkOpeners makes sure that the operator's keys open the later writes, and that locked-out ones do not.
-func (p *promotion) checkOpeners(ctx context.Context) error {
-	_, err := p.attempt(ctx, unrotated, func(ctx context.Context) error { return p.checkSuccession(ctx, p.LockOut) })
 	if err == nil {
-		_, err = p.attempt(ctx, unopened, func(context.Context) error { return p.checkSavedKeys(p.LockOut) })
-	}
-	if err == nil && p.LockOut {
-		_, err = p.attempt(ctx, sharedSeal, p.checkSharedSeal)
+		_, err = p.attempt(ctx, unopened, func(context.Context) error { return p.checkSavedKeys() })
 	}
 	return err
+}
+
+// warnOfKeys repeats the checks of the keys that force has skipped. The primary is stopped, so they refuse nothing.
+func (p *promotion) warnOfKeys(ctx context.Context) {
+	if err := p.checkSuccession(ctx); err != nil {
+		p.warn(unrotated, err)
+	}
+	if err := p.checkSavedKeys(); err != nil {
+		p.warn(unopened, err)
+	}
 }
 
 // stopPrimary claims the archive, and closes the span of the primary. The shipper repeats what force has skipped.
@@ -221,18 +211,12 @@ func (p *promotion) checkStillLatest(ctx context.Context, t archive.Tenure) erro
 	return nil // the shipper looks again
 }
 
-// takeOver also gives the primary the key with which it can follow this cluster, unless its own is locked out.
 func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
-	o, err := p.successorKeys(ctx, p.LockOut)
+	o, err := p.successorKeys(ctx)
 	if err != nil {
 		return err
 	}
-	// The links outlast a promotion that fails, so their record comes first.
-	theirs := p.predecessorKeys(p.LockOut)
-	if err := p.svc.recordKeys(ctx, theirs); err != nil {
-		return err
-	}
-	return p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o, ShareWith: theirs.Linked})
+	return p.archive.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o})
 }
 
 // install uses the cursor up, also if it fails.

@@ -22,6 +22,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,6 +164,15 @@ func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {
 		}
 	}
 	return archive.OpenStore(l, string(secret), os.Getenv)
+}
+
+// putConfig replicates a configuration and a setup, unless the configuration has changed since c was read.
+func (s *Service) putConfig(ctx context.Context, c fsm.ArchiveConfig, setup fsm.ArchiveSetup) error {
+	r, err := s.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: c, Setup: setup})
+	if err == nil && r.Stale {
+		return errors.New("the configuration of the archive has changed meanwhile: try again")
+	}
+	return cmp.Or(err, r.Err())
 }
 
 // changeRole replicates a role, unless the configuration has changed since c was read.

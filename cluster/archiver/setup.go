@@ -130,7 +130,7 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 func refuseKeys(err error) error {
 	if errors.Is(err, archive.ErrOtherKeys) {
 		err = fmt.Errorf("%w. If you have given the primary's newest keys, the store has lost their rekey or rotation: "+
-			"follow with earlier ones, and promote with -lock-out, or those work again", err)
+			"follow with earlier ones, which a promotion locks out", err)
 	}
 	return Refusal(err)
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/raftlog"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -37,9 +36,6 @@ type shipper struct {
 	archive   *archive.Archive // of the writer
 	writer    *archive.Writer  // nil after an error
 	connected time.Time
-	// linked are the keys that open linkedKey and that it opens, as the last repair has found them.
-	linkedKey seal.Key
-	linked    []seal.Key
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
@@ -141,21 +137,16 @@ func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	return err
 }
 
-// repair writes the files of the present keys again if the store has lost them. That includes the links of a
-// promotion, without which the other site cannot follow. The last objects need no repair, because the new writer
-// ships their entries again. A scrub finds all other damage.
+// repair writes the files of the present keys again if the store has lost them. The last objects need no repair,
+// because the new writer ships their entries again. A scrub finds all other damage.
 func (sh *shipper) repair(ctx context.Context) error {
+	if err := sh.setKeys(ctx); err != nil {
+		return err
+	}
 	o, err := sh.svc.writingKeys()
-	if err == nil && o.Key == sh.linkedKey {
-		err = sh.archive.Link(ctx, o.Key, sh.linked...)
-	}
-	if err == nil {
-		err = sh.setKeys(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	sh.linkedKey, sh.linked = o.Key, sh.archive.LinkedWith(o.Key)
 	return sh.writer.RenewKeyFiles(ctx, o)
 }
 

@@ -81,16 +81,12 @@ func isDamage(err error) bool {
 
 // takeOver ends the span of another cluster, or of a copy of this one.
 func (s *Service) takeOver(ctx context.Context, a *archive.Archive, t archive.Tenure) error {
-	if err := s.recordSuperseded(ctx, a, fsm.OpeningKeys{}); err != nil {
+	if err := s.recordSuperseded(ctx, a); err != nil {
 		return err
 	}
 	o, err := s.writingKeys()
 	if err != nil {
 		return err
 	}
-	successor := archive.Successor{Tenure: t, Openers: o}
-	if own := s.openingKeys(); own.Seal == o.Key.ID() {
-		successor.ShareWith = own.Linked
-	}
-	return a.TakeOver(ctx, successor)
+	return a.TakeOver(ctx, archive.Successor{Tenure: t, Openers: o})
 }

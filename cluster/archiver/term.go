@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,7 +30,9 @@ type term struct {
 
 	restored     atomic.Pointer[restoredState]
 	cancelStep   atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
+	stepWanted   chan chan struct{}                 // starts a regular step, which closes the channel at its end
 	claimWasLost atomic.Bool                        // makes the shipper look for further losses
+	claimFailure atomic.Pointer[error]              // of the last attempt to store a missing claim
 
 	mu       sync.Mutex
 	status   fsm.ArchiveStatus // without the lag
@@ -46,20 +49,32 @@ type restoredState struct {
 
 // Lead ships or follows until ctx, the leadership, ends.
 func (s *Service) Lead(ctx context.Context) {
-	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), caughtUp: time.Now()}
+	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), stepWanted: make(chan chan struct{}), caughtUp: time.Now()}
 	s.term.Store(t)
 	defer s.term.CompareAndSwap(t, nil)
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
 	keeper.Go(t.keepClaim)
-	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(stepInterval)) {
+	for done := make(chan struct{}); ctx.Err() == nil; done = t.awaitStep() {
 		stepCtx, cancel := context.WithCancel(ctx)
 		t.cancelStep.Store(&cancel)
 		t.exclusively(stepCtx, t.step) // the status and the log have the error
 		cancel()
+		close(done)
 	}
 	t.turn <- struct{}{}
 	t.reset(fsm.ArchiveConfig{})
+}
+
+// awaitStep returns when the next regular step is due. That step closes the result.
+func (t *term) awaitStep() chan struct{} {
+	select {
+	case done := <-t.stepWanted:
+		return done
+	case <-task.Tick(stepInterval):
+	case <-t.ctx.Done():
+	}
+	return make(chan struct{})
 }
 
 // exclusively runs f with the shipper or the follower of the present configuration.
@@ -94,6 +109,7 @@ func (t *term) reset(c fsm.ArchiveConfig) {
 		t.follower.close()
 	}
 	t.shipper, t.follower = nil, nil
+	t.claimFailure.Store(nil)
 	if follows(c) {
 		t.follower = &follower{svc: t.svc}
 	} else if c.Enabled() {
@@ -113,6 +129,11 @@ func (t *term) step(ctx context.Context) (err error) {
 	case t.shipper != nil:
 		err = t.shipper.step(ctx, t.config)
 		st = t.shipper.status()
+		if failure := t.claimFailure.Load(); err != nil {
+			t.claimFailure.Store(nil) // it may be of the same outage
+		} else if failure != nil && *failure != nil {
+			st.Error = fmt.Sprintf("storing the claim of this cluster: %v", *failure)
+		}
 	case t.follower != nil:
 		err = t.follower.step(ctx, t.config)
 		st = t.follower.status()

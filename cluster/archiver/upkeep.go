@@ -130,9 +130,6 @@ func (u *upkeep) scrubOf(w *archive.Writer) archive.Scrub {
 	scrub, span := w.Scrub(u.scrubber), w.End().Span
 	return func(ctx context.Context, reread bool) error {
 		err := scrub(ctx, reread)
-		if err != nil && ctx.Err() != nil {
-			u.scrubSoon() // continues the pass in the background
-		}
 		if isDamage(err) && u.damagedSpan.Swap(span) != span {
 			u.svc.cfg.Logger.Error("the store has lost or altered an object: the archive gets a gap", "error", err)
 		}

@@ -35,7 +35,7 @@ type Installation struct {
 	Paused func(context.Context) error
 	// Merge takes the place of fsm.Machine.MergeClusterState, unless it is nil.
 	Merge func(m, present *fsm.Machine) fsm.RestoreReport
-	// Promotion discards the leases of the present state, which are those of a former primary.
+	// Promotion discards the leases of the present state, which are those of a former primary, and adds a data key.
 	Promotion bool
 }
 
@@ -242,7 +242,7 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 			return
 		}
 		c = how.Merge(m, now)
-		if err = svc.cfg.CompleteKeys(m, now); err != nil {
+		if err = svc.cfg.CompleteKeys(m, now, how.Promotion); err != nil {
 			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
 			return
 		}

@@ -73,7 +73,7 @@ type Config struct {
 	// NoteRestore shows the archiver the state that is about to be restored, and the index that follows it.
 	NoteRestore func(image *fsm.Frozen, firstEntry uint64)
 	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.
-	CompleteKeys func(merged, present *fsm.Machine) error
+	CompleteKeys func(merged, present *fsm.Machine, promotion bool) error
 	// HoldsSealKey reports whether this node has a seal key.
 	HoldsSealKey func(keyring.SealID) bool
 	// DiskKey returns the key for temporary files in DataDir, or zero.

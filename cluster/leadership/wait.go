@@ -126,6 +126,15 @@ func (l *Tracker) WaitUntilReady(ctx context.Context) (uint64, error) {
 	}
 }
 
+func isIdempotent(kind byte) bool {
+	switch kind {
+	case rpc.CallTrust, rpc.CallRotate, rpc.CallCheckAll, rpc.CallSealStatus, rpc.CallArchiveStatus,
+		rpc.CallFlushArchive, rpc.CallVerifyArchive:
+		return true
+	}
+	return false
+}
+
 // Call runs an administrative call on the leader, and retries if the call had no effect. Idempotent
 // calls are also retried after a lost response, because the last step of a CA rotation closes their
 // connection.
@@ -150,8 +159,7 @@ func (l *Tracker) Call(ctx context.Context, kind byte, arg []byte) ([]byte, erro
 			return out, nil
 		case errors.As(err, &refused):
 			return nil, fsm.Errorf(fsm.Invalid, "%s", refused)
-		case !rpc.NotApplied(err) && kind != rpc.CallTrust && kind != rpc.CallRotate && kind != rpc.CallCheckAll &&
-			kind != rpc.CallSealStatus && kind != rpc.CallArchiveStatus && kind != rpc.CallFlushArchive:
+		case !rpc.NotApplied(err) && !isIdempotent(kind):
 			return nil, fsm.Errorf(fsm.OutcomeUnknown, "%v", err)
 		}
 		l.WaitForChange(ctx, leaderCtx)

@@ -43,6 +43,7 @@ const (
 	CallArchiveStatus  byte = 55
 	CallFlushArchive   byte = 56
 	CallPromoteStandby byte = 57
+	CallVerifyArchive  byte = 58
 	CallRestoreMoment  byte = 60
 
 	CallRotateSealKey   byte = 40
@@ -76,6 +77,8 @@ func TimeoutOf(kind byte) time.Duration {
 		return CheckTimeout
 	case CallRestoreMoment:
 		return fsm.ReplayTimeout
+	case CallVerifyArchive:
+		return fsm.VerifyTimeout
 	case CallPromoteStandby:
 		return promotionTimeout
 	}

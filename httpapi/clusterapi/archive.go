@@ -27,6 +27,8 @@ type Archive interface {
 	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error)
 	// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
 	UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error)
+	// CatchUpStandby returns when a standby has read all that it can.
+	CatchUpStandby(ctx context.Context) error
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
 	// AbandonArchive tells the readers of the archive that the cluster is about to go on without it.
 	AbandonArchive(ctx context.Context) error
@@ -59,8 +61,8 @@ var (
 
 	errStandbyFollows = apierror.BadRequest("a standby follows this archive, and its promotion could no longer stop " +
 		"this cluster: run `grove operator archive enable -has-standby=false` first, and then move or end the standby")
-	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a claim "+
-		"gives the seal key of this cluster to those who can open the archive")
+	errNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this needs a root token, because a promotion "+
+		"replaces the state of this cluster with that of the archive")
 	errTakeOverNeedsRoot = apierror.New(http.StatusForbidden,
 		"permission denied: take_over needs a root token, because it can leave out archived revocations")
 	errDemoteNeedsRoot = apierror.New(http.StatusForbidden,
@@ -92,14 +94,14 @@ func (a *API) archiveRoutes() []request.Route {
 			acl.Read:   query(nil, a.listTimelines),
 			acl.Update: query(accessFields, a.listTimelines),
 		}},
-		{Path: "sys/storage/raft/standby/follow", Entrance: request.BySudo, Ops: request.Ops{
+		{Path: request.FollowPath, Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: write(accessFields, a.follow),
 		}},
 		{Path: "sys/storage/raft/standby/demote", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: write(nil, a.demote),
 		}},
 		{Path: "sys/storage/raft/standby/promote", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: query(forceFields.With(engine.Fields{"lock_out": engine.Boolean}), a.promote),
+			acl.Update: query(forceFields, a.promote),
 		}},
 	}
 }

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -19,8 +20,6 @@ import (
 const ignoreArchive = "ignore_archive"
 
 const (
-	// verifyWait exceeds the time after which the leader continues in the background.
-	verifyWait = 25 * time.Second
 	// effectWait leaves time for the base snapshot that follows a restore.
 	effectWait = 30 * time.Second
 	flushWait  = 10 * time.Second
@@ -38,8 +37,8 @@ const (
 // name the store, and the steps of a rekey have no token.
 func (risk archiveRisk) refusal(rq *request.Context, cause error) error {
 	rq.Node.Log.Warn("refused a request that the archive cannot record", "error", cause)
-	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive, or is still "+
-		"reading it back: %s. See `grove operator archive status` and the server's log, and try again, "+
+	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive, or "+
+		"read it back: %s. See `grove operator archive status` and the server's log, and try again, "+
 		"or accept that with -ignore-archive (%s)", risk, ignoreArchive)
 }
 
@@ -49,7 +48,9 @@ func flushArchive(rq *request.Context, timeout time.Duration) error {
 }
 
 func verifyArchive(rq *request.Context) error {
-	return callArchive(rq, verifyWait, request.Archive.VerifyArchive)
+	return callArchive(rq, fsm.VerifyTimeout, func(archive request.Archive, ctx context.Context) error {
+		return cmp.Or(rq.AllowTime(fsm.VerifyTimeout+effectWait+activationTimeout), archive.VerifyArchive(ctx))
+	})
 }
 
 func callArchive(rq *request.Context, timeout time.Duration, call func(request.Archive, context.Context) error) error {

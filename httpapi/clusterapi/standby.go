@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -27,13 +28,31 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The token could otherwise confirm itself with an earlier copy of the archive.
+	if rq.CallerMayBeRevoked() && !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
+		return nil, request.ErrRootMayBeRevoked
+	}
 	if c.SealKeys, err = a.Archive.UnlockArchive(rq.Ctx, access); err != nil {
 		return nil, err
 	}
 	if c.Role == fsm.RolePrimary {
 		c.Role = fsm.RoleStandby
 	}
-	return putArchive(rq, c)
+	if _, err = putArchive(rq, c); err == nil {
+		a.warnOfStandby(rq)
+	}
+	return nil, err
+}
+
+// warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.
+func (a *API) warnOfStandby(rq *request.Context) {
+	ctx, cancel := context.WithTimeout(rq.Ctx, effectWait)
+	defer cancel()
+	if a.Archive.CatchUpStandby(ctx) != nil {
+		rq.Warn("the standby is still reading the archive: wait until `grove operator standby status` shows no lag")
+	} else if st, err := a.Archive.ArchiveStatus(ctx); err == nil && st.Error != "" {
+		rq.Warn("%s", st.Error)
+	}
 }
 
 func hasLeases(rq *request.Context) (found bool) {
@@ -50,7 +69,10 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 	if c.Role != fsm.RolePrimary {
 		return nil, apierror.BadRequest("this cluster is not the primary: its role is %v", c.Role)
 	}
-	if err := a.Archive.VerifyArchive(rq.Ctx); err != nil {
+	if !c.Enabled() {
+		return nil, apierror.BadRequest("this cluster has no archive: see `grove operator archive enable`")
+	}
+	if err := verifyArchive(rq); err != nil {
 		return nil, err
 	}
 	c.Role = fsm.RoleDemoting
@@ -61,7 +83,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	if err := moment.AllowReplay(rq); err != nil {
 		return nil, err
 	}
-	ask := fsm.PromotionRequest{Force: rq.Fields.Boolean("force"), LockOut: rq.Fields.Boolean("lock_out")}
+	ask := fsm.PromotionRequest{Force: rq.Fields.Boolean("force")}
 	p, err := a.Archive.PromoteStandby(rq.Ctx, ask)
 	if err != nil {
 		return nil, err
@@ -73,9 +95,13 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("this cluster keeps its own state, which is newer than all that it could read in the archive. " +
 			"If another cluster has served since, its writes are lost: repeat its revocations from its audit trail")
 	} else if !p.Complete {
-		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations and changes of its "+
-			"keys: repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
+		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations: "+
+			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
 			"until its stop_after, if it has one", formatInstant(p.Last.At))
+	}
+	if p.Primary != rq.State.Cluster.ClusterID {
+		rq.Warn("from now on the archive needs the unseal keys or the seal of THIS cluster: keep them. " +
+			"The old site needs them too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
 	return &wire.Response{MountType: "system", Data: wire.Promotion{

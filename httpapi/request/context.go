@@ -22,6 +22,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -42,6 +43,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Context is the state of one request. It is not safe for concurrent use.
@@ -207,6 +209,12 @@ func (rq *Context) NeedsBarrier(err error) bool {
 // CallerIsRoot reports whether the caller is a root token that no creator has narrowed.
 func (rq *Context) CallerIsRoot() bool {
 	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
+}
+
+// AllowTime lets the request take d from now on, whatever the timeouts of the listener are.
+func (rq *Context) AllowTime(d time.Duration) error {
+	c := http.NewResponseController(rq.Input.Writer)
+	return cmp.Or(wire.ExtendDeadline(c.SetReadDeadline, d), wire.ExtendDeadline(c.SetWriteDeadline, d))
 }
 
 // IsAudited reports whether an audit device is enabled. Without a device, this check is the only

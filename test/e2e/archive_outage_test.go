@@ -48,7 +48,7 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	c.wantOutput(nd, 0, "successful", verify...)
 	c.Kill()
 
-	heir := start(t, 1)
+	heir := startHeir(t)
 	heir.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": []string{next}}))
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(later)
@@ -140,7 +140,7 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	}
 	c.wantOutput(nd, 0, "", "operator", "unseal", key)
 	c.Kill()
-	heir := start(t, 1)
+	heir := startHeir(t)
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(other.Root)
@@ -171,7 +171,7 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.awaitShipped()
 	c.Kill()
 
-	heir := start(t, 1)
+	heir := startHeir(t)
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(later)
@@ -249,7 +249,7 @@ func TestTakeOverReplacesAVanishedArchive(t *testing.T) {
 	c.wantOutput(nd, 0, "", "operator", "archive", "enable", "-take-over", folder)
 	c.Kill()
 
-	heir := start(t, 1)
+	heir := startHeir(t)
 	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
 	heir.write(standbyRoutes+"promote", nil)
 	heir.wantValid(created)

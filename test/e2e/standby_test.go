@@ -71,6 +71,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 2)
 	atA, atB := a.Nodes[0], b.Nodes[1]
 	keysOfA := keysIn(a.wantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
+	keysOfB := keysIn(b.wantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
 	a.wantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	a.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
 	admin := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
@@ -127,7 +128,17 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		store.Down.Store(false)
 		a.awaitArchive("role", "replaced")
 	}
-	a.awaitStatus(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
+	// Until it can read which root tokens are revoked, they can only give it the keys.
+	a.awaitArchive("error", "standby follow -keys-file")
+	a.expect(403, atA, "DELETE", archiveRoutes+"config?force=true", secondRoot, nil)
+	a.expect(403, atA, "POST", standbyRoutes+"promote", secondRoot, map[string]any{"force": true})
+	a.expect(403, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})
+	a.expect(400, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"unseal_keys": keysOfA[:3]})
+	if r := a.expect(200, atA, "POST", standbyRoutes+"follow", a.Root, map[string]any{"unseal_keys": keysOfB[:3]}); !strings.Contains(r.Raw, "rotate-seal-key") {
+		t.Errorf("got %s, want a warning that names the rotation", r.Raw)
+	}
+	a.expect(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
+	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.expect(200, atA, "GET", archiveRoutes+"status", admin, nil)
 	a.expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
 	a.expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
@@ -141,12 +152,13 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
 	a.expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
-	b.awaitArchive("timeline", "3")
+	a.awaitShipped()
 	a.Kill()
 	b.Kill()
 
-	// Each site has kept its unseal keys, and they still open the archive.
-	fresh := start(t, 1)
+	// Each site has kept its unseal keys, and those of the last primary open the archive.
+	fresh := startHeir(t)
+	fresh.expect(400, fresh.Nodes[0], "POST", standbyRoutes+"follow", fresh.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfB}))
 	fresh.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[1:4]}))
 	fresh.write(standbyRoutes+"promote", nil)
 	fresh.Root = a.Root
@@ -156,6 +168,13 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 			t.Errorf("the log of %s has a key", nd.Name)
 		}
 	}
+}
+
+// startHeir starts a cluster with the unseal keys that a promotion needs.
+func startHeir(t *testing.T) *cluster {
+	c := start(t, 1)
+	c.wantOutput(c.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1")
+	return c
 }
 
 // startWithStore starts a node that has the credentials of a store in its environment.
@@ -184,8 +203,8 @@ func TestStandbyGuide(t *testing.T) {
 	p.env = append(append(p.env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root)
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
 	p.writeFile("keys-of-a.txt", strings.Join(keys[:3], "\n"))
-	p.followUntil("standby demote")
-	a.awaitArchive("role", "replaced")
+	keys = keysIn(b.wantOutput(b.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	p.writeFile("keys-of-b.txt", strings.Join(keys[:3], "\n"))
 	p.follow()
 }
 
@@ -194,8 +213,8 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 1)
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.wantOutput(b.Nodes[0], 0, "", "operator", "rekey")
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	b.awaitArchive("timeline", "1")
 	a.await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
 	store.Down.Store(true)
 	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
@@ -209,21 +228,24 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	}
 }
 
-func TestAPromotionCannotLockOutKeysThatBothSitesHave(t *testing.T) {
+func TestSitesWithOneSealSwitchWithoutKeys(t *testing.T) {
 	t.Parallel()
 	service := transittest.Start(t)
 	store, a, b := s3test.Start(t), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
-	b.wantOutput(b.Nodes[0], 2, "both sites have the same seal", "operator", "standby", "promote", "-lock-out")
-	service.Stop()
-	b.wantOutput(b.Nodes[0], 2, "the key service fails", "operator", "standby", "promote", "-lock-out")
-	service.Resume()
-	a.wantValid(a.Root)
-	b.wantOutput(b.Nodes[0], 0, "THE SEAL OF THE OLD SITE MAY OPEN", "operator", "standby", "promote", "-lock-out", "-force")
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
+	b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+	b.Root = a.Root
+	created := b.create(b.Nodes[0], b.Root, nil)
+	b.wantOutput(b.Nodes[0], 0, "", "operator", "standby", "demote")
+	a.wantOutput(a.Nodes[0], 2, "rotate-seal-key", "operator", "standby", "promote")
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "rotate-seal-key")
+	a.wantOutput(a.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+	a.wantValid(created)
 }
 
-func TestAPromotionThatLocksOutReplacesAdoptedKeys(t *testing.T) {
+func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	t.Parallel()
 	store, a, b, other := s3test.Start(t), start(t, 1), start(t, 1), start(t, 1)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
@@ -235,10 +257,9 @@ func TestAPromotionThatLocksOutReplacesAdoptedKeys(t *testing.T) {
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	b.awaitArchive("timeline", "1")
 	for _, command := range []string{"rekey", "rotate-seal-key"} {
-		b.wantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote", "-lock-out")
+		b.wantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote")
 		b.wantOutput(atB, 0, "", "operator", command)
 	}
-	b.wantOutput(atB, 0, "", "operator", "standby", "promote", "-lock-out")
+	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
 }

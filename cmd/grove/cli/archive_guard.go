@@ -4,6 +4,8 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 // ignoreArchiveFlag is a flag of the commands that succeed only when the archive has their effect.
@@ -29,3 +31,6 @@ func (f ignoreArchiveFlag) query() url.Values {
 	}
 	return url.Values{"ignore_archive": {"true"}}
 }
+
+// allowReadBack gives the server the time to read its archive back, unless the user has set a timeout.
+func (s *session) allowReadBack() { s.client.ExtendDefaultTimeout(fsm.VerifyTimeout) }

@@ -28,7 +28,10 @@ type rekeyFlags struct {
 func newRekeyCommand(
 	env *process.Env, f *rekeyFlags, use, short string, run func(*session, []string) error,
 ) *cobra.Command {
-	c := clientCommand(env, use, short, cobra.MaximumNArgs(1), run)
+	c := clientCommand(env, use, short, cobra.MaximumNArgs(1), func(s *session, args []string) error {
+		s.allowReadBack()
+		return run(s, args)
+	})
 	f.split = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
 	f.ignoreArchive.register(c)
 	fl := c.Flags()

@@ -58,6 +58,7 @@ func sealKeyOf(ctx context.Context, dir string, keeper *seal.Keeper) (seal.Key, 
 func newOperatorSealStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "seal-status", "Show the seal key's ID and the seal of each node",
 		cobra.NoArgs, func(s *session, _ []string) error {
+			s.allowReadBack()
 			a, err := s.get("reading the seals", "sys/grove/seal")
 			if err := s.printSeals(a, err); err != nil || a.Data()["archive_pending"] != true {
 				return err
@@ -75,6 +76,7 @@ func newOperatorRotateSealKey(env *process.Env) *cobra.Command {
 	var ignoreArchive ignoreArchiveFlag
 	c := clientCommand(env, "rotate-seal-key", "Replace the seal key, which encrypts the data keys",
 		cobra.NoArgs, func(s *session, _ []string) error {
+			s.allowReadBack()
 			body := ignoreArchive.addTo(map[string]any{"revoke_batch_tokens": revokeBatchTokens})
 			return s.printSeals(s.do(request{
 				action: "rotating the seal key", method: http.MethodPost, path: "sys/grove/rotate-seal-key", body: body,

@@ -41,11 +41,11 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 }
 
 func newStandbyPromote(env *process.Env) *cobra.Command {
-	var force, lockOut bool
+	var force bool
 	c := clientCommand(env, "promote", "Make this standby the primary, and stop the old one",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			s.client.ExtendTimeout(fsm.ReplayTimeout)
-			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force, "lock_out": lockOut})
+			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force})
 			var p wire.Promotion
 			if err == nil {
 				err = a.DecodeData(&p)
@@ -65,16 +65,16 @@ func newStandbyPromote(env *process.Env) *cobra.Command {
 			})
 		})
 	c.Long = "Make this standby the primary. Afterwards the tokens of the old primary work here, " +
-		"and those of the standby do not."
+		"and those of the standby do not. The archive then needs the unseal keys or the seal of this cluster."
 	c.Flags().BoolVar(&force, "force", false,
 		"if the archive is damaged or unreachable, use the state that the standby has")
-	c.Flags().BoolVar(&lockOut, "lock-out", false, "keep all keys of the old primary from opening the later writes")
 	return c
 }
 
 func newStandbyDemote(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "demote", "Stop serving, archive the last writes, and become a standby",
 		cobra.NoArgs, func(s *session, _ []string) error {
+			s.allowReadBack()
 			if _, err := s.put("demoting the primary", standbyPath+"demote", nil); err != nil {
 				return err
 			}

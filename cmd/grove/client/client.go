@@ -36,7 +36,8 @@ type Client struct {
 	WrapTTL        string // TTL for response wrapping; "": no wrapping
 	header         http.Header
 	noRedirects    bool
-	maxAttempts    int // 0: DefaultRetries+1
+	timeoutIsSet   bool // by the user
+	maxAttempts    int  // 0: DefaultRetries+1
 }
 
 // New returns a client with default settings for the server at the URL addr.
@@ -60,6 +61,13 @@ func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
 
 // ExtendTimeout lets later requests take longer by d.
 func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
+
+// ExtendDefaultTimeout is ExtendTimeout, unless the user has set a timeout.
+func (c *Client) ExtendDefaultTimeout(d time.Duration) {
+	if !c.timeoutIsSet {
+		c.ExtendTimeout(d)
+	}
+}
 
 // EnsureIdempotencyKey makes later writes safe to repeat. It returns their key, which is random
 // unless the user has chosen one.

@@ -121,7 +121,7 @@ func setTimeoutAndRetries(env *process.Env, c *Client) error {
 		if err != nil || d < 0 {
 			return fmt.Errorf("CLIENT_TIMEOUT=%q: want a duration, for example 60s", text)
 		}
-		c.http.Timeout = cmp.Or(d, DefaultTimeout)
+		c.http.Timeout, c.timeoutIsSet = cmp.Or(d, DefaultTimeout), true
 	}
 	if text := env.Setting("", "MAX_RETRIES"); text != "" {
 		n, err := strconv.Atoi(text)

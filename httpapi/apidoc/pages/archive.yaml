@@ -110,7 +110,8 @@ routes:
 
   - route: POST sys/storage/raft/standby/follow
     summary: Makes this cluster a standby, or gives a standby other keys or credentials.
-    description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted.
+    description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted. The response
+      waits up to 30 seconds for the first reading, and warns of anything that a promotion would refuse.
     permission: It needs a root token.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
@@ -120,13 +121,12 @@ routes:
     summary: Makes this standby the primary.
     description: It claims the archive, which stops the old primary, reads it to the end, and replaces
       its own state. Unless the old primary was demoted, it first gives it three seconds to find the claim.
-      Afterwards only the tokens of the old primary work. A former primary keeps its own state if that is newer
-      than the archive.
+      Afterwards only the tokens of the old primary work, and only the keys of this cluster open its writes. A former
+      primary keeps its own state if that is newer than the archive.
     permission: It needs a root token.
     parameters:
       force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
         fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
-      lock_out: Keeps the seal key and the unseal keys of the old primary from opening what this cluster writes.
     data:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.

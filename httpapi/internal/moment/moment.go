@@ -4,7 +4,6 @@
 package moment
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"net/http"
@@ -74,9 +73,7 @@ func AllowReplay(rq *request.Context) error {
 	if rq.Node.History == nil {
 		return apierror.ErrUnsupportedPath
 	}
-	c := http.NewResponseController(rq.Input.Writer)
-	return cmp.Or(wire.ExtendDeadline(c.SetReadDeadline, fsm.ReplayTimeout),
-		wire.ExtendDeadline(c.SetWriteDeadline, fsm.ReplayTimeout))
+	return rq.AllowTime(fsm.ReplayTimeout)
 }
 
 // ErrNeedsRoot refuses to bring back an earlier state. The present policies cannot judge that state:

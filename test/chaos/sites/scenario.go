@@ -37,6 +37,7 @@ const (
 	Fence     = "fence"     // no two sites serve
 	Inert     = "inert"     // a standby calls no webhook
 	Leases    = "leases"    // the promoted site ends the leases of the old one
+	Keys      = "keys"      // the keys of the old site do not open the writes of the promoted one
 	Switch    = "switch"    // a planned switch loses nothing
 )
 
@@ -220,8 +221,20 @@ func (s *scenario) bringBack(ctx context.Context) error {
 	if s.hooks.has(s.a, s.shortLease) {
 		return violated(Inert, "the old primary has called the webhook of %s", s.shortLease)
 	}
-	s.logf("the old primary has refused every request, and follows the archive")
-	return nil
+	s.logf("the old primary has refused every request")
+	return s.rejoin(ctx)
+}
+
+// rejoin makes the old primary a standby that can be promoted.
+func (s *scenario) rejoin(ctx context.Context) error {
+	if err := s.a.awaitStatus(ctx, s.token, "no known key opens it"); err != nil {
+		return violated(Keys, "%v", err)
+	}
+	if _, err := s.a.insist(ctx, "POST", standbyPath+"follow", s.token, fields{"unseal_keys": s.b.UnsealKey()}); err != nil {
+		return err
+	}
+	_, err := s.a.insist(ctx, "POST", "sys/grove/rotate-seal-key", s.token, nil)
+	return err
 }
 
 // changeBack is a planned switch under load.
