@@ -13,13 +13,15 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 func (n *Node) newArchiver() *archiver.Service {
 	return archiver.New(archiver.Config{
 		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now,
-		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, Openers: n.archiveOpeners,
+		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
+		Openers: n.archiveOpeners,
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
 			return n.backup.Install(ctx, m, how)
 		},
@@ -84,7 +86,6 @@ func (n *Node) ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) (
 // The arguments of rpc.CallFlushArchive.
 const (
 	flushOnly       = ""
-	flushAsStandby  = "catch up"
 	flushAndAbandon = "abandon"
 )
 
@@ -101,8 +102,19 @@ func (n *Node) serveVerifyArchive(ctx context.Context, _ []byte) ([]byte, error)
 	return nil, n.archiver.Flush(ctx, true)
 }
 
-// CatchUpStandby returns when the leader of a standby has read all that it can. ArchiveStatus has the outcome.
-func (n *Node) CatchUpStandby(ctx context.Context) error { return n.flushArchive(ctx, flushAsStandby) }
+// CatchUpStandby returns when a standby has read the archive to its end. See archiver.Service.CatchUp.
+func (n *Node) CatchUpStandby(ctx context.Context) error {
+	_, err := n.leader.Call(ctx, rpc.CallCatchUpStandby, nil)
+	return err
+}
+
+func (n *Node) serveCatchUpStandby(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, n.archiver.CatchUp(ctx)
+}
+
+// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation. It is
+// for a node that CheckServing refuses.
+func (n *Node) RootMayBeRevoked(created token.Instant) bool { return n.archiver.MayBeRevoked(created) }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
 func (n *Node) AbandonArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndAbandon) }
@@ -113,11 +125,8 @@ func (n *Node) flushArchive(ctx context.Context, how string) error {
 }
 
 func (n *Node) serveFlushArchive(ctx context.Context, how []byte) ([]byte, error) {
-	switch string(how) {
-	case flushAndAbandon:
+	if string(how) == flushAndAbandon {
 		return nil, n.archiver.Abandon(ctx)
-	case flushAsStandby:
-		return nil, n.archiver.CatchUp(ctx)
 	}
 	return nil, n.archiver.Flush(ctx, false)
 }

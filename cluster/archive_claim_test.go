@@ -218,6 +218,8 @@ func TestAClaimThatTheStoreRefusesIsReported(t *testing.T) {
 		}
 	}).Leader()
 	harness.Await(t, "the error", func() bool { return strings.Contains(n.LocalArchiveStatus().Error, "storing the claim") })
+	_, err := n.UnlockArchive(ctx, fsm.ArchiveAccess{})
+	checkError(t, err, "a promotion must be able to write")
 	accepts.Store(true)
 	harness.Await(t, "its end", func() bool { return n.LocalArchiveStatus().Error == "" })
 }

@@ -261,13 +261,18 @@ func TestAPromotionLocksOutTheKeysOfARotationThatTheStoreHasLost(t *testing.T) {
 	}
 }
 
-func TestAStandbyWithTheSealKeyOfThePrimaryRotatesIt(t *testing.T) {
+func TestAStandbyRotatesAnImportedSealKey(t *testing.T) {
 	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1, SealKey: seal.Key{1}})
-	standby := c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: seal.Key{1}}).Leader())
-	initUnsealKeys(t, standby)
-	switchAfterRotation(t, c.Leader(), standby)
-	c.wantLockedOut(seal.Key{1})
+	for name, key := range map[string]seal.Key{"of the primary": {1}, "that the archive has never seen": {2}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startArchived(t, harness.Options{Nodes: 1, SealKey: seal.Key{1}})
+			standby := c.follow(startWith(t, harness.Options{Nodes: 1, SealKey: key}).Leader())
+			initUnsealKeys(t, standby)
+			switchAfterRotation(t, c.Leader(), standby)
+			c.wantLockedOut(key)
+		})
+	}
 }
 
 func TestAForcedPromotionWithoutTheStoreWarnsOfLockedOutKeys(t *testing.T) {

@@ -398,7 +398,7 @@ func (c *archivedCluster) follow(n *harness.Node) *harness.Node {
 		config.SealKeys, err = n.UnlockArchive(ctx, access)
 		return err == nil
 	})
-	apply(c.t, n, &fsm.PutArchive{Config: config})
+	changeArchive(c.t, n, func(c *fsm.ArchiveConfig) { *c = config })
 	return n
 }
 

@@ -37,6 +37,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
 		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),
 		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
+		rpc.CallCatchUpStandby: n.raft.RequireMember(n.serveCatchUpStandby),
 		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
 
 		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),

@@ -89,9 +89,6 @@ type ArchiveConfig struct {
 
 	// Tenure is that of the last time as a primary, or zero. An ArchiveSetup sets it.
 	Tenure ArchiveTenure `cbor:"11,keyasint,omitzero"`
-	// LockedOut reports that a former primary lacks the keys for the writes of its successor. Those may have revoked
-	// the root tokens that it had when the role began.
-	LockedOut bool `cbor:"12,keyasint,omitempty"`
 
 	// Drills has commands of its own, and PutArchive keeps it.
 	Drills Drills `cbor:"20,keyasint,omitzero"`
@@ -103,7 +100,7 @@ func (c ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
 // Promoted returns c in the role of the primary. A cluster that could not claim the archive must serve
 // without the store.
 func (c ArchiveConfig) Promoted(claimed bool) ArchiveConfig {
-	c.Role, c.Successor, c.LockedOut = RolePrimary, "", false
+	c.Role, c.Successor = RolePrimary, ""
 	if !claimed {
 		c.HasStandby, c.StopAfter = false, 0
 	}

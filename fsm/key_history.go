@@ -17,13 +17,24 @@ type KeyHistory struct {
 	Linked []keyring.SealID `cbor:"1,keyasint,omitempty"`
 	// Retired are the keys that are locked out.
 	Retired []keyring.SealID `cbor:"2,keyasint,omitempty"`
+
+	// The other fields pass to no other cluster.
+
+	// HasWritten reports that the cluster has ever been the primary of an archive.
+	HasWritten bool `cbor:"4,keyasint,omitempty"`
+	// Imported are the keys that the cluster has not made itself: a seal key from its configuration, and unseal keys
+	// from a snapshot.
+	Imported []keyring.SealID `cbor:"5,keyasint,omitempty"`
 }
 
 func (h KeyHistory) isZero() bool { return KeyHistory{}.Includes(h) }
 
 // with returns the union of two histories.
 func (h KeyHistory) with(o KeyHistory) KeyHistory {
-	return KeyHistory{Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired)}
+	return KeyHistory{
+		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
+		HasWritten: h.HasWritten || o.HasWritten, Imported: unionOfKeys(h.Imported, o.Imported),
+	}
 }
 
 func unionOfKeys(lists ...[]keyring.SealID) []keyring.SealID {
@@ -39,7 +50,8 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 // Includes reports whether h has all that o records.
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
-	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired)
+	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
+		union.HasWritten == h.HasWritten && len(union.Imported) == len(h.Imported)
 }
 
 // Retires reports whether one of the keys is locked out.

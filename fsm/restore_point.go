@@ -9,7 +9,7 @@ import (
 // ReplayTimeout bounds a request that replays an archive.
 const ReplayTimeout = 2 * time.Hour
 
-// VerifyTimeout bounds a request that reads back all objects that the end of an archive needs.
+// VerifyTimeout bounds a request that reads all objects that the end of an archive needs.
 const VerifyTimeout = 15 * time.Minute
 
 // RestorePoint names a moment in an archive. The zero RestorePoint is its end. At most one of Index, At

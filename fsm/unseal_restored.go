@@ -86,6 +86,7 @@ func (c *AdoptUnsealKeys) apply(m *Machine, x *applyContext) Result {
 		a.keys.AdoptedAt = x.at
 		a.keys.Next, a.keys.NextEscrow = present.Next, present.NextEscrow // an operator may count on them
 		m.linkUnsealKeys()
+		m.maintenance.keyHistory = m.maintenance.keyHistory.with(KeyHistory{Imported: []keyring.SealID{c.Keys.Set().ID()}})
 	}
 	return Result{}
 }

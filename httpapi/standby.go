@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -18,16 +19,27 @@ func (p *pipeline) checkServing() error {
 var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+
 	"because its policies and groups are out of date; see `grove operator generate-root`")
 
-// checkStandbyOperator confines the other tokens of a standby to the routes for monitoring. A root token that the
-// primary may have revoked can also give the standby the keys with which it finds that out.
+// checkStandbyOperator guards the routes that operate a cluster that does not serve. Its tokens are out of date, so
+// any of them may only monitor it. The other routes need a root token that no successor has revoked.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
-	switch {
-	case rt == nil || !rt.InAnyRole || rt.Has(request.WithoutQuorum) && rt.Enters(request.ByPolicy) || rq.Node.IsPrimary():
+	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil {
 		return nil
+	} else if rt.Has(request.WithoutQuorum) {
+		if rt.Enters(request.ByPolicy) || rq.CallerIsRoot() || rq.Node.IsPrimary() {
+			return nil
+		}
+		return errStandbyNeedsRoot
+	}
+	switch stopped := rq.Node.CheckServing(rq.Ctx); {
+	case stopped == nil || !rq.Node.Archives():
+		return stopped
+	case rq.Node.IsPrimary() && (!rq.CallerIsRoot() || rq.Node.Archive.RootMayBeRevoked(rq.Caller.Created)):
+		return fsm.Errorf(fsm.Unavailable, "%v. Another site may have revoked this token, so until then this request "+
+			"needs a new root token from `grove operator generate-root`", stopped)
 	case !rq.CallerIsRoot():
 		return errStandbyNeedsRoot
-	case rq.CallerMayBeRevoked() && rt.Path != request.FollowPath:
-		return request.ErrRootMayBeRevoked
+	case rt.Path == request.FollowPath:
+		return nil // the confirmation can need the keys in this request
 	}
-	return nil
+	return rq.ConfirmRoot()
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -182,4 +183,13 @@ func Claim(ctx context.Context, store Store, t Tenure) error {
 		return nil
 	}
 	return err
+}
+
+// ProbeClaims fails unless the store would take a claim. Readers ignore its file, whose name is not a number.
+func ProbeClaims(ctx context.Context, store Store) error {
+	name := claimFolder + "/probe-" + rand.Text()
+	if err := store.Create(ctx, name, []byte(name)); err != nil {
+		return err
+	}
+	return store.Delete(ctx, name)
 }

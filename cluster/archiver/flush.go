@@ -89,18 +89,22 @@ func (s *Service) FlushBeforeRestore(ctx context.Context) {
 	}
 }
 
-// CatchUp returns when this node, the leader of a standby, has read all that it can. The status has the outcome.
+// CatchUp returns when this node, the leader of a cluster that is not the primary, has reached the end of the archive.
+// Unless it fails, the cluster has no root token that is revoked there.
 func (s *Service) CatchUp(ctx context.Context) error {
 	t := s.term.Load()
 	if t == nil {
 		return rpc.ErrNotLeader
 	}
 	// The regular step does the work, so that the end of ctx does not discard a base that is half read.
-	done := make(chan struct{})
+	done := make(chan error, 1)
 	for wanted := t.stepWanted; ; wanted = nil {
 		select {
 		case wanted <- done:
-		case <-done:
+		case err := <-done:
+			if err != nil {
+				return rpc.RefusedError(err.Error())
+			}
 			return nil
 		case <-t.ctx.Done():
 			return rpc.ErrNotLeader

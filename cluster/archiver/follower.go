@@ -40,6 +40,8 @@ type follower struct {
 	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
 	// the search for them.
 	roots []token.Hash
+	// outdated is why the last step has not confirmed them, or nil.
+	outdated error
 }
 
 func (f *follower) close() {
@@ -55,9 +57,7 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	m := f.cursor.Machine()
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
-	if claimant := f.cursor.Position().Claimant; claimant != "" && claimant != f.svc.clusterID() {
-		st.Primary = claimant
-	}
+	st.Primary = cmp.Or(f.successor(), st.Primary)
 	st.Complete, st.Expected = f.isComplete(0) && !f.hasRival(), primary.HasStandby
 	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys()); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
@@ -95,15 +95,23 @@ func (f *follower) isBehindOwnState(c fsm.ArchiveConfig) bool {
 
 // step replays all that has arrived.
 func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
-	err := f.connect(ctx, c)
-	if err == nil {
-		err = f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
-		err = cmp.Or(f.recordRetiredKeys(ctx), err)
+	if f.outdated = f.read(ctx, c); errors.Is(f.outdated, archive.ErrLocked) {
+		f.outdated = f.explainLock(f.outdated)
 	}
-	if errors.Is(err, archive.ErrLocked) {
-		return cmp.Or(f.svc.recordLockedOut(ctx, true), fmt.Errorf("after a promotion or a rotation, this standby "+
-			"needs the unseal keys of the primary in `grove operator standby follow -keys-file=-`: %w", err))
-	} else if err != nil {
+	if f.outdated != nil {
+		return f.outdated
+	}
+	f.outdated = f.checkRootsAreKnown(c)
+	return f.checkOwnKeys(ctx)
+}
+
+// read succeeds if the cursor and the root tokens of this cluster are current.
+func (f *follower) read(ctx context.Context, c fsm.ArchiveConfig) error {
+	if err := f.connect(ctx, c); err != nil {
+		return err
+	}
+	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
+	if err := cmp.Or(f.recordRetiredKeys(ctx), err); err != nil {
 		return err
 	}
 	if f.isComplete(0) {
@@ -111,10 +119,24 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 			return err
 		}
 	}
-	if err = f.revokeDeadRoots(ctx, c); err == nil {
-		err = f.svc.recordLockedOut(ctx, false)
+	return cmp.Or(f.revokeDeadRoots(ctx, c), f.checkAbandoned())
+}
+
+// explainLock adds the remedy to an archive.ErrLocked. After a promotion, that error is expected and means no damage.
+func (f *follower) explainLock(err error) error {
+	const remedy = "run `grove operator standby follow -keys-file=-` with the unseal keys of the present primary"
+	if successor := f.successor(); successor != "" {
+		return fmt.Errorf("cluster %s has continued the archive, and %w: %s", successor, archive.ErrLocked, remedy)
 	}
-	return cmp.Or(err, f.checkAbandoned(), f.checkOwnKeys(ctx))
+	return fmt.Errorf("after a promotion or a rotation, %s: %w", remedy, err)
+}
+
+// successor returns the ID of another cluster that has taken the archive over after the state at the cursor, or "".
+func (f *follower) successor() string {
+	if f.cursor == nil || f.cursor.Position().Claimant == f.svc.clusterID() {
+		return ""
+	}
+	return f.cursor.Position().Claimant
 }
 
 // checkOwnKeys finds out whether a promotion would refuse the keys of this cluster, so that an operator learns of

@@ -56,6 +56,21 @@ func (s *Service) retireKeys(ctx context.Context, ids ...keyring.SealID) error {
 	return s.putConfig(ctx, s.config(), fsm.ArchiveSetup{Retired: ids})
 }
 
+// recordImportedKey records that the seal key is the one in the configuration of this node. That setting may be gone
+// when the cluster becomes a standby.
+func (s *Service) recordImportedKey(ctx context.Context) error {
+	if s.cfg.GivenSealKey.IsZero() {
+		return nil
+	}
+	var supported bool
+	s.cfg.Replica.View(func(m *fsm.Machine) { supported = m.ClusterVersion() >= fsm.ArchiveVersion })
+	own := s.openingKeys()
+	if !supported || own.Seal != s.cfg.GivenSealKey.ID() || slices.Contains(own.Imported, own.Seal) {
+		return nil
+	}
+	return s.putConfig(ctx, s.config(), fsm.ArchiveSetup{Imported: []keyring.SealID{own.Seal}})
+}
+
 // recordSuperseded retires the seal key of this cluster if the key files show that a later one opens it.
 func (s *Service) recordSuperseded(ctx context.Context, a *archive.Archive) error {
 	own := s.openingKeys().Seal
@@ -76,7 +91,7 @@ func (s *Service) checkFork(ctx context.Context, archived archive.LogEnd) error 
 	return err
 }
 
-// recordRetiredKeys remembers the keys that must not open the writes of this cluster. The follower may lose its state, and the
+// recordRetiredKeys remembers the keys that the archive shows as locked out. The follower may lose its state, and the
 // store its objects, before the promotion.
 func (f *follower) recordRetiredKeys(ctx context.Context) error {
 	if f.cursor == nil {
@@ -86,33 +101,22 @@ func (f *follower) recordRetiredKeys(ctx context.Context) error {
 	if errors.Is(f.damage, archive.ErrLocked) {
 		theirs.Retired = slices.Concat(theirs.Retired, theirs.EndingWithRotation())
 	}
-	if !f.followsItself() {
-		theirs.Retired = slices.Concat(theirs.Retired, f.svc.adoptedKeys())
-	}
 	return f.svc.retireKeys(ctx, theirs.Retired...)
 }
 
 // predecessorKeys returns the keys that a promotion locks out. The primary may have locked them out in writes that
-// the store has lost, and no surviving copy would show that. The primary's present unseal keys are retired only if
-// they open this cluster's seal key, because that site needs them to become the primary again.
+// the store has lost, and no surviving copy would show that. An imported key may even have been made in those writes.
+// The primary's present unseal keys are retired only if they open this cluster's seal key, because that site needs
+// them to become the primary again.
 func (f *follower) predecessorKeys() []keyring.SealID {
 	if f.followsItself() {
 		return nil
 	}
 	own, theirs := f.svc.openingKeys(), f.cursor.Machine().OpeningKeys()
-	shared := slices.DeleteFunc(own.All(), func(id keyring.SealID) bool { return !slices.Contains(theirs.Unseal, id) })
-	return slices.Concat(theirs.EndingWithRotation(), shared)
-}
-
-// adoptedKeys returns the unseal keys of this cluster if it has them from a snapshot. The primary may have made and
-// locked them out within writes that the store has lost.
-func (s *Service) adoptedKeys() (ids []keyring.SealID) {
-	s.cfg.Replica.View(func(m *fsm.Machine) {
-		if k := m.UnsealKeys(); k.AdoptedAt != 0 {
-			ids = append(ids, k.Set().ID())
-		}
+	shared := slices.DeleteFunc(own.All(), func(id keyring.SealID) bool {
+		return !slices.Contains(theirs.Unseal, id) && !slices.Contains(own.Imported, id)
 	})
-	return ids
+	return append(theirs.EndingWithRotation(), shared...)
 }
 
 // successorKeys returns the keys with which this cluster may take the archive over.

@@ -2,12 +2,27 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
+
+// MayBeRevoked reports whether a root token of this cluster, which does not serve, may be revoked in writes that it
+// lacks. That excludes the tokens that were generated since it has stopped, and those of a standby that has only ever
+// had its own.
+func (s *Service) MayBeRevoked(created token.Instant) bool {
+	c := s.config()
+	if c.Role != fsm.RolePrimary {
+		return created <= c.RoleSince && (s.openingKeys().HasWritten || s.logPosition().storeEpoch != 0)
+	}
+	_, resumed := s.cfg.Freshness()
+	age := token.InstantOf(s.cfg.Now()).Sub(created)
+	return age >= min(time.Since(resumed), time.Since(s.fence.last.Load().cleared))
+}
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
 // standby, and one that the present primary has revoked must not.
@@ -16,14 +31,14 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 		return nil // it lacks root tokens that nobody has revoked
 	}
 	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
-	if f.roots == nil {
+	if !f.sharesTokens() {
+		return nil
+	} else if f.roots == nil {
 		own, err := f.svc.cfg.Replica.Freeze()
 		if err != nil {
 			return err
 		}
-		if f.roots = []token.Hash{}; own.Header().Salt != followed.ClusterIdentity().Salt {
-			return nil
-		}
+		f.roots = []token.Hash{}
 		for t := range own.TokensWithLogin(now, func(token.Login) bool { return true }) {
 			if t.HasPolicy(policy.Root) && t.Created <= c.RoleSince {
 				f.roots = append(f.roots, t.Hash)
@@ -42,13 +57,23 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 	return nil
 }
 
-// recordLockedOut replicates fsm.ArchiveConfig.LockedOut. A cluster that has never been the primary has root tokens
-// of its own, which no other cluster revokes.
-func (s *Service) recordLockedOut(ctx context.Context, lockedOut bool) error {
-	c := s.config()
-	if c.LockedOut == lockedOut || c.Tenure.Since == 0 || !follows(c) {
+// sharesTokens reports whether the followed state has the tokens of this cluster.
+func (f *follower) sharesTokens() (same bool) {
+	f.svc.cfg.Replica.View(func(m *fsm.Machine) {
+		same = m.ClusterIdentity().Salt == f.cursor.Machine().ClusterIdentity().Salt
+	})
+	return same
+}
+
+// checkRootsAreKnown returns an error if the followed state cannot tell which root tokens of this cluster are revoked.
+func (f *follower) checkRootsAreKnown(c fsm.ArchiveConfig) error {
+	switch own := f.svc.openingKeys(); {
+	case c.Tenure.Since == 0:
 		return nil
+	case !f.sharesTokens():
+		return errors.New("the primary has other tokens than this cluster had")
+	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Role == fsm.RoleReplaced || own.Retires(own.Seal)):
+		return errors.New("this cluster has had a successor, and the archive has none of its writes")
 	}
-	c.LockedOut = lockedOut
-	return s.putConfig(ctx, c, fsm.ArchiveSetup{})
+	return nil
 }

@@ -106,9 +106,10 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	p.warnOfKeys(ctx)
 	setup, err := p.svc.setupOf(tenure)
-	if setup.Retired = p.predecessorKeys(); err != nil {
+	if err != nil {
 		return err
-	} else if r.Resumed {
+	}
+	if setup.Retired = p.predecessorKeys(); r.Resumed {
 		return p.resume(ctx, setup, claimed)
 	}
 	return p.install(ctx, setup, claimed)

@@ -61,6 +61,8 @@ type Config struct {
 	Keyring  backup.Keys
 	SealKeys func() seal.Keys
 	Seal     *seal.Keeper
+	// GivenSealKey is the seal key in the configuration of the node, or zero.
+	GivenSealKey seal.Key
 	// Openers describes the seal key of the local replica.
 	Openers func() (archive.Openers, error)
 	// Install is backup.Service.Install.

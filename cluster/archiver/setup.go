@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,7 +117,7 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 			return nil, refuseKeys(err)
 		}
 	}
-	if err := a.CheckWrites(ctx); err != nil {
+	if err := cmp.Or(a.CheckWrites(ctx), archive.ProbeClaims(ctx, a.Store())); err != nil {
 		return nil, fsm.Errorf(fsm.Invalid, "a promotion must be able to write to the archive: %v", err)
 	}
 	var keys []byte

@@ -30,7 +30,7 @@ type term struct {
 
 	restored     atomic.Pointer[restoredState]
 	cancelStep   atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
-	stepWanted   chan chan struct{}                 // starts a regular step, which closes the channel at its end
+	stepWanted   chan chan error                    // starts a regular step, which answers as CatchUp does
 	claimWasLost atomic.Bool                        // makes the shipper look for further losses
 	claimFailure atomic.Pointer[error]              // of the last attempt to store a missing claim
 
@@ -49,32 +49,37 @@ type restoredState struct {
 
 // Lead ships or follows until ctx, the leadership, ends.
 func (s *Service) Lead(ctx context.Context) {
-	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), stepWanted: make(chan chan struct{}), caughtUp: time.Now()}
+	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), stepWanted: make(chan chan error), caughtUp: time.Now()}
 	s.term.Store(t)
 	defer s.term.CompareAndSwap(t, nil)
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
 	keeper.Go(t.keepClaim)
-	for done := make(chan struct{}); ctx.Err() == nil; done = t.awaitStep() {
+	for done := make(chan error, 1); ctx.Err() == nil; done = t.awaitStep() {
+		s.recordImportedKey(ctx) // the next round tries again
 		stepCtx, cancel := context.WithCancel(ctx)
 		t.cancelStep.Store(&cancel)
-		t.exclusively(stepCtx, t.step) // the status and the log have the error
+		done <- t.exclusively(stepCtx, func(ctx context.Context) error {
+			if err := t.step(ctx); t.follower == nil { // the status and the log have the error
+				return err
+			}
+			return t.follower.outdated
+		})
 		cancel()
-		close(done)
 	}
 	t.turn <- struct{}{}
 	t.reset(fsm.ArchiveConfig{})
 }
 
-// awaitStep returns when the next regular step is due. That step closes the result.
-func (t *term) awaitStep() chan struct{} {
+// awaitStep returns when the next regular step is due. The result takes its outcome.
+func (t *term) awaitStep() chan error {
 	select {
 	case done := <-t.stepWanted:
 		return done
 	case <-task.Tick(stepInterval):
 	case <-t.ctx.Done():
 	}
-	return make(chan struct{})
+	return make(chan error, 1)
 }
 
 // exclusively runs f with the shipper or the follower of the present configuration.

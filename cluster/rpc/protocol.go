@@ -44,6 +44,7 @@ const (
 	CallFlushArchive   byte = 56
 	CallPromoteStandby byte = 57
 	CallVerifyArchive  byte = 58
+	CallCatchUpStandby byte = 59
 	CallRestoreMoment  byte = 60
 
 	CallRotateSealKey   byte = 40
@@ -77,7 +78,7 @@ func TimeoutOf(kind byte) time.Duration {
 		return CheckTimeout
 	case CallRestoreMoment:
 		return fsm.ReplayTimeout
-	case CallVerifyArchive:
+	case CallVerifyArchive, CallCatchUpStandby:
 		return fsm.VerifyTimeout
 	case CallPromoteStandby:
 		return promotionTimeout

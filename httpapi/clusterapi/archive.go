@@ -27,8 +27,6 @@ type Archive interface {
 	PrepareArchive(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error)
 	// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
 	UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error)
-	// CatchUpStandby returns when a standby has read all that it can.
-	CatchUpStandby(ctx context.Context) error
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
 	// AbandonArchive tells the readers of the archive that the cluster is about to go on without it.
 	AbandonArchive(ctx context.Context) error

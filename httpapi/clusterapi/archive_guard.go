@@ -95,7 +95,7 @@ func (a *API) requireArchiveForKeys(rq *request.Context) error {
 }
 
 const standbyKeysWarning = "this cluster is a standby, so a change of its keys reaches the archive only with its " +
-	"promotion: keep the keys of the primary, and rotate there to lock earlier keys out now"
+	"promotion: keep the keys of the primary"
 
 // awaitArchive waits until the archive has the effect of a request. If the operator has accepted the risk,
 // a failure is only a warning.

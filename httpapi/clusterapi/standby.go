@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"context"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -29,8 +28,10 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	// The token could otherwise confirm itself with an earlier copy of the archive.
-	if rq.CallerMayBeRevoked() && !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
-		return nil, request.ErrRootMayBeRevoked
+	if !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
+		if err := rq.ConfirmRoot(); err != nil {
+			return nil, err
+		}
 	}
 	if c.SealKeys, err = a.Archive.UnlockArchive(rq.Ctx, access); err != nil {
 		return nil, err
@@ -46,12 +47,11 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 
 // warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.
 func (a *API) warnOfStandby(rq *request.Context) {
-	ctx, cancel := context.WithTimeout(rq.Ctx, effectWait)
-	defer cancel()
-	if a.Archive.CatchUpStandby(ctx) != nil {
-		rq.Warn("the standby is still reading the archive: wait until `grove operator standby status` shows no lag")
-	} else if st, err := a.Archive.ArchiveStatus(ctx); err == nil && st.Error != "" {
+	readErr := rq.CatchUpStandby()
+	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Error != "" {
 		rq.Warn("%s", st.Error)
+	} else if readErr != nil {
+		rq.Warn("%v", readErr)
 	}
 }
 
@@ -99,9 +99,13 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
 			"until its stop_after, if it has one", formatInstant(p.Last.At))
 	}
+	// The old site can follow only when the archive has the new timeline. A forced promotion does not wait for a store.
+	if !ask.Force && flushArchive(rq, flushWait) != nil {
+		rq.Warn("this cluster serves, but the archive lacks its state until `grove operator archive status` shows no lag")
+	}
 	if p.Primary != rq.State.Cluster.ClusterID {
 		rq.Warn("from now on the archive needs the unseal keys or the seal of THIS cluster: keep them. " +
-			"The old site needs them too, in `grove operator standby follow -keys-file=-`")
+			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
 	return &wire.Response{MountType: "system", Data: wire.Promotion{

@@ -66,6 +66,12 @@ type Archive interface {
 	FlushArchive(ctx context.Context) error
 	// VerifyArchive is FlushArchive, but also reads all objects again that a restore of those writes needs.
 	VerifyArchive(ctx context.Context) error
+	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the root tokens that
+	// are dead there.
+	CatchUpStandby(ctx context.Context) error
+	// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation.
+	// It is for a node that does not serve.
+	RootMayBeRevoked(created token.Instant) bool
 }
 
 // Node holds the dependencies and caches that all requests on this node share.

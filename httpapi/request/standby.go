@@ -1,6 +1,8 @@
 package request
 
 import (
+	"cmp"
+	"fmt"
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
@@ -10,15 +12,22 @@ import (
 // FollowPath is the route that gives a standby the keys of its primary.
 const FollowPath = "sys/storage/raft/standby/follow"
 
-// ErrRootMayBeRevoked refuses a root token for which CallerMayBeRevoked holds.
-var ErrRootMayBeRevoked = apierror.New(http.StatusForbidden, "permission denied: the present primary may have revoked "+
-	"this root token, and this cluster cannot read its writes: run `grove operator standby follow -keys-file=-` with "+
-	"its unseal keys and without a location, or get a new token with `grove operator generate-root`")
+// ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked it.
+func (rq *Context) ConfirmRoot() error {
+	if rq.Node.IsPrimary() || !rq.Node.Archive.RootMayBeRevoked(rq.Caller.Created) {
+		return nil
+	}
+	if err := rq.CatchUpStandby(); err != nil {
+		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: the present primary may have revoked "+
+			"this root token. Get a new one with `grove operator generate-root`, or let this cluster read the archive: %v", err))
+	}
+	if err := rq.Barrier(); err != nil {
+		return err
+	}
+	return rq.Gatekeeper().Readmit(rq.Auth.route)
+}
 
-// CallerMayBeRevoked reports whether the caller's token is from this cluster's time as the primary, while the cluster
-// lacks the keys for the writes of its successor.
-func (rq *Context) CallerMayBeRevoked() bool {
-	var c fsm.ArchiveConfig
-	rq.Node.Store.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
-	return c.LockedOut && rq.Caller.Created <= c.RoleSince
+// CatchUpStandby waits until a standby has read the archive to its end. It leaves the request time for its effect.
+func (rq *Context) CatchUpStandby() error {
+	return cmp.Or(rq.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx))
 }

@@ -18,7 +18,8 @@ import (
 // siteBugs are the planted bugs that the loss of a site must reveal.
 var siteBugs = []bug{
 	{"slow-shipper", "the leader ships its log once a minute", []string{sites.Loss}, []edit{
-		{"cluster/archiver/term.go", "// the status and the log have the error\n", `
+		{"cluster/archiver/term.go", "			return t.follower.outdated\n		})\n", `			return t.follower.outdated
+		})
 		if PLANTED && t.shipper != nil && t.status.Error == "" {
 			task.Sleep(ctx, time.Minute)
 		}

@@ -125,6 +125,10 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 			}
 			return strings.Contains(r.Raw, want)
 		})
+		// No root token from before operates it, because it cannot read which ones are revoked.
+		a.wantOutput(atA, 2, "generate-root", "operator", "rekey", "-ignore-archive")
+		generated, _ := a.generateRoot(atA)
+		a.expect(200, atA, "GET", archiveRoutes+"config", strings.TrimSpace(generated), nil)
 		store.Down.Store(false)
 		a.awaitArchive("role", "replaced")
 	}
@@ -138,7 +142,12 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		t.Errorf("got %s, want a warning that names the rotation", r.Raw)
 	}
 	a.expect(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
+	a.wantOutput(atA, 2, "rotate-seal-key", "operator", "standby", "status")
 	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.wantOutput(atA, 0, "", "operator", "standby", "status")
+	store.Down.Store(true)
+	a.expect(403, atA, "POST", standbyRoutes+"promote", a.Root, map[string]any{"force": true})
+	store.Down.Store(false)
 	a.expect(200, atA, "GET", archiveRoutes+"status", admin, nil)
 	a.expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
 	a.expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)

@@ -79,22 +79,26 @@ func newArchiveDisable(env *process.Env) *cobra.Command {
 func newArchiveStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "status", "Show the role of the cluster, the end of the archive and the lag",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			a, err := s.get("reading the status of the archive", archivePath+"status")
-			var st wire.ArchiveStatus
-			if err == nil {
-				err = a.DecodeData(&st)
-			}
-			if err != nil {
-				return err
-			}
-			if !st.Enabled && s.print.ForHumans() {
-				return s.printLine("This cluster has no archive. See `grove operator archive enable`.")
-			}
-			return s.print.Object(a.Data(), archiveStatusRows(&st))
+			_, err := s.showArchiveStatus()
+			return err
 		})
 	c.Long = "Show whether this cluster is the primary or a standby, and how far its leader has written or read " +
 		"the archive."
 	return c
+}
+
+// showArchiveStatus prints the status, and returns it.
+func (s *session) showArchiveStatus() (st wire.ArchiveStatus, err error) {
+	a, err := s.get("reading the status of the archive", archivePath+"status")
+	if err == nil {
+		err = a.DecodeData(&st)
+	}
+	if err != nil {
+		return st, err
+	} else if !st.Enabled && s.print.ForHumans() {
+		return st, s.printLine("This cluster has no archive. See `grove operator archive enable`.")
+	}
+	return st, s.print.Object(a.Data(), archiveStatusRows(&st))
 }
 
 func archiveStatusRows(st *wire.ArchiveStatus) []output.Row {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,13 +19,14 @@ const standbyPath = "sys/storage/raft/standby/"
 
 func newOperatorStandby(env *process.Env) *cobra.Command {
 	return group("standby", "Follow the archive at a second site, and switch between the sites",
-		newStandbyFollow(env), newArchiveStatus(env), newStandbyPromote(env), newStandbyDemote(env))
+		newStandbyFollow(env), newStandbyStatus(env), newStandbyPromote(env), newStandbyDemote(env))
 }
 
 func newStandbyFollow(env *process.Env) *cobra.Command {
 	var access accessFlags
 	c := clientCommand(env, "follow [LOCATION]", "Make this cluster a standby, which serves no client",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
+			s.allowReadBack()
 			fields, err := access.fields(s, args)
 			if err == nil {
 				_, err = s.put("following the archive", standbyPath+"follow", fields)
@@ -39,6 +41,24 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 	access.register(c)
 	return c
 }
+
+func newStandbyStatus(env *process.Env) *cobra.Command {
+	c := clientCommand(env, "status", "Show the role of the cluster, and whether it can be promoted",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			// The leader needs a second to notice that an operator has mended an error.
+			s.pollStatus(2*time.Second, isReady) // the next request reports an error
+			st, err := s.showArchiveStatus()
+			if err == nil && !isReady(st) {
+				return process.Exit(2, errors.New("this cluster is not ready for a promotion"))
+			}
+			return err
+		})
+	c.Long = "Show the same as `grove operator archive status`. The exit code is 2 unless this cluster is a standby " +
+		"that has the primary's state and no error."
+	return c
+}
+
+func isReady(st wire.ArchiveStatus) bool { return st.Primary != "" && st.Error == "" }
 
 func newStandbyPromote(env *process.Env) *cobra.Command {
 	var force bool
@@ -90,18 +110,23 @@ func newStandbyDemote(env *process.Env) *cobra.Command {
 
 // awaitStandby waits until a demoted cluster has shipped the rest of its log.
 func (s *session) awaitStandby() error {
-	const interval, patience = 200 * time.Millisecond, 30 * time.Second
-	for deadline := time.Now().Add(patience); ; time.Sleep(interval) {
+	st, err := s.pollStatus(30*time.Second, func(st wire.ArchiveStatus) bool { return st.Role != "demoting" })
+	if err == nil && st.Role != "standby" {
+		err = errors.New(strings.TrimSuffix("its role is "+st.Role+": "+st.Error, ": "))
+	}
+	return err
+}
+
+// pollStatus returns the first status of the archive for which done holds, or the last one within the patience.
+func (s *session) pollStatus(patience time.Duration, done func(wire.ArchiveStatus) bool) (wire.ArchiveStatus, error) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
 		var st wire.ArchiveStatus
-		a, err := s.client.Call(s.ctx, http.MethodGet, archivePath+"status", nil, nil)
+		a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet, archivePath+"status", nil, nil)
 		if err == nil {
 			err = a.DecodeData(&st)
 		}
-		switch {
-		case err != nil || st.Role == "standby":
-			return err
-		case st.Role != "demoting" || time.Now().After(deadline):
-			return errors.New("its role is " + st.Role + ". " + st.Error)
+		if err != nil || done(st) || time.Now().After(deadline) {
+			return st, err
 		}
 	}
 }

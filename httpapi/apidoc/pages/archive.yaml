@@ -111,7 +111,7 @@ routes:
   - route: POST sys/storage/raft/standby/follow
     summary: Makes this cluster a standby, or gives a standby other keys or credentials.
     description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted. The response
-      waits up to 30 seconds for the first reading, and warns of anything that a promotion would refuse.
+      waits for the first reading, and warns of anything that a promotion would refuse.
     permission: It needs a root token.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:

@@ -227,7 +227,7 @@ func (s *scenario) bringBack(ctx context.Context) error {
 
 // rejoin makes the old primary a standby that can be promoted.
 func (s *scenario) rejoin(ctx context.Context) error {
-	if err := s.a.awaitStatus(ctx, s.token, "no known key opens it"); err != nil {
+	if err := s.a.awaitStatus(ctx, s.token, "standby follow -keys-file"); err != nil {
 		return violated(Keys, "%v", err)
 	}
 	if _, err := s.a.insist(ctx, "POST", standbyPath+"follow", s.token, fields{"unseal_keys": s.b.UnsealKey()}); err != nil {
