@@ -330,3 +330,17 @@ func TestAFormerPrimaryTrustsNoOldRootTokenAfterTheStoreHasLostItsSuccessor(t *t
 	restartAlone(t, a)
 	checkError(t, a.CatchUpStandby(ctx), "has had a successor")
 }
+
+func TestAPrimaryWithoutAQuorumTakesNoRootTokenForANewOne(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 2})
+	n := c.Nodes[0]
+	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.HasStandby = true })
+	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
+	created := token.InstantOf(time.Now())
+	c.Nodes[1].Kill()
+	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	if !n.RootMayBeRevoked(created) {
+		t.Error("a token from before the loss of the quorum counts as generated since")
+	}
+}

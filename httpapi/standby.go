@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -22,20 +21,15 @@ var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied:
 // checkStandbyOperator guards the routes that operate a cluster that does not serve. Its tokens are out of date, so
 // any of them may only monitor it. The other routes need a root token that no successor has revoked.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
-	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil {
+	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil ||
+		rt.Has(request.WithoutQuorum) && (rt.Enters(request.ByPolicy) || rq.Node.IsPrimary()) {
 		return nil
-	} else if rt.Has(request.WithoutQuorum) {
-		if rt.Enters(request.ByPolicy) || rq.CallerIsRoot() || rq.Node.IsPrimary() {
-			return nil
-		}
-		return errStandbyNeedsRoot
 	}
 	switch stopped := rq.Node.CheckServing(rq.Ctx); {
 	case stopped == nil || !rq.Node.Archives():
 		return stopped
 	case rq.Node.IsPrimary() && (!rq.CallerIsRoot() || rq.Node.Archive.RootMayBeRevoked(rq.Caller.Created)):
-		return fsm.Errorf(fsm.Unavailable, "%v. Another site may have revoked this token, so until then this request "+
-			"needs a new root token from `grove operator generate-root`", stopped)
+		return stopped
 	case !rq.CallerIsRoot():
 		return errStandbyNeedsRoot
 	case rt.Path == request.FollowPath:

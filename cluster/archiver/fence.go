@@ -62,6 +62,8 @@ func (l *look) covers(c fsm.ArchiveConfig, resumed time.Time) bool {
 	return !l.began.Before(resumed) && l.config == versionOf(c)
 }
 
+const needsNewRoot = "Meanwhile, only a new token from `grove operator generate-root` operates the node"
+
 // CheckServing returns an error if this node must not serve clients.
 //
 // A primary that has started, or was without a leader for MaxInterruption, waits for a look at the claims.
@@ -92,13 +94,13 @@ func (s *Service) CheckServing(ctx context.Context) error {
 		return roleError(c)
 	case l.forked == c.Tenure.Since && l.forked != 0:
 		return fsm.Errorf(fsm.Unavailable, "this node serves nothing, because the archive has writes that its "+
-			"cluster has lost: see `grove operator archive status`")
+			"cluster has lost: see `grove operator archive status`. "+needsNewRoot)
 	case !c.HasStandby || l.clears(c, resumed):
 		return nil
 	}
 	// The error of the store is for the log, because the caller is not authenticated.
 	return fsm.Errorf(fsm.Unavailable, "this node serves nothing until it has read in the archive that its cluster "+
-		"is still the primary: see its log")
+		"is still the primary: see its log. "+needsNewRoot)
 }
 
 func roleError(c fsm.ArchiveConfig) error {

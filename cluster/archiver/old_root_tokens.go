@@ -19,9 +19,16 @@ func (s *Service) MayBeRevoked(created token.Instant) bool {
 	if c.Role != fsm.RolePrimary {
 		return created <= c.RoleSince && (s.openingKeys().HasWritten || s.logPosition().storeEpoch != 0)
 	}
-	_, resumed := s.cfg.Freshness()
-	age := token.InstantOf(s.cfg.Now()).Sub(created)
-	return age >= min(time.Since(resumed), time.Since(s.fence.last.Load().cleared))
+	stateAge, resumed := s.cfg.Freshness()
+	l, age := s.fence.last.Load(), token.InstantOf(s.cfg.Now()).Sub(created)
+	if stateAge > MaxInterruption || resumed.IsZero() || l.successor != "" {
+		return true // the time at which the node has stopped is unknown
+	}
+	stopped := time.Since(l.cleared)
+	if stopped >= c.StopAfter {
+		stopped -= c.StopAfter
+	}
+	return age >= min(time.Since(resumed), stopped)
 }
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a

@@ -34,7 +34,10 @@ func (s *Service) Promote(ctx context.Context, ask fsm.PromotionRequest) (fsm.Pr
 		defer time.AfterFunc(stepInterval, *cancel).Stop()
 	}
 	err := t.exclusively(ctx, func(ctx context.Context) error {
-		if t.follower == nil {
+		if t.config.Role == fsm.RoleDemoting {
+			return rpc.RefusedError("the demotion of this cluster still waits for the store. To serve without it, leave " +
+				"the other site a standby, and run `grove operator archive disable -force` here")
+		} else if t.follower == nil {
 			return rpc.RefusedError(fmt.Sprintf("this cluster is not a standby: its role is %v", t.config.Role))
 		}
 		p.follower, p.config = t.follower, t.config

@@ -18,7 +18,7 @@ func (rq *Context) ConfirmRoot() error {
 		return nil
 	}
 	if err := rq.CatchUpStandby(); err != nil {
-		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: the present primary may have revoked "+
+		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: another site may have revoked "+
 			"this root token. Get a new one with `grove operator generate-root`, or let this cluster read the archive: %v", err))
 	}
 	if err := rq.Barrier(); err != nil {

@@ -134,6 +134,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	}
 	// Until it can read which root tokens are revoked, they can only give it the keys.
 	a.awaitArchive("error", "standby follow -keys-file")
+	a.expect(403, atA, "GET", "sys/pprof/heap", secondRoot, nil)
 	a.expect(403, atA, "DELETE", archiveRoutes+"config?force=true", secondRoot, nil)
 	a.expect(403, atA, "POST", standbyRoutes+"promote", secondRoot, map[string]any{"force": true})
 	a.expect(403, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})

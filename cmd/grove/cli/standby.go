@@ -45,8 +45,8 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 func newStandbyStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "status", "Show the role of the cluster, and whether it can be promoted",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			// The leader needs a second to notice that an operator has mended an error.
-			s.pollStatus(2*time.Second, isReady) // the next request reports an error
+			// The leader needs a moment to notice that an operator has mended an error.
+			s.pollStatus(5*time.Second, isReady) // the next request reports an error
 			st, err := s.showArchiveStatus()
 			if err == nil && !isReady(st) {
 				return process.Exit(2, errors.New("this cluster is not ready for a promotion"))
@@ -54,11 +54,14 @@ func newStandbyStatus(env *process.Env) *cobra.Command {
 			return err
 		})
 	c.Long = "Show the same as `grove operator archive status`. The exit code is 2 unless this cluster is a standby " +
-		"that has the primary's state and no error."
+		"that has the primary's state, no error, and a lag of less than ten seconds."
 	return c
 }
 
-func isReady(st wire.ArchiveStatus) bool { return st.Primary != "" && st.Error == "" }
+func isReady(st wire.ArchiveStatus) bool {
+	const maxLagSeconds = 10
+	return st.Primary != "" && st.Error == "" && st.LagSeconds < maxLagSeconds
+}
 
 func newStandbyPromote(env *process.Env) *cobra.Command {
 	var force bool
