@@ -57,6 +57,9 @@ func (n *Node) archiveOpeners() (o archive.Openers, err error) {
 // the primary. See archiver.Service.CheckServing.
 func (n *Node) CheckServing(ctx context.Context) error { return n.archiver.CheckServing(ctx) }
 
+// AdmitRequest is CheckServing for a request that needs a leader.
+func (n *Node) AdmitRequest(ctx context.Context) error { return n.archiver.AdmitRequest(ctx) }
+
 // OpenArchive opens an archive with the given keys and those of this cluster. The caller closes it.
 func (n *Node) OpenArchive(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
 	return n.archiver.Open(ctx, access)
@@ -112,8 +115,8 @@ func (n *Node) serveCatchUpStandby(ctx context.Context, _ []byte) ([]byte, error
 	return nil, n.archiver.CatchUp(ctx)
 }
 
-// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation. It is
-// for a node that CheckServing refuses.
+// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation. See
+// archiver.Service.MayBeRevoked.
 func (n *Node) RootMayBeRevoked(created token.Instant) bool { return n.archiver.MayBeRevoked(created) }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.

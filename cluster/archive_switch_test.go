@@ -331,16 +331,10 @@ func TestAFormerPrimaryTrustsNoOldRootTokenAfterTheStoreHasLostItsSuccessor(t *t
 	checkError(t, a.CatchUpStandby(ctx), "has had a successor")
 }
 
-func TestAPrimaryWithoutAQuorumTakesNoRootTokenForANewOne(t *testing.T) {
+func TestARequestWithoutALeaderWaitsBeforeItsLookAtTheClaims(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 2})
-	n := c.Nodes[0]
-	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.HasStandby = true })
-	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
-	created := token.InstantOf(time.Now())
 	c.Nodes[1].Kill()
-	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
-	if !n.RootMayBeRevoked(created) {
-		t.Error("a token from before the loss of the quorum counts as generated since")
-	}
+	harness.Await(t, "a refusal", func() bool { return c.Nodes[0].AdmitRequest(ctx) != nil })
+	wantServing(t, c.Nodes[0]) // stale reads go on
 }

@@ -80,10 +80,14 @@ func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 	return rq.Barrier()
 }
 
+func asksForStaleRead(rq *request.Context) bool {
+	return rq.Input.HTTP.Header.Get("X-Grove-Consistency") == "stale"
+}
+
 // allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.
 // It records the age of the last applied entry as the staleness.
 func (ro *router) allowsStaleRead(rq *request.Context) bool {
-	if rq.Input.HTTP.Header.Get("X-Grove-Consistency") != "stale" || !ro.withinStaleAge() {
+	if !asksForStaleRead(rq) || !ro.withinStaleAge() {
 		return false
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(m.Now(0))) })

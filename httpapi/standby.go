@@ -12,7 +12,18 @@ func (p *pipeline) checkServing() error {
 	if p.route != nil && p.route.InAnyRole {
 		return nil
 	}
-	return p.rq.Node.CheckServing(p.rq.Ctx)
+	if asksForStaleRead(p.rq) && p.router.withinStaleAge() {
+		return p.rq.Node.CheckServing(p.rq.Ctx)
+	}
+	return checkPrimary(p.rq)
+}
+
+// checkPrimary is Node.CheckServing for a request that needs a leader.
+func checkPrimary(rq *request.Context) error {
+	if rq.Node.Archive == nil {
+		return nil
+	}
+	return apierror.AsUnavailable(rq.Node.Archive.AdmitRequest(rq.Ctx))
 }
 
 var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+
@@ -25,10 +36,10 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 		rt.Has(request.WithoutQuorum) && (rt.Enters(request.ByPolicy) || rq.Node.IsPrimary()) {
 		return nil
 	}
-	switch stopped := rq.Node.CheckServing(rq.Ctx); {
+	switch stopped := checkPrimary(rq); {
 	case stopped == nil || !rq.Node.Archives():
 		return stopped
-	case rq.Node.IsPrimary() && (!rq.CallerIsRoot() || rq.Node.Archive.RootMayBeRevoked(rq.Caller.Created)):
+	case rq.Node.IsPrimary() && !rq.CallerIsEmergencyRoot():
 		return stopped
 	case !rq.CallerIsRoot():
 		return errStandbyNeedsRoot

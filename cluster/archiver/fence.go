@@ -71,11 +71,18 @@ const needsNewRoot = "Meanwhile, only a new token from `grove operator generate-
 //
 // A cluster with a standby looks a second time after claimWait, also when the store returns from an outage. The
 // store may have lost the promotion, and a running successor needs that time to claim it again.
-func (s *Service) CheckServing(ctx context.Context) error {
+func (s *Service) CheckServing(ctx context.Context) error { return s.checkServing(ctx, false) }
+
+// AdmitRequest is CheckServing for a request that needs a leader. A node without one waits for it first, because the
+// request could otherwise take effect at the end of an interruption, before the look at the claims.
+func (s *Service) AdmitRequest(ctx context.Context) error { return s.checkServing(ctx, true) }
+
+func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 	c := s.config()
 	age, resumed := s.cfg.Freshness()
 	// The replica of a node that has just started may not have the configuration yet.
-	if age == fsm.UnknownAge && s.cfg.Raft.Get() != nil || c.HasStandby && age > MaxInterruption {
+	if age == fsm.UnknownAge && s.cfg.Raft.Get() != nil || c.HasStandby && age > MaxInterruption ||
+		needsLeader && c.Enabled() && age > MaxInterruption/2 {
 		if err := s.cfg.Node.Barrier(ctx); err != nil {
 			return err
 		}

@@ -11,24 +11,14 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// MayBeRevoked reports whether a root token of this cluster, which does not serve, may be revoked in writes that it
-// lacks. That excludes the tokens that were generated since it has stopped, and those of a standby that has only ever
-// had its own.
+// MayBeRevoked reports whether another site may know a root token of this cluster, which does not serve. A standby
+// makes tokens only for generate-root. For a primary, the result false is not enough, because other nodes may have
+// served after this one has stopped.
 func (s *Service) MayBeRevoked(created token.Instant) bool {
-	c := s.config()
-	if c.Role != fsm.RolePrimary {
+	if c := s.config(); c.Role != fsm.RolePrimary {
 		return created <= c.RoleSince && (s.openingKeys().HasWritten || s.logPosition().storeEpoch != 0)
 	}
-	stateAge, resumed := s.cfg.Freshness()
-	l, age := s.fence.last.Load(), token.InstantOf(s.cfg.Now()).Sub(created)
-	if stateAge > MaxInterruption || resumed.IsZero() || l.successor != "" {
-		return true // the time at which the node has stopped is unknown
-	}
-	stopped := time.Since(l.cleared)
-	if stopped >= c.StopAfter {
-		stopped -= c.StopAfter
-	}
-	return age >= min(time.Since(resumed), stopped)
+	return token.InstantOf(s.cfg.Now()).Sub(created) >= time.Since(s.fence.last.Load().cleared)
 }
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a

@@ -181,6 +181,7 @@ func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) 
 	if err != nil {
 		return nil, err
 	}
+	rq.NoteGeneratedRoot(rec.Hash)
 	rq.Node.Log.Warn("a root token was generated with "+with, "accessor", rec.Accessor, "ttl", ttl,
 		"client", rq.Input.HTTP.RemoteAddr)
 	encoded := make([]byte, token.IDLength)

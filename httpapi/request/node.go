@@ -62,6 +62,8 @@ type History interface {
 type Archive interface {
 	// CheckServing returns an error if this node must not serve clients.
 	CheckServing(ctx context.Context) error
+	// AdmitRequest is CheckServing for a request that needs a leader.
+	AdmitRequest(ctx context.Context) error
 	// FlushArchive returns when the archive has all acknowledged writes.
 	FlushArchive(ctx context.Context) error
 	// VerifyArchive is FlushArchive, but also reads all objects again that a restore of those writes needs.
@@ -103,6 +105,7 @@ type Node struct {
 	mfaCounts      mfaCounts
 	keyPrefixes    atomic.Pointer[keyPrefixes]
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
+	emergencyRoot  atomic.Pointer[token.Hash] // see NoteGeneratedRoot
 
 	tokenBudgetRefusals tokenBudgetRefusals
 }

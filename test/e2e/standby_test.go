@@ -273,3 +273,24 @@ func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	}
 	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
 }
+
+func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), start(t, 1)
+	nd := c.Nodes[0]
+	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	store.Down.Store(true)
+	early, _ := c.generateRoot(nd)
+	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10})
+	c.awaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	release := map[string]any{"has_standby": false}
+	for _, old := range []string{c.Root, strings.TrimSpace(early)} {
+		c.expect(503, nd, "POST", archiveRoutes+"config", old, release)
+	}
+	generated, _ := c.generateRoot(nd)
+	c.expect(200, nd, "GET", archiveRoutes+"config", strings.TrimSpace(generated), nil)
+	c.Root = strings.TrimSpace(generated)
+	c.write(archiveRoutes+"config", release)
+	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+}
