@@ -69,6 +69,9 @@ func (p *pipeline) serve() (*wire.Response, error) {
 		}
 		return nil, err
 	}
+	if err := p.checkDecoded(); err != nil {
+		return nil, err
+	}
 	switch rt := p.route; {
 	case rt != nil && rt.Entrance.IsOpen():
 		return p.serveOpen(openEntrances[rt.Entrance])

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -12,16 +13,29 @@ func (p *pipeline) checkServing() error {
 	if p.route != nil && p.route.InAnyRole {
 		return nil
 	}
-	if asksForStaleRead(p.rq) && p.router.withinStaleAge() {
-		return p.rq.Node.CheckServing(p.rq.Ctx)
-	}
-	return checkPrimary(p.rq)
+	return checkPrimary(p.rq, asksForStaleRead(p.rq) && p.router.withinStaleAge())
 }
 
-// checkPrimary is Node.CheckServing for a request that needs a leader.
-func checkPrimary(rq *request.Context) error {
-	if rq.Node.Archive == nil {
+// checkDecoded repeats checkServing for a request that asks for a stale read, and has turned out to be a write.
+func (p *pipeline) checkDecoded() error {
+	rq, rt := p.rq, p.route
+	if !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
 		return nil
+	} else if rt == nil {
+		rt = mountview.FindRoute(rq)
+	}
+	return checkPrimary(rq, mayBeStale(rq, rt))
+}
+
+// mayBeStale reports whether a decoded request is a read that the client accepts from an old replica. rt may be nil.
+func mayBeStale(rq *request.Context, rt *request.Route) bool {
+	return asksForStaleRead(rq) && rt.Reads(rq.Op) && !rt.Enters(request.Login) && (rt == nil || !rt.Ops[rq.Op].IgnoresStale)
+}
+
+// checkPrimary is Node.CheckServing. Only a stale read does not wait for a leader first.
+func checkPrimary(rq *request.Context, stale bool) error {
+	if rq.Node.Archive == nil || stale {
+		return rq.Node.CheckServing(rq.Ctx)
 	}
 	return apierror.AsUnavailable(rq.Node.Archive.AdmitRequest(rq.Ctx))
 }
@@ -36,7 +50,7 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 		rt.Has(request.WithoutQuorum) && (rt.Enters(request.ByPolicy) || rq.Node.IsPrimary()) {
 		return nil
 	}
-	switch stopped := checkPrimary(rq); {
+	switch stopped := checkPrimary(rq, mayBeStale(rq, rt)); {
 	case stopped == nil || !rq.Node.Archives():
 		return stopped
 	case rq.Node.IsPrimary() && !rq.CallerIsEmergencyRoot():

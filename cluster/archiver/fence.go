@@ -74,7 +74,8 @@ const needsNewRoot = "Meanwhile, only a new token from `grove operator generate-
 func (s *Service) CheckServing(ctx context.Context) error { return s.checkServing(ctx, false) }
 
 // AdmitRequest is CheckServing for a request that needs a leader. A node without one waits for it first, because the
-// request could otherwise take effect at the end of an interruption, before the look at the claims.
+// request could otherwise take effect at the end of an interruption, before the look at the claims. A request that
+// arrives within claimWait of that interruption precedes the end of any promotion that it has caused.
 func (s *Service) AdmitRequest(ctx context.Context) error { return s.checkServing(ctx, true) }
 
 func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
@@ -82,7 +83,7 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 	age, resumed := s.cfg.Freshness()
 	// The replica of a node that has just started may not have the configuration yet.
 	if age == fsm.UnknownAge && s.cfg.Raft.Get() != nil || c.HasStandby && age > MaxInterruption ||
-		needsLeader && c.Enabled() && age > MaxInterruption/2 {
+		needsLeader && c.Enabled() && age > claimWait {
 		if err := s.cfg.Node.Barrier(ctx); err != nil {
 			return err
 		}
