@@ -39,13 +39,25 @@ func (f *Flags) Register(c *cobra.Command) {
 		"send this Idempotency-Key with the write, so that the command can be retried safely for 24 h")
 	fl.StringVar(&f.wrapTTL, "wrap-ttl", "",
 		"wrap the response with this TTL and print the wrapping token; also GROVE_WRAP_TTL or VAULT_WRAP_TTL")
-	fl.StringArrayVar(&f.headers, "header", nil, "additional HTTP header as NAME=VALUE; repeatable")
-	fl.StringArrayVar(&f.passcodes, "mfa", nil,
+	fl.Var((*repeatedFlag)(&f.headers), "header", "additional HTTP header as NAME=VALUE; repeatable")
+	fl.Var((*repeatedFlag)(&f.passcodes), "mfa",
 		"MFA passcode of a login as METHOD:PASSCODE; repeatable; also GROVE_MFA or VAULT_MFA")
 	fl.BoolVar(&f.noRedirects, "disable-redirects", false, "do not follow a redirect; also VAULT_DISABLE_REDIRECTS")
 	fl.BoolVar(&f.curl, "output-curl-string", false, "print the request as a curl command, and do not send it")
 	fl.BoolVar(&f.policy, "output-policy", false, "print the policy that the request needs, and do not send it")
 	f.registerCompatibility(c)
+}
+
+// repeatedFlag collects the values of a flag. The type of pflag for that allocates 4 KiB to print its default, and
+// each run of the program registers these flags for all commands.
+type repeatedFlag []string
+
+func (r *repeatedFlag) String() string { return strings.Join(*r, ",") }
+func (*repeatedFlag) Type() string     { return "stringArray" }
+
+func (r *repeatedFlag) Set(value string) error {
+	*r = append(*r, value)
+	return nil
 }
 
 // registerCompatibility adds hidden Vault flags so that existing scripts keep working. Only the
