@@ -12,3 +12,12 @@ no_inlining=("-gcflags=all=-dwarf=false -l" -gcflags=std=-dwarf=false)
 
 # goflags FLAG... prints GOFLAGS with further flags, for programs that run the go command themselves.
 goflags() { printf '%s' "$(go env GOFLAGS)" && printf " '%s'" "$@"; }
+
+# goflags_for_rest FOLDER PACKAGE... prints GOFLAGS for another module. Its libraries that the build cache has
+# keep their flags, and all others are compiled without inlining.
+goflags_for_rest() {
+	local flags
+	mapfile -t flags < <(go list -C "$1" -buildvcs=false -deps \
+		-f '{{if and .Stale (not .Standard)}}-gcflags={{.ImportPath}}=-dwarf=false -l{{end}}' "${@:2}")
+	goflags "${flags[@]:--buildvcs=false}"
+}
