@@ -29,7 +29,8 @@ func (p *pipeline) checkDecoded() error {
 
 // mayBeStale reports whether a decoded request is a read that the client accepts from an old replica. rt may be nil.
 func mayBeStale(rq *request.Context, rt *request.Route) bool {
-	return asksForStaleRead(rq) && rt.Reads(rq.Op) && !rt.Enters(request.Login) && (rt == nil || !rt.Ops[rq.Op].IgnoresStale)
+	return asksForStaleRead(rq) && rt.Reads(rq.Op) && rq.Input.WrapTTL == 0 && !rt.Enters(request.Login) &&
+		(rt == nil || !rt.Ops[rq.Op].IgnoresStale)
 }
 
 // checkPrimary is Node.CheckServing. Only a stale read does not wait for a leader first.

@@ -40,7 +40,8 @@ func (rq *Context) ConfirmRoot() error {
 	}
 	if err := rq.CatchUpStandby(); err != nil {
 		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: another site may have revoked "+
-			"this root token. Get a new one with `grove operator generate-root`, or let this cluster read the archive: %v", err))
+			"this root token. Get a new one with `grove operator generate-root`, or let this cluster read the "+
+			"archive: %v", err))
 	}
 	if err := rq.Barrier(); err != nil {
 		return err

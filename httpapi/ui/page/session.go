@@ -87,7 +87,8 @@ func (c *Context) startStandbySession(token string) error {
 	user.Session = Session{Token: token}
 	err := user.Read(Path("sys/storage/raft/archive/config").Sudo(), nil, nil)
 	if Status(err) == http.StatusForbidden {
-		return Errorf(http.StatusForbidden, "Only a root token of this cluster can sign in to a standby, if it is current. The answer was: %v", err)
+		return Errorf(http.StatusForbidden,
+			"Only a root token of this cluster can sign in to a standby, if it is current. The answer was: %v", err)
 	} else if err != nil {
 		return err
 	}
