@@ -288,6 +288,8 @@ type fencedArchive struct {
 	stopped atomic.Bool
 }
 
+func (a *fencedArchive) AdmitRequest(ctx context.Context) error { return a.CheckServing(ctx) }
+
 func (a *fencedArchive) CheckServing(context.Context) error {
 	if a.stopped.Load() {
 		return fsm.Errorf(fsm.Unavailable, "the archive is out of reach")
