@@ -13,7 +13,6 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 func (n *Node) newArchiver() *archiver.Service {
@@ -114,10 +113,6 @@ func (n *Node) CatchUpStandby(ctx context.Context) error {
 func (n *Node) serveCatchUpStandby(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, n.archiver.CatchUp(ctx)
 }
-
-// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation. See
-// archiver.Service.MayBeRevoked.
-func (n *Node) RootMayBeRevoked(created token.Instant) bool { return n.archiver.MayBeRevoked(created) }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.
 func (n *Node) AbandonArchive(ctx context.Context) error { return n.flushArchive(ctx, flushAndAbandon) }

@@ -113,7 +113,7 @@ func TestAPrimaryFindsAClaimThatNoObjectFollows(t *testing.T) {
 func TestAnIdlePrimaryStoresALostClaimAgain(t *testing.T) {
 	t.Parallel()
 	c, _, _ := startSwitched(t)
-	claim := c.lastObject("claim/*")
+	claim := c.lastObject("claim/*[0-9]")
 	if err := os.Remove(claim); err != nil {
 		t.Fatal(err)
 	}

@@ -197,7 +197,7 @@ func TestAFormerPrimaryRotatesAlthoughItsSuccessorHasArchivedNothing(t *testing.
 	c := startArchived(t, harness.Options{Nodes: 1})
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	demote(t, a)
-	harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Complete })
+	harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Demoted })
 	rollBack := c.copyStore()
 	resume := c.interrupt(filepath.Join(c.location.PathPrefix, "base")) // b cannot begin its timeline
 	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil {

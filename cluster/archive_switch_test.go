@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -33,7 +32,7 @@ func changeArchive(t *testing.T, n *harness.Node, change func(*fsm.ArchiveConfig
 func demote(t *testing.T, n *harness.Node) {
 	t.Helper()
 	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.Role = fsm.RoleDemoting })
-	harness.Await(t, "the demotion", func() bool { return n.LocalArchiveStatus().Complete })
+	harness.Await(t, "the demotion", func() bool { return n.LocalArchiveStatus().Demoted })
 }
 
 func promote(t *testing.T, n *harness.Node) {
@@ -312,14 +311,54 @@ func TestAPromotionLongAfterTheDemotionWarnsOfALoss(t *testing.T) {
 	}
 }
 
+func TestAPromotionIsNotCompleteIfTheDemotedClusterMayHaveServed(t *testing.T) {
+	t.Parallel()
+	type sites struct {
+		store          *archivedCluster
+		demoted, third *harness.Node
+	}
+	for name, afterDemotion := range map[string]func(*testing.T, sites){
+		"it is down": func(_ *testing.T, s sites) { s.demoted.Kill() },
+		"it has disabled the archive without a mark": func(t *testing.T, s sites) {
+			changeArchive(t, s.demoted, func(c *fsm.ArchiveConfig) { *c = fsm.ArchiveConfig{Revision: c.Revision} })
+		},
+		"the store has lost its next tenure": func(t *testing.T, s sites) {
+			rollBack := s.store.copyStore()
+			promote(t, s.demoted)
+			demote(t, s.demoted)
+			rollBack()
+		},
+		"the store has lost its first successor": func(t *testing.T, s sites) {
+			rollBack := s.store.copyStore()
+			promote(t, s.third)
+			s.third.Kill()
+			rollBack()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startArchived(t, harness.Options{Nodes: 1})
+			a, b, third := c.Leader(), c.startStandby(new(atomic.Int32)), c.startStandby(new(atomic.Int32))
+			demote(t, a)
+			harness.Await(t, "the demotion", func() bool { return b.LocalArchiveStatus().Demoted })
+			b.Kill()
+			afterDemotion(t, sites{c, a, third})
+			restartAlone(t, b)
+			p, err := b.PromoteStandby(ctx, fsm.PromotionRequest{})
+			if err != nil || p.Complete || p.Missing == 0 || !strings.Contains(strings.Join(p.Warnings, ""), "has not answered") {
+				t.Errorf("got %+v, %v, want a promotion that may lack writes, and says why", p, err)
+			}
+		})
+	}
+}
+
 func TestAFormerPrimaryTrustsNoOldRootTokenAfterTheStoreHasLostItsSuccessor(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
-	created := token.InstantOf(time.Now())
 	demote(t, a)
-	if err := a.CatchUpStandby(ctx); err != nil || !a.RootMayBeRevoked(created) || b.RootMayBeRevoked(0) {
-		t.Errorf("got %v, want only the former primary to need the archive, and to find no revocation there", err)
+	if err := a.CatchUpStandby(ctx); err != nil {
+		t.Errorf("got %v, want the former primary to find no revocation in the archive", err)
 	}
 	rollBack := c.copyStore()
 	promote(t, b)

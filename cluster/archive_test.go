@@ -445,10 +445,10 @@ func TestAPromotionAfterAnotherClaimIsNotComplete(t *testing.T) {
 	apply(t, old, &fsm.PutArchive{Config: fsm.ArchiveConfig{
 		Revision: 1, Location: c.location, Retention: time.Hour, BaseInterval: time.Hour, Role: fsm.RoleDemoting,
 	}})
-	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Complete })
+	harness.Await(t, "the demotion", func() bool { return standby.LocalArchiveStatus().Demoted })
 	// A third cluster is promoted, and is lost before it has saved a base.
 	prepareClaim(t, old, "third")()
-	harness.Await(t, "the status to show it", func() bool { return !standby.LocalArchiveStatus().Complete })
+	harness.Await(t, "the status to show it", func() bool { return !standby.LocalArchiveStatus().Demoted })
 	if p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil || p.Complete {
 		t.Errorf("got %+v, %v, want a promotion that may lack writes", p, err)
 	}

@@ -56,6 +56,9 @@ var archiveRoleNames = []string{"primary", "demoting", "standby", "replaced"}
 // String returns the name of the role in the API.
 func (r ArchiveRole) String() string { return archiveRoleNames[r] }
 
+// Follows reports whether a cluster in that role reads its archive instead of writing it.
+func (r ArchiveRole) Follows() bool { return r == RoleStandby || r == RoleReplaced }
+
 // The bounds of an ArchiveConfig.
 const (
 	MinArchiveInterval = time.Second
@@ -81,7 +84,7 @@ type ArchiveConfig struct {
 	Role ArchiveRole `cbor:"7,keyasint,omitempty"`
 	// RoleSince is the time at which the role began. PutArchive sets it.
 	RoleSince token.Instant `cbor:"8,keyasint,omitempty"`
-	// Successor is the ID of the cluster that has replaced this one.
+	// Successor is the ID of the cluster that has replaced this one, or has claimed the archive after its demotion.
 	Successor string `cbor:"9,keyasint,omitempty"`
 	// SealKeys are the concatenated keys with which a standby reads the archive, encrypted with the keyring.
 	// They stay after a promotion, because the store may lose the files that lead to them.
@@ -176,13 +179,15 @@ var operatingKinds = []Kind{
 	KindPutUnsealKeys, KindAdoptUnsealKeys, KindRecordUses, KindRecordUsage, KindScheduleDrills, KindRecordDrill,
 }
 
-// operatesCluster reports whether c is one of operatingKinds, or generates a root token.
-func operatesCluster(c Command) bool {
+// operatesCluster reports whether c is one of operatingKinds, or generates or revokes a root token of this site.
+func (m *Machine) operatesCluster(c Command) bool {
 	switch c := c.(type) {
 	case wrapper:
-		return c.unwrap() != nil && operatesCluster(c.unwrap())
+		return c.unwrap() != nil && m.operatesCluster(c.unwrap())
 	case *CreateToken:
 		return c.Elevated && c.Caller == Caller{}
+	case *RevokeToken:
+		return m.revokesSiteRoot(c)
 	}
 	return slices.Contains(operatingKinds, c.Kind())
 }
@@ -190,26 +195,33 @@ func operatesCluster(c Command) bool {
 // applyInRole applies a command of a session. Only a primary accepts the writes of clients, so the
 // entry that demotes it is the last one that its successor needs.
 func (m *Machine) applyInRole(c Command) Result {
-	if m.maintenance.archive.Role != RolePrimary && !operatesCluster(c) {
+	if m.maintenance.archive.Role != RolePrimary && !m.operatesCluster(c) {
 		return m.meta.refuseProposal(Unavailable, refusal.NotPrimary)
 	}
 	return m.applyObserved(c)
+}
+
+// Succession holds what a promotion has achieved before it installs the state.
+type Succession struct {
+	Setup    ArchiveSetup
+	Claimed  bool // the archive has the claim
+	Complete bool // see Promotion
 }
 
 // MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive. It
 // takes only the operation of the cluster from now, whose tokens, locks and leases may be those of an
 // earlier time as the primary. The result is the primary of the archive, with the settings of its
 // predecessor.
-func (m *Machine) MergePromoted(now *Machine, setup ArchiveSetup, claimed bool) RestoreReport {
+func (m *Machine) MergePromoted(now *Machine, s Succession) RestoreReport {
 	site := New()
 	site.meta, site.rules.epoch = now.meta, now.rules.epoch
 	site.meta.cluster.Salt = token.Salt{} // so that no area takes m for a state of this cluster
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
 	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
-	site.setUpArchive(setup)
+	site.setUpArchive(s.Setup)
 	adoptions, theirs := m.adoptions, m.maintenance.archive
 	report := m.MergeClusterState(site)
-	if theirs.Role == RoleDemoting {
+	if s.Complete {
 		m.adoptions = adoptions // no death of an adopted token is missing
 	}
 	areaOf[*unsealArea](m).keys = now.UnsealKeys()
@@ -219,7 +231,7 @@ func (m *Machine) MergePromoted(now *Machine, setup ArchiveSetup, claimed bool) 
 		c.HasStandby, c.StopAfter = theirs.HasStandby, theirs.StopAfter
 		c.Drills.Interval, c.Drills.AllObjects = theirs.Drills.Interval, theirs.Drills.AllObjects
 	}
-	*c = c.Promoted(claimed)
+	*c = c.Promoted(s.Claimed)
 	c.Revision, c.RoleSince = c.Revision+1, m.meta.at
 	return report
 }

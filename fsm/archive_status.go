@@ -58,8 +58,9 @@ type ArchiveStatus struct {
 	// The other fields describe a standby.
 	Primary  string // ID of the cluster whose log it replays, or that has taken the archive over since
 	Verified uint64 // the last index at which its state hash was compared with the primary's
-	// Complete reports that the primary was demoted, and that the standby has all its writes.
-	Complete bool
+	// Demoted reports that the archive ends with the demotion of the primary. Only a promotion finds out whether
+	// that cluster has served since.
+	Demoted bool
 	// Expected reports that the primary has ArchiveConfig.HasStandby.
 	Expected bool
 }
@@ -72,9 +73,10 @@ type PromotionRequest struct {
 
 // Promotion reports what a standby has taken over.
 type Promotion struct {
-	Primary  string        // ID of the replaced cluster
-	Last     ArchiveMoment // the end of its log in the archive
-	Complete bool          // see ArchiveStatus
+	Primary string        // ID of the replaced cluster
+	Last    ArchiveMoment // the end of its log in the archive
+	// Complete reports that the primary was demoted, and has confirmed after the claim that it has not served since.
+	Complete bool
 	// Missing is the time from Last to the claim. Writes that the primary has acknowledged in it are
 	// lost. It is zero if Complete is true.
 	Missing  time.Duration

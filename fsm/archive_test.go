@@ -82,7 +82,7 @@ func TestPromotionTakesNothingFromAnEarlierTimeAsPrimary(t *testing.T) {
 	b.mustApply(&PutPolicy{Policy: policy.Policy{Name: "lost"}})
 	b.takeRole(RoleStandby)
 
-	archived.MergePromoted(b.m, ArchiveSetup{}, true)
+	archived.MergePromoted(b.m, Succession{Claimed: true})
 	b.m = archived
 	b.check()
 	b.wantAlive(true, kept)
@@ -120,5 +120,66 @@ func TestDrillsOutlastAChangeOfTheArchive(t *testing.T) {
 	want := Drills{Interval: 24 * time.Hour, Last: failed, Good: good, Failures: 1}
 	if got := b.m.Maintenance().Archive().Drills; got != want || got.Next() != failed.End.Add(drillRetry) {
 		t.Errorf("got %+v, due at %d, want %+v with an early retry", got, got.Next(), want)
+	}
+}
+
+func TestAnEmergencyRootSurvivesNoPromotionAndNoRestore(t *testing.T) {
+	for name, merge := range map[string]func(m, present *Machine){
+		"promotion": func(m, present *Machine) { m.MergePromoted(present, Succession{Claimed: true}) },
+		"restore":   func(m, present *Machine) { m.MergeClusterState(present) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			b.takeRole(RolePrimary)
+			emergency := b.generateRoot(EmergencyRootPath)
+			child := b.createToken(emergency, nil)
+			next := b.clone()
+			merge(next, b.m)
+			b.m = next
+			b.check()
+			b.wantAlive(false, emergency, child)
+			b.wantAlive(true, b.root)
+		})
+	}
+}
+
+// generateRoot creates a root token as generate-root does.
+func (b *fixture) generateRoot(path string) token.Hash {
+	b.Helper()
+	c := b.createCommand(b.root, nil)
+	c.Caller, c.Elevated = Caller{}, true
+	c.Token.Parent, c.Token.Path, c.Token.Policies = token.Hash{}, path, []string{policy.Root}
+	b.mustApply(c)
+	return c.Token.Hash
+}
+
+func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
+	const ordinary = "sys/generate-root/update"
+	for _, tc := range []struct {
+		name       string
+		wasPrimary bool
+		role       ArchiveRole
+		newPath    string // of a token that is generated in the role; "" selects the first root token
+		want       bool
+	}{
+		{"the first token of a new standby", false, RoleStandby, "", true},
+		{"an old token of a former primary", true, RoleStandby, "", false},
+		{"a new token of a former primary", true, RoleReplaced, ordinary, true},
+		{"a token that a demotion may ship", true, RoleDemoting, ordinary, false},
+		{"an emergency token during a demotion", true, RoleDemoting, EmergencyRootPath, true},
+	} {
+		b := newCurrentFixture(t)
+		if tc.wasPrimary {
+			b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: 5, ClaimKey: []byte{1}}}})
+		}
+		b.takeRole(tc.role)
+		b.at++
+		target := b.root
+		if tc.newPath != "" {
+			target = b.generateRoot(tc.newPath)
+		}
+		if r := b.m.applyInRole(&RevokeToken{Target: Target{Token: target}}); (r.Count == 1) != tc.want {
+			t.Errorf("%s: got %v, want revoked: %v", tc.name, r.Err(), tc.want)
+		}
 	}
 }

@@ -78,7 +78,7 @@ func TestRetiredKeysOutlastRestoresAndPromotions(t *testing.T) {
 	restored.MergeClusterState(other.m)
 	wantKeyHistory(t, restored, KeyHistory{Linked: keyIDs(12, 15), Retired: keyIDs(1, 11)})
 	other.takeRole(RoleStandby)
-	promoted.MergePromoted(other.m, ArchiveSetup{Retired: keyIDs(2, 12)}, true)
+	promoted.MergePromoted(other.m, Succession{Setup: ArchiveSetup{Retired: keyIDs(2, 12)}, Claimed: true})
 	wantKeyHistory(t, promoted, KeyHistory{Linked: keyIDs(15), Retired: keyIDs(1, 2, 11, 12)})
 }
 

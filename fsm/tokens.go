@@ -150,6 +150,7 @@ func (ts *Tokens) memory() []memoryCount {
 }
 
 func (ts *Tokens) merge(mg *restoreMerge) {
+	ts.forest.RevokeBelow(EmergencyRootPath)
 	if !mg.preview {
 		ts.mergeUses(&mg.present.tokens, mg.sameCluster)
 	}

@@ -303,6 +303,7 @@ var accesses = []access{
 	{"POST sys/storage/raft/standby/follow", `{}`, 403, 403, 403},
 	{"POST sys/storage/raft/standby/demote", ``, 403, 403, 403},
 	{"POST sys/storage/raft/standby/promote", ``, 403, 403, 403},
+	{"POST sys/storage/raft/standby/revoke-roots", ``, 403, 403, 403},
 	{"LIST sys/grove/gateways", ``, 403, 403, 403},
 	{"GET sys/grove/gateways/x", ``, 403, 403, 403},
 	{"POST sys/grove/gateways/x", ``, 403, 403, 403},

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/seal"
@@ -174,15 +173,7 @@ func (a *Archive) LatestRival(ctx context.Context, t Tenure) (Tenure, error) {
 // Claim stores the claim of a tenure, unless it is there. Earlier writers stop when they next look for claims.
 // After an error they may stop nevertheless.
 func Claim(ctx context.Context, store Store, t Tenure) error {
-	name := claimName(t.Since)
-	sealed, err := t.sealClaim(name, LogEnd{})
-	if err == nil {
-		err = store.Create(ctx, name, joinObject(t.ClaimKey, sealed, nil))
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
-	return err
+	return t.storeClaim(ctx, store, claimName(t.Since))
 }
 
 // ProbeClaims fails unless the store would take a claim. Readers ignore its file, whose name is not a number.

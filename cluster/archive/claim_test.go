@@ -87,6 +87,34 @@ func TestAPrimaryFindsItsSuccessorInWhateverTheStoreHasKept(t *testing.T) {
 	}
 }
 
+func TestAHandoverAnswersOneClaimForOneTenure(t *testing.T) {
+	inEachStore(t, func(t *testing.T, store Store) {
+		ctx, key := t.Context(), newSealKey()
+		ended, successor := Tenure{"a", 1, key}, Tenure{"b", 5, key}
+		if err := errors.Join(store.Init(), Claim(ctx, store, successor), HandOver(ctx, store, ended, successor)); err != nil {
+			t.Fatal(err)
+		}
+		for _, tc := range []struct {
+			name             string
+			ended, successor Tenure
+			want             bool
+		}{
+			{"the same", ended, successor, true},
+			{"a later claim", ended, Tenure{"b", 6, key}, false},
+			{"another tenure", Tenure{"a", 2, key}, successor, false},
+			{"another cluster", Tenure{"c", 1, key}, successor, false},
+			{"another archive", Tenure{"a", 1, newSealKey()}, successor, false},
+		} {
+			if got, err := HasHandover(ctx, store, tc.ended, tc.successor); got != tc.want || err != nil {
+				t.Errorf("%s: got %v, %v, want %v", tc.name, got, err, tc.want)
+			}
+		}
+		if got, err := LaterClaim(ctx, store, ended); got != successor || err != nil {
+			t.Errorf("got the claim of %q, %v, want that of the successor", got.Cluster, err)
+		}
+	})
+}
+
 func TestAStrangerCannotStopThePrimary(t *testing.T) {
 	h, ctx := startHistory(t, folderStore(t.TempDir())), t.Context()
 	h.ship(1)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/task"
@@ -14,24 +15,27 @@ import (
 // CPU time of an idle cluster.
 const claimCheckInterval = 2 * stepInterval
 
-// keepClaim checks the claims while the cluster writes an archive, until the leadership ends. No check waits for
-// the shipper or for an earlier check, because their requests may hang long after the store has returned.
+// keepClaim checks the claims while the cluster writes an archive or awaits a successor, until the leadership ends. No
+// check waits for the shipper or for an earlier check, because their requests may hang long after the store has returned.
 func (t *term) keepClaim() {
 	var running sync.WaitGroup
 	idle := make(chan *connection, 1)
-	for ; t.ctx.Err() == nil; task.Sleep(t.ctx, task.UntilTick(claimCheckInterval)) {
+	var interval time.Duration
+	for ; t.ctx.Err() == nil; task.Sleep(t.ctx, task.UntilTick(interval)) {
 		conn := new(connection)
 		select {
 		case conn = <-idle:
 		default:
 		}
-		c := t.svc.config()
-		if !c.Enabled() || follows(c) {
+		c, check := t.svc.config(), t.checkClaims
+		if interval = claimCheckInterval; awaitsSuccessor(c) {
+			check, interval = t.handOver, stepInterval // no site serves meanwhile
+		} else if !c.Enabled() || c.Role.Follows() {
 			conn.close()
 			continue
 		}
 		running.Go(func() {
-			t.checkClaims(conn, c) // the shipper also reads the claims, and reports an error
+			check(conn, c) // the shipper or the follower also reads the store, and reports an error
 			select {
 			case idle <- conn:
 			default:

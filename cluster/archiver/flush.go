@@ -27,7 +27,7 @@ func (s *Service) Flush(ctx context.Context, reread bool) error {
 	switch c := s.config(); {
 	case !c.Enabled():
 		return rpc.RefusedError(ErrDisabled.Error())
-	case follows(c):
+	case c.Role.Follows():
 		return rpc.RefusedError("this cluster is not the primary of its archive")
 	}
 	err := t.flushAndVerify(ctx, reread)
@@ -79,7 +79,7 @@ func (t *term) flush(ctx context.Context) error {
 // no earlier object.
 func (s *Service) FlushBeforeRestore(ctx context.Context) {
 	t := s.term.Load()
-	if c := s.config(); t == nil || !c.Enabled() || follows(c) {
+	if c := s.config(); t == nil || !c.Enabled() || c.Role.Follows() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreFlushTimeout)

@@ -58,7 +58,7 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	primary := m.Maintenance().Archive()
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Primary = cmp.Or(f.successor(), st.Primary)
-	st.Complete, st.Expected = f.isComplete(0) && !f.hasRival(), primary.HasStandby
+	st.Demoted, st.Expected = f.endsWithDemotion(0) && !f.hasRival(), primary.HasStandby
 	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys()); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
@@ -70,8 +70,8 @@ func (f *follower) followsItself() bool {
 	return f.cursor.Machine().ClusterIdentity().ClusterID == f.svc.clusterID()
 }
 
-// isComplete reports whether the primary was demoted, and no other cluster has written to the chain since.
-func (f *follower) isComplete(ownClaims int) bool {
+// endsWithDemotion reports whether the primary was demoted, and no other cluster has written to the chain since.
+func (f *follower) endsWithDemotion(ownClaims int) bool {
 	return f.cursor.Machine().Maintenance().Archive().Role == fsm.RoleDemoting && f.cursor.Claims() == ownClaims
 }
 
@@ -114,7 +114,7 @@ func (f *follower) read(ctx context.Context, c fsm.ArchiveConfig) error {
 	if err := cmp.Or(f.recordRetiredKeys(ctx), err); err != nil {
 		return err
 	}
-	if f.isComplete(0) {
+	if f.endsWithDemotion(0) {
 		if f.rival, err = f.archive.LatestRival(ctx, f.cursor.Tenure()); err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func (s *Service) retireKeys(ctx context.Context, ids ...keyring.SealID) error {
 	if s.openingKeys().Includes(fsm.KeyHistory{Retired: ids}) {
 		return nil
 	}
-	return s.putConfig(ctx, s.config(), fsm.ArchiveSetup{Retired: ids})
+	return s.putSetup(ctx, fsm.ArchiveSetup{Retired: ids})
 }
 
 // recordImportedKey records that the seal key is the one in the configuration of this node. That setting may be gone
@@ -68,7 +68,7 @@ func (s *Service) recordImportedKey(ctx context.Context) error {
 	if !supported || own.Seal != s.cfg.GivenSealKey.ID() || slices.Contains(own.Imported, own.Seal) {
 		return nil
 	}
-	return s.putConfig(ctx, s.config(), fsm.ArchiveSetup{Imported: []keyring.SealID{own.Seal}})
+	return s.putSetup(ctx, fsm.ArchiveSetup{Imported: []keyring.SealID{own.Seal}})
 }
 
 // recordSuperseded retires the seal key of this cluster if the key files show that a later one opens it.

@@ -4,22 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
-
-// MayBeRevoked reports whether another site may know a root token of this cluster, which does not serve. A standby
-// makes tokens only for generate-root. For a primary, the result false is not enough, because other nodes may have
-// served after this one has stopped.
-func (s *Service) MayBeRevoked(created token.Instant) bool {
-	if c := s.config(); c.Role != fsm.RolePrimary {
-		return created <= c.RoleSince && (s.openingKeys().HasWritten || s.logPosition().storeEpoch != 0)
-	}
-	return token.InstantOf(s.cfg.Now()).Sub(created) >= time.Since(s.fence.last.Load().cleared)
-}
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
 // standby, and one that the present primary has revoked must not.
@@ -36,8 +24,8 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 			return err
 		}
 		f.roots = []token.Hash{}
-		for t := range own.TokensWithLogin(now, func(token.Login) bool { return true }) {
-			if t.HasPolicy(policy.Root) && t.Created <= c.RoleSince {
+		for _, t := range own.RootTokens(now) {
+			if t.Created <= c.RoleSince {
 				f.roots = append(f.roots, t.Hash)
 			}
 		}
@@ -69,7 +57,7 @@ func (f *follower) checkRootsAreKnown(c fsm.ArchiveConfig) error {
 		return nil
 	case !f.sharesTokens():
 		return errors.New("the primary has other tokens than this cluster had")
-	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Role == fsm.RoleReplaced || own.Retires(own.Seal)):
+	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Successor != "" || own.Retires(own.Seal)):
 		return errors.New("this cluster has had a successor, and the archive has none of its writes")
 	}
 	return nil

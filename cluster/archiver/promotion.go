@@ -67,6 +67,9 @@ const (
 	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
 )
 
+// unconfirmed is the risk if the archive ends with a demotion, and the demoted cluster does not answer the claim.
+const unconfirmed = "if a site has served since the demotion, its writes are left out, and it may be NOT STOPPED"
+
 func (p *promotion) run(ctx context.Context) error {
 	if err := p.checkBeforeClaim(ctx); err != nil {
 		return err
@@ -84,11 +87,10 @@ func (p *promotion) run(ctx context.Context) error {
 			"cluster %s was promoted at %s, and has archived nothing that this one can read",
 			p.rival.Cluster, p.rival.Since.Time().UTC().Format(time.RFC3339)))
 	}
-	complete := len(p.report.Warnings) == 0 && p.isComplete(1)
+	var complete bool
 	if err := p.checkAbandoned(); err != nil {
-		complete = false
 		p.warn(abandoned, err)
-	} else if claimed && !complete {
+	} else if complete = p.lacksNoWrite(ctx, tenure); claimed && !complete {
 		// Until then the primary may acknowledge writes. The report counts them, and the sites never serve together.
 		task.Sleep(ctx, time.Until(primaryStops))
 	}
@@ -116,6 +118,18 @@ func (p *promotion) run(ctx context.Context) error {
 		return p.resume(ctx, setup, claimed)
 	}
 	return p.install(ctx, setup, claimed)
+}
+
+// lacksNoWrite reports whether the promotion is the second half of a planned switch.
+func (p *promotion) lacksNoWrite(ctx context.Context, t archive.Tenure) bool {
+	if len(p.report.Warnings) > 0 || !p.endsWithDemotion(1) {
+		return false
+	}
+	err := p.confirmDemotion(ctx, t)
+	if err != nil {
+		p.warn(unconfirmed, err)
+	}
+	return err == nil
 }
 
 // attempt runs a step that only force may skip, and reports whether it has succeeded.
@@ -225,11 +239,11 @@ func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
 
 // install uses the cursor up, also if it fails.
 func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) (err error) {
-	m := p.cursor.Machine()
+	m, s := p.cursor.Machine(), fsm.Succession{Setup: setup, Claimed: claimed, Complete: p.report.Complete}
 	p.cursor, p.damage = nil, nil
 	p.report.Restore, err = p.svc.cfg.Install(ctx, m, backup.Installation{
 		Force: true, Promotion: true, SealKeys: p.archive.SealKeys(),
-		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, setup, claimed) },
+		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, s) },
 	})
 	if refused, ok := err.(rpc.RefusedError); ok {
 		return "not promoted, although the primary stops serving: " + refused
@@ -240,7 +254,7 @@ func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed
 // resume makes the cluster the primary with its own state.
 func (p *promotion) resume(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) error {
 	c := p.svc.config() // the promotion may have recorded keys
-	if !c.Location.SamePlace(p.config.Location) || !follows(c) {
+	if !c.Location.SamePlace(p.config.Location) || !c.Role.Follows() {
 		c = p.config // is stale
 	}
 	r, err := p.svc.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: c.Promoted(claimed), Setup: setup})

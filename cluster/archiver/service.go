@@ -168,13 +168,24 @@ func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {
 	return archive.OpenStore(l, string(secret), os.Getenv)
 }
 
+var errConfigChanged = errors.New("the configuration of the archive has changed meanwhile: try again")
+
 // putConfig replicates a configuration and a setup, unless the configuration has changed since c was read.
 func (s *Service) putConfig(ctx context.Context, c fsm.ArchiveConfig, setup fsm.ArchiveSetup) error {
 	r, err := s.cfg.Node.Propose(ctx, &fsm.PutArchive{Config: c, Setup: setup})
 	if err == nil && r.Stale {
-		return errors.New("the configuration of the archive has changed meanwhile: try again")
+		return errConfigChanged
 	}
 	return cmp.Or(err, r.Err())
+}
+
+// putSetup replicates a setup with whatever configuration the cluster has.
+func (s *Service) putSetup(ctx context.Context, setup fsm.ArchiveSetup) error {
+	err := s.putConfig(ctx, s.config(), setup)
+	if errors.Is(err, errConfigChanged) && s.cfg.Node.Barrier(ctx) == nil { // a handover runs beside the follower
+		return s.putConfig(ctx, s.config(), setup)
+	}
+	return err
 }
 
 // changeRole replicates a role, unless the configuration has changed since c was read.

@@ -56,7 +56,9 @@ func (s *Service) Lead(ctx context.Context) {
 	defer keeper.Wait()
 	keeper.Go(t.keepClaim)
 	for done := make(chan error, 1); ctx.Err() == nil; done = t.awaitStep() {
-		s.recordImportedKey(ctx) // the next round tries again
+		if err := s.recordImportedKey(ctx); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("failed to record that the seal key comes from the configuration, will retry", "error", err)
+		}
 		stepCtx, cancel := context.WithCancel(ctx)
 		t.cancelStep.Store(&cancel)
 		done <- t.exclusively(stepCtx, func(ctx context.Context) error {
@@ -94,16 +96,11 @@ func (t *term) exclusively(ctx context.Context, f func(context.Context) error) e
 		return rpc.ErrBusy
 	}
 	c := t.svc.config()
-	if !c.Location.SamePlace(t.config.Location) || follows(c) != follows(t.config) {
+	if !c.Location.SamePlace(t.config.Location) || c.Role.Follows() != t.config.Role.Follows() {
 		t.reset(c)
 	}
 	t.config = c
 	return f(ctx)
-}
-
-// follows reports whether a cluster follows its archive.
-func follows(c fsm.ArchiveConfig) bool {
-	return c.Role == fsm.RoleStandby || c.Role == fsm.RoleReplaced
 }
 
 func (t *term) reset(c fsm.ArchiveConfig) {
@@ -115,7 +112,7 @@ func (t *term) reset(c fsm.ArchiveConfig) {
 	}
 	t.shipper, t.follower = nil, nil
 	t.claimFailure.Store(nil)
-	if follows(c) {
+	if c.Role.Follows() {
 		t.follower = &follower{svc: t.svc}
 	} else if c.Enabled() {
 		t.shipper = newShipper(t)
@@ -189,10 +186,10 @@ func (s *Service) Status() fsm.ArchiveStatus {
 	defer t.mu.Unlock()
 	st := t.status
 	st.Node = s.cfg.Raft.ID()
-	if c.Enabled() && (follows(c) || st.Last.Index != applied) {
+	if c.Enabled() && (c.Role.Follows() || st.Last.Index != applied) {
 		st.Lag = time.Since(t.caughtUp)
 	}
-	if c.Enabled() && !follows(c) && st.Last.Index != 0 {
+	if c.Enabled() && !c.Role.Follows() && st.Last.Index != 0 {
 		st.LagEntries = applied - min(applied, st.Last.Index)
 	}
 	return st

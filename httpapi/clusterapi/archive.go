@@ -101,6 +101,9 @@ func (a *API) archiveRoutes() []request.Route {
 		{Path: "sys/storage/raft/standby/promote", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: query(forceFields, a.promote),
 		}},
+		{Path: "sys/storage/raft/standby/revoke-roots", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: query(revokeRootsFields, revokeSiteRoots),
+		}},
 	}
 }
 

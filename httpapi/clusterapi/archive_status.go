@@ -30,7 +30,7 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(st.Last.At),
 		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
 		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
-		Primary: st.Primary, VerifiedIndex: st.Verified, Complete: st.Complete,
+		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
 	}}, nil
 }
 

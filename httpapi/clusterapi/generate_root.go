@@ -181,15 +181,14 @@ func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) 
 	if err != nil {
 		return nil, err
 	}
-	rq.NoteGeneratedRoot(rec.Hash)
-	rq.Node.Log.Warn("a root token was generated with "+with, "accessor", rec.Accessor, "ttl", ttl,
+	rq.Node.Log.Warn("a root token was generated with "+with, "accessor", rec.Accessor, "ttl", rec.TTL,
 		"client", rq.Input.HTTP.RemoteAddr)
 	encoded := make([]byte, token.IDLength)
 	subtle.XORBytes(encoded, []byte(id), []byte(grant.otp))
 	out.EncodedToken = base64.RawStdEncoding.EncodeToString(encoded)
 	out.EncodedRootToken = out.EncodedToken
 	// Auth is only for the audit record.
-	return &wire.Response{PlainBody: out, Auth: wire.NewAuth(id, rec, ttl)}, nil
+	return &wire.Response{PlainBody: out, Auth: wire.NewAuth(id, rec, rec.TTL)}, nil
 }
 
 // asUnsealKey returns the fingerprint of key, if the cluster has keys and key has their form.
@@ -234,18 +233,31 @@ func createRoot(rq *request.Context, ttl time.Duration) (token.ID, *token.Record
 	if m.Err != nil {
 		return "", nil, m.Err
 	}
+	path := rq.Path
+	if isEmergency(rq) { // the token ends with a promotion, so nothing must depend on it for long
+		path, ttl = fsm.EmergencyRootPath, cmp.Or(ttl, defaultRootTTL)
+	}
 	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Cluster = m.ClusterIdentity() })
 	// The keys permit the token, so the command carries nothing of a caller that has sent them.
 	r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.CreateToken{Elevated: true, Token: token.Record{
 		Hash: rq.KeyResolver().TokenHash(id), Accessor: accessor, Type: token.Service, DisplayName: "generate-root",
 		Policies: []string{policy.Root},
-		Path:     rq.Path, TTL: ttl, ExplicitMax: ttl,
+		Path:     path, TTL: ttl, ExplicitMax: ttl,
 	}})
 	if err != nil {
 		return "", nil, err
 	}
 	rq.Outcome.Decided, rq.Outcome.Index = true, r.Index
+	if r.Err() == nil && path == fsm.EmergencyRootPath {
+		rq.Node.NoteEmergencyRoot(r.Token.Hash)
+	}
 	return id, r.Token, r.Err()
+}
+
+// isEmergency reports whether this node refuses clients although its cluster writes an archive.
+func isEmergency(rq *request.Context) bool {
+	stopped, c := rq.Node.CheckServing(rq.Ctx) != nil, archiveConfig(rq.Node)
+	return stopped && c.Enabled() && !c.Role.Follows()
 }
 
 // start begins an attempt.

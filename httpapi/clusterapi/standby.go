@@ -15,7 +15,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	if !rq.CallerIsRoot() {
 		return nil, errNeedsRoot
 	}
-	if c := archiveConfig(rq.Node); c.Enabled() && (c.Role == fsm.RolePrimary || c.Role == fsm.RoleDemoting) {
+	if c := archiveConfig(rq.Node); c.Enabled() && !c.Role.Follows() {
 		return nil, apierror.BadRequest("this cluster writes an archive: " +
 			"`grove operator standby demote` makes it a standby without losing a write")
 	}

@@ -71,9 +71,6 @@ type Archive interface {
 	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the root tokens that
 	// are dead there.
 	CatchUpStandby(ctx context.Context) error
-	// RootMayBeRevoked reports whether another cluster may have revoked a root token with that time of creation.
-	// It is for a node that does not serve.
-	RootMayBeRevoked(created token.Instant) bool
 }
 
 // Node holds the dependencies and caches that all requests on this node share.
@@ -105,7 +102,7 @@ type Node struct {
 	mfaCounts      mfaCounts
 	keyPrefixes    atomic.Pointer[keyPrefixes]
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]
-	emergencyRoot  atomic.Pointer[token.Hash] // see NoteGeneratedRoot
+	emergencyRoot  atomic.Pointer[token.Hash] // see NoteEmergencyRoot
 
 	tokenBudgetRefusals tokenBudgetRefusals
 }
@@ -138,6 +135,12 @@ func (n *Node) CheckServing(ctx context.Context) error {
 // IsPrimary reports whether the local replica shows a cluster that serves clients.
 func (n *Node) IsPrimary() (ok bool) {
 	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Role == fsm.RolePrimary })
+	return ok
+}
+
+// IsSiteRoot is fsm.Machine.IsSiteRoot on the local replica.
+func (n *Node) IsSiteRoot(t *token.Record) (ok bool) {
+	n.Store.View(func(m *fsm.Machine) { ok = m.IsSiteRoot(t) })
 	return ok
 }
 

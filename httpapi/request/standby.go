@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -14,28 +13,19 @@ import (
 // FollowPath is the route that gives a standby the keys of its primary.
 const FollowPath = "sys/storage/raft/standby/follow"
 
-// emergencyRootLife is how long a generated root token operates a primary that does not serve. Other nodes may still
-// serve, and pass the token on to a successor.
-const emergencyRootLife = time.Hour
+// NoteEmergencyRoot lets a new token with the path fsm.EmergencyRootPath operate this node while that refuses clients.
+// The path alone would not do: a cluster that has started from an earlier state has tokens that it has revoked since.
+func (n *Node) NoteEmergencyRoot(hash token.Hash) { n.emergencyRoot.Store(&hash) }
 
-// NoteGeneratedRoot lets a token from generate-root operate this node, if that refuses clients now.
-func (rq *Context) NoteGeneratedRoot(hash token.Hash) {
-	if rq.Node.CheckServing(rq.Ctx) != nil {
-		rq.Node.emergencyRoot.Store(&hash)
-	}
-}
-
-// CallerIsEmergencyRoot reports whether the caller has the last token of NoteGeneratedRoot, and this node has not
-// served since.
+// CallerIsEmergencyRoot reports whether the caller has the last token of NoteEmergencyRoot.
 func (rq *Context) CallerIsEmergencyRoot() bool {
-	hash, created := rq.Node.emergencyRoot.Load(), rq.Caller.Created
-	return hash != nil && *hash == rq.Caller.Hash && rq.Node.LocalInstant().Sub(created) < emergencyRootLife &&
-		!rq.Node.Archive.RootMayBeRevoked(created)
+	hash := rq.Node.emergencyRoot.Load()
+	return hash != nil && *hash == rq.Caller.Hash
 }
 
 // ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked it.
 func (rq *Context) ConfirmRoot() error {
-	if rq.Node.IsPrimary() || !rq.Node.Archive.RootMayBeRevoked(rq.Caller.Created) {
+	if rq.Node.IsPrimary() || rq.Node.IsSiteRoot(&rq.Caller) {
 		return nil
 	}
 	if err := rq.CatchUpStandby(); err != nil {

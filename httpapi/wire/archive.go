@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/tokengrove/grove/fsm/token"
+
 // ArchiveMoment is the state after one log entry. Its time has the format of RFC 3339.
 type ArchiveMoment struct {
 	Timeline uint32 `json:"timeline"`
@@ -27,7 +29,7 @@ type ArchiveStatus struct {
 
 	Primary       string `json:"primary"`
 	VerifiedIndex uint64 `json:"verified_index"`
-	Complete      bool   `json:"complete"`
+	Demoted       bool   `json:"demoted"`
 }
 
 // ArchiveSpan is a stretch of a timeline in which every moment is restorable.
@@ -51,4 +53,9 @@ type Promotion struct {
 	VerifiedIndex  uint64        `json:"verified_index"`
 	Tokens         uint64        `json:"tokens"`
 	Index          uint64        `json:"index"`
+}
+
+// RevokedRoots lists the root tokens that a site has revoked while it does not serve.
+type RevokedRoots struct {
+	Accessors []token.Accessor `json:"accessors"`
 }

@@ -127,8 +127,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		})
 		// No root token from before operates it, because it cannot read which ones are revoked.
 		a.wantOutput(atA, 2, "generate-root", "operator", "rekey", "-ignore-archive")
-		generated, _ := a.generateRoot(atA)
-		a.expect(200, atA, "GET", archiveRoutes+"config", strings.TrimSpace(generated), nil)
+		a.expect(200, atA, "GET", archiveRoutes+"config", a.newRoot(), nil)
 		store.Down.Store(false)
 		a.awaitArchive("role", "replaced")
 	}
@@ -274,23 +273,17 @@ func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
 }
 
-func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
+func TestAPromotionTellsThatADemotedClusterMayHaveServed(t *testing.T) {
 	t.Parallel()
-	store, c := s3test.Start(t), start(t, 1)
-	nd := c.Nodes[0]
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	store, a, b := startSites(t)
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
 	store.Down.Store(true)
-	early, _ := c.generateRoot(nd)
-	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10})
-	c.awaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	release := map[string]any{"has_standby": false}
-	for _, old := range []string{c.Root, strings.TrimSpace(early)} {
-		c.expect(503, nd, "POST", archiveRoutes+"config", old, release)
+	a.Root = a.newRoot()
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
+	a.create(a.Nodes[0], a.Root, map[string]any{"ttl": "1m"})
+	store.Down.Store(false)
+	r := b.expect(200, b.Nodes[0], "POST", standbyRoutes+"promote", b.Root, nil)
+	if dataField(r, "complete") != "false" || !strings.Contains(r.Raw, "has not answered") {
+		t.Errorf("got %s, want a promotion that may lack writes, and says why", r.Raw)
 	}
-	generated, _ := c.generateRoot(nd)
-	c.expect(200, nd, "GET", archiveRoutes+"config", strings.TrimSpace(generated), nil)
-	c.Root = strings.TrimSpace(generated)
-	c.write(archiveRoutes+"config", release)
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 }

@@ -175,7 +175,7 @@ func (n *node) switchSites(standby state) state {
 	r, err = n.Propose(n.t.Context(), &fsm.PutArchive{Config: config})
 	n.check(errors.Join(err, r.Err()))
 	m := n.load(demoted)
-	m.MergePromoted(n.machine, fsm.ArchiveSetup{}, true)
+	m.MergePromoted(n.machine, fsm.Succession{Claimed: true, Complete: true})
 	n.install(m)
 	return demoted
 }

@@ -108,7 +108,7 @@ func archiveStatusRows(st *wire.ArchiveStatus) []output.Row {
 			rows = append(rows, output.Row{Key: key, Value: fmt.Sprintf(format, args...)})
 		}
 	}
-	add(st.Successor != "", "Replaced By", "%s, noticed at %s", st.Successor, st.RoleSince)
+	add(st.Role == "replaced", "Replaced By", "%s, noticed at %s", st.Successor, st.RoleSince)
 	add(st.Primary != "", "Follows Cluster", "%s", st.Primary)
 	add(st.Timeline != 0, "Last Moment", "%s (timeline %d, index %d)", st.LastTime, st.Timeline, st.LastIndex)
 	add(st.Node != "", "Lag", "%.1fs", st.LagSeconds)
@@ -116,7 +116,7 @@ func archiveStatusRows(st *wire.ArchiveStatus) []output.Row {
 	add(st.LastBase != "", "Last Base", "%s", st.LastBase)
 	add(st.LastGap != "", "Last Gap Ended", "%s", st.LastGap)
 	add(st.VerifiedIndex != 0, "State Hash", "equal to the primary's at index %d", st.VerifiedIndex)
-	add(st.Complete, "Complete", "the primary was demoted, and no write is missing")
+	add(st.Demoted, "Demoted", "the archive ends with the demotion of the primary")
 	add(st.Error != "", "Error", "%s", st.Error)
 	return rows
 }

@@ -212,6 +212,7 @@ var examples = map[string]string{
 	"operator archive status":          "grove operator archive status",
 	"operator standby demote":          "grove operator standby demote",
 	"operator standby promote":         "grove operator standby promote",
+	"operator standby revoke-roots":    "grove operator standby revoke-roots -self",
 	"operator standby status":          "grove operator standby status",
 	"operator archive timelines":       "grove operator archive timelines s3://backups/archive -keys-file=-",
 	"operator standby follow":          "grove operator standby follow s3://backups/archive -keys-file=-",

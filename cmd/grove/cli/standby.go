@@ -19,7 +19,8 @@ const standbyPath = "sys/storage/raft/standby/"
 
 func newOperatorStandby(env *process.Env) *cobra.Command {
 	return group("standby", "Follow the archive at a second site, and switch between the sites",
-		newStandbyFollow(env), newStandbyStatus(env), newStandbyPromote(env), newStandbyDemote(env))
+		newStandbyFollow(env), newStandbyStatus(env), newStandbyPromote(env), newStandbyDemote(env),
+		newStandbyRevokeRoots(env))
 }
 
 func newStandbyFollow(env *process.Env) *cobra.Command {
@@ -103,11 +104,33 @@ func newStandbyDemote(env *process.Env) *cobra.Command {
 			}
 			if err := s.awaitStandby(); err != nil {
 				return process.Exit(2, fmt.Errorf("this cluster has stopped serving, but the archive may lack its last "+
-					"writes: %w. Promote the other site when `grove operator standby status` shows Complete there", err))
+					"writes: %w. Promote the other site when `grove operator archive status` shows the role standby here", err))
 			}
 			return s.printLine("Success! The archive has every write. Promote the other site now.")
 		})
-	c.Long = "The first half of a planned switch. No site serves until `grove operator standby promote`."
+	c.Long = "The first half of a planned switch. No site serves until `grove operator standby promote`. " +
+		"Keep this cluster running until then, so that it can confirm that no write is missing."
+	return c
+}
+
+func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
+	var self bool
+	c := clientCommand(env, "revoke-roots", "Revoke the other root tokens of a site that does not serve",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			s.allowReadBack()
+			a, err := s.put("revoking root tokens", standbyPath+"revoke-roots", map[string]any{"self": self})
+			var revoked wire.RevokedRoots
+			if err == nil {
+				err = a.DecodeData(&revoked)
+			}
+			if err != nil {
+				return err
+			}
+			return s.print.Object(a.Data(), []output.Row{{Key: "Revoked Root Tokens", Value: len(revoked.Accessors)}})
+		})
+	c.Long = "Revoke all root tokens that only this site has, except yours, with their descendants. Those are the " +
+		"tokens from `grove operator generate-root` there, and those of a standby that has never been the primary."
+	c.Flags().BoolVar(&self, "self", false, "revoke only your own token instead")
 	return c
 }
 

@@ -69,7 +69,7 @@ routes:
       role: (string) One of `primary`, `demoting`, `standby`, and `replaced` for a standby that was the
         primary until another cluster was promoted.
       role_since: (string) The time at which the role began.
-      successor: (string) For `replaced`, the ID of the promoted cluster.
+      successor: (string) On a former primary, the ID of the first cluster that it has seen claim the archive.
       node: (string) The ID of the leader, which reports the following fields.
       timeline: (integer) The timeline of the last moment in the archive, or of the one that a standby has
         reached. It is 0 until the leader knows it.
@@ -83,7 +83,7 @@ routes:
       primary: (string) On a standby, the ID of the cluster whose log it replays.
       verified_index: (integer) On a standby, the last index at which its state hash equalled the primary's.
         It is 0 before the first comparison since the standby has read a base snapshot.
-      complete: (boolean) On a standby, whether the primary was demoted and no write is missing.
+      demoted: (boolean) On a standby, whether the archive ends with the demotion of the primary.
 
   - route: GET sys/storage/raft/archive/timelines
     summary: Lists the moments that can be restored.
@@ -117,10 +117,23 @@ routes:
     errors:
       400: There is no archive, the keys do not open its end, the given ones open nothing, or this cluster writes an archive.
 
+  - route: POST sys/storage/raft/standby/revoke-roots
+    summary: Revokes the other root tokens that only this site has, while it does not serve.
+    description: Those are the tokens that were generated there, and all root tokens of a standby that has never been the
+      primary. Their descendants end too. A warning counts the root tokens that another site may have, which stay.
+    permission: It needs a root token.
+    parameters:
+      self: Revokes only the token of the request instead.
+    data:
+      accessors: (list of string) The accessors of the revoked root tokens.
+    errors:
+      400: The cluster serves clients, or `self` names a token that the primary has too.
+
   - route: POST sys/storage/raft/standby/promote
     summary: Makes this standby the primary.
     description: It claims the archive, which stops the old primary, reads it to the end, and replaces
-      its own state. Unless the old primary was demoted, it first gives it three seconds to find the claim.
+      its own state. It first gives the old primary three seconds to find the claim, or a demoted one up to six
+      to answer it.
       Afterwards only the tokens of the old primary work, and only the keys of this cluster open its writes. A former
       primary keeps its own state if that is newer than the archive.
     permission: It needs a root token.
@@ -130,7 +143,7 @@ routes:
     data:
       replaced_cluster_id: (string) The ID of the old primary.
       last: (archive_moment) The state that was taken over.
-      complete: (boolean) Whether the old primary was demoted, so that no write is missing.
+      complete: (boolean) Whether the old primary was demoted, and has confirmed that it has not served since.
       missing_seconds: (number) Otherwise, the time from that state to the end of the wait for the old
         primary. Writes that it has acknowledged in that time are lost.
       verified_index: (integer) As in the status.

@@ -1,0 +1,39 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// EmergencyRootPath is the source path of a root token that generate-root makes while a cluster writes its archive but
+// does not serve. The archive may get such a token, and a successor could then revoke it without effect on this
+// cluster. It therefore survives no promotion and no restore.
+const EmergencyRootPath = "sys/generate-root/emergency"
+
+// IsSiteRoot reports whether t is a root token that works in no other cluster, so that none can have revoked it.
+func (m *Machine) IsSiteRoot(t *token.Record) bool {
+	switch u := &m.maintenance; {
+	case !t.HasPolicy(policy.Root):
+		return false
+	case !u.archive.Role.Follows():
+		return t.Path == EmergencyRootPath
+	default:
+		return t.Created > u.archive.RoleSince || !u.keyHistory.HasWritten && u.lastRestore.StoreEpoch == 0
+	}
+}
+
+// revokesSiteRoot reports whether c concerns only this site.
+func (m *Machine) revokesSiteRoot(c *RevokeToken) bool {
+	t, alive := m.tokens.liveRecord(m.tokens.findStored(c.Target), m.meta.at)
+	return alive && m.IsSiteRoot(&t)
+}
+
+// RootTokens returns the live tokens with the policy root. It visits all tokens.
+func (f *Frozen) RootTokens(now token.Instant) (roots []token.Record) {
+	for t := range f.TokensWithLogin(now, func(token.Login) bool { return true }) {
+		if t.HasPolicy(policy.Root) {
+			roots = append(roots, t)
+		}
+	}
+	return roots
+}

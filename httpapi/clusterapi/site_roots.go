@@ -1,0 +1,74 @@
+package clusterapi
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+var revokeRootsFields = engine.Fields{"self": engine.Boolean}
+
+// revokeSiteRoots revokes the caller's or all other root tokens that only this site has. The routes of tokens refuse
+// at such a site, because a client could take their success for a revocation at the primary.
+func revokeSiteRoots(rq *request.Context) (*wire.Response, error) {
+	if rq.Node.CheckServing(rq.Ctx) == nil {
+		return nil, apierror.BadRequest("this cluster serves clients: use `grove token revoke`")
+	} else if !rq.CallerIsRoot() {
+		return nil, apierror.ErrPermissionDenied
+	}
+	targets, err := siteRootsToRevoke(rq)
+	if err != nil {
+		return nil, err
+	}
+	accessors := []token.Accessor{}
+	for _, t := range targets {
+		// The command has no caller, who may be a descendant of an earlier target.
+		r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: t.Hash}})
+		if err := cmp.Or(err, r.Err()); err != nil && isAlive(rq, t.Hash) {
+			return nil, err
+		}
+		rq.Outcome.Decided, rq.Outcome.Index = true, max(rq.Outcome.Index, r.Index)
+		accessors = append(accessors, t.Accessor)
+	}
+	return &wire.Response{MountType: "system", Data: wire.RevokedRoots{Accessors: accessors}}, nil
+}
+
+func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) {
+	if rq.Fields.Boolean("self") {
+		if !rq.Node.IsSiteRoot(&rq.Caller) {
+			return nil, apierror.BadRequest("the primary has this token too: revoke it there, which also ends it here")
+		}
+		return []token.Record{rq.Caller}, nil
+	}
+	state, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	shared := 0
+	for _, t := range state.RootTokens(rq.Node.LocalInstant()) {
+		if !rq.Node.IsSiteRoot(&t) {
+			shared++
+		} else if t.Hash != rq.Caller.Hash {
+			targets = append(targets, t)
+		}
+	}
+	if shared > 0 {
+		rq.Warn("root tokens that another site may have too are NOT REVOKED (%d): revoke them at the cluster that serves",
+			shared)
+	}
+	return targets, nil
+}
+
+// isAlive reports whether a token may still work. A standby refuses to revoke one that has died with its parent.
+func isAlive(rq *request.Context, h token.Hash) (alive bool) {
+	if rq.Barrier() != nil {
+		return true
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { _, alive = m.Lookup(h, rq.Node.LocalInstant()) })
+	return alive
+}
