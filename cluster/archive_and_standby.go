@@ -24,7 +24,8 @@ func (n *Node) newArchiver() *archiver.Service {
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
 			return n.backup.Install(ctx, m, how)
 		},
-		Freshness: func() (time.Duration, time.Time) { return n.stateAge(), n.freshness.resumed() },
+		Freshness: func() (time.Duration, time.Time) { return n.stateAge(), timeOf(&n.freshness.resumedAt) },
+		Recovered: func() time.Time { return timeOf(&n.freshness.recoveredAt) },
 	})
 }
 

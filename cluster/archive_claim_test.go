@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/harness"
@@ -222,4 +223,69 @@ func TestAClaimThatTheStoreRefusesIsReported(t *testing.T) {
 	checkError(t, err, "a promotion must be able to write")
 	accepts.Store(true)
 	harness.Await(t, "its end", func() bool { return n.LocalArchiveStatus().Error == "" })
+}
+
+func TestAClusterLooksAtTheClaimsAfterAShortInterruption(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 2})
+	leader, claim := c.Leader(), prepareClaim(t, c.Leader(), "other")
+	c.Isolate(leader)
+	harness.Await(t, "the interruption", func() bool { return leader.Status().StateAge > archiver.ShortInterruption })
+	claim()
+	c.Heal()
+	harness.Await(t, "an answer", func() bool {
+		err := leader.AdmitRequest(ctx)
+		if err == nil {
+			t.Fatal("the replaced cluster has admitted a request")
+		}
+		return strings.Contains(err.Error(), "was replaced")
+	})
+}
+
+func TestAHandoverOutlastsAnErrorOfTheStore(t *testing.T) {
+	t.Parallel()
+	var refused atomic.Bool
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "-handover") && !refused.Swap(true) {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+	standby := c.startStandbyOfBucket()
+	demote(t, c.Leader())
+	if p, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil || !p.Complete || !refused.Load() {
+		t.Errorf("got %+v, %v, want a complete promotion after a refused handover", p, err)
+	}
+}
+
+func TestARestoreInterruptsADrill(t *testing.T) {
+	t.Parallel()
+	var holdsNextBase atomic.Bool
+	held := make(chan struct{})
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/base/") && holdsNextBase.Swap(false) {
+			close(held)
+			<-r.Context().Done()
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+	n, moment := c.Leader(), c.write()
+	if err := n.VerifyArchive(ctx); err != nil { // afterwards no scrub reads the base
+		t.Fatal(err)
+	}
+	holdsNextBase.Store(true)
+	drill := make(chan error, 1)
+	go func() {
+		_, err := n.Drill(ctx, fsm.DrillRequest{})
+		drill <- err
+	}()
+	<-held
+	var ask fsm.ArchiveRestore
+	ask.Point.Index = moment.index
+	if _, err := n.RestoreMoment(ctx, ask); err != nil {
+		t.Errorf("got %v, want the restore to go first", err)
+	}
+	checkError(t, <-drill, "interrupted")
 }

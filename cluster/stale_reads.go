@@ -24,16 +24,20 @@ const refreshInterval = 2 * time.Second
 type freshness struct {
 	// currentAt is the request time of the latest applied read index, or nil before the first.
 	currentAt atomic.Pointer[time.Time]
-	// resumedAt is the time of the first confirmation after archiver.MaxInterruption without one.
-	resumedAt atomic.Pointer[time.Time]
+	// resumedAt is the time of the first confirmation after archiver.MaxInterruption without one, and recoveredAt
+	// that after archiver.ShortInterruption.
+	resumedAt, recoveredAt atomic.Pointer[time.Time]
 }
 
 // confirm records that the replica has applied a read index that was requested at or after
 // requested. Confirmations within a millisecond are recorded once, so that concurrent reads do not
 // compete for the pointer.
 func (f *freshness) confirm(requested time.Time) {
-	if now := time.Now(); f.age(now) > archiver.MaxInterruption {
-		f.resumedAt.Store(new(now))
+	if now := time.Now(); f.age(now) > archiver.ShortInterruption {
+		f.recoveredAt.Store(new(now))
+		if f.age(now) > archiver.MaxInterruption {
+			f.resumedAt.Store(new(now))
+		}
 	}
 	for {
 		old := f.currentAt.Load()
@@ -46,9 +50,9 @@ func (f *freshness) confirm(requested time.Time) {
 	}
 }
 
-// resumed returns the zero time before the first confirmation.
-func (f *freshness) resumed() (at time.Time) {
-	if p := f.resumedAt.Load(); p != nil {
+// timeOf returns the zero time before the first Store.
+func timeOf(stored *atomic.Pointer[time.Time]) (at time.Time) {
+	if p := stored.Load(); p != nil {
 		at = *p
 	}
 	return at

@@ -19,18 +19,21 @@ type ArchiveSetup struct {
 	// HeldKeys are the seal keys that the node holds besides its current one. They count as retired, because the
 	// state has no record of rotations before ArchiveVersion.
 	HeldKeys []keyring.SealID `cbor:"2,keyasint,omitempty"`
-	// Retired and Imported are added to the history of the keys.
-	Retired  []keyring.SealID `cbor:"4,keyasint,omitempty"`
-	Imported []keyring.SealID `cbor:"5,keyasint,omitempty"`
+	// The other fields are added to the KeyHistory.
+	Retired      []keyring.SealID `cbor:"4,keyasint,omitempty"`
+	Imported     []keyring.SealID `cbor:"5,keyasint,omitempty"`
+	SharesTokens bool             `cbor:"6,keyasint,omitempty"`
 }
 
 // setUpArchive records a setup. A zero tenure keeps the present one.
 func (m *Machine) setUpArchive(s ArchiveSetup) {
 	u := &m.maintenance
 	if s.Tenure.Since != 0 {
-		u.archive.Tenure, u.keyHistory.HasWritten = s.Tenure, true
+		u.archive.Tenure = s.Tenure
 	}
 	// The node may not have followed the last rotation yet.
 	held := withoutKeys(s.HeldKeys, m.keys.ring.Last().Seal)
-	u.keyHistory = u.keyHistory.with(KeyHistory{Retired: unionOfKeys(held, s.Retired), Imported: s.Imported})
+	u.keyHistory = u.keyHistory.with(KeyHistory{
+		Retired: unionOfKeys(held, s.Retired), Imported: s.Imported, SharesTokens: s.SharesTokens || s.Tenure.Since != 0,
+	})
 }

@@ -20,8 +20,9 @@ type KeyHistory struct {
 
 	// The other fields pass to no other cluster.
 
-	// HasWritten reports that the cluster has ever been the primary of an archive.
-	HasWritten bool `cbor:"4,keyasint,omitempty"`
+	// SharesTokens reports that another site may have the tokens of this cluster, which has written an archive or has
+	// followed one with the same tokens.
+	SharesTokens bool `cbor:"4,keyasint,omitempty"`
 	// Imported are the keys that the cluster has not made itself: a seal key from its configuration, and unseal keys
 	// from a snapshot.
 	Imported []keyring.SealID `cbor:"5,keyasint,omitempty"`
@@ -33,7 +34,7 @@ func (h KeyHistory) isZero() bool { return KeyHistory{}.Includes(h) }
 func (h KeyHistory) with(o KeyHistory) KeyHistory {
 	return KeyHistory{
 		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
-		HasWritten: h.HasWritten || o.HasWritten, Imported: unionOfKeys(h.Imported, o.Imported),
+		SharesTokens: h.SharesTokens || o.SharesTokens, Imported: unionOfKeys(h.Imported, o.Imported),
 	}
 }
 
@@ -51,7 +52,7 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
 	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
-		union.HasWritten == h.HasWritten && len(union.Imported) == len(h.Imported)
+		union.SharesTokens == h.SharesTokens && len(union.Imported) == len(h.Imported)
 }
 
 // Retires reports whether one of the keys is locked out.

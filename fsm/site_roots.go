@@ -7,19 +7,14 @@ import (
 
 // EmergencyRootPath is the source path of a root token that generate-root makes while a cluster writes its archive but
 // does not serve. The archive may get such a token, and a successor could then revoke it without effect on this
-// cluster. It therefore survives no promotion and no restore.
+// cluster. It therefore survives no restore, and no promotion that replaces the state.
 const EmergencyRootPath = "sys/generate-root/emergency"
 
 // IsSiteRoot reports whether t is a root token that works in no other cluster, so that none can have revoked it.
 func (m *Machine) IsSiteRoot(t *token.Record) bool {
-	switch u := &m.maintenance; {
-	case !t.HasPolicy(policy.Root):
-		return false
-	case !u.archive.Role.Follows():
-		return t.Path == EmergencyRootPath
-	default:
-		return t.Created > u.archive.RoleSince || !u.keyHistory.HasWritten && u.lastRestore.StoreEpoch == 0
-	}
+	u := &m.maintenance
+	return t.HasPolicy(policy.Root) && (t.Path == EmergencyRootPath || u.archive.Role.Follows() &&
+		(t.Created > u.archive.RoleSince || !u.keyHistory.SharesTokens && u.lastRestore.StoreEpoch == 0))
 }
 
 // revokesSiteRoot reports whether c concerns only this site.

@@ -94,7 +94,7 @@ var (
 	// unlimited requests pass an exhausted rate, and are not counted. An engine declares its own.
 	unlimited = []string{
 		"GET sys/quotas/", "LIST sys/quotas/", "POST sys/quotas/", "DELETE sys/quotas/", "POST sys/grove/locks/",
-		"POST sys/grove/own/locks/", "POST sys/grove/keys/report-leak",
+		"POST sys/grove/own/locks/", "POST sys/grove/keys/report-leak", "POST sys/storage/raft/standby/revoke-roots",
 	}
 	// aboutItself are the requests that inline rules allow unless they deny them.
 	aboutItself = []string{

@@ -42,6 +42,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check = check
 		rs, err := p.serveCheck(check)
+		rs, err = p.confirmServing(begin, rs, err)
 		check.SetHeaders(w.Header(), err)
 		timer.Observe(p.respond(w, rs, err), time.Since(begin))
 	}

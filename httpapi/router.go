@@ -219,6 +219,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 			p.route = nil
 		}
 		rs, err := p.serve()
+		rs, err = p.confirmServing(begin, rs, err)
 		status := p.deliver(w, rs, err)
 
 		timer := routeTimer

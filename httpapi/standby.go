@@ -2,10 +2,13 @@ package httpapi
 
 import (
 	"net/http"
+	"time"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // checkServing refuses the requests of clients unless the cluster is the primary.
@@ -14,6 +17,25 @@ func (p *pipeline) checkServing() error {
 		return nil
 	}
 	return checkPrimary(p.rq, asksForStaleRead(p.rq) && p.router.withinStaleAge())
+}
+
+// slowRequest is the duration from which a request may have waited through an interruption of its cluster.
+const slowRequest = time.Second
+
+// confirmServing withholds the success of a slow request if the cluster has stopped serving meanwhile. Its write would
+// otherwise be acknowledged long after a promotion that lacks it. Streams check that by themselves.
+func (p *pipeline) confirmServing(begin time.Time, rs *wire.Response, err error) (*wire.Response, error) {
+	if err != nil || rs != nil && rs.Stream != nil || time.Since(begin) < slowRequest {
+		return rs, err
+	}
+	switch err := p.checkServing(); {
+	case err == nil:
+		return rs, nil
+	case p.rq.Outcome.Decided:
+		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the primary may lack this write, so check it there: %v", err)
+	default:
+		return nil, err
+	}
 }
 
 // checkDecoded repeats checkServing for a request that asks for a stale read, and has turned out to be a write.
@@ -58,6 +80,8 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 		return stopped
 	case !rq.CallerIsRoot():
 		return errStandbyNeedsRoot
+	case rq.Input.WrapTTL > 0:
+		return apierror.BadRequest("a cluster that does not serve wraps no response: send the request without a wrap TTL")
 	case rt.Path == request.FollowPath:
 		return nil // the confirmation can need the keys in this request
 	}

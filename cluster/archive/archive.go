@@ -129,7 +129,7 @@ func Create(ctx context.Context, store Store, o Openers) error {
 	}
 	a.keys = map[keyring.SealID]seal.Key{o.Key.ID(): o.Key}
 	err := a.CheckWrites(ctx)
-	if errors.Is(err, errUnconditional) {
+	if errors.Is(err, ErrUnconditional) {
 		for _, name := range a.keyFiles {
 			err = errors.Join(err, store.Delete(ctx, keyFolder+"/"+name))
 		}
@@ -137,7 +137,9 @@ func Create(ctx context.Context, store Store, o Openers) error {
 	return err
 }
 
-var errUnconditional = errors.New("ignores the header If-None-Match, which an archive needs")
+// ErrUnconditional is wrapped if a store lets two writers replace each other's objects.
+var ErrUnconditional = errors.New("ignores the header If-None-Match, which an archive needs. Some stores, such as " +
+	"Ceph 16, do that in a bucket with versions: move the archive to another bucket")
 
 // CheckWrites returns an error unless the store accepts writes, and refuses one to a name that is taken. It
 // writes a key file whose content never varies.
@@ -147,7 +149,7 @@ func (a *Archive) CheckWrites(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("the store of %s %w", a.URL(), errUnconditional)
+	return fmt.Errorf("the store of %s %w", a.URL(), ErrUnconditional)
 }
 
 // Close closes the store.

@@ -187,7 +187,7 @@ func TestAStoreWithoutConditionalWritesIsRefused(t *testing.T) {
 	}
 	h := startHistory(t, store.Store)
 	h.check(h.archive.CheckWrites(t.Context()))
-	if h.archive.store = store; !errors.Is(h.archive.CheckWrites(t.Context()), errUnconditional) {
+	if h.archive.store = store; !errors.Is(h.archive.CheckWrites(t.Context()), ErrUnconditional) {
 		t.Error("the store passes once it has an archive")
 	}
 }

@@ -18,6 +18,9 @@ const (
 	// MaxInterruption is the time without a leader after which a node may have missed a promotion. It
 	// exceeds an ordinary election, so a failover does not depend on the store.
 	MaxInterruption = 10 * time.Second
+	// ShortInterruption is the time without a leader within which a promotion can end. A node then looks at the
+	// claims before it serves, but goes on if the store does not answer.
+	ShortInterruption = claimWait
 	// lookWait is how long requests wait for a look at the claims.
 	lookWait = 2 * time.Second
 	// A primary with StopAfter looks so many times within it, but pauses for at least minLookInterval.
@@ -73,9 +76,9 @@ const needsNewRoot = "Meanwhile, only a new token from `grove operator generate-
 // store may have lost the promotion, and a running successor needs that time to claim it again.
 func (s *Service) CheckServing(ctx context.Context) error { return s.checkServing(ctx, false) }
 
-// AdmitRequest is CheckServing for a request that needs a leader. A node without one waits for it first, because the
-// request could otherwise take effect at the end of an interruption, before the look at the claims. A request that
-// arrives within claimWait of that interruption precedes the end of any promotion that it has caused.
+// AdmitRequest is CheckServing for a request that needs a leader. A node without one waits for it first, and after a
+// ShortInterruption for a look at the claims. The request could otherwise take effect before the cluster has
+// replicated that it was replaced meanwhile.
 func (s *Service) AdmitRequest(ctx context.Context) error { return s.checkServing(ctx, true) }
 
 func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
@@ -83,7 +86,7 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 	age, resumed := s.cfg.Freshness()
 	// The replica of a node that has just started may not have the configuration yet.
 	if age == fsm.UnknownAge && s.cfg.Raft.Get() != nil || c.HasStandby && age > MaxInterruption ||
-		needsLeader && c.Enabled() && age > claimWait {
+		needsLeader && c.Enabled() && age > ShortInterruption {
 		if err := s.cfg.Node.Barrier(ctx); err != nil {
 			return err
 		}
@@ -96,6 +99,9 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 		return nil
 	}
 	l := s.awaitLook(ctx, c, resumed)
+	if recovered := s.cfg.Recovered(); needsLeader && l.began.Before(recovered) {
+		l = s.awaitLookSince(ctx, c, recovered, lookWait-time.Since(recovered))
+	}
 	switch {
 	case l.successor != "" && l.config == versionOf(c):
 		c.Role, c.Successor = fsm.RoleReplaced, l.successor
@@ -114,6 +120,8 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 func roleError(c fsm.ArchiveConfig) error {
 	if c.Role == fsm.RoleReplaced {
 		return fsm.Errorf(fsm.Unavailable, "this cluster was replaced by cluster %s: send the request there", c.Successor)
+	} else if c.Role == fsm.RoleDemoting {
+		return fsm.Errorf(fsm.Unavailable, "this cluster is becoming a standby: no site serves until one is promoted")
 	}
 	return fsm.Errorf(fsm.Unavailable, "this cluster is a standby: send the request to the primary")
 }
@@ -133,7 +141,13 @@ func (s *Service) awaitLook(ctx context.Context, c fsm.ArchiveConfig, resumed ti
 	if c.HasStandby {
 		wait = lookWait + claimWait
 	}
-	for timeout := time.After(wait); wait > 0 && !l.covers(c, resumed); l = s.fence.last.Load() {
+	return s.awaitLookSince(ctx, c, resumed, wait)
+}
+
+// awaitLookSince returns the last look, as soon as it covers a configuration and a time, or after the wait.
+func (s *Service) awaitLookSince(ctx context.Context, c fsm.ArchiveConfig, since time.Time, wait time.Duration) *look {
+	l := s.fence.last.Load()
+	for timeout := time.After(wait); wait > 0 && !l.covers(c, since); l = s.fence.last.Load() {
 		select {
 		case s.fence.wanted <- struct{}{}:
 		default:
@@ -160,7 +174,7 @@ func (s *Service) WatchClaims(ctx context.Context) {
 			s.fence.settled = now
 		}
 		if c.Enabled() && c.Role == fsm.RolePrimary && age != fsm.UnknownAge &&
-			(!l.covers(c, resumed) || l.successor != "" || l.cleared.Before(resumed) ||
+			(!l.covers(c, resumed) || l.began.Before(s.cfg.Recovered()) || l.successor != "" || l.cleared.Before(resumed) ||
 				c.StopAfter != 0 && elapsed(l.cleared) >= max(minLookInterval, c.StopAfter/looksBeforeStop)) {
 			s.look(ctx, c, l, resumed)
 		}

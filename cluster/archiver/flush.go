@@ -18,7 +18,8 @@ const (
 
 // Flush returns when the present keys restore all entries that this node, the leader, has applied. An operator
 // may discard the earlier keys, and lose all nodes, as soon as it has succeeded. It proposes nothing as long as
-// the cluster stays the primary. Without reread, it trusts the objects that are listed as unchanged.
+// the cluster stays the primary. Without reread, it trusts the objects that are listed as unchanged, and tries no write
+// beyond those of the log.
 func (s *Service) Flush(ctx context.Context, reread bool) error {
 	t := s.term.Load()
 	if t == nil {
@@ -52,6 +53,11 @@ func (t *term) flushAndVerify(ctx context.Context, reread bool) error {
 	err := t.exclusively(flushCtx, func(ctx context.Context) error {
 		if err := t.flush(ctx); err != nil || t.shipper == nil {
 			return err
+		}
+		if reread { // the log may have needed no write
+			if err := t.shipper.writes.run(ctx, t.shipper.archive); err != nil {
+				return err
+			}
 		}
 		if scrub = t.shipper.tasks.scrubOf(t.shipper.writer); t.config.Drills.Last.Error != "" {
 			repairs = t.shipper.tasks

@@ -37,9 +37,11 @@ type follower struct {
 	checkedKeys   [2]keyring.SealID
 	checkedKeysAt time.Time
 
-	// roots are the root tokens that this cluster has from its time as the primary. They are nil before
-	// the search for them.
-	roots []token.Hash
+	writes writeCheck // on which a promotion depends
+
+	// roots are the root tokens that this cluster has in common with the primary. They are nil before the search
+	// for them.
+	roots []token.Record
 	// outdated is why the last step has not confirmed them, or nil.
 	outdated error
 }
@@ -59,7 +61,7 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Primary = cmp.Or(f.successor(), st.Primary)
 	st.Demoted, st.Expected = f.endsWithDemotion(0) && !f.hasRival(), primary.HasStandby
-	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys()); err != nil {
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
@@ -95,6 +97,7 @@ func (f *follower) isBehindOwnState(c fsm.ArchiveConfig) bool {
 
 // step replays all that has arrived.
 func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
+	begin := time.Now()
 	if f.outdated = f.read(ctx, c); errors.Is(f.outdated, archive.ErrLocked) {
 		f.outdated = f.explainLock(f.outdated)
 	}
@@ -102,6 +105,7 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 		return f.outdated
 	}
 	f.outdated = f.checkRootsAreKnown(c)
+	f.writes.runIfDue(ctx, f.archive, !f.checkedEnd.Before(begin)) // it must not write into a store that is emptied
 	return f.checkOwnKeys(ctx)
 }
 

@@ -42,9 +42,14 @@ func (t *term) handOver(conn *connection, c fsm.ArchiveConfig) error {
 	if err := s.putConfig(t.ctx, c, fsm.ArchiveSetup{}); err != nil {
 		return err
 	}
-	if err = archive.HandOver(t.ctx, conn.store, ended, successor); err != nil {
-		s.cfg.Logger.Warn("failed to tell the successor that it lacks no write", "successor", c.Successor, "error", err)
+	ctx, cancel := context.WithTimeout(t.ctx, handoverWait)
+	defer cancel()
+	for ; ctx.Err() == nil; task.Sleep(ctx, stepInterval/2) {
+		if err = archive.HandOver(ctx, conn.store, ended, successor); err == nil {
+			return nil
+		}
 	}
+	s.cfg.Logger.Warn("failed to tell the successor that it lacks no write", "successor", c.Successor, "error", err)
 	return err
 }
 

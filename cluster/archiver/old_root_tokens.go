@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
-// standby, and one that the present primary has revoked must not.
+// standby, and one that the present primary has revoked or locked must not.
 func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.isBehindOwnState(c) {
 		return nil // it lacks root tokens that nobody has revoked
@@ -19,25 +20,41 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 	if !f.sharesTokens() {
 		return nil
 	} else if f.roots == nil {
-		own, err := f.svc.cfg.Replica.Freeze()
-		if err != nil {
+		if err := f.findSharedRoots(ctx, c, now); err != nil {
 			return err
 		}
-		f.roots = []token.Hash{}
-		for _, t := range own.RootTokens(now) {
-			if t.Created <= c.RoleSince {
-				f.roots = append(f.roots, t.Hash)
-			}
-		}
 	}
-	for i := len(f.roots) - 1; i >= 0; i-- {
-		if _, alive := followed.Lookup(f.roots[i], now); alive {
+	for i, root := range slices.Backward(f.roots) {
+		// The primary may have given the ID of a revoked token to another one.
+		if t, alive := followed.Lookup(root.Hash, now); alive && t.Accessor == root.Accessor &&
+			!new(followed.Tokens().Status(root.Hash, now)).Locked() {
 			continue
 		}
-		if _, err := f.svc.cfg.Proposer.Apply(ctx, &fsm.RevokeToken{Target: fsm.Target{Token: f.roots[i]}}); err != nil {
+		if _, err := f.svc.cfg.Proposer.Apply(ctx, &fsm.RevokeToken{Target: fsm.Target{Token: root.Hash}}); err != nil {
 			return fmt.Errorf("revoking a root token that the primary has revoked: %w", err)
 		}
-		f.roots = append(f.roots[:i], f.roots[i+1:]...)
+		f.roots = slices.Delete(f.roots, i, i+1)
+	}
+	return nil
+}
+
+// findSharedRoots sets f.roots. A cluster that has never written an archive has such tokens too if the primary was
+// filled from its snapshot, and must remember that through an outage of the store.
+func (f *follower) findSharedRoots(ctx context.Context, c fsm.ArchiveConfig, now token.Instant) error {
+	if !f.svc.openingKeys().SharesTokens {
+		if err := f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true}); err != nil {
+			return err
+		}
+	}
+	own, err := f.svc.cfg.Replica.Freeze()
+	if err != nil {
+		return err
+	}
+	f.roots = []token.Record{}
+	for _, t := range own.RootTokens(now) {
+		if t.Created <= c.RoleSince {
+			f.roots = append(f.roots, t)
+		}
 	}
 	return nil
 }

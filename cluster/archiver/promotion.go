@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -61,7 +62,9 @@ type promotion struct {
 const (
 	incomplete = "the end of the archive is left out"
 	abandoned  = "the primary is NOT STOPPED, and all its later writes are left out"
-	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, and -has-standby is turned off"
+	unclaimed  = "the primary is NOT STOPPED until both clusters reach the archive, other standbys do not know " +
+		"of this promotion, and -has-standby is turned off"
+	unordered  = "a primary that still runs can DAMAGE THE ARCHIVE"
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
 	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
@@ -109,7 +112,7 @@ func (p *promotion) run(ctx context.Context) error {
 		p.warn("if a site has served since the demotion, the store has lost its writes, also its revocations",
 			fmt.Errorf("the archive ends at %v", r.Last))
 	}
-	p.warnOfKeys(ctx)
+	p.warnOfSkippedChecks(ctx)
 	setup, err := p.svc.setupOf(tenure)
 	if err != nil {
 		return err
@@ -145,12 +148,16 @@ func (p *promotion) attempt(ctx context.Context, consequence string, step func(c
 	case p.cursor == nil:
 		return false, rpc.RefusedError(fmt.Sprintf("not promoted: the standby has no state of the primary: %v", err))
 	case !p.Force:
-		return false, rpc.RefusedError(fmt.Sprintf("not promoted: %s. With force, %s",
-			strings.TrimSuffix(err.Error(), "."), consequence))
+		return false, refuseWithoutForce(err, consequence)
 	default:
 		p.warn(consequence, err)
 		return false, nil
 	}
+}
+
+func refuseWithoutForce(cause error, consequence string) error {
+	return rpc.RefusedError(fmt.Sprintf("not promoted: %s. With force, %s",
+		strings.TrimSuffix(cause.Error(), "."), consequence))
 }
 
 func (p *promotion) warn(consequence string, cause error) {
@@ -176,6 +183,9 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 	if _, err := p.attempt(ctx, abandoned, func(context.Context) error { return p.checkAbandoned() }); err != nil {
 		return err
 	}
+	if err := p.writes.run(ctx, p.archive); errors.Is(err, archive.ErrUnconditional) { // the claim reports others
+		return refuseWithoutForce(err, unordered)
+	}
 	_, err := p.attempt(ctx, unarchived, func(ctx context.Context) error {
 		_, err := p.successorKeys(ctx)
 		return err
@@ -186,8 +196,11 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 	return err
 }
 
-// warnOfKeys repeats the checks of the keys that force has skipped. The primary is stopped, so they refuse nothing.
-func (p *promotion) warnOfKeys(ctx context.Context) {
+// warnOfSkippedChecks repeats the checks that force has skipped. The primary is stopped, so they refuse nothing.
+func (p *promotion) warnOfSkippedChecks(ctx context.Context) {
+	if errors.Is(p.writes.err, archive.ErrUnconditional) {
+		p.warn(unordered, p.writes.err)
+	}
 	if err := p.checkSuccession(ctx); err != nil {
 		p.warn(unrotated, err)
 	}

@@ -69,6 +69,8 @@ type Config struct {
 	Install func(context.Context, *fsm.Machine, backup.Installation) (fsm.RestoreReport, error)
 	// Freshness returns the age of the replica, and when it last became current after MaxInterruption.
 	Freshness func() (age time.Duration, resumed time.Time)
+	// Recovered returns when the replica last became current after a ShortInterruption or a longer one.
+	Recovered func() time.Time
 }
 
 // Service is the archive's part of a node.

@@ -112,6 +112,9 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 	if _, err := a.End(ctx); errors.Is(err, archive.ErrLocked) {
 		return nil, Refusal(err)
 	}
+	if err := s.checkNotOutdated(ctx, a); err != nil {
+		return nil, err
+	}
 	if given, _ := givenKeys(access); len(given.Seal)+len(given.Unseal) > 0 { // Open has parsed them
 		if _, err := archive.Open(ctx, a.Store(), given); err != nil {
 			return nil, refuseKeys(err)
@@ -125,6 +128,20 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 		keys = append(keys, key[:]...)
 	}
 	return s.cfg.Keyring.Seal(keys, []byte(fsm.ArchiveSealKeysContext))
+}
+
+// checkNotOutdated refuses an archive that this cluster has left, and that no other one has continued. A promotion
+// would replace the state with an earlier one, and no archive has the writes since.
+func (s *Service) checkNotOutdated(ctx context.Context, a *archive.Archive) error {
+	last, err := a.LastTenure(ctx)
+	if err != nil || last.Cluster != s.clusterID() {
+		return nil // the follower reports damage
+	}
+	if own, err := s.tenure(s.config()); err == nil && own.ClaimKey == last.ClaimKey {
+		return nil
+	}
+	return fsm.Errorf(fsm.Invalid, "this cluster has written that archive last, and has gone on without it: as a "+
+		"standby it would lose its later writes. To continue the archive, run `grove operator archive enable` with its location")
 }
 
 // refuseKeys is Refusal for the keys of a standby.

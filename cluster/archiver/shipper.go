@@ -36,6 +36,7 @@ type shipper struct {
 	archive   *archive.Archive // of the writer
 	writer    *archive.Writer  // nil after an error
 	connected time.Time
+	writes    writeCheck
 
 	end archive.Position // as it was last known
 	// afterRestore is the first entry after the restored state at end. Raft leaves out the index before it.
@@ -58,6 +59,9 @@ func (sh *shipper) disconnect() {
 
 func (sh *shipper) status() fsm.ArchiveStatus {
 	st := fsm.ArchiveStatus{Last: sh.end.To, LastBase: sh.end.LastBase, Error: sh.tasks.failure()}
+	if sh.writes.err != nil {
+		st.Error = sh.writes.err.Error()
+	}
 	if sh.end.AfterGap {
 		st.LastGap = sh.end.From.At
 	}
@@ -97,6 +101,7 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	if err == nil && sh.tasks.damagedSpan.Load() == sh.writer.End().Span && sh.writer.Continues(sh.svc.logPosition().storeEpoch) {
 		err = sh.beginSpan(ctx)
 	}
+	before := sh.end.To
 	if err == nil {
 		err = sh.ship(ctx, c)
 		sh.end = sh.writer.End()
@@ -105,6 +110,7 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 		sh.disconnect()
 		return err
 	}
+	sh.writes.runIfDue(ctx, sh.archive, sh.end.To != before) // an idle cluster sends no write
 	sh.tasks.pruneIfDue(sh.archive, c.Retention)
 	sh.tasks.scrubIfDue(sh.writer)
 	return nil

@@ -20,6 +20,9 @@ func (svc *Service) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillR
 		return fsm.DrillRun{}, errSecondState
 	}
 	defer svc.previewSem.Release()
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	svc.interruptDrill.Store(&interrupt)
 	var own fsm.ArchiveConfig
 	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.Maintenance().Archive() })
 	ofCluster := ask.Access.Location.IsZero()
@@ -29,7 +32,7 @@ func (svc *Service) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillR
 	run := fsm.DrillRun{Start: token.InstantOf(svc.cfg.Now()), Node: svc.cfg.Raft.ID()}
 	err := svc.drill(ctx, ask, ofCluster && own.Role == fsm.RolePrimary, &run)
 	if ctx.Err() != nil {
-		return run, fsm.Errorf(fsm.Unavailable, "the drill was interrupted")
+		return run, fsm.Errorf(fsm.Unavailable, "the drill was interrupted, for example by a restore")
 	}
 	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
 		run.Error = errorText(err)

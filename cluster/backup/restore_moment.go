@@ -54,7 +54,13 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	if !svc.previewSem.TryAcquire() {
+	// A restore is urgent, and other tokens than root tokens can start drills and dry runs.
+	if interrupt := svc.interruptDrill.Load(); interrupt != nil {
+		(*interrupt)()
+	}
+	select {
+	case svc.previewSem <- struct{}{}:
+	case <-ctx.Done():
 		return nil, refusal(errSecondState)
 	}
 	defer svc.previewSem.Release()

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -90,6 +91,8 @@ type Service struct {
 	previewSem task.Semaphore // previews and replays, each of which holds further states in memory
 	drillSem   task.Semaphore // the scheduled drill
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
+
+	interruptDrill atomic.Pointer[context.CancelFunc] // of the last drill; nil before the first
 }
 
 // New returns a Service.

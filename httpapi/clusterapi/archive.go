@@ -167,6 +167,9 @@ func readLocation(rq *request.Context) (fsm.ArchiveConfig, fsm.ArchiveAccess, er
 	}
 	if c.Location = cmp.Or(access.Location, c.Location); err == nil && !c.Enabled() {
 		err = apierror.BadRequest("this cluster has no archive yet: storage_type and path_prefix are needed")
+	} else if s3 := c.Location.S3; err == nil && s3 != nil && len(s3.CACert) > fsm.MaxArchiveCACert {
+		err = apierror.BadRequest("aws_s3_ca_cert has %d bytes, and at most %d are allowed: give only the CA of the "+
+			"store with -s3-ca-cert, or unset AWS_CA_BUNDLE if the nodes trust it already", len(s3.CACert), fsm.MaxArchiveCACert)
 	}
 	return c, access, err
 }

@@ -69,6 +69,8 @@ type rootStatus struct {
 	PGPFingerprint   string `json:"pgp_fingerprint"`
 	OTP              string `json:"otp"`
 	OTPLength        int    `json:"otp_length"`
+	// Warnings tell how a token of a site that does not serve differs.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 var (
@@ -186,7 +188,7 @@ func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) 
 	encoded := make([]byte, token.IDLength)
 	subtle.XORBytes(encoded, []byte(id), []byte(grant.otp))
 	out.EncodedToken = base64.RawStdEncoding.EncodeToString(encoded)
-	out.EncodedRootToken = out.EncodedToken
+	out.EncodedRootToken, out.Warnings = out.EncodedToken, siteRootWarnings(rq, rec)
 	// Auth is only for the audit record.
 	return &wire.Response{PlainBody: out, Auth: wire.NewAuth(id, rec, rec.TTL)}, nil
 }

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -11,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-var revokeRootsFields = engine.Fields{"self": engine.Boolean}
+var revokeRootsFields = engine.Fields{"tokens": engine.Text}
 
 // revokeSiteRoots revokes the caller's or all other root tokens that only this site has. The routes of tokens refuse
 // at such a site, because a client could take their success for a revocation at the primary.
@@ -39,11 +40,14 @@ func revokeSiteRoots(rq *request.Context) (*wire.Response, error) {
 }
 
 func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) {
-	if rq.Fields.Boolean("self") {
-		if !rq.Node.IsSiteRoot(&rq.Caller) {
-			return nil, apierror.BadRequest("the primary has this token too: revoke it there, which also ends it here")
-		}
+	switch which := rq.Fields.Text("tokens"); {
+	case which == "self" && rq.Node.IsSiteRoot(&rq.Caller):
 		return []token.Record{rq.Caller}, nil
+	case which == "self":
+		return nil, apierror.BadRequest("another site may have this token too: revoke it at the cluster that serves, " +
+			"which also ends it here")
+	case which != "others":
+		return nil, apierror.BadRequest(`tokens %q: want "self" or "others"`, which)
 	}
 	state, err := rq.Node.Store.Freeze()
 	if err != nil {
@@ -62,6 +66,20 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 			shared)
 	}
 	return targets, nil
+}
+
+// siteRootWarnings returns the advice for a token from generate-root, or nil if its cluster serves.
+func siteRootWarnings(rq *request.Context, t *token.Record) (warnings []string) {
+	if t.Path == fsm.EmergencyRootPath {
+		warnings = append(warnings, fmt.Sprintf("this node refuses clients, so this is an emergency root token: it "+
+			"operates only this node, lasts for %s, and ends with its children when another site is promoted or a "+
+			"state is restored", wire.FormatDuration(t.TTL)))
+	}
+	if rq.Node.IsSiteRoot(t) {
+		warnings = append(warnings, "only this site has the token. While it does not serve, revoke the token here with "+
+			"`grove operator standby revoke-roots -self`")
+	}
+	return warnings
 }
 
 // isAlive reports whether a token may still work. A standby refuses to revoke one that has died with its parent.

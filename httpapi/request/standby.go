@@ -25,7 +25,8 @@ func (rq *Context) CallerIsEmergencyRoot() bool {
 
 // ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked it.
 func (rq *Context) ConfirmRoot() error {
-	if rq.Node.IsPrimary() || rq.Node.IsSiteRoot(&rq.Caller) {
+	if rq.Node.IsPrimary() || rq.CallerIsEmergencyRoot() ||
+		rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
 		return nil
 	}
 	if err := rq.CatchUpStandby(); err != nil {

@@ -66,8 +66,8 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 
-	// Only the effect of a command adds an object to these folders.
-	store.RefusedUploads.Store(new("/key/"))
+	// Only the effect of a command adds an object with such a name.
+	store.RefusedUploads.Store(new("-unseal-"))
 	c.wantOutput(nd, 2, "nothing was changed", "operator", "rekey", "-key-shares=5")
 	c.wantSealStatus(nd, map[string]any{"n": 1.0, "warnings": nil})
 	next, verify := c.startVerification(keys[0])
@@ -76,7 +76,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", next)
 	store.RefusedUploads.Store(nil)
 	c.wantOutput(nd, 0, "successful", verify...)
-	store.RefusedUploads.Store(new("/key/"))
+	store.RefusedUploads.Store(new("-unseal-"))
 	c.wantOutput(nd, 2, "the seal key is rotated, but", "operator", "rotate-seal-key")
 	store.RefusedUploads.Store(new("/base/"))
 	c.wantOutput(nd, 2, "The cluster is restored, but", "operator", "raft", "snapshot", "restore", backup)
@@ -90,7 +90,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	c.Root = other.Root
-	store.RefusedUploads.Store(new("/key/"))
+	store.RefusedUploads.Store(new("-unseal-"))
 	for range 2 {
 		c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	}
@@ -216,7 +216,7 @@ func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T
 	old := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	next, verify := c.startVerification(old[0])
-	store.RefusedUploads.Store(new("/key/"))
+	store.RefusedUploads.Store(new("-unseal-"))
 	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
 
 	for _, key := range []string{next, old[0]} {
@@ -260,7 +260,7 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	store, c := s3test.Start(t), start(t, 1)
 	nd := c.Nodes[0]
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	store.RefusedUploads.Store(new("/key/"))
+	store.RefusedUploads.Store(new("-unseal-"))
 	nd.Kill()
 	c.configureSeal(nd, staticSeal(false))
 	c.restart(nd)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,11 +21,9 @@ func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 // newRoot generates a root token at the first node.
 func (c *cluster) newRoot() string {
 	c.t.Helper()
-	root, errors := c.generateRoot(c.Nodes[0])
-	if errors != "" {
-		c.t.Fatal(errors)
-	}
-	return strings.TrimSpace(root)
+	out := c.wantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
+	_, rest, _ := strings.Cut(out, "Root token: ")
+	return strings.Fields(rest)[0]
 }
 
 func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
@@ -38,15 +37,16 @@ func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
 	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10})
 	c.awaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	release, revoked := map[string]any{"has_standby": false}, c.newRoot()
-	c.expect(200, nd, "POST", standbyRoutes+"revoke-roots", revoked, map[string]any{"self": true})
+	c.expect(200, nd, "POST", standbyRoutes+"revoke-roots", revoked, map[string]any{"tokens": "self"})
 	c.expect(403, nd, "POST", archiveRoutes+"config", revoked, release)
 	for _, old := range []string{c.Root, early} {
 		c.expect(503, nd, "POST", archiveRoutes+"config", old, release)
 	}
+	c.wantOutput(nd, 0, "emergency root token", "operator", "generate-root", "-data-dir="+nd.Data())
 	c.Root = c.newRoot()
 	c.write(archiveRoutes+"config", release)
 	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	c.expect(400, nd, "POST", standbyRoutes+"revoke-roots", c.Root, nil)
+	c.expect(400, nd, "POST", standbyRoutes+"revoke-roots", c.Root, map[string]any{"tokens": "others"})
 }
 
 // A successor could revoke such a token, and the old site would go on trusting it.
@@ -81,6 +81,7 @@ func TestASuccessorLacksTheEmergencyRootThatTheArchiveHas(t *testing.T) {
 			b.write(standbyRoutes+"promote", nil)
 			b.expect(200, b.Nodes[0], "GET", "auth/token/lookup-self", a.Root, nil)
 			b.expect(403, b.Nodes[0], "GET", "auth/token/lookup-self", emergency, nil)
+			a.expect(200, a.Nodes[0], "POST", standbyRoutes+"revoke-roots", emergency, map[string]any{"tokens": "self"})
 		})
 	}
 }
@@ -91,6 +92,8 @@ func TestAStandbyRevokesTheRootTokensOfItsSite(t *testing.T) {
 	atA, atB, config := a.Nodes[0], b.Nodes[0], archiveRoutes+"config"
 	first, leaked := b.Root, b.newRoot()
 	b.Root = b.newRoot()
+	b.expect(400, atB, "POST", standbyRoutes+"revoke-roots", b.Root, map[string]any{"tokens": ""})
+	b.wantOutput(atB, 2, "wraps no response", "operator", "standby", "revoke-roots", "-wrap-ttl=1m")
 	b.wantOutput(atB, 0, "2", "operator", "standby", "revoke-roots")
 	b.expect(403, atB, "GET", config, first, nil)
 	b.expect(403, atB, "GET", config, leaked, nil)
@@ -100,11 +103,39 @@ func TestAStandbyRevokesTheRootTokensOfItsSite(t *testing.T) {
 	// A former primary keeps the tokens that its successor has.
 	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
 	leaked = a.newRoot()
-	a.wantOutput(atA, 2, "revoke it there", "operator", "standby", "revoke-roots", "-self")
-	if r := a.expect(200, atA, "POST", standbyRoutes+"revoke-roots", a.Root, nil); !strings.Contains(r.Raw, "NOT REVOKED (1)") {
+	a.wantOutput(atA, 2, "revoke it at the cluster that serves", "operator", "standby", "revoke-roots", "-self")
+	r := a.expect(200, atA, "POST", standbyRoutes+"revoke-roots", a.Root, map[string]any{"tokens": "others"})
+	if !strings.Contains(r.Raw, "NOT REVOKED (1)") {
 		t.Errorf("got %s, want a warning that counts the token of the caller", r.Raw)
 	}
 	a.expect(403, atA, "GET", config, leaked, nil)
 	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.expect(403, atA, "GET", "auth/token/lookup-self", leaked, nil)
+}
+
+func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.T) {
+	t.Parallel()
+	store, old, primary := s3test.Start(t), start(t, 1), start(t, 1)
+	atOld, backup := old.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	roots := map[string]string{}
+	for _, fate := range []string{"kept", "locked", "reused"} {
+		roots[fate] = old.create(atOld, old.Root, map[string]any{"id": "root-" + fate, "meta": map[string]any{"fate": fate}})
+	}
+	keys := keysIn(old.wantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
+	old.wantOutput(atOld, 0, "", "operator", "raft", "snapshot", "save", backup)
+	primary.wantOutput(primary.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	primary.Root = old.Root
+	primary.wantOutput(primary.Nodes[0], 0, "", "operator", "unseal", keys[0])
+	primary.wantOutput(primary.Nodes[0], 0, "", "token", "lock", "leak", `-filter=meta.fate == "locked"`)
+	primary.write("auth/token/revoke", map[string]any{"token": roots["reused"]})
+	primary.create(primary.Nodes[0], primary.Root, map[string]any{"id": roots["reused"], "policies": []string{"default"}})
+	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	old.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+
+	for fate, status := range map[string]int{"kept": 200, "locked": 403, "reused": 403} {
+		old.expect(status, atOld, "GET", archiveRoutes+"config", roots[fate], nil)
+	}
+	old.wantOutput(atOld, 0, "NOT REVOKED (2)", "operator", "standby", "revoke-roots")
+	store.Down.Store(true)
+	old.expect(403, atOld, "DELETE", archiveRoutes+"config?force=true", roots["kept"], nil)
 }

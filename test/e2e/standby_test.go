@@ -287,3 +287,44 @@ func TestAPromotionTellsThatADemotedClusterMayHaveServed(t *testing.T) {
 		t.Errorf("got %s, want a promotion that may lack writes, and says why", r.Raw)
 	}
 }
+
+func TestAClusterDoesNotFollowAnArchiveThatItHasOutgrown(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), start(t, 1)
+	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	store.Down.Store(true)
+	c.wantOutput(c.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
+	store.Down.Store(false)
+	if r := c.expect(400, c.Nodes[0], "POST", standbyRoutes+"follow", c.Root, s3Archive(store, map[string]any{})); !strings.Contains(r.Raw, "would lose") {
+		t.Errorf("got %s, want a refusal that names the loss", r.Raw)
+	}
+	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+}
+
+func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
+	t.Parallel()
+	for want, fault := range map[string]func(*s3test.Server, bool){
+		"If-None-Match": func(s *s3test.Server, on bool) { s.Unconditional.Store(on) },
+		"AccessDenied": func(s *s3test.Server, on bool) {
+			if s.RefusedUploads.Store(nil); on {
+				s.RefusedUploads.Store(new("/"))
+			}
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			store, a, b := startSites(t)
+			fault(store, true)
+			a.wantOutput(a.Nodes[0], 2, "archive status", "operator", "seal-status")
+			a.wantOutput(a.Nodes[0], 2, want, "operator", "standby", "demote")
+			a.wantValid(a.Root)
+			a.awaitArchive("error", want)
+			b.restart(b.Nodes...) // a new leader checks at once
+			b.awaitArchive("error", want)
+			b.wantOutput(b.Nodes[0], 2, want, "operator", "standby", "promote")
+			fault(store, false)
+			a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
+			b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+		})
+	}
+}

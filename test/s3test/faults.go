@@ -13,11 +13,16 @@ type Faults struct {
 	Down, Corrupt atomic.Bool
 	// Forgetful acknowledges every upload without storing it.
 	Forgetful atomic.Bool
+	// Unconditional ignores If-None-Match, as Ceph 16 does in a bucket with versions. It needs the store in memory.
+	Unconditional atomic.Bool
 	// RefusedUploads makes the uploads whose paths contain this text fail with a 403.
 	RefusedUploads atomic.Pointer[string]
 }
 
 func (f *Faults) serveFrom(store http.Handler, w http.ResponseWriter, r *http.Request) {
+	if f.Unconditional.Load() {
+		r.Header.Del("If-None-Match")
+	}
 	switch refused := f.RefusedUploads.Load(); {
 	case f.Down.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -150,6 +150,8 @@ func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Ke
 	}
 	if !s.print.ForHumans() {
 		return s.print.Object(map[string]any{"token": token}, nil)
+	} else if done.Fields["warnings"] != nil { // they have the advice for a site that does not serve
+		return s.printLine("Root token: %s\n\nIt is valid for %s and cannot be renewed.", token, f.ttl)
 	}
 	return s.printLine("Root token: %s\n\nIt is valid for %s and cannot be renewed. "+
 		"Use it to set up an administrator's login, then revoke it:\n\n  VAULT_TOKEN=… grove token revoke -self",

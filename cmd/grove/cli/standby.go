@@ -118,7 +118,11 @@ func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "revoke-roots", "Revoke the other root tokens of a site that does not serve",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			s.allowReadBack()
-			a, err := s.put("revoking root tokens", standbyPath+"revoke-roots", map[string]any{"self": self})
+			which := "others"
+			if self {
+				which = "self"
+			}
+			a, err := s.put("revoking root tokens", standbyPath+"revoke-roots", map[string]any{"tokens": which})
 			var revoked wire.RevokedRoots
 			if err == nil {
 				err = a.DecodeData(&revoked)
@@ -138,7 +142,7 @@ func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
 func (s *session) awaitStandby() error {
 	st, err := s.pollStatus(30*time.Second, func(st wire.ArchiveStatus) bool { return st.Role != "demoting" })
 	if err == nil && st.Role != "standby" {
-		err = errors.New(strings.TrimSuffix("its role is "+st.Role+": "+st.Error, ": "))
+		err = errors.New(strings.TrimRight("its role is "+st.Role+": "+st.Error, ":. "))
 	}
 	return err
 }

@@ -116,18 +116,20 @@ routes:
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
       400: There is no archive, the keys do not open its end, the given ones open nothing, or this cluster writes an archive.
+        Also an archive that this cluster has left, and no other has continued, is refused.
 
   - route: POST sys/storage/raft/standby/revoke-roots
-    summary: Revokes the other root tokens that only this site has, while it does not serve.
+    summary: Revokes root tokens that only this site has, while it does not serve.
     description: Those are the tokens that were generated there, and all root tokens of a standby that has never been the
       primary. Their descendants end too. A warning counts the root tokens that another site may have, which stay.
     permission: It needs a root token.
     parameters:
-      self: Revokes only the token of the request instead.
+      tokens: Either `others` for all of them except the token of the request, or `self` for only that one. It is required.
+    example: {tokens: others}
     data:
       accessors: (list of string) The accessors of the revoked root tokens.
     errors:
-      400: The cluster serves clients, or `self` names a token that the primary has too.
+      400: The cluster serves clients, or `self` names a token that another site may have.
 
   - route: POST sys/storage/raft/standby/promote
     summary: Makes this standby the primary.
