@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 func (n *Node) newArchiver() *archiver.Service {
@@ -106,13 +107,15 @@ func (n *Node) serveVerifyArchive(ctx context.Context, _ []byte) ([]byte, error)
 }
 
 // CatchUpStandby returns when a standby has read the archive to its end. See archiver.Service.CatchUp.
-func (n *Node) CatchUpStandby(ctx context.Context) error {
-	_, err := n.leader.Call(ctx, rpc.CallCatchUpStandby, nil)
+func (n *Node) CatchUpStandby(ctx context.Context, root token.Hash) error {
+	_, err := n.leader.Call(ctx, rpc.CallCatchUpStandby, root[:])
 	return err
 }
 
-func (n *Node) serveCatchUpStandby(ctx context.Context, _ []byte) ([]byte, error) {
-	return nil, n.archiver.CatchUp(ctx)
+func (n *Node) serveCatchUpStandby(ctx context.Context, arg []byte) ([]byte, error) {
+	var root token.Hash
+	copy(root[:], arg)
+	return nil, n.archiver.CatchUp(ctx, root)
 }
 
 // AbandonArchive marks the archive that a PutArchive is about to disable or move. See archiver.Service.Abandon.

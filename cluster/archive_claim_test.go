@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -288,4 +289,57 @@ func TestARestoreInterruptsADrill(t *testing.T) {
 		t.Errorf("got %v, want the restore to go first", err)
 	}
 	checkError(t, <-drill, "interrupted")
+}
+
+func TestNoErrorOfTheStoreLetsAClusterFollowAnArchiveThatItHasLeft(t *testing.T) {
+	t.Parallel()
+	var listingsBeforeError atomic.Int32
+	listingsBeforeError.Store(-1)
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("prefix") == "log/" && listingsBeforeError.Add(-1) == -1 {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+	n := c.Leader()
+	harness.Await(t, "the first base", func() bool { return n.FlushArchive(ctx) == nil })
+	changeArchive(t, n, func(c *fsm.ArchiveConfig) { *c = fsm.ArchiveConfig{Revision: c.Revision} })
+	for passing := range int32(3) {
+		listingsBeforeError.Store(passing)
+		if _, err := n.UnlockArchive(ctx, fsm.ArchiveAccess{Location: c.location}); err == nil {
+			t.Errorf("with an error after %d listings: got no refusal", passing)
+		}
+	}
+}
+
+func TestARestoreEndsWithItsCallerDuringTheReplay(t *testing.T) {
+	t.Parallel()
+	var holdsNextBase atomic.Bool
+	held, abandoned := make(chan struct{}), make(chan struct{})
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/base/") && holdsNextBase.Swap(false) {
+			close(held)
+			<-r.Context().Done()
+			close(abandoned)
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+	leader, follower := c.Leader(), c.Add("second", true)
+	var ask fsm.ArchiveRestore
+	ask.Point.Index = c.write().index
+	later := create(c.Cluster, leader, 0)
+	// Afterwards no scrub reads the base.
+	harness.Await(t, "the follower to join", func() bool { return follower.VerifyArchive(ctx) == nil })
+	holdsNextBase.Store(true)
+	call, giveUp := context.WithCancel(ctx)
+	go func() { <-held; giveUp() }()
+	follower.RestoreMoment(call, ask) // its outcome is unknown to the follower
+	<-abandoned
+	ask.DryRun = true
+	harness.Await(t, "the end of the restore", func() bool { _, err := leader.RestoreMoment(ctx, ask); return err == nil })
+	if !hasToken(leader, later) {
+		t.Error("the cluster was restored after its caller had given up")
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -83,7 +84,7 @@ func shareKeys(t *testing.T, primary, standby *harness.Node) {
 		t.Fatal(err)
 	}
 	changeArchive(t, standby, func(c *fsm.ArchiveConfig) { c.SealKeys = sealKeys })
-	standby.CatchUpStandby(ctx) // the callers check the outcome
+	standby.CatchUpStandby(ctx, token.Hash{}) // the callers check the outcome
 }
 
 func wantServing(t *testing.T, n *harness.Node) {
@@ -357,17 +358,17 @@ func TestAFormerPrimaryTrustsNoOldRootTokenAfterTheStoreHasLostItsSuccessor(t *t
 	c := startArchived(t, harness.Options{Nodes: 1})
 	a, b := c.Leader(), c.startStandby(new(atomic.Int32))
 	demote(t, a)
-	if err := a.CatchUpStandby(ctx); err != nil {
+	if err := a.CatchUpStandby(ctx, token.Hash{}); err != nil {
 		t.Errorf("got %v, want the former primary to find no revocation in the archive", err)
 	}
 	rollBack := c.copyStore()
 	promote(t, b)
-	checkError(t, a.CatchUpStandby(ctx), "standby follow -keys-file")
+	checkError(t, a.CatchUpStandby(ctx, token.Hash{}), "standby follow -keys-file")
 	a.Kill()
 	b.Kill()
 	rollBack()
 	restartAlone(t, a)
-	checkError(t, a.CatchUpStandby(ctx), "has had a successor")
+	checkError(t, a.CatchUpStandby(ctx, token.Hash{}), "has had a successor")
 }
 
 func TestARequestWithoutALeaderWaitsBeforeItsLookAtTheClaims(t *testing.T) {

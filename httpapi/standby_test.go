@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"context"
+	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,4 +52,33 @@ func TestASlowWriteIsNotAcknowledgedAfterItsClusterWasReplaced(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.Configure(func(c *httpapi.Config) { c.Archive = new(replacedArchive) })
 	s.Post(rootID, "auth/token/create", nil).Refused(500, "the primary may lack this write")
+}
+
+// abandonedArchive is that of a primary whose client gives up while the leader reads the archive.
+type abandonedArchive struct {
+	httpapi.Archive
+	giveUp context.CancelFunc
+}
+
+func (abandonedArchive) AdmitRequest(context.Context) error { return nil }
+
+func (a abandonedArchive) VerifyArchive(context.Context) error {
+	a.giveUp()
+	return nil
+}
+
+func TestADemotionHasNoEffectAfterItsClientHasGivenUp(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	s.Apply(&fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Location: fsm.ArchiveLocation{PathPrefix: "/unused"}, Retention: time.Hour, BaseInterval: time.Hour,
+	}})
+	client, giveUp := context.WithCancel(t.Context())
+	s.Configure(func(c *httpapi.Config) { c.Archive = abandonedArchive{giveUp: giveUp} })
+	r, w := httptest.NewRequestWithContext(client, "POST", "/v1/sys/storage/raft/standby/demote", nil), httptest.NewRecorder()
+	r.Header.Set("X-Vault-Token", string(rootID))
+	if s.Handler.ServeHTTP(w, r); w.Code != 400 || !strings.Contains(w.Body.String(), "given up") {
+		t.Errorf("got %d %s, want a refusal", w.Code, w.Body)
+	}
 }

@@ -139,7 +139,7 @@ func Create(ctx context.Context, store Store, o Openers) error {
 
 // ErrUnconditional is wrapped if a store lets two writers replace each other's objects.
 var ErrUnconditional = errors.New("ignores the header If-None-Match, which an archive needs. Some stores, such as " +
-	"Ceph 16, do that in a bucket with versions: move the archive to another bucket")
+	"Ceph 16, do that in a bucket with versions: suspend the versions, or use another bucket")
 
 // CheckWrites returns an error unless the store accepts writes, and refuses one to a name that is taken. It
 // writes a key file whose content never varies.

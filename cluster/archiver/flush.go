@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 const (
@@ -96,8 +97,8 @@ func (s *Service) FlushBeforeRestore(ctx context.Context) {
 }
 
 // CatchUp returns when this node, the leader of a cluster that is not the primary, has reached the end of the archive.
-// Unless it fails, the cluster has no root token that is revoked there.
-func (s *Service) CatchUp(ctx context.Context) error {
+// Unless it fails, the cluster has no root token that is revoked there, and root is zero or not locked there.
+func (s *Service) CatchUp(ctx context.Context, root token.Hash) error {
 	t := s.term.Load()
 	if t == nil {
 		return rpc.ErrNotLeader
@@ -106,7 +107,7 @@ func (s *Service) CatchUp(ctx context.Context) error {
 	done := make(chan error, 1)
 	for wanted := t.stepWanted; ; wanted = nil {
 		select {
-		case wanted <- done:
+		case wanted <- stepRequest{root, done}:
 		case err := <-done:
 			if err != nil {
 				return rpc.RefusedError(err.Error())

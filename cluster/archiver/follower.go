@@ -105,7 +105,10 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 		return f.outdated
 	}
 	f.outdated = f.checkRootsAreKnown(c)
-	f.writes.runIfDue(ctx, f.archive, !f.checkedEnd.Before(begin)) // it must not write into a store that is emptied
+	// Only a listing or a new client proves that nobody has emptied the store, which the check would write to.
+	if f.writes.isDue(!f.checkedEnd.Before(begin) || f.writes.ended.IsZero()) {
+		f.writes.runBriefly(ctx, f.archive) // the status has the error
+	}
 	return f.checkOwnKeys(ctx)
 }
 
@@ -180,7 +183,7 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.archive, f.config, f.reloaded = a, versionOf(c), (time.Time{}); f.cursor != nil {
 		f.cursor.MoveTo(a)
 	}
-	f.checkedKeysAt = time.Time{}
+	f.checkedKeysAt, f.writes = time.Time{}, writeCheck{}
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
-// standby, and one that the present primary has revoked or locked must not.
+// standby, and one that the present primary has revoked must not.
 func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.isBehindOwnState(c) {
 		return nil // it lacks root tokens that nobody has revoked
@@ -26,8 +26,7 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 	}
 	for i, root := range slices.Backward(f.roots) {
 		// The primary may have given the ID of a revoked token to another one.
-		if t, alive := followed.Lookup(root.Hash, now); alive && t.Accessor == root.Accessor &&
-			!new(followed.Tokens().Status(root.Hash, now)).Locked() {
+		if t, alive := followed.Lookup(root.Hash, now); alive && t.Accessor == root.Accessor {
 			continue
 		}
 		if _, err := f.svc.cfg.Proposer.Apply(ctx, &fsm.RevokeToken{Target: fsm.Target{Token: root.Hash}}); err != nil {
@@ -55,6 +54,17 @@ func (f *follower) findSharedRoots(ctx context.Context, c fsm.ArchiveConfig, now
 		if t.Created <= c.RoleSince {
 			f.roots = append(f.roots, t)
 		}
+	}
+	return nil
+}
+
+// checkUnlocked refuses a root token that is locked at the primary. A lock can end, so the token is not revoked here.
+func (f *follower) checkUnlocked(root token.Hash) error {
+	if root.IsZero() {
+		return nil
+	}
+	if st := f.cursor.Machine().Tokens().Status(root, token.InstantOf(f.svc.cfg.Now())); st.Locked() {
+		return fmt.Errorf("at the primary, %s", st.Explain())
 	}
 	return nil
 }

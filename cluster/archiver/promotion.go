@@ -112,7 +112,7 @@ func (p *promotion) run(ctx context.Context) error {
 		p.warn("if a site has served since the demotion, the store has lost its writes, also its revocations",
 			fmt.Errorf("the archive ends at %v", r.Last))
 	}
-	p.warnOfSkippedChecks(ctx)
+	p.warnOfSkippedChecks(ctx, claimed)
 	setup, err := p.svc.setupOf(tenure)
 	if err != nil {
 		return err
@@ -197,8 +197,8 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 }
 
 // warnOfSkippedChecks repeats the checks that force has skipped. The primary is stopped, so they refuse nothing.
-func (p *promotion) warnOfSkippedChecks(ctx context.Context) {
-	if errors.Is(p.writes.err, archive.ErrUnconditional) {
+func (p *promotion) warnOfSkippedChecks(ctx context.Context, claimed bool) {
+	if p.Force && claimed && errors.Is(p.writes.runBriefly(ctx, p.archive), archive.ErrUnconditional) {
 		p.warn(unordered, p.writes.err)
 	}
 	if err := p.checkSuccession(ctx); err != nil {

@@ -120,7 +120,11 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 			return nil, refuseKeys(err)
 		}
 	}
-	if err := cmp.Or(a.CheckWrites(ctx), archive.ProbeClaims(ctx, a.Store())); err != nil {
+	// After the loss of the primary, a store without conditions may be the only source. The status has that error.
+	if err = a.CheckWrites(ctx); errors.Is(err, archive.ErrUnconditional) {
+		err = nil
+	}
+	if err := cmp.Or(err, archive.ProbeClaims(ctx, a.Store())); err != nil {
 		return nil, fsm.Errorf(fsm.Invalid, "a promotion must be able to write to the archive: %v", err)
 	}
 	var keys []byte
@@ -134,8 +138,10 @@ func (s *Service) Unlock(ctx context.Context, access fsm.ArchiveAccess) ([]byte,
 // would replace the state with an earlier one, and no archive has the writes since.
 func (s *Service) checkNotOutdated(ctx context.Context, a *archive.Archive) error {
 	last, err := a.LastTenure(ctx)
-	if err != nil || last.Cluster != s.clusterID() {
-		return nil // the follower reports damage
+	if isDamage(err) {
+		return nil // the follower reports it, and a promotion needs force
+	} else if err != nil || last.Cluster != s.clusterID() {
+		return Refusal(err)
 	}
 	if own, err := s.tenure(s.config()); err == nil && own.ClaimKey == last.ClaimKey {
 		return nil

@@ -110,7 +110,9 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 		sh.disconnect()
 		return err
 	}
-	sh.writes.runIfDue(ctx, sh.archive, sh.end.To != before) // an idle cluster sends no write
+	if sh.writes.isDue(sh.end.To != before) { // an idle cluster sends no write
+		sh.writes.run(ctx, sh.archive) // the status has the error
+	}
 	sh.tasks.pruneIfDue(sh.archive, c.Retention)
 	sh.tasks.scrubIfDue(sh.writer)
 	return nil

@@ -30,13 +30,19 @@ type term struct {
 
 	restored     atomic.Pointer[restoredState]
 	cancelStep   atomic.Pointer[context.CancelFunc] // ends the regular step that runs; nil before the first
-	stepWanted   chan chan error                    // starts a regular step, which answers as CatchUp does
+	stepWanted   chan stepRequest                   // starts a regular step
 	claimWasLost atomic.Bool                        // makes the shipper look for further losses
 	claimFailure atomic.Pointer[error]              // of the last attempt to store a missing claim
 
 	mu       sync.Mutex
 	status   fsm.ArchiveStatus // without the lag
 	caughtUp time.Time
+}
+
+// stepRequest is a call of CatchUp.
+type stepRequest struct {
+	root token.Hash
+	done chan error // has room for the result
 }
 
 // restoredState is the state that this leader is restoring.
@@ -49,23 +55,25 @@ type restoredState struct {
 
 // Lead ships or follows until ctx, the leadership, ends.
 func (s *Service) Lead(ctx context.Context) {
-	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), stepWanted: make(chan chan error), caughtUp: time.Now()}
+	t := &term{svc: s, ctx: ctx, turn: make(task.Semaphore, 1), stepWanted: make(chan stepRequest), caughtUp: time.Now()}
 	s.term.Store(t)
 	defer s.term.CompareAndSwap(t, nil)
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
 	keeper.Go(t.keepClaim)
-	for done := make(chan error, 1); ctx.Err() == nil; done = t.awaitStep() {
+	for ask := (stepRequest{done: make(chan error, 1)}); ctx.Err() == nil; ask = t.awaitStep() {
 		if err := s.recordImportedKey(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to record that the seal key comes from the configuration, will retry", "error", err)
 		}
 		stepCtx, cancel := context.WithCancel(ctx)
 		t.cancelStep.Store(&cancel)
-		done <- t.exclusively(stepCtx, func(ctx context.Context) error {
+		ask.done <- t.exclusively(stepCtx, func(ctx context.Context) error {
 			if err := t.step(ctx); t.follower == nil { // the status and the log have the error
 				return err
+			} else if t.follower.outdated != nil {
+				return t.follower.outdated
 			}
-			return t.follower.outdated
+			return t.follower.checkUnlocked(ask.root)
 		})
 		cancel()
 	}
@@ -74,14 +82,14 @@ func (s *Service) Lead(ctx context.Context) {
 }
 
 // awaitStep returns when the next regular step is due. The result takes its outcome.
-func (t *term) awaitStep() chan error {
+func (t *term) awaitStep() stepRequest {
 	select {
-	case done := <-t.stepWanted:
-		return done
+	case ask := <-t.stepWanted:
+		return ask
 	case <-task.Tick(stepInterval):
 	case <-t.ctx.Done():
 	}
-	return make(chan error, 1)
+	return stepRequest{done: make(chan error, 1)}
 }
 
 // exclusively runs f with the shipper or the follower of the present configuration.

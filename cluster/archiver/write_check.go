@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -10,6 +11,8 @@ import (
 const (
 	writeCheckInterval = 30 * time.Second
 	writeCheckRetry    = 3 * time.Second
+	// writeCheckTimeout bounds how long a check keeps a standby from reading.
+	writeCheckTimeout = 2 * time.Second
 )
 
 // writeCheck repeats archive.CheckWrites, because the permissions and the settings of a bucket can change.
@@ -20,15 +23,24 @@ type writeCheck struct {
 
 func (w *writeCheck) run(ctx context.Context, a *archive.Archive) error {
 	err := a.CheckWrites(ctx)
-	if ctx.Err() == nil {
+	if !errors.Is(ctx.Err(), context.Canceled) {
 		*w = writeCheck{time.Now(), err}
 	}
 	return err
 }
 
-// runIfDue repeats a failed check soon, and a successful one only if the cluster relies on it.
-func (w *writeCheck) runIfDue(ctx context.Context, a *archive.Archive, needed bool) {
-	if age := time.Since(w.ended); w.err != nil && age >= writeCheckRetry || needed && age >= writeCheckInterval {
-		w.run(ctx, a) // the status has the error
+// isDue reports whether to run the check. A failed one is repeated soon, and a successful one only if it is needed.
+// A store that ignores the condition keeps each attempt as a version, so that failure waits for the interval.
+func (w *writeCheck) isDue(needed bool) bool {
+	if w.err != nil && !errors.Is(w.err, archive.ErrUnconditional) {
+		return time.Since(w.ended) >= writeCheckRetry
 	}
+	return (needed || w.err != nil) && time.Since(w.ended) >= writeCheckInterval
+}
+
+// runBriefly is run for a standby.
+func (w *writeCheck) runBriefly(ctx context.Context, a *archive.Archive) error {
+	ctx, cancel := context.WithTimeout(ctx, writeCheckTimeout)
+	defer cancel()
+	return w.run(ctx, a)
 }

@@ -41,11 +41,12 @@ func (svc *Service) RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (
 	if err := json.Unmarshal(out, &report); err != nil {
 		return report, err
 	}
-	return report, svc.waitForRestore(ctx, report.Applied)
+	return report, svc.waitForRestore(context.WithoutCancel(ctx), report.Applied)
 }
 
 // ServeRestoreMoment is the leader's side of RestoreMoment. Writes go on while it replays the archive. They
-// pause for the entries that have arrived meanwhile, so that no acknowledged revocation is missed.
+// pause for the entries that have arrived meanwhile, so that no acknowledged revocation is missed. The end of ctx
+// calls the restore off only during the replay.
 func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte, error) {
 	var ask fsm.ArchiveRestore
 	if err := json.Unmarshal(arg, &ask); err != nil {
@@ -69,6 +70,11 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 		return nil, refusal(err)
 	}
 	defer r.archive.Close()
+	if ctx.Err() != nil {
+		return nil, refusal(ctx.Err())
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.TimeoutOf(rpc.CallRestoreMoment))
+	defer cancel()
 	install := svc.installForeign
 	if r.leadsTo(present) {
 		install = svc.installOwn

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/yamux"
@@ -93,6 +94,14 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream) {
 		return
 	}
 	st.SetDeadline(time.Now().Add(TimeoutOf(kind)))
+	if kind == CallRestoreMoment { // an operator can call it off, and the caller then closes the stream
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		watcher.Go(func() { in.ReadByte(); cancel() })
+		defer watcher.Wait()
+		defer st.SetReadDeadline(time.Unix(1, 0))
+	}
 	status, out := c.handleCall(ctx, kind, arg)
 	WriteFrame(st, status, out)
 }

@@ -25,6 +25,9 @@ const (
 	flushWait  = 10 * time.Second
 )
 
+// errClientGone keeps a request from taking effect minutes after its client has reported a failure.
+var errClientGone = apierror.BadRequest("the client has given up while the leader was reading the archive")
+
 // archiveRisk is the consequence of an archive that lacks the effect of a request.
 type archiveRisk string
 
@@ -49,7 +52,11 @@ func flushArchive(rq *request.Context, timeout time.Duration) error {
 
 func verifyArchive(rq *request.Context) error {
 	return callArchive(rq, fsm.VerifyTimeout, func(archive request.Archive, ctx context.Context) error {
-		return cmp.Or(rq.AllowTime(fsm.VerifyTimeout+effectWait+activationTimeout), archive.VerifyArchive(ctx))
+		err := cmp.Or(rq.AllowTime(fsm.VerifyTimeout+effectWait+activationTimeout), archive.VerifyArchive(ctx))
+		if err == nil && rq.Input.HTTP.Context().Err() != nil {
+			return errClientGone
+		}
+		return err
 	})
 }
 

@@ -48,7 +48,8 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	} else if err := requireArchive(rq, riskOfRestore); err != nil {
 		return nil, err
 	}
-	c, err := rq.Node.History.RestoreMoment(rq.Ctx, ask)
+	// A replay can take minutes, and an operator who ends the command expects that nothing is restored.
+	c, err := rq.Node.History.RestoreMoment(rq.Input.HTTP.Context(), ask)
 	if err != nil {
 		return nil, err
 	}

@@ -71,8 +71,8 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 // siteRootWarnings returns the advice for a token from generate-root, or nil if its cluster serves.
 func siteRootWarnings(rq *request.Context, t *token.Record) (warnings []string) {
 	if t.Path == fsm.EmergencyRootPath {
-		warnings = append(warnings, fmt.Sprintf("this node refuses clients, so this is an emergency root token: it "+
-			"operates only this node, lasts for %s, and ends with its children when another site is promoted or a "+
+		warnings = append(warnings, fmt.Sprintf("this node refuses clients, so this is an emergency root token: use "+
+			"it at this node. It lasts for %s, and ends with its children when another site is promoted or a "+
 			"state is restored", wire.FormatDuration(t.TTL)))
 	}
 	if rq.Node.IsSiteRoot(t) {

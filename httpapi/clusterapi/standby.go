@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -47,7 +48,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 
 // warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.
 func (a *API) warnOfStandby(rq *request.Context) {
-	readErr := rq.CatchUpStandby()
+	readErr := rq.CatchUpStandby(token.Hash{})
 	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Error != "" {
 		rq.Warn("%s", st.Error)
 	} else if readErr != nil {

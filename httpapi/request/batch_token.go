@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -45,8 +46,10 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 	if !ok || n.Keys == nil || len(id) > maxBatchID {
 		return nil, nil
 	}
+	var ring *keyring.Ring
+	n.Store.View(func(m *fsm.Machine) { ring = m.Keyring() })
 	sealed, err := batchEncoding.DecodeString(text)
-	if err != nil || !n.AcceptsCredential(sealed) {
+	if err != nil || !ring.AcceptsCredential(sealed) {
 		return nil, nil
 	}
 	plain, err := n.Keys.Open(sealed, batchSealContext)
@@ -57,7 +60,12 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 		}
 		return nil, nil
 	}
-	return fsm.DecodeBatchToken(plain)
+	// A replaced cluster that serves on issues batch tokens also to callers that its successor has revoked.
+	b, err := fsm.DecodeBatchToken(plain)
+	if inherited := ring.InheritedAt(sealed); err == nil && inherited != 0 && b.Created > inherited {
+		return nil, nil
+	}
+	return b, err
 }
 
 // openCaller decrypts the caller's token if it is a batch token.

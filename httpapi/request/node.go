@@ -69,8 +69,8 @@ type Archive interface {
 	// VerifyArchive is FlushArchive, but also reads all objects again that a restore of those writes needs.
 	VerifyArchive(ctx context.Context) error
 	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the root tokens that
-	// are dead there.
-	CatchUpStandby(ctx context.Context) error
+	// are dead there. It fails if the token root, which may be zero, is locked there.
+	CatchUpStandby(ctx context.Context, root token.Hash) error
 }
 
 // Node holds the dependencies and caches that all requests on this node share.

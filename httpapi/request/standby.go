@@ -23,16 +23,15 @@ func (rq *Context) CallerIsEmergencyRoot() bool {
 	return hash != nil && *hash == rq.Caller.Hash
 }
 
-// ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked it.
+// ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked or locked it.
 func (rq *Context) ConfirmRoot() error {
 	if rq.Node.IsPrimary() || rq.CallerIsEmergencyRoot() ||
 		rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
 		return nil
 	}
-	if err := rq.CatchUpStandby(); err != nil {
+	if err := rq.CatchUpStandby(rq.Caller.Hash); err != nil {
 		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: another site may have revoked "+
-			"this root token. Get a new one with `grove operator generate-root`, or let this cluster read the "+
-			"archive: %v", err))
+			"or locked this root token. Get a new one with `grove operator generate-root`, or mend the cause: %v", err))
 	}
 	if err := rq.Barrier(); err != nil {
 		return err
@@ -40,7 +39,7 @@ func (rq *Context) ConfirmRoot() error {
 	return rq.Gatekeeper().Readmit(rq.Auth.route)
 }
 
-// CatchUpStandby waits until a standby has read the archive to its end. It leaves the request time for its effect.
-func (rq *Context) CatchUpStandby() error {
-	return cmp.Or(rq.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx))
+// CatchUpStandby is Archive.CatchUpStandby, and leaves the request time for its effect.
+func (rq *Context) CatchUpStandby(root token.Hash) error {
+	return cmp.Or(rq.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx, root))
 }

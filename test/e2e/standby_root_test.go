@@ -135,7 +135,9 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	for fate, status := range map[string]int{"kept": 200, "locked": 403, "reused": 403} {
 		old.expect(status, atOld, "GET", archiveRoutes+"config", roots[fate], nil)
 	}
-	old.wantOutput(atOld, 0, "NOT REVOKED (2)", "operator", "standby", "revoke-roots")
+	primary.wantOutput(primary.Nodes[0], 0, "", "token", "unlock", "leak")
+	old.awaitStatus(200, atOld, "GET", archiveRoutes+"config", roots["locked"], nil)
+	old.wantOutput(atOld, 0, "NOT REVOKED (3)", "operator", "standby", "revoke-roots")
 	store.Down.Store(true)
 	old.expect(403, atOld, "DELETE", archiveRoutes+"config?force=true", roots["kept"], nil)
 }

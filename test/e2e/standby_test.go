@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -301,6 +302,19 @@ func TestAClusterDoesNotFollowAnArchiveThatItHasOutgrown(t *testing.T) {
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 }
 
+func TestALostClusterReturnsFromAStoreWithoutConditionalWrites(t *testing.T) {
+	t.Parallel()
+	store, lost, heir := s3test.Start(t), start(t, 1), startHeir(t)
+	keys := keysIn(lost.wantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	lost.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	lost.Kill()
+	store.Unconditional.Store(true)
+	heir.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	heir.wantOutput(heir.Nodes[0], 2, "If-None-Match", "operator", "standby", "status")
+	heir.wantOutput(heir.Nodes[0], 0, "DAMAGE", "operator", "standby", "promote", "-force")
+	heir.wantValid(lost.Root)
+}
+
 func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
 	t.Parallel()
 	for want, fault := range map[string]func(*s3test.Server, bool){
@@ -319,6 +333,7 @@ func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
 			a.wantOutput(a.Nodes[0], 2, want, "operator", "standby", "demote")
 			a.wantValid(a.Root)
 			a.awaitArchive("error", want)
+			b.Kill()
 			b.restart(b.Nodes...) // a new leader checks at once
 			b.awaitArchive("error", want)
 			b.wantOutput(b.Nodes[0], 2, want, "operator", "standby", "promote")
@@ -327,4 +342,31 @@ func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
 			b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
 		})
 	}
+}
+
+func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, 1), startHeir(t)
+	atA, atB := a.Nodes[0], b.Nodes[0]
+	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
+	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	a.wantOutput(atA, 0, "", "operator", "archive", "enable", original)
+	before := a.batchToken()
+	a.awaitShipped()
+	// The standby follows a copy, so its claim never reaches the primary.
+	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
+		t.Fatal(err)
+	}
+	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
+	b.write(standbyRoutes+"promote", nil)
+	b.Root = a.Root
+	b.wantValid(before, b.batchToken())
+	after := a.batchToken()
+	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
+	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
+	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
+	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
+	b.wantValid(before, b.batchToken())
 }
