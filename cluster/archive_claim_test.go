@@ -272,6 +272,7 @@ func TestARestoreInterruptsADrill(t *testing.T) {
 		}
 		store.ServeHTTP(w, r)
 	})
+	c.flush() // the moment must follow the first base
 	n, moment := c.Leader(), c.write()
 	if err := n.VerifyArchive(ctx); err != nil { // afterwards no scrub reads the base
 		t.Fatal(err)
@@ -326,6 +327,7 @@ func TestARestoreEndsWithItsCallerDuringTheReplay(t *testing.T) {
 		}
 		store.ServeHTTP(w, r)
 	})
+	c.flush() // the moment must follow the first base
 	leader, follower := c.Leader(), c.Add("second", true)
 	var ask fsm.ArchiveRestore
 	ask.Point.Index = c.write().index
@@ -335,7 +337,9 @@ func TestARestoreEndsWithItsCallerDuringTheReplay(t *testing.T) {
 	holdsNextBase.Store(true)
 	call, giveUp := context.WithCancel(ctx)
 	go func() { <-held; giveUp() }()
-	follower.RestoreMoment(call, ask) // its outcome is unknown to the follower
+	if _, err := follower.RestoreMoment(call, ask); call.Err() == nil {
+		t.Fatalf("got %v before the replay had begun", err)
+	}
 	<-abandoned
 	ask.DryRun = true
 	harness.Await(t, "the end of the restore", func() bool { _, err := leader.RestoreMoment(ctx, ask); return err == nil })

@@ -16,7 +16,7 @@ func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine, promotio
 	// The keys of the old primary open its data keys, so those must not encrypt the new secrets in a snapshot.
 	// A full keyring takes no rotation either, so it has locked nobody out.
 	ring := m.Keyring()
-	inherited := promotion && !ring.Last().SameTerm(present.Keyring().Last()) && len(ring.Keys) < keyring.MaxKeys
+	inherited := promotion && len(ring.Keys) < keyring.MaxKeys
 	if err := kr.addOwnDataKey(m, inherited); err != nil || m.Keyring() == present.Keyring() {
 		return err
 	}

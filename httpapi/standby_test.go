@@ -43,7 +43,9 @@ func (a *replacedArchive) AdmitRequest(context.Context) error {
 	if a.admitted.Swap(true) {
 		return fsm.Errorf(fsm.Unavailable, "this cluster was replaced")
 	}
-	time.Sleep(time.Second)
+	for begin := time.Now(); time.Since(begin) < time.Second; {
+		time.Sleep(50 * time.Millisecond)
+	}
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 // siteBugs are the planted bugs that the loss of a site must reveal.
 var siteBugs = []bug{
 	{"slow-shipper", "the leader ships its log once a minute", []string{sites.Loss}, []edit{
-		{"cluster/archiver/term.go", "			return t.follower.outdated\n		})\n", `			return t.follower.outdated
+		{"cluster/archiver/term.go", "			return t.follower.checkUnlocked(ask.root)\n		})\n", `			return t.follower.checkUnlocked(ask.root)
 		})
 		if PLANTED && t.shipper != nil && t.status.Error == "" {
 			task.Sleep(ctx, time.Minute)
