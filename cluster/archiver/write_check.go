@@ -29,7 +29,7 @@ func (w *writeCheck) run(ctx context.Context, a *archive.Archive) error {
 	return err
 }
 
-// isDue reports whether to run the check. A failed one is repeated soon, and a successful one only if it is needed.
+// isDue reports whether to run the check. A failed one is repeated soon, and a successful one only if needed is true.
 // A store that ignores the condition keeps each attempt as a version, so that failure waits for the interval.
 func (w *writeCheck) isDue(needed bool) bool {
 	if w.err != nil && !errors.Is(w.err, archive.ErrUnconditional) {
@@ -38,7 +38,7 @@ func (w *writeCheck) isDue(needed bool) bool {
 	return (needed || w.err != nil) && time.Since(w.ended) >= writeCheckInterval
 }
 
-// runBriefly is run for a standby.
+// runBriefly runs the check with writeCheckTimeout, so that a hanging write does not stop a standby.
 func (w *writeCheck) runBriefly(ctx context.Context, a *archive.Archive) error {
 	ctx, cancel := context.WithTimeout(ctx, writeCheckTimeout)
 	defer cancel()
