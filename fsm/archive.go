@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/refusal"
-	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -221,16 +220,10 @@ func (m *Machine) MergePromoted(now *Machine, s Succession) RestoreReport {
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
 	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
 	site.setUpArchive(s.Setup)
-	adoptions, theirs, archived := m.adoptions, m.maintenance.archive, m.StateVersion()
+	adoptions, theirs := m.adoptions, m.maintenance.archive
 	report := m.MergeClusterState(site)
 	if s.Complete {
 		m.adoptions = adoptions // no death of an adopted token is missing
-	} else {
-		// A predecessor that serves on issues batch tokens without a write. The keyring cannot tell those apart if the
-		// predecessor seals them with a key that this cluster has made.
-		m.revokedPaths.AddLostRange(revokedpath.LostRange{
-			From: archived, Since: s.Setup.Tenure.Since, To: m.StateVersion(), At: m.meta.at,
-		})
 	}
 	areaOf[*unsealArea](m).keys = now.UnsealKeys()
 	c := &m.maintenance.archive

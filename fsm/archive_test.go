@@ -183,17 +183,3 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		}
 	}
 }
-
-func TestAPromotionEndsTheBatchTokensThatItsPredecessorIssuesAfterTheClaim(t *testing.T) {
-	b := newCurrentFixture(t)
-	b.takeRole(RolePrimary)
-	claim, archived := b.at.Add(time.Minute), b.m.StateVersion()
-	promoted := b.clone()
-	promoted.MergePromoted(b.m, Succession{Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: claim, ClaimKey: []byte{1}}}})
-	for created, want := range map[token.Instant]bool{claim - 1: true, claim: false} {
-		batch := &BatchToken{Path: "auth/ci/login", Created: created, TTL: time.Hour, Issued: archived}
-		if got := promoted.BatchAlive(batch, claim); got != want {
-			t.Errorf("issued %v after the claim: got alive %v, want %v", created.Sub(claim), got, want)
-		}
-	}
-}

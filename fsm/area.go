@@ -13,6 +13,7 @@ func (m *Machine) listAreas() []area {
 		&m.maintenance,
 		&m.keys,
 		&m.revokedPaths,
+		&m.issuers,
 		&m.tokens,
 		&m.tokens.locks,
 		&m.tokens.holderLocks,

@@ -45,6 +45,7 @@ type Machine struct {
 	maintenance  Maintenance
 	keys         dataKeys
 	revokedPaths revokedPaths
+	issuers      formerIssuers
 	audit        auditState
 	budget       MemoryBudget
 

@@ -82,6 +82,9 @@ func (svc *Service) install(
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return fsm.RestoreReport{}, err
 	}
+	if err := svc.advanceTime(ctx, m, how); err != nil {
+		return fsm.RestoreReport{}, err
+	}
 	if !svc.cfg.TransferLock.TryLock() {
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}
@@ -113,6 +116,20 @@ func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, how Installat
 	}
 	if err := svc.cfg.AdoptKeys(ctx, m, how.SealKeys); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
+	}
+	return nil
+}
+
+// advanceTime brings an idle state to the present before it takes that of another cluster over. The merge
+// keeps the batch tokens that the other cluster has issued until then.
+func (svc *Service) advanceTime(ctx context.Context, m *fsm.Machine, how Installation) error {
+	var foreign bool
+	svc.cfg.Replica.View(func(now *fsm.Machine) { foreign = fsm.OriginMismatch(m, now) != "" })
+	if !how.Promotion && !(foreign && how.Force) {
+		return nil
+	}
+	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.Tick{}); err != nil {
+		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
 	return nil
 }

@@ -98,25 +98,6 @@ func (r *Ring) AcceptsCredential(sealed []byte) bool {
 		len(sealed) >= 1+4 && binary.BigEndian.Uint32(sealed[1:]) >= r.FirstCredentialTerm
 }
 
-// InheritedAt returns the time at which another cluster has continued the ring after the key of sealed data, or 0. Both
-// clusters have that key, and only the earlier one still seals with it.
-func (r *Ring) InheritedAt(sealed []byte) token.Instant {
-	if len(sealed) < 1+4 {
-		return 0
-	}
-	term := binary.BigEndian.Uint32(sealed[1:])
-	own, _ := r.Key(term)
-	var at token.Instant
-	for _, k := range slices.Backward(r.Keys) {
-		if k.Term <= term {
-			break
-		} else if k.Cluster != own.Cluster {
-			at = k.Installed
-		}
-	}
-	return at
-}
-
 // IsZero reports whether the ring has neither keys nor settings.
 func (r *Ring) IsZero() bool { return len(r.Keys) == 0 && r.Rotation == Rotation{} }
 

@@ -20,9 +20,6 @@ func (rq *Context) BatchTokens() BatchTokens { return BatchTokens{rq} }
 // ErrNoKeys refuses an operation that needs the keyring on a node without one.
 var ErrNoKeys = fsm.Errorf(fsm.Unavailable, "this node has no keyring")
 
-// batchSealContext is the associated data for encrypting batch tokens.
-var batchSealContext = []byte("batch token")
-
 // batchEncoding is strict and unpadded, so that each batch token has exactly one spelling.
 var batchEncoding = base64.RawURLEncoding.Strict()
 
@@ -39,33 +36,34 @@ func (n *Node) AcceptsCredential(sealed []byte) (ok bool) {
 	return ok
 }
 
-// openBatch decrypts a batch token. It returns nil if this cluster did not issue id, and an error
-// if this node cannot tell.
+// openBatch decrypts a batch token. It returns nil if neither this cluster nor a predecessor has
+// issued id, and an error if this node cannot tell.
 func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 	text, ok := strings.CutPrefix(string(id), token.BatchPrefix)
 	if !ok || n.Keys == nil || len(id) > maxBatchID {
 		return nil, nil
 	}
 	var ring *keyring.Ring
-	n.Store.View(func(m *fsm.Machine) { ring = m.Keyring() })
+	var issuers fsm.BatchIssuers
+	n.Store.View(func(m *fsm.Machine) { ring, issuers = m.Keyring(), m.BatchIssuers() })
 	sealed, err := batchEncoding.DecodeString(text)
 	if err != nil || !ring.AcceptsCredential(sealed) {
 		return nil, nil
 	}
-	plain, err := n.Keys.Open(sealed, batchSealContext)
-	if err != nil {
-		var e *fsm.Error
-		if errors.As(err, &e) {
+	for issuer := range issuers.All() {
+		plain, err := n.Keys.Open(sealed, issuer.SealContext())
+		if e, ok := errors.AsType[*fsm.Error](err); ok {
 			return nil, e
+		} else if err != nil {
+			continue
 		}
-		return nil, nil
+		b, err := fsm.DecodeBatchToken(plain)
+		if err == nil && !issuer.Covers(b) {
+			return nil, nil
+		}
+		return b, err
 	}
-	// A replaced cluster that serves on issues batch tokens also to callers that its successor has revoked.
-	b, err := fsm.DecodeBatchToken(plain)
-	if inherited := ring.InheritedAt(sealed); err == nil && inherited != 0 && b.Created > inherited {
-		return nil, nil
-	}
-	return b, err
+	return nil, nil
 }
 
 // openCaller decrypts the caller's token if it is a batch token.
@@ -102,7 +100,9 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if err != nil {
 		return "", err
 	}
-	sealed, err := rq.Node.Keys.Seal(plain, batchSealContext)
+	var issuer fsm.BatchIssuer
+	rq.Node.Store.View(func(m *fsm.Machine) { issuer = m.BatchIssuers().Current() })
+	sealed, err := rq.Node.Keys.Seal(plain, issuer.SealContext())
 	if err != nil {
 		return "", err
 	}

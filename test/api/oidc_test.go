@@ -45,7 +45,14 @@ func newBrowser(t *testing.T) context.Context {
 func logIn(t *testing.T, browser context.Context, at, end string) string {
 	t.Helper()
 	const name, password = chromedp.CSS("#username"), chromedp.CSS("#password")
-	err := chromedp.Do(browser, chromedp.Navigate(at), chromedp.WaitVisible(name), chromedp.SendKeys(name, oidctest.Username), chromedp.SendKeys(password, oidctest.Password), chromedp.Submit(password))
+	err := chromedp.Do(browser, chromedp.Navigate(at))
+	// Chromium drops its connections when the machine gets a network interface, as when another test starts a container.
+	for err != nil && strings.Contains(err.Error(), "ERR_NETWORK_CHANGED") {
+		err = chromedp.Do(browser, chromedp.Navigate(at))
+	}
+	if err == nil {
+		err = chromedp.Do(browser, chromedp.WaitVisible(name), chromedp.SendKeys(name, oidctest.Username), chromedp.SendKeys(password, oidctest.Password), chromedp.Submit(password))
+	}
 	if err != nil {
 		t.Fatalf("logging in at the provider, at %.300s: %v", at, err)
 	}

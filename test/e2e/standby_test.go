@@ -370,3 +370,37 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	b.wantValid(before, b.batchToken())
 }
+
+// A cluster that was restored from a snapshot seals with the data key of the cluster that saved it.
+func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
+	t.Parallel()
+	service := transittest.Start(t)
+	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
+	atA, atB := a.Nodes[0], b.Nodes[0]
+	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
+	a.awaitSealConfirmed(atA)
+	first := a.batchToken()
+	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	b.Root = a.Root
+	b.wantValid(first)
+	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
+	a.expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
+
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.wantOutput(atB, 0, "", "operator", "archive", "enable", original)
+	second := b.batchToken()
+	b.awaitShipped()
+	// The standby follows a copy, so its claim never reaches the primary.
+	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
+		t.Fatal(err)
+	}
+	a.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
+	a.write(standbyRoutes+"promote", nil)
+	late := b.batchToken()
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	a.expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
+	a.wantOutput(atA, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
+	a.expect(403, atA, "GET", "auth/token/lookup-self", late, nil)
+	a.wantValid(first, second, a.batchToken())
+}
