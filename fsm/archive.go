@@ -94,6 +94,10 @@ type ArchiveConfig struct {
 	// Tenure is that of the last time as a primary, or zero. An ArchiveSetup sets it.
 	Tenure ArchiveTenure `cbor:"11,keyasint,omitzero"`
 
+	// OtherTokens reports that this standby was never the primary of the archive, and that the followed state has
+	// none of its tokens. PutArchive clears it when the location or the role changes.
+	OtherTokens bool `cbor:"12,keyasint,omitempty"`
+
 	// Drills has commands of its own, and PutArchive keeps it.
 	Drills Drills `cbor:"20,keyasint,omitzero"`
 }
@@ -104,7 +108,7 @@ func (c ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
 // Promoted returns c in the role of the primary. A cluster that could not claim the archive must serve
 // without the store.
 func (c ArchiveConfig) Promoted(claimed bool) ArchiveConfig {
-	c.Role, c.Successor = RolePrimary, ""
+	c.Role, c.Successor, c.OtherTokens = RolePrimary, "", false
 	if !claimed {
 		c.HasStandby, c.StopAfter = false, 0
 	}
@@ -164,6 +168,7 @@ func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.at
 	}
+	next.OtherTokens = next.OtherTokens && next.Role == present.Role && next.Location.SamePlace(present.Location)
 	next.Revision, next.Drills, next.Tenure = next.Revision+1, present.Drills, present.Tenure
 	*present = next
 	m.setUpArchive(c.Setup)
@@ -218,7 +223,7 @@ func (m *Machine) MergePromoted(now *Machine, s Succession) RestoreReport {
 	site.meta, site.rules.epoch = now.meta, now.rules.epoch
 	site.meta.cluster.Salt = token.Salt{} // so that no area takes m for a state of this cluster
 	site.maintenance, site.keys, site.sessions = now.maintenance, now.keys, now.sessions
-	site.membership, site.audit, site.budget = now.membership, now.audit, now.budget
+	site.membership, site.audit, site.budget, site.issuers = now.membership, now.audit, now.budget, now.issuers
 	site.setUpArchive(s.Setup)
 	adoptions, theirs := m.adoptions, m.maintenance.archive
 	report := m.MergeClusterState(site)

@@ -3,38 +3,50 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
-	"iter"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// BatchIssuerVersion is the cluster version from which a batch token is bound to its BatchIssuer.
-const BatchIssuerVersion = 7
+// batchIssuerVersion is the cluster version from which a batch token is bound to its BatchIssuer.
+const batchIssuerVersion = 7
 
-// maxFormerIssuers is small because a node tries each issuer on a token that it cannot decrypt.
-const maxFormerIssuers = 64
+// maxBatchIssuers is small because a node tries each issuer on a token that it cannot decrypt.
+const maxBatchIssuers = 64
+
+// unboundGrace covers the requests that are under way when a cluster reaches batchIssuerVersion.
+const unboundGrace = time.Minute
 
 // BatchIssuer is a cluster from the time at which it got its state until another cluster takes that state over.
 // Both clusters then have the same data keys, and the earlier one may serve on. It would give batch tokens
 // to callers that its successor has revoked, so the keys alone must not make a token valid.
 //
-// The zero value is the issuer of all tokens before BatchIssuerVersion. The CBOR keys are on disk: never reuse one.
+// The issuer without a cluster stands for all clusters before batchIssuerVersion. The CBOR keys are on disk:
+// never reuse one.
 type BatchIssuer struct {
-	Cluster string `cbor:"1,keyasint"`
-	// FirstEpoch is the lowest possible store epoch of its tokens. It separates the returns of one cluster.
+	Cluster string `cbor:"1,keyasint,omitempty"`
+	// FirstEpoch is the store epoch in which the cluster got its state. It separates the returns of one cluster.
 	FirstEpoch uint64 `cbor:"2,keyasint,omitempty"`
 	// Last is the state that the successor has taken, and Replaced is the time of that. Both are zero until then.
-	Last     revokedpath.Version `cbor:"3,keyasint"`
-	Replaced token.Instant       `cbor:"4,keyasint"`
+	Last     revokedpath.Version `cbor:"3,keyasint,omitzero"`
+	Replaced token.Instant       `cbor:"4,keyasint,omitempty"`
+}
+
+// Name identifies the issuer in a signed token. It is empty for the issuer without a cluster.
+func (i BatchIssuer) Name() string {
+	if i.Cluster == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s/%d", i.Cluster, i.FirstEpoch)
 }
 
 // SealContext returns the associated data of the issuer's tokens:
 //
 //	"batch token" | FirstEpoch u64 | Cluster
 //
-// That of the zero value is only the first part.
+// The issuer without a cluster has only the first part.
 func (i BatchIssuer) SealContext() []byte {
 	context := append(make([]byte, 0, 64), "batch token"...)
 	if i.Cluster == "" {
@@ -43,95 +55,84 @@ func (i BatchIssuer) SealContext() []byte {
 	return append(binary.BigEndian.AppendUint64(context, i.FirstEpoch), i.Cluster...)
 }
 
+// ServedAt reports whether the issuer had no successor at a time.
+func (i BatchIssuer) ServedAt(at token.Instant) bool { return i.Replaced == 0 || at <= i.Replaced }
+
 // Covers reports whether a token of the issuer belongs to the history of this cluster. The time is needed
 // too, because a state issues batch tokens without a log entry.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
-	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || !i.Last.Before(b.Issued) && b.Created <= i.Replaced)
+	return i.ServedAt(b.Created) && b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || !i.Last.Before(b.Issued))
 }
 
-// BatchIssuers holds the issuers whose tokens a cluster accepts. It is immutable.
-type BatchIssuers struct {
-	own    BatchIssuer
-	former formerIssuers
-	bound  bool // the cluster has BatchIssuerVersion
-}
+// BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new
+// tokens. The caller must not modify them.
+func (m *Machine) BatchIssuers() []BatchIssuer { return m.issuers.orUnbound() }
 
-// BatchIssuers returns the issuers of the cluster.
-func (m *Machine) BatchIssuers() BatchIssuers {
-	return BatchIssuers{
-		own: m.issuers.successor(m.meta.cluster.ClusterID), former: m.issuers, bound: m.meta.supports(BatchIssuerVersion),
+// batchIssuers lists the cluster and those from which its state has come, newest first. It is empty before
+// batchIssuerVersion. A copy is immutable.
+type batchIssuers []BatchIssuer
+
+func (l batchIssuers) orUnbound() batchIssuers {
+	if len(l) == 0 {
+		return batchIssuers{{}}
 	}
+	return l
 }
 
-// Current returns the issuer of new tokens.
-func (s BatchIssuers) Current() BatchIssuer {
-	if !s.bound {
-		return BatchIssuer{}
-	}
-	return s.own
-}
-
-// All returns the issuers, the likeliest first. It includes this cluster at any version, because
-// another node may already have applied the entry that raises it.
-func (s BatchIssuers) All() iter.Seq[BatchIssuer] {
-	return func(yield func(BatchIssuer) bool) {
-		if !yield(s.own) || !yield(BatchIssuer{}) {
-			return
-		}
-		for _, i := range slices.Backward(s.former) {
-			if !yield(i) {
-				return
-			}
+// bindIfDue makes the cluster an issuer once it has an ID and batchIssuerVersion. A clone that stays on an
+// earlier release then issues no more tokens for it.
+func (l *batchIssuers) bindIfDue(m *Machine) {
+	if len(*l) == 0 && m.Initialized() && m.meta.supports(batchIssuerVersion) {
+		now := m.StateVersion()
+		*l = batchIssuers{
+			{Cluster: m.meta.cluster.ClusterID, FirstEpoch: now.Restores},
+			{Last: now, Replaced: m.meta.at.Add(unboundGrace)},
 		}
 	}
 }
 
-// formerIssuers lists the clusters from which the state has come, oldest first. A copy is immutable.
-type formerIssuers []BatchIssuer
-
-// successor returns the issuer that follows the list.
-func (f formerIssuers) successor(cluster string) BatchIssuer {
-	if len(f) == 0 {
-		return BatchIssuer{Cluster: cluster}
-	}
-	return BatchIssuer{Cluster: cluster, FirstEpoch: f[len(f)-1].Last.Restores + 1}
-}
-
-// merge adds the cluster of a foreign snapshot. The tokens of an issuer end when the list drops it.
-func (f *formerIssuers) merge(mg *restoreMerge) {
-	if mg.sameCluster || !mg.present.meta.supports(BatchIssuerVersion) {
-		*f = mg.present.issuers
+// merge ends the issuer of the snapshot, unless it is the present one. The tokens of an issuer end when the
+// list drops it.
+func (l *batchIssuers) merge(mg *restoreMerge) {
+	present, former, now := mg.present.issuers, slices.Clone(l.orUnbound()), mg.restored.meta.at
+	ended := &former[0]
+	if len(present) == 0 || *ended == present[0] {
 		return
 	}
-	replaced, now := f.successor(mg.report.Cluster), mg.restored.meta.at
-	replaced.Last, replaced.Replaced = mg.snapshotVersion, now
-	kept := slices.DeleteFunc(slices.Clone(*f), func(i BatchIssuer) bool { return i.Replaced.Add(MaxBatchTTL) <= now })
-	*f = append(kept[max(0, len(kept)+1-maxFormerIssuers):], replaced)
+	ended.Last, ended.Replaced = mg.snapshotVersion, now
+	for _, known := range present[1:] {
+		if ended.Cluster != "" && known.Name() == ended.Name() && !known.Last.Before(ended.Last) {
+			ended.Replaced = known.Replaced // a return to its state does not accept what it has issued since
+		}
+	}
+	former = slices.DeleteFunc(former, func(i BatchIssuer) bool { return i.Replaced.Add(MaxBatchTTL) <= now })
+	own := BatchIssuer{Cluster: mg.restored.meta.cluster.ClusterID, FirstEpoch: mg.report.StoreEpoch}
+	*l = append(batchIssuers{own}, former[:min(len(former), maxBatchIssuers-1)]...)
 }
 
-func (f *formerIssuers) check(m *Machine) error {
-	if len(*f) > maxFormerIssuers {
-		return fmt.Errorf("%d former issuers of batch tokens, at most %d", len(*f), maxFormerIssuers)
+func (l *batchIssuers) check(*Machine) error {
+	if len(*l) > maxBatchIssuers {
+		return fmt.Errorf("%d issuers of batch tokens, at most %d", len(*l), maxBatchIssuers)
 	}
-	for _, i := range *f {
-		if i.Cluster == "" || i.Replaced == 0 || i.Last.Restores >= m.maintenance.lastRestore.StoreEpoch {
-			return fmt.Errorf("invalid former issuer of batch tokens: %+v", i)
+	for place, i := range *l {
+		if (place == 0) != (i.Replaced == 0) {
+			return fmt.Errorf("issuer %d of batch tokens is %+v, but only the first one has no successor", place, i)
 		}
 	}
 	return nil
 }
 
 // memory counts nothing: the issuers are few and small.
-func (*formerIssuers) memory() []memoryCount { return nil }
+func (*batchIssuers) memory() []memoryCount { return nil }
 
-// RowFormerIssuer is the kind of the snapshot rows of former issuers of batch tokens.
-const RowFormerIssuer RowKind = 103
+// RowBatchIssuer is the kind of the snapshot rows of the issuers of batch tokens.
+const RowBatchIssuer RowKind = 103
 
-func (f *formerIssuers) rowTypes(*Restorer) []rowType {
-	add := func(i BatchIssuer) error { *f = append(*f, i); return nil }
-	return []rowType{{RowFormerIssuer, "former_issuers", decoding(add)}}
+func (l *batchIssuers) rowTypes(*Restorer) []rowType {
+	add := func(i BatchIssuer) error { *l = append(*l, i); return nil }
+	return []rowType{{RowBatchIssuer, "batch_issuers", decoding(add)}}
 }
 
-func (f *formerIssuers) freeze(*Machine) frozenArea { return *f }
-func (f formerIssuers) rows() []rowSet              { return []rowSet{rowsOf(RowFormerIssuer, f)} }
-func (formerIssuers) portable() frozenArea          { return nil }
+func (l *batchIssuers) freeze(*Machine) frozenArea { return *l }
+func (l batchIssuers) rows() []rowSet              { return []rowSet{rowsOf(RowBatchIssuer, l)} }
+func (batchIssuers) portable() frozenArea          { return nil }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,36 +20,36 @@ type issuedBatch struct {
 
 func issueBatch(m *Machine, at token.Instant) issuedBatch {
 	b := BatchToken{Path: "auth/ci/login", Created: at, TTL: MaxBatchTTL, Issued: m.StateVersion()}
-	return issuedBatch{b, m.BatchIssuers().Current().SealContext()}
+	return issuedBatch{b, m.BatchIssuers()[0].SealContext()}
 }
 
 func (b issuedBatch) worksAt(m *Machine) bool {
-	for i := range m.BatchIssuers().All() {
-		if bytes.Equal(i.SealContext(), b.context) {
-			return i.Covers(&b.BatchToken) && m.BatchAlive(&b.BatchToken, 0)
-		}
-	}
-	return false
+	return m.BatchAlive(&b.BatchToken, 0) && slices.ContainsFunc(m.BatchIssuers(), func(i BatchIssuer) bool {
+		return bytes.Equal(i.SealContext(), b.context) && i.Covers(&b.BatchToken)
+	})
 }
 
+// newIssuingFixture has a data key, and the first cluster version.
 func newIssuingFixture(t *testing.T) *fixture {
-	f := newCurrentFixture(t)
+	f := newFixture(t)
 	f.m.keys.ring = f.m.keys.ring.With(keyring.Key{Term: 1, Cluster: "a", Seal: keyring.SealID{1}, Sealed: []byte{1}})
 	return f
 }
 
-// restoreAt returns the state of a cluster that has restored a snapshot of from at a time.
-func restoreAt(t *testing.T, from *Machine, cluster string, at token.Instant) *Machine {
+func copyOf(t *testing.T, m *Machine) *Machine {
 	t.Helper()
-	m, err := from.Freeze().Thaw()
+	m, err := m.Freeze().Thaw()
 	if err != nil {
 		t.Fatal(err)
 	}
-	present := newCurrentFixture(t).m
-	present.meta.cluster.ClusterID, present.meta.at, present.meta.index = cluster, at, from.meta.index
-	if cluster == from.meta.cluster.ClusterID {
-		present = from
-	}
+	return m
+}
+
+// restoreAt returns the state of a cluster that restores a snapshot at a time.
+func restoreAt(t *testing.T, present, snapshot *Machine, at token.Instant) *Machine {
+	t.Helper()
+	m, present := copyOf(t, snapshot), copyOf(t, present)
+	present.meta.at, present.meta.index = at, max(present.meta.index, m.meta.index)+1
 	m.MergeClusterState(present)
 	if err := m.Check(); err != nil {
 		t.Fatal(err)
@@ -56,14 +57,22 @@ func restoreAt(t *testing.T, from *Machine, cluster string, at token.Instant) *M
 	return m
 }
 
+func newClusterNamed(t *testing.T, id string, version uint32) *Machine {
+	m := newFixture(t).m
+	m.meta.cluster.ClusterID, m.meta.version = id, version
+	m.issuers.bindIfDue(m)
+	return m
+}
+
 func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	f := newIssuingFixture(t)
-	a, nameOfA := f.m, f.m.meta.cluster.ClusterID
-	first, second := f.at.Add(time.Minute), f.at.Add(time.Hour)
-	b := restoreAt(t, a, "b", first)
-	aAgain := restoreAt(t, b, nameOfA, second)
-	aRestored := restoreAt(t, a, nameOfA, 0)
-	aRestored.meta.index++
+	f.upgradeCluster()
+	first, second, third := f.at.Add(time.Minute), f.at.Add(time.Hour), f.at.Add(2*time.Hour)
+	a := f.m
+	b := restoreAt(t, newClusterNamed(t, "b", ClusterVersion), a, first)
+	aLater := copyOf(t, a)
+	aLater.meta.index++
+	aRestored, aAgain := restoreAt(t, a, a, first), restoreAt(t, aLater, b, second)
 	overtaken := issueBatch(b, first) // its request was admitted before the restore
 	overtaken.Issued = revokedpath.Version{}
 	for name, c := range map[string]struct {
@@ -77,10 +86,12 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 		"of a predecessor that serves on":     {issueBatch(a, first+1), b, false},
 		"of a state that the successor lacks": {issueBatch(aRestored, first), b, false},
 		"of the successor":                    {issueBatch(b, first), a, false},
-		"after a restore at the successor":    {issueBatch(a, first), restoreAt(t, b, "b", 0), true},
+		"after a restore at the successor":    {issueBatch(a, first), restoreAt(t, b, b, second), true},
+		"late, after a return to its state":   {issueBatch(a, first+1), restoreAt(t, b, a, second), false},
 		"own, from before two switches":       {issueBatch(a, first), aAgain, true},
 		"own, from between two switches":      {issueBatch(a, first+1), aAgain, false},
 		"own, after two switches":             {issueBatch(aAgain, second+1), aAgain, true},
+		"own, after a restore is taken back":  {issueBatch(aLater, second), restoreAt(t, aAgain, aLater, third), true},
 		"of the second predecessor":           {issueBatch(b, second), aAgain, true},
 		"of the second one that serves on":    {issueBatch(b, second+1), aAgain, false},
 	} {
@@ -90,26 +101,46 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	}
 }
 
-func TestBatchTokensOfEarlierReleasesKeepTheirContext(t *testing.T) {
-	f := newFixture(t)
-	old := issueBatch(f.m, f.at)
-	f.m.meta.version = BatchIssuerVersion
-	if string(old.context) != "batch token" || !old.worksAt(f.m) {
-		t.Errorf("got the context %q and valid %v, want %q and true", old.context, old.worksAt(f.m), "batch token")
+func TestAnUpgradeKeepsOnlyTheClustersOwnEarlierBatchTokens(t *testing.T) {
+	f := newIssuingFixture(t)
+	before, later := copyOf(t, f.m), f.at.Add(time.Hour)
+	clone := restoreAt(t, newClusterNamed(t, "clone", before.ClusterVersion()), before, f.at)
+	own := issueBatch(before, f.at)
+	f.upgradeCluster()
+	if string(own.context) != "batch token" {
+		t.Errorf("got the context %q, want that of the earlier releases", own.context)
+	}
+	for name, c := range map[string]struct {
+		token issuedBatch
+		at    *Machine
+		want  bool
+	}{
+		"own":                       {own, f.m, true},
+		"own, under way":            {issueBatch(before, f.at.Add(time.Second)), f.m, true},
+		"own, after a restore":      {own, restoreAt(t, f.m, before, later), true},
+		"at a new cluster":          {own, restoreAt(t, newClusterNamed(t, "b", ClusterVersion), before, later), true},
+		"of a clone":                {issueBatch(clone, f.at), f.m, false},
+		"of a copy of its old disk": {issueBatch(before, later), f.m, false},
+	} {
+		if got := c.token.worksAt(c.at); got != c.want {
+			t.Errorf("%s: got valid %v, want %v", name, got, c.want)
+		}
 	}
 }
 
-func TestTheOldestIssuerEndsWhenTheListIsFull(t *testing.T) {
+func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing.T) {
 	f := newIssuingFixture(t)
+	f.upgradeCluster()
 	m, issued := f.m, []issuedBatch{}
-	for i := range maxFormerIssuers + 1 {
+	for i := range maxBatchIssuers {
 		issued = append(issued, issueBatch(m, f.at))
-		m = restoreAt(t, m, fmt.Sprint("site ", i%2), f.at)
+		m = restoreAt(t, newClusterNamed(t, fmt.Sprint("site ", i), ClusterVersion), m, f.at)
 	}
-	if issued[0].worksAt(m) || !issued[maxFormerIssuers].worksAt(m) {
-		t.Error("want only the tokens of the newest former issuer to be valid")
+	if issued[0].worksAt(m) || !issued[maxBatchIssuers-1].worksAt(m) {
+		t.Error("want the tokens of the oldest issuer to end, and those of the last one to be valid")
 	}
-	if m = restoreAt(t, m, "last", f.at.Add(MaxBatchTTL)); len(m.issuers) != 1 {
-		t.Errorf("got %d former issuers after their tokens have expired, want 1", len(m.issuers))
+	m = restoreAt(t, newClusterNamed(t, "last", ClusterVersion), m, f.at.Add(MaxBatchTTL))
+	if len(m.issuers) != 2 {
+		t.Errorf("got %d issuers, want the cluster and its predecessor", len(m.issuers))
 	}
 }

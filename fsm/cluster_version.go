@@ -127,6 +127,7 @@ func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
 	m.enforceSwitchesIfNew(c.Version)
 	m.meta.version = max(m.meta.version, c.Version)
 	m.tokens.startTracking()
+	m.issuers.bindIfDue(m)
 	return Result{}
 }
 

@@ -48,5 +48,6 @@ func (c *Initialize) apply(m *Machine, x *applyContext) Result {
 		putCounted(&m.mounts.byPath, mt.Path, mt, mount.Footprint)
 	}
 	m.rules.epoch++
+	m.issuers.bindIfDue(m)
 	return Result{Token: &root}
 }

@@ -45,7 +45,7 @@ type Machine struct {
 	maintenance  Maintenance
 	keys         dataKeys
 	revokedPaths revokedPaths
-	issuers      formerIssuers
+	issuers      batchIssuers
 	audit        auditState
 	budget       MemoryBudget
 

@@ -10,11 +10,12 @@ import (
 // cluster. It therefore survives no restore, and no promotion that replaces the state.
 const EmergencyRootPath = "sys/generate-root/emergency"
 
-// IsSiteRoot reports whether t is a root token that works in no other cluster, so that none can have revoked it.
+// IsSiteRoot reports whether t is a root token that works at no other site, so that none can have revoked it.
 func (m *Machine) IsSiteRoot(t *token.Record) bool {
 	u := &m.maintenance
-	return t.HasPolicy(policy.Root) && (t.Path == EmergencyRootPath || u.archive.Role.Follows() &&
-		(t.Created > u.archive.RoleSince || !u.keyHistory.SharesTokens && u.lastRestore.StoreEpoch == 0))
+	unshared := u.archive.OtherTokens || !u.keyHistory.SharesTokens && u.lastRestore.StoreEpoch == 0
+	return t.HasPolicy(policy.Root) &&
+		(t.Path == EmergencyRootPath || u.archive.Role.Follows() && (unshared || t.Created > u.archive.RoleSince))
 }
 
 // revokesSiteRoot reports whether c concerns only this site.

@@ -17,8 +17,9 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 		return nil // it lacks root tokens that nobody has revoked
 	}
 	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
-	if !f.sharesTokens() {
-		return nil
+	shared := f.sharesTokens()
+	if err := f.recordOtherTokens(ctx, !shared && c.Tenure.Since == 0, c); err != nil || !shared {
+		return err
 	} else if f.roots == nil {
 		if err := f.findSharedRoots(ctx, c, now); err != nil {
 			return err
@@ -35,6 +36,17 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 		f.roots = slices.Delete(f.roots, i, i+1)
 	}
 	return nil
+}
+
+// recordOtherTokens keeps fsm.ArchiveConfig.OtherTokens current. No primary can revoke the root tokens of such a
+// standby, so the standby must allow that itself.
+func (f *follower) recordOtherTokens(ctx context.Context, other bool, followed fsm.ArchiveConfig) error {
+	c := f.svc.config()
+	if c.OtherTokens == other || !c.Role.Follows() || !c.Location.SamePlace(followed.Location) {
+		return nil
+	}
+	c.OtherTokens = other
+	return f.svc.putConfig(ctx, c, fsm.ArchiveSetup{})
 }
 
 // findSharedRoots sets f.roots. A cluster that has never written an archive has such tokens too if the primary was

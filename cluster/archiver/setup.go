@@ -154,7 +154,8 @@ func (s *Service) checkNotOutdated(ctx context.Context, a *archive.Archive) erro
 func refuseKeys(err error) error {
 	if errors.Is(err, archive.ErrOtherKeys) {
 		err = fmt.Errorf("%w. If you have given the primary's newest keys, the store has lost their rekey or rotation: "+
-			"follow with earlier ones, which a promotion locks out", err)
+			"follow with earlier ones, which a promotion locks out. Unseal keys from before release 0.6.0 open no "+
+			"archive: run `grove operator rekey` at the primary", err)
 	}
 	return Refusal(err)
 }

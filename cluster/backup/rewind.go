@@ -47,7 +47,7 @@ func (svc *Service) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read 
 }
 
 var errSecondState = fsm.Errorf(fsm.Unavailable,
-	"a dry run of a restore, a recovery or a drill is running on this node: try again when it has finished")
+	"a restore, a dry run, a recovery or a drill is running on this node: try again when it has finished")
 
 // replayToPresent returns a finished replay, and a state of this node that it includes.
 func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) (*replay, *fsm.Frozen, error) {

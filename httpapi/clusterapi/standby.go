@@ -39,11 +39,22 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	}
 	if c.Role == fsm.RolePrimary {
 		c.Role = fsm.RoleStandby
+		warnOfOwnWrites(rq)
 	}
 	if _, err = putArchive(rq, c); err == nil {
 		a.warnOfStandby(rq)
 	}
 	return nil, err
+}
+
+// warnOfOwnWrites warns a cluster that has left an archive and served on.
+func warnOfOwnWrites(rq *request.Context) {
+	var hadArchive bool
+	rq.Node.Store.View(func(m *fsm.Machine) { hadArchive = m.OpeningKeys().SharesTokens })
+	if hadArchive {
+		rq.Warn("the primary LACKS THE WRITES that this cluster has made without an archive, and a promotion here " +
+			"discards them: save a snapshot here, and repeat the revocations at the primary")
+	}
 }
 
 // warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.

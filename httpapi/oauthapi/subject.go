@@ -2,6 +2,7 @@ package oauthapi
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
@@ -16,6 +17,9 @@ const (
 	accessorSubject = "accessor"
 	entitySubject   = "entity"
 )
+
+// originClaim names the fsm.BatchIssuer of a JWT that no stored token vouches for.
+const originClaim = "grove_origin"
 
 // subjectKind returns the configured subject.
 func subjectKind(rq *request.Context) string {
@@ -45,11 +49,15 @@ func callerClaims(
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
 	claims, err := role.ClaimsWithEntity(new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)
-	if err == nil && ofEntity {
-		claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), cmp.Or(rq.Caller.Accessor,
-			rq.BatchTokens().ParentOfCaller())
+	if err != nil || !ofEntity {
+		return claims, err
 	}
-	return claims, err
+	accessor := cmp.Or(rq.Caller.Accessor, rq.BatchTokens().ParentOfCaller())
+	claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), accessor
+	if origin := rq.Node.BatchIssuers()[0].Name(); accessor == "" && origin != "" {
+		claims[originClaim] = origin
+	}
+	return claims, nil
 }
 
 // checkSubject returns a refusal if the token or the entity behind verified claims may not be used.
@@ -66,9 +74,21 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 	case standing != identity.Active:
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
 	case accessor == "":
-		return nil
+		return checkOrigin(rq, claims)
 	}
 	return checkToken(rq, token.Accessor(accessor))
+}
+
+// checkOrigin refuses the claims of a replaced cluster or a clone, which have the signing keys too.
+func checkOrigin(rq *request.Context, claims map[string]any) error {
+	origin, _ := claims[originClaim].(string)
+	seconds, _ := claims["iat"].(float64)
+	for _, issuer := range rq.Node.BatchIssuers() {
+		if issuer.Name() == origin && issuer.ServedAt(token.InstantOf(time.Unix(int64(seconds), 0))) {
+			return nil
+		}
+	}
+	return apierror.BadRequest("another cluster with the same signing key has issued the token")
 }
 
 // checkToken admits the token behind a signed token. The bearer of a signed token is not bound to

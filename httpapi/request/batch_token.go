@@ -36,6 +36,12 @@ func (n *Node) AcceptsCredential(sealed []byte) (ok bool) {
 	return ok
 }
 
+// BatchIssuers is fsm.Machine.BatchIssuers on the local replica.
+func (n *Node) BatchIssuers() (issuers []fsm.BatchIssuer) {
+	n.Store.View(func(m *fsm.Machine) { issuers = m.BatchIssuers() })
+	return issuers
+}
+
 // openBatch decrypts a batch token. It returns nil if neither this cluster nor a predecessor has
 // issued id, and an error if this node cannot tell.
 func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
@@ -44,13 +50,13 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 		return nil, nil
 	}
 	var ring *keyring.Ring
-	var issuers fsm.BatchIssuers
+	var issuers []fsm.BatchIssuer
 	n.Store.View(func(m *fsm.Machine) { ring, issuers = m.Keyring(), m.BatchIssuers() })
 	sealed, err := batchEncoding.DecodeString(text)
 	if err != nil || !ring.AcceptsCredential(sealed) {
 		return nil, nil
 	}
-	for issuer := range issuers.All() {
+	for _, issuer := range issuers {
 		plain, err := n.Keys.Open(sealed, issuer.SealContext())
 		if e, ok := errors.AsType[*fsm.Error](err); ok {
 			return nil, e
@@ -100,9 +106,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if err != nil {
 		return "", err
 	}
-	var issuer fsm.BatchIssuer
-	rq.Node.Store.View(func(m *fsm.Machine) { issuer = m.BatchIssuers().Current() })
-	sealed, err := rq.Node.Keys.Seal(plain, issuer.SealContext())
+	sealed, err := rq.Node.Keys.Seal(plain, rq.Node.BatchIssuers()[0].SealContext())
 	if err != nil {
 		return "", err
 	}

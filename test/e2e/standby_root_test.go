@@ -113,6 +113,20 @@ func TestAStandbyRevokesTheRootTokensOfItsSite(t *testing.T) {
 	a.expect(403, atA, "GET", "auth/token/lookup-self", leaked, nil)
 }
 
+func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
+	t.Parallel()
+	store, a, b := s3test.Start(t), start(t, 1), startHeir(t)
+	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	leaked := b.create(atB, b.Root, map[string]any{"no_parent": true})
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	b.wantOutput(atB, 0, "", "operator", "standby", "revoke-roots")
+	b.expect(403, atB, "POST", standbyRoutes+"promote", leaked, nil)
+}
+
 func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.T) {
 	t.Parallel()
 	store, old, primary := s3test.Start(t), start(t, 1), start(t, 1)

@@ -302,6 +302,22 @@ func TestAClusterDoesNotFollowAnArchiveThatItHasOutgrown(t *testing.T) {
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 }
 
+func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.T) {
+	t.Parallel()
+	service, store := transittest.Start(t), s3test.Start(t)
+	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
+	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
+	b.write(standbyRoutes+"promote", map[string]any{"force": true})
+	b.Root = a.Root
+	b.awaitShipped()
+	r := a.expect(200, a.Nodes[0], "POST", standbyRoutes+"follow", a.Root, s3Archive(store, map[string]any{}))
+	if !strings.Contains(r.Raw, "LACKS THE WRITES") {
+		t.Errorf("got %s, want a warning of the writes without an archive", r.Raw)
+	}
+}
+
 func TestALostClusterReturnsFromAStoreWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
 	store, lost, heir := s3test.Start(t), start(t, 1), startHeir(t)
@@ -403,4 +419,39 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	a.wantOutput(atA, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
 	a.expect(403, atA, "GET", "auth/token/lookup-self", late, nil)
 	a.wantValid(first, second, a.batchToken())
+}
+
+func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
+	t.Parallel()
+	service := transittest.Start(t)
+	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
+	original, copied := t.TempDir(), t.TempDir()
+	a.write("identity/oidc/config", map[string]any{"issuer": "https://grove.example", "subject": "entity"})
+	a.write("identity/oidc/key/shop", map[string]any{"algorithm": "ES256", "allowed_client_ids": "*"})
+	a.write("identity/oidc/role/shop", map[string]any{"key": "shop"})
+	a.write("sys/policies/acl/jwt", map[string]any{"policy": `path "identity/oidc/token/shop" { capabilities = ["read"] }`})
+	a.write("sys/auth/userpass", map[string]any{"type": "userpass"})
+	a.write("auth/userpass/users/app", map[string]any{"password": "pw", "token_type": "batch", "token_policies": "jwt"})
+	batch := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
+	signedAt := func(c *cluster) string {
+		return dataField(c.expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(batch), nil), "token")
+	}
+	isActive := func(jwt string) bool {
+		r := b.expect(200, b.Nodes[0], "POST", "sys/grove/oauth2/introspect", a.Root, map[string]any{"token": jwt})
+		return strings.Contains(r.Raw, `"active":true`)
+	}
+	before := signedAt(a)
+	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", original)
+	a.awaitShipped()
+	// The standby follows a copy, so its claim never reaches the primary.
+	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
+		t.Fatal(err)
+	}
+	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
+	b.write(standbyRoutes+"promote", nil)
+	// The time of a JWT has whole seconds.
+	b.await("a JWT of the predecessor is inactive", func() bool { return !isActive(signedAt(a)) })
+	if !isActive(before) || !isActive(signedAt(b)) {
+		t.Error("want the earlier JWT of the predecessor and a new one of the successor to be active")
+	}
 }
