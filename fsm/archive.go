@@ -94,8 +94,8 @@ type ArchiveConfig struct {
 	// Tenure is that of the last time as a primary, or zero. An ArchiveSetup sets it.
 	Tenure ArchiveTenure `cbor:"11,keyasint,omitzero"`
 
-	// OtherTokens reports that this standby was never the primary of the archive, and that the followed state has
-	// none of its tokens. PutArchive clears it when the location or the role changes.
+	// OtherTokens reports that the state which a standby follows has none of its tokens. PutArchive clears it when
+	// the location or the role changes.
 	OtherTokens bool `cbor:"12,keyasint,omitempty"`
 
 	// Drills has commands of its own, and PutArchive keeps it.

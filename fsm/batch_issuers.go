@@ -34,14 +34,6 @@ type BatchIssuer struct {
 	Replaced token.Instant       `cbor:"4,keyasint,omitempty"`
 }
 
-// Name identifies the issuer in a signed token. It is empty for the issuer without a cluster.
-func (i BatchIssuer) Name() string {
-	if i.Cluster == "" {
-		return ""
-	}
-	return fmt.Sprintf("%s/%d", i.Cluster, i.FirstEpoch)
-}
-
 // SealContext returns the associated data of the issuer's tokens:
 //
 //	"batch token" | FirstEpoch u64 | Cluster
@@ -55,18 +47,43 @@ func (i BatchIssuer) SealContext() []byte {
 	return append(binary.BigEndian.AppendUint64(context, i.FirstEpoch), i.Cluster...)
 }
 
-// ServedAt reports whether the issuer had no successor at a time.
-func (i BatchIssuer) ServedAt(at token.Instant) bool { return i.Replaced == 0 || at <= i.Replaced }
-
 // Covers reports whether a token of the issuer belongs to the history of this cluster. The time is needed
 // too, because a state issues batch tokens without a log entry.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
-	return i.ServedAt(b.Created) && b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || !i.Last.Before(b.Issued))
+	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || b.Created <= i.Replaced && !i.Last.Before(b.Issued))
 }
 
 // BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new
 // tokens. The caller must not modify them.
 func (m *Machine) BatchIssuers() []BatchIssuer { return m.issuers.orUnbound() }
+
+// originFormat is that of Origin: the cluster, its first epoch, and the version of the state.
+const originFormat = "%s %d %d %d"
+
+// Origin names the issuer and the present state, for a signed token that no stored token vouches for. It is
+// empty before batchIssuerVersion.
+func (m *Machine) Origin() string {
+	if len(m.issuers) == 0 {
+		return ""
+	}
+	own, now := m.issuers[0], m.StateVersion()
+	return fmt.Sprintf(originFormat, own.Cluster, own.FirstEpoch, now.Restores, now.Index)
+}
+
+// HasOrigin reports whether the history of this cluster includes an Origin at a time, by the rules of batch tokens.
+func (m *Machine) HasOrigin(origin string, at token.Instant) bool {
+	var named BatchIssuer
+	b := BatchToken{Created: at}
+	if origin != "" {
+		_, err := fmt.Sscanf(origin, originFormat, &named.Cluster, &named.FirstEpoch, &b.Issued.Restores, &b.Issued.Index)
+		if err != nil || m.revokedPaths.Revokes("", b.Issued) || m.revokedPaths.LostAtStart(b.Issued, at) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(m.BatchIssuers(), func(i BatchIssuer) bool {
+		return i.Cluster == named.Cluster && i.FirstEpoch == named.FirstEpoch && i.Covers(&b)
+	})
+}
 
 // batchIssuers lists the cluster and those from which its state has come, newest first. It is empty before
 // batchIssuerVersion. A copy is immutable.
@@ -100,10 +117,8 @@ func (l *batchIssuers) merge(mg *restoreMerge) {
 		return
 	}
 	ended.Last, ended.Replaced = mg.snapshotVersion, now
-	for _, known := range present[1:] {
-		if ended.Cluster != "" && known.Name() == ended.Name() && !known.Last.Before(ended.Last) {
-			ended.Replaced = known.Replaced // a return to its state does not accept what it has issued since
-		}
+	if oldest := present[len(present)-1]; mg.sameCluster && ended.Cluster == "" && oldest.Cluster == "" {
+		ended.Replaced = oldest.Replaced // the time of the upgrade
 	}
 	former = slices.DeleteFunc(former, func(i BatchIssuer) bool { return i.Replaced.Add(MaxBatchTTL) <= now })
 	own := BatchIssuer{Cluster: mg.restored.meta.cluster.ClusterID, FirstEpoch: mg.report.StoreEpoch}

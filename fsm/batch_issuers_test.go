@@ -16,11 +16,12 @@ import (
 type issuedBatch struct {
 	BatchToken
 	context []byte
+	origin  string // of a JWT that is signed at the same time
 }
 
 func issueBatch(m *Machine, at token.Instant) issuedBatch {
 	b := BatchToken{Path: "auth/ci/login", Created: at, TTL: MaxBatchTTL, Issued: m.StateVersion()}
-	return issuedBatch{b, m.BatchIssuers()[0].SealContext()}
+	return issuedBatch{b, m.BatchIssuers()[0].SealContext(), m.Origin()}
 }
 
 func (b issuedBatch) worksAt(m *Machine) bool {
@@ -74,7 +75,7 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	aLater.meta.index++
 	aRestored, aAgain := restoreAt(t, a, a, first), restoreAt(t, aLater, b, second)
 	overtaken := issueBatch(b, first) // its request was admitted before the restore
-	overtaken.Issued = revokedpath.Version{}
+	overtaken.Issued, overtaken.origin = revokedpath.Version{}, "b 1 0 0"
 	for name, c := range map[string]struct {
 		token issuedBatch
 		at    *Machine
@@ -87,7 +88,7 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 		"of a state that the successor lacks": {issueBatch(aRestored, first), b, false},
 		"of the successor":                    {issueBatch(b, first), a, false},
 		"after a restore at the successor":    {issueBatch(a, first), restoreAt(t, b, b, second), true},
-		"late, after a return to its state":   {issueBatch(a, first+1), restoreAt(t, b, a, second), false},
+		"after its state is taken over again": {issueBatch(a, first+1), restoreAt(t, b, a, second), true},
 		"own, from before two switches":       {issueBatch(a, first), aAgain, true},
 		"own, from between two switches":      {issueBatch(a, first+1), aAgain, false},
 		"own, after two switches":             {issueBatch(aAgain, second+1), aAgain, true},
@@ -97,6 +98,9 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	} {
 		if got := c.token.worksAt(c.at); got != c.want {
 			t.Errorf("%s: got valid %v, want %v", name, got, c.want)
+		}
+		if got := c.at.HasOrigin(c.token.origin, c.token.Created); got != c.want {
+			t.Errorf("%s: got %v for the origin %q, want %v", name, got, c.token.origin, c.want)
 		}
 	}
 }
@@ -121,6 +125,7 @@ func TestAnUpgradeKeepsOnlyTheClustersOwnEarlierBatchTokens(t *testing.T) {
 		"at a new cluster":          {own, restoreAt(t, newClusterNamed(t, "b", ClusterVersion), before, later), true},
 		"of a clone":                {issueBatch(clone, f.at), f.m, false},
 		"of a copy of its old disk": {issueBatch(before, later), f.m, false},
+		"the same, after a restore": {issueBatch(before, later), restoreAt(t, f.m, before, later), false},
 	} {
 		if got := c.token.worksAt(c.at); got != c.want {
 			t.Errorf("%s: got valid %v, want %v", name, got, c.want)

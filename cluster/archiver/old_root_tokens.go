@@ -13,15 +13,15 @@ import (
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
 // standby, and one that the present primary has revoked must not.
 func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
-	if f.isBehindOwnState(c) {
+	shared := f.sharesTokens()
+	if err := f.recordOtherTokens(ctx, !shared, c); err != nil || !shared {
+		return err
+	} else if f.isBehindOwnState(c) {
 		return nil // it lacks root tokens that nobody has revoked
 	}
 	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
-	shared := f.sharesTokens()
-	if err := f.recordOtherTokens(ctx, !shared && c.Tenure.Since == 0, c); err != nil || !shared {
-		return err
-	} else if f.roots == nil {
-		if err := f.findSharedRoots(ctx, c, now); err != nil {
+	if f.roots == nil {
+		if err := f.findSharedRoots(c, now); err != nil {
 			return err
 		}
 	}
@@ -49,14 +49,18 @@ func (f *follower) recordOtherTokens(ctx context.Context, other bool, followed f
 	return f.svc.putConfig(ctx, c, fsm.ArchiveSetup{})
 }
 
-// findSharedRoots sets f.roots. A cluster that has never written an archive has such tokens too if the primary was
-// filled from its snapshot, and must remember that through an outage of the store.
-func (f *follower) findSharedRoots(ctx context.Context, c fsm.ArchiveConfig, now token.Instant) error {
-	if !f.svc.openingKeys().SharesTokens {
-		if err := f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true}); err != nil {
-			return err
-		}
+// recordSharedTokens notes that the followed state has the tokens of this cluster, also after an incomplete reading.
+// A cluster that has never written an archive shares them if the primary was filled from its snapshot, and must
+// remember that through an outage of the store.
+func (f *follower) recordSharedTokens(ctx context.Context) error {
+	if f.cursor == nil || f.svc.openingKeys().SharesTokens || !f.sharesTokens() {
+		return nil
 	}
+	return f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true})
+}
+
+// findSharedRoots sets f.roots.
+func (f *follower) findSharedRoots(c fsm.ArchiveConfig, now token.Instant) error {
 	own, err := f.svc.cfg.Replica.Freeze()
 	if err != nil {
 		return err
@@ -92,10 +96,10 @@ func (f *follower) sharesTokens() (same bool) {
 // checkRootsAreKnown returns an error if the followed state cannot tell which root tokens of this cluster are revoked.
 func (f *follower) checkRootsAreKnown(c fsm.ArchiveConfig) error {
 	switch own := f.svc.openingKeys(); {
+	case own.SharesTokens && !f.sharesTokens():
+		return errors.New("the primary has other tokens than this cluster had")
 	case c.Tenure.Since == 0:
 		return nil
-	case !f.sharesTokens():
-		return errors.New("the primary has other tokens than this cluster had")
 	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Successor != "" || own.Retires(own.Seal)):
 		return errors.New("this cluster has had a successor, and the archive has none of its writes")
 	}

@@ -82,7 +82,7 @@ func (svc *Service) install(
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return fsm.RestoreReport{}, err
 	}
-	if err := svc.advanceTime(ctx, m, how); err != nil {
+	if err := svc.advanceTime(ctx); err != nil {
 		return fsm.RestoreReport{}, err
 	}
 	if !svc.cfg.TransferLock.TryLock() {
@@ -120,12 +120,12 @@ func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, how Installat
 	return nil
 }
 
-// advanceTime brings an idle state to the present before it takes that of another cluster over. The merge
-// keeps the batch tokens that the other cluster has issued until then.
-func (svc *Service) advanceTime(ctx context.Context, m *fsm.Machine, how Installation) error {
-	var foreign bool
-	svc.cfg.Replica.View(func(now *fsm.Machine) { foreign = fsm.OriginMismatch(m, now) != "" })
-	if !how.Promotion && !(foreign && how.Force) {
+// advanceTime brings an idle state to the present. If the merge ends a fsm.BatchIssuer, it keeps the tokens that
+// were issued until then.
+func (svc *Service) advanceTime(ctx context.Context) error {
+	var bound bool
+	svc.cfg.Replica.View(func(now *fsm.Machine) { bound = now.Origin() != "" })
+	if !bound {
 		return nil
 	}
 	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.Tick{}); err != nil {

@@ -12,6 +12,9 @@ import (
 // token without a parent, and no other JWT has it.
 const AccessorClaim = "grove_accessor"
 
+// OriginClaim holds the fsm.Machine.Origin of a JWT whose AccessorClaim is empty.
+const OriginClaim = "grove_origin"
+
 // Entity supplies the values of selectors. Missing values are zero.
 type Entity interface {
 	// Text returns the value of a selector for which IsText holds.

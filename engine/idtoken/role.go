@@ -35,7 +35,8 @@ type Role struct {
 
 var (
 	reservedClaims = []string{
-		"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash", AccessorClaim,
+		"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash",
+		AccessorClaim, OriginClaim,
 	}
 	placeholder = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
 	// entityParameters maps Vault's parameters to the fields of the token.
@@ -114,7 +115,8 @@ func (r *Role) ClaimsWithEntity(
 	for name, value := range custom { // order: a copy
 		claims[name] = value
 	}
-	delete(claims, AccessorClaim) // a stored template may be older than that name
+	delete(claims, AccessorClaim) // a stored template may be older than these names
+	delete(claims, OriginClaim)
 	return claims, err
 }
 

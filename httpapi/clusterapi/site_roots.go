@@ -41,7 +41,7 @@ func revokeSiteRoots(rq *request.Context) (*wire.Response, error) {
 
 func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) {
 	switch which := rq.Fields.Text("tokens"); {
-	case which == "self" && rq.Node.IsSiteRoot(&rq.Caller):
+	case which == "self" && isRevocable(rq, &rq.Caller):
 		return []token.Record{rq.Caller}, nil
 	case which == "self":
 		return nil, apierror.BadRequest("another site may have this token too: revoke it at the cluster that serves, " +
@@ -55,7 +55,7 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 	}
 	shared := 0
 	for _, t := range state.RootTokens(rq.Node.LocalInstant()) {
-		if !rq.Node.IsSiteRoot(&t) {
+		if !isRevocable(rq, &t) {
 			shared++
 		} else if t.Hash != rq.Caller.Hash {
 			targets = append(targets, t)
@@ -66,6 +66,11 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 			shared)
 	}
 	return targets, nil
+}
+
+func isRevocable(rq *request.Context, t *token.Record) (ok bool) {
+	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.RevocableAtSite(t) })
+	return ok
 }
 
 // siteRootWarnings returns the advice for a token from generate-root, or nil if its cluster serves.

@@ -53,7 +53,7 @@ func warnOfOwnWrites(rq *request.Context) {
 	rq.Node.Store.View(func(m *fsm.Machine) { hadArchive = m.OpeningKeys().SharesTokens })
 	if hadArchive {
 		rq.Warn("the primary LACKS THE WRITES that this cluster has made without an archive, and a promotion here " +
-			"discards them: save a snapshot here, and repeat the revocations at the primary")
+			"discards them: save a snapshot here. If the primary is this cluster's successor, repeat the revocations there")
 	}
 }
 

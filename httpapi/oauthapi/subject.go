@@ -18,9 +18,6 @@ const (
 	entitySubject   = "entity"
 )
 
-// originClaim names the fsm.BatchIssuer of a JWT that no stored token vouches for.
-const originClaim = "grove_origin"
-
 // subjectKind returns the configured subject.
 func subjectKind(rq *request.Context) string {
 	return loadTokenConfig(rq.Node.Settings()).Subject
@@ -54,8 +51,12 @@ func callerClaims(
 	}
 	accessor := cmp.Or(rq.Caller.Accessor, rq.BatchTokens().ParentOfCaller())
 	claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), accessor
-	if origin := rq.Node.BatchIssuers()[0].Name(); accessor == "" && origin != "" {
-		claims[originClaim] = origin
+	if accessor == "" {
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			if origin := m.Origin(); origin != "" {
+				claims[idtoken.OriginClaim] = origin
+			}
+		})
 	}
 	return claims, nil
 }
@@ -81,14 +82,14 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 
 // checkOrigin refuses the claims of a replaced cluster or a clone, which have the signing keys too.
 func checkOrigin(rq *request.Context, claims map[string]any) error {
-	origin, _ := claims[originClaim].(string)
+	origin, _ := claims[idtoken.OriginClaim].(string)
 	seconds, _ := claims["iat"].(float64)
-	for _, issuer := range rq.Node.BatchIssuers() {
-		if issuer.Name() == origin && issuer.ServedAt(token.InstantOf(time.Unix(int64(seconds), 0))) {
-			return nil
-		}
+	var known bool
+	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, token.InstantOf(time.Unix(int64(seconds), 0))) })
+	if !known {
+		return apierror.BadRequest("the token comes from another cluster, or from a state that a restore has discarded")
 	}
-	return apierror.BadRequest("another cluster with the same signing key has issued the token")
+	return nil
 }
 
 // checkToken admits the token behind a signed token. The bearer of a signed token is not bound to

@@ -78,4 +78,5 @@ func TestRolesKeepTheMeaningOfTheirSelectors(t *testing.T) {
 	s.Post(rootID, "identity/group", obj{"name": "staff", "member_entity_ids": entity}).Want(200)
 	introspect(s, s.IdentityToken(id)).Is("name", "robert").Is("meta", obj{"team": "red"}).Is("groups", arr{"staff"})
 	s.Post(rootID, role, obj{"template": `{"grove_accessor": ""}`}).Refused(400, "not allowed")
+	s.Post(rootID, role, obj{"template": `{"grove_origin": ""}`}).Refused(400, "not allowed")
 }

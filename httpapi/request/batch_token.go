@@ -36,12 +36,6 @@ func (n *Node) AcceptsCredential(sealed []byte) (ok bool) {
 	return ok
 }
 
-// BatchIssuers is fsm.Machine.BatchIssuers on the local replica.
-func (n *Node) BatchIssuers() (issuers []fsm.BatchIssuer) {
-	n.Store.View(func(m *fsm.Machine) { issuers = m.BatchIssuers() })
-	return issuers
-}
-
 // openBatch decrypts a batch token. It returns nil if neither this cluster nor a predecessor has
 // issued id, and an error if this node cannot tell.
 func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
@@ -106,7 +100,9 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if err != nil {
 		return "", err
 	}
-	sealed, err := rq.Node.Keys.Seal(plain, rq.Node.BatchIssuers()[0].SealContext())
+	var issuer fsm.BatchIssuer
+	rq.Node.Store.View(func(m *fsm.Machine) { issuer = m.BatchIssuers()[0] })
+	sealed, err := rq.Node.Keys.Seal(plain, issuer.SealContext())
 	if err != nil {
 		return "", err
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/test/s3test"
+	"github.com/tokengrove/grove/test/transittest"
 )
 
 // startSites returns a primary and its standby, each with one node.
@@ -21,7 +22,7 @@ func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 // newRoot generates a root token at the first node.
 func (c *cluster) newRoot() string {
 	c.t.Helper()
-	out := c.wantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
+	out := c.wantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-config="+c.Nodes[0].Config())
 	_, rest, _ := strings.Cut(out, "Root token: ")
 	return strings.Fields(rest)[0]
 }
@@ -125,6 +126,44 @@ func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	b.wantOutput(atB, 0, "", "operator", "standby", "revoke-roots")
 	b.expect(403, atB, "POST", standbyRoutes+"promote", leaked, nil)
+}
+
+func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *testing.T) {
+	t.Parallel()
+	store, primary, standby := s3test.Start(t), start(t, 1), start(t, 1)
+	atPrimary, atStandby, backup := primary.Nodes[0], standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	standbyKeys := keysIn(standby.wantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
+	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
+	keys := keysIn(primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
+	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	standby.Kill()
+	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	primary.Root = standby.Root
+	primary.wantOutput(atPrimary, 0, "", "operator", "unseal", standbyKeys[0])
+	primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1")
+	primary.wantOutput(atPrimary, 0, "", "operator", "rotate-seal-key")
+	standby.restart(atStandby)
+	standby.awaitStatus(403, atStandby, "POST", standbyRoutes+"revoke-roots", standby.Root, map[string]any{"tokens": "others"})
+}
+
+func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) {
+	t.Parallel()
+	service := transittest.Start(t)
+	first, second, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
+	atStandby, backup := standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	standby.awaitSealConfirmed(atStandby)
+	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
+	first.wantOutput(first.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	first.Root = standby.Root
+	for _, primary := range []*cluster{first, second} {
+		store := s3test.Start(t)
+		primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+		standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	}
+	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
+	standby.expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
+	standby.expect(403, atStandby, "GET", archiveRoutes+"config", standby.Root, nil)
 }
 
 func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.T) {

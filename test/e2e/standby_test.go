@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/grovetest"
@@ -368,7 +369,9 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	a.wantOutput(atA, 0, "", "operator", "archive", "enable", original)
-	before := a.batchToken()
+	a.awaitShipped()
+	before, moment := a.batchToken(), time.Now().UTC().Format(time.RFC3339Nano)
+	a.create(atA, a.Root, nil)
 	a.awaitShipped()
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
@@ -382,6 +385,7 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
+	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-time="+moment)
 	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
 	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	b.wantValid(before, b.batchToken())
