@@ -183,3 +183,16 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSnapshotOfAStandbyBringsOnlyItsSharedRootTokensToAnotherCluster(t *testing.T) {
+	b := newCurrentFixture(t)
+	b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: 5, ClaimKey: []byte{1}}}})
+	b.takeRole(RoleStandby)
+	b.at++
+	generated := b.generateRoot("sys/generate-root")
+	m := restoreAt(t, newClusterNamed(t, "other", ClusterVersion), b.m, b.at)
+	_, hasShared := m.Lookup(b.root, b.at)
+	if _, hasGenerated := m.Lookup(generated, b.at); hasGenerated || !hasShared {
+		t.Errorf("got the generated token: %v, and the shared one: %v; want only the shared one", hasGenerated, hasShared)
+	}
+}

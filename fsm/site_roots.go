@@ -29,6 +29,19 @@ func (m *Machine) revokesSiteRoot(c *RevokeToken) bool {
 	return alive && m.RevocableAtSite(&t)
 }
 
+// endSiteRoots revokes the tokens that a standby trusts without asking, before its snapshot fills another cluster.
+// That cluster could otherwise revoke them without effect on the standby.
+func (m *Machine) endSiteRoots() {
+	if !m.maintenance.archive.Role.Follows() {
+		return
+	}
+	for _, t := range m.Freeze().RootTokens(m.meta.at) {
+		if m.IsSiteRoot(&t) {
+			m.tokens.forest.Revoke(m.tokens.forest.Find(t.Hash))
+		}
+	}
+}
+
 // RootTokens returns the live tokens with the policy root. It visits all tokens.
 func (f *Frozen) RootTokens(now token.Instant) (roots []token.Record) {
 	for t := range f.TokensWithLogin(now, func(token.Login) bool { return true }) {

@@ -118,7 +118,7 @@ func (f *follower) read(ctx context.Context, c fsm.ArchiveConfig) error {
 		return err
 	}
 	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
-	if err := cmp.Or(f.recordRetiredKeys(ctx), f.recordSharedTokens(ctx), err); err != nil {
+	if err := cmp.Or(f.recordRetiredKeys(ctx), f.recordSharedTokens(ctx, c), err); err != nil {
 		return err
 	}
 	if f.endsWithDemotion(0) {

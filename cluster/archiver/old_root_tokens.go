@@ -13,9 +13,8 @@ import (
 // revokeDeadRoots passes revocations on to the old state of a former primary. Only root tokens operate a
 // standby, and one that the present primary has revoked must not.
 func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) error {
-	shared := f.sharesTokens()
-	if err := f.recordOtherTokens(ctx, !shared, c); err != nil || !shared {
-		return err
+	if !f.sharesTokens() {
+		return f.recordOtherTokens(ctx, true, c)
 	} else if f.isBehindOwnState(c) {
 		return nil // it lacks root tokens that nobody has revoked
 	}
@@ -52,11 +51,16 @@ func (f *follower) recordOtherTokens(ctx context.Context, other bool, followed f
 // recordSharedTokens notes that the followed state has the tokens of this cluster, also after an incomplete reading.
 // A cluster that has never written an archive shares them if the primary was filled from its snapshot, and must
 // remember that through an outage of the store.
-func (f *follower) recordSharedTokens(ctx context.Context) error {
-	if f.cursor == nil || f.svc.openingKeys().SharesTokens || !f.sharesTokens() {
+func (f *follower) recordSharedTokens(ctx context.Context, c fsm.ArchiveConfig) error {
+	if f.cursor == nil || !f.sharesTokens() {
 		return nil
 	}
-	return f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true})
+	if !f.svc.openingKeys().SharesTokens {
+		if err := f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true}); err != nil {
+			return err
+		}
+	}
+	return f.recordOtherTokens(ctx, false, c)
 }
 
 // findSharedRoots sets f.roots.
@@ -97,7 +101,8 @@ func (f *follower) sharesTokens() (same bool) {
 func (f *follower) checkRootsAreKnown(c fsm.ArchiveConfig) error {
 	switch own := f.svc.openingKeys(); {
 	case own.SharesTokens && !f.sharesTokens():
-		return errors.New("the primary has other tokens than this cluster had")
+		return errors.New("the primary has other tokens than this cluster had, so only a root token from " +
+			"`grove operator generate-root` operates this standby")
 	case c.Tenure.Since == 0:
 		return nil
 	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Successor != "" || own.Retires(own.Seal)):

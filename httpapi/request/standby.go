@@ -2,8 +2,10 @@ package request
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -25,9 +27,10 @@ func (rq *Context) CallerIsEmergencyRoot() bool {
 
 // ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked or locked it.
 func (rq *Context) ConfirmRoot() error {
-	if rq.Node.IsPrimary() || rq.CallerIsEmergencyRoot() ||
-		rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
+	if rq.Node.IsPrimary() || rq.CallerIsEmergencyRoot() {
 		return nil
+	} else if own, err := rq.callerIsSiteRoot(); own || err != nil {
+		return err
 	}
 	if err := rq.CatchUpStandby(rq.Caller.Hash); err != nil {
 		return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: another site may have revoked "+
@@ -37,6 +40,34 @@ func (rq *Context) ConfirmRoot() error {
 		return err
 	}
 	return rq.Gatekeeper().Readmit(rq.Auth.route)
+}
+
+// sharingCheckTimeout bounds the wait of a site's own root token for a store that hangs.
+const sharingCheckTimeout = 5 * time.Second
+
+// callerIsSiteRoot reports whether only this standby has the caller's token. A snapshot from before the standby
+// began to follow may have filled the primary since. The standby learns that from the archive, so it reads first.
+func (rq *Context) callerIsSiteRoot() (bool, error) {
+	if rq.Caller.Path == fsm.EmergencyRootPath || !rq.Node.IsSiteRoot(&rq.Caller) {
+		return false, nil
+	}
+	var saved bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		saved = m.Maintenance().LastBackup() != 0 && rq.Caller.Created <= m.Maintenance().Archive().RoleSince
+	})
+	if !saved {
+		return true, nil
+	}
+	if err := rq.AllowTime(2 * fsm.VerifyTimeout); err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, sharingCheckTimeout)
+	defer cancel()
+	_ = rq.Node.Archive.CatchUpStandby(ctx, token.Hash{}) // the token must also work without the store
+	if err := rq.Barrier(); err != nil {
+		return false, err
+	}
+	return rq.Node.IsSiteRoot(&rq.Caller), nil
 }
 
 // CatchUpStandby is Archive.CatchUpStandby, and leaves the request time for its effect.

@@ -144,7 +144,12 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1")
 	primary.wantOutput(atPrimary, 0, "", "operator", "rotate-seal-key")
 	standby.restart(atStandby)
-	standby.awaitStatus(403, atStandby, "POST", standbyRoutes+"revoke-roots", standby.Root, map[string]any{"tokens": "others"})
+	standby.awaitStatus(200, atStandby, "GET", archiveRoutes+"status", standby.Root, nil)
+	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, map[string]any{"force": true})
+	r := standby.expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
+	if !strings.Contains(r.Raw, "NOT REVOKED (1)") {
+		t.Errorf("got %s, want a warning that the primary has the token too", r.Raw)
+	}
 }
 
 func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) {
