@@ -51,11 +51,9 @@ func (rq *Context) callerIsSiteRoot() (bool, error) {
 	if rq.Caller.Path == fsm.EmergencyRootPath || !rq.Node.IsSiteRoot(&rq.Caller) {
 		return false, nil
 	}
-	var saved bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		saved = m.Maintenance().LastBackup() != 0 && rq.Caller.Created <= m.Maintenance().Archive().RoleSince
-	})
-	if !saved {
+	var generated bool
+	rq.Node.Store.View(func(m *fsm.Machine) { generated = rq.Caller.Created > m.Maintenance().Archive().RoleSince })
+	if generated {
 		return true, nil
 	}
 	if err := rq.AllowTime(2 * fsm.VerifyTimeout); err != nil {
