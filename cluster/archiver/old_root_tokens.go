@@ -101,8 +101,8 @@ func (f *follower) sharesTokens() (same bool) {
 func (f *follower) checkRootsAreKnown(c fsm.ArchiveConfig) error {
 	switch own := f.svc.openingKeys(); {
 	case own.SharesTokens && !f.sharesTokens():
-		return errors.New("the primary has other tokens than this cluster had, so its earlier root tokens " +
-			"can only monitor it")
+		return errors.New("the primary has other tokens than this cluster had, so the earlier root tokens " +
+			"of this standby can only monitor it")
 	case c.Tenure.Since == 0:
 		return nil
 	case f.cursor.Tenure().Since <= c.Tenure.Since && (c.Successor != "" || own.Retires(own.Seal)):
