@@ -39,10 +39,8 @@ type DeathRecorder struct {
 }
 
 const (
-	// pollInterval is the time between checks for dead tokens.
+	// pollInterval is the time between checks for dead tokens, while the state changes or some wait.
 	pollInterval = 100 * time.Millisecond
-	// idlePollInterval replaces pollInterval while no device is enabled.
-	idlePollInterval = time.Second
 	// deathsBatch is the number of reclaim steps recorded together. Collecting them holds the read
 	// lock for about a millisecond.
 	deathsBatch = 1024
@@ -65,22 +63,27 @@ func (d *DeathRecorder) Run(ctx context.Context) {
 	for {
 		for d.recordBatch(ctx) {
 		}
-		pause := pollInterval
-		if !d.hasDevices() {
-			pause = idlePollInterval
-		}
+		d.waitWhileIdle(ctx)
 		select {
-		case <-time.After(engine.UntilTick(pause)):
+		case <-time.After(engine.UntilTick(pollInterval)):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// hasDevices reports whether there are audit devices.
-func (d *DeathRecorder) hasDevices() (yes bool) {
-	d.Store.View(func(m *fsm.Machine) { yes = len(m.Audit().Devices) > 0 })
-	return yes
+// waitWhileIdle waits for the next log entry if there is nothing to record, so that an idle node does not poll.
+func (d *DeathRecorder) waitWhileIdle(ctx context.Context) {
+	var index uint64
+	var idle bool
+	d.Store.View(func(m *fsm.Machine) {
+		next := m.Tokens().PendingDeaths(1)
+		index, idle = m.Index(), len(m.Audit().Devices) == 0 || next.Begun && next.Steps == 0
+	})
+	if idle {
+		d.active = false
+		d.Store.WaitIndex(ctx, index+1) // a timeout only means that nothing has changed
+	}
 }
 
 // recordBatch records and purges one batch of dead tokens. It reports whether it should be called

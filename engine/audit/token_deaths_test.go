@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine/enginetest"
@@ -161,6 +162,36 @@ func TestDeaths(t *testing.T) {
 	if fmt.Sprint(e) != want {
 		t.Errorf("got  %v\nwant %s", e, want)
 	}
+}
+
+// idleStore is a replica that gets no further entry.
+type idleStore struct {
+	*replica
+	views int
+}
+
+func (s *idleStore) View(f func(m *fsm.Machine)) {
+	s.views++
+	s.replica.View(f)
+}
+
+func (*idleStore) WaitIndex(ctx context.Context, _ uint64) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestIdleRecorderDoesNotPoll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &idleStore{replica: newReplica(t, fileAt("f/", "stdout"))}
+		s.do(&fsm.PurgeDead{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		(&DeathRecorder{Store: s}).Run(ctx)
+		if s.views > 2 {
+			t.Errorf("the recorder read the state %d times in an idle minute, want at most 2", s.views)
+		}
+	})
 }
 
 // Records are not written again when the outcome of a purge is unknown.
