@@ -197,7 +197,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 }
 
 // logCheckInterval is how often a wait for an entry checks that the node can store it.
-const logCheckInterval = 500 * time.Millisecond
+const logCheckInterval = time.Second
 
 // WaitIndex returns when the local machine has applied index. It gives up early while the node cannot
 // write its log, so that the client can turn to another node.
@@ -206,7 +206,7 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 		return nil
 	}
 	for start := time.Now(); ; {
-		step, cancel := context.WithTimeout(ctx, logCheckInterval)
+		step, cancel := context.WithTimeout(ctx, task.UntilTick(logCheckInterval))
 		err := n.replica.WaitForIndex(step, index)
 		cancel()
 		if err == nil {

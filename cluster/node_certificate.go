@@ -1,6 +1,10 @@
 package cluster
 
-import "time"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/cluster/task"
+)
 
 // CertificateEnds returns the ends of the certificates for the links between nodes: "node" for the
 // node's own, and "authority" for the one that issues them. It is empty before the node has joined.
@@ -15,11 +19,10 @@ func (n *Node) CertificateEnds() map[string]time.Time {
 // renewCertificates renews the node's certificate before it expires. Every member holds the key of
 // the signing CA, so renewal needs no other node.
 func (ca *caService) renewCertificates() {
-	tick := time.NewTicker(min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10))
-	defer tick.Stop()
+	interval := min(certificateCheckInterval, ca.cfg.Tune.CertificateLife/10)
 	for {
 		select {
-		case <-tick.C:
+		case <-task.Tick(interval):
 		case <-ca.tasks.Done():
 			return
 		}

@@ -213,17 +213,13 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 
 // joinMembers periodically contacts the cluster's members while some are missing from the pool.
 func (gp *Pool) joinMembers() {
+	var applied uint64
+	var peers []string
 	for {
-		g := gp.running()
-		var peers []string
-		gp.cfg.Replica.View(func(m *fsm.Machine) {
-			for _, mb := range m.Membership().All() {
-				if host, port, err := Addr(mb.ClusterAddr); err == nil && mb.ID != gp.cfg.Raft.ID() {
-					peers = append(peers, net.JoinHostPort(host, strconv.Itoa(port)))
-				}
-			}
-		})
-		if g != nil && len(peers) > 0 && g.NumMembers() <= len(peers) {
+		if now := gp.cfg.Replica.Applied(); now != applied {
+			applied, peers = now, gp.memberAddrs()
+		}
+		if g := gp.running(); g != nil && len(peers) > 0 && g.NumMembers() <= len(peers) {
 			if _, err := g.Join(peers); err != nil {
 				gp.cfg.Logger.Debug("failed to join the gossip pool", "error", err)
 			}
@@ -234,6 +230,18 @@ func (gp *Pool) joinMembers() {
 			return
 		}
 	}
+}
+
+// memberAddrs returns the gossip addresses of the other members in the replicated state.
+func (gp *Pool) memberAddrs() (addrs []string) {
+	gp.cfg.Replica.View(func(m *fsm.Machine) {
+		for _, mb := range m.Membership().All() {
+			if host, port, err := Addr(mb.ClusterAddr); err == nil && mb.ID != gp.cfg.Raft.ID() {
+				addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(port)))
+			}
+		}
+	})
+	return addrs
 }
 
 // Addresses returns the cluster addresses of the other nodes in the pool.

@@ -11,6 +11,7 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -37,6 +38,7 @@ func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")),
 		autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
+	task.Sleep(ctx, task.UntilTick(memberPollInterval/2)) // so that its tickers wake the process with the heartbeats
 	p.Start(ctx)
 	svc.autopilot.Store(p)
 	<-ctx.Done()

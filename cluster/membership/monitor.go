@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// memberPollInterval is how often the leader polls the members.
-	memberPollInterval = 500 * time.Millisecond
+	// memberPollInterval is how often the leader polls the members. Its ticks are also those of idle heartbeats.
+	memberPollInterval = 400 * time.Millisecond
 	// idlePollInterval replaces memberPollInterval while the members have nothing new to report.
 	idlePollInterval = 5 * time.Second
 )
@@ -59,15 +59,16 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 		// ones for unhealthy.
 		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= quiesceVersion && a.LastContactThreshold >= idlePollInterval)
 	})
-	end := time.Now().Add(min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3))
+	longest := min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3)
+	end := time.Now().Add(task.UntilTick(max(longest, memberPollInterval)))
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
 		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() ||
 			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in)
 	}
 	for ctx.Err() == nil {
-		task.Sleep(ctx, task.UntilTick(memberPollInterval))
-		if rotating || time.Now().After(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), behind) {
+		task.Sleep(ctx, min(task.UntilTick(memberPollInterval), time.Until(end)))
+		if rotating || !time.Now().Before(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), behind) {
 			return
 		}
 	}

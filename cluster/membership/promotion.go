@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,6 +18,12 @@ type guardedRaft struct {
 	*raft.Raft
 	service *Service
 	ctx     context.Context
+}
+
+// Stats returns the only value that the autopilot reads, because Raft formats many. A leader begins its term with an
+// entry.
+func (s guardedRaft) Stats() map[string]string {
+	return map[string]string{"last_log_term": strconv.FormatUint(s.CurrentTerm(), 10)}
 }
 
 // resolvedFuture is a future that has already completed.

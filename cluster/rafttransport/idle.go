@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
@@ -14,8 +15,9 @@ const (
 	idleAfter = 2 * time.Second
 	// idleAppendInterval is how often an idle leader repeats an empty append to a follower.
 	idleAppendInterval = 10 * time.Second
-	// idleHeartbeatInterval lets a heartbeat be 150 ms late before the leader's lease ends.
-	idleHeartbeatInterval = 250 * time.Millisecond
+	// idleHeartbeatInterval divides the leader's lease. The library checks the lease when it would end, so that
+	// check shares the wake-up of a later heartbeat.
+	idleHeartbeatInterval = localraft.LeaderLeaseTimeout / 2
 	// maxIdleWait limits how long the replication to a follower pauses.
 	maxIdleWait = 2 * time.Second
 )

@@ -94,13 +94,12 @@ func (q *quiescedTimer) observe(request any, currentTerm uint64) {
 func (q *quiescedTimer) extend() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	wait := quiescedInterval + q.timeout + rand.N(q.timeout)
-	if q.timer != nil {
-		q.timer.Reset(wait)
-		return
+	if q.timer == nil {
+		q.suspend(true)
+	} else {
+		q.timer.Stop() // after Reset, the runtime would still wake the process at the earlier time
 	}
-	q.suspend(true)
-	q.timer = time.AfterFunc(wait, q.stop)
+	q.timer = time.AfterFunc(quiescedInterval+q.timeout+rand.N(q.timeout), q.stop)
 }
 
 // stop resumes the library's timer.

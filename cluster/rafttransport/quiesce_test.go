@@ -35,9 +35,9 @@ func TestQuiescedLeader(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", when, got, want)
 			}
 		}
-		expect("without requests", "HHHHHHHHHHHHHHHHHHHQ...Q...Q.")
+		expect("without requests", "HHHHHHHHHHHHHHHHHHHHHHHHQ....Q....Q.")
 		read = true
-		expect("after a read", "HHHHHHHHHHHHHHHHHHHHQ.")
+		expect("after a read", "HHHHHHHHHHHHHHHHHHHHHHHHHQ.")
 		lastWrite = time.Now()
 		expect("after a write", "HHHH")
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/yamux"
 
 	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/task"
 )
 
 // Call calls the peer at addr. After an error the outcome is unknown, unless NotApplied reports
@@ -82,6 +83,31 @@ func (p *peer) close() {
 	p.session.Close()
 }
 
+// closeTogether closes both connections when one has ended.
+func (p *peer) closeTogether() {
+	select {
+	case <-p.session.CloseChan():
+	case <-p.mux.done:
+	}
+	p.close()
+}
+
+// keepAlive closes the connections when the peer misses a ping. The timer of yamux would do the same, but wakes
+// both processes at a time of its own.
+func (p *peer) keepAlive(interval time.Duration) {
+	defer p.close()
+	for {
+		select {
+		case <-p.session.CloseChan():
+			return
+		case <-task.Tick(interval):
+		}
+		if _, err := p.session.Ping(); err != nil {
+			return
+		}
+	}
+}
+
 // pendingDial is a dial that all concurrent callers share. A paused process accepts connections
 // without answering, so a dial per caller would pile up connections.
 type pendingDial struct {
@@ -147,7 +173,7 @@ func (c *Transport) connect(addr string) (*peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig(clientKeepAlive))
+	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig(false))
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -158,14 +184,7 @@ func (c *Transport) connect(addr string) (*peer, error) {
 		return nil, err
 	}
 	p := &peer{session: s, mux: newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go)}
-	together := func() {
-		select {
-		case <-s.CloseChan():
-		case <-p.mux.done:
-		}
-		p.close()
-	}
-	if !c.cfg.Tasks.Go(together) {
+	if !c.cfg.Tasks.Go(p.closeTogether) || !c.cfg.Tasks.Go(func() { p.keepAlive(clientKeepAlive) }) {
 		p.close()
 		return nil, net.ErrClosed
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/yamux"
 
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/task"
@@ -120,5 +122,25 @@ func TestPeer(t *testing.T) {
 	<-second.mux.done
 	if third := ask(); third == second {
 		t.Error("a closed session was used again")
+	}
+}
+
+func TestKeepAliveClosesSilentPeer(t *testing.T) {
+	t.Parallel()
+	silentConn := func() net.Conn {
+		client, server := net.Pipe()
+		go io.Copy(io.Discard, server)
+		return client
+	}
+	config := yamuxConfig(false)
+	config.ConnectionWriteTimeout = time.Millisecond // also that of a ping
+	session, err := yamux.Client(silentConn(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &peer{session: session, mux: newMuxClient(silentConn(), spawnGoroutine)}
+	p.keepAlive(time.Millisecond)
+	if !p.session.IsClosed() || !p.mux.closed() {
+		t.Errorf("closed: session %v, mux connection %v, want both", p.session.IsClosed(), p.mux.closed())
 	}
 }

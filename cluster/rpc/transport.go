@@ -57,12 +57,13 @@ const (
 	serverKeepAlive = time.Minute
 )
 
-func yamuxConfig(keepAlive time.Duration) *yamux.Config {
+// yamuxConfig leaves the pings of a client to peer.keepAlive.
+func yamuxConfig(server bool) *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.LogOutput = io.Discard
 	c.MaxStreamWindowSize = 4 << 20
 	c.ConnectionWriteTimeout = 10 * time.Second
-	c.KeepAliveInterval = keepAlive
+	c.EnableKeepAlive, c.KeepAliveInterval = server, serverKeepAlive
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -52,15 +53,13 @@ type Checker struct {
 // which may have ended adopted children at the old server, when suspended tokens only wait for a check, and
 // at the end of the adoption. After that end it checks only the attached tokens.
 func (c *Checker) Run(ctx context.Context) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
 	var started, rested token.Instant
 	var followed uint64 // the revocations before the last check that has reached the old server
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(engine.UntilTick(time.Second)):
 		}
 		a, now := c.state()
 		needed := a.Active(now) ||

@@ -35,7 +35,8 @@ func (a *API) SampleActivity(n *request.Node) {
 	var alive uint64
 	var counted bool
 	// The status comes first: the totals of a node that has caught up by then include all old entries.
-	replaying, now := a.Cluster.Status().StateAge == fsm.UnknownAge, n.LocalInstant()
+	replaying := !a.activity.settled && a.Cluster.Status().StateAge == fsm.UnknownAge
+	now := n.LocalInstant()
 	n.Store.View(func(m *fsm.Machine) {
 		f = m.Metrics()
 		alive, counted = m.Tokens().CountWithin(now, maxDeadToScan)

@@ -86,6 +86,11 @@ func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
 		_, err = administer(ctx, c, archiveRoutes+"config", bucketAt(server.URL))
 	}
 	if err == nil {
+		_, err = administer(ctx, c, "sys/audit/file", map[string]any{
+			"type": "file", "options": map[string]string{"file_path": "stdout"},
+		})
+	}
+	if err == nil {
 		err = sleep(ctx, settling)
 	}
 	if err != nil {
@@ -97,7 +102,7 @@ func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	t := &table{
-		header: []string{"three idle nodes with an archive in S3", "result"},
+		header: []string{"three idle nodes with an archive in S3 and an audit device", "result"},
 		caption: fmt.Sprintf("The time is the median of %d periods of %v, which begin %v after the last request.",
 			l.rounds, period, settling),
 	}
