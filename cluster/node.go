@@ -197,7 +197,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 }
 
 // logCheckInterval is how often a wait for an entry checks that the node can store it.
-const logCheckInterval = time.Second
+const logCheckInterval = 500 * time.Millisecond
 
 // WaitIndex returns when the local machine has applied index. It gives up early while the node cannot
 // write its log, so that the client can turn to another node.
@@ -206,7 +206,7 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 		return nil
 	}
 	for start := time.Now(); ; {
-		step, cancel := context.WithTimeout(ctx, task.UntilTick(logCheckInterval))
+		step, cancel := context.WithTimeout(ctx, logCheckInterval)
 		err := n.replica.WaitForIndex(step, index)
 		cancel()
 		if err == nil {
@@ -220,6 +220,12 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 				index, n.replica.Applied(), err)
 		}
 	}
+}
+
+// WaitForChange returns when the local machine has applied an entry after index, or ctx ends. Unlike WaitIndex, it
+// does not wake an idle node.
+func (n *Node) WaitForChange(ctx context.Context, index uint64) {
+	_ = n.replica.WaitForIndex(ctx, index+1) // the only error is that of ctx
 }
 
 // failureToStore returns the error of the disk that keeps an entry out of the local log, or nil.

@@ -12,7 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Store gives a DeathRecorder access to the replicated state. Its methods have their own timeouts.
+// Store gives a DeathRecorder access to the replicated state. Propose and WaitIndex have their own timeouts.
 type Store interface {
 	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
@@ -20,6 +20,8 @@ type Store interface {
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	// WaitIndex returns when the local machine has applied index.
 	WaitIndex(ctx context.Context, index uint64) error
+	// WaitForChange returns when an entry after index is applied, or ctx ends.
+	WaitForChange(ctx context.Context, index uint64)
 }
 
 // DeathRecorder writes an audit record for every dead token and then purges the token. It runs on
@@ -41,6 +43,8 @@ type DeathRecorder struct {
 const (
 	// pollInterval is the time between checks for dead tokens, while the state changes or some wait.
 	pollInterval = 100 * time.Millisecond
+	// maxIdleWait bounds the wait for a log entry, because a restore replaces the state without one.
+	maxIdleWait = 10 * time.Second
 	// deathsBatch is the number of reclaim steps recorded together. Collecting them holds the read
 	// lock for about a millisecond.
 	deathsBatch = 1024
@@ -82,7 +86,9 @@ func (d *DeathRecorder) waitWhileIdle(ctx context.Context) {
 	})
 	if idle {
 		d.active = false
-		d.Store.WaitIndex(ctx, index+1) // a timeout only means that nothing has changed
+		ctx, cancel := context.WithTimeout(ctx, engine.UntilTick(maxIdleWait))
+		defer cancel()
+		d.Store.WaitForChange(ctx, index)
 	}
 }
 

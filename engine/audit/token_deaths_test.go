@@ -64,6 +64,7 @@ func (r *replica) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) 
 }
 
 func (r *replica) WaitIndex(context.Context, uint64) error { return nil }
+func (r *replica) WaitForChange(context.Context, uint64)   {}
 
 func (r *replica) do(c fsm.Command) {
 	r.Helper()
@@ -175,21 +176,18 @@ func (s *idleStore) View(f func(m *fsm.Machine)) {
 	s.replica.View(f)
 }
 
-func (*idleStore) WaitIndex(ctx context.Context, _ uint64) error {
-	<-ctx.Done()
-	return ctx.Err()
-}
+func (*idleStore) WaitForChange(ctx context.Context, _ uint64) { <-ctx.Done() }
 
 func TestIdleRecorderDoesNotPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &idleStore{replica: newReplica(t, fileAt("f/", "stdout"))}
 		s.do(&fsm.PurgeDead{})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), maxIdleWait)
 		defer cancel()
 		(&DeathRecorder{Store: s}).Run(ctx)
 		if s.views > 2 {
-			t.Errorf("the recorder read the state %d times in an idle minute, want at most 2", s.views)
+			t.Errorf("the recorder read the state %d times in %v without an entry, want at most 2", s.views, maxIdleWait)
 		}
 	})
 }

@@ -67,19 +67,17 @@ func (p *testReplica) wake() {
 	p.changed = make(chan struct{})
 }
 
-// WaitIndex also returns when time has passed.
-func (p *testReplica) WaitIndex(ctx context.Context, index uint64) error {
+// WaitForChange also returns when time has passed.
+func (p *testReplica) WaitForChange(ctx context.Context, index uint64) {
 	p.mu.RLock()
 	applied, changed := p.m.Index(), p.changed
 	p.mu.RUnlock()
-	if applied >= index {
-		return nil
+	if applied > index {
+		return
 	}
 	select {
 	case <-changed:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

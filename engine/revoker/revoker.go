@@ -25,15 +25,15 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Store gives a Worker access to the replicated state. Its methods are safe for concurrent use and
-// have their own timeouts.
+// Store gives a Worker access to the replicated state. Its methods are safe for concurrent use, and
+// Propose has its own timeout.
 type Store interface {
 	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 	// Propose replicates a command, applied at most once, and returns its result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// WaitIndex waits until the entry at index is applied, or ctx ends.
-	WaitIndex(ctx context.Context, index uint64) error
+	// WaitForChange returns when an entry after index is applied, or ctx ends.
+	WaitForChange(ctx context.Context, index uint64)
 }
 
 // Config configures a Worker.
@@ -152,7 +152,7 @@ func watchChanges(ctx context.Context, s Store, changed chan<- struct{}) {
 func waitForChange(ctx context.Context, s Store, scanned uint64) (index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, engine.UntilTick(maxPoll))
 	defer cancel()
-	s.WaitIndex(ctx, scanned+1) // a timeout only means that nothing has changed
+	s.WaitForChange(ctx, scanned)
 	select {
 	case <-time.After(minPoll):
 	case <-ctx.Done():

@@ -137,6 +137,9 @@ func (s *Store) WaitIndex(ctx context.Context, index uint64) error {
 	return ctx.Err()
 }
 
+// WaitForChange returns immediately, so its caller polls.
+func (*Store) WaitForChange(context.Context, uint64) {}
+
 // View calls f with the replica.
 func (s *Store) View(f func(m *fsm.Machine)) {
 	s.Mu.Lock()
