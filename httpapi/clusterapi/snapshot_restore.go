@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -112,16 +113,17 @@ func warnOfKeys(rq *request.Context, c *fsm.RestoreReport, verdict string) {
 		verdict, key, remedy)
 }
 
-// effectWarnings introduce the objects on which a restore has an effect.
+// effectWarnings introduce the objects on which a restore has an effect. otherArchive replaces text for the
+// archive of another cluster.
 var effectWarnings = []struct {
-	effect fsm.RestoreEffect
-	text   string
+	effect             fsm.RestoreEffect
+	text, otherArchive string
 }{
-	{fsm.RestoreReturns, "the restore brings back what was deleted since the snapshot"},
-	{fsm.RestoreReverts, "the restore undoes the changes since the snapshot"},
-	{fsm.RestoreRemoves, "the restore deletes what was created since the snapshot"},
-	{fsm.RestoreKeeps, "the restore keeps these as they are now"},
-	{fsm.RestoreOmits, "the restore does not bring these back"},
+	{fsm.RestoreReturns, "the restore brings back what was deleted since the snapshot", "the restore adds to this cluster"},
+	{fsm.RestoreReverts, "the restore undoes the changes since the snapshot", "the restore replaces in this cluster"},
+	{fsm.RestoreRemoves, "the restore deletes what was created since the snapshot", "the restore deletes from this cluster"},
+	{fsm.RestoreKeeps, "the restore keeps these as they are now", ""},
+	{fsm.RestoreOmits, "the restore does not bring these back", ""},
 }
 
 // warnOfEffects summarizes the effects for clients that show only warnings.
@@ -139,7 +141,14 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 	if n := c.Effects.ExtendedCount; n > 0 {
 		rq.Warn("%d tokens regain uses that they have spent, or a lifetime that was shortened", n)
 	}
+	var otherArchive bool
+	if source == "moment" {
+		rq.Node.Store.View(func(m *fsm.Machine) { otherArchive = c.Cluster != m.ClusterIdentity().ClusterID })
+	}
 	for _, w := range effectWarnings {
+		if otherArchive {
+			w.text = cmp.Or(w.otherArchive, w.text)
+		}
 		var parts []string
 		for _, change := range c.Effects.Changes {
 			if change.Effect == w.effect {

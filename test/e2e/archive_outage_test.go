@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/test/grovetest"
@@ -155,6 +156,7 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	c.wantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
 	theirs := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	other.write("sys/policies/acl/theirs", map[string]any{"policy": `path "x" { capabilities = ["read"] }`})
 	other.wantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
 	other.Kill()
 	keyFile := filepath.Join(dir, "keys")
@@ -162,8 +164,11 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.wantOutput(nd, 0, "still opens with the unseal keys that it had",
+	out := c.wantOutput(nd, 0, "still opens with the unseal keys that it had",
 		"operator", "archive", "restore", "-end", "-force", "-keys-file="+keyFile, foreign)
+	if want := "adds to this cluster: policy theirs"; !strings.Contains(out, want) {
+		t.Errorf("the restore printed\n%s\nwant %q", out, want)
+	}
 	c.Root = other.Root
 	c.wantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
 	c.wantOutput(nd, 0, "", "operator", "rotate-seal-key")
