@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
@@ -38,7 +39,8 @@ func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")),
 		autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
-	task.Sleep(ctx, task.UntilTick(memberPollInterval/2)) // so that its tickers wake the process with the heartbeats
+	// The library's tickers begin with Start. After this pause, they share the wake-ups of heartbeats.
+	task.Sleep(ctx, task.UntilTick(localraft.IdleHeartbeatInterval))
 	p.Start(ctx)
 	svc.autopilot.Store(p)
 	<-ctx.Done()

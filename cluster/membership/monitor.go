@@ -7,14 +7,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
 const (
-	// memberPollInterval is how often the leader polls the members. Its ticks are also those of idle heartbeats.
-	memberPollInterval = 400 * time.Millisecond
+	// memberPollInterval is how often the leader polls the members. The checks share the wake-ups of heartbeats.
+	memberPollInterval = 2 * localraft.IdleHeartbeatInterval
 	// idlePollInterval replaces memberPollInterval while the members have nothing new to report.
 	idlePollInterval = 5 * time.Second
 )

@@ -20,8 +20,8 @@ type guardedRaft struct {
 	ctx     context.Context
 }
 
-// Stats returns the only value that the autopilot reads, because Raft formats many. A leader begins its term with an
-// entry.
+// Stats returns the only value that the autopilot reads, because raft.Raft.Stats is costly. The last
+// entry of a leader has its current term.
 func (s guardedRaft) Stats() map[string]string {
 	return map[string]string{"last_log_term": strconv.FormatUint(s.CurrentTerm(), 10)}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
@@ -15,9 +14,6 @@ const (
 	idleAfter = 2 * time.Second
 	// idleAppendInterval is how often an idle leader repeats an empty append to a follower.
 	idleAppendInterval = 10 * time.Second
-	// idleHeartbeatInterval divides the leader's lease. The library checks the lease when it would end, so that
-	// check shares the wake-up of a later heartbeat.
-	idleHeartbeatInterval = localraft.LeaderLeaseTimeout / 2
 	// maxIdleWait limits how long the replication to a follower pauses.
 	maxIdleWait = 2 * time.Second
 )

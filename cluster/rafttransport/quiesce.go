@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
@@ -59,7 +60,7 @@ func (q *quiescer) prepareHeartbeat(id raft.ServerID, a *raft.AppendEntriesReque
 	}
 	a.PrevLogTerm = quiesceMark
 	// Heartbeats arrive here on the ticks of the pacer. Half a tick absorbs their jitter.
-	q.next[id] = now.Add(task.UntilTick(quiescedInterval) - idleHeartbeatInterval/2)
+	q.next[id] = now.Add(task.UntilTick(quiescedInterval) - localraft.IdleHeartbeatInterval/2)
 	return true
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
 )
 
 func TestQuiescedLeader(t *testing.T) {
@@ -20,7 +22,7 @@ func TestQuiescedLeader(t *testing.T) {
 			t.Helper()
 			got := ""
 			for range want {
-				<-time.After(idleHeartbeatInterval)
+				<-time.After(localraft.IdleHeartbeatInterval)
 				switch send := q.prepareHeartbeat("a", &a, lastWrite); {
 				case !send:
 					got += "."

@@ -88,7 +88,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
 		},
 	}
-	pacer := newIdlePacer(min(idleHeartbeatInterval, cfg.Raft.Scale(idleHeartbeatInterval)), cfg.Raft.TriggerHeartbeats)
+	interval := min(localraft.IdleHeartbeatInterval, cfg.Raft.Scale(localraft.IdleHeartbeatInterval))
+	pacer := newIdlePacer(interval, cfg.Raft.TriggerHeartbeats)
 	replicating := func(id raft.ServerID, term uint64) bool {
 		return cfg.Raft.LeadsInTerm(term) && cfg.Raft.HasServer(string(id))
 	}

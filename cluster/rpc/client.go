@@ -173,7 +173,7 @@ func (c *Transport) connect(addr string) (*peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxConfig(false))
+	s, err := yamux.Client(&coalescingConn{Conn: conn}, yamuxClientConfig())
 	if err != nil {
 		conn.Close()
 		return nil, err

@@ -132,7 +132,7 @@ func TestKeepAliveClosesSilentPeer(t *testing.T) {
 		go io.Copy(io.Discard, server)
 		return client
 	}
-	config := yamuxConfig(false)
+	config := yamuxClientConfig()
 	config.ConnectionWriteTimeout = time.Millisecond // also that of a ping
 	session, err := yamux.Client(silentConn(), config)
 	if err != nil {

@@ -47,7 +47,7 @@ func CallerOf(ctx context.Context) string {
 
 // ServeConn serves a yamux session of the node with ID peer until the connection ends.
 func (c *Transport) ServeConn(conn net.Conn, peer string) {
-	s, err := yamux.Server(&coalescingConn{Conn: conn}, yamuxConfig(true))
+	s, err := yamux.Server(&coalescingConn{Conn: conn}, yamuxServerConfig())
 	if err != nil {
 		conn.Close()
 		return

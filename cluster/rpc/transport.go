@@ -57,13 +57,19 @@ const (
 	serverKeepAlive = time.Minute
 )
 
-// yamuxConfig leaves the pings of a client to peer.keepAlive.
-func yamuxConfig(server bool) *yamux.Config {
+// yamuxClientConfig returns the settings of an outgoing session. peer.keepAlive sends the pings.
+func yamuxClientConfig() *yamux.Config {
+	c := yamuxServerConfig()
+	c.EnableKeepAlive = false
+	return c
+}
+
+func yamuxServerConfig() *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.LogOutput = io.Discard
 	c.MaxStreamWindowSize = 4 << 20
 	c.ConnectionWriteTimeout = 10 * time.Second
-	c.EnableKeepAlive, c.KeepAliveInterval = server, serverKeepAlive
+	c.KeepAliveInterval = serverKeepAlive
 	return c
 }
 

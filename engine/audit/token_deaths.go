@@ -41,7 +41,7 @@ type DeathRecorder struct {
 }
 
 const (
-	// pollInterval is the time between checks for dead tokens, while the state changes or some wait.
+	// pollInterval is the time between checks for dead tokens while the recorder is not idle.
 	pollInterval = 100 * time.Millisecond
 	// maxIdleWait bounds the wait for a log entry, because a restore replaces the state without one.
 	maxIdleWait = 10 * time.Second

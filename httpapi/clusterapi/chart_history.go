@@ -42,8 +42,7 @@ func (a *API) SampleActivity(n *request.Node) {
 		alive, counted = m.Tokens().CountWithin(now, maxDeadToScan)
 	})
 	switch start := time.Now(); {
-	case replaying:
-		a.activity.settled = false
+	case replaying: // the totals are not final
 	case counted:
 		a.activity.ended, a.activity.settled = f.Created-alive, true
 	case start.After(a.activity.nextScan):
