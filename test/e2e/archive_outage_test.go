@@ -265,11 +265,14 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	store, c := s3test.Start(t), start(t, 1)
 	nd := c.Nodes[0]
 	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	store.RefusedUploads.Store(new("-unseal-"))
+	store.RefusedUploads.Store(new("-seal-"))
 	nd.Kill()
 	c.configureSeal(nd, staticSeal(false))
 	c.restart(nd)
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.await("the node has the seal, so that only the archive lacks it", func() bool {
+		out, _ := c.operate(nd, "operator", "seal-status")
+		return strings.Contains(out, "static, done")
+	})
 	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	store.RefusedUploads.Store(nil)
 	c.awaitSealConfirmed(nd)
