@@ -149,3 +149,20 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 		t.Errorf("got %d issuers, want the cluster and its predecessor", len(m.issuers))
 	}
 }
+
+func TestRevokedBatchTokensSince(t *testing.T) {
+	const at = token.Instant(1e18)
+	for prefix, want := range map[string]bool{
+		"": true, "auth": true, "auth/ci/login": true, ownerPrefix + "own": true,
+		"authority": false, "database/creds": false, ownerPrefix + "other": false,
+	} {
+		m := New()
+		m.revokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
+		if got := m.RevokedBatchTokensSince("own", at); got != want {
+			t.Errorf("after a revocation of %q: got %v, want %v", prefix, got, want)
+		}
+		if m.RevokedBatchTokensSince("own", at+1) {
+			t.Errorf("an earlier revocation of %q counts, want that it does not", prefix)
+		}
+	}
+}

@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/policy"
@@ -130,6 +132,15 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	}
 	ref := m.tokens.forest.FindAccessor(b.Parent)
 	return ref != 0 && m.tokens.forest.Alive(ref, now) && !m.batchEndedByJoin(b, m.tokens.forest.Token(ref).Budget())
+}
+
+// RevokedBatchTokensSince reports whether a revocation at or after a time may have ended a batch
+// token of an entity.
+func (m *Machine) RevokedBatchTokensSince(entity string, at token.Instant) bool {
+	return slices.ContainsFunc(m.revokedPaths.All(), func(e revokedpath.Entry) bool {
+		top, _, _ := strings.Cut(e.Prefix, "/")
+		return e.At >= at && (top == "" || top == "auth" || e.Prefix == ownerPrefix+entity)
+	})
 }
 
 // StateVersion returns the number of restores and the current log index.

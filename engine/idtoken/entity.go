@@ -15,6 +15,10 @@ const AccessorClaim = "grove_accessor"
 // OriginClaim holds the fsm.Machine.Origin of a JWT whose AccessorClaim is empty.
 const OriginClaim = "grove_origin"
 
+// BatchClaim holds the batch token that has fetched a JWT, encrypted so that only introspection can
+// use it.
+const BatchClaim = "grove_batch"
+
 // Entity supplies the values of selectors. Missing values are zero.
 type Entity interface {
 	// Text returns the value of a selector for which IsText holds.

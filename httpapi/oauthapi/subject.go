@@ -58,7 +58,11 @@ func callerClaims(
 			}
 		})
 	}
-	return claims, nil
+	reference, err := rq.BatchTokens().ReferenceToCaller()
+	if reference != "" {
+		claims[idtoken.BatchClaim] = reference
+	}
+	return claims, err
 }
 
 // checkSubject returns a refusal if the token or the entity behind verified claims may not be used.
@@ -71,34 +75,68 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 	}
 	var standing identity.Standing
 	rq.Node.Store.View(func(m *fsm.Machine) { standing = m.Identities().Standing(subject) })
-	switch {
-	case standing != identity.Active:
+	if standing != identity.Active {
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
-	case accessor == "":
+	}
+	if err := checkBatchToken(rq, claims); err != nil {
+		return err
+	}
+	if accessor == "" {
 		return checkOrigin(rq, claims)
 	}
 	return checkToken(rq, token.Accessor(accessor))
 }
 
+// checkBatchToken admits the batch token behind the claims, if there is one. The claims of release
+// 0.5.0 do not name it, so any revocation that could have ended it counts.
+func checkBatchToken(rq *request.Context, claims map[string]any) error {
+	if reference, ok := claims[idtoken.BatchClaim].(string); ok {
+		t, err := rq.BatchTokens().Resolve(reference)
+		if err != nil {
+			return err
+		}
+		return admitSubject(rq, t)
+	}
+	if claims[idtoken.AccessorClaim] != "" {
+		return nil
+	}
+	entity, _ := claims["sub"].(string)
+	var revoked bool
+	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.RevokedBatchTokensSince(entity, issuedAt(claims)) })
+	if revoked {
+		return apierror.BadRequest("the subject's token may be revoked: fetch a new JWT")
+	}
+	return nil
+}
+
+func issuedAt(claims map[string]any) token.Instant {
+	seconds, _ := claims["iat"].(float64)
+	return token.InstantOf(time.Unix(int64(seconds), 0))
+}
+
 // checkOrigin refuses the claims of a replaced cluster or a clone, which have the signing keys too.
 func checkOrigin(rq *request.Context, claims map[string]any) error {
 	origin, _ := claims[idtoken.OriginClaim].(string)
-	seconds, _ := claims["iat"].(float64)
 	var known bool
-	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, token.InstantOf(time.Unix(int64(seconds), 0))) })
+	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(claims)) })
 	if !known {
 		return apierror.BadRequest("the token comes from another cluster, or from a state that a restore has discarded")
 	}
 	return nil
 }
 
-// checkToken admits the token behind a signed token. The bearer of a signed token is not bound to
-// the addresses of that token.
+// checkToken admits the service token behind a signed token.
 func checkToken(rq *request.Context, accessor token.Accessor) error {
 	t, err := rq.Tokens().Inspect("", accessor)
 	if err != nil {
 		return err
 	}
+	return admitSubject(rq, t)
+}
+
+// admitSubject returns a refusal unless t may be used. t is nil for a dead token. The bearer of a
+// signed token is not bound to the addresses of t.
+func admitSubject(rq *request.Context, t *request.InspectedToken) error {
 	a := t.Admission(rq, request.AddressGate, request.PolicyGate)
 	a.Cost = 1
 	switch gate, _ := rq.Gatekeeper().Admit(a); gate {

@@ -3,6 +3,7 @@ package oauthapi_test
 import (
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -63,6 +64,36 @@ func TestIntrospectionChecksTheEntityAndTheToken(t *testing.T) {
 	introspectJWT(s, ofBatchLogin).Is("active", false)
 }
 
+func TestSignedTokenEndsWithItsBatchToken(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		ofLogin bool
+		prefix  string
+		active  bool
+	}{
+		"the path of the login":     {true, "auth/people", false},
+		"another path":              {true, "auth/other", true},
+		"the path of a batch child": {false, "auth/token/create", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, id, _ := logIn(t)
+			s.Post(rootID, "identity/oidc/config", obj{"subject": "entity"}).Want(204)
+			s.Post(rootID, "auth/people/users/bob", obj{"token_type": "batch"}).Want(204)
+			batch := s.Batch(id, obj{})
+			if c.ofLogin {
+				batch = s.Login("people", "pw").Text("auth.client_token")
+			}
+			jwt := s.IdentityToken(batch)
+			sealed := introspect(s, jwt).Is("active", true).Text("grove_batch")
+			s.Get(token.BatchPrefix+sealed, "auth/token/lookup-self").Want(403)
+			s.Post(rootID, "sys/leases/revoke-prefix/"+c.prefix, nil) // 200 with a warning if no service token matches
+			introspect(s, batch).Is("active", c.active)
+			introspect(s, jwt).Is("active", c.active)
+			introspectJWT(s, jwt).Is("active", c.active)
+		})
+	}
+}
+
 func TestRolesKeepTheMeaningOfTheirSelectors(t *testing.T) {
 	t.Parallel()
 	s, id, entity := logIn(t)
@@ -78,5 +109,6 @@ func TestRolesKeepTheMeaningOfTheirSelectors(t *testing.T) {
 	s.Post(rootID, "identity/group", obj{"name": "staff", "member_entity_ids": entity}).Want(200)
 	introspect(s, s.IdentityToken(id)).Is("name", "robert").Is("meta", obj{"team": "red"}).Is("groups", arr{"staff"})
 	s.Post(rootID, role, obj{"template": `{"grove_accessor": ""}`}).Refused(400, "not allowed")
+	s.Post(rootID, role, obj{"template": `{"grove_batch": ""}`}).Refused(400, "not allowed")
 	s.Post(rootID, role, obj{"template": `{"grove_origin": ""}`}).Refused(400, "not allowed")
 }

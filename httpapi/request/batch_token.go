@@ -124,3 +124,40 @@ func (bt BatchTokens) ParentOfCaller() token.Accessor {
 	}
 	return bt.rq.Auth.batch.Parent
 }
+
+// referenceContext is the associated data of a reference. It keeps a reference from working as a token.
+const referenceContext = "reference to a batch token"
+
+// ReferenceToCaller returns a text with which Resolve finds the caller's batch token, which has no
+// accessor. It returns "" for any other caller.
+func (bt BatchTokens) ReferenceToCaller() (string, error) {
+	rq := bt.rq
+	if rq.Auth.batch == nil {
+		return "", nil
+	}
+	content, err := batchEncoding.DecodeString(strings.TrimPrefix(string(rq.Input.Token), token.BatchPrefix))
+	if err != nil {
+		return "", err
+	}
+	sealed, err := rq.Node.Keys.Seal(content, []byte(referenceContext))
+	return batchEncoding.EncodeToString(sealed), err
+}
+
+// Resolve is Tokens.Inspect for the result of ReferenceToCaller.
+func (bt BatchTokens) Resolve(reference string) (*InspectedToken, error) {
+	rq := bt.rq
+	if rq.Node.Keys == nil {
+		return nil, ErrNoKeys
+	}
+	sealed, err := batchEncoding.DecodeString(reference)
+	if err != nil {
+		return nil, nil
+	}
+	content, err := rq.Node.Keys.Open(sealed, []byte(referenceContext))
+	if e, ok := errors.AsType[*fsm.Error](err); ok {
+		return nil, e
+	} else if err != nil {
+		return nil, nil
+	}
+	return rq.Tokens().Inspect(token.ID(token.BatchPrefix+batchEncoding.EncodeToString(content)), "")
+}
