@@ -222,8 +222,8 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// WaitForChange returns when the local machine has applied an entry after index, or ctx ends. Unlike WaitIndex, it
-// does not wake an idle node.
+// WaitForChange returns when the local machine has applied an entry after index, or ctx ends. Unlike
+// WaitIndex, it does not wake an idle node.
 func (n *Node) WaitForChange(ctx context.Context, index uint64) {
 	_ = n.replica.WaitForIndex(ctx, index+1) // the only error is that of ctx
 }

@@ -19,10 +19,10 @@ const maxBatchIssuers = 64
 // unboundGrace covers the requests that are under way when a cluster reaches batchIssuerVersion.
 const unboundGrace = time.Minute
 
-// BatchIssuer is a cluster from the time at which it got its state until another cluster takes that state over.
-// Both clusters then have the same data keys, and the earlier one may serve on. It would give batch tokens
-// to callers that its successor has revoked, so the keys alone must not make a token valid. A JWT for a batch
-// token without a parent names its issuer too: see Machine.Origin.
+// BatchIssuer is a cluster from the time at which it got its state until another cluster takes that
+// state over. Both clusters then have the same data keys, and the earlier one may serve on. It would
+// give batch tokens to callers that its successor has revoked, so the keys alone must not make a
+// token valid. A JWT for a batch token without a parent names its issuer too: see Machine.Origin.
 //
 // The issuer without a cluster stands for all clusters before batchIssuerVersion. The CBOR keys are on disk:
 // never reuse one.

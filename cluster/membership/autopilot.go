@@ -39,7 +39,8 @@ func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")),
 		autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
-	// The library's tickers begin with Start. After this pause, they share the wake-ups of heartbeats.
+	// Start begins the library's tickers. They share the wake-ups of heartbeats if it runs at such a
+	// time.
 	task.Sleep(ctx, task.UntilTick(localraft.IdleHeartbeatInterval))
 	p.Start(ctx)
 	svc.autopilot.Store(p)

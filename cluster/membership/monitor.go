@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// memberPollInterval is how often the leader polls the members. The checks share the wake-ups of heartbeats.
+	// memberPollInterval is how often the leader polls the members. The polls share the wake-ups of
+	// heartbeats.
 	memberPollInterval = 2 * localraft.IdleHeartbeatInterval
 	// idlePollInterval replaces memberPollInterval while the members have nothing new to report.
 	idlePollInterval = 5 * time.Second

@@ -92,8 +92,8 @@ func (p *peer) closeTogether() {
 	p.close()
 }
 
-// keepAlive closes the connections when the peer misses a ping. The timer of yamux would do the same, but wakes
-// both processes at a time of its own.
+// keepAlive closes the connections when the peer misses a ping. The timer of yamux would do the same,
+// but wakes both processes at a time of its own.
 func (p *peer) keepAlive(interval time.Duration) {
 	defer p.close()
 	for {

@@ -12,7 +12,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Store gives a DeathRecorder access to the replicated state. Propose and WaitIndex have their own timeouts.
+// Store gives a DeathRecorder access to the replicated state. Propose and WaitIndex have their own
+// timeouts.
 type Store interface {
 	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
@@ -43,7 +44,7 @@ type DeathRecorder struct {
 const (
 	// pollInterval is the time between checks for dead tokens while the recorder is not idle.
 	pollInterval = 100 * time.Millisecond
-	// maxIdleWait bounds the wait for a log entry, because a restore replaces the state without one.
+	// maxIdleWait bounds the wait for a log entry, because a restore may keep the index.
 	maxIdleWait = 10 * time.Second
 	// deathsBatch is the number of reclaim steps recorded together. Collecting them holds the read
 	// lock for about a millisecond.
@@ -76,7 +77,8 @@ func (d *DeathRecorder) Run(ctx context.Context) {
 	}
 }
 
-// waitWhileIdle waits for the next log entry if there is nothing to record, so that an idle node does not poll.
+// waitWhileIdle waits for the next log entry if there is nothing to record, so that an idle node does
+// not poll.
 func (d *DeathRecorder) waitWhileIdle(ctx context.Context) {
 	var index uint64
 	var idle bool

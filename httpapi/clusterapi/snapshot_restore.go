@@ -113,8 +113,8 @@ func warnOfKeys(rq *request.Context, c *fsm.RestoreReport, verdict string) {
 		verdict, key, remedy)
 }
 
-// effectWarnings introduce the objects on which a restore has an effect. otherArchive replaces text for the
-// archive of another cluster.
+// effectWarnings introduce the objects on which a restore has an effect. otherArchive replaces text
+// for the archive of another cluster.
 var effectWarnings = []struct {
 	effect             fsm.RestoreEffect
 	text, otherArchive string
