@@ -150,7 +150,7 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 	}
 }
 
-func TestRevokedBatchTokensSince(t *testing.T) {
+func TestMayHaveStoppedBatchToken(t *testing.T) {
 	const at = token.Instant(1e18)
 	for prefix, want := range map[string]bool{
 		"": true, "auth": true, "auth/ci/login": true, ownerPrefix + "own": true,
@@ -158,11 +158,22 @@ func TestRevokedBatchTokensSince(t *testing.T) {
 	} {
 		m := New()
 		m.revokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
-		if got := m.RevokedBatchTokensSince("own", at); got != want {
+		if got := m.MayHaveStoppedBatchToken("own", at); got != want {
 			t.Errorf("after a revocation of %q: got %v, want %v", prefix, got, want)
 		}
-		if m.RevokedBatchTokensSince("own", at+1) {
+		if m.MayHaveStoppedBatchToken("own", at+1) {
 			t.Errorf("an earlier revocation of %q counts, want that it does not", prefix)
+		}
+	}
+
+	locked, rotated := newFixture(t), newFixture(t)
+	locked.upgradeCluster()
+	locked.mustApply(&PutLock{Caller: locked.as(locked.root), Lock: Lock{Name: "l", Created: locked.at, Filter: `path == "auth/ci/login"`}})
+	ring := rotated.m.Keyring()
+	ring.Keys, ring.FirstCredentialTerm = []keyring.Key{{Term: 1, Installed: rotated.at}}, 1
+	for name, f := range map[string]*fixture{"a lock": locked, "the end of all batch tokens": rotated} {
+		if !f.m.MayHaveStoppedBatchToken("own", f.at) || f.m.MayHaveStoppedBatchToken("own", f.at.Add(time.Hour)) {
+			t.Errorf("want that %s counts only for earlier tokens", name)
 		}
 	}
 }

@@ -134,9 +134,14 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	return ref != 0 && m.tokens.forest.Alive(ref, now) && !m.batchEndedByJoin(b, m.tokens.forest.Token(ref).Budget())
 }
 
-// RevokedBatchTokensSince reports whether a revocation at or after a time may have ended a batch
-// token of an entity.
-func (m *Machine) RevokedBatchTokensSince(entity string, at token.Instant) bool {
+// MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a
+// batch token of an entity.
+func (m *Machine) MayHaveStoppedBatchToken(entity string, at token.Instant) bool {
+	ring := m.Keyring()
+	if first, ok := ring.Key(ring.FirstCredentialTerm); ok && first.Installed >= at ||
+		slices.ContainsFunc(m.tokens.Locks(0), func(l Lock) bool { return l.Created >= at }) {
+		return true
+	}
 	return slices.ContainsFunc(m.revokedPaths.All(), func(e revokedpath.Entry) bool {
 		top, _, _ := strings.Cut(e.Prefix, "/")
 		return e.At >= at && (top == "" || top == "auth" || e.Prefix == ownerPrefix+entity)

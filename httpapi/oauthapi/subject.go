@@ -88,7 +88,8 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 }
 
 // checkBatchToken admits the batch token behind the claims, if there is one. The claims of release
-// 0.5.0 do not name it, so any revocation that could have ended it counts.
+// 0.5.0 do not name that token. If it has a parent, they equal those of the parent. Otherwise, any
+// revocation or lock that could apply to it counts.
 func checkBatchToken(rq *request.Context, claims map[string]any) error {
 	if reference, ok := claims[idtoken.BatchClaim].(string); ok {
 		t, err := rq.BatchTokens().Resolve(reference)
@@ -102,9 +103,9 @@ func checkBatchToken(rq *request.Context, claims map[string]any) error {
 	}
 	entity, _ := claims["sub"].(string)
 	var revoked bool
-	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.RevokedBatchTokensSince(entity, issuedAt(claims)) })
+	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.MayHaveStoppedBatchToken(entity, issuedAt(claims)) })
 	if revoked {
-		return apierror.BadRequest("the subject's token may be revoked: fetch a new JWT")
+		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
 	}
 	return nil
 }
