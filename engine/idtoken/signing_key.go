@@ -103,6 +103,9 @@ func (k *Key) Allows(clientID string) bool {
 	return slices.Contains(k.AllowedClientIDs, "*") || slices.Contains(k.AllowedClientIDs, clientID)
 }
 
+// WithdrawAll discards all key pairs. Rotate must follow.
+func (k *Key) WithdrawAll() { k.Retired, k.Current, k.Next = nil, keyPair{}, keyPair{} }
+
 // Rotate starts to sign with the next key pair, or with a new one if the key is new or its
 // algorithm has changed. The current pair stays published for verificationTTL.
 func (k *Key) Rotate(sealer engine.Sealer, now token.Instant, verificationTTL time.Duration) (err error) {

@@ -2,6 +2,7 @@ package oauthapi_test
 
 import (
 	"encoding/base64"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -93,6 +94,23 @@ func TestIdentityKeyRotation(t *testing.T) {
 		s.Post(rootID, "identity/oidc/key/k", obj{"algorithm": algorithm}).Want(204)
 		introspectJWT(s, jwt).Is("active", true)
 		introspectJWT(s, s.IdentityToken(rootID)).Is("active", true)
+	}
+}
+
+func TestWithdrawAllEndsEveryPublishedKey(t *testing.T) {
+	t.Parallel()
+	s := newIssuer(t)
+	const rotate, keys = "identity/oidc/key/k/rotate", "identity/oidc/.well-known/keys"
+	ofRetired := s.IdentityToken(rootID)
+	s.Post(rootID, rotate, nil).Want(204)
+	ofPresent, before := s.IdentityToken(rootID), s.Get("", keys).Want(200).Raw
+	s.Post(rootID, rotate, obj{"withdraw_all": true}).Want(204)
+	introspectJWT(s, ofRetired).Is("active", false)
+	introspectJWT(s, ofPresent).Is("active", false)
+	introspectJWT(s, s.IdentityToken(rootID)).Is("active", true)
+	after := regexp.MustCompile(`"kid":"\w+"`).FindAllString(s.Get("", keys).Want(200).Raw, -1)
+	if len(after) != 2 || strings.Contains(before, after[0]) || strings.Contains(before, after[1]) {
+		t.Errorf("got the keys %v, want two that are not in %s", after, before)
 	}
 }
 

@@ -15,8 +15,9 @@ import (
 const maxKeys = 64
 
 func keyRoutes() []request.Route {
-	rotation := engine.Fields{"verification_ttl": engine.Seconds}
-	fields := rotation.With(engine.Fields{
+	shared := engine.Fields{"verification_ttl": engine.Seconds}
+	rotation := shared.With(engine.Fields{"withdraw_all": engine.Boolean})
+	fields := shared.With(engine.Fields{
 		"rotation_period": engine.Seconds, "algorithm": engine.Text, "allowed_client_ids": engine.Strings,
 	})
 	return append(
@@ -84,6 +85,9 @@ func rotateKey(rq *request.Context) (*wire.Response, error) {
 	}
 	ttl := k.VerificationTTL
 	engine.Set(rq.Fields, "verification_ttl", &ttl)
+	if rq.Fields.Boolean("withdraw_all") {
+		k.WithdrawAll()
+	}
 	if err := rotate(rq, k, ttl); err != nil {
 		return nil, err
 	}

@@ -149,12 +149,13 @@ routes:
 
   - route: POST identity/oidc/key/{name}/rotate
     summary: Rotates a key now.
-    description: The next key is always published in advance. After a leak, rotate twice with a
-      `verification_ttl` of 0.
+    description: The next key is always published in advance. After a leak, use `withdraw_all`.
     parameters:
       name: (example main) The name of the key.
       verification_ttl: The time for which the old public key stays published. By default, it is the
         setting of the key.
+      withdraw_all: Withdraws the earlier public keys, the present one and the next one at once, which
+        ends all tokens that the key has signed.
 
   - route: POST identity/oidc/role/{name}
     summary: Creates or changes a role, which describes the identity tokens for one audience.
