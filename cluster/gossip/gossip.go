@@ -214,7 +214,7 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 // joinMembers periodically contacts the cluster's members while some are missing from the pool.
 func (gp *Pool) joinMembers() {
 	var applied uint64
-	var peers []string
+	var peers []string // as of applied, so that an idle node does not read the state
 	for {
 		if now := gp.cfg.Replica.Applied(); now != applied {
 			applied, peers = now, gp.memberAddrs()

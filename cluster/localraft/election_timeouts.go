@@ -11,9 +11,9 @@ const (
 	CommitTimeout      = 200 * time.Millisecond // can be long: rafttransport sends commit indexes
 )
 
-// IdleHeartbeatInterval is the time between two heartbeats of an idle leader. A heartbeat may be 200
-// ms late before the leader's lease ends. The lease is a multiple of the interval, so Raft's check of
-// the lease shares the wake-up of a heartbeat.
+// IdleHeartbeatInterval is the time between two heartbeats of an idle leader. A heartbeat may be
+// 200 ms late before the leader's lease ends. The lease is a multiple of the interval, so Raft's check
+// of the lease shares the wake-up of a heartbeat.
 const IdleHeartbeatInterval = LeaderLeaseTimeout / 2
 
 // Scale applies the performance multiplier to a timeout.

@@ -39,8 +39,7 @@ func (svc *Service) runAutopilot(ctx context.Context, r *raft.Raft) {
 	p.Autopilot = autopilot.New(guardedRaft{r, svc, ctx}, p, autopilot.WithLogger(svc.cfg.Logger.Named("autopilot")),
 		autopilot.WithPromoter(p),
 		autopilot.WithUpdateInterval(autopilotInterval), autopilot.WithReconcileInterval(autopilotInterval))
-	// Start begins the library's tickers. They share the wake-ups of heartbeats if it runs at such a
-	// time.
+	// Starting on a heartbeat aligns the library's tickers with the heartbeats, which saves wake-ups.
 	task.Sleep(ctx, task.UntilTick(localraft.IdleHeartbeatInterval))
 	p.Start(ctx)
 	svc.autopilot.Store(p)
