@@ -65,6 +65,26 @@ func TestTheLeaderRepairsTheEndOfTheArchiveAfterALoss(t *testing.T) {
 	}
 }
 
+func TestTheLeaderKeepsScrubbingAStoreWithoutConditionalWrites(t *testing.T) {
+	t.Parallel()
+	var unconditional atomic.Bool
+	var scrubs atomic.Int32
+	c := startInBucket(t, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if unconditional.Load() {
+			r.Header.Del("If-None-Match")
+			if r.URL.Query().Get("prefix") == "base/" {
+				scrubs.Add(1)
+			}
+		}
+		store.ServeHTTP(w, r)
+	})
+	c.flush()
+	unconditional.Store(true)
+	checkError(t, c.Any().VerifyArchive(ctx), "If-None-Match")
+	scrubs.Store(0)
+	harness.Await(t, "more scrubs than their usual interval allows", func() bool { return scrubs.Load() > 7 })
+}
+
 // replayAsNewCluster returns the state at the end of the archive, for a reader with the present seal key alone.
 func (c *archivedCluster) replayAsNewCluster() (clusterState, error) {
 	a, err := c.Any().OpenArchive(ctx, fsm.ArchiveAccess{})

@@ -3,7 +3,9 @@ package archive
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -189,6 +191,23 @@ func TestAStoreWithoutConditionalWritesIsRefused(t *testing.T) {
 	h.check(h.archive.CheckWrites(t.Context()))
 	if h.archive.store = store; !errors.Is(h.archive.CheckWrites(t.Context()), ErrUnconditional) {
 		t.Error("the store passes once it has an archive")
+	}
+}
+
+func TestAFormerWriterReplacesNoObjectInAStoreWithoutConditionalWrites(t *testing.T) {
+	h := startHistory(t, folderStore(t.TempDir()))
+	h.archive.store = carelessStore{h.store}
+	former := h.writer
+	h.elect()
+	h.write(1)
+	late := slices.Clone(h.pending)
+	h.ship(1)
+	h.ship(1)
+	if err := former.Append(t.Context(), late, Mark{1}); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("got %v, want that the name is taken", err)
+	}
+	if end, err := h.archive.Replay(t.Context(), Target{}); err != nil || end.Moment() != h.moment() {
+		t.Errorf("got %v, want a replay to %v", err, h.moment())
 	}
 }
 

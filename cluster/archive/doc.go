@@ -4,7 +4,8 @@
 //
 //   - A replay gives exactly the state that the cluster had, or a DamageError with the object at fault
 //     and the last good moment. Only the loss of the very last objects leaves no trace in the store.
-//   - Each object has one writer: objects are created on the condition that their name is free.
+//   - Each object has one writer: objects are created on the condition that their name is free. A writer
+//     also looks for the name first, in case the store has begun to ignore that condition.
 //   - A cluster finds its successor as long as the store has the successor's claim or its last objects.
 //   - Without a seal key, the objects reveal their sizes and times, and the indexes of the bases.
 //

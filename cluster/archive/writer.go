@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/tokengrove/grove/cluster/seal"
@@ -237,12 +238,24 @@ func (w *Writer) append(ctx context.Context, o *object) error {
 	}
 	data, err := o.encode()
 	if err == nil {
-		err = w.archive.store.Create(ctx, name, data)
+		err = createIfMissing(ctx, w.archive.store, name, data)
 	}
 	if err == nil {
 		o.hash, o.Entries, w.end = sha256.Sum256(data), nil, o
 	}
 	return err
+}
+
+// createIfMissing looks for the name first, because a bucket can begin to ignore the condition of
+// Store.Create at any time. A former writer would then replace all objects of the next one.
+func createIfMissing(ctx context.Context, store Store, name string, data []byte) error {
+	switch _, err := store.Get(ctx, name); {
+	case err == nil:
+		return fmt.Errorf("creating %s: %w", store.URL(name), fs.ErrExist)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	return store.Create(ctx, name, data)
 }
 
 func (w *Writer) baseUpload(name string, f *fsm.Frozen) BaseUpload {
