@@ -61,6 +61,9 @@ func (n *Node) CheckServing(ctx context.Context) error { return n.archiver.Check
 // AdmitRequest is CheckServing for a request that needs a leader.
 func (n *Node) AdmitRequest(ctx context.Context) error { return n.archiver.AdmitRequest(ctx) }
 
+// NoteUnloggedToken reports a new batch token or JWT. See archiver.Service.LogAfterUnloggedTokens.
+func (n *Node) NoteUnloggedToken() { n.archiver.NoteUnloggedToken() }
+
 // OpenArchive opens an archive with the given keys and those of this cluster. The caller closes it.
 func (n *Node) OpenArchive(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
 	return n.archiver.Open(ctx, access)

@@ -169,6 +169,7 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		{"an emergency token during a demotion", true, RoleDemoting, EmergencyRootPath, true},
 	} {
 		b := newCurrentFixture(t)
+		b.m.maintenance.keyHistory.Exported = false // the fixture is an upgraded cluster
 		if tc.wasPrimary {
 			b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: 5, ClaimKey: []byte{1}}}})
 		}
@@ -180,6 +181,34 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		}
 		if r := b.m.applyInRole(&RevokeToken{Target: Target{Token: target}}); (r.Count == 1) != tc.want {
 			t.Errorf("%s: got %v, want revoked: %v", tc.name, r.Err(), tc.want)
+		}
+	}
+}
+
+func TestTheFirstRootTokenIsASiteRootUnlessASnapshotMayHaveIt(t *testing.T) {
+	for _, tc := range []struct {
+		name                                    string
+		upgraded, savesBefore, savesAfter, want bool
+	}{
+		{name: "no snapshot", want: true},
+		{name: "a snapshot of the standby", savesAfter: true, want: true},
+		{name: "a snapshot from before it follows", savesBefore: true},
+		{name: "a release that has recorded no snapshot", upgraded: true},
+	} {
+		b := newCurrentFixture(t)
+		if !tc.upgraded {
+			b.m.maintenance.keyHistory.Exported = false // as in a cluster that begins with this version
+		}
+		if tc.savesBefore {
+			b.mustApply(b.m.Freeze().CommandAfterExport())
+		}
+		b.takeRole(RoleStandby)
+		if tc.savesAfter {
+			b.mustApply(b.m.Freeze().CommandAfterExport())
+		}
+		m := copyOf(t, b.m)
+		if root, _ := m.Lookup(b.root, b.at); m.IsSiteRoot(&root) != tc.want {
+			t.Errorf("%s: got a site root: %v, want %v", tc.name, !tc.want, tc.want)
 		}
 	}
 }

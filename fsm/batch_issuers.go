@@ -22,7 +22,7 @@ const unboundGrace = time.Minute
 // BatchIssuer is a cluster from the time at which it got its state until another cluster takes that
 // state over. Both clusters then have the same data keys, and the earlier one may serve on. It would
 // give batch tokens to callers that its successor has revoked, so the keys alone must not make a
-// token valid. A JWT for a batch token without a parent names its issuer too: see Machine.Origin.
+// token valid. A JWT names its issuer too: see Machine.Origin.
 //
 // The issuer without a cluster stands for all clusters before batchIssuerVersion. The CBOR keys are on disk:
 // never reuse one.
@@ -48,10 +48,20 @@ func (i BatchIssuer) SealContext() []byte {
 	return append(binary.BigEndian.AppendUint64(context, i.FirstEpoch), i.Cluster...)
 }
 
-// Covers reports whether a token of the issuer belongs to the history of this cluster. The time is needed
-// too, because a state issues batch tokens without a log entry.
+// Covers reports whether a token of the issuer belongs to the history of this cluster. A state
+// issues tokens without a log entry, so the state Last may have issued them long after the takeover.
+// Only a later entry proves that a token is older. No clock does, because the clocks of two sites
+// can differ. Releases before batchIssuerVersion write no such entry, which leaves only the time.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
-	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || b.Created <= i.Replaced && !i.Last.Before(b.Issued))
+	switch {
+	case b.Issued.Restores < i.FirstEpoch:
+		return false
+	case i.Replaced == 0:
+		return true
+	case i.Cluster == "":
+		return b.Created <= i.Replaced && !i.Last.Before(b.Issued)
+	}
+	return b.Issued.Before(i.Last)
 }
 
 // BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new
@@ -61,8 +71,8 @@ func (m *Machine) BatchIssuers() []BatchIssuer { return m.issuers.orUnbound() }
 // originFormat is that of Origin: the cluster, its first epoch, and the version of the state.
 const originFormat = "%s %d %d %d"
 
-// Origin names the issuer and the present state, for a signed token that no stored token vouches for. It is
-// empty before batchIssuerVersion.
+// Origin names the issuer and the present state, for a signed token. It is empty before
+// batchIssuerVersion.
 func (m *Machine) Origin() string {
 	if len(m.issuers) == 0 {
 		return ""
@@ -71,18 +81,23 @@ func (m *Machine) Origin() string {
 	return fmt.Sprintf(originFormat, own.Cluster, own.FirstEpoch, now.Restores, now.Index)
 }
 
-// HasOrigin reports whether the history of this cluster includes an Origin at a time, by the rules of batch tokens.
+// HasOrigin reports whether a token with an Origin was signed by this cluster, or by a predecessor
+// in the part of its history that this cluster has.
 func (m *Machine) HasOrigin(origin string, at token.Instant) bool {
 	var named BatchIssuer
 	b := BatchToken{Created: at}
 	if origin != "" {
 		_, err := fmt.Sscanf(origin, originFormat, &named.Cluster, &named.FirstEpoch, &b.Issued.Restores, &b.Issued.Index)
-		if err != nil || m.revokedPaths.Revokes("", b.Issued) || m.revokedPaths.LostAtStart(b.Issued, at) {
+		if err != nil {
 			return false
 		}
 	}
 	return slices.ContainsFunc(m.BatchIssuers(), func(i BatchIssuer) bool {
-		return i.Cluster == named.Cluster && i.FirstEpoch == named.FirstEpoch && i.Covers(&b)
+		if i.Cluster != named.Cluster || i.FirstEpoch != named.FirstEpoch || !i.Covers(&b) {
+			return false
+		}
+		// A restore of another cluster's moment leaves out the states after it as a lost range.
+		return origin == "" || i.Replaced == 0 || !m.revokedPaths.Revokes("", b.Issued) && !m.revokedPaths.LostAtStart(b.Issued, at)
 	})
 }
 

@@ -46,6 +46,13 @@ func copyOf(t *testing.T, m *Machine) *Machine {
 	return m
 }
 
+// afterEntry returns the state that follows m.
+func afterEntry(t *testing.T, m *Machine) *Machine {
+	m = copyOf(t, m)
+	m.meta.index++
+	return m
+}
+
 // restoreAt returns the state of a cluster that restores a snapshot at a time.
 func restoreAt(t *testing.T, present, snapshot *Machine, at token.Instant) *Machine {
 	t.Helper()
@@ -69,11 +76,10 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	f := newIssuingFixture(t)
 	f.upgradeCluster()
 	first, second, third := f.at.Add(time.Minute), f.at.Add(time.Hour), f.at.Add(2*time.Hour)
-	a := f.m
-	b := restoreAt(t, newClusterNamed(t, "b", ClusterVersion), a, first)
-	aLater := copyOf(t, a)
-	aLater.meta.index++
-	aRestored, aAgain := restoreAt(t, a, a, first), restoreAt(t, aLater, b, second)
+	a, aLater, aLast := f.m, afterEntry(t, f.m), afterEntry(t, afterEntry(t, f.m))
+	b := restoreAt(t, newClusterNamed(t, "b", ClusterVersion), aLater, first)
+	bLater := afterEntry(t, b)
+	aRestored, aAgain := restoreAt(t, a, a, first), restoreAt(t, aLast, bLater, second)
 	overtaken := issueBatch(b, first) // its request was admitted before the restore
 	overtaken.Issued, overtaken.origin = revokedpath.Version{}, "b 1 0 0"
 	for name, c := range map[string]struct {
@@ -84,17 +90,19 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 		"own":                                 {issueBatch(b, second), b, true},
 		"own, of the replaced state":          {overtaken, b, false},
 		"of the predecessor":                  {issueBatch(a, first), b, true},
-		"of a predecessor that serves on":     {issueBatch(a, first+1), b, false},
+		"of one whose clock is ahead":         {issueBatch(a, second), b, true},
+		"of a predecessor that serves on":     {issueBatch(aLater, second), b, false},
+		"of one whose clock is behind":        {issueBatch(aLater, f.at), b, false},
 		"of a state that the successor lacks": {issueBatch(aRestored, first), b, false},
 		"of the successor":                    {issueBatch(b, first), a, false},
 		"after a restore at the successor":    {issueBatch(a, first), restoreAt(t, b, b, second), true},
-		"after its state is taken over again": {issueBatch(a, first+1), restoreAt(t, b, a, second), true},
+		"after a later state is taken over":   {issueBatch(aLater, first), restoreAt(t, b, aLast, second), true},
 		"own, from before two switches":       {issueBatch(a, first), aAgain, true},
-		"own, from between two switches":      {issueBatch(a, first+1), aAgain, false},
+		"own, from between two switches":      {issueBatch(aLater, first), aAgain, false},
 		"own, after two switches":             {issueBatch(aAgain, second+1), aAgain, true},
-		"own, after a restore is taken back":  {issueBatch(aLater, second), restoreAt(t, aAgain, aLater, third), true},
+		"own, after a restore is taken back":  {issueBatch(aLater, second), restoreAt(t, aAgain, aLast, third), true},
 		"of the second predecessor":           {issueBatch(b, second), aAgain, true},
-		"of the second one that serves on":    {issueBatch(b, second+1), aAgain, false},
+		"of the second one that serves on":    {issueBatch(bLater, second), aAgain, false},
 	} {
 		if got := c.token.worksAt(c.at); got != c.want {
 			t.Errorf("%s: got valid %v, want %v", name, got, c.want)
@@ -139,7 +147,7 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 	m, issued := f.m, []issuedBatch{}
 	for i := range maxBatchIssuers {
 		issued = append(issued, issueBatch(m, f.at))
-		m = restoreAt(t, newClusterNamed(t, fmt.Sprint("site ", i), ClusterVersion), m, f.at)
+		m = restoreAt(t, newClusterNamed(t, fmt.Sprint("site ", i), ClusterVersion), afterEntry(t, m), f.at)
 	}
 	if issued[0].worksAt(m) || !issued[maxBatchIssuers-1].worksAt(m) {
 		t.Error("want the tokens of the oldest issuer to end, and those of the last one to be valid")
@@ -152,16 +160,18 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 
 func TestMayHaveStoppedBatchToken(t *testing.T) {
 	const at = token.Instant(1e18)
-	for prefix, want := range map[string]bool{
-		"": true, "auth": true, "auth/ci/login": true, ownerPrefix + "own": true,
-		"authority": false, "database/creds": false, ownerPrefix + "other": false,
+	for prefix, want := range map[string]struct{ orphan, child bool }{
+		"": {true, true}, "auth": {true, true}, "auth/token/create": {true, true}, "auth/token/create/role": {true, true},
+		ownerPrefix + "own": {true, true}, "auth/ci/login": {orphan: true}, "auth/token/create-orphan": {orphan: true},
+		"authority": {}, "database/creds": {}, ownerPrefix + "other": {},
 	} {
 		m := New()
 		m.revokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
-		if got := m.MayHaveStoppedBatchToken("own", at); got != want {
-			t.Errorf("after a revocation of %q: got %v, want %v", prefix, got, want)
+		orphan, child := m.MayHaveStoppedBatchToken("own", false, at), m.MayHaveStoppedBatchToken("own", true, at)
+		if orphan != want.orphan || child != want.child {
+			t.Errorf("after a revocation of %q: got %v for an orphan and %v for a child, want %+v", prefix, orphan, child, want)
 		}
-		if m.MayHaveStoppedBatchToken("own", at+1) {
+		if m.MayHaveStoppedBatchToken("own", false, at+1) {
 			t.Errorf("an earlier revocation of %q counts, want that it does not", prefix)
 		}
 	}
@@ -172,7 +182,7 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 	ring := rotated.m.Keyring()
 	ring.Keys, ring.FirstCredentialTerm = []keyring.Key{{Term: 1, Installed: rotated.at}}, 1
 	for name, f := range map[string]*fixture{"a lock": locked, "the end of all batch tokens": rotated} {
-		if !f.m.MayHaveStoppedBatchToken("own", f.at) || f.m.MayHaveStoppedBatchToken("own", f.at.Add(time.Hour)) {
+		if !f.m.MayHaveStoppedBatchToken("own", true, f.at) || f.m.MayHaveStoppedBatchToken("own", true, f.at.Add(time.Hour)) {
 			t.Errorf("want that %s counts only for earlier tokens", name)
 		}
 	}

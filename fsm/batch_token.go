@@ -134,17 +134,24 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	return ref != 0 && m.tokens.forest.Alive(ref, now) && !m.batchEndedByJoin(b, m.tokens.forest.Token(ref).Budget())
 }
 
+// childPathPrefix begins the source path of each token that has a parent.
+const childPathPrefix = "auth/token/create"
+
 // MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a
-// batch token of an entity.
-func (m *Machine) MayHaveStoppedBatchToken(entity string, at token.Instant) bool {
+// batch token of an entity. isChild reports that the token has a parent.
+func (m *Machine) MayHaveStoppedBatchToken(entity string, isChild bool, at token.Instant) bool {
 	ring := m.Keyring()
 	if first, ok := ring.Key(ring.FirstCredentialTerm); ok && first.Installed >= at ||
 		slices.ContainsFunc(m.tokens.Locks(0), func(l Lock) bool { return l.Created >= at }) {
 		return true
 	}
+	base := "auth/"
+	if isChild {
+		base = childPathPrefix + "/"
+	}
 	return slices.ContainsFunc(m.revokedPaths.All(), func(e revokedpath.Entry) bool {
-		top, _, _ := strings.Cut(e.Prefix, "/")
-		return e.At >= at && (top == "" || top == "auth" || e.Prefix == ownerPrefix+entity)
+		return e.At >= at && (e.Prefix == "" || e.Prefix == ownerPrefix+entity ||
+			strings.HasPrefix(base, e.Prefix+"/") || strings.HasPrefix(e.Prefix, base))
 	})
 }
 

@@ -272,6 +272,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return &PutSchedule{Caller: c.as(c.root), Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
 	}},
 	{KindPutArchive, func(c *largeState) Command { return &PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
+	{KindRecordExport, func(*largeState) Command { return &RecordExport{} }},
 	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
 	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
 	{KindPutNotice, func(c *largeState) Command {

@@ -173,7 +173,8 @@ const (
 	KindAddCeilings   Kind = 301
 	KindPutSwitch     Kind = 302
 
-	KindPutArchive Kind = 480
+	KindPutArchive   Kind = 480
+	KindRecordExport Kind = 481
 
 	KindRecoverPolicy  Kind = 490
 	KindRecoverSecrets Kind = 491
@@ -356,5 +357,6 @@ var commandTypes = map[Kind]func() Command{
 	KindAdoptUnsealKeys: func() Command { return new(AdoptUnsealKeys) },
 	KindPutUnsealKeys:   func() Command { return new(PutUnsealKeys) },
 
-	KindPutArchive: func() Command { return new(PutArchive) },
+	KindPutArchive:   func() Command { return new(PutArchive) },
+	KindRecordExport: func() Command { return new(RecordExport) },
 }

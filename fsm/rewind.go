@@ -62,9 +62,6 @@ type Rewind struct {
 	disabled map[identity.ID]bool
 	// certificates has the last certificates of the mounts that RewindForRecovery has kept, by UUID.
 	certificates map[string]certificate.View
-
-	// issuerReplaced is the time at which the history has got another BatchIssuer than that of the moment, or 0.
-	issuerReplaced token.Instant
 }
 
 // RewindMode selects the later changes that a Rewind keeps.
@@ -192,9 +189,6 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		m.meta.cluster.ClusterID == h.meta.cluster.ClusterID && m.meta.index != h.meta.index; gap {
 		rw.later.Gaps++
 	}
-	if rw.issuerReplaced == 0 && m.BatchIssuers()[0] != rw.past.BatchIssuers()[0] {
-		rw.issuerReplaced = last.Restored
-	}
 	rw.history.rewind, rw.history, m.rewind = nil, m, rw
 	rw.past.meta.cluster = m.meta.cluster
 	rw.followHistory()
@@ -277,9 +271,6 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 		m.revokedPaths.AddLostRange(revokedpath.LostRange{
 			From: moment, Since: max(rw.cfg.Time, rw.moment.at), To: m.StateVersion(), At: m.meta.at,
 		})
-	}
-	if rw.issuerReplaced != 0 && len(m.issuers) > 1 { // the merge has ended the issuer of the moment only now
-		m.issuers[1].Replaced = rw.issuerReplaced
 	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)

@@ -44,6 +44,7 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindPutSuffrage, KindPutJoinToken, KindUseJoinToken, KindPutTrust, KindPutAutopilot,
 		KindEnableAudit, KindDisableAudit, KindPutAuditHeader, KindDeleteAuditHeader,
 		KindPutSchedule, KindDeleteSchedule, KindRecordSnapshot, KindPutArchive, KindScheduleDrills, KindRecordDrill,
+		KindRecordExport,
 		KindAddKey, KindPutKeyRotation, KindRotateSealKey, KindPutWrappedSealKey, KindPutUnsealKeys,
 		KindAdoptUnsealKeys, KindDeriveMemoryBudget, KindPutMemoryBudget, KindConfigureAdoption,
 		KindRecordLoginFailure, KindUnlockUser, KindPutLock, KindLockOwn, KindPutDelegation, KindPutSwitch,

@@ -56,6 +56,45 @@ func TestASlowWriteIsNotAcknowledgedAfterItsClusterWasReplaced(t *testing.T) {
 	s.Post(rootID, "auth/token/create", nil).Refused(500, "the primary may lack this write")
 }
 
+// demotedArchive is that of a primary which is demoted right after it has admitted a request.
+type demotedArchive struct {
+	httpapi.Archive
+	server *apitest.Server
+}
+
+func (a demotedArchive) AdmitRequest(context.Context) error {
+	a.server.Apply(&fsm.PutArchive{Config: fsm.ArchiveConfig{
+		Location: fsm.ArchiveLocation{PathPrefix: "/unused"}, Retention: time.Hour, BaseInterval: time.Hour,
+		Role: fsm.RoleDemoting,
+	}})
+	return nil
+}
+
+func (demotedArchive) CheckServing(context.Context) error {
+	return fsm.Errorf(fsm.Unavailable, "this cluster is becoming a standby")
+}
+
+func TestADemotionOvertakesNoTokenWithoutALogEntry(t *testing.T) {
+	t.Parallel()
+	for name, issue := range map[string]func(*apitest.Server) *apitest.Response{
+		"a batch token": func(s *apitest.Server) *apitest.Response {
+			return s.Post(rootID, "auth/token/create", apitest.Obj{"type": "batch", "policies": "default"})
+		},
+		"a JWT": func(s *apitest.Server) *apitest.Response { return s.Get(rootID, "identity/oidc/token/r") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apitest.NewServer(t)
+			s.RaiseClusterVersion()
+			s.Post(rootID, "identity/oidc/config", apitest.Obj{"issuer": "https://grove.example"}).Want(200)
+			s.Post(rootID, "identity/oidc/key/k", apitest.Obj{"algorithm": "EdDSA", "allowed_client_ids": "*"}).Want(204)
+			s.Post(rootID, "identity/oidc/role/r", apitest.Obj{"key": "k"}).Want(204)
+			issue(s).Want(200)
+			s.Configure(func(c *httpapi.Config) { c.Archive = demotedArchive{server: s} })
+			issue(s).Refused(503, "becoming a standby")
+		})
+	}
+}
+
 // abandonedArchive is that of a primary whose client gives up while the leader reads the archive.
 type abandonedArchive struct {
 	httpapi.Archive

@@ -78,11 +78,14 @@ type Service struct {
 	cfg   Config
 	term  atomic.Pointer[term] // nil while this node does not lead
 	fence fence
+
+	unloggedToken chan struct{} // wakes LogAfterUnloggedTokens
 }
 
-// New returns a Service. Its owner runs WatchClaims, and Lead while the node leads.
+// New returns a Service. Its owner runs WatchClaims and LogAfterUnloggedTokens, and Lead while the
+// node leads.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, unloggedToken: make(chan struct{}, 1)}
 	s.fence.wanted = make(chan struct{}, 1)
 	s.fence.last.Store(&look{outdated: make(chan struct{})})
 	return s

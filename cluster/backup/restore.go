@@ -120,8 +120,8 @@ func (svc *Service) adoptKeys(ctx context.Context, m *fsm.Machine, how Installat
 	return nil
 }
 
-// advanceTime brings an idle state to the present. If the merge ends a fsm.BatchIssuer, it keeps the tokens that
-// were issued until then.
+// advanceTime brings an idle state to the present. The merge of a snapshot from before cluster
+// version 7 keeps the tokens that were issued until then; see fsm.BatchIssuer.Covers.
 func (svc *Service) advanceTime(ctx context.Context) error {
 	var bound bool
 	svc.cfg.Replica.View(func(now *fsm.Machine) { bound = now.Origin() != "" })

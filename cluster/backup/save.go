@@ -13,6 +13,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -139,8 +140,9 @@ func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 // may be called once, and its output is valid only if it returns nil. An unwritten export counts
 // against maxSaves until ctx ends.
 //
-// It also proposes a Tick. A batch token records the index at which it was issued, so tokens
-// issued after the call must get a later index than the snapshot.
+// A batch token and a JWT record the index at which they were issued. One log entry before the
+// freeze gives the earlier ones a lower index than the snapshot, and one after it gives the later
+// ones a higher index.
 func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return fsm.SnapshotExport{}, err
@@ -149,12 +151,8 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable,
 			"%d snapshots are already being saved on this node: try again later", maxSaves)
 	}
-	f, err := svc.cfg.Node.Freeze()
+	f, err := svc.freezeBetweenEntries(ctx)
 	if err != nil {
-		svc.saveSem.Release()
-		return fsm.SnapshotExport{}, err
-	}
-	if _, err := svc.cfg.Node.Propose(ctx, &fsm.Tick{}); err != nil {
 		svc.saveSem.Release()
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, try again: %v", err)
 	}
@@ -167,6 +165,22 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 			return snapshot.Write(snapshotstore.NewWriter(w, svc.cfg.Tasks.Done()), f)
 		})
 	}}, nil
+}
+
+func (svc *Service) freezeBetweenEntries(ctx context.Context) (*fsm.Frozen, error) {
+	before, err := svc.cfg.Node.Propose(ctx, &fsm.Tick{})
+	if err == nil {
+		err = svc.cfg.Node.WaitIndex(ctx, before.Index)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f, err := svc.cfg.Node.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	after, err := svc.cfg.Node.Propose(ctx, f.CommandAfterExport())
+	return f, cmp.Or(err, after.Err())
 }
 
 // snapshotID names a snapshot: equal states of a cluster have equal names.

@@ -12,7 +12,7 @@ import (
 // token without a parent, and no other JWT has it.
 const AccessorClaim = "grove_accessor"
 
-// OriginClaim holds the fsm.Machine.Origin of a JWT whose AccessorClaim is empty.
+// OriginClaim holds the fsm.Machine.Origin of a JWT. Only those of release 0.5.0 and earlier lack it.
 const OriginClaim = "grove_origin"
 
 // BatchClaim holds the batch token that has fetched a JWT, encrypted so that only introspection can

@@ -37,14 +37,20 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	if c.SealKeys, err = a.Archive.UnlockArchive(rq.Ctx, access); err != nil {
 		return nil, err
 	}
-	if c.Role == fsm.RolePrimary {
+	begins := c.Role == fsm.RolePrimary
+	if begins {
 		c.Role = fsm.RoleStandby
 		warnOfOwnWrites(rq)
 	}
-	if _, err = putArchive(rq, c); err == nil {
-		a.warnOfStandby(rq)
+	if _, err = putArchive(rq, c); err != nil {
+		return nil, err
 	}
-	return nil, err
+	a.warnOfStandby(rq)
+	if begins && !rq.Node.IsSiteRoot(&rq.Caller) {
+		rq.Warn("a snapshot or another site may have your root token too, so this standby accepts it only while it " +
+			"can read the archive. To promote without the store, you need one from `grove operator generate-root`")
+	}
+	return nil, nil
 }
 
 // warnOfOwnWrites warns a cluster that has left an archive and served on.

@@ -46,18 +46,15 @@ func callerClaims(
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
 	claims, err := role.ClaimsWithEntity(new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)
-	if err != nil || !ofEntity {
+	if err != nil {
+		return nil, err
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { claims[idtoken.OriginClaim] = m.Origin() })
+	if err := rq.AdmitUnloggedToken(); err != nil || !ofEntity {
 		return claims, err
 	}
-	accessor := cmp.Or(rq.Caller.Accessor, rq.BatchTokens().ParentOfCaller())
-	claims["sub"], claims[idtoken.AccessorClaim] = entity.ID(), accessor
-	if accessor == "" {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			if origin := m.Origin(); origin != "" {
-				claims[idtoken.OriginClaim] = origin
-			}
-		})
-	}
+	claims["sub"] = entity.ID()
+	claims[idtoken.AccessorClaim] = cmp.Or(rq.Caller.Accessor, rq.BatchTokens().ParentOfCaller())
 	reference, err := rq.BatchTokens().ReferenceToCaller()
 	if reference != "" {
 		claims[idtoken.BatchClaim] = reference
@@ -68,6 +65,9 @@ func callerClaims(
 // checkSubject returns a refusal if the token or the entity behind verified claims may not be used.
 // The claims tell their kind of subject, because the configuration may have changed since.
 func checkSubject(rq *request.Context, claims map[string]any) error {
+	if err := checkOrigin(rq, claims); err != nil {
+		return err
+	}
 	subject, _ := claims["sub"].(string)
 	accessor, ofEntity := claims[idtoken.AccessorClaim].(string)
 	if !ofEntity {
@@ -78,18 +78,15 @@ func checkSubject(rq *request.Context, claims map[string]any) error {
 	if standing != identity.Active {
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
 	}
-	if err := checkBatchToken(rq, claims); err != nil {
+	if err := checkBatchToken(rq, claims); err != nil || accessor == "" {
 		return err
-	}
-	if accessor == "" {
-		return checkOrigin(rq, claims)
 	}
 	return checkToken(rq, token.Accessor(accessor))
 }
 
 // checkBatchToken admits the batch token behind the claims, if there is one. The claims of release
-// 0.5.0 do not name that token. If it has a parent, they equal those of the parent. Otherwise, any
-// revocation or lock that could apply to it counts.
+// 0.5.0 have no origin, and do not name that token. Those of a batch child even equal those of its
+// parent. Any revocation or lock that could apply to such a token therefore counts.
 func checkBatchToken(rq *request.Context, claims map[string]any) error {
 	if reference, ok := claims[idtoken.BatchClaim].(string); ok {
 		t, err := rq.BatchTokens().Resolve(reference)
@@ -98,12 +95,13 @@ func checkBatchToken(rq *request.Context, claims map[string]any) error {
 		}
 		return admitSubject(rq, t)
 	}
-	if claims[idtoken.AccessorClaim] != "" {
+	if _, ok := claims[idtoken.OriginClaim]; ok {
 		return nil
 	}
 	entity, _ := claims["sub"].(string)
+	isChild := claims[idtoken.AccessorClaim] != ""
 	var revoked bool
-	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.MayHaveStoppedBatchToken(entity, issuedAt(claims)) })
+	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.MayHaveStoppedBatchToken(entity, isChild, issuedAt(claims)) })
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
 	}
@@ -121,7 +119,7 @@ func checkOrigin(rq *request.Context, claims map[string]any) error {
 	var known bool
 	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(claims)) })
 	if !known {
-		return apierror.BadRequest("the token comes from another cluster, or from a state that a restore has discarded")
+		return apierror.BadRequest("the token comes from another cluster, or from a state that this one lacks")
 	}
 	return nil
 }

@@ -106,6 +106,9 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if err != nil {
 		return "", err
 	}
+	if err := rq.AdmitUnloggedToken(); err != nil {
+		return "", err
+	}
 	return token.ID(token.BatchPrefix + batchEncoding.EncodeToString(sealed)), nil
 }
 

@@ -71,6 +71,8 @@ type Archive interface {
 	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the root tokens that
 	// are dead there. It fails if the token root, which may be zero, is locked there.
 	CatchUpStandby(ctx context.Context, root token.Hash) error
+	// NoteUnloggedToken makes the archive cover a new batch token or JWT soon. It does not wait.
+	NoteUnloggedToken()
 }
 
 // Node holds the dependencies and caches that all requests on this node share.

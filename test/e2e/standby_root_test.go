@@ -152,6 +152,26 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	}
 }
 
+func TestWithoutTheArchiveAStandbyDistrustsTheRootTokensThatItHasExported(t *testing.T) {
+	t.Parallel()
+	store, primary, standby := s3test.Start(t), start(t, 1), startHeir(t)
+	atStandby, config := standby.Nodes[0], archiveRoutes+"config"
+	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(t.TempDir(), "backup"))
+	keys := keysIn(primary.wantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	primary.write(config, s3Archive(store, map[string]any{}))
+	r := standby.expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
+	if !strings.Contains(r.Raw, "generate-root") {
+		t.Errorf("got %s, want a warning that the token needs the archive", r.Raw)
+	}
+	standby.expect(200, atStandby, "GET", config, standby.Root, nil)
+
+	// The standby cannot know whether its snapshot has filled the primary since.
+	store.Down.Store(true)
+	force := map[string]any{"force": true}
+	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, force)
+	standby.expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), force)
+}
+
 func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) {
 	t.Parallel()
 	service := transittest.Start(t)

@@ -55,6 +55,19 @@ func (c *cluster) awaitShipped() {
 	})
 }
 
+// issueAndAwaitShipped returns a new token that needs no log entry, when the archive covers it.
+func (c *cluster) issueAndAwaitShipped(issue func() string) string {
+	c.t.Helper()
+	lastIndex := func() string {
+		return dataField(c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil), "last_index")
+	}
+	c.awaitShipped()
+	before, token := lastIndex(), issue()
+	c.await("an entry after the token", func() bool { return lastIndex() != before })
+	c.awaitShipped()
+	return token
+}
+
 // openEventStream returns the body of a stream that has begun. It fails after the patience of the tests.
 func openEventStream(t *testing.T, nd *grovetest.Node, token string) io.Reader {
 	req, _ := http.NewRequest("GET", nd.URL+"/v1/sys/grove/events", nil) // the URL is valid
@@ -369,19 +382,18 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	a.wantOutput(atA, 0, "", "operator", "archive", "enable", original)
-	a.awaitShipped()
-	before, moment := a.batchToken(), time.Now().UTC().Format(time.RFC3339Nano)
+	before, moment := a.issueAndAwaitShipped(a.batchToken), time.Now().UTC().Format(time.RFC3339Nano)
 	a.create(atA, a.Root, nil)
-	a.awaitShipped()
+	last := a.issueAndAwaitShipped(a.batchToken)
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 		t.Fatal(err)
 	}
+	after := a.batchToken() // equals a token from after the promotion, if the clock of the primary is behind
 	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
 	b.write(standbyRoutes+"promote", nil)
 	b.Root = a.Root
-	b.wantValid(before, b.batchToken())
-	after := a.batchToken()
+	b.wantValid(before, last, b.batchToken())
 	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
@@ -409,8 +421,7 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.wantOutput(atB, 0, "", "operator", "archive", "enable", original)
-	second := b.batchToken()
-	b.awaitShipped()
+	second := b.issueAndAwaitShipped(b.batchToken)
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 		t.Fatal(err)
@@ -437,25 +448,33 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	a.write("sys/auth/userpass", map[string]any{"type": "userpass"})
 	a.write("auth/userpass/users/app", map[string]any{"password": "pw", "token_type": "batch", "token_policies": "jwt"})
 	batch := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
-	signedAt := func(c *cluster) string {
-		return dataField(c.expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(batch), nil), "token")
+	a.write("auth/userpass/users/app", map[string]any{"token_type": "service"})
+	stored := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
+	signedAt := func(c *cluster, token string) string {
+		return dataField(c.expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(token), nil), "token")
 	}
 	isActive := func(jwt string) bool {
 		r := b.expect(200, b.Nodes[0], "POST", "sys/grove/oauth2/introspect", a.Root, map[string]any{"token": jwt})
 		return strings.Contains(r.Raw, `"active":true`)
 	}
-	before := signedAt(a)
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", original)
-	a.awaitShipped()
+	before := map[string]string{}
+	for _, token := range []string{batch, stored} {
+		before[token] = a.issueAndAwaitShipped(func() string { return signedAt(a, token) })
+	}
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 		t.Fatal(err)
 	}
+	after := map[string]string{stored: signedAt(a, stored), batch: signedAt(a, batch)}
 	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
 	b.write(standbyRoutes+"promote", nil)
-	// The time of a JWT has whole seconds.
-	b.await("a JWT of the predecessor is inactive", func() bool { return !isActive(signedAt(a)) })
-	if !isActive(before) || !isActive(signedAt(b)) {
-		t.Error("want the earlier JWT of the predecessor and a new one of the successor to be active")
+	for kind, token := range map[string]string{"batch": batch, "service": stored} {
+		if !isActive(before[token]) || !isActive(signedAt(b, token)) {
+			t.Errorf("%s token: want the earlier JWT of the predecessor and a new one of the successor to be active", kind)
+		}
+		if isActive(after[token]) {
+			t.Errorf("%s token: the later JWT of the predecessor is active", kind)
+		}
 	}
 }

@@ -71,6 +71,22 @@ func (c *cluster) verifyTokens(what string, u *earlierUser, status int) {
 	c.verifyExpectations(expected)
 }
 
+// upgradeAtOnce restarts all nodes with the working tree, and waits for its cluster version.
+func (c *cluster) upgradeAtOnce() {
+	c.t.Helper()
+	c.Kill()
+	for _, n := range c.Nodes {
+		n.Binary = c.current
+		if err := n.Start(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	for _, n := range c.Nodes {
+		c.await(describe(n)+" serves", func() bool { return c.Serves(c.t.Context(), n) })
+	}
+	c.await("the cluster version rises", func() bool { return c.clusterVersion(c.saveBackup(c.Nodes[0])) == fsm.ClusterVersion })
+}
+
 // TestUsersKeepTheirEntities upgrades a cluster whose users have derived IDs and no entities.
 func TestUsersKeepTheirEntities(t *testing.T) {
 	c := startRelease(t, earlierRelease)
@@ -81,17 +97,7 @@ func TestUsersKeepTheirEntities(t *testing.T) {
 	c.stopIfFailed()
 	backup := c.saveBackup(c.Nodes[0])
 
-	c.Kill()
-	for _, n := range c.Nodes {
-		n.Binary = c.current
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, n := range c.Nodes {
-		c.await(describe(n)+" serves", func() bool { return c.Serves(t.Context(), n) })
-	}
-	c.await("the cluster version rises", func() bool { return c.clusterVersion(c.saveBackup(c.Nodes[0])) == fsm.ClusterVersion })
+	c.upgradeAtOnce()
 
 	// Tokens work without an entity, children have that of their tree, and logins keep the ID.
 	wantKept := func(stage string) {
