@@ -138,6 +138,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
 		Raft: n.raft, BindAddr: l.Addr().String(),
+		OnLeave: n.NoteUnloggedToken, // that node may have issued one, and proposes no entry for it any more
 	})
 }
 

@@ -169,7 +169,6 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		{"an emergency token during a demotion", true, RoleDemoting, EmergencyRootPath, true},
 	} {
 		b := newCurrentFixture(t)
-		b.m.maintenance.keyHistory.Exported = false // the fixture is an upgraded cluster
 		if tc.wasPrimary {
 			b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{Tenure: ArchiveTenure{Since: 5, ClaimKey: []byte{1}}}})
 		}
@@ -195,10 +194,11 @@ func TestTheFirstRootTokenIsASiteRootUnlessASnapshotMayHaveIt(t *testing.T) {
 		{name: "a snapshot from before it follows", savesBefore: true},
 		{name: "a release that has recorded no snapshot", upgraded: true},
 	} {
-		b := newCurrentFixture(t)
-		if !tc.upgraded {
-			b.m.maintenance.keyHistory.Exported = false // as in a cluster that begins with this version
+		b := newFixture(t)
+		if tc.upgraded {
+			b.mustApply(&SetClusterVersion{Version: ArchiveVersion - 1})
 		}
+		b.upgradeCluster()
 		if tc.savesBefore {
 			b.mustApply(b.m.Freeze().CommandAfterExport())
 		}

@@ -19,6 +19,10 @@ const maxBatchIssuers = 64
 // unboundGrace covers the requests that are under way when a cluster reaches batchIssuerVersion.
 const unboundGrace = time.Minute
 
+// issuerClockSlack allows for nodes whose clocks are ahead of their leader's. It is shorter than the
+// wait of a promotion, so it covers no token from the time in which a successor serves.
+const issuerClockSlack = 2 * time.Second
+
 // BatchIssuer is a cluster from the time at which it got its state until another cluster takes that
 // state over. Both clusters then have the same data keys, and the earlier one may serve on. It would
 // give batch tokens to callers that its successor has revoked, so the keys alone must not make a
@@ -30,7 +34,8 @@ type BatchIssuer struct {
 	Cluster string `cbor:"1,keyasint,omitempty"`
 	// FirstEpoch is the store epoch in which the cluster got its state. It separates the returns of one cluster.
 	FirstEpoch uint64 `cbor:"2,keyasint,omitempty"`
-	// Last is the state that the successor has taken, and Replaced is the time of that. Both are zero until then.
+	// Last is the state that the successor has taken. Replaced is the time of that state by the issuer's
+	// clock, or that of the takeover for the issuer without a cluster. Both are zero until then.
 	Last     revokedpath.Version `cbor:"3,keyasint,omitzero"`
 	Replaced token.Instant       `cbor:"4,keyasint,omitempty"`
 }
@@ -50,18 +55,11 @@ func (i BatchIssuer) SealContext() []byte {
 
 // Covers reports whether a token of the issuer belongs to the history of this cluster. A state
 // issues tokens without a log entry, so the state Last may have issued them long after the takeover.
-// Only a later entry proves that a token is older. No clock does, because the clocks of two sites
-// can differ. Releases before batchIssuerVersion write no such entry, which leaves only the time.
+// Only a later entry proves that a token is older, and releases before batchIssuerVersion write none.
+// The time is needed too, because the issuer may have started again from an earlier state.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
-	switch {
-	case b.Issued.Restores < i.FirstEpoch:
-		return false
-	case i.Replaced == 0:
-		return true
-	case i.Cluster == "":
-		return b.Created <= i.Replaced && !i.Last.Before(b.Issued)
-	}
-	return b.Issued.Before(i.Last)
+	precedes := b.Issued.Before(i.Last) || i.Cluster == "" && b.Issued == i.Last
+	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || precedes && b.Created <= i.Replaced)
 }
 
 // BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new
@@ -132,9 +130,14 @@ func (l *batchIssuers) merge(mg *restoreMerge) {
 	if len(present) == 0 || *ended == present[0] {
 		return
 	}
-	ended.Last, ended.Replaced = mg.snapshotVersion, now
-	if oldest := present[len(present)-1]; mg.sameCluster && ended.Cluster == "" && oldest.Cluster == "" {
+	ended.Last = mg.snapshotVersion
+	switch oldest := present[len(present)-1]; {
+	case ended.Cluster != "":
+		ended.Replaced = mg.report.At.Add(issuerClockSlack) // the clocks of two sites can differ
+	case mg.sameCluster && oldest.Cluster == "":
 		ended.Replaced = oldest.Replaced // the time of the upgrade
+	default:
+		ended.Replaced = now
 	}
 	former = slices.DeleteFunc(former, func(i BatchIssuer) bool { return i.Replaced.Add(MaxBatchTTL) <= now })
 	own := BatchIssuer{Cluster: mg.restored.meta.cluster.ClusterID, FirstEpoch: mg.report.StoreEpoch}

@@ -75,7 +75,7 @@ func newClusterNamed(t *testing.T, id string, version uint32) *Machine {
 func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	f := newIssuingFixture(t)
 	f.upgradeCluster()
-	first, second, third := f.at.Add(time.Minute), f.at.Add(time.Hour), f.at.Add(2*time.Hour)
+	early, first, second, third := f.at, f.at.Add(time.Minute), f.at.Add(time.Hour), f.at.Add(2*time.Hour)
 	a, aLater, aLast := f.m, afterEntry(t, f.m), afterEntry(t, afterEntry(t, f.m))
 	b := restoreAt(t, newClusterNamed(t, "b", ClusterVersion), aLater, first)
 	bLater := afterEntry(t, b)
@@ -89,20 +89,21 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	}{
 		"own":                                 {issueBatch(b, second), b, true},
 		"own, of the replaced state":          {overtaken, b, false},
-		"of the predecessor":                  {issueBatch(a, first), b, true},
-		"of one whose clock is ahead":         {issueBatch(a, second), b, true},
+		"of the predecessor":                  {issueBatch(a, early), b, true},
+		"of a node whose clock is ahead":      {issueBatch(a, early.Add(time.Second)), b, true},
 		"of a predecessor that serves on":     {issueBatch(aLater, second), b, false},
-		"of one whose clock is behind":        {issueBatch(aLater, f.at), b, false},
-		"of a state that the successor lacks": {issueBatch(aRestored, first), b, false},
+		"of one whose clock is behind":        {issueBatch(aLater, early), b, false},
+		"of one with an older disk":           {issueBatch(a, first-1), b, false},
+		"of a state that the successor lacks": {issueBatch(aRestored, early), b, false},
 		"of the successor":                    {issueBatch(b, first), a, false},
-		"after a restore at the successor":    {issueBatch(a, first), restoreAt(t, b, b, second), true},
-		"after a later state is taken over":   {issueBatch(aLater, first), restoreAt(t, b, aLast, second), true},
-		"own, from before two switches":       {issueBatch(a, first), aAgain, true},
+		"after a restore at the successor":    {issueBatch(a, early), restoreAt(t, b, b, second), true},
+		"after a later state is taken over":   {issueBatch(aLater, early), restoreAt(t, b, aLast, second), true},
+		"own, from before two switches":       {issueBatch(a, early), aAgain, true},
 		"own, from between two switches":      {issueBatch(aLater, first), aAgain, false},
 		"own, after two switches":             {issueBatch(aAgain, second+1), aAgain, true},
-		"own, after a restore is taken back":  {issueBatch(aLater, second), restoreAt(t, aAgain, aLast, third), true},
-		"of the second predecessor":           {issueBatch(b, second), aAgain, true},
-		"of the second one that serves on":    {issueBatch(bLater, second), aAgain, false},
+		"own, after a restore is taken back":  {issueBatch(aLater, early), restoreAt(t, aAgain, aLast, third), true},
+		"of the second predecessor":           {issueBatch(b, first), aAgain, true},
+		"of the second one that serves on":    {issueBatch(bLater, first), aAgain, false},
 	} {
 		if got := c.token.worksAt(c.at); got != c.want {
 			t.Errorf("%s: got valid %v, want %v", name, got, c.want)
@@ -152,7 +153,8 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 	if issued[0].worksAt(m) || !issued[maxBatchIssuers-1].worksAt(m) {
 		t.Error("want the tokens of the oldest issuer to end, and those of the last one to be valid")
 	}
-	m = restoreAt(t, newClusterNamed(t, "last", ClusterVersion), m, f.at.Add(MaxBatchTTL))
+	m.meta.at = f.at.Add(MaxBatchTTL + issuerClockSlack)
+	m = restoreAt(t, newClusterNamed(t, "last", ClusterVersion), m, m.meta.at)
 	if len(m.issuers) != 2 {
 		t.Errorf("got %d issuers, want the cluster and its predecessor", len(m.issuers))
 	}
@@ -184,6 +186,19 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 	for name, f := range map[string]*fixture{"a lock": locked, "the end of all batch tokens": rotated} {
 		if !f.m.MayHaveStoppedBatchToken("own", true, f.at) || f.m.MayHaveStoppedBatchToken("own", true, f.at.Add(time.Hour)) {
 			t.Errorf("want that %s counts only for earlier tokens", name)
+		}
+	}
+}
+
+func TestAnEarlierLockMayHaveStoppedABatchTokenOfAMatchingOwner(t *testing.T) {
+	for text, want := range map[string]bool{
+		`owner == "own"`: true, `meta.team == "a" and owner == "own"`: true, `not meta.team == "a" and group != "ops"`: true,
+		`meta.team == "a" and owner == "other"`: false, `group == "suspended"`: false, `meta.team == "a"`: false,
+	} {
+		f := newCurrentFixture(t)
+		f.mustApply(&PutLock{Caller: f.as(f.root), Lock: Lock{Name: "l", Created: f.at, Filter: text, Dialect: f.m.FilterDialect()}})
+		if got := f.m.MayHaveStoppedBatchToken("own", true, f.at.Add(time.Hour)); got != want {
+			t.Errorf("under the lock %s: got %v, want %v", text, got, want)
 		}
 	}
 }

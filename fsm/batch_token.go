@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -138,11 +139,18 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 const childPathPrefix = "auth/token/create"
 
 // MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a
-// batch token of an entity. isChild reports that the token has a parent.
+// batch token of an entity. So may an earlier lock, after a change of the entity or its groups.
+// isChild reports that the token has a parent.
 func (m *Machine) MayHaveStoppedBatchToken(entity string, isChild bool, at token.Instant) bool {
-	ring := m.Keyring()
-	if first, ok := ring.Key(ring.FirstCredentialTerm); ok && first.Installed >= at ||
-		slices.ContainsFunc(m.tokens.Locks(0), func(l Lock) bool { return l.Created >= at }) {
+	ring, now := m.Keyring(), m.meta.at
+	ofEntity := &filter.Token{
+		Record: &token.Record{Login: token.Login{Entity: entity}}, Owners: m.tokens.identities.owners(),
+		Unknown: func(c *filter.Condition) bool { return !c.ReadsOwners() },
+	}
+	locks := m.tokens.locks.matching(now, func(l *compiledLock) bool {
+		return l.Created >= at || l.selector.Filter.ReadsOwners() && l.selector.Filter.Match(ofEntity, now)
+	})
+	if first, ok := ring.Key(ring.FirstCredentialTerm); ok && first.Installed >= at || len(locks) > 0 {
 		return true
 	}
 	base := "auth/"

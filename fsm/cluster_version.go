@@ -132,6 +132,9 @@ func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
 	return Result{}
 }
 
+// isNew reports whether the cluster awaits its first version, and has had no token but its root token.
+func (m *Machine) isNew() bool { return m.meta.version == 0 && m.tokens.forest.Created() <= 1 }
+
 // supports reports whether the cluster has reached the version that introduces a feature.
 func (md *metadata) supports(feature uint32) bool { return md.version >= feature }
 

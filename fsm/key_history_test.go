@@ -45,7 +45,6 @@ func keyIDs(firstBytes ...byte) (ids []keyring.SealID) {
 
 func wantKeyHistory(t *testing.T, m *Machine, want KeyHistory) {
 	t.Helper()
-	want.Exported = true // the fixtures are upgraded clusters
 	if got := m.OpeningKeys().KeyHistory; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -70,7 +70,7 @@ func (f *Frozen) CommandAfterExport() Command {
 
 // assumeEarlierExports follows an upgrade to ArchiveVersion, before which no export was recorded.
 func (m *Machine) assumeEarlierExports(version uint32) {
-	if m.Initialized() && !m.meta.supports(ArchiveVersion) && version >= ArchiveVersion {
+	if !m.isNew() && !m.meta.supports(ArchiveVersion) && version >= ArchiveVersion {
 		m.maintenance.keyHistory.Exported = true
 	}
 }

@@ -94,7 +94,7 @@ func (t settingTable) enforces(s Switch) bool {
 // enforceSwitchesIfNew turns the switches on when a new cluster gets its first version. Such a
 // cluster has no token but its first one.
 func (m *Machine) enforceSwitchesIfNew(version uint32) {
-	if m.meta.version != 0 || m.tokens.forest.Created() > 1 {
+	if !m.isNew() {
 		return
 	}
 	for _, e := range switches {

@@ -108,6 +108,7 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	}
 	if err != nil {
 		sh.disconnect()
+		sh.writes.expire() // a write that has failed may still arrive
 		return err
 	}
 	if sh.writes.isDue(sh.end.To != before) { // an idle cluster sends no write

@@ -29,6 +29,9 @@ func (w *writeCheck) run(ctx context.Context, a *archive.Archive) error {
 	return err
 }
 
+// expire makes the check due as soon as it is needed.
+func (w *writeCheck) expire() { w.ended = time.Time{} }
+
 // isDue reports whether to run the check. A failed one is repeated soon, and a successful one only if needed is true.
 // A store that ignores the condition keeps each attempt as a version, so that failure waits for the interval.
 func (w *writeCheck) isDue(needed bool) bool {
