@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -27,6 +28,7 @@ func RecoveredSize(bytes, rows int) int { return bytes + 512*rows }
 const (
 	RowsPerRecoveredWrite       = 4
 	rowsPerRecoveredCertificate = 2
+	rowsPerRecoveredGroupAlias  = 2
 )
 
 var recoveryRequirement = requirement{RecoveryVersion, refusal.RecoveryUnsupported}
@@ -118,6 +120,8 @@ type RecoverMount struct {
 	Settings     kv.Settings       `cbor:"3,keyasint,omitzero"`
 	Secrets      []SecretRow       `cbor:"4,keyasint,omitempty"`
 	Certificates []certificate.Row `cbor:"5,keyasint,omitempty"` // not tied and not revoked
+	// GroupAliases give the external groups their aliases back, and with them their denies and their MFA.
+	GroupAliases []identity.GroupAliasChange `cbor:"6,keyasint,omitempty"`
 }
 
 func (*RecoverMount) Kind() Kind             { return KindRecoverMount }
@@ -125,8 +129,27 @@ func (c *RecoverMount) caller() Caller       { return c.Enable.Caller }
 func (*RecoverMount) needs() requirement     { return recoveryRequirement }
 func (*RecoverMount) growth(*Machine) growth { return ordinaryGrowth }
 
-// MountRecovery returns the command that brings back a mount of Rewind.Past. It returns false if the
-// mount exceeds MaxRecoveredBytes.
+// conflicts reports a group that can no longer take its alias.
+func (c *RecoverMount) conflicts(m *Machine) bool {
+	return slices.ContainsFunc(c.GroupAliases, func(a identity.GroupAliasChange) bool {
+		g := m.Identities().Group(a.Group)
+		return g == nil || g.Alias != nil
+	})
+}
+
+// disabledMount is what a recovery takes from the end of a mount instead of the moment. The holders of
+// later certificates still have them, and the groups are those of the present.
+type disabledMount struct {
+	certificates certificate.View
+	groups       []*identity.Group
+}
+
+func (m *Machine) beforeDisabling(mt *mount.Mount) disabledMount {
+	return disabledMount{m.certificates.table.View, m.Identities().GroupsOfMount(mt.Accessor)}
+}
+
+// MountRecovery returns the command that brings back a mount of Rewind.Past. Its group aliases lack
+// their keys. It returns false if the mount exceeds MaxRecoveredBytes.
 func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
 	s, t := rw.past.mounts.stores.At(mt.UUID), rw.past.secrets.Table(mt.UUID)
 	size := RecoveredSize(s.Bytes()+t.Usage().Memory, s.Len()+t.Usage().Secrets+t.Usage().Versions)
@@ -138,11 +161,17 @@ func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
 		c.Entries = append(c.Entries, StorageRow{Key: key, Value: e.Value})
 		return true
 	})
-	// The holders of certificates that were issued after the moment still have them.
-	view, disabled := rw.certificates[mt.UUID]
+	last, disabled := rw.disabledMounts[mt.UUID]
 	if !disabled {
-		view = rw.past.certificates.table.View
+		last = rw.past.beforeDisabling(&mt)
 	}
+	for _, g := range last.groups {
+		c.GroupAliases = append(c.GroupAliases, identity.GroupAliasChange{
+			ID: g.Alias.ID, Create: true, Mount: mt.Accessor, Name: g.Alias.Name, Group: g.ID,
+		})
+		size += RecoveredSize(len(g.Alias.Name), rowsPerRecoveredGroupAlias)
+	}
+	view := last.certificates
 	for r := range view.Records {
 		if r.Mount() == mt.UUID && r.Holder() == 0 && view.Listed(r) == 0 {
 			row := r.Row()
@@ -187,5 +216,8 @@ func (c *RecoverMount) apply(m *Machine, x *applyContext) Result {
 	t.Config = c.Settings
 	m.mounts.setStorage(uuid, s)
 	m.secrets.setTable(uuid, t)
+	for i := range c.GroupAliases {
+		_ = m.identities.store.PutGroupAlias(&c.GroupAliases[i], m.identities.nextStamp()) // see conflicts
+	}
 	return c.Enable.add(m)
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -46,6 +47,25 @@ type RestoreChange struct {
 	Effect RestoreEffect `json:"effect"`
 	Count  int           `json:"count"`
 	Names  []string      `json:"names"` // the first maxChangeNames
+}
+
+// Summary returns the kind and the first few names.
+func (c RestoreChange) Summary() string {
+	names := c.Names[:min(3, len(c.Names))]
+	text := strings.ReplaceAll(c.Kind, "_", " ") + " " + strings.Join(names, ", ")
+	if more := c.Count - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// SummarizeChanges joins the summaries of some changes.
+func SummarizeChanges(changes []RestoreChange) string {
+	parts := make([]string, len(changes))
+	for i, c := range changes {
+		parts[i] = c.Summary()
+	}
+	return strings.Join(parts, "; ")
 }
 
 // RestoreEffect is the effect of a restore on one object.
@@ -118,6 +138,14 @@ type restoreComparison struct {
 	changes           restoreChanges
 }
 
+func (c *restoreComparison) compareAreas() {
+	for _, a := range c.restored.areas {
+		if comparer, ok := a.(restoreComparer); ok {
+			comparer.compare(c)
+		}
+	}
+}
+
 // DescribeRestore completes the report of MergeClusterState or MergeConfiguration by comparing m,
 // their result, with the present state. It lists at most limit tokens of each sort. It visits all
 // tokens and storage entries, and therefore reads a Frozen.
@@ -128,11 +156,7 @@ func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now to
 	}
 	revived := c.restored.Identities().Revived(present.Identities())
 	m.tokens.describeRestore(report, present.forest().LiveView(now), revived, now, limit)
-	for _, a := range c.restored.areas {
-		if comparer, ok := a.(restoreComparer); ok {
-			comparer.compare(&c)
-		}
-	}
+	c.compareAreas()
 	m.compareKeys(&c)
 	slices.SortFunc(c.changes, func(a, b RestoreChange) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))

@@ -37,4 +37,6 @@ type ArchiveRestore struct {
 	ArchiveRewind
 	Force  bool `json:"force,omitempty"` // allows the archive of another cluster
 	DryRun bool `json:"dry_run,omitempty"`
+	// RevertRules accepts that the restore undoes the LaterChanges.Rules.
+	RevertRules bool `json:"revert_rules,omitempty"`
 }

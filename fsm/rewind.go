@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -60,8 +59,8 @@ type Rewind struct {
 	joined map[token.Accessor]token.BudgetID
 	// disabled has the entities that were disabled since the moment; false if that is undone.
 	disabled map[identity.ID]bool
-	// certificates has the last certificates of the mounts that RewindForRecovery has kept, by UUID.
-	certificates map[string]certificate.View
+	// disabledMounts has the mounts that RewindForRecovery has kept, by UUID.
+	disabledMounts map[string]disabledMount
 }
 
 // RewindMode selects the later changes that a Rewind keeps.
@@ -94,7 +93,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 	rw := &Rewind{
 		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
-		certificates: map[string]certificate.View{}, joined: map[token.Accessor]token.BudgetID{},
+		disabledMounts: map[string]disabledMount{}, joined: map[token.Accessor]token.BudgetID{},
 		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{}, listed: map[LaterChangeKind]int{},
 	}
 	for _, name := range cfg.Undo {
@@ -274,6 +273,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
+	rw.later.Rules = m.revertedRules(present, report.At)
 	report.Later = &rw.later
 	return m, report, present, nil
 }

@@ -25,6 +25,11 @@ type LaterChanges struct {
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.
 	LostEnd bool `json:"lost_end,omitempty"`
+	// Rules lists the later edits that are undone, although they may have taken access away.
+	Rules []RestoreChange `json:"rules,omitempty"`
+	// AgainstEnd compares the restored state with the end of the archive. It is nil unless the restoring
+	// cluster has other tokens, and so compares with an unrelated state.
+	AgainstEnd *RestoreReport `json:"against_end,omitempty"`
 }
 
 // LaterChange is one command after the moment of a restore.
@@ -107,7 +112,7 @@ func (rw *Rewind) beginStep(c Command, request string) {
 	switch c := c.(type) {
 	case *DisableMount:
 		if s.mount = h.mounts.byPath.At(c.Path); rw.cfg.Mode == RewindForRecovery {
-			rw.certificates[s.mount.UUID] = h.certificates.table.View
+			rw.disabledMounts[s.mount.UUID] = h.beforeDisabling(&s.mount)
 		}
 	case *DeleteEntities:
 		for _, id := range c.IDs[:min(len(c.IDs), identity.MaxBatch)] {

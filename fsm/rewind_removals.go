@@ -196,8 +196,8 @@ func (rw *Rewind) keepDisabledMount(path string) {
 	}
 }
 
-// keepDisabling disables a mount of the copy, which may be zero. The tokens and the group aliases end at once,
-// because no recovery brings them back.
+// keepDisabling disables a mount of the copy, which may be zero. The tokens and the memberships in its
+// groups end at once, because no recovery brings them back.
 func (rw *Rewind) keepDisabling(mt mount.Mount) {
 	past := rw.past
 	if mt.Path == "" || rw.cfg.Mode == RewindForRecovery {
@@ -207,7 +207,13 @@ func (rw *Rewind) keepDisabling(mt mount.Mount) {
 		func(m *Machine) bool { return m.mounts.mountByUUID(mt.UUID).Path != "" },
 		func() { rw.countEnded(func() { new(DisableMount{Path: mt.Path}).apply(past, nil) }) }) {
 		rw.countEnded(func() { past.revokeTokensBelow(strings.TrimSuffix(mt.Path, "/")) })
-		rw.changeIdentities(func(s *identity.Store, stamp identity.Stamp) { s.RemoveMount(mt.Accessor, stamp) })
+		rw.changeIdentities(func(s *identity.Store, stamp identity.Stamp) {
+			for _, g := range s.GroupsOfMount(mt.Accessor) {
+				for _, member := range s.Members(g) {
+					s.RemoveMember(g.ID, member, stamp)
+				}
+			}
+		})
 	}
 }
 

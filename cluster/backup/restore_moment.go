@@ -1,11 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -79,7 +79,7 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 	if r.leadsTo(present) {
 		install = svc.installOwn
 	}
-	report, err := install(ctx, r, ask.Force)
+	report, err := install(ctx, r, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,8 @@ func refusal(err error) error {
 }
 
 // installOwn restores a moment of this cluster's history.
-func (svc *Service) installOwn(ctx context.Context, r *replay, _ bool) (report fsm.RestoreReport, err error) {
+func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
+	var report fsm.RestoreReport
 	m, err := r.rewind.Past()
 	if err != nil {
 		return report, refusal(err)
@@ -105,10 +106,21 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, _ bool) (report f
 			if err = svc.reachPausedState(ctx, r); err == nil {
 				_, report, _, err = r.rewind.Merge()
 			}
-			return refusal(err)
+			return refusal(cmp.Or(err, checkRules(&report, ask)))
 		},
 		Merge: func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
 	})
+}
+
+// checkRules refuses to undo edits that may have taken access away, unless the operator accepts that.
+// rewound is nil for the end of an archive.
+func checkRules(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
+	if ask.RevertRules || rewound == nil || rewound.Later == nil || len(rewound.Later.Rules) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the restore would undo later edits, and give back any access that they have taken away: %s. "+
+		"Check a dry run, accept that with -revert-rules (revert_rules=true), and afterwards repeat the edits "+
+		"that must hold", fsm.SummarizeChanges(rewound.Later.Rules))
 }
 
 // reachPausedState makes the history equal to the replica, so that the merge may read it instead.
@@ -141,9 +153,9 @@ func compareStates(replayed, replica *fsm.Frozen) (string, error) {
 }
 
 // installForeign restores a moment of another cluster's history, as a forced restore of a snapshot does.
-func (svc *Service) installForeign(ctx context.Context, r *replay, force bool) (fsm.RestoreReport, error) {
-	m, rewound, err := svc.foreignState(r, force, restoreListLimit)
-	if err != nil {
+func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
+	m, rewound, err := svc.foreignState(r, ask.Force)
+	if err = cmp.Or(err, checkRules(rewound.RestoreReport, ask)); err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
 	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})
@@ -160,7 +172,7 @@ type foreignRewind struct {
 }
 
 // foreignState returns the state that the other cluster would have after its own restore to the moment.
-func (svc *Service) foreignState(r *replay, force bool, limit int) (*fsm.Machine, foreignRewind, error) {
+func (svc *Service) foreignState(r *replay, force bool) (*fsm.Machine, foreignRewind, error) {
 	var f foreignRewind
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		f.sameTokens = m.ClusterIdentity().Salt == r.history.ClusterIdentity().Salt
@@ -176,26 +188,21 @@ func (svc *Service) foreignState(r *replay, force bool, limit int) (*fsm.Machine
 	case r.rewind == nil:
 		return r.history, f, nil
 	}
-	m, report, err := svc.mergeReplay(r, limit)
+	m, report, err := svc.mergeReplay(r, 0) // complete needs only the numbers of the tokens
 	f.RestoreReport = &report
 	return m, f, err
 }
 
 // complete adds the rewind to the report of the restore of its result. A new cluster has none of its tokens
-// and objects, so the comparison with the end of the archive tells more.
+// and objects, so the report also gets the comparison with the end of the archive.
 func (f foreignRewind) complete(report *fsm.RestoreReport) {
 	if f.RestoreReport == nil {
 		return
 	}
 	report.Index, report.At, report.Later = f.Index, f.At, f.Later
-	if f.sameTokens {
-		return
+	if !f.sameTokens {
+		report.Later.AgainstEnd = &fsm.RestoreReport{Returned: f.Returned, Lost: f.Lost, Effects: f.Effects}
 	}
-	own := slices.DeleteFunc(report.Effects.Changes, func(c fsm.RestoreChange) bool {
-		return c.Effect != fsm.RestoreRemoves
-	})
-	report.Returned, report.Lost, report.Effects = f.Returned, report.Lost+f.Lost, f.Effects
-	report.Effects.Changes = append(report.Effects.Changes, own...)
 }
 
 // mergeReplay restores the history of a replay to its moment, and compares the result with its end.
@@ -226,7 +233,7 @@ func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (
 		}
 		return report, err
 	}
-	m, rewound, err := svc.foreignState(r, ask.Force, previewListLimit)
+	m, rewound, err := svc.foreignState(r, ask.Force)
 	if err != nil {
 		return report, err
 	}

@@ -79,9 +79,17 @@ func (s *Store) DeleteGroupAlias(id ID, stamp Stamp) {
 // end their memberships. The aliases of entities grant nothing, and stay.
 func (s *Store) RemoveMount(mount string, stamp Stamp) {
 	s.deriving = s.deriving.Delete(mount)
+	for _, g := range s.GroupsOfMount(mount) {
+		s.DeleteGroupAlias(g.Alias.ID, stamp)
+	}
+}
+
+// GroupsOfMount returns the groups that have an alias at the mount with that accessor.
+func (s *Store) GroupsOfMount(mount string) (groups []*Group) {
 	for _, g := range s.groups.sorted.All {
 		if g.followsMount(mount) {
-			s.DeleteGroupAlias(g.Alias.ID, stamp)
+			groups = append(groups, g)
 		}
 	}
+	return groups
 }

@@ -53,7 +53,7 @@ var (
 	archiveFields = accessFields.With(engine.Fields{
 		"retention": engine.Seconds, "base_interval": engine.Seconds,
 		"has_standby": engine.Boolean, "stop_after": engine.Seconds, "take_over": engine.Boolean,
-		"force": engine.Boolean,
+		"force": engine.Boolean, "seal_key_saved": engine.Boolean,
 	})
 	forceFields = engine.Fields{"force": engine.Boolean}
 
@@ -93,7 +93,7 @@ func (a *API) archiveRoutes() []request.Route {
 			acl.Update: query(accessFields, a.listTimelines),
 		}},
 		{Path: request.FollowPath, Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: write(accessFields, a.follow),
+			acl.Update: write(accessFields.With(forceFields), a.follow),
 		}},
 		{Path: "sys/storage/raft/standby/demote", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: write(nil, a.demote),
@@ -202,6 +202,9 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if err := c.Check(); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
+	if err := cmp.Or(confirmRetention(rq, c), confirmArchiveKeys(rq, present)); err != nil {
+		return nil, err
+	}
 	put := &fsm.PutArchive{Caller: rq.CommandCaller(), Config: c}
 	// The other settings can be changed while the store is down.
 	if takeOver := rq.Fields.Boolean("take_over"); takeOver || !access.Location.IsZero() {
@@ -215,14 +218,10 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if rq.Fields.Has("retention") && c.Retention < time.Hour {
-		rq.Warn("the retention is only %v, and older moments are deleted: a number without a unit means seconds", c.Retention)
-	}
 	if rq.Fields.Boolean("take_over") {
 		rq.Warn("a cluster that has started from an earlier state also has the unseal keys of that time: " +
 			"run `grove operator rekey` unless you have done that since")
 	}
-	warnOfArchiveKeys(rq)
 	if _, err = rq.Propose(put); err == nil && !access.Location.IsZero() {
 		err = a.awaitFirstBase(rq)
 	}
@@ -255,13 +254,30 @@ func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
 	}
 }
 
-func warnOfArchiveKeys(rq *request.Context) {
+// confirmRetention refuses a retention that most likely lacks its unit, because pruning is final.
+func confirmRetention(rq *request.Context, c fsm.ArchiveConfig) error {
+	if !rq.Fields.Has("retention") || c.Retention >= time.Hour || rq.Fields.Boolean("force") {
+		return nil
+	}
+	return apierror.BadRequest("a retention of only %v deletes all older moments: a number without a unit means "+
+		"seconds. Choose at least 1h, or accept that with force=true", c.Retention)
+}
+
+// confirmArchiveKeys refuses to begin an archive that may be unreadable after the loss of the nodes.
+func confirmArchiveKeys(rq *request.Context, present fsm.ArchiveConfig) error {
 	var keys fsm.SnapshotKeys
 	rq.Node.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })
-	if keys.NeedsSealKey() {
-		rq.Warn("only the seal key opens this archive: save the output of `grove operator seal-key`, " +
-			"or get unseal keys with `grove operator rekey`")
+	switch {
+	case !keys.NeedsSealKey():
+	case present.Enabled() || rq.Fields.Boolean("seal_key_saved"):
+		rq.Warn("only the seal key opens this archive: keep the output of `grove operator seal-key`, " +
+			"also after each rotation, or get unseal keys with `grove operator rekey`")
+	default:
+		return apierror.BadRequest("only the seal key would open this archive, and it is lost with the nodes. Get " +
+			"unseal keys with `grove operator rekey`, or save the output of `grove operator seal-key` and " +
+			"confirm that with -seal-key-saved (seal_key_saved=true)")
 	}
+	return nil
 }
 
 func putArchive(rq *request.Context, c fsm.ArchiveConfig) (*wire.Response, error) {

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ const maxUndo = 10_000
 var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
-		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
+		"revert_rules": engine.Boolean, "dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -58,7 +59,6 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the last write in the archive is %v old. If its cluster has served since, those writes are lost, "+
 			"revocations too", max(0, rq.State.Now.Sub(c.At)).Round(time.Second))
 	}
-	warnOfEdits(rq, c.Effects)
 	addLaterChanges(rq, data, c.Later)
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
@@ -67,6 +67,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	f := rq.Fields
 	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
 		f.Strings("undo")
+	ask.RevertRules = f.Boolean("revert_rules")
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
 	}
@@ -99,24 +100,6 @@ type laterChange struct {
 	Undone  bool                `json:"undone"`
 }
 
-// warnOfEdits names the rules that get their earlier content. Nothing can tell whether an edit has
-// taken access away, so no edit holds.
-func warnOfEdits(rq *request.Context, effects *fsm.RestoreEffects) {
-	if effects == nil {
-		return
-	}
-	var parts []string
-	for _, c := range effects.Changes {
-		if c.Effect == fsm.RestoreReverts && (c.Kind == "policy" || strings.HasSuffix(c.Kind, "role")) {
-			parts = append(parts, summarizeChange(c))
-		}
-	}
-	if len(parts) > 0 {
-		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
-			"repeat the edits that must hold: %s", strings.Join(parts, "; "))
-	}
-}
-
 // addLaterChanges adds the changes after the moment, of which there are none if l is nil.
 func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChanges) {
 	if l == nil {
@@ -127,6 +110,16 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 		rows[i] = laterChange{c.Name, moment.Format(c.At), c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
+	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
+	if len(l.Rules) > 0 {
+		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away. The restore "+
+			"needs revert_rules for that; afterwards repeat the edits that must hold: %s", fsm.SummarizeChanges(l.Rules))
+	}
+	if end := l.AgainstEnd; end != nil {
+		data["tokens_returned_since_end"] = end.Returned
+		rq.Warn("compared with the end of the archive, %d tokens work again, %d are gone, and these objects differ: %s",
+			end.Returned, end.Lost, cmp.Or(fsm.SummarizeChanges(end.Effects.Changes), "none"))
+	}
 	if l.Kept+l.Undone > 0 {
 		rq.Warn("of the later revocations, deletions and other changes that take access away, %d still hold and "+
 			"%d are undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)

@@ -152,7 +152,7 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 		var parts []string
 		for _, change := range c.Effects.Changes {
 			if change.Effect == w.effect {
-				parts = append(parts, summarizeChange(change))
+				parts = append(parts, change.Summary())
 			}
 		}
 		if len(parts) > 0 {
@@ -175,16 +175,6 @@ func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
 			"which are listed as transit/version. Only an earlier snapshot of this cluster with its keys, "+
 			"or a backup of the transit key, can then decrypt what they have encrypted", lost)
 	}
-}
-
-// summarizeChange returns the kind and the first few names.
-func summarizeChange(c fsm.RestoreChange) string {
-	names := c.Names[:min(3, len(c.Names))]
-	text := strings.ReplaceAll(c.Kind, "_", " ") + " " + strings.Join(names, ", ")
-	if more := c.Count - len(names); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
 }
 
 // restoreData returns the fields that a restore and its preview share.

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -25,7 +26,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 			"revoke them first, and wait until `sys/grove/revocations` is empty")
 	}
 	c, access, err := readLocation(rq)
-	if err != nil {
+	if err := cmp.Or(err, confirmUnused(rq)); err != nil {
 		return nil, err
 	}
 	// The token could otherwise confirm itself with an earlier copy of the archive.
@@ -51,6 +52,25 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 			"can read the archive. To promote without the store, you need one from `grove operator generate-root`")
 	}
 	return nil, nil
+}
+
+// confirmUnused refuses to turn a cluster that is in use into a standby, unless the operator insists.
+func confirmUnused(rq *request.Context) error {
+	if !rq.Node.IsPrimary() || rq.Fields.Boolean("force") {
+		return nil
+	}
+	state, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return err
+	}
+	now, mounts := rq.Node.LocalInstant(), 0
+	rq.Node.Store.View(func(m *fsm.Machine) { mounts = len(m.MountTable().All()) - 1 }) // without that of the tokens
+	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+tokens > 0 {
+		return apierror.BadRequest("this cluster is in use (mounts: %d, tokens other than root tokens: %d). As a "+
+			"standby it serves none of them, and a promotion DELETES them with all secrets and keys. Check the "+
+			"address, or save a snapshot and accept that with force=true", mounts, tokens)
+	}
+	return nil
 }
 
 // warnOfOwnWrites warns a cluster that has left an archive and served on.

@@ -35,6 +35,7 @@ type recoverer struct {
 	steps         []*fsm.RecoverSecrets
 	secretsOfStep []int
 	size          int      // of the last step
+	displaced     int      // counts the overwritten secrets that keep only one version
 	shortened     []string // the paths of the secrets that return without their oldest versions
 }
 
@@ -54,8 +55,8 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("%d secrets have another value by now, and keep it: "+
 			"write the former values over them with overwrite=true, or beside them with to", n)
 	}
-	if n := len(r.data.Overwritten); n > 0 && !r.to.versioned {
-		rq.Warn("%s keeps no history, so the present values of %d secrets are lost", r.to.Mount, n)
+	if r.displaced > 0 {
+		rq.Warn("%s keeps no history of them, so the present values of %d secrets are lost", r.to.Mount, r.displaced)
 	}
 	if n := len(r.shortened); n > 0 {
 		rq.Warn("%d secrets, such as %s, have too large a history and return without their oldest versions: "+
@@ -235,6 +236,9 @@ func (r *recoverer) addWrite(to *fsm.SecretPath, present *kv.Secret, old *kv.Ver
 	next, writer := uint64(1), writerOf(r.rq)
 	if r.to.versioned {
 		next = present.Current + 1
+	}
+	if !r.to.versioned || present.Settings.Effective(r.to.table.Config).MaxVersions == 1 {
+		r.displaced++
 	}
 	r.data.Overwritten = append(r.data.Overwritten, to.Mount+to.Name)
 	step := r.stepFor(fsm.RecoveredSize(len(to.Name)+len(old.Sealed), fsm.RowsPerRecoveredWrite))

@@ -6,7 +6,9 @@ import (
 )
 
 func preparePointInTime(l *lab) {
-	l.asRoot("POST sys/storage/raft/archive/config", object{"storage_type": "local", "path_prefix": filepath.Join(l.TempDir(), "archive")})
+	l.asRoot("POST sys/storage/raft/archive/config", object{
+		"storage_type": "local", "path_prefix": filepath.Join(l.TempDir(), "archive"), "seal_key_saved": true,
+	})
 	l.undo("DELETE sys/storage/raft/archive/config", nil)
 	l.mount("shop", "kv-v2")
 	l.mount("former", "kv-v2")

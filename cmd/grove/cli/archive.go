@@ -53,7 +53,9 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 	settings.String("stop-after", "", "with -has-standby, stop serving when the archive was unreachable for so long")
 	settings.Bool("take-over", false,
 		"go on although the archive has writes that this cluster has lost, or has disappeared")
-	settings.Bool("force", false, "move the archive also if the former one cannot be marked as abandoned")
+	settings.Bool("seal-key-saved", false, "confirm that you keep the seal key, if nothing else opens the archive")
+	settings.Bool("force", false,
+		"accept a retention below an hour, or move the archive although the former one cannot be marked as abandoned")
 	c.Flags().AddFlagSet(settings)
 	return c
 }

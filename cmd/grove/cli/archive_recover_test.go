@@ -175,3 +175,35 @@ func TestRecoverMounts(t *testing.T) {
 	l.run("write pki/issue/web common_name=c")
 	l.prints("write -f sys/grove/check", "ok +true")
 }
+
+func TestARecoveredLoginMethodKeepsItsExternalGroups(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable jwt")
+	l.run("auth enable -path=next jwt")
+	addGroup := func(name string) (id string) {
+		id = l.run("write -field=id identity/group type=external name=" + name)
+		l.run("write identity/group-alias name=" + name + " canonical_id=" + id + " mount_accessor=" +
+			l.run("read -field=accessor sys/auth/jwt"))
+		return id
+	}
+	addGroup("contractors")
+	addGroup("deleted")
+	moved, moment := addGroup("moved"), l.now()
+	addGroup("later")
+	l.run("auth disable jwt")
+	l.run("delete identity/group/name/deleted")
+	l.run("write identity/group-alias name=elsewhere canonical_id=" + moved + " mount_accessor=" +
+		l.run("read -field=accessor sys/auth/next"))
+
+	recovery := "operator archive recover mount -revive-credentials " + moment
+	l.refuses("(group moved)", recovery+" auth/jwt")
+	l.prints(recovery+" -skip-groups auth/jwt", "group_aliases +2")
+	for group, alias := range map[string]string{"contractors": "contractors", "later": "later", "moved": "elsewhere"} {
+		l.prints("read -field=alias identity/group/name/"+group, "name:"+alias)
+	}
+	l.prints("write -f sys/grove/check", "ok +true")
+
+	l.run("operator archive restore -revert-rules " + moment)
+	l.prints("read -field=alias identity/group/name/contractors", "name:contractors")
+}

@@ -58,6 +58,7 @@ type archiveRestore struct {
 	access                        accessFlags
 	undo                          nameList
 	end, allowGaps, force, dryRun bool
+	revertRules                   bool
 }
 
 // nameList is a flag that may be repeated, and takes names with commas. Unlike a string slice of pflag, it
@@ -88,6 +89,8 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().Var(&f.undo, "undo",
 		"undo the later changes with this name, request ID or caller's accessor; may be repeated")
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
+	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
+		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
 	return c
@@ -103,6 +106,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	}
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
+	body["revert_rules"] = f.revertRules
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}

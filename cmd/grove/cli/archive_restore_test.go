@@ -203,6 +203,46 @@ func TestBatchTokensFromAfterTheMomentEnd(t *testing.T) {
 	l.wantWorking(false, later)
 }
 
+func TestRestoreUndoesNoRestrictionUnlessTheOperatorAcceptsThat(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	const deny = `path "secret/*" { capabilities = ["deny"] }`
+	l.writePolicy("block", deny)
+	l.writePolicy("team", `path "secret/*" { capabilities = ["read"] }`)
+	l.run("auth enable userpass")
+	l.run("write auth/token/roles/ci allowed_policies=team,block")
+	l.run("write identity/group name=suspended policies=block")
+	logIn := func(user string) (entity string) {
+		l.run("write auth/userpass/users/" + user + " password=pw")
+		return l.run("token lookup -field=entity_id", l.run("write -field=token auth/userpass/login/"+user+" password=pw"))
+	}
+	amy := logIn("amy")
+	restore := "operator archive restore " + l.now()
+	for name, c := range map[string]struct {
+		edit func()
+		want string
+	}{
+		"a narrower policy":    {func() { l.writePolicy("team", deny) }, "policy team"},
+		"a new policy":         {func() { l.writePolicy("carried", deny) }, "policy carried"},
+		"a narrower role":      {func() { l.run("write auth/token/roles/ci allowed_policies=block") }, "token role ci"},
+		"a policy of a user":   {func() { l.run("write identity/entity/id/" + amy + " policies=block") }, "entity "},
+		"a new member":         {func() { l.run("write identity/group/name/suspended member_entity_ids=" + amy) }, "entity "},
+		"a suspended newcomer": {func() { l.run("write identity/entity/id/" + logIn("bob") + " policies=block") }, "entity "},
+		"a quota":              {func() { l.run("write sys/quotas/rate-limit/slow path=secret/ rate=1") }, "rate quota slow"},
+	} {
+		t.Log(name)
+		c.edit()
+		l.refuses("taken away: "+c.want, restore)
+		l.prints(restore+" -dry-run", "need -revert-rules")
+		l.run(restore + " -revert-rules")
+	}
+
+	// Ordinary traffic needs no confirmation.
+	logIn("cy")
+	l.run("kv put secret/a value=1")
+	l.run(restore)
+}
+
 func TestRestoreRefusesAnUnclearMoment(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)
@@ -239,6 +279,8 @@ func TestRestoreOnANewCluster(t *testing.T) {
 	moment := l.now()
 	l.run("kv put secret/a value=second")
 	l.run("token revoke", revoked)
+	l.run("kv put secret/later value=1")
+	l.writePolicy("later", `path "secret/a" { capabilities = ["deny"] }`)
 	l.prints("operator archive drill", `ok +true`)
 
 	for flag, value := range map[string]string{"-end": "second", moment: "first"} {
@@ -247,10 +289,16 @@ func TestRestoreOnANewCluster(t *testing.T) {
 		command := "operator archive restore " + flag + " " + l.folder
 		fresh.refuses("no known key", command+" -force")
 		command += keys
-		fresh.prints("operator archive drill"+keys+l.folder, `secrets_decrypted +2\n`)
+		fresh.prints("operator archive drill"+keys+l.folder, `secrets_decrypted +3\n`)
 		fresh.refuses("add force", command)
-		fresh.prints(command+" -force -dry-run", `secrets_readable +true`)
-		fresh.run(command + " -force")
+		fresh.prints(command+" -force -dry-run", `secrets_readable +true`, `tokens_returned +2\n`)
+		if flag == moment {
+			if out := fresh.run(command + " -force -dry-run"); strings.Contains(out, "secret/later") {
+				t.Errorf("the report lists a secret that this cluster never had:\n%s", out)
+			}
+			fresh.refuses("policy later", command+" -force")
+		}
+		fresh.run(command + " -force -revert-rules")
 		fresh.root = l.root
 		fresh.prints("kv get -field=value secret/a", value)
 		fresh.wantWorking(true, kept)

@@ -39,6 +39,25 @@ func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	l.run("operator archive restore -end -dry-run -allow-gaps", elsewhere)
 }
 
+func TestCommandsThatWouldLoseDataNeedAConfirmation(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.refuses("a number without a unit", "operator archive enable -retention=7")
+	l.prints("read -field=retention sys/storage/raft/archive/config", "^604800$")
+	l.run("operator archive enable -retention=59m -force")
+
+	s := startDevServer(t)
+	used, follow := &archiveLab{T: t, addr: s.addrs[0], root: s.root}, "operator standby follow"+l.rekeyToFile()+l.folder
+	used.refuses("this cluster is in use (mounts: 1,", follow)
+	used.run("secrets disable secret")
+	used.run("token create -policy=default")
+	used.refuses("other than root tokens: 1)", follow)
+
+	used.run("operator rekey -remove")
+	used.refuses("only the seal key would open", "operator archive enable", t.TempDir())
+	used.run("operator archive enable -seal-key-saved", t.TempDir())
+}
+
 func TestASwitchThatIsCalledOffLeavesNoGap(t *testing.T) {
 	t.Parallel()
 	l := newArchiveLab(t)

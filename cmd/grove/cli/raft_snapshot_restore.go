@@ -128,12 +128,10 @@ func (s *session) printRestoreReport(a *client.Response) error {
 		{"Later changes, which hold unless they are undone", data["later_changes"], laterChangeColumns},
 		{"Tokens that work again after the restore", data["returned_tokens"], restoredTokenColumns},
 		{"Tokens that regain uses or lifetime", data["extended_tokens"], restoredTokenColumns},
-		{
-			"Other objects", changeRows(data["changes"]),
-			[]column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}},
-		},
+		{"Later edits that are undone, and need -revert-rules", changeRows(data["reverted_rules"]), changeColumns},
+		{"Other objects", changeRows(data["changes"]), changeColumns},
 	}
-	for _, list := range []string{"later_changes", "returned_tokens", "extended_tokens", "changes"} {
+	for _, list := range []string{"later_changes", "returned_tokens", "extended_tokens", "reverted_rules", "changes"} {
 		delete(data, list)
 	}
 	if err := s.print.Response(a); err != nil {
@@ -152,6 +150,8 @@ func (s *session) printRestoreReport(a *client.Response) error {
 	}
 	return nil
 }
+
+var changeColumns = []column{{"Kind", "kind"}, {"Effect", "effect"}, {"Name", "name"}}
 
 // changeRows returns one row for each name in the changes of a restore.
 func changeRows(changes any) (rows []any) {

@@ -25,11 +25,13 @@ func newOperatorStandby(env *process.Env) *cobra.Command {
 
 func newStandbyFollow(env *process.Env) *cobra.Command {
 	var access accessFlags
+	var force bool
 	c := clientCommand(env, "follow [LOCATION]", "Make this cluster a standby, which serves no client",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
 			s.allowReadBack()
 			fields, err := access.fields(s, args)
 			if err == nil {
+				fields["force"] = force
 				_, err = s.put("following the archive", standbyPath+"follow", fields)
 			}
 			if err != nil {
@@ -40,6 +42,7 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 	c.Long = "Make this cluster a standby of the cluster that writes an archive, or give a standby new keys. " +
 		"Unless both clusters have the same seal, it needs -keys-file. " + locationHelp
 	access.register(c)
+	c.Flags().BoolVar(&force, "force", false, "go on although this cluster has mounts or tokens, which a promotion deletes")
 	return c
 }
 

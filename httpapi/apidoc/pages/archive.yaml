@@ -20,7 +20,10 @@ routes:
       take_over: Begins a new timeline with the state of this cluster although the archive has writes of it that
         its log lacks, or a new archive if the configured one has disappeared. It needs a root token, and never
         replaces another cluster.
-      force: Changes the location also if the former archive cannot be marked as abandoned.
+      seal_key_saved: Confirms that you keep the seal key. A cluster with neither unseal keys nor a seal needs it
+        to begin an archive.
+      force: Accepts a retention below an hour, and changes the location also if the former archive cannot be
+        marked as abandoned.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
@@ -113,6 +116,8 @@ routes:
     description: The cluster stops serving clients. It stores the seal keys of the archive, encrypted. The response
       waits for the first reading, and warns of anything that a promotion would refuse.
     permission: It needs a root token.
+    parameters:
+      force: Goes on although this cluster has mounts, or tokens other than root tokens. A promotion deletes them.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
       400: There is no archive, the keys do not open its end, the given ones open nothing, or this cluster writes an archive.

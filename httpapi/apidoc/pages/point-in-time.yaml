@@ -78,17 +78,21 @@ routes:
     parameters:
       path: (required) The path of the mount at the moment, such as `shop/` or `auth/userpass/`.
       to: Its new path. By default, it is `path`.
+      skip_groups: Goes on without the external groups that have another alias by now. Their deny rules
+        and MFA enforcements then do not apply to the logins at this mount.
     data:
       +: recovered_object
       type: (string) The type of the mount.
       accessor: (string) Its accessor, which is the former one.
       secrets: (integer) The number of its KV secrets.
       certificates: (integer) The number of its valid certificates.
+      group_aliases: (integer) The number of external groups that get their alias back.
       entries: (map of integer) The number of its other stored entries by kind, such as `user`.
     errors:
       400: The mount is [too large](../point-in-time.md#getting-one-thing-back) for one step.
       404: There was no such mount at the moment.
-      409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials`.
+      409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials` or
+        `skip_groups`.
       503: Its leases are still being revoked.
     example: {path: former/, time: <time>}
 
@@ -133,6 +137,7 @@ routes:
       undo: The later changes that do not hold. Each is named by its `name`, by the ID of its request,
         or by the accessor of the token that made it.
       force: Allows the archive of another cluster.
+      revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
     data:
       +: restore_report
       later_changes: (list of later_change) The changes after the moment that take access away. Of each kind, it has the
@@ -140,9 +145,13 @@ routes:
       later_kept: (integer) The number of such changes that hold.
       later_undone: (integer) The number of those that are undone.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
+      reverted_rules: (list of object) The later edits that the restore undoes, although they may have
+        taken access away. They have the form of `changes`.
+      tokens_returned_since_end: (integer; optional) On a cluster with other tokens, the number of tokens that
+        are dead at the end of the archive and work again.
     errors:
       400: The archive lacks the moment or some later writes, one of its objects is damaged, no key
-        opens it, or `undo` has an unknown name. Nothing was changed.
+        opens it, `undo` has an unknown name, or the request lacks `revert_rules`. Nothing was changed.
     example: {time: <time>, dry_run: true}
 objects:
   - name: later_change

@@ -2,14 +2,17 @@ package recoveryapi
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -20,6 +23,7 @@ type recoveredMount struct {
 	Accessor     string `json:"accessor"`
 	Secrets      int    `json:"secrets"`
 	Certificates int    `json:"certificates"`
+	GroupAliases int    `json:"group_aliases"`
 	// Entries counts the stored entries by the first segment of their keys, such as "user".
 	Entries map[string]int `json:"entries"`
 }
@@ -54,14 +58,40 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 		segment, _, _ := strings.Cut(strings.TrimPrefix(e.Key, storage.KeptPrefix), "/")
 		data.Entries[segment]++
 	}
-	rq.Warn("the tokens and leases of %s stay revoked, and its quotas and group aliases do not return", from)
+	rq.Warn("the tokens and leases of %s stay revoked, and its quotas do not return", from)
 	if mt.Auth() {
 		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+from+" can log in again")
 	}
-	if err != nil {
+	if err := cmp.Or(err, completeGroupAliases(rq, c)); err != nil {
 		return nil, err
 	}
+	data.GroupAliases = len(c.GroupAliases)
 	return moment.Finish(rq, data, c)
+}
+
+// completeGroupAliases gives the aliases of c their keys, and drops those whose group is deleted or
+// has another alias by now.
+func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount) error {
+	var taken []string
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		c.GroupAliases = slices.DeleteFunc(c.GroupAliases, func(a identity.GroupAliasChange) bool {
+			g := m.Identities().Group(a.Group)
+			if g != nil && g.Alias != nil {
+				taken = append(taken, g.Name)
+			}
+			return g == nil || g.Alias != nil
+		})
+	})
+	random := tokencrypto.Random{Source: rq.Node.Rand}
+	for i := range c.GroupAliases {
+		random.Fill(c.GroupAliases[i].Key[:])
+	}
+	if random.Err != nil || len(taken) == 0 {
+		return random.Err
+	}
+	groups := fsm.RestoreChange{Kind: "group", Count: len(taken), Names: taken}
+	return confirm(rq, "skip_groups", "logins at this mount escape the deny rules and the MFA of the groups that "+
+		"have another alias by now ("+groups.Summary()+")")
 }
 
 // mountPaths returns the former and the new path of the mount.

@@ -28,7 +28,7 @@ func Routes() []request.Route {
 			"path": engine.Text, "overwrite": engine.Boolean, "revive_credentials": engine.Boolean,
 		}, recoverRole),
 		moment.RecoveryRoute("mount", engine.Fields{
-			"path": engine.Text, "to": engine.Text, "revive_credentials": engine.Boolean,
+			"path": engine.Text, "to": engine.Text, "revive_credentials": engine.Boolean, "skip_groups": engine.Boolean,
 		}, recoverMount),
 	}
 }

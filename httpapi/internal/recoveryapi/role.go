@@ -71,7 +71,8 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 	}
 	if r.mount.Auth() && r.mount.Path != request.TokenMount {
 		if err := confirm(rq, "revive_credentials", "everybody who could log in with "+r.data.Path+
-			" can do that again, unless it takes a secret ID that was deleted"); err != nil {
+			" at that moment can do that again, also if its role ID or its limits were changed later, "+
+			"unless it takes a secret ID that was deleted"); err != nil {
 			return nil, err
 		}
 	}

@@ -52,6 +52,7 @@ type report struct {
 		Policies       []string
 	} `json:"returned_tokens"`
 	Changes []fsm.RestoreChange
+	Rules   []fsm.RestoreChange `json:"reverted_rules"`
 }
 
 func showRestore(c *page.Context) error { return new(restoreForm).render(c) }
@@ -126,6 +127,9 @@ func (f *restoreForm) Command() string {
 	}
 	if f.AllowGaps {
 		words = append(words, "-allow-gaps")
+	}
+	if len(f.Report.Rules) > 0 {
+		words = append(words, "-revert-rules")
 	}
 	return strings.Join(words, " ")
 }

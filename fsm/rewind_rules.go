@@ -1,0 +1,41 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// The kinds of objects whose edit, or whose creation, can take access away. Even a policy that only
+// grants can, because its rule for a longer path replaces a wider one.
+var (
+	restrictingEdits = []string{
+		"policy", "token_role", "setting", "mount", "rate_quota", "lease_count_quota", "mfa_method",
+		changeOfEnforcement, changeOfEntity, changeOfGroup, "database/role", "pki/role", "ssh/role",
+	}
+	restrictingCreations = []string{
+		"policy", "setting", "rate_quota", "lease_count_quota", changeOfGroup, "ldap/user", "ldap/group", "github/map",
+	}
+)
+
+// revertedRules lists the edits that m, a restored moment, undoes although they may have taken access
+// away. Nothing tells a narrower rule from a wider one, so none of them holds by itself.
+func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []RestoreChange {
+	c := restoreComparison{restored: m.Freeze(), present: present, now: m.meta.at, snapshotAt: moment}
+	c.compareAreas()
+	c.changes = slices.DeleteFunc(c.changes, func(change RestoreChange) bool { return !change.revertsRule() })
+	// A later entity that only a login has made comes back as it is with the next login.
+	for e := range present.Identities().SortedEntities {
+		if _, stays := m.Identities().Entity(e.ID); !stays && !e.Implicit {
+			c.changes.add(changeOfEntity, RestoreRemoves, e.Name)
+		}
+	}
+	return c.changes
+}
+
+func (c RestoreChange) revertsRule() bool {
+	if c.Effect == RestoreReverts {
+		return slices.Contains(restrictingEdits, c.Kind)
+	}
+	return c.Effect == RestoreRemoves && slices.Contains(restrictingCreations, c.Kind)
+}
