@@ -281,6 +281,15 @@ func TestAnIdleClusterWritesNothing(t *testing.T) {
 	}
 }
 
+func TestAnEntryFollowsTheUnloggedTokensOfALostFollower(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 3})
+	leader := c.Leader()
+	before := leader.Status().Applied
+	c.Followers()[0].Kill()
+	harness.Await(t, "a further entry", func() bool { return leader.Status().Applied > before })
+}
+
 func TestTheLeaderSavesBasesAndPrunes(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})

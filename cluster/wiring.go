@@ -104,6 +104,7 @@ func (n *Node) startLeaderLoops(ctx context.Context, r *raft.Raft) {
 	n.tasks.Go(func() { n.members.RaiseClusterVersion(ctx, r) })
 	n.tasks.Go(func() { n.backup.RunSchedules(ctx) })
 	n.tasks.Go(func() { n.archiver.Lead(ctx) })
+	n.tasks.Go(func() { n.archiver.NoteLostFollowers(ctx, r) })
 	n.tasks.Go(func() { n.keys.rotateDataKeys(ctx) })
 	n.tasks.Go(func() { n.sealKeys.publishWrappedKey(ctx) })
 	n.tasks.Go(func() { n.uses.WriteBatches(ctx) })
@@ -138,7 +139,6 @@ func (n *Node) wirePeers(l net.Listener) {
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
 		Raft: n.raft, BindAddr: l.Addr().String(),
-		OnLeave: n.NoteUnloggedToken, // that node may have issued one, and proposes no entry for it any more
 	})
 }
 

@@ -169,11 +169,11 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 	} {
 		m := New()
 		m.revokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
-		orphan, child := m.MayHaveStoppedBatchToken("own", false, at), m.MayHaveStoppedBatchToken("own", true, at)
+		orphan, child := m.MayHaveStoppedBatchToken("own", "", at), m.MayHaveStoppedBatchToken("own", "parent", at)
 		if orphan != want.orphan || child != want.child {
 			t.Errorf("after a revocation of %q: got %v for an orphan and %v for a child, want %+v", prefix, orphan, child, want)
 		}
-		if m.MayHaveStoppedBatchToken("own", false, at+1) {
+		if m.MayHaveStoppedBatchToken("own", "", at+1) {
 			t.Errorf("an earlier revocation of %q counts, want that it does not", prefix)
 		}
 	}
@@ -184,7 +184,7 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 	ring := rotated.m.Keyring()
 	ring.Keys, ring.FirstCredentialTerm = []keyring.Key{{Term: 1, Installed: rotated.at}}, 1
 	for name, f := range map[string]*fixture{"a lock": locked, "the end of all batch tokens": rotated} {
-		if !f.m.MayHaveStoppedBatchToken("own", true, f.at) || f.m.MayHaveStoppedBatchToken("own", true, f.at.Add(time.Hour)) {
+		if !f.m.MayHaveStoppedBatchToken("own", "parent", f.at) || f.m.MayHaveStoppedBatchToken("own", "parent", f.at.Add(time.Hour)) {
 			t.Errorf("want that %s counts only for earlier tokens", name)
 		}
 	}
@@ -197,8 +197,24 @@ func TestAnEarlierLockMayHaveStoppedABatchTokenOfAMatchingOwner(t *testing.T) {
 	} {
 		f := newCurrentFixture(t)
 		f.mustApply(&PutLock{Caller: f.as(f.root), Lock: Lock{Name: "l", Created: f.at, Filter: text, Dialect: f.m.FilterDialect()}})
-		if got := f.m.MayHaveStoppedBatchToken("own", true, f.at.Add(time.Hour)); got != want {
+		if got := f.m.MayHaveStoppedBatchToken("own", "parent", f.at.Add(time.Hour)); got != want {
 			t.Errorf("under the lock %s: got %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestAnEarlierLockMayHaveStoppedABatchChildOfAMatchingCreator(t *testing.T) {
+	f := newCurrentFixture(t)
+	parent := token.Record{
+		Hash: token.Hash{7}, Accessor: "parent", Type: token.Service, Path: "auth/ci/login", Created: f.at,
+		Login: token.Login{Entity: "creator"},
+	}
+	if _, err := f.m.tokens.forest.Insert(&parent, 0); err != nil {
+		t.Fatal(err)
+	}
+	lock := Lock{Name: "l", Created: f.at, Filter: `owner == "creator" and meta.team == "a"`, Dialect: f.m.FilterDialect()}
+	f.mustApply(&PutLock{Caller: f.as(f.root), Lock: lock})
+	if later := f.at.Add(time.Hour); !f.m.MayHaveStoppedBatchToken("own", "parent", later) || f.m.MayHaveStoppedBatchToken("own", "", later) {
+		t.Error("want that the lock counts for a child of the creator, and not for an orphan")
 	}
 }

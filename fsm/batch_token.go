@@ -140,11 +140,14 @@ const childPathPrefix = "auth/token/create"
 
 // MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a
 // batch token of an entity. So may an earlier lock, after a change of the entity or its groups.
-// isChild reports that the token has a parent.
-func (m *Machine) MayHaveStoppedBatchToken(entity string, isChild bool, at token.Instant) bool {
-	ring, now := m.Keyring(), m.meta.at
+// parent is "" for an orphan.
+func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor, at token.Instant) bool {
+	ring, now, login := m.Keyring(), m.meta.at, token.Login{Entity: entity}
+	if ref := m.tokens.forest.FindAccessor(parent); ref != 0 {
+		login = m.tokens.forest.Token(ref).Login().ForChild(entity)
+	}
 	ofEntity := &filter.Token{
-		Record: &token.Record{Login: token.Login{Entity: entity}}, Owners: m.tokens.identities.owners(),
+		Record: &token.Record{Login: login}, Owners: m.tokens.identities.owners(),
 		Unknown: func(c *filter.Condition) bool { return !c.ReadsOwners() },
 	}
 	locks := m.tokens.locks.matching(now, func(l *compiledLock) bool {
@@ -154,7 +157,7 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, isChild bool, at token
 		return true
 	}
 	base := "auth/"
-	if isChild {
+	if parent != "" {
 		base = childPathPrefix + "/"
 	}
 	return slices.ContainsFunc(m.revokedPaths.All(), func(e revokedpath.Entry) bool {

@@ -82,8 +82,8 @@ type Service struct {
 	unloggedToken chan struct{} // wakes LogAfterUnloggedTokens
 }
 
-// New returns a Service. Its owner runs WatchClaims and LogAfterUnloggedTokens, and Lead while the
-// node leads.
+// New returns a Service. Its owner runs WatchClaims and LogAfterUnloggedTokens, and Lead and
+// NoteLostFollowers while the node leads.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, unloggedToken: make(chan struct{}, 1)}
 	s.fence.wanted = make(chan struct{}, 1)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -35,5 +37,29 @@ func (s *Service) LogAfterUnloggedTokens(ctx context.Context) {
 			}
 		}
 		task.Sleep(ctx, unloggedTokenPause)
+	}
+}
+
+// NoteLostFollowers calls NoteUnloggedToken once for each loss of a follower, which may have issued
+// a token without proposing its entry. It returns when ctx, the leadership, ends.
+func (s *Service) NoteLostFollowers(ctx context.Context, r *raft.Raft) {
+	failures := make(chan raft.Observation, 16) // a failure that Raft drops is repeated
+	o := raft.NewObserver(failures, false, func(o *raft.Observation) bool {
+		_, failed := o.Data.(raft.FailedHeartbeatObservation)
+		return failed
+	})
+	r.RegisterObserver(o)
+	defer r.DeregisterObserver(o)
+	lastContacts := map[raft.ServerID]time.Time{}
+	for {
+		select {
+		case o := <-failures:
+			if f := o.Data.(raft.FailedHeartbeatObservation); !f.LastContact.Equal(lastContacts[f.PeerID]) {
+				lastContacts[f.PeerID] = f.LastContact
+				s.NoteUnloggedToken()
+			}
+		case <-ctx.Done():
+			return
+		}
 	}
 }

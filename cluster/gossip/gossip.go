@@ -33,8 +33,6 @@ type Config struct {
 	Raft    *localraft.Handle
 	// BindAddr is the IP address and port on which the cluster port listens.
 	BindAddr string
-	// OnLeave is called when a node has stopped or failed. It must not block.
-	OnLeave func()
 }
 
 // Pool is the membership of this node in the gossip pool of its cluster.
@@ -50,7 +48,7 @@ type Pool struct {
 
 // New returns a Pool.
 func New(cfg Config) *Pool {
-	return &Pool{cfg: cfg, members: liveMembers{onLeave: cfg.OnLeave}}
+	return &Pool{cfg: cfg}
 }
 
 // gossipMeta is the metadata that a node publishes.
@@ -82,10 +80,7 @@ func (gossipDelegate) MergeRemoteState([]byte, bool) {}
 
 // liveMembers copies the metadata of live nodes from memberlist's events. Reading it from
 // Memberlist.Members would race with updates.
-type liveMembers struct {
-	meta    sync.Map // node name to []byte
-	onLeave func()
-}
+type liveMembers struct{ meta sync.Map } // node name to []byte
 
 // NotifyJoin implements memberlist.EventDelegate.
 func (l *liveMembers) NotifyJoin(n *memberlist.Node) { l.meta.Store(n.Name, bytes.Clone(n.Meta)) }
@@ -94,10 +89,7 @@ func (l *liveMembers) NotifyJoin(n *memberlist.Node) { l.meta.Store(n.Name, byte
 func (l *liveMembers) NotifyUpdate(n *memberlist.Node) { l.NotifyJoin(n) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (l *liveMembers) NotifyLeave(n *memberlist.Node) {
-	l.meta.Delete(n.Name)
-	l.onLeave()
-}
+func (l *liveMembers) NotifyLeave(n *memberlist.Node) { l.meta.Delete(n.Name) }
 
 // gossipKeyBytes makes memberlist encrypt with AES-256-GCM.
 const gossipKeyBytes = 32

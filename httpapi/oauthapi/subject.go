@@ -99,9 +99,11 @@ func checkBatchToken(rq *request.Context, claims map[string]any) error {
 		return nil
 	}
 	entity, _ := claims["sub"].(string)
-	isChild := claims[idtoken.AccessorClaim] != ""
+	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
-	rq.Node.Store.View(func(m *fsm.Machine) { revoked = m.MayHaveStoppedBatchToken(entity, isChild, issuedAt(claims)) })
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		revoked = m.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(claims))
+	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
 	}

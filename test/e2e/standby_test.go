@@ -403,14 +403,6 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	b.wantValid(before, b.batchToken())
 }
 
-func TestTheArchiveGetsAnEntryAfterTheLastBatchTokenOfANodeThatFails(t *testing.T) {
-	t.Parallel()
-	c := start(t, 3)
-	c.write(archiveRoutes+"config", map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})
-	follower := c.Nodes[2] // the first node leads a new cluster
-	c.issueAndAwaitShipped(func() string { follower.Kill(); return "" })
-}
-
 // A cluster that was restored from a snapshot seals with the data key of the cluster that saved it.
 func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	t.Parallel()
