@@ -24,10 +24,22 @@ func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []Restore
 	c := restoreComparison{restored: m.Freeze(), present: present, now: m.meta.at, snapshotAt: moment}
 	c.compareAreas()
 	c.changes = slices.DeleteFunc(c.changes, func(change RestoreChange) bool { return !change.revertsRule() })
+	for _, mt := range frozenOf[frozenMounts](present).mounts.All { // policies name a mount by its path
+		if path := m.mounts.mountByUUID(mt.UUID).Path; path != "" && path != mt.Path {
+			c.changes.add("path_of_mount", RestoreReverts, path)
+		}
+	}
+	for _, change := range c.changes {
+		for i, name := range change.Names {
+			if e, stored := m.Identities().EntityByName(name); stored && change.Kind == changeOfEntity {
+				change.Names[i] = entityLabel(&e)
+			}
+		}
+	}
 	// A later entity that only a login has made comes back as it is with the next login.
 	for e := range present.Identities().SortedEntities {
 		if _, stays := m.Identities().Entity(e.ID); !stays && !e.Implicit {
-			c.changes.add(changeOfEntity, RestoreRemoves, e.Name)
+			c.changes.add(changeOfEntity, RestoreRemoves, entityLabel(&e))
 		}
 	}
 	return c.changes

@@ -265,17 +265,15 @@ func confirmRetention(rq *request.Context, c fsm.ArchiveConfig) error {
 
 // confirmArchiveKeys refuses to begin an archive that may be unreadable after the loss of the nodes.
 func confirmArchiveKeys(rq *request.Context, present fsm.ArchiveConfig) error {
-	var keys fsm.SnapshotKeys
-	rq.Node.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })
 	switch {
-	case !keys.NeedsSealKey():
+	case !snapshotKeys(rq.Node).NeedsSealKey():
 	case present.Enabled() || rq.Fields.Boolean("seal_key_saved"):
 		rq.Warn("only the seal key opens this archive: keep the output of `grove operator seal-key`, " +
 			"also after each rotation, or get unseal keys with `grove operator rekey`")
 	default:
 		return apierror.BadRequest("only the seal key would open this archive, and it is lost with the nodes. Get " +
-			"unseal keys with `grove operator rekey`, or save the output of `grove operator seal-key` and " +
-			"confirm that with -seal-key-saved (seal_key_saved=true)")
+			"unseal keys with `grove operator rekey`, or save the output of `grove operator seal-key -data-dir=DIR` " +
+			"on a node, and confirm that with -seal-key-saved (seal_key_saved=true)")
 	}
 	return nil
 }

@@ -157,6 +157,17 @@ func checkEscrowMayEnd(rq *request.Context) error {
 		"its archive: rekey with a root token or with -init, or accept that with -ignore-archive (%s)", ignoreArchive)
 }
 
+// checkSealKeyMayEnd refuses a rotation after which no key that the operator has opens the archive.
+func checkSealKeyMayEnd(rq *request.Context) error {
+	n := rq.Node
+	if !n.Archives() || !n.IsPrimary() || !snapshotKeys(n).NeedsSealKey() || rq.Fields.Boolean(ignoreArchive) {
+		return nil
+	}
+	return apierror.BadRequest("nothing was changed, because only the new seal key would open the archive, and nobody "+
+		"has it yet: get unseal keys with `grove operator rekey` first, or accept that with -ignore-archive (%s) and "+
+		"save the new key at once", ignoreArchive)
+}
+
 // archiveStagedKeys returns when staged unseal keys, which nobody has received, open the archive. Otherwise
 // it withdraws them.
 func (a *API) archiveStagedKeys(rq *request.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {

@@ -60,6 +60,9 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 			"revocations too", max(0, rq.State.Now.Sub(c.At)).Round(time.Second))
 	}
 	addLaterChanges(rq, data, c.Later)
+	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
+		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
+	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
@@ -112,8 +115,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
-		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away. The restore "+
-			"needs revert_rules for that; afterwards repeat the edits that must hold: %s", fsm.SummarizeChanges(l.Rules))
+		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
+			"repeat the edits that must hold: %s", fsm.SummarizeChanges(l.Rules))
 	}
 	if end := l.AgainstEnd; end != nil {
 		data["tokens_returned_since_end"] = end.Returned

@@ -42,6 +42,9 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if a.Seals == nil {
 		return nil, apierror.ErrUnsupportedPath
 	}
+	if err := checkSealKeyMayEnd(rq); err != nil {
+		return nil, err
+	}
 	if err := a.requireArchiveForKeys(rq); err != nil {
 		return nil, err
 	}
@@ -57,7 +60,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)
 	}
 	if snapshotKeys(rq.Node).NeedsSealKey() {
-		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
+		rq.Warn("new snapshots and an archive need the new seal key: save the output of `grove operator seal-key` now, " +
 			"and keep the old key for older snapshots")
 	}
 	if a.sealedByKeys(rq) {

@@ -63,12 +63,16 @@ func confirmUnused(rq *request.Context) error {
 	if err != nil {
 		return err
 	}
-	now, mounts := rq.Node.LocalInstant(), 0
-	rq.Node.Store.View(func(m *fsm.Machine) { mounts = len(m.MountTable().All()) - 1 }) // without that of the tokens
-	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+tokens > 0 {
-		return apierror.BadRequest("this cluster is in use (mounts: %d, tokens other than root tokens: %d). As a "+
-			"standby it serves none of them, and a promotion DELETES them with all secrets and keys. Check the "+
-			"address, or save a snapshot and accept that with force=true", mounts, tokens)
+	now := rq.Node.LocalInstant()
+	var mounts, rules int
+	rq.Node.Store.View(func(m *fsm.Machine) { // a new cluster has the mount of the tokens, and the policy default
+		mounts = len(m.MountTable().All()) - 1
+		rules = len(m.Rules().PolicyNames()) - 1 + len(m.Rules().RoleNames()) + m.Identities().GroupCount()
+	})
+	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+rules+tokens > 0 {
+		return apierror.BadRequest("this cluster is in use (mounts: %d; policies, roles and groups: %d; tokens other than "+
+			"root tokens: %d). As a standby it serves none of them, and a promotion DELETES them with all secrets and "+
+			"keys. Check the address, or save a snapshot and accept that with force=true", mounts, rules, tokens)
 	}
 	return nil
 }

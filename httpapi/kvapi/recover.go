@@ -56,7 +56,7 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 			"write the former values over them with overwrite=true, or beside them with to", n)
 	}
 	if r.displaced > 0 {
-		rq.Warn("%s keeps no history of them, so the present values of %d secrets are lost", r.to.Mount, r.displaced)
+		rq.Warn("secrets that keep only one version lose their present values: %d in %s", r.displaced, r.to.Mount)
 	}
 	if n := len(r.shortened); n > 0 {
 		rq.Warn("%d secrets, such as %s, have too large a history and return without their oldest versions: "+

@@ -29,7 +29,7 @@ var recoveries = []recovery{
 	}, false},
 	{"mount", "path", "Bring back a disabled mount with its content", []recoveryFlag{
 		{"revive-credentials", "confirm that the users and secret IDs of a login method work again"},
-		{"skip-groups", "go on without the external groups that have another alias by now"},
+		{"skip-groups", "go on without the external groups that were deleted, unlinked or linked elsewhere since"},
 	}, true},
 }
 

@@ -189,15 +189,17 @@ func TestARecoveredLoginMethodKeepsItsExternalGroups(t *testing.T) {
 	}
 	addGroup("contractors")
 	addGroup("deleted")
+	addGroup("unlinked")
 	moved, moment := addGroup("moved"), l.now()
 	addGroup("later")
+	l.run("identity group link unlinked next unlinked")
 	l.run("auth disable jwt")
 	l.run("delete identity/group/name/deleted")
 	l.run("write identity/group-alias name=elsewhere canonical_id=" + moved + " mount_accessor=" +
 		l.run("read -field=accessor sys/auth/next"))
 
 	recovery := "operator archive recover mount -revive-credentials " + moment
-	l.refuses("(group moved)", recovery+" auth/jwt")
+	l.refuses("(group deleted, moved, unlinked)", recovery+" auth/jwt")
 	l.prints(recovery+" -skip-groups auth/jwt", "group_aliases +2")
 	for group, alias := range map[string]string{"contractors": "contractors", "later": "later", "moved": "elsewhere"} {
 		l.prints("read -field=alias identity/group/name/"+group, "name:"+alias)

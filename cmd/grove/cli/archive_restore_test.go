@@ -228,6 +228,7 @@ func TestRestoreUndoesNoRestrictionUnlessTheOperatorAcceptsThat(t *testing.T) {
 		"a policy of a user":   {func() { l.run("write identity/entity/id/" + amy + " policies=block") }, "entity "},
 		"a new member":         {func() { l.run("write identity/group/name/suspended member_entity_ids=" + amy) }, "entity "},
 		"a suspended newcomer": {func() { l.run("write identity/entity/id/" + logIn("bob") + " policies=block") }, "entity "},
+		"a move":               {func() { l.run("secrets move secret vaulted") }, "path of mount secret/"},
 		"a quota":              {func() { l.run("write sys/quotas/rate-limit/slow path=secret/ rate=1") }, "rate quota slow"},
 	} {
 		t.Log(name)

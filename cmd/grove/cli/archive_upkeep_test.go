@@ -48,14 +48,18 @@ func TestCommandsThatWouldLoseDataNeedAConfirmation(t *testing.T) {
 
 	s := startDevServer(t)
 	used, follow := &archiveLab{T: t, addr: s.addrs[0], root: s.root}, "operator standby follow"+l.rekeyToFile()+l.folder
-	used.refuses("this cluster is in use (mounts: 1,", follow)
+	used.refuses("this cluster is in use (mounts: 1;", follow)
 	used.run("secrets disable secret")
+	used.run("write -f auth/token/roles/ci")
+	used.refuses("roles and groups: 1;", follow)
 	used.run("token create -policy=default")
 	used.refuses("other than root tokens: 1)", follow)
 
 	used.run("operator rekey -remove")
 	used.refuses("only the seal key would open", "operator archive enable", t.TempDir())
 	used.run("operator archive enable -seal-key-saved", t.TempDir())
+	used.refuses("only the new seal key would open", "operator rotate-seal-key")
+	used.run("operator rotate-seal-key -ignore-archive")
 }
 
 func TestASwitchThatIsCalledOffLeavesNoGap(t *testing.T) {

@@ -42,7 +42,7 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 	c.Long = "Make this cluster a standby of the cluster that writes an archive, or give a standby new keys. " +
 		"Unless both clusters have the same seal, it needs -keys-file. " + locationHelp
 	access.register(c)
-	c.Flags().BoolVar(&force, "force", false, "go on although this cluster has mounts or tokens, which a promotion deletes")
+	c.Flags().BoolVar(&force, "force", false, "go on although this cluster is in use, and a promotion deletes its state")
 	return c
 }
 

@@ -78,8 +78,8 @@ routes:
     parameters:
       path: (required) The path of the mount at the moment, such as `shop/` or `auth/userpass/`.
       to: Its new path. By default, it is `path`.
-      skip_groups: Goes on without the external groups that have another alias by now. Their deny rules
-        and MFA enforcements then do not apply to the logins at this mount.
+      skip_groups: Goes on without the external groups that were deleted, unlinked or linked elsewhere since.
+        Their deny rules and MFA enforcements then do not apply to the logins at this mount.
     data:
       +: recovered_object
       type: (string) The type of the mount.

@@ -2,6 +2,7 @@ package recoveryapi
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,12 +36,13 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 	}
 	data := &recoveredMount{recovered: recovered{Path: to, Effect: returns}, Entries: map[string]int{}}
 	var c *fsm.RecoverMount
+	var groups []*identity.Group // of the moment
 	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(rw *fsm.Rewind, past *fsm.Machine) error {
 		mt, existed := past.MountTable().Get(from)
 		if !existed {
 			return nil
 		}
-		data.Secrets = past.Secrets().Table(mt.UUID).Usage().Secrets
+		data.Secrets, groups = past.Secrets().Table(mt.UUID).Usage().Secrets, past.Identities().GroupsOfMount(mt.Accessor)
 		err := checkDisabled(rq, &mt, to)
 		if mt.Path = to; err == nil {
 			c, err = recoveryOf(rw, mt)
@@ -62,7 +64,7 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 	if mt.Auth() {
 		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+from+" can log in again")
 	}
-	if err := cmp.Or(err, completeGroupAliases(rq, c)); err != nil {
+	if err := cmp.Or(err, completeGroupAliases(rq, c, groups)); err != nil {
 		return nil, err
 	}
 	data.GroupAliases = len(c.GroupAliases)
@@ -70,28 +72,34 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 }
 
 // completeGroupAliases gives the aliases of c their keys, and drops those whose group is deleted or
-// has another alias by now.
-func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount) error {
-	var taken []string
+// has another alias by now. The operator must confirm each group that is then left out.
+func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount, atMoment []*identity.Group) error {
+	skipped := map[identity.ID]string{}
+	for _, g := range atMoment {
+		skipped[g.ID] = g.Name
+	}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		c.GroupAliases = slices.DeleteFunc(c.GroupAliases, func(a identity.GroupAliasChange) bool {
 			g := m.Identities().Group(a.Group)
-			if g != nil && g.Alias != nil {
-				taken = append(taken, g.Name)
+			if g != nil && g.Alias == nil {
+				delete(skipped, g.ID)
+				return false
+			} else if g != nil {
+				skipped[g.ID] = g.Name
 			}
-			return g == nil || g.Alias != nil
+			return true
 		})
 	})
 	random := tokencrypto.Random{Source: rq.Node.Rand}
 	for i := range c.GroupAliases {
 		random.Fill(c.GroupAliases[i].Key[:])
 	}
-	if random.Err != nil || len(taken) == 0 {
+	if random.Err != nil || len(skipped) == 0 {
 		return random.Err
 	}
-	groups := fsm.RestoreChange{Kind: "group", Count: len(taken), Names: taken}
+	groups := fsm.RestoreChange{Kind: "group", Count: len(skipped), Names: slices.Sorted(maps.Values(skipped))}
 	return confirm(rq, "skip_groups", "logins at this mount escape the deny rules and the MFA of the groups that "+
-		"have another alias by now ("+groups.Summary()+")")
+		"were deleted, unlinked or linked elsewhere since ("+groups.Summary()+")")
 }
 
 // mountPaths returns the former and the new path of the mount.
