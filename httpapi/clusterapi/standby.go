@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
@@ -64,15 +65,17 @@ func confirmUnused(rq *request.Context) error {
 		return err
 	}
 	now := rq.Node.LocalInstant()
-	var mounts, rules int
+	mounts, others := 0, len(rq.Node.Settings().Names(setting.SigningKeyPrefix))
 	rq.Node.Store.View(func(m *fsm.Machine) { // a new cluster has the mount of the tokens, and the policy default
 		mounts = len(m.MountTable().All()) - 1
-		rules = len(m.Rules().PolicyNames()) - 1 + len(m.Rules().RoleNames()) + m.Identities().GroupCount()
+		others += len(m.Rules().PolicyNames()) - 1 + len(m.Rules().RoleNames()) + m.Identities().Len() +
+			m.Identities().GroupCount()
 	})
-	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+rules+tokens > 0 {
-		return apierror.BadRequest("this cluster is in use (mounts: %d; policies, roles and groups: %d; tokens other than "+
-			"root tokens: %d). As a standby it serves none of them, and a promotion DELETES them with all secrets and "+
-			"keys. Check the address, or save a snapshot and accept that with force=true", mounts, rules, tokens)
+	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+others+tokens > 0 {
+		return apierror.BadRequest("this cluster is in use (mounts: %d; policies, roles, identities and signing keys: %d; "+
+			"tokens other than root tokens: %d). As a standby it serves none of them, and a promotion DELETES them with "+
+			"all secrets and keys. Check the address, or save a snapshot and accept that with force=true",
+			mounts, others, tokens)
 	}
 	return nil
 }

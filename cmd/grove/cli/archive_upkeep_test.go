@@ -51,7 +51,9 @@ func TestCommandsThatWouldLoseDataNeedAConfirmation(t *testing.T) {
 	used.refuses("this cluster is in use (mounts: 1;", follow)
 	used.run("secrets disable secret")
 	used.run("write -f auth/token/roles/ci")
-	used.refuses("roles and groups: 1;", follow)
+	used.run("write identity/entity name=amy")
+	used.run("write identity/oidc/key/main algorithm=EdDSA")
+	used.refuses("signing keys: 3;", follow)
 	used.run("token create -policy=default")
 	used.refuses("other than root tokens: 1)", follow)
 

@@ -117,8 +117,8 @@ routes:
       waits for the first reading, and warns of anything that a promotion would refuse.
     permission: It needs a root token.
     parameters:
-      force: Goes on although this cluster has mounts, policies, token roles, groups, or tokens other than root
-        tokens. A promotion deletes them.
+      force: Goes on although this cluster has mounts, policies other than `default`, token roles, entities,
+        groups, signing keys, or tokens other than root tokens. A promotion deletes them.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, unseal_keys: [<unseal key>]}
     errors:
       400: There is no archive, the keys do not open its end, the given ones open nothing, or this cluster writes an archive.
