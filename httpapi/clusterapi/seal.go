@@ -60,8 +60,8 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)
 	}
 	if snapshotKeys(rq.Node).NeedsSealKey() {
-		rq.Warn("new snapshots and an archive need the new seal key: save the output of " +
-			"`grove operator seal-key -data-dir=DIR` now, and keep the old key for older snapshots")
+		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
+			"and keep the old key for older snapshots")
 	}
 	if a.sealedByKeys(rq) {
 		rq.Warn("if the old seal key may be known to others, also run `grove operator rekey -init`: " +

@@ -13,7 +13,7 @@ type ignoreArchiveFlag bool
 
 func (f *ignoreArchiveFlag) register(c *cobra.Command) {
 	c.Flags().BoolVar((*bool)(f), "ignore-archive", false,
-		"go on although the archive would lack this change, or would not open with the new keys")
+		"go on although the archive would lack this change, or might not open with the keys that you have")
 }
 
 // addTo returns body. It omits the default, because other servers do not know the field.

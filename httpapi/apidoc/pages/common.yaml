@@ -39,7 +39,7 @@ pages:
 # The parameters that mean the same on several pages.
 parameters:
   ignore_archive: Goes on although the [archive](../archive.md#requests-that-need-the-archive) would lack the
-    change, or would not open with the new keys. Without it, the request is then refused.
+    change, or might not open with the keys that you have. Without it, the request is then refused.
   # The location of an archive, and its keys.
   storage_type: Either `local`, or `aws-s3` for S3 and compatible stores. Without it, the location is
     the configured one.
