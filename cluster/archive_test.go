@@ -283,7 +283,8 @@ func TestAnIdleClusterWritesNothing(t *testing.T) {
 
 func TestAnEntryFollowsTheUnloggedTokensOfALostFollower(t *testing.T) {
 	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 3})
+	// A comparison of the replicas would add an entry too.
+	c := startArchived(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{CheckInterval: time.Hour}})
 	leader := c.Leader()
 	before := leader.Status().Applied
 	c.Followers()[0].Kill()

@@ -216,8 +216,9 @@ func (c *RecoverMount) apply(m *Machine, x *applyContext) Result {
 	t.Config = c.Settings
 	m.mounts.setStorage(uuid, s)
 	m.secrets.setTable(uuid, t)
+	// None is refused: conflicts has checked the groups, and a disabled mount has no other aliases.
 	for i := range c.GroupAliases {
-		_ = m.identities.store.PutGroupAlias(&c.GroupAliases[i], m.identities.nextStamp()) // see conflicts
+		_ = m.identities.store.PutGroupAlias(&c.GroupAliases[i], m.identities.nextStamp())
 	}
 	return c.Enable.add(m)
 }

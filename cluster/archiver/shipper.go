@@ -115,7 +115,7 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 		sh.writes.run(ctx, sh.archive) // the status has the error
 	}
 	if errors.Is(sh.writes.err, archive.ErrUnconditional) {
-		sh.tasks.scrubSoon() // a delayed write of an earlier leader may have replaced an object
+		sh.tasks.scrubSoon() // a delayed write may have replaced an object
 	}
 	sh.tasks.pruneIfDue(sh.archive, c.Retention)
 	sh.tasks.scrubIfDue(sh.writer)

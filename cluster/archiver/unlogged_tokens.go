@@ -22,8 +22,8 @@ func (s *Service) NoteUnloggedToken() {
 }
 
 // LogAfterUnloggedTokens proposes an entry soon after each NoteUnloggedToken, if the cluster has an
-// archive. A successor accepts such a token only if it has a later entry; see fsm.BatchIssuer.Covers.
-// It returns when ctx ends.
+// archive. A successor accepts such a token only if the archive has a later entry; see
+// fsm.BatchIssuer.Covers. It returns when ctx ends.
 func (s *Service) LogAfterUnloggedTokens(ctx context.Context) {
 	for {
 		select {
