@@ -28,7 +28,8 @@ const (
 	// SwitchKVFolders gives a request for a KV folder all costs and conditions of its single requests.
 	SwitchKVFolders Switch = "kv-folders"
 	// SwitchLoginProof lets a token have only what its own login is known to have proved, and makes
-	// the claims about an entity in identity tokens the entity's values.
+	// the claims about an entity in identity tokens the entity's values. Identity tokens without
+	// an origin end.
 	SwitchLoginProof Switch = "login-proof"
 	// SwitchMachines keeps machines that share an entity from acting on each other's tokens.
 	SwitchMachines Switch = "machines"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/selector"
@@ -20,10 +21,10 @@ func LoginProofSwitch() request.Switch {
 	return request.Switch{
 		Name: fsm.SwitchLoginProof,
 		On: "A token has only what its own login is known to have proved, " +
-			"and claims about an entity are the entity's values.",
+			"claims about an entity are the entity's values, and JWTs from before the upgrade are inactive.",
 		Off: "Tokens from before the upgrade count as having passed MFA and gain the groups of later JWT logins, " +
 			"templates read the last login at other methods, " +
-			"and older roles sign values of the token as those of its entity.",
+			"older roles sign values of the token as those of its entity, and earlier JWTs of a clone are active.",
 		Affected: func(rq *request.Context, visit func(wire.SwitchEffect)) error {
 			visitPoliciesWithLoginValues(rq, visit)
 			if err := visitIdentityTokenRoles(rq, visit); err != nil {
@@ -61,7 +62,7 @@ func visitPoliciesWithLoginValues(rq *request.Context, visit func(wire.SwitchEff
 }
 
 func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	settings := rq.Node.Settings()
+	settings, upgraded := rq.Node.Settings(), endOfJWTsWithoutOrigin(rq)
 	for name := range settings.Below(idtoken.RolePrefix) {
 		r, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
 		if err != nil {
@@ -75,6 +76,10 @@ func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect))
 		if readsLoginValues(r.Template) {
 			effects = append(effects, ownLoginEffect)
 		}
+		if end := upgraded.Add(r.TTL); upgraded != 0 && end > rq.State.Now {
+			effects = append(effects, "Its JWTs from before the upgrade become inactive. They expire by themselves until "+
+				end.Time().UTC().Format(time.RFC3339)+".")
+		}
 		if len(effects) > 0 {
 			visit(wire.SwitchEffect{
 				Kind: "role", ID: "identity/oidc/role/" + name, Name: name, Effect: strings.Join(effects, " "),
@@ -82,6 +87,17 @@ func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect))
 		}
 	}
 	return nil
+}
+
+// endOfJWTsWithoutOrigin returns the latest time at which an active JWT without an origin was signed, 0 if none is active.
+func endOfJWTsWithoutOrigin(rq *request.Context) (at token.Instant) {
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		issuers := m.BatchIssuers()
+		if oldest := issuers[len(issuers)-1]; oldest.Cluster == "" && !m.Enforces(fsm.SwitchLoginProof) {
+			at = oldest.Replaced
+		}
+	})
+	return at
 }
 
 // visitTokensWithoutProof scans a frozen copy, so it delays no other request.

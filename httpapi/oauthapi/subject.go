@@ -116,8 +116,12 @@ func issuedAt(claims map[string]any) token.Instant {
 }
 
 // checkOrigin refuses the claims of a replaced cluster or a clone, which have the signing keys too.
+// Claims without an origin may be those of a clone.
 func checkOrigin(rq *request.Context, claims map[string]any) error {
 	origin, _ := claims[idtoken.OriginClaim].(string)
+	if origin == "" && rq.Node.Enforces(fsm.SwitchLoginProof) {
+		return apierror.BadRequest("the token is from before release 0.6.0, and names no cluster: fetch a new JWT")
+	}
 	var known bool
 	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(claims)) })
 	if !known {

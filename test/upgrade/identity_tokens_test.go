@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -40,4 +41,30 @@ func TestEarlierJWTsEndWithTheirBatchChildren(t *testing.T) {
 	wantActive("after the revocation of another path", true)
 	l.write("sys/leases/revoke-prefix/auth/token/create", fields{})
 	wantActive("after the revocation of its path", false)
+}
+
+// TestTheSwitchEndsEarlierJWTs covers those of a clone too, which no claim tells from the cluster's own.
+func TestTheSwitchEndsEarlierJWTs(t *testing.T) {
+	c := startRelease(t, previousRelease)
+	l := c.load
+	l.write("identity/oidc/config", fields{"issuer": "https://grove.example"})
+	l.write("identity/oidc/key/shop", fields{"algorithm": "ES256", "allowed_client_ids": "*"})
+	l.write("identity/oidc/role/shop", fields{"key": "shop", "ttl": "1h"})
+	sign := func() string { return l.send(get("identity/oidc/token/shop", c.Root), 200).Text("data", "token") }
+	earlier := sign()
+	c.stopIfFailed()
+	c.upgradeAtOnce()
+
+	later := sign()
+	if r := l.send(get("sys/grove/switches/login-proof/affected", c.Root), 200); !strings.Contains(r.Raw, "JWTs from before") {
+		t.Errorf("got %s, want the role of the earlier JWT", r.Raw)
+	}
+	for _, enforce := range []bool{false, true} {
+		l.write("sys/grove/switches/login-proof", fields{"enforce": enforce})
+		for jwt, want := range map[string]bool{earlier: !enforce, later: true} {
+			if got := l.write("identity/oidc/introspect", fields{"token": jwt}).Body["active"]; got != want {
+				t.Errorf("switch on: %v, earlier JWT: %v: got active %v, want %v", enforce, jwt == earlier, got, want)
+			}
+		}
+	}
 }
