@@ -52,14 +52,14 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 		return nil, r.err
 	}
 	if n := len(r.data.Skipped); n > 0 {
-		rq.Warn("%d secrets have another value by now, and keep it: "+
+		rq.Warn("secrets that have another value by now keep it (%d): "+
 			"write the former values over them with overwrite=true, or beside them with to", n)
 	}
 	if r.displaced > 0 {
 		rq.Warn("secrets that keep only one version lose their present values: %d in %s", r.displaced, r.to.Mount)
 	}
 	if n := len(r.shortened); n > 0 {
-		rq.Warn("%d secrets, such as %s, have too large a history and return without their oldest versions: "+
+		rq.Warn("secrets with too large a history return without their oldest versions (%d, such as %s): "+
 			"recover those from an earlier moment, with to", n, r.shortened[0])
 	}
 	return r.proposeSteps()
@@ -117,7 +117,9 @@ func newRecoverer(rq *request.Context) (r *recoverer, err error) {
 	r = &recoverer{data: recoveredSecrets{Recovered: []string{}, Overwritten: []string{}, Skipped: []string{}}}
 	path, destination := strings.TrimPrefix(rq.Fields.Text("path"), "/"), "path"
 	if rq.Fields.Has("to") {
-		destination = "to"
+		if destination = "to"; rq.Fields.Text("to") == "" {
+			return nil, apierror.BadRequest("field to is empty: name another path, or omit it to use the former one")
+		}
 	}
 	if r.singleRequests, err = beginFolder(rq); err != nil {
 		return nil, err

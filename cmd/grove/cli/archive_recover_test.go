@@ -81,6 +81,7 @@ func TestRecoverSecrets(t *testing.T) {
 
 	l.run("secrets disable secret")
 	l.run("secrets enable -path=new kv-v2")
+	l.refuses("field to is empty", recovery+"-to= secret/team/")
 	l.prints(recovery+"-to=new/old/ secret/team/", "4 recovered")
 	l.prints("kv get -field=value new/old/erased", "2")
 }
