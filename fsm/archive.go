@@ -181,7 +181,7 @@ var operatingKinds = []Kind{
 	KindTick, KindOpenSession, KindAnnounceMember, KindSetClusterVersion, KindPutArchive,
 	KindPutJoinToken, KindUseJoinToken, KindPutTrust, KindPutAutopilot, KindAdmitNode, KindPutSuffrage,
 	KindEnableAudit, KindDisableAudit, KindPutAuditHeader, KindDeleteAuditHeader, KindPurgeDead,
-	KindPutSchedule, KindDeleteSchedule, KindRecordSnapshot, KindRecordExport, KindPutMemoryBudget,
+	KindPutSchedule, KindDeleteSchedule, KindRecordSnapshot, KindPutMemoryBudget,
 	KindPutUnsealKeys, KindAdoptUnsealKeys, KindRecordUses, KindRecordUsage, KindScheduleDrills, KindRecordDrill,
 }
 

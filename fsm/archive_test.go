@@ -162,7 +162,8 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		newPath    string // of a token that is generated in the role; "" selects the first root token
 		want       bool
 	}{
-		{"the first token of a new standby", false, RoleStandby, "", true},
+		{"the first token of a new standby", false, RoleStandby, "", false},
+		{"a new token of a new standby", false, RoleStandby, ordinary, true},
 		{"an old token of a former primary", true, RoleStandby, "", false},
 		{"a new token of a former primary", true, RoleReplaced, ordinary, true},
 		{"a token that a demotion may ship", true, RoleDemoting, ordinary, false},
@@ -180,35 +181,6 @@ func TestASiteThatDoesNotServeRevokesOnlyItsOwnRootTokens(t *testing.T) {
 		}
 		if r := b.m.applyInRole(&RevokeToken{Target: Target{Token: target}}); (r.Count == 1) != tc.want {
 			t.Errorf("%s: got %v, want revoked: %v", tc.name, r.Err(), tc.want)
-		}
-	}
-}
-
-func TestTheFirstRootTokenIsASiteRootUnlessASnapshotMayHaveIt(t *testing.T) {
-	for _, tc := range []struct {
-		name                                    string
-		upgraded, savesBefore, savesAfter, want bool
-	}{
-		{name: "no snapshot", want: true},
-		{name: "a snapshot of the standby", savesAfter: true, want: true},
-		{name: "a snapshot from before it follows", savesBefore: true},
-		{name: "a release that has recorded no snapshot", upgraded: true},
-	} {
-		b := newFixture(t)
-		if tc.upgraded {
-			b.mustApply(&SetClusterVersion{Version: ArchiveVersion - 1})
-		}
-		b.upgradeCluster()
-		if tc.savesBefore {
-			b.mustApply(b.m.Freeze().CommandAfterExport())
-		}
-		b.takeRole(RoleStandby)
-		if tc.savesAfter {
-			b.mustApply(b.m.Freeze().CommandAfterExport())
-		}
-		m := copyOf(t, b.m)
-		if root, _ := m.Lookup(b.root, b.at); m.IsSiteRoot(&root) != tc.want {
-			t.Errorf("%s: got a site root: %v, want %v", tc.name, !tc.want, tc.want)
 		}
 	}
 }

@@ -125,7 +125,6 @@ func (c *SetClusterVersion) apply(m *Machine, _ *applyContext) Result {
 		m.adoptEarlierTokens()
 	}
 	m.enforceSwitchesIfNew(c.Version)
-	m.assumeEarlierExports(c.Version)
 	m.meta.version = max(m.meta.version, c.Version)
 	m.tokens.startTracking()
 	m.issuers.bindIfDue(m)

@@ -134,6 +134,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{KindPutSuffrage, func(*largeState) Command { return &PutSuffrage{"n1", NonVoter} }},
 	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
 	{KindRotateToken, func(c *largeState) Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
+	{KindRecordSelfRevocation, func(*largeState) Command { return &RecordSelfRevocation{Key: nthHash(7)} }},
 	{KindRevokeKey, func(c *largeState) Command { return &RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
 	{KindPutEntity, func(c *largeState) Command { return c.putManyEntities() }},
 	{KindPutGroup, func(c *largeState) Command {
@@ -272,7 +273,6 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return &PutSchedule{Caller: c.as(c.root), Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
 	}},
 	{KindPutArchive, func(c *largeState) Command { return &PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
-	{KindRecordExport, func(*largeState) Command { return &RecordExport{} }},
 	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
 	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
 	{KindPutNotice, func(c *largeState) Command {

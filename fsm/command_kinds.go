@@ -173,8 +173,8 @@ const (
 	KindAddCeilings   Kind = 301
 	KindPutSwitch     Kind = 302
 
-	KindPutArchive   Kind = 480
-	KindRecordExport Kind = 481
+	KindPutArchive           Kind = 480
+	KindRecordSelfRevocation Kind = 482
 
 	KindRecoverPolicy  Kind = 490
 	KindRecoverSecrets Kind = 491
@@ -357,6 +357,6 @@ var commandTypes = map[Kind]func() Command{
 	KindAdoptUnsealKeys: func() Command { return new(AdoptUnsealKeys) },
 	KindPutUnsealKeys:   func() Command { return new(PutUnsealKeys) },
 
-	KindPutArchive:   func() Command { return new(PutArchive) },
-	KindRecordExport: func() Command { return new(RecordExport) },
+	KindPutArchive:           func() Command { return new(PutArchive) },
+	KindRecordSelfRevocation: func() Command { return new(RecordSelfRevocation) },
 }

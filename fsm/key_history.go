@@ -26,8 +26,6 @@ type KeyHistory struct {
 	// Imported are the keys that the cluster has not made itself: a seal key from its configuration, and unseal keys
 	// from a snapshot.
 	Imported []keyring.SealID `cbor:"5,keyasint,omitempty"`
-	// Exported reports that a snapshot may have the tokens of this cluster; see RecordExport.
-	Exported bool `cbor:"6,keyasint,omitempty"`
 }
 
 func (h KeyHistory) isZero() bool { return KeyHistory{}.Includes(h) }
@@ -37,7 +35,6 @@ func (h KeyHistory) with(o KeyHistory) KeyHistory {
 	return KeyHistory{
 		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
 		SharesTokens: h.SharesTokens || o.SharesTokens, Imported: unionOfKeys(h.Imported, o.Imported),
-		Exported: h.Exported || o.Exported,
 	}
 }
 
@@ -55,7 +52,7 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
 	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
-		union.SharesTokens == h.SharesTokens && len(union.Imported) == len(h.Imported) && union.Exported == h.Exported
+		union.SharesTokens == h.SharesTokens && len(union.Imported) == len(h.Imported)
 }
 
 // Retires reports whether one of the keys is locked out.

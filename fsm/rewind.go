@@ -53,7 +53,8 @@ type Rewind struct {
 
 	// revived has the tokens of the copy whose end or new key in the history is undone.
 	revived map[token.Hash]bool
-	// formerKeys leads to a token from the hash that the history gives its key after an undone rotation.
+	// formerKeys leads to a token from the new key of an undone rotation, and from the hash that the
+	// history gives its replaced key.
 	formerKeys map[token.Hash]token.Hash
 	// joined has the customers that keys have joined since the moment.
 	joined map[token.Accessor]token.BudgetID

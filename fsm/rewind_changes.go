@@ -204,6 +204,8 @@ func (rw *Rewind) keepCommand(c Command) {
 		rw.revokeRevived(rw.findPast(c.Target))
 	case *RevokeKey:
 		rw.revokeRevivedKey(c)
+	case *RecordSelfRevocation:
+		rw.revokeRevivedCaller(c.Key)
 	case *RevokeLease:
 		rw.revokeRevivedLease(c.ID)
 	case *JoinCustomer:

@@ -24,7 +24,7 @@ var rewindKinds = map[rewindRule][]Kind{
 	rewindTokens: {
 		KindUseToken, KindChargeToken, KindRenewToken, KindRevokeToken, KindRevokeOrphan, KindRevokePrefix,
 		KindRevokeByFilter, KindRevokeOwn, KindRevokeLease, KindRevokeForce, KindRevokeKey, KindRotateToken,
-		KindUnwrap, KindMoveMount, KindUpdateAdopted, KindExpireTokens, KindOffboard,
+		KindUnwrap, KindMoveMount, KindUpdateAdopted, KindExpireTokens, KindOffboard, KindRecordSelfRevocation,
 	},
 	rewindRemovals: {
 		KindPutPolicy, KindRecoverPolicy, KindDeletePolicy, KindPutRole, KindDeleteRole, KindPutSetting,
@@ -44,7 +44,6 @@ var rewindKinds = map[rewindRule][]Kind{
 		KindPutSuffrage, KindPutJoinToken, KindUseJoinToken, KindPutTrust, KindPutAutopilot,
 		KindEnableAudit, KindDisableAudit, KindPutAuditHeader, KindDeleteAuditHeader,
 		KindPutSchedule, KindDeleteSchedule, KindRecordSnapshot, KindPutArchive, KindScheduleDrills, KindRecordDrill,
-		KindRecordExport,
 		KindAddKey, KindPutKeyRotation, KindRotateSealKey, KindPutWrappedSealKey, KindPutUnsealKeys,
 		KindAdoptUnsealKeys, KindDeriveMemoryBudget, KindPutMemoryBudget, KindConfigureAdoption,
 		KindRecordLoginFailure, KindUnlockUser, KindPutLock, KindLockOwn, KindPutDelegation, KindPutSwitch,

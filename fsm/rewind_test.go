@@ -93,6 +93,7 @@ func TestRewindKeepsRevocationsOfTokensThatTheMistakeHasKilled(t *testing.T) {
 			return &RevokeLease{b.as(b.root), LeaseID(rec.Path, rec.Hash)}
 		},
 		"leak report": func(_ *fixture, ts tokens, _ token.Record) Command { return &RevokeKey{Key: ts.key, Leaked: true} },
+		"itself":      func(_ *fixture, ts tokens, _ token.Record) Command { return &RecordSelfRevocation{Key: ts.key} },
 		"holder": func(b *fixture, ts tokens, _ token.Record) Command {
 			return &RevokeOwn{Caller: b.as(ts.parent), Selection: &OwnSelection{Filter: `meta.team == "a"`}}
 		},
@@ -124,6 +125,40 @@ func TestRewindKeepsRevocationsOfTokensThatTheMistakeHasKilled(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRewindKeepsTheSelfRevocationOfAKeyThatWouldWork(t *testing.T) {
+	first, second, third := token.Hash{0xe1}, token.Hash{0xe2}, token.Hash{0xe3}
+	for name, tc := range map[string]struct {
+		key  token.Hash
+		ends bool
+	}{
+		"a key that had ended at the moment": {first, false},
+		"the key of the moment":              {second, true},
+		"the key of an undone rotation":      {third, true},
+		"an unknown key":                     {token.Hash{0xe4}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			victim := b.createToken(b.root, nil)
+			rotate := func(key token.Hash) Command {
+				c := b.rotation(victim, key)
+				c.OverlapEnd = 0
+				return c
+			}
+			b.mustApply(rotate(first))
+			b.mustApply(rotate(second))
+			rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+			b.mustApply(b.forRequest("mistake", rotate(third)))
+			b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: victim}}))
+			b.mustApply(&RecordSelfRevocation{Key: tc.key})
+			b.rewind(rw)
+			b.wantAlive(!tc.ends, victim)
+			if r := b.apply(&RecordSelfRevocation{Key: tc.key}); !r.Stale {
+				t.Errorf("got %+v for a request that the restore has overtaken, want that it is stale", r)
+			}
+		})
 	}
 }
 

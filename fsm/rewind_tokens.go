@@ -176,7 +176,7 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	undone := rw.undoes(ref)
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
 		former, _ := history.rotations.Resolve(key, math.MaxInt64)
-		rw.formerKeys[former], rw.revived[h] = h, true
+		rw.formerKeys[former], rw.formerKeys[r.Key], rw.revived[h] = h, h, true
 		return
 	}
 	rec := history.forest.Record(history.forest.Find(h))
@@ -199,6 +199,15 @@ func (rw *Rewind) revokeRevivedKey(c *RevokeKey) {
 	if ref != 0 && (!c.Leaked || rw.past.AcceptsLeakReport(rw.past.tokens.forest.Token(ref).Hash(), rw.past.meta.at)) {
 		rw.revokeRevived(ref)
 	}
+}
+
+// revokeRevivedCaller ignores the keys that have ended in the copy too, as a request with them is refused.
+func (rw *Rewind) revokeRevivedCaller(key token.Hash) {
+	h, ok := rw.formerKeys[key]
+	if !ok {
+		h, _ = rw.past.tokens.rotations.Resolve(key, rw.past.meta.at)
+	}
+	rw.revokeRevived(rw.past.tokens.findLive(Target{Token: h}))
 }
 
 // revokeRevivedLease handles the ID of a token's own lease. The caller was authorized for its path.

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -12,11 +11,11 @@ import (
 const EmergencyRootPath = "sys/generate-root/emergency"
 
 // IsSiteRoot reports whether t is a root token that works at no other site, so that none can have revoked it.
+// A token from before the standby began to follow is none. A snapshot may have brought it to the primary, and
+// a cluster cannot know all its snapshots, because it may have started from disks that are older.
 func (m *Machine) IsSiteRoot(t *token.Record) bool {
-	u := &m.maintenance
-	unshared := !u.keyHistory.SharesTokens && !u.keyHistory.Exported && u.lastRestore.StoreEpoch == 0
-	return t.HasPolicy(policy.Root) &&
-		(t.Path == EmergencyRootPath || u.archive.Role.Follows() && (unshared || t.Created > u.archive.RoleSince))
+	c := &m.maintenance.archive
+	return t.HasPolicy(policy.Root) && (t.Path == EmergencyRootPath || c.Role.Follows() && t.Created > c.RoleSince)
 }
 
 // RevocableAtSite reports whether t is a root token that this site must revoke itself, because its primary lacks it.
@@ -40,38 +39,6 @@ func (m *Machine) endSiteRoots() {
 		if m.IsSiteRoot(&t) {
 			m.tokens.forest.Revoke(m.tokens.forest.Find(t.Hash))
 		}
-	}
-}
-
-// RecordExport records that a snapshot with the cluster's root tokens is about to leave it. Another
-// cluster can then get those tokens and revoke them, so they are no site roots any more.
-type RecordExport struct{}
-
-func (*RecordExport) Kind() Kind { return KindRecordExport }
-
-func (*RecordExport) needs() requirement {
-	return requirement{ArchiveVersion, refusal.ArchiveUnsupported}
-}
-
-func (*RecordExport) apply(m *Machine, _ *applyContext) Result {
-	m.maintenance.keyHistory.Exported = true
-	return Result{}
-}
-
-// CommandAfterExport returns the command that must be applied before a snapshot of f leaves the
-// cluster. The snapshot of a standby needs no record, because of endSiteRoots.
-func (f *Frozen) CommandAfterExport() Command {
-	u := frozenOf[frozenMaintenance](f)
-	if u.keyHistory.Exported || u.archive.Role.Follows() || f.Header().Version < ArchiveVersion {
-		return &Tick{}
-	}
-	return &RecordExport{}
-}
-
-// assumeEarlierExports follows an upgrade to ArchiveVersion, before which no export was recorded.
-func (m *Machine) assumeEarlierExports(version uint32) {
-	if !m.isNew() && !m.meta.supports(ArchiveVersion) && version >= ArchiveVersion {
-		m.maintenance.keyHistory.Exported = true
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // RevokeToken revokes a token and all its descendants. An unknown token is no error (Result.Count
@@ -31,6 +32,25 @@ func (c *RevokeToken) apply(m *Machine, _ *applyContext) Result {
 	m.oweIfAdopted(ref)
 	m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
 	return Result{Count: 1}
+}
+
+// RecordSelfRevocation records that a key which does not work has asked to revoke itself. A restore
+// that would make the key work again ends its token; see Rewind. Any stranger can cause this
+// command, so it changes no state.
+type RecordSelfRevocation struct {
+	Key token.Hash `cbor:"1,keyasint"`
+	// StoreEpoch is that of the state in which the key did not work. A restore since may have revived it.
+	StoreEpoch uint64 `cbor:"2,keyasint,omitempty"`
+}
+
+func (*RecordSelfRevocation) Kind() Kind { return KindRecordSelfRevocation }
+
+func (*RecordSelfRevocation) needs() requirement {
+	return requirement{ArchiveVersion, refusal.ArchiveUnsupported}
+}
+
+func (c *RecordSelfRevocation) apply(m *Machine, _ *applyContext) Result {
+	return Result{Stale: c.StoreEpoch != m.maintenance.lastRestore.StoreEpoch}
 }
 
 // RevokeOrphan revokes one token. Its children become orphans and stay alive.

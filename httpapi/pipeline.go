@@ -97,7 +97,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 	switch {
 	case rq.Input.Token == "":
 		return p.audit.recordResponse(p.serveWithoutToken())
-	case p.hasMistypedKey():
+	case p.hasMistypedKey() && !p.revokesItselfInArchive(): // it may be a dead custom token
 		return p.audit.recordResponse(nil, p.refuseMistypedKey())
 	}
 	if err := p.prepare(); err != nil {
@@ -121,7 +121,12 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 			if err := p.audit.recordRequest(err); err != nil {
 				return nil, err
 			}
-			if err = chargeIfUncharged(rq, err); !errors.Is(err, apierror.ErrStale) {
+			if err != nil && p.revokesItselfInArchive() && p.callerIsDead(err) {
+				err = cmp.Or(p.recordSelfRevocation(), err)
+			} else {
+				err = chargeIfUncharged(rq, err)
+			}
+			if !errors.Is(err, apierror.ErrStale) {
 				return p.audit.recordResponse(rs, err)
 			}
 		}

@@ -13,7 +13,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -179,8 +178,8 @@ func (svc *Service) freezeBetweenEntries(ctx context.Context) (*fsm.Frozen, erro
 	if err != nil {
 		return nil, err
 	}
-	after, err := svc.cfg.Node.Propose(ctx, f.CommandAfterExport())
-	return f, cmp.Or(err, after.Err())
+	_, err = svc.cfg.Node.Propose(ctx, &fsm.Tick{})
+	return f, err
 }
 
 // snapshotID names a snapshot: equal states of a cluster have equal names.

@@ -48,9 +48,9 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	a.warnOfStandby(rq)
-	if begins && !rq.Node.IsSiteRoot(&rq.Caller) {
-		rq.Warn("a snapshot or another site may have your root token too, so this standby accepts it only while it " +
-			"can read the archive. To promote without the store, you need one from `grove operator generate-root`")
+	if begins {
+		rq.Warn("this standby accepts its earlier root tokens only while it can read the archive. A promotion without " +
+			"the store needs a new one: run `grove operator generate-root` here, now or when you need it")
 	}
 	return nil, nil
 }

@@ -40,7 +40,7 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
 	if len(a.Status.Locks) > 0 && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
-		a.Status.OnlyHeld() && rq.revokesCaller(rt) {
+		a.Status.OnlyHeld() && rq.RevokesCaller(rt) {
 		a.Waived |= SetOf(LockGate)
 	}
 	if rq.Input.WrapTTL > 0 {

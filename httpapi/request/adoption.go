@@ -46,11 +46,11 @@ func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
 // RevokesUnadoptedCaller reports whether a request to rt would revoke the caller's token, whose
 // adoption has just failed.
 func (ts Tokens) RevokesUnadoptedCaller(rt *Route) bool {
-	return ts.rq.Auth.adoptionFailed && ts.rq.revokesCaller(rt)
+	return ts.rq.Auth.adoptionFailed && ts.rq.RevokesCaller(rt)
 }
 
-// revokesCaller reports whether the request is a revoke-self. rt may be nil.
-func (rq *Context) revokesCaller(rt *Route) bool {
+// RevokesCaller reports whether the request is a revoke-self. rt may be nil.
+func (rq *Context) RevokesCaller(rt *Route) bool {
 	return rt != nil && !rt.Reads(rq.Op) && rt.Path == TokenMount+"revoke-self"
 }
 

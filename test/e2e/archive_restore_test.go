@@ -3,11 +3,13 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -71,5 +73,31 @@ func TestMistakenRevocationIsUndone(t *testing.T) {
 	counted := c.write("sys/grove/tokens/revoke", map[string]any{"filter": `meta.shop is not empty`, "dry_run": true})
 	if got, want := counted.Body["data"].(map[string]any)["tokens"].(float64), float64(keys-10_000-1-last); got != want && got != want-1 {
 		t.Errorf("%v keys work, want %v", got, want)
+	}
+}
+
+func TestADeadTokenThatHasRevokedItselfStaysDead(t *testing.T) {
+	t.Parallel()
+	const revokeSelf, restorePath = "auth/token/revoke-self", "sys/storage/raft/archive/restore"
+	c := start(t, 3, "login_rate = 1")
+	nd := c.Nodes[1]
+	c.write("sys/storage/raft/archive/config", map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})
+	parent := c.create(nd, c.Root, nil)
+	done, asking, idle := c.create(nd, parent, nil), c.create(nd, parent, nil), c.create(nd, parent, nil)
+	child := c.create(nd, done, nil)
+	likeAKey := c.create(nd, parent, map[string]any{"id": "acme_" + strings.Repeat("x", token.KeyBodyLength)})
+	c.write("auth/token/roles/keys", map[string]any{"allowed_policies": "default", "orphan": true, "key_prefix": "acme_"})
+	moment := c.write("sys/grove/check", nil).Body["data"].(map[string]any)["index"]
+	c.write("auth/token/revoke", map[string]any{"token": parent})
+
+	c.expect(403, nd, "POST", revokeSelf, done, nil)
+	c.expect(403, nd, "POST", revokeSelf, likeAKey, nil)
+	c.expect(403, nd, "POST", revokeSelf, asking, map[string]any{"dry_run": true})
+	c.awaitStatus(429, nd, "POST", revokeSelf, "a-stranger", nil)
+
+	preview := c.write(restorePath, map[string]any{"index": moment, "dry_run": true}).Body["data"].(map[string]any)
+	c.write(restorePath, map[string]any{"index": moment, "undo": preview["later_changes"].([]any)[0].(map[string]any)["name"]})
+	for id, status := range map[string]int{done: 403, child: 403, likeAKey: 403, parent: 200, asking: 200, idle: 200} {
+		c.expect(status, nd, "GET", "auth/token/lookup-self", id, nil)
 	}
 }

@@ -152,11 +152,11 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	}
 }
 
-func TestWithoutTheArchiveAStandbyDistrustsTheRootTokensThatItHasExported(t *testing.T) {
+// A standby that has started from older disks has no record of its snapshots, so none is saved here.
+func TestWithoutTheArchiveAStandbyDistrustsItsEarlierRootTokens(t *testing.T) {
 	t.Parallel()
 	store, primary, standby := s3test.Start(t), start(t, 1), startHeir(t)
 	atStandby, config := standby.Nodes[0], archiveRoutes+"config"
-	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(t.TempDir(), "backup"))
 	keys := keysIn(primary.wantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	primary.write(config, s3Archive(store, map[string]any{}))
 	r := standby.expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
@@ -165,7 +165,7 @@ func TestWithoutTheArchiveAStandbyDistrustsTheRootTokensThatItHasExported(t *tes
 	}
 	standby.expect(200, atStandby, "GET", config, standby.Root, nil)
 
-	// The standby cannot know whether its snapshot has filled the primary since.
+	// The standby cannot know whether a snapshot of it has filled the primary since.
 	store.Down.Store(true)
 	force := map[string]any{"force": true}
 	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, force)

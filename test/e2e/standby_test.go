@@ -109,7 +109,8 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.wantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
 	a.awaitShipped()
 	b.awaitArchive("error", "no known key opens it")
-	b.expect(400, atB, "POST", standbyRoutes+"promote", b.Root, nil)
+	b.expect(403, atB, "POST", standbyRoutes+"promote", b.Root, nil)
+	b.expect(400, atB, "POST", standbyRoutes+"promote", b.newRoot(), nil)
 	b.write(standbyRoutes+"follow", map[string]any{"unseal_keys": keysOfA[2:]})
 
 	store.Down.Store(true)
@@ -241,6 +242,7 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	a.await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
 	store.Down.Store(true)
+	b.Root = b.newRoot()
 	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
 	b.Root = a.Root
 	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
@@ -323,6 +325,7 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
+	b.Root = b.newRoot()
 	b.write(standbyRoutes+"promote", map[string]any{"force": true})
 	b.Root = a.Root
 	b.awaitShipped()

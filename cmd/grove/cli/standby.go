@@ -136,7 +136,7 @@ func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
 			return s.print.Object(a.Data(), []output.Row{{Key: "Revoked Root Tokens", Value: len(revoked.Accessors)}})
 		})
 	c.Long = "Revoke all root tokens that only this site has, except yours, with their descendants. Those are the " +
-		"tokens from `grove operator generate-root` there, and those of a standby that has never been the primary."
+		"tokens from `grove operator generate-root` there, and all those of a standby whose primary has other tokens."
 	c.Flags().BoolVar(&self, "self", false, "revoke only your own token instead")
 	return c
 }

@@ -126,8 +126,8 @@ routes:
 
   - route: POST sys/storage/raft/standby/revoke-roots
     summary: Revokes root tokens that only this site has, while it does not serve.
-    description: Those are the tokens that were generated there, and all root tokens of a standby that has never been the
-      primary. Their descendants end too. A warning counts the root tokens that another site may have, which stay.
+    description: Those are the tokens that were generated there, and all root tokens of a standby whose primary has
+      other tokens. Their descendants end too. A warning counts the root tokens that another site may have, which stay.
     permission: It needs a root token.
     parameters:
       tokens: Either `others` for all of them except the token of the request, or `self` for only that one. It is required.

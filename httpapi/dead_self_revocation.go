@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+var errTooManyDeadRevocations = apierror.New(http.StatusTooManyRequests,
+	"too many invalid tokens from this address have asked to revoke themselves: try again later")
+
+// revokesItselfInArchive reports whether a restore to a moment must know of the request, even if its
+// token is dead.
+func (p *pipeline) revokesItselfInArchive() bool {
+	rq := p.rq
+	return rq.Op == acl.Update && rq.RevokesCaller(p.route) && rq.Input.Data["dry_run"] != true &&
+		!request.IsBatchToken(rq.Input.Token) && rq.Node.Archives()
+}
+
+// callerIsDead reports whether err says so. A lagging replica admits a dead token, which apply then refuses.
+func (p *pipeline) callerIsDead(err error) bool {
+	e, applied := errors.AsType[*fsm.Error](err)
+	return p.rq.Auth.RefusedBy == request.TokenGate || applied && e.Code == fsm.Forbidden
+}
+
+// recordSelfRevocation logs a revoke-self that gets a 403. Clients take that answer for the end of
+// their token, so a restore must not revive it. Any stranger gets here, and has the rate of failed logins.
+func (p *pipeline) recordSelfRevocation() (err error) {
+	rq := p.rq
+	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
+		return errTooManyDeadRevocations
+	}
+	var c fsm.Command = &fsm.RecordSelfRevocation{
+		Key: rq.KeyResolver().KeyHash(rq.Input.Token), StoreEpoch: rq.State.Version.Restores,
+	}
+	if rq.IsAudited() {
+		if c, err = fsm.NewForRequest(rq.ID(), c); err != nil {
+			return err
+		}
+	}
+	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	if r.Stale {
+		rq.Outcome.Decided = false
+		return apierror.ErrStale
+	}
+	return apierror.AsUnavailable(err)
+}
