@@ -157,13 +157,18 @@ func (c *PutArchive) conflicts(m *Machine) bool {
 
 func (c *PutArchive) apply(m *Machine, x *applyContext) Result {
 	next, present := c.Config, &m.maintenance.archive
+	if err := next.Check(); err != nil && next.Enabled() {
+		return refuseFor(Invalid, err)
+	}
+	if next.Role != present.Role || !next.Enabled() {
+		for _, ref := range m.siteRoots() { // it visits all tokens, but no client waits at a standby
+			m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
+		}
+	}
 	if !next.Enabled() {
 		m.setUpArchive(c.Setup)
 		*present = ArchiveConfig{}
 		return Result{}
-	}
-	if err := next.Check(); err != nil {
-		return refuseFor(Invalid, err)
 	}
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.at

@@ -197,3 +197,25 @@ func TestTheSnapshotOfAStandbyBringsOnlyItsSharedRootTokensToAnotherCluster(t *t
 		t.Errorf("got the generated token: %v, and the shared one: %v; want only the shared one", hasGenerated, hasShared)
 	}
 }
+
+func TestTheRootTokensOfAStandbyEndWhenItServes(t *testing.T) {
+	for name, serve := range map[string]func(*fixture){
+		"without the archive": func(b *fixture) {
+			b.mustApply(&PutArchive{Config: ArchiveConfig{Revision: b.m.maintenance.archive.Revision}})
+		},
+		"as the primary":            func(b *fixture) { b.takeRole(RolePrimary) },
+		"from its earlier snapshot": func(b *fixture) { b.m = restoreAt(t, b.m, b.m, b.at) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			b.takeRole(RoleStandby)
+			b.at++
+			generated := b.generateRoot("sys/generate-root")
+			b.takeRole(RoleStandby)
+			b.wantAlive(true, generated)
+			serve(b)
+			b.wantAlive(false, generated)
+			b.wantAlive(true, b.root)
+		})
+	}
+}

@@ -52,7 +52,7 @@ func (u *Maintenance) merge(mg *restoreMerge) {
 	report.StoreEpoch = max(u.lastRestore.StoreEpoch, now.lastRestore.StoreEpoch) + 1
 	*u = Maintenance{
 		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive,
-		keyHistory: now.keyHistory.afterRestore(mg.snapshotKeys),
+		keyHistory: now.keyHistory.afterRestore(mg),
 		lastRestore: LastRestore{
 			StoreEpoch: report.StoreEpoch, Restored: mg.restored.meta.at, Snapshot: report.At, Cluster: report.Cluster,
 		},

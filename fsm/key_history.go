@@ -2,14 +2,16 @@ package fsm
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // KeyHistory records the keys that a rotation of the seal key or a promotion has locked out, and those that the
 // next one will. It outlasts archives and restores, and passes to a successor, so that no cluster with this state
-// writes an archive that such keys open. An ID names a seal key, or a set of unseal keys.
+// writes an archive that such keys open. An ID names a seal key, a set of unseal keys, or a salt.
 //
 // A value is immutable, and its lists are sorted. The CBOR keys are on disk: never reuse one.
 type KeyHistory struct {
@@ -17,6 +19,9 @@ type KeyHistory struct {
 	Linked []keyring.SealID `cbor:"1,keyasint,omitempty"`
 	// Retired are the keys that are locked out.
 	Retired []keyring.SealID `cbor:"2,keyasint,omitempty"`
+	// FormerSalts name the tokens that restores have replaced by those of another cluster. A standby
+	// that still has them cannot learn which of them were revoked before.
+	FormerSalts []keyring.SealID `cbor:"7,keyasint,omitempty"`
 
 	// The other fields pass to no other cluster.
 
@@ -35,6 +40,7 @@ func (h KeyHistory) with(o KeyHistory) KeyHistory {
 	return KeyHistory{
 		Linked: unionOfKeys(h.Linked, o.Linked), Retired: unionOfKeys(h.Retired, o.Retired),
 		SharesTokens: h.SharesTokens || o.SharesTokens, Imported: unionOfKeys(h.Imported, o.Imported),
+		FormerSalts: unionOfKeys(h.FormerSalts, o.FormerSalts),
 	}
 }
 
@@ -52,12 +58,24 @@ func withoutKeys(ids []keyring.SealID, others ...keyring.SealID) []keyring.SealI
 func (h KeyHistory) Includes(o KeyHistory) bool {
 	union := h.with(o)
 	return len(union.Linked) == len(h.Linked) && len(union.Retired) == len(h.Retired) &&
-		union.SharesTokens == h.SharesTokens && len(union.Imported) == len(h.Imported)
+		union.SharesTokens == h.SharesTokens && len(union.Imported) == len(h.Imported) &&
+		len(union.FormerSalts) == len(h.FormerSalts)
 }
 
 // Retires reports whether one of the keys is locked out.
 func (h KeyHistory) Retires(ids ...keyring.SealID) bool {
 	return len(withoutKeys(ids, h.Retired...)) < len(ids)
+}
+
+// HasHadTokensOf reports whether a restore has replaced a state with that salt.
+func (h KeyHistory) HasHadTokensOf(salt token.Salt) bool {
+	return slices.Contains(h.FormerSalts, saltID(salt))
+}
+
+func saltID(salt token.Salt) (id keyring.SealID) {
+	sum := sha256.Sum256(append([]byte("former salt"), salt[:]...))
+	copy(id[:], sum[:])
+	return id
 }
 
 // ID names the set in a KeyHistory. It is zero for keys without an escrow, which open nothing.
@@ -104,8 +122,12 @@ func (k OpeningKeys) afterRotation(next keyring.SealID) KeyHistory {
 	return h
 }
 
-// afterRestore returns the history once the state with the keys restored has replaced the present one.
-func (h KeyHistory) afterRestore(restored OpeningKeys) KeyHistory {
-	h = h.with(KeyHistory{Retired: restored.Retired})
+// afterRestore returns the history once the restored state has replaced the present one.
+func (h KeyHistory) afterRestore(mg *restoreMerge) KeyHistory {
+	restored, salt := mg.snapshotKeys, mg.present.meta.cluster.Salt
+	h = h.with(KeyHistory{Retired: restored.Retired, FormerSalts: restored.FormerSalts})
+	if salt != mg.restored.meta.cluster.Salt && salt != (token.Salt{}) && mg.present.meta.supports(ArchiveVersion) {
+		h = h.with(KeyHistory{FormerSalts: []keyring.SealID{saltID(salt)}})
+	}
 	return h.with(KeyHistory{Linked: withoutKeys(restored.Linked, slices.Concat(restored.Unseal, h.Retired)...)})
 }

@@ -57,19 +57,25 @@ func (ts *Tokens) HoldsEntity(scope OwnScope) bool {
 func (ts *Tokens) OwnTokens(
 	scope OwnScope, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	o := ts.ownershipOf(ts.forest.Find(scope.Token), scope.Entity)
-	w := ts.forest.NewBoundedWalk(ts.meta.now(now), forest.WalkBounds{
-		Tokens: MaxOwnTokens, Bytes: maxOwnBytes, Steps: maxOwnSteps,
-	})
+	return ts.walkOwn(ts.ownershipOf(ts.forest.Find(scope.Token), scope.Entity), below, ts.meta.now(now),
+		forest.WalkBounds{Tokens: MaxOwnTokens, Bytes: maxOwnBytes, Steps: maxOwnSteps})
+}
+
+func (ts *Tokens) walkOwn(
+	o *forest.Ownership, below token.Accessor, now token.Instant, bounds forest.WalkBounds,
+) (members []forest.Member, complete bool) {
+	w := ts.forest.NewBoundedWalk(now, bounds)
 	if below != "" {
 		if top := ts.forest.FindAccessor(below); o.Includes(top) {
 			w.AddTree(top)
 		}
-	} else if o.Holder != 0 {
+		return w.Finish()
+	}
+	if o.Holder != 0 {
 		w.AddTree(o.Holder)
-		for _, id := range o.Entities {
-			w.AddEntity(id)
-		}
+	}
+	for _, id := range o.Entities {
+		w.AddEntity(id)
 	}
 	return w.Finish()
 }

@@ -133,8 +133,8 @@ func (m *Machine) merge(now *Machine, preview bool) RestoreReport {
 		snapshotKeys: m.OpeningKeys(), snapshotClusterVersion: m.meta.version,
 		report: RestoreReport{Cluster: m.meta.cluster.ClusterID, Index: m.meta.index, At: m.meta.at},
 	}
-	if !mg.sameCluster {
-		m.endSiteRoots()
+	for _, ref := range m.siteRoots() {
+		m.tokens.forest.Revoke(ref)
 	}
 	m.meta.index, m.meta.at, m.meta.version = now.meta.index, max(m.meta.at, now.meta.at), now.meta.version
 	m.meta.cluster.ClusterID, m.meta.cluster.ClusterName = now.meta.cluster.ClusterID, now.meta.cluster.ClusterName

@@ -39,4 +39,6 @@ type ArchiveRestore struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// RevertRules accepts that the restore undoes the LaterChanges.Rules.
 	RevertRules bool `json:"revert_rules,omitempty"`
+	// KeepUnlisted accepts that the LaterChanges.Unlisted hold.
+	KeepUnlisted bool `json:"keep_unlisted,omitempty"`
 }

@@ -35,7 +35,7 @@ type Rewind struct {
 	position int             // of that command in its entry, from 1
 	undo     map[string]bool // RewindConfig.Undo; true once a name has matched
 	later    LaterChanges
-	listed   map[LaterChangeKind]int // counts later.Listed
+	listed   map[laterList]int // counts later.Listed
 	step     rewindStep
 	removals []removal // in the order of the log
 	// taken has the elements of lists that later writes have taken away; see takeElement.
@@ -56,6 +56,8 @@ type Rewind struct {
 	// formerKeys leads to a token from the new key of an undone rotation, and from the hash that the
 	// history gives its replaced key.
 	formerKeys map[token.Hash]token.Hash
+	// earlyDeadlines has those that the history has not reached, the earliest first.
+	earlyDeadlines []earlyDeadline
 	// joined has the customers that keys have joined since the moment.
 	joined map[token.Accessor]token.BudgetID
 	// disabled has the entities that were disabled since the moment; false if that is undone.
@@ -95,7 +97,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
 		disabledMounts: map[string]disabledMount{}, joined: map[token.Accessor]token.BudgetID{},
-		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{}, listed: map[LaterChangeKind]int{},
+		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{}, listed: map[laterList]int{},
 	}
 	for _, name := range cfg.Undo {
 		rw.undo[name] = false

@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -15,12 +17,16 @@ import (
 // LaterChanges lists the changes after the moment of a restore that take access away from its state.
 // The JSON names are part of the wire format between nodes, and of the API.
 type LaterChanges struct {
-	// Listed has the first changes of each kind, and then those that are undone or end several tokens. It omits the
-	// spent uses that hold.
+	// Listed has the first changes of each kind that hold, and as many that are undone or end several tokens. It
+	// omits the spent uses that hold.
 	Listed []LaterChange `json:"listed"`
 	Kept   uint64        `json:"kept"`
 	Undone uint64        `json:"undone"`
 	Uses   uint64        `json:"uses"` // requests whose spent uses hold; not counted in Kept
+	// Unlisted counts the changes that hold and are not listed, except for revocations. An intruder could hide
+	// a password among them. FirstUnlisted is the time of the first one.
+	Unlisted      uint64        `json:"unlisted,omitempty"`
+	FirstUnlisted token.Instant `json:"first_unlisted,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.
@@ -63,7 +69,7 @@ const (
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
 const (
-	maxLaterChanges = 1000 // of each kind, and as many again that are undone or end several tokens
+	maxLaterChanges = 1000 // of each laterList
 	maxLaterTarget  = 256
 )
 
@@ -89,6 +95,7 @@ type rewindStep struct {
 func (rw *Rewind) beginStep(c Command, request string) {
 	h, s := rw.history, &rw.step
 	rw.followHistory()
+	rw.reviveExpired()
 	*s = rewindStep{
 		LaterChange: LaterChange{At: h.meta.at, Request: request},
 		events:      len(h.meta.events.list), revoked: h.tokens.forest.SetRevocations().Len(),
@@ -164,11 +171,34 @@ func (rw *Rewind) finishStep() {
 	default:
 		l.Kept++
 	}
-	// The revocations of ordinary traffic must not hide a changed password.
-	if n := rw.listed[s.Kind]; n < maxLaterChanges || n < 2*maxLaterChanges && (s.Undone || s.Tokens > 1) {
-		s.Name, rw.listed[s.Kind] = rw.stepName(), n+1
-		l.Listed = append(l.Listed, s.LaterChange)
+	list := laterList{s.Kind, s.Undone}
+	if s.Tokens > 1 && rw.listed[list] == maxLaterChanges {
+		list.further = true
 	}
+	if rw.listed[list] < maxLaterChanges {
+		s.Name = rw.stepName()
+		rw.listed[list]++
+		l.Listed = append(l.Listed, s.LaterChange)
+	} else if !s.Undone && s.Kind != LaterRevocation {
+		l.Unlisted, l.FirstUnlisted = l.Unlisted+1, cmp.Or(l.FirstUnlisted, s.At)
+	}
+}
+
+// laterList is a part of LaterChanges.Listed with a bound of its own, so that neither the revocations
+// of ordinary traffic nor undone changes hide a changed password.
+type laterList struct {
+	kind    LaterChangeKind
+	further bool // for the undone changes, and for those with several tokens when the first part is full
+}
+
+// DescribeUnlisted returns the risk of the unlisted changes, "" if there are none.
+func (l *LaterChanges) DescribeUnlisted() string {
+	if l.Unlisted == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the list lacks later changes that hold (%d), such as passwords, rotations or deletions, and "+
+		"an intruder may have made them. A dry run with -time=%s lists the next ones",
+		l.Unlisted, (l.FirstUnlisted - 1).Time().UTC().Format(time.RFC3339Nano))
 }
 
 // annotate adds a note to the target of a listed change.

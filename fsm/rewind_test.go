@@ -162,6 +162,99 @@ func TestRewindKeepsTheSelfRevocationOfAKeyThatWouldWork(t *testing.T) {
 	}
 }
 
+func TestRewindEndsOnlyTheOverlapOfAPreviousKeyThatHasRevokedItself(t *testing.T) {
+	b := newCurrentFixture(t)
+	previous, current := b.createToken(b.root, nil), token.Hash{0xee}
+	b.mustApply(b.rotation(previous, current))
+	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: previous}}))
+	b.mustApply(&RecordSelfRevocation{Key: previous})
+	b.rewind(rw)
+	b.wantAlive(true, previous)
+	for key, works := range map[token.Hash]bool{previous: false, current: true} {
+		if h, _ := b.m.Rotations().Resolve(key, b.at); (h == previous) != works {
+			t.Errorf("key %s works: %v, want %v", key, !works, works)
+		}
+	}
+}
+
+func TestRewindRevivesATokenThatAnUndoneRenewalHasLetExpire(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		b := newCurrentFixture(t)
+		short := b.createToken(b.root, nil)
+		child, revoked := b.createToken(short, nil), b.createToken(short, nil)
+		rw := b.markMoment(RewindConfig{Before: "mistake"})
+		b.mustApply(b.forRequest("mistake",
+			&RenewToken{Caller: b.as(b.root), Target: Target{Token: short}, Increment: time.Second, MaxTTL: time.Hour}))
+		b.at = b.at.Add(time.Minute)
+		if removed {
+			b.mustApply(&ExpireTokens{})
+		}
+		b.mustApply(&RevokeToken{b.as(b.root), Target{Token: revoked}})
+		b.rewind(rw)
+		b.wantAlive(true, short, child)
+		b.wantAlive(false, revoked)
+	}
+}
+
+func TestRewindAppliesTheFilterOfAHolderToItsOwnTokens(t *testing.T) {
+	type tokens struct{ holder, child, grandchild, sibling, foreign token.Hash }
+	for name, tc := range map[string]struct {
+		selection func(child token.Accessor) OwnSelection
+		ended     func(tokens) []token.Hash
+	}{
+		"metadata": {
+			func(token.Accessor) OwnSelection { return OwnSelection{Filter: `meta.team == "a"`} },
+			func(ts tokens) []token.Hash { return []token.Hash{ts.child, ts.grandchild, ts.sibling} },
+		},
+		"one tree": {
+			func(a token.Accessor) OwnSelection { return OwnSelection{Filter: `meta.team == "a"`, Below: a} },
+			func(ts tokens) []token.Hash { return []token.Hash{ts.child, ts.grandchild} },
+		},
+		"an ancestor": {
+			func(a token.Accessor) OwnSelection { return OwnSelection{Filter: fmt.Sprintf("ancestor == %q", a)} },
+			func(ts tokens) []token.Hash { return []token.Hash{ts.grandchild} },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, team := newCurrentFixture(t), withMeta("team", "a")
+			ts := tokens{holder: b.createToken(b.root, nil), foreign: b.createToken(b.root, team)}
+			ts.child, ts.sibling = b.createToken(ts.holder, team), b.createToken(ts.holder, team)
+			ts.grandchild = b.createToken(ts.child, team)
+			selection := tc.selection(mustLookup(b, ts.child).Accessor)
+			rw := b.markMoment(RewindConfig{Before: "mistake"})
+			b.mustApply(b.forRequest("mistake", b.revokeByFilter(`meta.team == "a"`)))
+			b.mustApply(&RevokeOwn{Caller: b.as(ts.holder), Selection: &selection})
+			b.rewind(rw)
+			for _, h := range []token.Hash{ts.holder, ts.child, ts.grandchild, ts.sibling, ts.foreign} {
+				b.wantAlive(!slices.Contains(tc.ended(ts), h), h)
+			}
+		})
+	}
+}
+
+// Evaluating the filter for all tokens would let any holder stall the restore.
+func TestRewindReadsNoForeignTokenForTheFilterOfAHolder(t *testing.T) {
+	allocated := func(foreign int) uint64 {
+		b := newCurrentFixture(t)
+		holder := b.createToken(b.root, nil)
+		for i := range foreign {
+			rec := token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint("n", i)), Type: token.Service,
+				Path: "auth/ci/login", Created: b.at}
+			if _, err := b.m.tokens.forest.Insert(&rec, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rw := b.markMoment(RewindConfig{Before: "mistake"})
+		b.mustApply(b.forRequest("mistake", &RevokePrefix{b.as(b.root), "auth/ci"}))
+		c := &RevokeOwn{Caller: b.as(holder), Selection: &OwnSelection{Filter: `path == "auth/ci/login"`}}
+		return uint64(testing.AllocsPerRun(5, func() { rw.revokeRevivedOwn(c) }))
+	}
+	if few, many := allocated(10), allocated(1000); many > few {
+		t.Errorf("got %d allocations beside 1,000 foreign tokens, want the %d of 10", many, few)
+	}
+}
+
 func TestRewindFindsTheCommandInsideOfAnEntry(t *testing.T) {
 	b := newCurrentFixture(t)
 	first, second, third := b.createToken(b.root, nil), b.createToken(b.root, nil), b.createToken(b.root, nil)
@@ -369,6 +462,28 @@ func TestRewindListsEachKindOfChange(t *testing.T) {
 	b.mustApply(&RevokeToken{Target: Target{Token: revoked}})
 	if got := b.rewind(rw).Later.Listed; len(got) != maxLaterChanges+1 || got[maxLaterChanges].Kind != LaterRevocation {
 		t.Errorf("got %d changes, the last is %+v; want the revocation after the deletions", len(got), got[len(got)-1])
+	}
+}
+
+func TestRewindCountsTheChangesThatHoldUnlisted(t *testing.T) {
+	for _, undo := range [][]string{nil, {"flood"}} {
+		b := newCurrentFixture(t)
+		for i := range maxLaterChanges + 1 {
+			b.mustApply(&PutPolicy{Policy: policy.Policy{Name: fmt.Sprint(i)}})
+		}
+		rw := b.markMoment(RewindConfig{Undo: undo})
+		for i := range maxLaterChanges {
+			b.mustApply(b.forRequest("flood", &DeletePolicy{Name: fmt.Sprint(i)}))
+		}
+		b.at++
+		b.mustApply(&DeletePolicy{Name: fmt.Sprint(maxLaterChanges)})
+		l := b.rewind(rw).Later
+		if undo == nil && (l.Unlisted != 1 || l.FirstUnlisted != b.at) {
+			t.Errorf("got %d unlisted changes from %d on, want the last one at %d", l.Unlisted, l.FirstUnlisted, b.at)
+		}
+		if last := l.Listed[len(l.Listed)-1]; undo != nil && (l.Unlisted != 0 || last.Undone) {
+			t.Errorf("got %d unlisted changes, and last %+v; want that the undone ones hide none", l.Unlisted, last)
+		}
 	}
 }
 

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -82,8 +84,7 @@ func (rw *Rewind) endTrees(kind LaterChangeKind, target string, refs ...forest.R
 	f := rw.past.tokens.forest
 	if len(refs) > 1 && rw.step.Undone || len(refs) == 1 && rw.undoes(refs[0]) {
 		for _, ref := range refs {
-			rw.revive(f.Token(ref))
-			f.Token(ref).VisitDescendants(new(math.MaxInt), rw.revive)
+			rw.reviveTree(ref)
 		}
 	} else {
 		rw.countEnded(func() {
@@ -93,6 +94,12 @@ func (rw *Rewind) endTrees(kind LaterChangeKind, target string, refs ...forest.R
 		})
 	}
 	rw.record(kind, target)
+}
+
+func (rw *Rewind) reviveTree(ref forest.Ref) {
+	t := rw.past.tokens.forest.Token(ref)
+	rw.revive(t)
+	t.VisitDescendants(new(math.MaxInt), rw.revive)
 }
 
 // revive notes a token that is dead in the history and lives on in the copy. It takes the locks and
@@ -157,8 +164,29 @@ func (rw *Rewind) keepUses(rec *token.Record) {
 		if t.UseLimited() && t.UsesLeft() == 0 {
 			rw.countEnded(func() { f.Revoke(ref) })
 		}
+	} else if shortened {
+		at, _ := slices.BinarySearchFunc(rw.earlyDeadlines, rec.Deadline+1,
+			func(d earlyDeadline, at token.Instant) int { return cmp.Compare(d.at, at) })
+		rw.earlyDeadlines = slices.Insert(rw.earlyDeadlines, at, earlyDeadline{rec.Deadline, t.Hash()})
 	}
 	rw.record(LaterUse, "token "+string(rec.Accessor))
+}
+
+// earlyDeadline is the deadline that an undone renewal has given a token in the history.
+type earlyDeadline struct {
+	at    token.Instant
+	token token.Hash
+}
+
+// reviveExpired revives the tokens that have reached an undone deadline in the history. It comes
+// before each command, which may remove them there, or revoke them on purpose.
+func (rw *Rewind) reviveExpired() {
+	for len(rw.earlyDeadlines) > 0 && rw.earlyDeadlines[0].at <= rw.history.meta.at {
+		if ref := rw.past.tokens.findLive(Target{Token: rw.earlyDeadlines[0].token}); ref != 0 {
+			rw.reviveTree(ref)
+		}
+		rw.earlyDeadlines = rw.earlyDeadlines[1:]
+	}
 }
 
 // keepRotation gives a token of the copy the keys that it has in the history.
@@ -201,13 +229,24 @@ func (rw *Rewind) revokeRevivedKey(c *RevokeKey) {
 	}
 }
 
-// revokeRevivedCaller ignores the keys that have ended in the copy too, as a request with them is refused.
+// revokeRevivedCaller gives a revoke-self the effect that it would have had in the copy. A key that
+// has ended there does nothing, and a previous key only ends its overlap.
 func (rw *Rewind) revokeRevivedCaller(key token.Hash) {
+	past := rw.past
 	h, ok := rw.formerKeys[key]
+	var overlapEnd token.Instant
 	if !ok {
-		h, _ = rw.past.tokens.rotations.Resolve(key, rw.past.meta.at)
+		h, overlapEnd = past.tokens.rotations.Resolve(key, past.meta.at)
 	}
-	rw.revokeRevived(rw.past.tokens.findLive(Target{Token: h}))
+	ref := past.tokens.findLive(Target{Token: h})
+	if overlapEnd == 0 || !rw.isRevived(ref) {
+		rw.revokeRevived(ref)
+		return
+	}
+	if !rw.undoes(ref) {
+		new(RevokeKey{Caller: Caller{Token: h}, Key: key}).apply(past, &applyContext{at: past.meta.at})
+	}
+	rw.record(LaterRevocation, "previous key of token "+string(rw.accessorOf(ref)))
 }
 
 // revokeRevivedLease handles the ID of a token's own lease. The caller was authorized for its path.
@@ -217,29 +256,6 @@ func (rw *Rewind) revokeRevivedLease(id string) {
 		rw.past.tokens.forest.Record(ref).Path == path {
 		rw.revokeRevived(ref)
 	}
-}
-
-// revokeRevivedOwn repeats a holder's request for those of its tokens that its proposer has not seen.
-func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
-	if len(rw.revived) == 0 || c.Selection == nil {
-		return
-	}
-	ts, s := &rw.past.tokens, c.Selection
-	holder := ts.findLive(Target{Token: c.Caller.Token})
-	// A login since the moment has no counterpart in the copy, but its entity has.
-	entities := rw.history.tokens.ownershipOf(rw.history.tokens.forest.Find(c.Caller.Token), c.Entity).Entities
-	refs := []forest.Ref{rw.findPast(s.Target)}
-	if s.Filter != "" {
-		refs = rw.matchRevived(s.Filter, rw.history.FilterDialect())
-	}
-	var own []forest.Ref
-	for _, ref := range refs {
-		if rw.isRevived(ref) && ref != holder && ts.forest.NewOwnership(holder, entities, maxOwnSteps).Includes(ref) &&
-			(s.Below == "" || ts.ownershipOf(ts.forest.FindAccessor(s.Below), false).Includes(ref)) {
-			own = append(own, ref)
-		}
-	}
-	rw.endTrees(LaterRevocation, "own tokens", own...)
 }
 
 // keepOrphaning repeats a RevokeOrphan. If the children cannot become orphans in the copy, they end too.
@@ -307,6 +323,7 @@ func (rw *Rewind) matchRevived(text string, d filter.Dialect) (refs []forest.Ref
 // keepDeaths ends the tokens that are dead in the history for any reason that is not undone, such as a
 // command in entries that are lost.
 func (rw *Rewind) keepDeaths() {
+	rw.reviveExpired()
 	var dead []forest.Ref
 	for _, ref := range rw.pastTokens() {
 		if !rw.isRevived(ref) && rw.findInHistory(ref) == 0 {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -29,17 +30,21 @@ func (m *Machine) revokesSiteRoot(c *RevokeToken) bool {
 	return alive && m.RevocableAtSite(&t)
 }
 
-// endSiteRoots revokes the tokens that a standby trusts without asking, before its snapshot fills another cluster.
-// That cluster could otherwise revoke them without effect on the standby.
-func (m *Machine) endSiteRoots() {
+// siteRoots returns the tokens that a standby trusts without asking. They end when it leaves its
+// role, and in each restore of its snapshot. No state that serves has them, so none can revoke
+// them without effect on the standby, even if that starts again from older disks.
+func (m *Machine) siteRoots() (refs []forest.Ref) {
 	if !m.maintenance.archive.Role.Follows() {
-		return
+		return nil
 	}
-	for _, t := range m.Freeze().RootTokens(m.meta.at) {
-		if m.IsSiteRoot(&t) {
-			m.tokens.forest.Revoke(m.tokens.forest.Find(t.Hash))
+	f, isRoot := m.tokens.forest, func(name string) bool { return name == policy.Root }
+	f.WalkAlive(m.meta.at, func(ref forest.Ref) bool {
+		if f.Token(ref).AnyPolicy(isRoot) && m.IsSiteRoot(new(f.Record(ref))) {
+			refs = append(refs, ref)
 		}
-	}
+		return true
+	})
+	return refs
 }
 
 // RootTokens returns the live tokens with the policy root. It visits all tokens.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -21,15 +22,20 @@ func (p *pipeline) revokesItselfInArchive() bool {
 		!request.IsBatchToken(rq.Input.Token) && rq.Node.Archives()
 }
 
-// callerIsDead reports whether err says so. A lagging replica admits a dead token, which apply then refuses.
-func (p *pipeline) callerIsDead(err error) bool {
+// isDeadSelfRevocation reports whether err refuses such a request because its token is dead. A
+// lagging replica admits a dead token, which apply then refuses.
+func (p *pipeline) isDeadSelfRevocation(err error) bool {
+	if err == nil || !p.revokesItselfInArchive() {
+		return false
+	}
 	e, applied := errors.AsType[*fsm.Error](err)
 	return p.rq.Auth.RefusedBy == request.TokenGate || applied && e.Code == fsm.Forbidden
 }
 
-// recordSelfRevocation logs a revoke-self that gets a 403. Clients take that answer for the end of
-// their token, so a restore must not revive it. Any stranger gets here, and has the rate of failed logins.
-func (p *pipeline) recordSelfRevocation() (err error) {
+// recordSelfRevocation logs a revoke-self, and then returns its refusal. Clients take that answer
+// for the end of their token, so a restore must not revive it. Any stranger gets here, and has the
+// rate of failed logins.
+func (p *pipeline) recordSelfRevocation(refusal error) error {
 	rq := p.rq
 	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
 		return errTooManyDeadRevocations
@@ -37,15 +43,17 @@ func (p *pipeline) recordSelfRevocation() (err error) {
 	var c fsm.Command = &fsm.RecordSelfRevocation{
 		Key: rq.KeyResolver().KeyHash(rq.Input.Token), StoreEpoch: rq.State.Version.Restores,
 	}
-	if rq.IsAudited() {
-		if c, err = fsm.NewForRequest(rq.ID(), c); err != nil {
-			return err
-		}
+	err := p.audit.recordRequest(refusal)
+	if err == nil && rq.IsAudited() {
+		c, err = fsm.NewForRequest(rq.ID(), c)
+	}
+	if err != nil {
+		return err
 	}
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
 	if r.Stale {
 		rq.Outcome.Decided = false
 		return apierror.ErrStale
 	}
-	return apierror.AsUnavailable(err)
+	return cmp.Or(apierror.AsUnavailable(err), refusal)
 }

@@ -65,6 +65,11 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	}
 	if err := p.decode(); err != nil {
 		if p.rq.Auth.RefusedBy != request.NoGate { // before a large body
+			if p.isDeadSelfRevocation(err) {
+				if err = p.recordSelfRevocation(err); errors.Is(err, apierror.ErrStale) {
+					err = errTooManyAttempts
+				}
+			}
 			return p.audit.recordResponse(nil, err)
 		}
 		return nil, err
@@ -121,8 +126,8 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 			if err := p.audit.recordRequest(err); err != nil {
 				return nil, err
 			}
-			if err != nil && p.revokesItselfInArchive() && p.callerIsDead(err) {
-				err = cmp.Or(p.recordSelfRevocation(), err)
+			if p.isDeadSelfRevocation(err) {
+				err = p.recordSelfRevocation(err)
 			} else {
 				err = chargeIfUncharged(rq, err)
 			}

@@ -48,17 +48,21 @@ func (f *follower) recordOtherTokens(ctx context.Context, other bool, followed f
 	return f.svc.putConfig(ctx, c, fsm.ArchiveSetup{})
 }
 
-// recordSharedTokens notes that the followed state has the tokens of this cluster, also after an incomplete reading.
-// A cluster that has never written an archive shares them if the primary was filled from its snapshot, and must
-// remember that through an outage of the store.
+// recordSharedTokens notes that the followed state has or has had the tokens of this cluster, also after an
+// incomplete reading. A cluster that has never written an archive shares them if the primary was filled from its
+// snapshot, and must remember that under any later primary.
 func (f *follower) recordSharedTokens(ctx context.Context, c fsm.ArchiveConfig) error {
-	if f.cursor == nil || !f.sharesTokens() {
+	if f.cursor == nil {
 		return nil
 	}
-	if !f.svc.openingKeys().SharesTokens {
+	shares := f.sharesTokens()
+	if (shares || f.cursor.Machine().OpeningKeys().HasHadTokensOf(f.ownSalt())) && !f.svc.openingKeys().SharesTokens {
 		if err := f.svc.putSetup(ctx, fsm.ArchiveSetup{SharesTokens: true}); err != nil {
 			return err
 		}
+	}
+	if !shares {
+		return nil
 	}
 	return f.recordOtherTokens(ctx, false, c)
 }
@@ -90,11 +94,13 @@ func (f *follower) checkUnlocked(root token.Hash) error {
 }
 
 // sharesTokens reports whether the followed state has the tokens of this cluster.
-func (f *follower) sharesTokens() (same bool) {
-	f.svc.cfg.Replica.View(func(m *fsm.Machine) {
-		same = m.ClusterIdentity().Salt == f.cursor.Machine().ClusterIdentity().Salt
-	})
-	return same
+func (f *follower) sharesTokens() bool {
+	return f.ownSalt() == f.cursor.Machine().ClusterIdentity().Salt
+}
+
+func (f *follower) ownSalt() (salt token.Salt) {
+	f.svc.cfg.Replica.View(func(m *fsm.Machine) { salt = m.ClusterIdentity().Salt })
+	return salt
 }
 
 // checkRootsAreKnown returns an error if the followed state cannot tell which root tokens of this cluster are revoked.

@@ -106,16 +106,21 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 			if err = svc.reachPausedState(ctx, r); err == nil {
 				_, report, _, err = r.rewind.Merge()
 			}
-			return refusal(cmp.Or(err, checkRules(&report, ask)))
+			return refusal(cmp.Or(err, checkAccepted(&report, ask)))
 		},
 		Merge: func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
 	})
 }
 
-// checkRules refuses to undo edits that may have taken access away, unless the operator accepts that.
-// rewound is nil for the end of an archive.
-func checkRules(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
-	if ask.RevertRules || rewound == nil || rewound.Later == nil || len(rewound.Later.Rules) == 0 {
+// checkAccepted refuses to keep changes that no report shows, or to undo edits that may have taken
+// access away, unless the operator accepts that. rewound is nil for the end of an archive.
+func checkAccepted(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
+	if rewound == nil || rewound.Later == nil {
+		return nil
+	} else if risk := rewound.Later.DescribeUnlisted(); risk != "" && !ask.KeepUnlisted {
+		return fmt.Errorf("%s. Undo those that must not hold, and accept the others with -keep-unlisted "+
+			"(keep_unlisted=true)", risk)
+	} else if ask.RevertRules || len(rewound.Later.Rules) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the restore would undo later edits, and give back any access that they have taken away: %s. "+
@@ -155,7 +160,7 @@ func compareStates(replayed, replica *fsm.Frozen) (string, error) {
 // installForeign restores a moment of another cluster's history, as a forced restore of a snapshot does.
 func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
 	m, rewound, err := svc.foreignState(r, ask.Force)
-	if err = cmp.Or(err, checkRules(rewound.RestoreReport, ask)); err != nil {
+	if err = cmp.Or(err, checkAccepted(rewound.RestoreReport, ask)); err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
 	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})

@@ -298,6 +298,9 @@ func (a *API) deleteArchive(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
+	if c.Role.Follows() {
+		rq.Warn("the root tokens that were generated at this standby end, and its earlier tokens work again")
+	}
 	return putArchive(rq, fsm.ArchiveConfig{Revision: c.Revision})
 }
 

@@ -22,7 +22,8 @@ const maxUndo = 10_000
 var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
-		"revert_rules": engine.Boolean, "dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
+		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean,
+		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -63,6 +64,9 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
 		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
 	}
+	if !ask.KeepUnlisted && c.Later != nil && c.Later.Unlisted > 0 {
+		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
+	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
@@ -70,7 +74,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	f := rq.Fields
 	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
 		f.Strings("undo")
-	ask.RevertRules = f.Boolean("revert_rules")
+	ask.RevertRules, ask.KeepUnlisted = f.Boolean("revert_rules"), f.Boolean("keep_unlisted")
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
 	}
@@ -113,6 +117,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 		rows[i] = laterChange{c.Name, moment.Format(c.At), c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
+	data["later_unlisted"] = l.Unlisted
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
 		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
@@ -130,6 +135,9 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	if listed := uint64(len(rows)); listed < l.Kept+l.Undone {
 		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+
 			"also names the others", listed)
+	}
+	if risk := l.DescribeUnlisted(); risk != "" {
+		rq.Warn("%s", risk)
 	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +

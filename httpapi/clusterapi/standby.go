@@ -50,7 +50,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	a.warnOfStandby(rq)
 	if begins {
 		rq.Warn("this standby accepts its earlier root tokens only while it can read the archive. A promotion without " +
-			"the store needs a new one: run `grove operator generate-root` here, now or when you need it")
+			"the store needs a new one: get it from `grove operator generate-root` here")
 	}
 	return nil, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine/selector"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -27,6 +28,7 @@ func LoginProofSwitch() request.Switch {
 			"older roles sign values of the token as those of its entity, and earlier JWTs of a clone are active.",
 		Affected: func(rq *request.Context, visit func(wire.SwitchEffect)) error {
 			visitPoliciesWithLoginValues(rq, visit)
+			visitKeysOfEarlierJWTs(rq, visit)
 			if err := visitIdentityTokenRoles(rq, visit); err != nil {
 				return err
 			}
@@ -62,7 +64,7 @@ func visitPoliciesWithLoginValues(rq *request.Context, visit func(wire.SwitchEff
 }
 
 func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	settings, upgraded := rq.Node.Settings(), endOfJWTsWithoutOrigin(rq)
+	settings := rq.Node.Settings()
 	for name := range settings.Below(idtoken.RolePrefix) {
 		r, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
 		if err != nil {
@@ -76,10 +78,6 @@ func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect))
 		if readsLoginValues(r.Template) {
 			effects = append(effects, ownLoginEffect)
 		}
-		if end := upgraded.Add(r.TTL); upgraded != 0 && end > rq.State.Now {
-			effects = append(effects, "Its JWTs from before the upgrade become inactive. They expire by themselves until "+
-				end.Time().UTC().Format(time.RFC3339)+".")
-		}
 		if len(effects) > 0 {
 			visit(wire.SwitchEffect{
 				Kind: "role", ID: "identity/oidc/role/" + name, Name: name, Effect: strings.Join(effects, " "),
@@ -89,15 +87,19 @@ func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect))
 	return nil
 }
 
-// endOfJWTsWithoutOrigin returns the latest time at which an active JWT without an origin was signed, 0 if none is active.
-func endOfJWTsWithoutOrigin(rq *request.Context) (at token.Instant) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		issuers := m.BatchIssuers()
-		if oldest := issuers[len(issuers)-1]; oldest.Cluster == "" && !m.Enforces(fsm.SwitchLoginProof) {
-			at = oldest.Replaced
-		}
-	})
-	return at
+// visitKeysOfEarlierJWTs cannot tell which JWTs are still valid, because none is stored.
+func visitKeysOfEarlierJWTs(rq *request.Context, visit func(wire.SwitchEffect)) {
+	var issuers []fsm.BatchIssuer
+	rq.Node.Store.View(func(m *fsm.Machine) { issuers = m.BatchIssuers() })
+	earlier := issuers[len(issuers)-1]
+	if earlier.Cluster != "" || earlier.Replaced == 0 || rq.Node.Enforces(fsm.SwitchLoginProof) {
+		return
+	}
+	effect := fmt.Sprintf("If it has signed JWTs under an earlier release, before %s, those are inactive.",
+		earlier.Replaced.Time().UTC().Format(time.RFC3339))
+	for name := range rq.Node.Settings().Below(setting.SigningKeyPrefix) {
+		visit(wire.SwitchEffect{Kind: "key", ID: "identity/oidc/key/" + name, Name: name, Effect: effect})
+	}
 }
 
 // visitTokensWithoutProof scans a frozen copy, so it delays no other request.

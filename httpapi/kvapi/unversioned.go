@@ -19,7 +19,7 @@ func readUnversioned(rq *request.Context) (*wire.Response, error) {
 	}
 	p := pathOf(rq)
 	v, ok := t.Version(p.Name, 1)
-	if !ok {
+	if !ok || v.Destroyed { // a restore keeps a destruction from the time in which the mount had versions
 		return nil, apierror.ErrNotFound
 	}
 	value, err := openForResponse(rq, &p, &v)

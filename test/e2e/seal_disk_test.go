@@ -54,7 +54,6 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 			first := c.Nodes[0]
 			c.wantOutput(first, 1, "only the unseal keys", "operator", "generate-root", "-config="+first.Config())
 			c.wantOutput(first, 1, "only the unseal keys", "operator", "seal-key", "-config="+first.Config())
-			c.wantOutput(first, 0, "canceled", "operator", "generate-root", "-cancel")
 			secrets["a generated root token"] = []byte(c.generateRootWithKeys(first, keys[:2]))
 			keys = c.rekey(first, keys[1:], false)
 			c.expect(204, first, "PUT", "sys/seal", c.Root, nil)

@@ -191,6 +191,26 @@ func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) 
 	standby.expect(403, atStandby, "GET", archiveRoutes+"config", standby.Root, nil)
 }
 
+func TestAStandbyDistrustsRootTokensThatThePrimaryHasHadUnseen(t *testing.T) {
+	t.Parallel()
+	service, store, dir := transittest.Start(t), s3test.Start(t), t.TempDir()
+	primary, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
+	atPrimary, atStandby, firstRoot := primary.Nodes[0], standby.Nodes[0], primary.Root
+	for name, c := range map[string]*cluster{"primary": primary, "standby": standby} {
+		c.awaitSealConfirmed(c.Nodes[0])
+		c.wantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, name))
+	}
+	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "standby"))
+	primary.Root = primary.newRoot()
+	primary.write("auth/token/revoke", map[string]any{"token": standby.Root})
+	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "primary"))
+	primary.Root = firstRoot
+	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
+	standby.expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), nil)
+}
+
 func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.T) {
 	t.Parallel()
 	store, old, primary := s3test.Start(t), start(t, 1), start(t, 1)

@@ -56,8 +56,8 @@ func TestTheSwitchEndsEarlierJWTs(t *testing.T) {
 	c.upgradeAtOnce()
 
 	later := sign()
-	if r := l.send(get("sys/grove/switches/login-proof/affected", c.Root), 200); !strings.Contains(r.Raw, "JWTs from before") {
-		t.Errorf("got %s, want the role of the earlier JWT", r.Raw)
+	if r := l.send(get("sys/grove/switches/login-proof/affected", c.Root), 200); !strings.Contains(r.Raw, "identity/oidc/key/shop") {
+		t.Errorf("got %s, want the key of the earlier JWT", r.Raw)
 	}
 	for _, enforce := range []bool{false, true} {
 		l.write("sys/grove/switches/login-proof", fields{"enforce": enforce})

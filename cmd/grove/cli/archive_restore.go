@@ -58,7 +58,7 @@ type archiveRestore struct {
 	access                        accessFlags
 	undo                          nameList
 	end, allowGaps, force, dryRun bool
-	revertRules                   bool
+	revertRules, keepUnlisted     bool
 }
 
 // nameList is a flag that may be repeated, and takes names with commas. Unlike a string slice of pflag, it
@@ -91,6 +91,8 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
+	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
+		"go on although more later changes hold than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
 	return c
@@ -106,7 +108,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	}
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
-	body["revert_rules"] = f.revertRules
+	body["revert_rules"], body["keep_unlisted"] = f.revertRules, f.keepUnlisted
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}

@@ -370,3 +370,36 @@ func TestDrill(t *testing.T) {
 	l.run("operator archive drill -every=0")
 	l.prints("operator archive drill -status", `interval +0`)
 }
+
+func TestAFloodOfChangesHidesNoPasswordFromARestore(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/admin password=first")
+	l.run("write auth/userpass/users/junk password=first")
+	restore := "operator archive restore " + l.now()
+	for i := range 1000 {
+		l.call(204, "POST auth/userpass/users/junk", fmt.Sprintf(`{"token_ttl": %d}`, i+1))
+	}
+	l.run("write auth/userpass/users/admin password=of-an-intruder")
+
+	l.refuses("-keep-unlisted", restore)
+	next := regexp.MustCompile(`A dry run with (-time=\S+) lists`).FindStringSubmatch(l.run(restore + " -dry-run -format=json"))
+	if next == nil {
+		t.Fatal("the dry run does not tell how to list the next changes")
+	}
+	l.prints("operator archive restore -dry-run "+next[1], "user/admin")
+	l.run(restore + " -keep-unlisted")
+}
+
+func TestARestoredSecretWithoutVersionsStaysDestroyed(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("secrets enable -path=plain kv")
+	l.run("kv put plain/leaked value=1")
+	restore := "operator archive restore -revert-rules " + l.now()
+	l.run("kv enable-versioning plain")
+	l.run("kv destroy -versions=1 plain/leaked")
+	l.run(restore)
+	l.call(404, "GET plain/leaked", "")
+}

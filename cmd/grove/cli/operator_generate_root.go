@@ -111,7 +111,7 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 }
 
 // generate runs all steps of a root generation. addressed is true if -address was given.
-func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Keeper) error {
+func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Keeper) (err error) {
 	addr, err := cluster.APIAddr(f.dir)
 	if err != nil {
 		return explainPermissionError(err)
@@ -126,6 +126,11 @@ func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Ke
 	if err != nil {
 		return f.explain(err)
 	}
+	defer func() {
+		if err != nil {
+			_ = s.cancelRoot() // an open attempt would refuse the next -init
+		}
+	}()
 	key, err := textfile.Read(server.RootKeyFile(f.dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. "+

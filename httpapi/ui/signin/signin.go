@@ -135,8 +135,11 @@ func startSession(c *page.Context, f *form, token string) error {
 // use elsewhere, so it stays valid.
 func signOut(c *page.Context) error {
 	c.EndSession()
-	if c.Session.Issued && c.Node.Serving() && c.Write(page.Path("auth/token/revoke-self"), nil, nil) == nil {
-		return c.RedirectWithFlash(page.SignIn, "You are signed out, and the token of this session is revoked.")
+	if !c.Session.Issued || !c.Node.Serving() {
+		return c.RedirectWithFlash(page.SignIn, "You are signed out. Your token was not revoked.")
+	} else if c.Write(page.Path("auth/token/revoke-self"), nil, nil) != nil {
+		return c.RedirectWithFlash(page.SignIn,
+			"You are signed out. The revocation of your token has failed, perhaps because the token had ended already.")
 	}
-	return c.RedirectWithFlash(page.SignIn, "You are signed out. Your token was not revoked.")
+	return c.RedirectWithFlash(page.SignIn, "You are signed out, and the token of this session is revoked.")
 }

@@ -39,6 +39,7 @@ type report struct {
 	Lost     int64    `json:"tokens_lost"`
 	Kept     int64    `json:"later_kept"`
 	Undone   int64    `json:"later_undone"`
+	Unlisted int64    `json:"later_unlisted"`
 	Later    []struct {
 		Name, Kind, Target string
 		Time               timeText
@@ -130,6 +131,9 @@ func (f *restoreForm) Command() string {
 	}
 	if len(f.Report.Rules) > 0 {
 		words = append(words, "-revert-rules")
+	}
+	if f.Report.Unlisted > 0 {
+		words = append(words, "-keep-unlisted")
 	}
 	return strings.Join(words, " ")
 }

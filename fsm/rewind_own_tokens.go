@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// revokeRevivedOwn repeats a holder's request for those of its tokens that its proposer has not seen.
+// Any holder can send such requests, so each reads only the tokens of its holder.
+func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
+	s := c.Selection
+	if len(rw.revived) == 0 || s == nil || rw.step.Undone {
+		return
+	}
+	past, history := &rw.past.tokens, &rw.history.tokens
+	// A login since the moment has no counterpart in the copy, but its entity has.
+	entities := history.ownershipOf(history.forest.Find(c.Caller.Token), c.Entity).Entities
+	owned := past.forest.NewOwnership(past.findLive(Target{Token: c.Caller.Token}), entities, math.MaxInt)
+	var refs []forest.Ref
+	if s.Filter != "" {
+		refs = rw.matchRevivedOwn(owned, s)
+	} else if ref := rw.findPast(s.Target); rw.isRevived(ref) && ref != owned.Holder && owned.Includes(ref) {
+		refs = append(refs, ref)
+	}
+	rw.endTrees(LaterRevocation, "own tokens", refs...)
+}
+
+// matchRevivedOwn returns the revived tokens of a holder that its filter selects, with the entities of the history.
+func (rw *Rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (refs []forest.Ref) {
+	f, err := rw.history.FilterDialect().Parse(s.Filter)
+	if err != nil {
+		return nil
+	}
+	ts, now := &rw.past.tokens, rw.past.meta.at
+	trees, trackedSince := map[token.Accessor]*forest.Ownership{}, ts.environment(now).TrackedSince
+	members, _ := ts.walkOwn(owned, s.Below, now, forest.WalkBounds{Tokens: math.MaxInt, Bytes: math.MaxInt, Steps: math.MaxInt})
+	for _, m := range members {
+		ref := ts.forest.Find(m.Hash)
+		if !rw.revived[m.Hash] || ref == owned.Holder {
+			continue
+		}
+		parent := ts.forest.Parent(ref)
+		subject := filter.Token{
+			Record: new(ts.forest.Record(ref)), InheritedDeadline: m.End, LastUsed: m.LastUsed,
+			TrackedSince: trackedSince, Owners: rw.history.Owners(),
+			Locked: f.Uses(filter.Locked) && len(ts.Status(m.Hash, now).Locks) > 0,
+			HasAncestor: func(a token.Accessor) bool {
+				if trees[a] == nil {
+					trees[a] = ts.forest.NewOwnership(ts.forest.FindAccessor(a), nil, math.MaxInt)
+				}
+				return trees[a].Includes(parent)
+			},
+		}
+		if parent != 0 {
+			subject.Ancestors = []token.Accessor{rw.accessorOf(parent)}
+		}
+		if f.Match(&subject, now) {
+			refs = append(refs, ref)
+		}
+	}
+	return refs
+}
