@@ -57,14 +57,13 @@ func (ts *Tokens) HoldsEntity(scope OwnScope) bool {
 func (ts *Tokens) OwnTokens(
 	scope OwnScope, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	return ts.walkOwn(ts.ownershipOf(ts.forest.Find(scope.Token), scope.Entity), below, ts.meta.now(now),
-		forest.WalkBounds{Tokens: MaxOwnTokens, Bytes: maxOwnBytes, Steps: maxOwnSteps})
+	return ts.walkOwn(ts.ownershipOf(ts.forest.Find(scope.Token), scope.Entity), below, ts.meta.now(now))
 }
 
 func (ts *Tokens) walkOwn(
-	o *forest.Ownership, below token.Accessor, now token.Instant, bounds forest.WalkBounds,
+	o *forest.Ownership, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	w := ts.forest.NewBoundedWalk(now, bounds)
+	w := ts.forest.NewBoundedWalk(now, forest.WalkBounds{Tokens: MaxOwnTokens, Bytes: maxOwnBytes, Steps: maxOwnSteps})
 	if below != "" {
 		if top := ts.forest.FindAccessor(below); o.Includes(top) {
 			w.AddTree(top)

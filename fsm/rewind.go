@@ -35,7 +35,7 @@ type Rewind struct {
 	position int             // of that command in its entry, from 1
 	undo     map[string]bool // RewindConfig.Undo; true once a name has matched
 	later    LaterChanges
-	listed   map[laterList]int // counts later.Listed
+	listed   map[laterList]int // counts later.Listed, with the skipped pages
 	step     rewindStep
 	removals []removal // in the order of the log
 	// taken has the elements of lists that later writes have taken away; see takeElement.
@@ -85,6 +85,8 @@ type RewindConfig struct {
 	// Undo has names of later changes, IDs of requests, and accessors of the tokens that made them.
 	Undo []string
 	Mode RewindMode
+	// SkippedPages selects the page of LaterChanges.Listed.
+	SkippedPages int
 	// Time is that of the moment, if it is later than the last entry. AtEnd reports the end of a timeline instead.
 	// Both decide only about batch tokens, which are issued between the entries.
 	Time  token.Instant

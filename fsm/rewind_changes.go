@@ -1,11 +1,9 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -23,10 +21,9 @@ type LaterChanges struct {
 	Kept   uint64        `json:"kept"`
 	Undone uint64        `json:"undone"`
 	Uses   uint64        `json:"uses"` // requests whose spent uses hold; not counted in Kept
-	// Unlisted counts the changes that hold and are not listed, except for revocations. An intruder could hide
-	// a password among them. FirstUnlisted is the time of the first one.
-	Unlisted      uint64        `json:"unlisted,omitempty"`
-	FirstUnlisted token.Instant `json:"first_unlisted,omitempty"`
+	// Unlisted counts the changes that hold and are on later pages, except for revocations. An intruder could
+	// hide a password among them.
+	Unlisted uint64 `json:"unlisted,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.
@@ -69,7 +66,7 @@ const (
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
 const (
-	maxLaterChanges = 1000 // of each laterList
+	maxLaterChanges = 1000 // of each laterList, on one page
 	maxLaterTarget  = 256
 )
 
@@ -172,16 +169,22 @@ func (rw *Rewind) finishStep() {
 		l.Kept++
 	}
 	list := laterList{s.Kind, s.Undone}
-	if s.Tokens > 1 && rw.listed[list] == maxLaterChanges {
+	if s.Tokens > 1 && rw.isPastPage(list) {
 		list.further = true
 	}
-	if rw.listed[list] < maxLaterChanges {
+	if rw.isPastPage(list) {
+		if !s.Undone && s.Kind != LaterRevocation {
+			l.Unlisted++
+		}
+	} else if rw.listed[list]++; rw.listed[list] > rw.cfg.SkippedPages*maxLaterChanges {
 		s.Name = rw.stepName()
-		rw.listed[list]++
 		l.Listed = append(l.Listed, s.LaterChange)
-	} else if !s.Undone && s.Kind != LaterRevocation {
-		l.Unlisted, l.FirstUnlisted = l.Unlisted+1, cmp.Or(l.FirstUnlisted, s.At)
 	}
+}
+
+// isPastPage reports whether the next change of a list belongs to a later page.
+func (rw *Rewind) isPastPage(list laterList) bool {
+	return rw.listed[list] >= (rw.cfg.SkippedPages+1)*maxLaterChanges
 }
 
 // laterList is a part of LaterChanges.Listed with a bound of its own, so that neither the revocations
@@ -191,14 +194,13 @@ type laterList struct {
 	further bool // for the undone changes, and for those with several tokens when the first part is full
 }
 
-// DescribeUnlisted returns the risk of the unlisted changes, "" if there are none.
-func (l *LaterChanges) DescribeUnlisted() string {
+// DescribeUnlisted returns the risk of the changes after a page, "" if there are none.
+func (l *LaterChanges) DescribeUnlisted(skippedPages int) string {
 	if l.Unlisted == 0 {
 		return ""
 	}
 	return fmt.Sprintf("the list lacks later changes that hold (%d), such as passwords, rotations or deletions, and "+
-		"an intruder may have made them. A dry run with -time=%s lists the next ones",
-		l.Unlisted, (l.FirstUnlisted - 1).Time().UTC().Format(time.RFC3339Nano))
+		"an intruder may have made them. The same dry run with -page=%d (page) lists the next ones", l.Unlisted, skippedPages+2)
 }
 
 // annotate adds a note to the target of a listed change.
@@ -220,11 +222,14 @@ func (rw *Rewind) keepEffects(c Command, r *Result) {
 	if rw.undoesRemovalsOf(c) {
 		rw.confirmRemovals()
 	}
+	var expired bool // the copy has deadlines of its own, for a token and for the descendants that follow it
 	for _, e := range rw.history.meta.events.list[rw.step.events:] {
-		rw.keepEvent(&e)
+		if expired = e.Type == EventTokenExpired || expired && e.Cause == causeParent; !expired {
+			rw.keepEvent(&e)
+		}
 	}
 	if r.Caller != nil {
-		rw.keepUses(r.Caller)
+		rw.keepUses(&token.Record{Accessor: r.Caller.Accessor, UsesLeft: r.Caller.UsesLeft}) // its deadline may be undone
 	}
 }
 

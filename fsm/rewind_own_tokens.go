@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -9,7 +10,7 @@ import (
 )
 
 // revokeRevivedOwn repeats a holder's request for those of its tokens that its proposer has not seen.
-// Any holder can send such requests, so each reads only the tokens of its holder.
+// Any holder can send such requests, so the tokens of others must not make them slow.
 func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
 	s := c.Selection
 	if len(rw.revived) == 0 || s == nil || rw.step.Undone {
@@ -36,7 +37,13 @@ func (rw *Rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (ref
 	}
 	ts, now := &rw.past.tokens, rw.past.meta.at
 	trees, trackedSince := map[token.Accessor]*forest.Ownership{}, ts.environment(now).TrackedSince
-	members, _ := ts.walkOwn(owned, s.Below, now, forest.WalkBounds{Tokens: math.MaxInt, Bytes: math.MaxInt, Steps: math.MaxInt})
+	members, complete := ts.walkOwn(owned, s.Below, now)
+	if !complete { // a scan of all tokens is faster than a longer walk
+		below := ts.forest.NewOwnership(ts.forest.FindAccessor(s.Below), nil, math.MaxInt)
+		return slices.DeleteFunc(rw.matchRevived(s.Filter, rw.history.FilterDialect()), func(ref forest.Ref) bool {
+			return ref == owned.Holder || !owned.Includes(ref) || s.Below != "" && !below.Includes(ref)
+		})
+	}
 	for _, m := range members {
 		ref := ts.forest.Find(m.Hash)
 		if !rw.revived[m.Hash] || ref == owned.Holder {

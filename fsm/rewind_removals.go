@@ -55,7 +55,7 @@ func (rw *Rewind) takeElement(
 		return
 	}
 	holds := rw.takeAway(kind, target, exists, remove)
-	if holds && (!s.repeats || s.isLogin || rw.listed[laterList{kind: s.Kind}] >= maxLaterChanges) {
+	if holds && (!s.repeats || s.isLogin || rw.isPastPage(laterList{kind: s.Kind})) {
 		rw.taken[e] = true
 	}
 }

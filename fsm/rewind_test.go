@@ -163,18 +163,25 @@ func TestRewindKeepsTheSelfRevocationOfAKeyThatWouldWork(t *testing.T) {
 }
 
 func TestRewindEndsOnlyTheOverlapOfAPreviousKeyThatHasRevokedItself(t *testing.T) {
-	b := newCurrentFixture(t)
-	previous, current := b.createToken(b.root, nil), token.Hash{0xee}
-	b.mustApply(b.rotation(previous, current))
-	rw := b.markMoment(RewindConfig{Before: "mistake"})
-	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: previous}}))
-	b.mustApply(&RecordSelfRevocation{Key: previous})
-	b.rewind(rw)
-	b.wantAlive(true, previous)
-	for key, works := range map[token.Hash]bool{previous: false, current: true} {
-		if h, _ := b.m.Rotations().Resolve(key, b.at); (h == previous) != works {
-			t.Errorf("key %s works: %v, want %v", key, !works, works)
-		}
+	for name, mistake := range map[string]func(caller Caller, first token.Hash) Command{
+		"the end of the token":   func(c Caller, first token.Hash) Command { return &RevokeToken{c, Target{Token: first}} },
+		"the end of the overlap": func(c Caller, first token.Hash) Command { return &RevokeKey{Caller: c, Key: first} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			previous, current := b.createToken(b.root, nil), token.Hash{0xee}
+			b.mustApply(b.rotation(previous, current))
+			rw := b.markMoment(RewindConfig{Before: "mistake"})
+			b.mustApply(b.forRequest("mistake", mistake(b.as(b.root), previous)))
+			b.mustApply(&RecordSelfRevocation{Key: previous})
+			b.rewind(rw)
+			b.wantAlive(true, previous)
+			for key, works := range map[token.Hash]bool{previous: false, current: true} {
+				if h, _ := b.m.Rotations().Resolve(key, b.at); (h == previous) != works {
+					t.Errorf("key %s works: %v, want %v", key, !works, works)
+				}
+			}
+		})
 	}
 }
 
@@ -188,12 +195,26 @@ func TestRewindRevivesATokenThatAnUndoneRenewalHasLetExpire(t *testing.T) {
 			&RenewToken{Caller: b.as(b.root), Target: Target{Token: short}, Increment: time.Second, MaxTTL: time.Hour}))
 		b.at = b.at.Add(time.Minute)
 		if removed {
-			b.mustApply(&ExpireTokens{})
+			b.mustApply(&ExpireTokens{Limit: 10})
 		}
 		b.mustApply(&RevokeToken{b.as(b.root), Target{Token: revoked}})
 		b.rewind(rw)
 		b.wantAlive(true, short, child)
 		b.wantAlive(false, revoked)
+	}
+}
+
+func TestRewindKeepsAUseButNotTheUndoneDeadlineOfItsToken(t *testing.T) {
+	b := newCurrentFixture(t)
+	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })
+	deadline := mustLookup(b, limited).Deadline
+	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	b.mustApply(b.forRequest("mistake",
+		&RenewToken{Caller: b.as(b.root), Target: Target{Token: limited}, Increment: time.Second, MaxTTL: time.Hour}))
+	b.mustApply(&UseToken{Caller: b.as(limited)})
+	b.rewind(rw)
+	if got := mustLookup(b, limited); got.Deadline != deadline || got.UsesLeft != 2 {
+		t.Errorf("got the deadline %d and %d uses, want %d and 2", got.Deadline, got.UsesLeft, deadline)
 	}
 }
 
@@ -231,6 +252,25 @@ func TestRewindAppliesTheFilterOfAHolderToItsOwnTokens(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRewindAppliesTheFilterOfAHolderWithMoreTokensThanAWalkReads(t *testing.T) {
+	b, team := newCurrentFixture(t), withMeta("team", "a")
+	holder, foreign := b.createToken(b.root, nil), b.createToken(b.root, team)
+	own := b.createToken(holder, team)
+	for i := range MaxOwnTokens {
+		rec := token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint("n", i)), Type: token.Service,
+			Path: "auth/token/create", Created: b.at, Parent: holder}
+		if _, err := b.m.tokens.forest.Insert(&rec, b.m.tokens.forest.Find(holder)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	b.mustApply(b.forRequest("mistake", b.revokeByFilter(`meta.team == "a"`)))
+	b.mustApply(&RevokeOwn{Caller: b.as(holder), Selection: &OwnSelection{Filter: `meta.team == "a"`}})
+	b.rewind(rw)
+	b.wantAlive(false, own)
+	b.wantAlive(true, holder, foreign)
 }
 
 // Evaluating the filter for all tokens would let any holder stall the restore.
@@ -475,11 +515,10 @@ func TestRewindCountsTheChangesThatHoldUnlisted(t *testing.T) {
 		for i := range maxLaterChanges {
 			b.mustApply(b.forRequest("flood", &DeletePolicy{Name: fmt.Sprint(i)}))
 		}
-		b.at++
 		b.mustApply(&DeletePolicy{Name: fmt.Sprint(maxLaterChanges)})
 		l := b.rewind(rw).Later
-		if undo == nil && (l.Unlisted != 1 || l.FirstUnlisted != b.at) {
-			t.Errorf("got %d unlisted changes from %d on, want the last one at %d", l.Unlisted, l.FirstUnlisted, b.at)
+		if undo == nil && l.Unlisted != 1 {
+			t.Errorf("got %d unlisted changes, want the last one", l.Unlisted)
 		}
 		if last := l.Listed[len(l.Listed)-1]; undo != nil && (l.Unlisted != 0 || last.Undone) {
 			t.Errorf("got %d unlisted changes, and last %+v; want that the undone ones hide none", l.Unlisted, last)

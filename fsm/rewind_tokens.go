@@ -204,7 +204,12 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	undone := rw.undoes(ref)
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
 		former, _ := history.rotations.Resolve(key, math.MaxInt64)
-		rw.formerKeys[former], rw.formerKeys[r.Key], rw.revived[h] = h, h, true
+		if rw.revived[h] = true; r.Key != key { // otherwise only an overlap has ended
+			rw.formerKeys[r.Key] = h
+		}
+		if former != h {
+			rw.formerKeys[former] = h
+		}
 		return
 	}
 	rec := history.forest.Record(history.forest.Find(h))

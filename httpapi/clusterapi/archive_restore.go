@@ -22,7 +22,7 @@ const maxUndo = 10_000
 var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
-		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean,
+		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "page": engine.Integer,
 		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
@@ -64,11 +64,14 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
 		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
 	}
-	if !ask.KeepUnlisted && c.Later != nil && c.Later.Unlisted > 0 {
-		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
+	if c.Later != nil && c.Later.Unlisted > 0 && ask.DryRun {
+		rq.Warn("%s. The restore needs -keep-unlisted (keep_unlisted=true)", c.Later.DescribeUnlisted(ask.SkippedPages))
 	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
+
+// maxPage only keeps the number of skipped changes from overflowing.
+const maxPage = 1_000_000
 
 func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) {
 	f := rq.Fields
@@ -77,6 +80,13 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	ask.RevertRules, ask.KeepUnlisted = f.Boolean("revert_rules"), f.Boolean("keep_unlisted")
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
+	}
+	if f.Has("page") {
+		page := f.Integer("page")
+		if page < 1 || page > maxPage || !ask.DryRun {
+			return ask, apierror.BadRequest("page: want a number from 1 to %d, and a dry run", maxPage)
+		}
+		ask.SkippedPages = int(page - 1)
 	}
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return ask, err
@@ -135,9 +145,6 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	if listed := uint64(len(rows)); listed < l.Kept+l.Undone {
 		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+
 			"also names the others", listed)
-	}
-	if risk := l.DescribeUnlisted(); risk != "" {
-		rq.Warn("%s", risk)
 	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +

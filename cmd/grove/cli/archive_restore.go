@@ -57,6 +57,7 @@ type archiveRestore struct {
 	moment                        momentFlags
 	access                        accessFlags
 	undo                          nameList
+	page                          int
 	end, allowGaps, force, dryRun bool
 	revertRules, keepUnlisted     bool
 }
@@ -91,6 +92,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
+	c.Flags().IntVar(&f.page, "page", 1, "the page of the later changes that a dry run lists")
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
 		"go on although more later changes hold than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
@@ -109,6 +111,9 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
 	body["revert_rules"], body["keep_unlisted"] = f.revertRules, f.keepUnlisted
+	if f.page != 1 {
+		body["page"] = f.page
+	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}

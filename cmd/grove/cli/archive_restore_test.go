@@ -378,17 +378,16 @@ func TestAFloodOfChangesHidesNoPasswordFromARestore(t *testing.T) {
 	l.run("write auth/userpass/users/admin password=first")
 	l.run("write auth/userpass/users/junk password=first")
 	restore := "operator archive restore " + l.now()
+	l.run("delete auth/userpass/users/admin")
 	for i := range 1000 {
 		l.call(204, "POST auth/userpass/users/junk", fmt.Sprintf(`{"token_ttl": %d}`, i+1))
 	}
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 
 	l.refuses("-keep-unlisted", restore)
-	next := regexp.MustCompile(`A dry run with (-time=\S+) lists`).FindStringSubmatch(l.run(restore + " -dry-run -format=json"))
-	if next == nil {
-		t.Fatal("the dry run does not tell how to list the next changes")
-	}
-	l.prints("operator archive restore -dry-run "+next[1], "user/admin")
+	l.refuses("and a dry run", restore+" -page=2")
+	l.prints(restore+" -dry-run -format=json", "with -page=2")
+	l.prints(restore+" -dry-run -page=2", "change .*user/admin")
 	l.run(restore + " -keep-unlisted")
 }
 

@@ -132,9 +132,6 @@ func (f *restoreForm) Command() string {
 	if len(f.Report.Rules) > 0 {
 		words = append(words, "-revert-rules")
 	}
-	if f.Report.Unlisted > 0 {
-		words = append(words, "-keep-unlisted")
-	}
 	return strings.Join(words, " ")
 }
 
