@@ -222,8 +222,8 @@ type LostRange struct {
 	From Version       `cbor:"1,keyasint"`
 	To   Version       `cbor:"2,keyasint"`
 	At   token.Instant `cbor:"3,keyasint"`
-	// Since, unless it is 0, is the time from which the tokens that were issued at From are dead too. A state can
-	// issue them for hours, because they need no log entry.
+	// Since, unless it is 0, is the time from which the tokens that were issued up to From are dead too. A state can
+	// issue them for hours, because they need no log entry, and also while the next entries are being committed.
 	Since token.Instant `cbor:"4,keyasint,omitempty"`
 }
 
@@ -234,7 +234,9 @@ func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Befor
 
 // LostAtStart reports whether LostRange.Since revokes a token that was issued at version p and that time.
 func (t *Table) LostAtStart(p Version, issued token.Instant) bool {
-	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool { return g.Since != 0 && g.From == p && issued >= g.Since })
+	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool {
+		return g.Since != 0 && issued >= g.Since && p.Restores == g.From.Restores && p.Index <= g.From.Index
+	})
 }
 
 // LostRanges returns the ranges, oldest first. The caller must not modify them.
