@@ -106,7 +106,12 @@ func (t Rotations) Resolve(key token.Hash, now token.Instant) (h token.Hash, end
 	case key == r.Previous && r.Overlaps(now):
 		return r.Token, r.PreviousEnd
 	}
-	return sha256.Sum256(append([]byte("replaced"), key[:]...)), 0
+	return hashOfEndedKey(key), 0
+}
+
+// hashOfEndedKey returns a hash that no token has.
+func hashOfEndedKey(key token.Hash) token.Hash {
+	return sha256.Sum256(append([]byte("replaced"), key[:]...))
 }
 
 // changedSince reports whether the keys of the token or key h have changed after epoch.

@@ -30,8 +30,8 @@ type ArchiveRewind struct {
 	Mode   RewindMode    `json:"mode,omitempty"`
 	// AllowGaps accepts that the archive lacks entries after the moment.
 	AllowGaps bool `json:"allow_gaps,omitempty"`
-	// SkippedPages is that of RewindConfig, for a dry run.
-	SkippedPages int `json:"skipped_pages,omitempty"`
+	// ListFrom is that of RewindConfig, for a dry run.
+	ListFrom ChangeName `json:"list_from,omitzero"`
 }
 
 // ArchiveRestore asks for a restore of the cluster to a moment.

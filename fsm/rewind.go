@@ -35,7 +35,7 @@ type Rewind struct {
 	position int             // of that command in its entry, from 1
 	undo     map[string]bool // RewindConfig.Undo; true once a name has matched
 	later    LaterChanges
-	listed   map[laterList]int // counts later.Listed, with the skipped pages
+	listed   map[laterList]int // counts later.Listed
 	step     rewindStep
 	removals []removal // in the order of the log
 	// taken has the elements of lists that later writes have taken away; see takeElement.
@@ -52,9 +52,9 @@ type Rewind struct {
 	momentStorage ordered.Map[storage.Store]
 
 	// revived has the tokens of the copy whose end or new key in the history is undone.
-	revived map[token.Hash]bool
-	// formerKeys leads to a token from the new key of an undone rotation, and from the hash that the
-	// history gives its replaced key.
+	revived map[token.Hash]revival
+	// formerKeys leads to a key of the copy from the hash that the history gives it after an undone
+	// rotation, and from the new key of that rotation.
 	formerKeys map[token.Hash]token.Hash
 	// earlyDeadlines has those that the history has not reached, the earliest first.
 	earlyDeadlines []earlyDeadline
@@ -85,8 +85,8 @@ type RewindConfig struct {
 	// Undo has names of later changes, IDs of requests, and accessors of the tokens that made them.
 	Undo []string
 	Mode RewindMode
-	// SkippedPages selects the page of LaterChanges.Listed.
-	SkippedPages int
+	// ListFrom leaves the earlier changes out of LaterChanges.Listed.
+	ListFrom ChangeName
 	// Time is that of the moment, if it is later than the last entry. AtEnd reports the end of a timeline instead.
 	// Both decide only about batch tokens, which are issued between the entries.
 	Time  token.Instant
@@ -96,7 +96,7 @@ type RewindConfig struct {
 // NewRewind observes m from now on.
 func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 	rw := &Rewind{
-		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]bool{},
+		cfg: cfg, history: m, undo: map[string]bool{}, revived: map[token.Hash]revival{},
 		formerKeys: map[token.Hash]token.Hash{}, disabled: map[identity.ID]bool{},
 		disabledMounts: map[string]disabledMount{}, joined: map[token.Accessor]token.BudgetID{},
 		taken: map[listElement]bool{}, enforcedMethods: map[string][]string{}, listed: map[laterList]int{},
@@ -200,7 +200,7 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		// A restore removes the tokens that are younger than its snapshot, and nobody has revoked those.
 		if rec := rw.past.tokens.forest.Record(ref); restored && rec.Created >= last.Snapshot &&
 			m.tokens.forest.FindAccessor(rec.Accessor) == 0 {
-			rw.revived[rec.Hash] = true
+			rw.reviveFrom(&h.tokens, rw.past.tokens.forest.Token(ref))
 		}
 	}
 	rw.keepTokenStates()

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,8 +22,10 @@ type LaterChanges struct {
 	Kept   uint64        `json:"kept"`
 	Undone uint64        `json:"undone"`
 	Uses   uint64        `json:"uses"` // requests whose spent uses hold; not counted in Kept
-	// Unlisted counts the changes that hold and are on later pages, except for revocations. An intruder could
-	// hide a password among them.
+	// Next is the name of the first change that does not fit into Listed, or "".
+	Next string `json:"next,omitempty"`
+	// Unlisted counts those of these changes that hold, except for revocations. An intruder could hide a
+	// password among them.
 	Unlisted uint64 `json:"unlisted,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
@@ -37,8 +40,7 @@ type LaterChanges struct {
 
 // LaterChange is one command after the moment of a restore.
 type LaterChange struct {
-	// Name is the number of earlier restores, the log index, and the position in that entry.
-	Name    string          `json:"name"`
+	Name    string          `json:"name"` // of a ChangeName
 	At      token.Instant   `json:"at"`
 	Kind    LaterChangeKind `json:"kind"`
 	Target  string          `json:"target"`
@@ -46,6 +48,18 @@ type LaterChange struct {
 	Request string          `json:"request_id"` // "" unless the request was audited
 	Caller  token.Accessor  `json:"caller"`     // "" for the system and for batch tokens
 	Undone  bool            `json:"undone"`
+}
+
+// ChangeName is the number of earlier restores, the log index, and the position in that entry.
+type ChangeName [3]uint64
+
+// String returns the name as a report shows it.
+func (n ChangeName) String() string { return fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2]) }
+
+// ParseChangeName is the inverse of ChangeName.String.
+func ParseChangeName(text string) (n ChangeName, ok bool) {
+	_, err := fmt.Sscanf(text, "%d.%d.%d", &n[0], &n[1], &n[2])
+	return n, err == nil && n.String() == text
 }
 
 // LaterChangeKind classifies a LaterChange.
@@ -66,7 +80,7 @@ const (
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
 const (
-	maxLaterChanges = 1000 // of each laterList, on one page
+	maxLaterChanges = 1000 // of each laterList
 	maxLaterTarget  = 256
 )
 
@@ -106,7 +120,7 @@ func (rw *Rewind) beginStep(c Command, request string) {
 	}
 	s.Undone = request != "" && request == rw.cfg.Before
 	if len(rw.undo) > 0 {
-		byName, byRequest, byCaller := rw.isNamed(rw.stepName()), rw.isNamed(request), rw.isNamed(string(s.Caller))
+		byName, byRequest, byCaller := rw.isNamed(rw.stepName().String()), rw.isNamed(request), rw.isNamed(string(s.Caller))
 		s.byCaller = byCaller && !(s.Undone || byName || byRequest)
 		s.Undone = s.Undone || byName || byRequest || byCaller
 	}
@@ -130,8 +144,8 @@ func (rw *Rewind) undoesRemovalsOf(c Command) bool {
 	return rw.step.Undone && len(rw.removals) > 0 && slices.Contains(rewindKinds[rewindRemovals], c.Kind())
 }
 
-func (rw *Rewind) stepName() string {
-	return fmt.Sprintf("%d.%d.%d", rw.history.maintenance.lastRestore.StoreEpoch, rw.entry, rw.position)
+func (rw *Rewind) stepName() ChangeName {
+	return ChangeName{rw.history.maintenance.lastRestore.StoreEpoch, rw.entry, uint64(rw.position)}
 }
 
 // isNamed reports whether the operator undoes the changes with that name.
@@ -168,23 +182,21 @@ func (rw *Rewind) finishStep() {
 	default:
 		l.Kept++
 	}
-	list := laterList{s.Kind, s.Undone}
-	if s.Tokens > 1 && rw.isPastPage(list) {
+	list, name := laterList{s.Kind, s.Undone}, rw.stepName()
+	if s.Tokens > 1 && rw.listed[list] == maxLaterChanges {
 		list.further = true
 	}
-	if rw.isPastPage(list) {
-		if !s.Undone && s.Kind != LaterRevocation {
+	switch {
+	case slices.Compare(name[:], rw.cfg.ListFrom[:]) < 0:
+	case rw.listed[list] < maxLaterChanges:
+		s.Name = name.String()
+		rw.listed[list]++
+		l.Listed = append(l.Listed, s.LaterChange)
+	default:
+		if l.Next = cmp.Or(l.Next, name.String()); !s.Undone && s.Kind != LaterRevocation {
 			l.Unlisted++
 		}
-	} else if rw.listed[list]++; rw.listed[list] > rw.cfg.SkippedPages*maxLaterChanges {
-		s.Name = rw.stepName()
-		l.Listed = append(l.Listed, s.LaterChange)
 	}
-}
-
-// isPastPage reports whether the next change of a list belongs to a later page.
-func (rw *Rewind) isPastPage(list laterList) bool {
-	return rw.listed[list] >= (rw.cfg.SkippedPages+1)*maxLaterChanges
 }
 
 // laterList is a part of LaterChanges.Listed with a bound of its own, so that neither the revocations
@@ -194,13 +206,13 @@ type laterList struct {
 	further bool // for the undone changes, and for those with several tokens when the first part is full
 }
 
-// DescribeUnlisted returns the risk of the changes after a page, "" if there are none.
-func (l *LaterChanges) DescribeUnlisted(skippedPages int) string {
+// DescribeUnlisted returns the risk of the unlisted changes, "" if there is none.
+func (l *LaterChanges) DescribeUnlisted() string {
 	if l.Unlisted == 0 {
 		return ""
 	}
 	return fmt.Sprintf("the list lacks later changes that hold (%d), such as passwords, rotations or deletions, and "+
-		"an intruder may have made them. The same dry run with -page=%d (page) lists the next ones", l.Unlisted, skippedPages+2)
+		"an intruder may have made them", l.Unlisted)
 }
 
 // annotate adds a note to the target of a listed change.
@@ -236,9 +248,9 @@ func (rw *Rewind) keepEffects(c Command, r *Result) {
 func (rw *Rewind) keepCommand(c Command) {
 	switch c := c.(type) {
 	case *RevokeToken:
-		rw.revokeRevived(rw.findPast(c.Target))
+		rw.revokeRevivedToken(c)
 	case *RevokeKey:
-		rw.revokeRevivedKey(c)
+		rw.revokeRevivedKey(*c)
 	case *RecordSelfRevocation:
 		rw.revokeRevivedCaller(c.Key)
 	case *RevokeLease:

@@ -103,7 +103,7 @@ type endedMethod struct{ id, change string }
 
 // keepMethodDeletion also handles a later method, which an enforcement may bring into the copy.
 func (rw *Rewind) keepMethodDeletion(id string) {
-	ended := endedMethod{id, rw.stepName()}
+	ended := endedMethod{id, rw.stepName().String()}
 	exists := func(m *Machine) bool { return m.mfa.table.HasMethod(id) }
 	remove := func() { rw.endedMethods = append(rw.endedMethods, ended) }
 	if method, _ := rw.past.mfa.Method(id); exists(rw.past) {

@@ -46,7 +46,7 @@ func (rw *Rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (ref
 	}
 	for _, m := range members {
 		ref := ts.forest.Find(m.Hash)
-		if !rw.revived[m.Hash] || ref == owned.Holder {
+		if !rw.isRevived(ref) || ref == owned.Holder {
 			continue
 		}
 		parent := ts.forest.Parent(ref)

@@ -36,7 +36,7 @@ func (rw *Rewind) takeAway(kind LaterChangeKind, target string, exists func(*Mac
 // addRemoval notes a removal of the step, and reports whether it holds.
 func (rw *Rewind) addRemoval(exists func(*Machine) bool, remove func()) bool {
 	if !rw.step.Undone {
-		rw.removals = append(rw.removals, removal{exists: exists, remove: remove, change: rw.stepName()})
+		rw.removals = append(rw.removals, removal{exists: exists, remove: remove, change: rw.stepName().String()})
 	}
 	return !rw.step.Undone
 }
@@ -55,7 +55,7 @@ func (rw *Rewind) takeElement(
 		return
 	}
 	holds := rw.takeAway(kind, target, exists, remove)
-	if holds && (!s.repeats || s.isLogin || rw.isPastPage(laterList{kind: s.Kind})) {
+	if holds && (!s.repeats || s.isLogin || rw.listed[laterList{kind: s.Kind}] == maxLaterChanges) {
 		rw.taken[e] = true
 	}
 }

@@ -185,6 +185,71 @@ func TestRewindEndsOnlyTheOverlapOfAPreviousKeyThatHasRevokedItself(t *testing.T
 	}
 }
 
+func TestRewindKeepsTheRevocationOfAPreviousKeyThatTheMistakeHasEnded(t *testing.T) {
+	second, third, fourth := token.Hash{0xe2}, token.Hash{0xe3}, token.Hash{0xe4}
+	for _, keys := range [][]token.Hash{{second}, {second, third}} {
+		for _, rotates := range []bool{false, true} {
+			b := newCurrentFixture(t)
+			first := b.createToken(b.root, nil)
+			previous, current := first, first
+			for _, key := range keys {
+				b.at = b.at.Add(time.Minute) // the earlier overlap ends
+				b.mustApply(b.rotation(first, key))
+				previous, current = current, key
+			}
+			var mistake Command = &RevokeKey{Caller: b.as(b.root), Key: previous}
+			if rotates {
+				c := b.rotation(first, fourth)
+				c.OverlapEnd, mistake = 0, c
+			}
+			rw := b.markMoment(RewindConfig{Before: "mistake"})
+			b.mustApply(b.forRequest("mistake", mistake))
+			named, _ := b.m.TokenOfRevokedKey(previous, b.at)
+			b.mustApply(&RevokeToken{b.as(b.root), Target{Token: named}})
+			b.rewind(rw)
+			b.wantAlive(true, first)
+			for key, works := range map[token.Hash]bool{previous: false, current: true} {
+				if h, _ := b.m.Rotations().Resolve(key, b.at); (h == first) != works {
+					t.Errorf("after %d rotations and a %T: key %s works: %v, want %v", len(keys), mistake, key, !works, works)
+				}
+			}
+		}
+	}
+}
+
+func TestRewindKeepsTheLockAndTheSpendingOfARevivedToken(t *testing.T) {
+	for name, end := range map[string]func(b *fixture, rw *Rewind, h token.Hash, earlier *Machine){
+		"a rotation and a revocation": func(b *fixture, _ *Rewind, h token.Hash, _ *Machine) {
+			b.mustApply(b.forRequest("mistake", b.rotation(h, token.Hash{0xee})))
+			b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: h}}))
+			b.mustApply(&PurgeDead{})
+		},
+		"the restore of an earlier snapshot": func(b *fixture, rw *Rewind, _ token.Hash, earlier *Machine) {
+			b.mustApply(b.forRequest("mistake", &Tick{}))
+			b.m = restoreAt(t, b.m, earlier, b.at)
+			rw.Continue(b.m)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			holder := b.createToken(b.root, nil)
+			earlier := copyOf(t, b.m)
+			b.at++
+			rec := b.createWithBudget(holder, budget.Limits{Requests: 5})
+			rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+			b.mustApply(&SpendBudget{Caller: b.as(rec.Hash), Cost: 2})
+			b.mustApply(&LockOwn{Caller: b.as(holder), Name: "leak", Targets: []token.Accessor{rec.Accessor}})
+			end(b, rw, rec.Hash, earlier)
+			b.rewind(rw)
+			b.wantAlive(true, rec.Hash)
+			spent := b.m.tokens.budgets.table.AppendChain(nil, rec.Budget, b.at)[0].Spent
+			if locks := b.m.Tokens().Status(rec.Hash, b.at).Locks; len(locks) != 1 || spent != 2 {
+				t.Errorf("got the locks %v and %d spent requests, want one lock and 2", locks, spent)
+			}
+		})
+	}
+}
+
 func TestRewindRevivesATokenThatAnUndoneRenewalHasLetExpire(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		b := newCurrentFixture(t)

@@ -14,14 +14,21 @@ import (
 // translate the keys of a token that the history had lost, so t may have any of them.
 func (rw *Rewind) findPast(t Target) forest.Ref {
 	ts := &rw.past.tokens
-	if h, ok := rw.formerKeys[t.Token]; ok {
-		t.Token = h
-	} else if r := ts.rotations.Of(t.Token); r != nil {
+	t.Token = rw.keyInPast(t.Token)
+	if r := ts.rotations.Of(t.Token); r != nil {
 		t.Token = r.Token
 	} else if r := ts.rotations.ofOrigin(t.Token); r != nil {
 		t.Token = r.Token
 	}
 	return ts.findLive(t)
+}
+
+// keyInPast translates a key of the history, unless a rotation that holds has brought it to the copy.
+func (rw *Rewind) keyInPast(key token.Hash) token.Hash {
+	if rw.past.tokens.rotations.Of(key) != nil {
+		return key
+	}
+	return cmp.Or(rw.formerKeys[key], key)
 }
 
 // pastTokens returns the live tokens of the copy.
@@ -42,8 +49,16 @@ func (rw *Rewind) findInHistory(ref forest.Ref) forest.Ref {
 	return rw.history.tokens.findLive(Target{Accessor: rw.accessorOf(ref)})
 }
 
+// revival tells what a Rewind has undone for a token. The zero value is nothing.
+type revival uint8
+
+const (
+	revivedKey   revival = 1 // the token lives in the history, with other keys
+	revivedToken revival = 2
+)
+
 func (rw *Rewind) isRevived(ref forest.Ref) bool {
-	return ref != 0 && rw.revived[rw.past.tokens.forest.Token(ref).Hash()]
+	return ref != 0 && rw.revived[rw.past.tokens.forest.Token(ref).Hash()] != 0
 }
 
 // undoes reports whether the effect of the step on a token is undone. An operator who undoes all that a
@@ -102,15 +117,19 @@ func (rw *Rewind) reviveTree(ref forest.Ref) {
 	t.VisitDescendants(new(math.MaxInt), rw.revive)
 }
 
-// revive notes a token that is dead in the history and lives on in the copy. It takes the locks and
-// the spent budgets of the token, which the history is about to forget.
+// revive notes a token that is dead in the history and lives on in the copy.
 func (rw *Rewind) revive(t forest.Token) {
-	past, history, h := &rw.past.tokens, &rw.history.tokens, t.Hash()
-	if rw.revived[h] || history.findLive(Target{Token: h}) != 0 || past.findLive(Target{Token: h}) == 0 {
-		return
+	at := Target{Token: t.Hash()}
+	if rw.revived[at.Token] != revivedToken && rw.history.tokens.findLive(at) == 0 && rw.past.tokens.findLive(at) != 0 {
+		rw.step.Tokens++
+		rw.reviveFrom(&rw.history.tokens, t)
 	}
-	rw.revived[h] = true
-	rw.step.Tokens++
+}
+
+// reviveFrom takes the locks and the spent budgets of a token from the last history that has them.
+func (rw *Rewind) reviveFrom(history *Tokens, t forest.Token) {
+	past, h := &rw.past.tokens, t.Hash()
+	rw.revived[h] = revivedToken
 	for _, l := range history.holderLocks.on(h) {
 		if past.holderLocks.byToken.At(l.tokenKey()) == nil && len(past.holderLocks.on(h)) < maxLocksOfToken {
 			kept := *l
@@ -203,12 +222,9 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	}
 	undone := rw.undoes(ref)
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
-		former, _ := history.rotations.Resolve(key, math.MaxInt64)
-		if rw.revived[h] = true; r.Key != key { // otherwise only an overlap has ended
-			rw.formerKeys[r.Key] = h
-		}
-		if former != h {
-			rw.formerKeys[former] = h
+		rw.revived[h], rw.formerKeys[r.Key], rw.formerKeys[hashOfEndedKey(key)] = revivedKey, key, key
+		if old.Overlaps(rw.past.meta.at) {
+			rw.formerKeys[hashOfEndedKey(old.Previous)] = old.Previous
 		}
 		return
 	}
@@ -227,31 +243,39 @@ func (rw *Rewind) revokeRevived(ref forest.Ref) {
 	}
 }
 
-func (rw *Rewind) revokeRevivedKey(c *RevokeKey) {
-	ref := rw.findPast(Target{Token: c.Key})
-	if ref != 0 && (!c.Leaked || rw.past.AcceptsLeakReport(rw.past.tokens.forest.Token(ref).Hash(), rw.past.meta.at)) {
+// revokeRevivedToken repeats c. Its target is a key if the history could not lead from that to a token.
+func (rw *Rewind) revokeRevivedToken(c *RevokeToken) {
+	if ref := rw.past.tokens.findLive(c.Target); ref != 0 {
 		rw.revokeRevived(ref)
+	} else if !c.Target.Token.IsZero() {
+		rw.revokeRevivedKey(RevokeKey{Caller: c.Caller, Key: c.Target.Token})
 	}
 }
 
-// revokeRevivedCaller gives a revoke-self the effect that it would have had in the copy. A key that
-// has ended there does nothing, and a previous key only ends its overlap.
-func (rw *Rewind) revokeRevivedCaller(key token.Hash) {
+// revokeRevivedKey gives c the effect that it would have had in the copy.
+func (rw *Rewind) revokeRevivedKey(c RevokeKey) {
 	past := rw.past
-	h, ok := rw.formerKeys[key]
-	var overlapEnd token.Instant
-	if !ok {
-		h, overlapEnd = past.tokens.rotations.Resolve(key, past.meta.at)
-	}
-	ref := past.tokens.findLive(Target{Token: h})
-	if overlapEnd == 0 || !rw.isRevived(ref) {
+	c.Key = rw.keyInPast(c.Key)
+	h, replaced := past.TokenOfRevokedKey(c.Key, past.meta.at)
+	switch ref := past.tokens.findLive(Target{Token: h}); {
+	case !rw.isRevived(ref) || c.Leaked && !past.AcceptsLeakReport(h, past.meta.at):
+	case !replaced.OutlivesKey(c.Caller.Token):
 		rw.revokeRevived(ref)
-		return
+	case replaced.Overlaps(past.meta.at):
+		if !rw.undoes(ref) {
+			c.apply(past, &applyContext{at: past.meta.at})
+		}
+		rw.record(LaterRevocation, "previous key of token "+string(rw.accessorOf(ref)))
 	}
-	if !rw.undoes(ref) {
-		new(RevokeKey{Caller: Caller{Token: h}, Key: key}).apply(past, &applyContext{at: past.meta.at})
+}
+
+// revokeRevivedCaller ignores a key that has ended in the copy too, as a request with it is refused.
+func (rw *Rewind) revokeRevivedCaller(key token.Hash) {
+	ts := &rw.past.tokens
+	h, _ := ts.rotations.Resolve(rw.keyInPast(key), ts.meta.at)
+	if ts.findLive(Target{Token: h}) != 0 {
+		rw.revokeRevivedKey(RevokeKey{Caller: Caller{Token: h}, Key: key})
 	}
-	rw.record(LaterRevocation, "previous key of token "+string(rw.accessorOf(ref)))
 }
 
 // revokeRevivedLease handles the ID of a token's own lease. The caller was authorized for its path.
@@ -331,7 +355,7 @@ func (rw *Rewind) keepDeaths() {
 	rw.reviveExpired()
 	var dead []forest.Ref
 	for _, ref := range rw.pastTokens() {
-		if !rw.isRevived(ref) && rw.findInHistory(ref) == 0 {
+		if rw.revived[rw.past.tokens.forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0 {
 			dead = append(dead, ref)
 		}
 	}

@@ -117,9 +117,9 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 func checkAccepted(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
 	if rewound == nil || rewound.Later == nil {
 		return nil
-	} else if risk := rewound.Later.DescribeUnlisted(0); risk != "" && !ask.KeepUnlisted {
-		return fmt.Errorf("%s. Undo those that must not hold, and accept the others with -keep-unlisted "+
-			"(keep_unlisted=true)", risk)
+	} else if risk := rewound.Later.DescribeUnlisted(); risk != "" && !ask.KeepUnlisted {
+		return fmt.Errorf("%s. Read them in a dry run with -list-from=%s, undo those that must not hold, and accept "+
+			"the others with -keep-unlisted (keep_unlisted=true)", risk, rewound.Later.Next)
 	} else if ask.RevertRules || len(rewound.Later.Rules) == 0 {
 		return nil
 	}

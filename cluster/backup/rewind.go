@@ -105,7 +105,7 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity) (err error)
 	}
 	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{
 		Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode, Time: p.At, AtEnd: p == fsm.RestorePoint{Timeline: p.Timeline},
-		SkippedPages: r.ask.SkippedPages,
+		ListFrom: r.ask.ListFrom,
 	})
 	if err != nil || r.ask.Mode != fsm.RewindExactly {
 		return cmp.Or(err, r.catchUp(ctx))

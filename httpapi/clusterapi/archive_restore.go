@@ -22,7 +22,7 @@ const maxUndo = 10_000
 var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
-		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "page": engine.Integer,
+		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "list_from": engine.Text,
 		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
@@ -64,14 +64,11 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
 		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
 	}
-	if c.Later != nil && c.Later.Unlisted > 0 && ask.DryRun {
-		rq.Warn("%s. The restore needs -keep-unlisted (keep_unlisted=true)", c.Later.DescribeUnlisted(ask.SkippedPages))
+	if !ask.KeepUnlisted && c.Later != nil && c.Later.Unlisted > 0 {
+		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
 	}
 	return &wire.Response{Data: data, MountType: "system"}, nil
 }
-
-// maxPage only keeps the number of skipped changes from overflowing.
-const maxPage = 1_000_000
 
 func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) {
 	f := rq.Fields
@@ -81,12 +78,11 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
 	}
-	if f.Has("page") {
-		page := f.Integer("page")
-		if page < 1 || page > maxPage || !ask.DryRun {
-			return ask, apierror.BadRequest("page: want a number from 1 to %d, and a dry run", maxPage)
+	if f.Has("list_from") {
+		var ok bool
+		if ask.ListFrom, ok = fsm.ParseChangeName(f.Text("list_from")); !ok || !ask.DryRun {
+			return ask, apierror.BadRequest("list_from: want the name of a change, such as 0.48211.3, and a dry run")
 		}
-		ask.SkippedPages = int(page - 1)
 	}
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return ask, err
@@ -127,7 +123,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 		rows[i] = laterChange{c.Name, moment.Format(c.At), c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
-	data["later_unlisted"] = l.Unlisted
+	data["later_unlisted"], data["later_next"] = l.Unlisted, l.Next
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
 		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
@@ -142,9 +138,12 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 		rq.Warn("of the later revocations, deletions and other changes that take access away, %d still hold and "+
 			"%d are undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)
 	}
-	if listed := uint64(len(rows)); listed < l.Kept+l.Undone {
-		rq.Warn("only %d of the later changes are listed; the ID of a request or the accessor of a caller in undo "+
-			"also names the others", listed)
+	if l.Next != "" {
+		rq.Warn("only %d of the later changes are listed; a dry run with -list-from=%s (list_from) continues the list",
+			len(rows), l.Next)
+	}
+	if risk := l.DescribeUnlisted(); risk != "" {
+		rq.Warn("%s", risk)
 	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +

@@ -128,7 +128,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	if err := moment.AllowReplay(rq); err != nil {
 		return nil, err
 	}
-	ask, callerEnds := fsm.PromotionRequest{Force: rq.Fields.Boolean("force")}, rq.Node.IsSiteRoot(&rq.Caller)
+	ask := fsm.PromotionRequest{Force: rq.Fields.Boolean("force")}
 	p, err := a.Archive.PromoteStandby(rq.Ctx, ask)
 	if err != nil {
 		return nil, err
@@ -136,8 +136,8 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	// Mark the request as charged: the caller's token may not exist in the promoted state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, p.Restore.Applied
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, p.Warnings...)
-	if callerEnds {
-		rq.Warn("the root tokens that were generated at this standby have ended, also yours: use those of the primary")
+	if !isAlive(rq, rq.Caller.Hash) {
+		rq.Warn("the tokens that only this standby had have ended, also yours: use those of the primary")
 	}
 	if p.Resumed {
 		rq.Warn("this cluster keeps its own state, which is newer than all that it could read in the archive. " +

@@ -57,7 +57,7 @@ type archiveRestore struct {
 	moment                        momentFlags
 	access                        accessFlags
 	undo                          nameList
-	page                          int
+	listFrom                      string
 	end, allowGaps, force, dryRun bool
 	revertRules, keepUnlisted     bool
 }
@@ -92,7 +92,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
-	c.Flags().IntVar(&f.page, "page", 1, "the page of the later changes that a dry run lists")
+	c.Flags().StringVar(&f.listFrom, "list-from", "", "in a dry run, list the later changes from the one with this name on")
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
 		"go on although more later changes hold than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
@@ -111,8 +111,8 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
 	body["revert_rules"], body["keep_unlisted"] = f.revertRules, f.keepUnlisted
-	if f.page != 1 {
-		body["page"] = f.page
+	if f.moment.command.Flags().Changed("list-from") {
+		body["list_from"] = f.listFrom
 	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo

@@ -385,9 +385,12 @@ func TestAFloodOfChangesHidesNoPasswordFromARestore(t *testing.T) {
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 
 	l.refuses("-keep-unlisted", restore)
-	l.refuses("and a dry run", restore+" -page=2")
-	l.prints(restore+" -dry-run -format=json", "with -page=2")
-	l.prints(restore+" -dry-run -page=2", "change .*user/admin")
+	next := " -list-from=" + l.run(restore+" -dry-run -field=later_next")
+	l.refuses("and a dry run", restore+next)
+	for _, bad := range []string{"", "2", "0.1.2.3", "0.-1.2"} {
+		l.refuses("want the name of a change", restore+" -dry-run -list-from="+bad)
+	}
+	l.prints(restore+" -dry-run"+next, "change .*user/admin", "later_unlisted +0")
 	l.run(restore + " -keep-unlisted")
 }
 

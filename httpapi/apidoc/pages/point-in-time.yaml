@@ -138,15 +138,16 @@ routes:
         or by the accessor of the token that made it.
       force: Allows the archive of another cluster.
       revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
-      page: The page of `later_changes`, from 1. Only a dry run takes it.
+      list_from: The name of the change with which `later_changes` begins. Only a dry run takes it.
       keep_unlisted: Accepts that the changes which `later_unlisted` counts hold.
     data:
       +: restore_report
-      later_changes: (list of later_change) The changes after the moment that take access away. Of each kind, a page has
-        1,000 that hold, and up to 1,000 more that are undone or end several tokens.
+      later_changes: (list of later_change) The changes after the moment that take access away. Of each kind, it has the
+        first 1,000 that hold, and up to 1,000 more that are undone or end several tokens.
       later_kept: (integer) The number of such changes that hold.
-      later_unlisted: (integer) The number of those that hold and are on later pages, except for revocations.
       later_undone: (integer) The number of those that are undone.
+      later_next: (string) The `list_from` that continues the list, or an empty text at its end.
+      later_unlisted: (integer) The number of changes that hold and do not fit into the list, except for revocations.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.

@@ -40,6 +40,7 @@ type report struct {
 	Kept     int64    `json:"later_kept"`
 	Undone   int64    `json:"later_undone"`
 	Unlisted int64    `json:"later_unlisted"`
+	Next     string   `json:"later_next"`
 	Later    []struct {
 		Name, Kind, Target string
 		Time               timeText
