@@ -220,6 +220,8 @@ type RevokeKey struct {
 	Key    token.Hash `cbor:"2,keyasint"`
 	// Leaked marks the report of a stranger, which has an effect only if AcceptsLeakReport holds.
 	Leaked bool `cbor:"3,keyasint,omitempty"`
+	// Lineage is as in Target.
+	Lineage token.Lineage `cbor:"4,keyasint,omitzero"`
 }
 
 func (*RevokeKey) Kind() Kind       { return KindRevokeKey }

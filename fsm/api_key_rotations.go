@@ -74,6 +74,15 @@ func (t Rotations) Of(h token.Hash) *Rotation { return t.byHash.At(string(h[:]))
 // OfLineage returns the rotation whose Origin begins a lineage, nil if there is none.
 func (t Rotations) OfLineage(l token.Lineage) *Rotation { return t.byLineage.At(string(l[:])) }
 
+// KeyOrOrigin returns the Origin of the lineage l, which stands for its keys that have ended.
+// It returns key if that works, or if no rotation has the lineage.
+func (t Rotations) KeyOrOrigin(key token.Hash, l token.Lineage, now token.Instant) token.Hash {
+	if r := t.OfLineage(l); r != nil && key != r.Key && !(key == r.Previous && r.Overlaps(now)) {
+		return r.Origin
+	}
+	return key
+}
+
 // ofOrigin returns the rotation that has key as its Origin, nil if there is none.
 func (t Rotations) ofOrigin(key token.Hash) *Rotation {
 	if r := t.OfLineage(token.LineageOf(key)); r != nil && r.Origin == key {

@@ -50,6 +50,9 @@ func writeTarget(w *cbor.Writer, k byte, t *Target) {
 	outer := w.BeginMap(k)
 	w.Hash(1, &t.Token)
 	w.Text(2, string(t.Accessor))
+	if t.Lineage != (token.Lineage{}) {
+		w.Bytes(3, t.Lineage[:])
+	}
 	w.EndMap(outer)
 }
 
@@ -60,6 +63,8 @@ func readTarget(r *cbor.Reader, t *Target) {
 			r.Hash(&t.Token)
 		case 2:
 			t.Accessor = token.Accessor(r.Text())
+		case 3:
+			r.Array(t.Lineage[:])
 		default:
 			r.Fail()
 		}

@@ -23,6 +23,9 @@ type Caller struct {
 type Target struct {
 	Token    token.Hash     `cbor:"1,keyasint,omitzero"`
 	Accessor token.Accessor `cbor:"2,keyasint,omitempty"`
+	// Lineage has no effect. It tells a Rewind that Token is a key which the state did not know, and
+	// names the lineage that the key may belong to. Since ArchiveVersion.
+	Lineage token.Lineage `cbor:"3,keyasint,omitzero"`
 }
 
 func (c *Caller) isZero() bool { return *c == Caller{} }

@@ -260,7 +260,9 @@ func (rw *Rewind) keepCommand(c Command) {
 	case *RevokeOwn:
 		rw.revokeRevivedOwn(c)
 	case *RevokeOrphan:
-		rw.keepOrphaning(rw.findPast(c.Target))
+		if ref, replaced := rw.findPast(c.Target); replaced == nil { // a previous key is refused
+			rw.keepOrphaning(ref)
+		}
 	case *RevokeByFilter:
 		rw.keepFilter(c.Filter, c.Dialect)
 	case *Offboard:

@@ -23,7 +23,7 @@ func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
 	var refs []forest.Ref
 	if s.Filter != "" {
 		refs = rw.matchRevivedOwn(owned, s)
-	} else if ref := rw.findPast(s.Target); rw.isRevived(ref) && ref != owned.Holder && owned.Includes(ref) {
+	} else if ref, _ := rw.findPast(s.Target); rw.isRevived(ref) && ref != owned.Holder && owned.Includes(ref) {
 		refs = append(refs, ref)
 	}
 	rw.endTrees(LaterRevocation, "own tokens", refs...)

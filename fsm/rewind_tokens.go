@@ -11,24 +11,28 @@ import (
 )
 
 // findPast returns the live token of the copy that t names, 0 if there is none. The proposer could not
-// translate the keys of a token that the history had lost, so t may have any of them.
-func (rw *Rewind) findPast(t Target) forest.Ref {
-	ts := &rw.past.tokens
-	t.Token = rw.keyInPast(t.Token)
-	if r := ts.rotations.Of(t.Token); r != nil {
-		t.Token = r.Token
-	} else if r := ts.rotations.ofOrigin(t.Token); r != nil {
-		t.Token = r.Token
+// translate the keys of a token that the history had lost. replaced is as in TokenOfRevokedKey.
+func (rw *Rewind) findPast(t Target) (_ forest.Ref, replaced *Rotation) {
+	if !rw.namesKey(t) {
+		return rw.past.tokens.findLive(t), nil
 	}
-	return ts.findLive(t)
+	h, replaced := rw.past.TokenOfRevokedKey(rw.keyInPast(t.Token, t.Lineage), rw.past.meta.at)
+	return rw.past.tokens.findLive(Target{Token: h}), replaced
+}
+
+// namesKey reports whether t has a key, and not the hash or the accessor of a token. The first key
+// has the hash of its token.
+func (rw *Rewind) namesKey(t Target) bool {
+	return t.Lineage != token.Lineage{} || !t.Token.IsZero() && rw.past.tokens.findLive(t) == 0
 }
 
 // keyInPast translates a key of the history, unless a rotation that holds has brought it to the copy.
-func (rw *Rewind) keyInPast(key token.Hash) token.Hash {
-	if rw.past.tokens.rotations.Of(key) != nil {
-		return key
+func (rw *Rewind) keyInPast(key token.Hash, l token.Lineage) token.Hash {
+	rotations := rw.past.Rotations()
+	if former, ok := rw.formerKeys[key]; ok && rotations.Of(key) == nil {
+		return former
 	}
-	return cmp.Or(rw.formerKeys[key], key)
+	return rotations.KeyOrOrigin(key, l, rw.past.meta.at)
 }
 
 // pastTokens returns the live tokens of the copy.
@@ -223,8 +227,8 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	undone := rw.undoes(ref)
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
 		rw.revived[h], rw.formerKeys[r.Key], rw.formerKeys[hashOfEndedKey(key)] = revivedKey, key, key
-		if old.Overlaps(rw.past.meta.at) {
-			rw.formerKeys[hashOfEndedKey(old.Previous)] = old.Previous
+		if old != nil {
+			rw.formerKeys[hashOfEndedKey(old.Previous)], rw.formerKeys[hashOfEndedKey(old.Origin)] = old.Previous, old.Origin
 		}
 		return
 	}
@@ -243,19 +247,18 @@ func (rw *Rewind) revokeRevived(ref forest.Ref) {
 	}
 }
 
-// revokeRevivedToken repeats c. Its target is a key if the history could not lead from that to a token.
 func (rw *Rewind) revokeRevivedToken(c *RevokeToken) {
-	if ref := rw.past.tokens.findLive(c.Target); ref != 0 {
-		rw.revokeRevived(ref)
-	} else if !c.Target.Token.IsZero() {
-		rw.revokeRevivedKey(RevokeKey{Caller: c.Caller, Key: c.Target.Token})
+	if t := c.Target; rw.namesKey(t) {
+		rw.revokeRevivedKey(RevokeKey{Caller: c.Caller, Key: t.Token, Lineage: t.Lineage})
+	} else {
+		rw.revokeRevived(rw.past.tokens.findLive(t))
 	}
 }
 
 // revokeRevivedKey gives c the effect that it would have had in the copy.
 func (rw *Rewind) revokeRevivedKey(c RevokeKey) {
 	past := rw.past
-	c.Key = rw.keyInPast(c.Key)
+	c.Key = rw.keyInPast(c.Key, c.Lineage)
 	h, replaced := past.TokenOfRevokedKey(c.Key, past.meta.at)
 	switch ref := past.tokens.findLive(Target{Token: h}); {
 	case !rw.isRevived(ref) || c.Leaked && !past.AcceptsLeakReport(h, past.meta.at):
@@ -272,7 +275,7 @@ func (rw *Rewind) revokeRevivedKey(c RevokeKey) {
 // revokeRevivedCaller ignores a key that has ended in the copy too, as a request with it is refused.
 func (rw *Rewind) revokeRevivedCaller(key token.Hash) {
 	ts := &rw.past.tokens
-	h, _ := ts.rotations.Resolve(rw.keyInPast(key), ts.meta.at)
+	h, _ := ts.rotations.Resolve(rw.keyInPast(key, token.Lineage{}), ts.meta.at)
 	if ts.findLive(Target{Token: h}) != 0 {
 		rw.revokeRevivedKey(RevokeKey{Caller: Caller{Token: h}, Key: key})
 	}

@@ -30,7 +30,7 @@ func TestLostRanges(t *testing.T) {
 	wantRevoked(3, false)
 	wantRevoked(8, true) // between the two oldest
 	wantRevoked(18, false)
-	if b.LostAtStart(at(3), 4) || !b.LostAtStart(at(3), 5) || b.LostAtStart(at(2), 4) || !b.LostAtStart(at(2), 5) ||
+	if b.LostAtStart(at(3), 4) || !b.LostAtStart(at(3), 5) || b.LostAtStart(at(2), 5) || !b.LostAtStart(at(2), 6) ||
 		b.LostAtStart(at(7), 5) {
 		t.Error("want the tokens up to the first version to be revoked from the time Since on")
 	}

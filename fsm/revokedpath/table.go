@@ -235,7 +235,8 @@ func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Befor
 // LostAtStart reports whether LostRange.Since revokes a token that was issued at version p and that time.
 func (t *Table) LostAtStart(p Version, issued token.Instant) bool {
 	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool {
-		return g.Since != 0 && issued >= g.Since && p.Restores == g.From.Restores && p.Index <= g.From.Index
+		return g.Since != 0 && p.Restores == g.From.Restores &&
+			(p == g.From && issued >= g.Since || p.Before(g.From) && issued > g.Since)
 	})
 }
 

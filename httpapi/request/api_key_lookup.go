@@ -82,24 +82,39 @@ type RevokedKey struct {
 	Token token.Hash
 	// Replaced is the rotation of the token if the value is not its present key.
 	Replaced *fsm.Rotation
+	// Lineage is that of fsm.Target. It is zero unless the value is unknown, and the cluster has an archive.
+	Lineage token.Lineage
 }
+
+// Target returns the target of a revocation of the whole token.
+func (k RevokedKey) Target() fsm.Target { return fsm.Target{Token: k.Token, Lineage: k.Lineage} }
 
 // FindRevoked returns what the revocation of id acts on. Unlike TokenHash, it also finds the token of a
 // key that has ended by rotating itself. It must not be called inside Store.View.
 func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	rq := k.rq
-	key, rotations := k.KeyHash(id), rq.State.Rotations
-	if rotations == (fsm.Rotations{}) {
-		return RevokedKey{Key: key, Token: key}
-	}
-	if l, ok := id.Lineage(rq.State.Cluster.Salt); ok {
-		r := rotations.OfLineage(l)
-		if r != nil && key != r.Key && !(key == r.Previous && r.Overlaps(rq.State.Now)) {
-			key = r.Origin
+	found, now := RevokedKey{Key: k.KeyHash(id)}, rq.State.Now
+	var needsLineage bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if m.Maintenance().Archive().Enabled() {
+			_, alive := m.Lookup(found.Key, now)
+			needsLineage = !alive
 		}
+	})
+	rotations := rq.State.Rotations
+	if found.Token = found.Key; rotations == (fsm.Rotations{}) && !needsLineage {
+		return found
 	}
-	found := RevokedKey{Key: key}
-	rq.Node.Store.View(func(m *fsm.Machine) { found.Token, found.Replaced = m.TokenOfRevokedKey(key, rq.State.Now) })
+	l, ok := id.Lineage(rq.State.Cluster.Salt)
+	if ok {
+		found.Key = rotations.KeyOrOrigin(found.Key, l, now)
+	} else {
+		l = token.LineageOf(found.Key)
+	}
+	rq.Node.Store.View(func(m *fsm.Machine) { found.Token, found.Replaced = m.TokenOfRevokedKey(found.Key, now) })
+	if needsLineage && found.Token == found.Key && found.Replaced == nil && rotations.Of(found.Key) == nil {
+		found.Lineage = l
+	}
 	return found
 }
 
@@ -109,7 +124,7 @@ func (k KeyResolver) RevocationOf(id token.ID) fsm.Command {
 	if found.Replaced != nil {
 		return &fsm.RevokeKey{Caller: k.rq.CommandCaller(), Key: found.Key}
 	}
-	return &fsm.RevokeToken{Caller: k.rq.CommandCaller(), Target: fsm.Target{Token: found.Token}}
+	return &fsm.RevokeToken{Caller: k.rq.CommandCaller(), Target: found.Target()}
 }
 
 // WarnIfTokenSurvives reports whether id is a replaced key whose revocation leaves its token alive.

@@ -59,7 +59,7 @@ func selectionForArchive(rq *request.Context) *fsm.OwnSelection {
 		f, _ := parseOwnFilter(rq, filter.Parse) // selectOwnTokens has accepted it
 		s.Filter = f.String()
 	} else if id := token.ID(rq.Fields.Text("token")); id != "" {
-		s.Target.Token = rq.KeyResolver().FindRevoked(id).Token
+		s.Target = rq.KeyResolver().FindRevoked(id).Target()
 	} else if a := rq.Fields.Text("accessor"); len(a) <= request.MaxNameBytes {
 		s.Target.Accessor = token.Accessor(a)
 	}

@@ -32,7 +32,7 @@ func reportLeak(rq *request.Context) (*wire.Response, error) {
 			return nil, nil
 		}
 	}
-	_, err := rq.Propose(&fsm.RevokeKey{Key: found.Key, Leaked: true})
+	_, err := rq.Propose(&fsm.RevokeKey{Key: found.Key, Leaked: true, Lineage: found.Lineage})
 	if rq.Outcome.Index = 0; err == nil && accepted { // the header with the index would reveal the write
 		rq.Node.KeyCounts.LeaksAccepted.Add(1)
 	}

@@ -61,8 +61,12 @@ func (l *archiveLab) as(rules string) *archiveLab {
 	l.Helper()
 	name := fmt.Sprint("p", time.Now().UnixNano())
 	l.writePolicy(name, rules)
+	return l.withToken(l.run("token create -field=token -policy=" + name))
+}
+
+func (l *archiveLab) withToken(token string) *archiveLab {
 	other := *l
-	other.root = l.run("token create -field=token -policy=" + name)
+	other.root = token
 	return &other
 }
 
@@ -404,4 +408,51 @@ func TestARestoredSecretWithoutVersionsStaysDestroyed(t *testing.T) {
 	l.run("kv destroy -versions=1 plain/leaked")
 	l.run(restore)
 	l.call(404, "GET plain/leaked", "")
+}
+
+// Each revocation has the effect that it would have had without the mistake.
+func TestRestoreKeepsTheRevocationOfAKeyWithALineage(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.writePolicy("self", `path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`)
+	l.run("write auth/token/roles/keys allowed_policies=self,default orphan=true key_prefix=acme_")
+	const ending, rotating = "token revoke -accessor", "token rotate -overlap=0 -accessor"
+	for name, c := range map[string]struct {
+		rotations string // s by the key itself, A by an administrator and with an overlap
+		mistake   string
+		revoke    string
+		key       int
+		survives  bool // the present key
+	}{
+		"the present key after a rotation": {"s", rotating, "token revoke", 1, false},
+		"a previous key after a rotation":  {"sA", rotating, "token revoke", 1, true},
+		"a middle key":                     {"sss", ending, "token revoke", 1, false},
+		"the report of a middle key":       {"sss", ending, "token report-leak", 1, false},
+		"the first key in its overlap":     {"A", ending, "token revoke", 0, true},
+	} {
+		t.Log(name)
+		keys := []string{l.run("token create -role=keys -policy=self -field=token")}
+		accessor := l.run("token lookup -field=accessor", keys[0])
+		for _, by := range c.rotations {
+			if by == 's' {
+				keys = append(keys, l.withToken(keys[len(keys)-1]).run("token rotate -overlap=0 -field=token"))
+			} else {
+				keys = append(keys, l.run("token rotate -overlap=1h -field=token -accessor", accessor))
+			}
+		}
+		restore := "operator archive restore " + l.now()
+		l.run(c.mistake, accessor)
+		var report struct {
+			Data struct {
+				Later []struct{ Name string } `json:"later_changes"`
+			}
+		}
+		if err := json.Unmarshal([]byte(l.run(restore+" -dry-run -format=json")), &report); err != nil {
+			t.Fatal(err)
+		}
+		l.run(c.revoke, keys[c.key])
+		l.run(restore + " -undo=" + report.Data.Later[0].Name)
+		l.wantWorking(false, keys[c.key])
+		l.wantWorking(c.survives, keys[len(keys)-1])
+	}
 }

@@ -147,7 +147,8 @@ routes:
       later_kept: (integer) The number of such changes that hold.
       later_undone: (integer) The number of those that are undone.
       later_next: (string) The `list_from` that continues the list, or an empty text at its end.
-      later_unlisted: (integer) The number of changes that hold and do not fit into the list, except for revocations.
+      later_unlisted: (integer) The number of changes from `list_from` on that hold and do not fit into the list,
+        except for revocations.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.
