@@ -20,13 +20,11 @@ func (rw *Rewind) revokeRevivedOwn(c *RevokeOwn) {
 	// A login since the moment has no counterpart in the copy, but its entity has.
 	entities := history.ownershipOf(history.forest.Find(c.Caller.Token), c.Entity).Entities
 	owned := past.forest.NewOwnership(past.findLive(Target{Token: c.Caller.Token}), entities, math.MaxInt)
-	var refs []forest.Ref
 	if s.Filter != "" {
-		refs = rw.matchRevivedOwn(owned, s)
-	} else if ref, _ := rw.findPast(s.Target); rw.isRevived(ref) && ref != owned.Holder && owned.Includes(ref) {
-		refs = append(refs, ref)
+		rw.endTrees(LaterRevocation, "own tokens", rw.matchRevivedOwn(owned, s)...)
+	} else if ref, _ := rw.findPast(s.Target); ref != owned.Holder && owned.Includes(ref) {
+		rw.revokeRevivedToken(&RevokeToken{Caller: c.Caller, Target: s.Target})
 	}
-	rw.endTrees(LaterRevocation, "own tokens", refs...)
 }
 
 // matchRevivedOwn returns the revived tokens of a holder that its filter selects, with the entities of the history.

@@ -217,6 +217,55 @@ func TestRewindKeepsTheRevocationOfAPreviousKeyThatTheMistakeHasEnded(t *testing
 	}
 }
 
+func TestRewindEndsOnlyTheOverlapOfAPreviousKeyThatItsHolderNames(t *testing.T) {
+	b := newCurrentFixture(t)
+	holder, current := b.createToken(b.root, nil), token.Hash{0xee}
+	first := b.createToken(holder, nil)
+	b.mustApply(b.rotation(first, current))
+	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: first}}))
+	named := Target{Token: first, Lineage: token.LineageOf(first)}
+	b.mustApply(&RevokeOwn{Caller: b.as(holder), Selection: &OwnSelection{Target: named}})
+	b.rewind(rw)
+	b.wantAlive(true, first)
+	if h, _ := b.m.Rotations().Resolve(first, b.at); h == first {
+		t.Error("the previous key works, want that its overlap has ended")
+	}
+}
+
+func TestRewindKeepsNoKeyOfAnUndoneRotation(t *testing.T) {
+	rightful, stolen := token.Hash{0xe1}, token.Hash{0xe2}
+	for name, tc := range map[string]struct {
+		bySelf bool
+		later  func(b *fixture, rw *Rewind, first token.Hash)
+	}{
+		"the end of the overlap": {false, func(b *fixture, _ *Rewind, first token.Hash) {
+			b.mustApply(&RevokeKey{Caller: b.as(b.root), Key: first})
+		}},
+		"a gap in the archive":    {false, func(b *fixture, rw *Rewind, _ token.Hash) { b.m = copyOf(t, b.m); rw.Continue(b.m) }},
+		"a rotation by its token": {true, func(*fixture, *Rewind, token.Hash) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newCurrentFixture(t)
+			first := b.createToken(b.root, nil)
+			b.mustApply(b.rotation(first, rightful))
+			theft, undo := b.rotation(first, stolen), "theft"
+			if theft.Reissue = !tc.bySelf; tc.bySelf {
+				theft.Caller, theft.OverlapEnd, undo = b.as(first), 0, string(mustLookup(b, first).Accessor)
+			}
+			rw := b.markMoment(RewindConfig{Undo: []string{undo}})
+			b.mustApply(b.forRequest("theft", theft))
+			tc.later(b, rw, first)
+			b.rewind(rw)
+			for key, works := range map[token.Hash]bool{rightful: true, stolen: false} {
+				if h, _ := b.m.Rotations().Resolve(key, b.at); (h == first) != works {
+					t.Errorf("key %s works: %v, want %v", key, !works, works)
+				}
+			}
+		})
+	}
+}
+
 func TestRewindKeepsTheLockAndTheSpendingOfARevivedToken(t *testing.T) {
 	for name, end := range map[string]func(b *fixture, rw *Rewind, h token.Hash, earlier *Machine){
 		"a rotation and a revocation": func(b *fixture, _ *Rewind, h token.Hash, _ *Machine) {

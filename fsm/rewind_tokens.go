@@ -224,7 +224,10 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	if r == nil || r.Token != h || old != nil && (*old == *r || old.At > r.At) {
 		return
 	}
-	undone := rw.undoes(ref)
+	if _, isUndone := rw.formerKeys[r.Key]; isUndone {
+		return // at most its overlap has ended since, which revokeRevivedKey repeats
+	}
+	undone := r.Key != key && rw.step.Undone || rw.undoes(ref) // an accessor also undoes the rotations of its own token
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
 		rw.revived[h], rw.formerKeys[r.Key], rw.formerKeys[hashOfEndedKey(key)] = revivedKey, key, key
 		if old != nil {

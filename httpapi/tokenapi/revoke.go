@@ -75,13 +75,14 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 		r, err := rq.Propose(rq.KeyResolver().RevocationOf(id))
 		return showRevoked(rq, &r, err)
 	}
-	if rq.KeyResolver().FindRevoked(id).Replaced != nil {
+	found := rq.KeyResolver().FindRevoked(id)
+	if found.Replaced != nil {
 		return nil, errPreviousKeyOrphans
 	}
 	if err := settleChildren(rq, rq.KeyResolver().TokenHash(id)); err != nil {
 		return nil, err
 	}
-	target := fsm.Target{Token: rq.KeyResolver().TokenHash(id)}
+	target := fsm.Target{Token: rq.KeyResolver().TokenHash(id), Lineage: found.Lineage}
 	r, err := rq.Propose(&fsm.RevokeOrphan{Caller: rq.CommandCaller(), Target: target})
 	return showRevokedOrphan(rq, &r, err)
 }
