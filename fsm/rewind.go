@@ -38,6 +38,7 @@ type Rewind struct {
 	listed   map[laterList]int // counts later.Listed
 	step     rewindStep
 	removals []removal // in the order of the log
+	restores []earlierRestore
 	// taken has the elements of lists that later writes have taken away; see takeElement.
 	taken map[listElement]bool
 	// enforcedMethods has the methods that each MFA enforcement has had since the moment, by its name.
@@ -193,6 +194,9 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		m.meta.cluster.ClusterID == h.meta.cluster.ClusterID && m.meta.index != h.meta.index; gap {
 		rw.later.Gaps++
 	}
+	if restored {
+		rw.restores = append(rw.restores, earlierRestore{last.Snapshot, len(rw.later.Listed)})
+	}
 	rw.history.rewind, rw.history, m.rewind = nil, m, rw
 	rw.past.meta.cluster = m.meta.cluster
 	rw.followHistory()
@@ -278,7 +282,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
-	rw.later.Rules = m.revertedRules(present, report.At)
+	rw.later.Rules = append(rw.revertedUndoings(), m.revertedRules(present, report.At)...)
 	report.Later = &rw.later
 	return m, report, present, nil
 }

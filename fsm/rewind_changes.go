@@ -225,6 +225,9 @@ func (rw *Rewind) annotate(change, note string) {
 // keepEffects repeats on the copy what c has taken away in the history. The events name all tokens that
 // were alive there. The command itself is needed for revived tokens, and for all other objects.
 func (rw *Rewind) keepEffects(c Command, r *Result) {
+	if k := c.Kind(); k == KindRotateToken || k == KindRevokeKey && r.Count == 0 {
+		rw.step.byCaller = false // a change of its own keys is neither an end nor a use of the caller
+	}
 	_, orphans := c.(*RevokeOrphan)
 	if r.Code == 0 || orphans && r.Code == NotFound {
 		rw.keepCommand(c)

@@ -266,6 +266,34 @@ func TestRewindKeepsNoKeyOfAnUndoneRotation(t *testing.T) {
 	}
 }
 
+func TestRewindGivesTheKeyOfAnUndoneRotationNoOverlap(t *testing.T) {
+	b := newCurrentFixture(t)
+	first, stolen, later := b.createToken(b.root, nil), token.Hash{0xe1}, token.Hash{0xe2}
+	rw := b.markMoment(RewindConfig{Before: "theft"})
+	theft := b.rotation(first, stolen)
+	theft.OverlapEnd = 0
+	b.mustApply(b.forRequest("theft", theft))
+	b.mustApply(b.rotation(first, later))
+	b.rewind(rw)
+	for key, works := range map[token.Hash]bool{first: false, stolen: false, later: true} {
+		if h, _ := b.m.Rotations().Resolve(key, b.at); (h == first) != works {
+			t.Errorf("key %s works: %v, want %v", key, !works, works)
+		}
+	}
+}
+
+func TestRewindUndoesARotationOfATokenWithTheEndOfItsOverlap(t *testing.T) {
+	b := newCurrentFixture(t)
+	first := b.createToken(b.root, nil)
+	rw := b.markMoment(RewindConfig{Undo: []string{string(mustLookup(b, first).Accessor)}})
+	rotation := b.rotation(first, token.Hash{0xe1})
+	rotation.Caller = b.as(first)
+	b.mustApply(rotation)
+	b.mustApply(&RevokeKey{Caller: b.as(first), Key: first})
+	b.rewind(rw)
+	b.wantAlive(true, first)
+}
+
 func TestRewindKeepsTheLockAndTheSpendingOfARevivedToken(t *testing.T) {
 	for name, end := range map[string]func(b *fixture, rw *Rewind, h token.Hash, earlier *Machine){
 		"a rotation and a revocation": func(b *fixture, _ *Rewind, h token.Hash, _ *Machine) {

@@ -227,7 +227,7 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	if _, isUndone := rw.formerKeys[r.Key]; isUndone {
 		return // at most its overlap has ended since, which revokeRevivedKey repeats
 	}
-	undone := r.Key != key && rw.step.Undone || rw.undoes(ref) // an accessor also undoes the rotations of its own token
+	undone := rw.undoes(ref)
 	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
 		rw.revived[h], rw.formerKeys[r.Key], rw.formerKeys[hashOfEndedKey(key)] = revivedKey, key, key
 		if old != nil {
@@ -236,7 +236,11 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 		return
 	}
 	rec := history.forest.Record(history.forest.Find(h))
-	past.rotations.put(*r)
+	kept := *r
+	if former, ok := rw.formerKeys[r.Previous]; ok && former != r.Previous {
+		kept.PreviousEnd = 0 // an undone rotation has made that key
+	}
+	past.rotations.put(kept)
 	past.forest.SetRotated(ref, rec.Hint, rec.Login.Issuers)
 	if r.Key != key {
 		rw.past.cubbyholes.removeToken(h)

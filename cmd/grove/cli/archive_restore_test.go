@@ -456,3 +456,18 @@ func TestRestoreKeepsTheRevocationOfAKeyWithALineage(t *testing.T) {
 		l.wantWorking(c.survives, keys[len(keys)-1])
 	}
 }
+
+func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/admin password=first")
+	restore := "operator archive restore -timeline=1 " + l.now()
+	l.run("write auth/userpass/users/admin password=of-an-intruder")
+	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
+	l.run(restore + undo)
+
+	l.refuses("earlier restore (may have undone", restore)
+	l.run(restore + undo)
+	l.run("write auth/userpass/login/admin password=first")
+}
