@@ -195,7 +195,7 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		rw.later.Gaps++
 	}
 	if restored {
-		rw.restores = append(rw.restores, earlierRestore{last.Snapshot, len(rw.later.Listed)})
+		rw.restores = append(rw.restores, earlierRestore{last, len(rw.later.Listed)})
 	}
 	rw.history.rewind, rw.history, m.rewind = nil, m, rw
 	rw.past.meta.cluster = m.meta.cluster
@@ -282,7 +282,9 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
-	rw.later.Rules = append(rw.revertedUndoings(), m.revertedRules(present, report.At)...)
+	m.maintenance.lastRestore.Undone = rw.undoneNames()
+	rw.later.HeldAgain, rw.later.Rules = rw.findHeldAgain()
+	rw.later.Rules = append(rw.later.Rules, m.revertedRules(present, report.At)...)
 	report.Later = &rw.later
 	return m, report, present, nil
 }

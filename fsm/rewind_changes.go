@@ -27,6 +27,8 @@ type LaterChanges struct {
 	// Unlisted counts those of these changes that hold, except for revocations. An intruder could hide a
 	// password among them.
 	Unlisted uint64 `json:"unlisted,omitempty"`
+	// HeldAgain names the changes that hold although an earlier restore has undone them.
+	HeldAgain []string `json:"held_again,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.
@@ -225,9 +227,6 @@ func (rw *Rewind) annotate(change, note string) {
 // keepEffects repeats on the copy what c has taken away in the history. The events name all tokens that
 // were alive there. The command itself is needed for revived tokens, and for all other objects.
 func (rw *Rewind) keepEffects(c Command, r *Result) {
-	if k := c.Kind(); k == KindRotateToken || k == KindRevokeKey && r.Count == 0 {
-		rw.step.byCaller = false // a change of its own keys is neither an end nor a use of the caller
-	}
 	_, orphans := c.(*RevokeOrphan)
 	if r.Code == 0 || orphans && r.Code == NotFound {
 		rw.keepCommand(c)

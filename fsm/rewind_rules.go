@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -44,24 +43,6 @@ func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []Restore
 		}
 	}
 	return c.changes
-}
-
-// earlierRestore is a restore after the moment of a Rewind.
-type earlierRestore struct {
-	moment token.Instant
-	listed int // the number of listed changes before it
-}
-
-// revertedUndoings lists the changes that hold although an earlier restore may have undone them, such as
-// the password of an intruder. A revocation that holds again gives no access.
-func (rw *Rewind) revertedUndoings() (changes restoreChanges) {
-	for i, c := range rw.later.Listed {
-		wentBack := func(r earlierRestore) bool { return i < r.listed && c.At >= r.moment }
-		if !c.Undone && c.Kind != LaterRevocation && slices.ContainsFunc(rw.restores, wentBack) {
-			changes.add("earlier_restore", RestoreReverts, fmt.Sprintf("(may have undone %s, the %s of %s)", c.Name, c.Kind, c.Target))
-		}
-	}
-	return changes
 }
 
 func (c RestoreChange) revertsRule() bool {

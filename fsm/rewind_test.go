@@ -294,6 +294,21 @@ func TestRewindUndoesARotationOfATokenWithTheEndOfItsOverlap(t *testing.T) {
 	b.wantAlive(true, first)
 }
 
+func TestRewindKeepsTheUseOfARotationThatItsOwnAccessorUndoes(t *testing.T) {
+	for _, uses := range []uint32{1, 2} {
+		b := newCurrentFixture(t)
+		limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = uses })
+		rw := b.markMoment(RewindConfig{Undo: []string{string(mustLookup(b, limited).Accessor)}})
+		rotation := b.rotation(limited, token.Hash{0xe1})
+		rotation.Caller = b.as(limited)
+		b.apply(rotation)
+		b.rewind(rw)
+		if rec, alive := b.m.Lookup(limited, b.at); alive != (uses == 2) || alive && rec.UsesLeft != 1 {
+			t.Errorf("with %d uses: got alive %v and %d uses left, want that one is spent", uses, alive, rec.UsesLeft)
+		}
+	}
+}
+
 func TestRewindKeepsTheLockAndTheSpendingOfARevivedToken(t *testing.T) {
 	for name, end := range map[string]func(b *fixture, rw *Rewind, h token.Hash, earlier *Machine){
 		"a rotation and a revocation": func(b *fixture, _ *Rewind, h token.Hash, _ *Machine) {

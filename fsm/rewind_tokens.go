@@ -227,8 +227,7 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	if _, isUndone := rw.formerKeys[r.Key]; isUndone {
 		return // at most its overlap has ended since, which revokeRevivedKey repeats
 	}
-	undone := rw.undoes(ref)
-	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); undone {
+	if rw.record(LaterRotation, "token "+string(rw.accessorOf(ref))); rw.step.Undone { // also by its own accessor
 		rw.revived[h], rw.formerKeys[r.Key], rw.formerKeys[hashOfEndedKey(key)] = revivedKey, key, key
 		if old != nil {
 			rw.formerKeys[hashOfEndedKey(old.Previous)], rw.formerKeys[hashOfEndedKey(old.Origin)] = old.Previous, old.Origin
@@ -269,6 +268,8 @@ func (rw *Rewind) revokeRevivedKey(c RevokeKey) {
 	h, replaced := past.TokenOfRevokedKey(c.Key, past.meta.at)
 	switch ref := past.tokens.findLive(Target{Token: h}); {
 	case !rw.isRevived(ref) || c.Leaked && !past.AcceptsLeakReport(h, past.meta.at):
+	case rw.step.Undone && rw.findInHistory(ref) != 0: // at most an overlap has ended, which is no end of the caller
+		rw.record(LaterRevocation, "previous key of token "+string(rw.accessorOf(ref)))
 	case !replaced.OutlivesKey(c.Caller.Token):
 		rw.revokeRevived(ref)
 	case replaced.Overlaps(past.meta.at):

@@ -145,6 +145,9 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	if risk := l.DescribeUnlisted(); risk != "" {
 		rq.Warn("%s", risk)
 	}
+	if text := l.DescribeHeldAgain(); text != "" { // only a dry run gets here
+		rq.Warn("the restore would be refused, because %s", text)
+	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +
 			"tokens that they have revoked WORK AGAIN: repeat those revocations from the audit trail")

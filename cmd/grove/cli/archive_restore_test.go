@@ -462,12 +462,20 @@ func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
 	l := newArchiveLab(t)
 	l.run("auth enable userpass")
 	l.run("write auth/userpass/users/admin password=first")
+	l.run("write auth/userpass/users/amy password=first")
+	snapshot := filepath.Join(t.TempDir(), "backup")
+	l.run("operator raft snapshot save", snapshot)
 	restore := "operator archive restore -timeline=1 " + l.now()
+	l.run("write auth/userpass/users/amy password=second")
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
 	l.run(restore + undo)
 
-	l.refuses("earlier restore (may have undone", restore)
+	l.refuses("repeat its -undo", restore+" -revert-rules")
 	l.run(restore + undo)
 	l.run("write auth/userpass/login/admin password=first")
+	l.run("write auth/userpass/login/amy password=second")
+
+	l.run("operator raft snapshot restore", snapshot)
+	l.refuses("user/amy holds again", restore+undo)
 }

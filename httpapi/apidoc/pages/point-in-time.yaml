@@ -156,7 +156,8 @@ routes:
         are dead at the end of the archive and work again.
     errors:
       400: The archive lacks the moment or some later writes, one of its objects is damaged, no key
-        opens it, `undo` has an unknown name, or the request lacks `revert_rules` or `keep_unlisted`.
+        opens it, `undo` has an unknown name or lacks one of an earlier restore,
+        or the request lacks `revert_rules` or `keep_unlisted`.
         Nothing was changed.
     example: {time: <time>, dry_run: true}
 objects:
