@@ -40,9 +40,9 @@ type LastRestore struct {
 	Snapshot token.Instant `cbor:"3,keyasint"`
 	// Cluster is the ID of the cluster that the snapshot came from.
 	Cluster string `cbor:"4,keyasint"`
-	// Undone has a word, and then the names of the changes that a restore to a moment has undone, except for
-	// revocations. It is empty if they are too many, and after any other restore. Since RecoveryVersion.
-	Undone string `cbor:"5,keyasint,omitempty"`
+	// Undo is empty after the restore of a snapshot. For a moment, it has the word "undo" and the names of
+	// RewindConfig, with spaces between them. Since RecoveryVersion.
+	Undo string `cbor:"5,keyasint,omitempty"`
 }
 
 // LastRestore returns the last restore, zero if there was none.

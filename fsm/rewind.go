@@ -38,7 +38,7 @@ type Rewind struct {
 	listed   map[laterList]int // counts later.Listed
 	step     rewindStep
 	removals []removal // in the order of the log
-	restores []earlierRestore
+	held     []heldChange
 	// taken has the elements of lists that later writes have taken away; see takeElement.
 	taken map[listElement]bool
 	// enforcedMethods has the methods that each MFA enforcement has had since the moment, by its name.
@@ -195,7 +195,7 @@ func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 		rw.later.Gaps++
 	}
 	if restored {
-		rw.restores = append(rw.restores, earlierRestore{last, len(rw.later.Listed)})
+		rw.noteEarlierRestore(last)
 	}
 	rw.history.rewind, rw.history, m.rewind = nil, m, rw
 	rw.past.meta.cluster = m.meta.cluster
@@ -282,9 +282,8 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	}
 	m.tokens.keepJoins(rw.joined)
 	report.Effects.Changes = slices.Concat(report.Effects.Changes, omitted, kept)
-	m.maintenance.lastRestore.Undone = rw.undoneNames()
-	rw.later.HeldAgain, rw.later.Rules = rw.findHeldAgain()
-	rw.later.Rules = append(rw.later.Rules, m.revertedRules(present, report.At)...)
+	m.maintenance.lastRestore.Undo = rw.undoRecord()
+	rw.later.Rules = m.revertedRules(present, report.At)
 	report.Later = &rw.later
 	return m, report, present, nil
 }

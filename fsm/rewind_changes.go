@@ -27,7 +27,7 @@ type LaterChanges struct {
 	// Unlisted counts those of these changes that hold, except for revocations. An intruder could hide a
 	// password among them.
 	Unlisted uint64 `json:"unlisted,omitempty"`
-	// HeldAgain names the changes that hold although an earlier restore has undone them.
+	// HeldAgain names the first changes that hold although an earlier restore has undone them.
 	HeldAgain []string `json:"held_again,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
@@ -185,6 +185,9 @@ func (rw *Rewind) finishStep() {
 		l.Kept++
 	}
 	list, name := laterList{s.Kind, s.Undone}, rw.stepName()
+	if !s.Undone && s.Kind != LaterRevocation {
+		rw.held = append(rw.held, heldChange{name.String(), s.Request, s.Caller, s.At})
+	}
 	if s.Tokens > 1 && rw.listed[list] == maxLaterChanges {
 		list.further = true
 	}

@@ -117,7 +117,7 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 func checkAccepted(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
 	if rewound == nil || rewound.Later == nil {
 		return nil
-	} else if text := rewound.Later.DescribeHeldAgain(); text != "" {
+	} else if text := rewound.Later.DescribeHeldAgain(); text != "" && !ask.HoldAgain {
 		return errors.New(text)
 	} else if risk := rewound.Later.DescribeUnlisted(); risk != "" && !ask.KeepUnlisted {
 		return fmt.Errorf("%s. Read them in a dry run with -list-from=%s, undo those that must not hold, and accept "+

@@ -23,7 +23,8 @@ var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
 		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "list_from": engine.Text,
-		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
+		"hold_again": engine.Boolean,
+		"dry_run":    engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -75,6 +76,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
 		f.Strings("undo")
 	ask.RevertRules, ask.KeepUnlisted = f.Boolean("revert_rules"), f.Boolean("keep_unlisted")
+	ask.HoldAgain = f.Boolean("hold_again")
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
 	}
@@ -124,6 +126,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
 	data["later_unlisted"], data["later_next"] = l.Unlisted, l.Next
+	data["later_held_again"] = append([]string{}, l.HeldAgain...)
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
 		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
@@ -145,8 +148,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	if risk := l.DescribeUnlisted(); risk != "" {
 		rq.Warn("%s", risk)
 	}
-	if text := l.DescribeHeldAgain(); text != "" { // only a dry run gets here
-		rq.Warn("the restore would be refused, because %s", text)
+	if text := l.DescribeHeldAgain(); text != "" {
+		rq.Warn("%s", text)
 	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +

@@ -115,7 +115,7 @@ func TestClaimsAboutAnEntityAreItsValues(t *testing.T) {
 		child := c.ChildOf(login.Text("auth.client_token"), obj{"meta": obj{"email": "bob@example.com"}})
 		if upgraded {
 			c.introspect(c.IdentityToken(child)).Is("who", "jwt-amy")
-			c.wantAffected("r")
+			c.wantAffected("k", "r")
 			c.turnSwitch(true)
 		}
 		c.introspect(c.IdentityToken(child)).Is("mail", "amy@example.com").Is("who", "amy")

@@ -59,6 +59,7 @@ type archiveRestore struct {
 	undo                          nameList
 	listFrom                      string
 	end, allowGaps, force, dryRun bool
+	holdAgain                     bool
 	revertRules, keepUnlisted     bool
 }
 
@@ -93,6 +94,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
 	c.Flags().StringVar(&f.listFrom, "list-from", "", "in a dry run, list the later changes from the one with this name on")
+	c.Flags().BoolVar(&f.holdAgain, "hold-again", false, "go on although changes hold that an earlier restore has undone")
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
 		"go on although more later changes hold than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
@@ -110,7 +112,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	}
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
-	body["revert_rules"], body["keep_unlisted"] = f.revertRules, f.keepUnlisted
+	body["revert_rules"], body["keep_unlisted"], body["hold_again"] = f.revertRules, f.keepUnlisted, f.holdAgain
 	if f.moment.command.Flags().Changed("list-from") {
 		body["list_from"] = f.listFrom
 	}

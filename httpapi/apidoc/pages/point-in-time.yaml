@@ -139,6 +139,7 @@ routes:
       force: Allows the archive of another cluster.
       revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
       list_from: The name of the change with which `later_changes` begins. Only a dry run takes it.
+      hold_again: Accepts that the changes in `later_held_again` hold.
       keep_unlisted: Accepts that the changes which `later_unlisted` counts hold.
     data:
       +: restore_report
@@ -149,6 +150,8 @@ routes:
       later_next: (string) The `list_from` that continues the list, or an empty text at its end.
       later_unlisted: (integer) The number of changes from `list_from` on that hold and do not fit into the list,
         except for revocations.
+      later_held_again: (list of string) The names of the first 1,000 changes that hold although an earlier restore
+        has undone them, except for revocations and uses.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.
@@ -156,8 +159,8 @@ routes:
         are dead at the end of the archive and work again.
     errors:
       400: The archive lacks the moment or some later writes, one of its objects is damaged, no key
-        opens it, `undo` has an unknown name or lacks one of an earlier restore,
-        or the request lacks `revert_rules` or `keep_unlisted`.
+        opens it, `undo` has an unknown name,
+        or the request lacks `revert_rules`, `keep_unlisted` or `hold_again`.
         Nothing was changed.
     example: {time: <time>, dry_run: true}
 objects:
