@@ -43,6 +43,6 @@ type ArchiveRestore struct {
 	RevertRules bool `json:"revert_rules,omitempty"`
 	// KeepUnlisted accepts that the LaterChanges.Unlisted hold.
 	KeepUnlisted bool `json:"keep_unlisted,omitempty"`
-	// HoldAgain accepts the LaterChanges.HeldAgain.
+	// HoldAgain accepts LaterChanges.HeldAgain and HasUndone.
 	HoldAgain bool `json:"hold_again,omitempty"`
 }

@@ -28,7 +28,11 @@ type LaterChanges struct {
 	// password among them.
 	Unlisted uint64 `json:"unlisted,omitempty"`
 	// HeldAgain names the first changes that hold although an earlier restore has undone them.
-	HeldAgain []string `json:"held_again,omitempty"`
+	HeldAgain      []string `json:"held_again,omitempty"`
+	HeldAgainCount uint64   `json:"held_again_count,omitempty"`
+	// HasUndone reports that an earlier restore has gone further back, and has undone changes by name. The
+	// state at the moment may contain them.
+	HasUndone bool `json:"has_undone,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.

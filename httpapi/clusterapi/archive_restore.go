@@ -65,6 +65,9 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
 		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
 	}
+	if !ask.HoldAgain && c.Later != nil && c.Later.DescribeHeldAgain() != "" {
+		rq.Warn("%s", c.Later.DescribeHeldAgain())
+	}
 	if !ask.KeepUnlisted && c.Later != nil && c.Later.Unlisted > 0 {
 		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
 	}
@@ -127,6 +130,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
 	data["later_unlisted"], data["later_next"] = l.Unlisted, l.Next
 	data["later_held_again"] = append([]string{}, l.HeldAgain...)
+	data["needs_hold_again"] = l.DescribeHeldAgain() != ""
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
 		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
@@ -147,9 +151,6 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	if risk := l.DescribeUnlisted(); risk != "" {
 		rq.Warn("%s", risk)
-	}
-	if text := l.DescribeHeldAgain(); text != "" {
-		rq.Warn("%s", text)
 	}
 	if l.LostEnd {
 		rq.Warn("THE END OF THE ARCHIVE IS DAMAGED. The writes after its last good moment are undone, and the " +

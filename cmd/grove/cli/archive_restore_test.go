@@ -152,7 +152,8 @@ func TestRestoreToBeforeARequest(t *testing.T) {
 
 	// The old timeline stays restorable, and a revocation in the new one holds there.
 	l.run("token revoke", holder.root)
-	l.run("operator archive restore -timeline=1 -end")
+	l.refuses("-hold-again", "operator archive restore -timeline=1 -end")
+	l.run("operator archive restore -timeline=1 -end -hold-again")
 	l.wantWorking(true, later)
 	l.wantWorking(false, good, holder.root)
 }
@@ -470,15 +471,30 @@ func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
 	l.run("write auth/userpass/users/amy password=second")
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
-	l.run(tooEarly + undo)
+	compromised := "operator archive restore -timeline=1 " + l.now()
+	l.run(tooEarly)
 
-	l.refuses("an earlier restore has undone", restore+" -revert-rules -keep-unlisted")
-	l.run(restore + undo)
-	l.run("write auth/userpass/login/admin password=first")
-	l.run("write auth/userpass/login/amy password=second")
-
-	l.run("operator raft snapshot restore", snapshot)
-	l.refuses("an earlier restore has undone", restore+undo)
+	l.refuses("an earlier restore has undone later changes", restore+" -revert-rules -keep-unlisted")
 	l.run(restore + undo + " -hold-again")
 	l.run("write auth/userpass/login/admin password=first")
+	l.run("write auth/userpass/login/amy password=second")
+	l.refuses("the moment itself may contain", compromised)
+
+	l.run("operator raft snapshot restore", snapshot)
+	l.refuses("an earlier restore has undone later changes", restore+undo)
+}
+
+func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/amy password=first")
+	l.run("write auth/userpass/users/admin password=first")
+	restore := "operator archive restore -timeline=1 " + l.now()
+	l.run("write auth/userpass/users/amy password=second")
+	l.run("write auth/userpass/users/admin password=of-an-intruder")
+	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
+	l.run(restore + undo)
+	l.refuses("would hold again (1,", restore)
+	l.run(restore + undo)
 }

@@ -139,7 +139,7 @@ routes:
       force: Allows the archive of another cluster.
       revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
       list_from: The name of the change with which `later_changes` begins. Only a dry run takes it.
-      hold_again: Accepts that the changes in `later_held_again` hold.
+      hold_again: Accepts that changes return which an earlier restore has undone.
       keep_unlisted: Accepts that the changes which `later_unlisted` counts hold.
     data:
       +: restore_report
@@ -152,6 +152,7 @@ routes:
         except for revocations.
       later_held_again: (list of string) The names of the first 1,000 changes that hold although an earlier restore
         has undone them, except for revocations and uses.
+      needs_hold_again: (boolean) Whether there are such changes, or the moment itself may contain some.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.

@@ -34,15 +34,16 @@ type span struct {
 
 // report is the dry run as the API describes it.
 type report struct {
-	Time      timeText `json:"snapshot_time"`
-	Returned  int64    `json:"tokens_returned"`
-	Lost      int64    `json:"tokens_lost"`
-	Kept      int64    `json:"later_kept"`
-	Undone    int64    `json:"later_undone"`
-	Unlisted  int64    `json:"later_unlisted"`
-	Next      string   `json:"later_next"`
-	HeldAgain []string `json:"later_held_again"`
-	Later     []struct {
+	Time           timeText `json:"snapshot_time"`
+	Returned       int64    `json:"tokens_returned"`
+	Lost           int64    `json:"tokens_lost"`
+	Kept           int64    `json:"later_kept"`
+	Undone         int64    `json:"later_undone"`
+	Unlisted       int64    `json:"later_unlisted"`
+	Next           string   `json:"later_next"`
+	HeldAgain      []string `json:"later_held_again"`
+	NeedsHoldAgain bool     `json:"needs_hold_again"`
+	Later          []struct {
 		Name, Kind, Target string
 		Time               timeText
 		Request            string `json:"request_id"`
