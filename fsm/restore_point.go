@@ -43,6 +43,6 @@ type ArchiveRestore struct {
 	RevertRules bool `json:"revert_rules,omitempty"`
 	// KeepUnlisted accepts that the LaterChanges.Unlisted hold.
 	KeepUnlisted bool `json:"keep_unlisted,omitempty"`
-	// HoldAgain accepts LaterChanges.HeldAgain and HasUndone.
+	// HoldAgain accepts LaterChanges.HeldAgain and MayReturn.
 	HoldAgain bool `json:"hold_again,omitempty"`
 }

@@ -27,12 +27,12 @@ type LaterChanges struct {
 	// Unlisted counts those of these changes that hold, except for revocations. An intruder could hide a
 	// password among them.
 	Unlisted uint64 `json:"unlisted,omitempty"`
-	// HeldAgain names the first changes that hold although an earlier restore has undone them.
+	// HeldAgain names the first changes that hold although an earlier restore has undone them by name.
 	HeldAgain      []string `json:"held_again,omitempty"`
 	HeldAgainCount uint64   `json:"held_again_count,omitempty"`
-	// HasUndone reports that an earlier restore has gone further back, and has undone changes by name. The
-	// state at the moment may contain them.
-	HasUndone bool `json:"has_undone,omitempty"`
+	// MayReturn reports that an earlier restore may have dropped other changes, which the state at the moment
+	// contains or which hold.
+	MayReturn bool `json:"may_return,omitempty"`
 	// Gaps counts the places after the moment at which the archive lacks entries.
 	Gaps int `json:"gaps"`
 	// LostEnd reports that damage hides the last entries, and no later state tells what they have done.

@@ -21,19 +21,18 @@ func (rw *Rewind) undoRecord() string {
 	return strings.Join(append([]string{"undo", rw.cfg.Before}, rw.cfg.Undo...), " ")
 }
 
-// noteEarlierRestore finds the changes so far that r has undone. A snapshot undoes all changes after
-// it. So may a restore to an earlier moment, which lacked their objects.
+// noteEarlierRestore finds the changes so far that r has undone by name. Unless it has restored the
+// same moment, it may have dropped any other change after its state, whose object it lacked.
 func (rw *Rewind) noteEarlierRestore(r LastRestore) {
 	named := map[string]bool{}
 	for name := range strings.FieldsSeq(r.Undo) {
 		named[name] = true
 	}
-	l, wentFurther := &rw.later, r.Snapshot < rw.moment.at
-	l.HasUndone = l.HasUndone || wentFurther && len(named) > 1
+	l, sameMoment := &rw.later, r.Undo != "" && r.Snapshot == rw.moment.at
+	l.MayReturn = l.MayReturn || r.Snapshot < rw.moment.at ||
+		!sameMoment && slices.ContainsFunc(rw.held, func(c heldChange) bool { return c.at > r.Snapshot })
 	rw.held = slices.DeleteFunc(rw.held, func(c heldChange) bool {
-		undone := (r.Undo == "" || wentFurther) && c.at > r.Snapshot ||
-			c.at >= r.Snapshot && (named[c.name] || named[c.request] || named[string(c.caller)])
-		if !undone {
+		if c.at < r.Snapshot || !named[c.name] && !named[c.request] && !named[string(c.caller)] {
 			return false
 		}
 		if l.HeldAgainCount++; len(l.HeldAgain) < maxLaterChanges {
@@ -44,18 +43,17 @@ func (rw *Rewind) noteEarlierRestore(r LastRestore) {
 }
 
 // DescribeHeldAgain returns the risks that only ArchiveRestore.HoldAgain accepts, "" if there is none.
-func (l *LaterChanges) DescribeHeldAgain() string {
-	var risks []string
-	if l.HasUndone {
-		risks = append(risks, "the moment itself may contain changes that an earlier restore has undone")
-	}
+func (l *LaterChanges) DescribeHeldAgain() (text string) {
 	if l.HeldAgainCount > 0 {
-		risks = append(risks, fmt.Sprintf("an earlier restore has undone later changes that would hold again (%d, of which "+
-			"this undoes %d again: -undo=%s)", l.HeldAgainCount, len(l.HeldAgain), strings.Join(l.HeldAgain, ",")))
+		text = fmt.Sprintf("an earlier restore has undone later changes that would hold again (%d): repeat its -undo, "+
+			"or undo the first %d with -undo=%s; ", l.HeldAgainCount, len(l.HeldAgain), strings.Join(l.HeldAgain, ","))
 	}
-	if len(risks) == 0 {
+	if l.MayReturn {
+		text += "an earlier restore may have dropped changes that would return: check all lists of a dry run; "
+	}
+	if text == "" {
 		return ""
 	}
-	return strings.Join(risks, ", and ") + ". Such a change may be the password of an intruder, so the restore is " +
-		"refused without -hold-again (hold_again=true)"
+	return text + "such a change may be the password of an intruder, so the restore is refused without " +
+		"-hold-again (hold_again=true)"
 }

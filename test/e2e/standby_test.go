@@ -401,7 +401,7 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
 	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-time="+moment)
-	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
+	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end", "-hold-again")
 	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	b.wantValid(before, b.batchToken())
 }

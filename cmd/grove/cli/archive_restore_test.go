@@ -474,14 +474,14 @@ func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
 	compromised := "operator archive restore -timeline=1 " + l.now()
 	l.run(tooEarly)
 
-	l.refuses("an earlier restore has undone later changes", restore+" -revert-rules -keep-unlisted")
+	l.refuses("may have dropped", restore+" -revert-rules -keep-unlisted")
 	l.run(restore + undo + " -hold-again")
 	l.run("write auth/userpass/login/admin password=first")
 	l.run("write auth/userpass/login/amy password=second")
-	l.refuses("the moment itself may contain", compromised)
+	l.refuses("may have dropped", compromised)
 
 	l.run("operator raft snapshot restore", snapshot)
-	l.refuses("an earlier restore has undone later changes", restore+undo)
+	l.refuses("may have dropped", tooEarly+" -timeline=1"+undo)
 }
 
 func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
@@ -495,6 +495,19 @@ func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
 	l.run(restore + undo)
-	l.refuses("would hold again (1,", restore)
+	l.refuses("would hold again (1)", restore)
 	l.run(restore + undo)
+}
+
+func TestARestoreThatGoesFurtherBackBringsNoDroppedUserBackUnasked(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/amy password=first")
+	further := "operator archive restore -timeline=1 " + l.now()
+	l.run("delete auth/userpass/users/amy")
+	first := "operator archive restore " + l.now()
+	l.run("write auth/userpass/users/amy password=of-an-intruder")
+	l.run(first)
+	l.refuses("may have dropped", further)
 }

@@ -151,8 +151,8 @@ routes:
       later_unlisted: (integer) The number of changes from `list_from` on that hold and do not fit into the list,
         except for revocations.
       later_held_again: (list of string) The names of the first 1,000 changes that hold although an earlier restore
-        has undone them, except for revocations and uses.
-      needs_hold_again: (boolean) Whether there are such changes, or the moment itself may contain some.
+        has undone them by name, except for revocations and uses.
+      needs_hold_again: (boolean) Whether there are such changes, or others may return that an earlier restore has dropped.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.
