@@ -18,19 +18,30 @@ type heldChange struct {
 
 // undoRecord returns LastRestore.Undo for this restore.
 func (rw *Rewind) undoRecord() string {
-	return strings.Join(append([]string{"undo", rw.cfg.Before}, rw.cfg.Undo...), " ")
+	return rw.undoRecordStart() + strings.Join(rw.cfg.Undo, " ")
 }
 
-// noteEarlierRestore finds the changes so far that r has undone by name. Unless it has restored the
-// same moment, it may have dropped any other change after its state, whose object it lacked.
+func (rw *Rewind) undoRecordStart() string { return "undo " + rw.cfg.Before + " " }
+
+// mayReturnAfter reports whether r may have dropped a change that the copy has. Unless r has restored
+// the same moment, it may have dropped any change after its state, whose object it lacked.
+func (rw *Rewind) mayReturnAfter(r LastRestore) bool {
+	ofMoment := r.Undo != ""
+	if r.Snapshot == rw.moment.at && ofMoment { // the moments before the requests of an entry have its time
+		return !strings.HasPrefix(r.Undo, rw.undoRecordStart())
+	}
+	return r.Snapshot < rw.moment.at ||
+		slices.ContainsFunc(rw.held, func(c heldChange) bool { return c.at > r.Snapshot || ofMoment && c.at == r.Snapshot })
+}
+
+// noteEarlierRestore finds the changes so far that r has undone by name.
 func (rw *Rewind) noteEarlierRestore(r LastRestore) {
 	named := map[string]bool{}
 	for name := range strings.FieldsSeq(r.Undo) {
 		named[name] = true
 	}
-	l, sameMoment := &rw.later, r.Undo != "" && r.Snapshot == rw.moment.at
-	l.MayReturn = l.MayReturn || r.Snapshot < rw.moment.at ||
-		!sameMoment && slices.ContainsFunc(rw.held, func(c heldChange) bool { return c.at > r.Snapshot })
+	l := &rw.later
+	l.MayReturn = l.MayReturn || rw.mayReturnAfter(r)
 	rw.held = slices.DeleteFunc(rw.held, func(c heldChange) bool {
 		if c.at < r.Snapshot || !named[c.name] && !named[c.request] && !named[string(c.caller)] {
 			return false

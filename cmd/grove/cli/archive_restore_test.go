@@ -511,3 +511,16 @@ func TestARestoreThatGoesFurtherBackBringsNoDroppedUserBackUnasked(t *testing.T)
 	l.run(first)
 	l.refuses("may have dropped", further)
 }
+
+func TestTheMomentsBeforeAndAfterARequestDifferForASecondRestore(t *testing.T) {
+	t.Parallel()
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	l.run("write auth/userpass/users/amy password=first")
+	l.run("write auth/userpass/users/amy password=of-an-intruder")
+	after := "operator archive restore -time=" + time.Now().Format(time.RFC3339Nano)
+	before := "operator archive restore -before=" + l.lastRequest("auth/userpass/users/amy")
+	l.run(before)
+	l.refuses("may have dropped", after)
+	l.run(before)
+}
