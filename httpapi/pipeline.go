@@ -66,9 +66,7 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if err := p.decode(); err != nil {
 		if p.rq.Auth.RefusedBy != request.NoGate { // before a large body
 			if p.isDeadSelfRevocation(err) {
-				if err = p.recordSelfRevocation(err); errors.Is(err, apierror.ErrStale) {
-					err = errTooManyAttempts
-				}
+				err = errUnreadSelfRevocation
 			}
 			return p.audit.recordResponse(nil, err)
 		}

@@ -92,13 +92,13 @@ func TestADeadTokenThatHasRevokedItselfStaysDead(t *testing.T) {
 
 	c.expect(403, nd, "POST", revokeSelf, done, nil)
 	c.expect(403, nd, "POST", revokeSelf, likeAKey, nil)
-	c.expect(403, nd, "POST", revokeSelf, verbose, map[string]any{"reason": strings.Repeat("x", 70_000)})
+	c.expect(413, nd, "POST", revokeSelf, verbose, map[string]any{"dry_run": true, "reason": strings.Repeat("x", 70_000)})
 	c.expect(403, nd, "POST", revokeSelf, asking, map[string]any{"dry_run": true})
 	c.awaitStatus(429, nd, "POST", revokeSelf, "a-stranger", nil)
 
 	preview := c.write(restorePath, map[string]any{"index": moment, "dry_run": true}).Body["data"].(map[string]any)
 	c.write(restorePath, map[string]any{"index": moment, "undo": preview["later_changes"].([]any)[0].(map[string]any)["name"]})
-	for id, status := range map[string]int{done: 403, child: 403, likeAKey: 403, verbose: 403, parent: 200, asking: 200, idle: 200} {
+	for id, status := range map[string]int{done: 403, child: 403, likeAKey: 403, verbose: 200, parent: 200, asking: 200, idle: 200} {
 		c.expect(status, nd, "GET", "auth/token/lookup-self", id, nil)
 	}
 }

@@ -378,10 +378,7 @@ func TestDrill(t *testing.T) {
 
 func TestAFloodOfChangesHidesNoPasswordFromARestore(t *testing.T) {
 	t.Parallel()
-	l := newArchiveLab(t)
-	l.run("auth enable userpass")
-	l.run("write auth/userpass/users/admin password=first")
-	l.run("write auth/userpass/users/junk password=first")
+	l := newLabWithUsers(t, "admin", "junk")
 	restore := "operator archive restore " + l.now()
 	l.run("delete auth/userpass/users/admin")
 	for i := range 1000 {
@@ -460,9 +457,7 @@ func TestRestoreKeepsTheRevocationOfAKeyWithALineage(t *testing.T) {
 
 func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
 	t.Parallel()
-	l := newArchiveLab(t)
-	l.run("auth enable userpass")
-	l.run("write auth/userpass/users/amy password=first")
+	l := newLabWithUsers(t, "amy")
 	snapshot := filepath.Join(t.TempDir(), "backup")
 	l.run("operator raft snapshot save", snapshot)
 	tooEarly := "operator archive restore " + l.now()
@@ -486,10 +481,7 @@ func TestASecondRestoreBringsNoUndonePasswordBackUnasked(t *testing.T) {
 
 func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
 	t.Parallel()
-	l := newArchiveLab(t)
-	l.run("auth enable userpass")
-	l.run("write auth/userpass/users/amy password=first")
-	l.run("write auth/userpass/users/admin password=first")
+	l := newLabWithUsers(t, "amy", "admin")
 	restore := "operator archive restore -timeline=1 " + l.now()
 	l.run("write auth/userpass/users/amy password=second")
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
@@ -501,9 +493,7 @@ func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
 
 func TestARestoreThatGoesFurtherBackBringsNoDroppedUserBackUnasked(t *testing.T) {
 	t.Parallel()
-	l := newArchiveLab(t)
-	l.run("auth enable userpass")
-	l.run("write auth/userpass/users/amy password=first")
+	l := newLabWithUsers(t, "amy")
 	further := "operator archive restore -timeline=1 " + l.now()
 	l.run("delete auth/userpass/users/amy")
 	first := "operator archive restore " + l.now()
@@ -514,13 +504,21 @@ func TestARestoreThatGoesFurtherBackBringsNoDroppedUserBackUnasked(t *testing.T)
 
 func TestTheMomentsBeforeAndAfterARequestDifferForASecondRestore(t *testing.T) {
 	t.Parallel()
-	l := newArchiveLab(t)
-	l.run("auth enable userpass")
-	l.run("write auth/userpass/users/amy password=first")
+	l := newLabWithUsers(t, "amy")
 	l.run("write auth/userpass/users/amy password=of-an-intruder")
 	after := "operator archive restore -time=" + time.Now().Format(time.RFC3339Nano)
 	before := "operator archive restore -before=" + l.lastRequest("auth/userpass/users/amy")
 	l.run(before)
 	l.refuses("may have dropped", after)
 	l.run(before)
+}
+
+// newLabWithUsers has users of userpass, each with the password "first".
+func newLabWithUsers(t *testing.T, names ...string) *archiveLab {
+	l := newArchiveLab(t)
+	l.run("auth enable userpass")
+	for _, name := range names {
+		l.run("write auth/userpass/users/" + name + " password=first")
+	}
+	return l
 }
