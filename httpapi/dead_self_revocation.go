@@ -14,7 +14,8 @@ import (
 var errTooManyDeadRevocations = apierror.New(http.StatusTooManyRequests,
 	"too many invalid tokens from this address have asked to revoke themselves: try again later")
 
-// errUnreadSelfRevocation replaces a 403 that could not hold, because the unread body may ask for a dry run.
+// errUnreadSelfRevocation replaces a 403 that could not hold, because the unread body may
+// ask for a dry run.
 var errUnreadSelfRevocation = apierror.New(http.StatusRequestEntityTooLarge,
 	"the token is not valid, and its revocation was not recorded: send the request again without a body")
 
