@@ -53,6 +53,11 @@ func (r *Rotation) OriginAfter(key token.Hash) token.Hash {
 // Overlaps reports whether the previous key works at now. r may be nil.
 func (r *Rotation) Overlaps(now token.Instant) bool { return r != nil && now < r.PreviousEnd }
 
+// acceptsPrevious reports whether key is the previous key and still works at now.
+func (r *Rotation) acceptsPrevious(key token.Hash, now token.Instant) bool {
+	return key == r.Previous && r.Overlaps(now)
+}
+
 // rotationBytes is the estimated memory of a Rotation with its entries in the tables.
 const rotationBytes = 144 + 3*(footprint.TreeEntry+8+len(token.Hash{}))
 
@@ -77,7 +82,7 @@ func (t Rotations) OfLineage(l token.Lineage) *Rotation { return t.byLineage.At(
 // KeyOrOrigin returns the Origin of the lineage l, which stands for its keys that have ended.
 // It returns key if that works, or if no rotation has the lineage.
 func (t Rotations) KeyOrOrigin(key token.Hash, l token.Lineage, now token.Instant) token.Hash {
-	if r := t.OfLineage(l); r != nil && key != r.Key && !(key == r.Previous && r.Overlaps(now)) {
+	if r := t.OfLineage(l); r != nil && key != r.Key && !r.acceptsPrevious(key, now) {
 		return r.Origin
 	}
 	return key
@@ -112,7 +117,7 @@ func (t Rotations) Resolve(key token.Hash, now token.Instant) (h token.Hash, end
 		return key, 0
 	case key == r.Key:
 		return r.Token, 0
-	case key == r.Previous && r.Overlaps(now):
+	case r.acceptsPrevious(key, now):
 		return r.Token, r.PreviousEnd
 	}
 	return hashOfEndedKey(key), 0
