@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -160,11 +159,11 @@ func pathMembers(endpoints []Endpoint) json.RawMessage {
 
 func withoutBraces(object json.RawMessage) json.RawMessage { return object[1 : len(object)-1] }
 
-var notAlphanumeric = regexp.MustCompile(`[^a-zA-Z0-9]+`)
+func notInOperationID(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
 
 // operationID returns a name such as "post-auth-token-create". taken counts the earlier names.
 func (e Endpoint) operationID(taken map[string]int) string {
-	id := strings.Trim(notAlphanumeric.ReplaceAllString(strings.ToLower(e.Method+" "+e.FullPath()), "-"), "-")
+	id := strings.Join(strings.FieldsFunc(strings.ToLower(e.Method+" "+e.FullPath()), notInOperationID), "-")
 	if taken[id]++; taken[id] > 1 {
 		id += "_" + strconv.Itoa(taken[id])
 	}

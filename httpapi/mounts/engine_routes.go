@@ -6,6 +6,7 @@ package mounts
 import (
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -53,14 +54,27 @@ func compileType(e interface{ Paths() []engine.Path }, timer *metric.RouteTimer)
 
 func compilePaths(declared []engine.Path) (paths []request.EnginePath) {
 	for i := range declared {
-		pattern, names := compilePattern(&declared[i])
 		paths = append(paths, request.EnginePath{
-			Pattern: pattern, VarNames: names, Route: routeOf(&declared[i]),
+			Match: matcherOf(&declared[i]), Route: routeOf(&declared[i]),
 			Canonicalize: engineCanonicalizer(&declared[i]),
 			Schema:       declared[i].Schema,
 		})
 	}
 	return paths
+}
+
+// matcherOf returns the EnginePath.Match of p. A request tries the paths of its engine in turn, and
+// a prefix refuses it faster than a regexp. Most paths are never used, so they are compiled on demand.
+func matcherOf(p *engine.Path) func(path string) ([]string, []int) {
+	literal, _, _ := strings.Cut(p.Pattern, "{")
+	compile := sync.OnceValues(func() (*regexp.Regexp, []string) { return compilePattern(p) })
+	return func(path string) ([]string, []int) {
+		if !strings.HasPrefix(path, literal) {
+			return nil, nil
+		}
+		pattern, variables := compile()
+		return variables, pattern.FindStringSubmatchIndex(path)
+	}
 }
 
 var pathVariable = regexp.MustCompile(`\\\{(\w+)(\\\.\\\.\\\.)?\\\}`)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -33,7 +34,7 @@ func (rq *Context) VisibleLintAPI() acl.API {
 	}}
 }
 
-func (a *lintAPI) Routes() []acl.Route { return a.node.LintRoutes }
+func (a *lintAPI) Routes() []acl.Route { return a.node.LintRoutes() }
 
 func (a *lintAPI) MountOf(path string) acl.Mount {
 	if i := slices.IndexFunc(mount.Reserved,
@@ -84,12 +85,14 @@ func (a *lintAPI) describe(mt *mount.Mount) acl.Mount {
 	return described
 }
 
-// DescribeRoutes returns the value of Node.LintRoutes.
-func DescribeRoutes(routes []Route) (all []acl.Route) {
-	for i := range routes {
-		all = appendLintRoutes(all, &routes[i])
-	}
-	return all
+// DescribeRoutes returns the value of Node.LintRoutes, which describes the routes at its first call.
+func DescribeRoutes(routes []Route) func() []acl.Route {
+	return sync.OnceValue(func() (all []acl.Route) {
+		for i := range routes {
+			all = appendLintRoutes(all, &routes[i])
+		}
+		return all
+	})
 }
 
 // patternVariable matches a variable of a static route, or of an engine's path.

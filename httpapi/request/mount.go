@@ -2,7 +2,6 @@ package request
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -97,8 +96,9 @@ type EngineType struct {
 
 // EnginePath is one route of an engine.
 type EnginePath struct {
-	Pattern      *regexp.Regexp // matches the path below the mount
-	VarNames     []string
+	// Match matches a path below the mount. positions has the form of a regexp's submatch indexes,
+	// with one group for each variable, and is nil for a path of another route.
+	Match        func(path string) (variables []string, positions []int)
 	Route        *Route
 	Schema       *engine.Schema // may be nil
 	Canonicalize Canonicalizer

@@ -94,7 +94,7 @@ type Node struct {
 	BodyMemory         *limit.BodyMemory  // also holds large responses
 	Turns              *limit.SharedSlots // see NewTurns
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups
-	LintRoutes         []acl.Route        // the routes outside of mounts
+	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
 
 	acls           aclCache

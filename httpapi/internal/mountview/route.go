@@ -52,9 +52,9 @@ func matchPath(rq *request.Context) *request.Route {
 	}
 	for i := range s.Engine.Paths {
 		p := &s.Engine.Paths[i]
-		if m := p.Pattern.FindStringSubmatchIndex(rest); m != nil {
-			s.Vars = make(map[string]string, len(p.VarNames))
-			for j, name := range p.VarNames {
+		if variables, m := p.Match(rest); m != nil {
+			s.Vars = make(map[string]string, len(variables))
+			for j, name := range variables {
 				s.Vars[name] = rest[m[2*j+2]:m[2*j+3]]
 			}
 			rq.CanonicalizePath(p.Canonicalize, len(s.Entry.Path), m)
@@ -79,10 +79,11 @@ func PublicVariable(n *request.Node, path string) string {
 	if e == nil || e.Match != nil { // such an engine has no patterns, and no public routes
 		return ""
 	}
+	rest := path[len(entry.Path):]
 	for i := range e.Paths {
 		p := &e.Paths[i]
-		if m := p.Pattern.FindStringSubmatch(path[len(entry.Path):]); len(m) > 1 && p.Route.Enters(request.Public) {
-			return m[len(m)-1]
+		if _, m := p.Match(rest); len(m) > 2 && p.Route.Enters(request.Public) {
+			return rest[m[len(m)-2]:m[len(m)-1]]
 		}
 	}
 	return ""
