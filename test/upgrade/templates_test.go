@@ -73,7 +73,7 @@ func TestStoredTemplatesKeepTheirMeaning(t *testing.T) {
 func startOneNode(t *testing.T) *cluster {
 	c := &cluster{t: t, previous: releaseBinary(t, earlierRelease)}
 	var err error
-	if c.current, err = grovetest.Build(t.TempDir()); err != nil {
+	if c.current, err = build(); err != nil {
 		t.Fatal(err)
 	}
 	if c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 1, grovetest.Options{}); err != nil {

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,12 +88,26 @@ func releaseBinary(t *testing.T, variable string) string {
 	return binary
 }
 
+// build compiles the working tree once for all tests of the package.
+var build = sync.OnceValues(func() (string, error) { return grovetest.Build(buildDir) })
+
+var buildDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	if buildDir, err = os.MkdirTemp("", "grove-upgrade"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(buildDir)
+	m.Run()
+}
+
 // startRelease starts three nodes of the release that a variable names. They take snapshots and compare
 // their states often, so each release loads the snapshots and confirms the state of the other.
 func startRelease(t *testing.T, variable string) *cluster {
 	c := &cluster{t: t, previous: releaseBinary(t, variable)}
 	var err error
-	if c.current, err = grovetest.Build(t.TempDir()); err != nil {
+	if c.current, err = build(); err != nil {
 		t.Fatal(err)
 	}
 	c.Cluster, err = grovetest.New(c.previous, t.TempDir(), 3, grovetest.Options{Storage: []string{
