@@ -13,6 +13,10 @@ no_inlining=("-gcflags=all=-dwarf=false -l" -gcflags=std=-dwarf=false)
 # goflags FLAG... prints GOFLAGS with further flags, for programs that run the go command themselves.
 goflags() { printf '%s' "$(go env GOFLAGS)" && printf " '%s'" "$@"; }
 
+# goflags_for_dependent prints GOFLAGS for a build that has Grove as a module with a version. Such a build
+# compiles Grove's packages again, here without inlining, and takes the libraries from the build cache.
+goflags_for_dependent() { goflags "-gcflags=github.com/tokengrove/grove/...=-dwarf=false -l"; }
+
 # goflags_for_rest FOLDER PACKAGE... prints GOFLAGS for another module. Its libraries that the build cache has
 # keep their flags, and all others are compiled without inlining.
 goflags_for_rest() {
