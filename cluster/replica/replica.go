@@ -37,9 +37,10 @@ type Replica struct {
 	machine *fsm.Machine
 	events  eventSource
 
-	applied appliedIndex
-	restore restoreState
-	hasher  *stateHasher
+	applied   appliedIndex
+	restore   restoreState
+	hasher    *stateHasher
+	snapshots snapshotGuard
 
 	failed    chan error
 	stopError atomic.Pointer[error]
@@ -53,6 +54,7 @@ func New(cfg Config) *Replica {
 	}
 	r := &Replica{cfg: cfg, machine: fsm.New(), failed: make(chan error, 1), stopped: make(chan struct{})}
 	r.applied.signal = make(chan struct{}, 1)
+	r.snapshots.writing = make(chan struct{}, 1)
 	r.hasher = &stateHasher{
 		fail: r.Fail, spawn: cfg.Spawn, closing: cfg.Closing, running: map[uint64]bool{}, hashDone: make(chan struct{}),
 	}

@@ -26,7 +26,10 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, errors.New("the state comes from a snapshot that is not committed yet")
 	}
 	begin := time.Now()
-	i := fsmSnapshot{Frozen: r.machine.Freeze(), log: r.cfg.Logger, closing: r.cfg.Closing, dir: r.cfg.DataDir}
+	i := &fsmSnapshot{
+		Frozen: r.machine.Freeze(), log: r.cfg.Logger, closing: r.cfg.Closing, dir: r.cfg.DataDir,
+		guard: &r.snapshots, installations: r.snapshots.installations.Load(),
+	}
 	r.cfg.Logger.Debug("froze the state for a snapshot", "index", i.Index(), "took", time.Since(begin))
 	return i, nil
 }
@@ -37,6 +40,7 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 func (r *Replica) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	begin := time.Now()
+	r.snapshots.endOwnSnapshot()
 	m, err := snapshot.Read(rc)
 	if errors.Is(err, fsm.ErrClusterVersion) {
 		r.Stop(err) // no later snapshot can be read either
@@ -86,10 +90,16 @@ type fsmSnapshot struct {
 	log     hclog.Logger
 	closing <-chan struct{}
 	dir     string // the data directory, or "" if the sink is not a file
+
+	guard         *snapshotGuard
+	installations uint64 // of the guard, when the state was frozen
+	persisted     bool   // Persist was called
 }
 
 // Persist implements raft.FSMSnapshot.
-func (i fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+func (i *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	i.guard.writing <- struct{}{}
+	i.persisted = true
 	begin := time.Now()
 	to := snapshotstore.NewWriter(sink, i.closing)
 	if file, err := to.SyncFile(i.dir, sink); err == nil {
@@ -97,7 +107,7 @@ func (i fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	} else {
 		i.log.Debug("cannot sync the snapshot incrementally", "error", err)
 	}
-	if err := snapshot.Write(to, i.Frozen); err != nil {
+	if err := snapshot.Write(guardedWriter{to, i.guard, i.installations}, i.Frozen); err != nil {
 		sink.Cancel()
 		return err
 	}
@@ -106,4 +116,8 @@ func (i fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot.
-func (fsmSnapshot) Release() {}
+func (i *fsmSnapshot) Release() {
+	if i.persisted {
+		<-i.guard.writing
+	}
+}
