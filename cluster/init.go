@@ -46,10 +46,10 @@ func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already i
 // carry the wrapped seal key as soon as Init returns.
 func (n *Node) addFirstDataKey(ctx context.Context) error {
 	k, err := n.keys.keyring.Mint()
-	if err != nil || k.Term != 1 {
-		return err
+	if err == nil && k.Term == 1 { // otherwise rotateDataKeys has added it
+		err = n.proposeAndWait(ctx, &fsm.AddKey{Key: k})
 	}
-	if err := n.proposeAndWait(ctx, &fsm.AddKey{Key: k}); err != nil {
+	if err != nil {
 		return err
 	}
 	c, err := n.sealKeys.wrappedKeyUpdate()

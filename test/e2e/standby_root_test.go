@@ -177,7 +177,6 @@ func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) 
 	service := transittest.Start(t)
 	first, second, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atStandby, backup := standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	standby.awaitSealConfirmed(atStandby)
 	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
 	first.wantOutput(first.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	first.Root = standby.Root
@@ -197,7 +196,6 @@ func TestAStandbyDistrustsRootTokensThatThePrimaryHasHadUnseen(t *testing.T) {
 	primary, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atPrimary, atStandby, firstRoot := primary.Nodes[0], standby.Nodes[0], primary.Root
 	for name, c := range map[string]*cluster{"primary": primary, "standby": standby} {
-		c.awaitSealConfirmed(c.Nodes[0])
 		c.wantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, name))
 	}
 	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "standby"))

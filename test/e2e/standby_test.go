@@ -413,7 +413,6 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atA, atB := a.Nodes[0], b.Nodes[0]
 	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
-	a.awaitSealConfirmed(atA)
 	first := a.batchToken()
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
