@@ -60,7 +60,8 @@ func (rc *recovery) recoverCluster(
 		return fmt.Errorf("nothing was recovered: %s: %w", file, err)
 	}
 	rc.cfg.Logger.Warn("recovering the Raft configuration from peers.json", "file", file, "servers", to.Servers)
-	// The node's own replica later starts from the snapshot that this temporary one writes.
+	// The node's own replica later starts from the snapshot that this temporary one writes. RecoverCluster
+	// never releases that snapshot, so the replica that it gets could not install another one.
 	scratch := replica.New(replica.Config{
 		Logger: rc.cfg.Logger, DataDir: rc.cfg.DataDir, Closing: rc.tasks.Done(),
 		Spawn: func(func()) bool { return false },

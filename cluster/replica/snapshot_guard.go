@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-var errSnapshotOutdated = errors.New("another snapshot was installed meanwhile")
+var errSnapshotOutdated = errors.New("a newer snapshot was installed meanwhile, so no action is needed")
 
 // snapshotGuard keeps a snapshot of the node's own state from ending after the installation of
 // another one. Raft takes the snapshot that ends last for its newest. After a restore, the leader
