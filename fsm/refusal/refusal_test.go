@@ -15,15 +15,6 @@ import (
 	"time"
 )
 
-// Reword changes every text for the rest of a test.
-func Reword(t *testing.T, prefix string) {
-	before := maps.Clone(texts)
-	t.Cleanup(func() { texts = before })
-	for reason, text := range before {
-		texts[reason] = prefix + text
-	}
-}
-
 // Members of earlier releases hash these texts, so the digest never changes.
 func TestLegacyTextsNeverChange(t *testing.T) {
 	const want = "576996a93372cd49eb4235212d84ba35ebb7957af62553e6b37e8c0216a80f42"

@@ -1,14 +1,14 @@
-package refusal_test
+package snapshot_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/snapshot"
 )
@@ -58,15 +58,6 @@ func refuseTwice(t *testing.T, version uint32) (*fsm.Machine, fsm.Result) {
 	return m, apply(t, m, session, once)
 }
 
-func stateHash(t *testing.T, m *fsm.Machine) []byte {
-	t.Helper()
-	sum, err := snapshot.Digest(m.Freeze())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return sum[:]
-}
-
 // wantReplayed restores a snapshot of m, and checks the texts of both stored results.
 func wantReplayed(t *testing.T, m *fsm.Machine, want string) {
 	t.Helper()
@@ -86,18 +77,25 @@ func wantReplayed(t *testing.T, m *fsm.Machine, want string) {
 	}
 }
 
+// The state has the reason of a refusal and not its text. The hash must not change with currentText.
 func TestRewordingKeepsTheStateHash(t *testing.T) {
-	before, first := refuseTwice(t, 4)
-	hash := stateHash(t, before)
-	refusal.Reword(t, "sorry: ")
-	after, second := refuseTwice(t, 4)
-	if first.Message != currentText || second.Message != "sorry: "+currentText {
-		t.Errorf("got the messages %q and %q, want %q in each wording", first.Message, second.Message, currentText)
+	const wantHash = "30872d8eda11500a9dc7de5c956c3a294c08f38f972c537f47ff9c9edb2fba31"
+	m, result := refuseTwice(t, 4)
+	if result.Message != currentText {
+		t.Errorf("got the message %q, want %q", result.Message, currentText)
 	}
-	if !bytes.Equal(stateHash(t, after), hash) {
-		t.Error("rewording has changed the state hash")
+	if hash, err := snapshot.Digest(m.Freeze()); err != nil || fmt.Sprintf("%x", hash[:]) != wantHash {
+		t.Errorf("got the state hash %x and the error %v, want %s", hash[:], err, wantHash)
 	}
-	wantReplayed(t, before, "sorry: "+currentText)
+	if err := m.Freeze().Encoded(func(kind fsm.RowKind, row []byte) error {
+		if bytes.Contains(row, []byte("join token")) {
+			t.Errorf("a row of kind %v has the text of the refusal: %q", kind, row)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	wantReplayed(t, m, currentText)
 }
 
 func TestEarlierVersionsStoreTheLegacyText(t *testing.T) {
