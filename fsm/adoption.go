@@ -80,12 +80,12 @@ type Adoption struct {
 // Adoptions is the memory of a migration. A copy is immutable.
 type Adoptions struct {
 	AdoptionStatus
-	deadlines ordered.Map[token.Instant] // by accessor
-	lineages  ordered.Map[lineage]       // by accessor, unless it is zero
+	deadlines ordered.Tree[token.Instant] // by accessor
+	lineages  ordered.Tree[lineage]       // by accessor, unless it is zero
 	// revocations holds those by path and filter, which also apply to tokens that are not adopted yet.
 	revocations recentRevocations
-	holders     ordered.Map[recentRevocations] // those of holders, by entity
-	owed        ordered.Map[OwedRevocation]    // by key; the weight is the length of Sealed
+	holders     ordered.Tree[recentRevocations] // those of holders, by entity
+	owed        ordered.Tree[OwedRevocation]    // by key; the weight is the length of Sealed
 }
 
 // Adoptions returns the state of the adoption of tokens.
@@ -105,12 +105,12 @@ func (a Adoptions) HasAttachedChildren(now token.Instant) bool {
 
 // IsAttached reports whether an adopted token must not outlive its parent at the old server.
 func (a Adoptions) IsAttached(accessor token.Accessor) bool {
-	return !a.Detached && a.lineages.At(string(accessor)).childIssued != 0
+	return !a.Detached && ordered.At(a.lineages, string(accessor)).childIssued != 0
 }
 
 // Has reports whether the token with that accessor was adopted or is barred.
 func (a Adoptions) Has(accessor token.Accessor) bool {
-	_, ok := a.deadlines.Get(string(accessor))
+	_, ok := ordered.Get(a.deadlines, string(accessor))
 	return ok
 }
 
@@ -119,19 +119,19 @@ func (a Adoptions) Bars(h token.Hash) bool { return a.Has(hashAsAccessor(h)) }
 
 // All yields the remembered accessors in their order, those of dead tokens included.
 func (a Adoptions) All(yield func(Adoption) bool) {
-	a.deadlines.All(func(accessor string, deadline token.Instant) bool {
-		l := a.lineages.At(accessor)
+	ordered.All(a.deadlines)(func(accessor string, deadline token.Instant) bool {
+		l := ordered.At(a.lineages, accessor)
 		return yield(Adoption{token.Accessor(accessor), deadline, l.childIssued, l.creates})
 	})
 }
 
 // put keeps the lineage of an accessor if e has none.
 func (a *Adoptions) put(e Adoption) {
-	a.deadlines = a.deadlines.Put(string(e.Accessor), e.Deadline, 0)
+	a.deadlines = ordered.Put(a.deadlines, string(e.Accessor), e.Deadline, 0)
 	if l := (lineage{e.ChildIssued, e.Creates}); l != (lineage{}) {
-		a.lineages = a.lineages.Put(string(e.Accessor), l, 0)
+		a.lineages = ordered.Put(a.lineages, string(e.Accessor), l, 0)
 	}
-	if a.lineages.At(string(e.Accessor)).childIssued != 0 {
+	if ordered.At(a.lineages, string(e.Accessor)).childIssued != 0 {
 		a.ChildrenEnd = max(a.ChildrenEnd, e.Deadline)
 	}
 }
@@ -181,7 +181,7 @@ func (m *Machine) barMatching(r RecentRevocation) {
 // visible. After the adoption, a periodic token of the token store is free: it has no other maximum,
 // and its holder cannot log in. An attached one is not, because Grove would miss the end of its parent.
 func (a *Adoptions) limitRenewal(rec *token.Record, t *TTLRules, now token.Instant) {
-	deadline := a.deadlines.At(string(rec.Accessor))
+	deadline := ordered.At(a.deadlines, string(rec.Accessor))
 	if deadline == 0 ||
 		!a.Active(now) && t.Period > 0 && isAtOrBelow(rec.Path, "auth/token") && !a.IsAttached(rec.Accessor) {
 		return
@@ -191,7 +191,8 @@ func (a *Adoptions) limitRenewal(rec *token.Record, t *TTLRules, now token.Insta
 }
 
 func (a *Adoptions) check(*Machine) error {
-	if !a.Configured() && (a.deadlines.Len() > 0 || len(a.revocations) > 0 || a.owed.Len()+a.holders.Len() > 0) {
+	if !a.Configured() && (ordered.Len(a.deadlines) > 0 || len(a.revocations) > 0 ||
+		ordered.Len(a.owed)+ordered.Len(a.holders) > 0) {
 		return errors.New("tokens are adopted or barred without an old server")
 	}
 	return nil
@@ -221,7 +222,8 @@ func (a *Adoptions) merge(mg *restoreMerge) {
 
 func (a *Adoptions) memory() []memoryCount {
 	return []memoryCount{{"adoptions", func() int {
-		return (a.deadlines.Len()+a.lineages.Len()+2*a.owed.Len())*adoptionBytes + a.owed.Weight() + a.holders.Weight()
+		return (ordered.Len(a.deadlines)+ordered.Len(a.lineages)+2*ordered.Len(a.owed))*adoptionBytes +
+			ordered.Weight(a.owed) + ordered.Weight(a.holders)
 	}}}
 }
 
@@ -254,10 +256,10 @@ func (a *Adoptions) restore(e Adoption) error {
 }
 
 func (a *Adoptions) restoreOwed(o OwedRevocation) error {
-	if _, ok := a.owed.Get(string(o.Key)); ok {
+	if _, ok := ordered.Get(a.owed, string(o.Key)); ok {
 		return fmt.Errorf("duplicate owed revocation %q", o.Key)
 	}
-	a.owed = a.owed.Put(string(o.Key), o, len(o.Sealed))
+	a.owed = ordered.Put(a.owed, string(o.Key), o, len(o.Sealed))
 	return nil
 }
 
@@ -268,7 +270,7 @@ func (a Adoptions) rows() []rowSet {
 	return []rowSet{
 		rowIf(a.Configured(), RowAdoptionStatus, a.AdoptionStatus),
 		rowsFrom(RowAdoption, a.All),
-		rowsOf(RowAdoptionRevocation, slices.Concat(a.revocations, slices.Concat(a.holders.Values()...))),
+		rowsOf(RowAdoptionRevocation, slices.Concat(a.revocations, slices.Concat(ordered.Values(a.holders)...))),
 		rowsOf(RowOwedRevocation, a.Owed()),
 	}
 }

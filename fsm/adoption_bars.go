@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -26,7 +27,7 @@ func (m *Machine) cutOff(kind, name string) {
 // MountEnded returns the last time at which a login method of that type has left the path, 0 if
 // none has since the first copy.
 func (a Adoptions) MountEnded(typ, path string) token.Instant {
-	return a.deadlines.At(string(cutoffKey(typ, path)))
+	return ordered.At(a.deadlines, string(cutoffKey(typ, path)))
 }
 
 // NewAdoptionBar returns a command that bars the token with that hash, and ends no token of the cluster.

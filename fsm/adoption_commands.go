@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -126,7 +127,7 @@ func (c *AdoptToken) check(m *Machine, rec *token.Record) (r Result, ok bool) {
 		r = refuse(Forbidden, refusal.NotAdoptable)
 	case a.Has(rec.Accessor) || a.Bars(rec.Hash) || m.revokedBeforeAdoption(c, rec, min(c.issued(), now)):
 		r = refuse(Forbidden, refusal.AdoptionBarred)
-	case a.deadlines.Len() >= MaxAdoptions:
+	case ordered.Len(a.deadlines) >= MaxAdoptions:
 		r = refuse(Forbidden, refusal.TooManyAdoptions, MaxAdoptions)
 	default:
 		if r, ok = checkRecord(rec); ok {
@@ -217,7 +218,7 @@ func (c *UpdateAdopted) updateBars(m *Machine) {
 		m.oweNow(o)
 	}
 	for _, key := range c.Settled {
-		a.owed = a.owed.Delete(string(key))
+		a.owed = ordered.Delete(a.owed, string(key))
 	}
 	a.Hold.finishSweep(c.Swept, c.Survivors)
 	if c.Error != "" {
@@ -229,7 +230,7 @@ func (c *UpdateAdopted) updateBars(m *Machine) {
 	case c.Error != "":
 		a.Hold.suspend(a.Hold.Suspects)
 	case c.Unsent != "":
-		a.Hold.suspend(a.owed.At(string(c.Unsent)).Suspects)
+		a.Hold.suspend(ordered.At(a.owed, string(c.Unsent)).Suspects)
 	}
 	for _, h := range c.Own {
 		a.put(Adoption{Accessor: hashAsAccessor(h)})
@@ -239,7 +240,7 @@ func (c *UpdateAdopted) updateBars(m *Machine) {
 
 func (c AdoptionChange) apply(m *Machine) {
 	a, ref := &m.adoptions, m.tokens.findLive(Target{Accessor: c.Accessor})
-	known := a.deadlines.At(string(c.Accessor))
+	known := ordered.At(a.deadlines, string(c.Accessor))
 	switch {
 	case ref == 0 || known == 0:
 	case c.Deadline <= m.meta.at:

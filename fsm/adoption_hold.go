@@ -80,27 +80,27 @@ type OwedRevocation struct {
 func OwedTokenKey(h token.Hash) token.Accessor { return hashAsAccessor(h) }
 
 // Owed returns the revocations that wait for the old server.
-func (a Adoptions) Owed() []OwedRevocation { return a.owed.Values() }
+func (a Adoptions) Owed() []OwedRevocation { return ordered.Values(a.owed) }
 
 // OwedCount returns their number.
-func (a Adoptions) OwedCount() int { return a.owed.Len() }
+func (a Adoptions) OwedCount() int { return ordered.Len(a.owed) }
 
 func (m *Machine) holdsAdoption() bool {
 	return m.adoptions.Configured() && m.meta.supports(MigrationVersion)
 }
 
 func (a *Adoptions) owe(o OwedRevocation) {
-	earlier, owed := a.owed.Get(string(o.Key))
+	earlier, owed := ordered.Get(a.owed, string(o.Key))
 	if o.Suspects = joinSuspects(o.Suspects, earlier.Suspects); owed && o.Suspects == earlier.Suspects {
 		return
 	}
 	a.Hold.Revocations++
 	a.Hold.suspect(o.Suspects)
-	if a.owed.Len() >= maxOwed {
+	if ordered.Len(a.owed) >= maxOwed {
 		a.Hold.Incomplete = true
 		return
 	}
-	a.owed = a.owed.Put(string(o.Key), o, len(o.Sealed))
+	a.owed = ordered.Put(a.owed, string(o.Key), o, len(o.Sealed))
 }
 
 // oweUnknown follows the revocation of a token that the cluster lacks. The proposer owes one that is
@@ -109,7 +109,7 @@ func (m *Machine) oweUnknown(t Target) {
 	isKey := strings.HasPrefix(string(t.Accessor), "#") // see NewAdoptionBar
 	if m.holdsAdoption() && t.Accessor != "" && len(t.Accessor) <= maxAccessor && !isKey {
 		a, o := &m.adoptions, OwedRevocation{Key: t.Accessor}
-		if a.Active(m.meta.at) && a.deadlines.At(string(t.Accessor)) == 0 { // an adopted one was judged at its end
+		if a.Active(m.meta.at) && ordered.At(a.deadlines, string(t.Accessor)) == 0 { // an adopted one was judged at its end
 			o.Suspects = AllChildren
 		}
 		a.owe(o)
@@ -121,7 +121,7 @@ func (m *Machine) oweIfAdopted(ref forest.Ref) {
 	if !m.holdsAdoption() {
 		return
 	}
-	if rec := m.tokens.forest.Record(ref); m.adoptions.deadlines.At(string(rec.Accessor)) != 0 {
+	if rec := m.tokens.forest.Record(ref); ordered.At(m.adoptions.deadlines, string(rec.Accessor)) != 0 {
 		m.oweNow(OwedRevocation{Key: rec.Accessor, Suspects: m.SuspectsOf(&rec)})
 	}
 }
@@ -187,7 +187,7 @@ func (m *Machine) raiseFloor() {
 // releaseHold is the decision of an operator.
 func (a *Adoptions) releaseHold() {
 	a.Hold = AdoptionHold{Revocations: a.Hold.Revocations + 1, Failures: a.Hold.Failures + 1}
-	a.owed = ordered.Map[OwedRevocation]{}
+	a.owed = ordered.Tree[OwedRevocation]{}
 }
 
 // SweepVerdict tells a sweep what to do with a token of the old server.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -36,7 +37,7 @@ func (m *Machine) barOwn(entity, text string) {
 	if len(text) <= maxHolderFilter {
 		if f, err := m.FilterDialect().Parse(text); err == nil && !f.Empty() {
 			r.Prefix, r.Filter, r.Dialect, r.bounded = "", text, m.FilterDialect(), f.Bounded()
-			if all := append(slices.Clip(a.holders.At(entity)), r); len(all) <= maxHolderRevocations && !all.tooMany() {
+			if all := append(slices.Clip(ordered.At(a.holders, entity)), r); len(all) <= maxHolderRevocations && !all.tooMany() {
 				revocations = all
 			}
 		}
@@ -49,7 +50,7 @@ func (a *Adoptions) putHolder(entity string, revocations recentRevocations) {
 	for _, r := range revocations {
 		weight += adoptionBytes + len(r.Filter) + adoptionBytes*len(r.bounded.Conditions())
 	}
-	a.holders = a.holders.Put(entity, revocations, weight)
+	a.holders = ordered.Put(a.holders, entity, revocations, weight)
 }
 
 // revocationsFor returns the entity of a token of the old server, and the revocations of many tokens
@@ -58,7 +59,7 @@ func (ts *Tokens) revocationsFor(entity string) (identity.Entity, recentRevocati
 	e, _ := ts.identities.store.OfToken(entity)
 	revocations := slices.Clip(ts.adoptions.revocations)
 	for _, id := range ts.identities.store.AllIDs(entity) {
-		revocations = append(revocations, ts.adoptions.holders.At(id)...)
+		revocations = append(revocations, ordered.At(ts.adoptions.holders, id)...)
 	}
 	return e, revocations
 }
@@ -96,7 +97,7 @@ func (a *Adoptions) restoreRevocation(r RecentRevocation) error {
 	if r.Entity == "" {
 		return a.revocations.restore(r)
 	}
-	revocations := a.holders.At(r.Entity)
+	revocations := ordered.At(a.holders, r.Entity)
 	err := revocations.restore(r)
 	a.putHolder(r.Entity, revocations)
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -73,8 +74,8 @@ func (a Adoptions) Recheck(sent Adoptions, swept bool) Recheck {
 	} else if held := sent.Hold.Held; !swept && held != 0 && (a.Hold.UnsweptParents || held > AllChildren) {
 		r.Suspects = max(sent.Hold.Suspects, held)
 	}
-	for key := range a.owed.All {
-		r.Suspects = joinSuspects(r.Suspects, sent.owed.At(key).Suspects)
+	for key := range ordered.All(a.owed) {
+		r.Suspects = joinSuspects(r.Suspects, ordered.At(sent.owed, key).Suspects)
 	}
 	return r
 }
@@ -95,7 +96,7 @@ func (r Recheck) apply(h *AdoptionHold) {
 // SuspectsOf returns the tokens that may descend from an adopted one.
 func (m *Machine) SuspectsOf(rec *token.Record) token.Instant {
 	e, _ := m.Identities().OfToken(rec.Login.Entity)
-	if m.adoptions.lineages.At(string(rec.Accessor)).creates ||
+	if ordered.At(m.adoptions.lineages, string(rec.Accessor)).creates ||
 		m.mayCreateTokens(slices.Concat(rec.Policies, m.Identities().Policies(&e))) {
 		return max(rec.Created, AllChildren)
 	}
@@ -140,7 +141,7 @@ func (m *Machine) IsSuspect(rec *token.Record) bool {
 // isSuspect reports whether rec is among the suspects, or a holder's revocation has failed to end a token
 // from which it may descend.
 func (ts *Tokens) isSuspect(rec *token.Record, suspects token.Instant) bool {
-	issued := ts.adoptions.lineages.At(string(rec.Accessor)).childIssued
+	issued := ordered.At(ts.adoptions.lineages, string(rec.Accessor)).childIssued
 	return issued != 0 && (suspects != 0 && issued >= suspects || ts.awaitsHolder(rec, ts.adoptions.Hold.SweepFailed))
 }
 
@@ -173,7 +174,7 @@ func (ts *Tokens) isHeld(ref forest.Ref, now token.Instant) bool {
 		return true
 	}
 	c := ts.forest.Token(top).Copy()
-	if ts.adoptions.lineages.At(string(c.Accessor())).childIssued == 0 { // spares most tokens the record
+	if ordered.At(ts.adoptions.lineages, string(c.Accessor())).childIssued == 0 { // spares most tokens the record
 		return false
 	}
 	rec := ts.forest.Record(top)

@@ -66,18 +66,18 @@ const lineageBytes = footprint.TreeEntry + 8 + len(token.Lineage{}) + len(token.
 
 // Rotations holds the keys of all rotated tokens. A copy is immutable.
 type Rotations struct {
-	byHash    ordered.Map[*Rotation] // by Token, Key and Previous
-	byLineage ordered.Map[*Rotation] // those with an Origin
+	byHash    ordered.Tree[*Rotation] // by Token, Key and Previous
+	byLineage ordered.Tree[*Rotation] // those with an Origin
 }
 
 // Rotations returns the keys of the rotated tokens.
 func (m *Machine) Rotations() Rotations { return m.tokens.rotations.Rotations }
 
 // Of returns the rotation that has h as its token or as one of its keys, nil if there is none.
-func (t Rotations) Of(h token.Hash) *Rotation { return t.byHash.At(string(h[:])) }
+func (t Rotations) Of(h token.Hash) *Rotation { return ordered.At(t.byHash, string(h[:])) }
 
 // OfLineage returns the rotation whose Origin begins a lineage, nil if there is none.
-func (t Rotations) OfLineage(l token.Lineage) *Rotation { return t.byLineage.At(string(l[:])) }
+func (t Rotations) OfLineage(l token.Lineage) *Rotation { return ordered.At(t.byLineage, string(l[:])) }
 
 // KeyOrOrigin returns the Origin of the lineage l, which stands for its keys that have ended.
 // It returns key if that works, or if no rotation has the lineage.
@@ -131,7 +131,7 @@ func hashOfEndedKey(key token.Hash) token.Hash {
 // changedSince reports whether the keys of the token or key h have changed after epoch.
 func (t Rotations) changedSince(h token.Hash, epoch uint64) bool {
 	r := t.Of(h)
-	if r == nil && t.byLineage.Len() > 0 {
+	if r == nil && ordered.Len(t.byLineage) > 0 {
 		r = t.ofOrigin(h)
 	}
 	return r != nil && r.Epoch > epoch
@@ -139,13 +139,13 @@ func (t Rotations) changedSince(h token.Hash, epoch uint64) bool {
 
 // all yields each rotation once, in the order of the tokens' hashes.
 func (t Rotations) all(yield func(Rotation) bool) {
-	t.byHash.All(func(key string, r *Rotation) bool { return key != string(r.Token[:]) || yield(*r) })
+	ordered.All(t.byHash)(func(key string, r *Rotation) bool { return key != string(r.Token[:]) || yield(*r) })
 }
 
 // rotationArea is the area of Rotations.
 type rotationArea struct {
 	Rotations
-	kept ordered.Map[*Rotation] // those with KeptUntil, by keptKey
+	kept ordered.Tree[*Rotation] // those with KeptUntil, by keptKey
 	meta *metadata
 }
 
@@ -160,13 +160,14 @@ func (a *rotationArea) put(r Rotation) {
 	if old := a.Of(r.Token); old != nil {
 		a.drop(old)
 	}
-	a.byHash = a.byHash.Put(string(r.Key[:]), &r, 0).Put(string(r.Previous[:]), &r, 0).Put(string(r.Token[:]), &r,
-		rotationBytes)
+	a.byHash = ordered.Put(a.byHash, string(r.Key[:]), &r, 0)
+	a.byHash = ordered.Put(a.byHash, string(r.Previous[:]), &r, 0)
+	a.byHash = ordered.Put(a.byHash, string(r.Token[:]), &r, rotationBytes)
 	if l := token.LineageOf(r.Origin); !r.Origin.IsZero() {
-		a.byLineage = a.byLineage.Put(string(l[:]), &r, lineageBytes)
+		a.byLineage = ordered.Put(a.byLineage, string(l[:]), &r, lineageBytes)
 	}
 	if r.KeptUntil != 0 {
-		a.kept = a.kept.Put(keptKey(&r), &r, 0)
+		a.kept = ordered.Put(a.kept, keptKey(&r), &r, 0)
 	}
 }
 
@@ -177,12 +178,14 @@ func (a *rotationArea) lineageTaken(r *Rotation) bool {
 }
 
 func (a *rotationArea) drop(r *Rotation) {
-	a.byHash = a.byHash.Delete(string(r.Key[:])).Delete(string(r.Previous[:])).Delete(string(r.Token[:]))
+	for _, h := range [...]token.Hash{r.Key, r.Previous, r.Token} {
+		a.byHash = ordered.Delete(a.byHash, string(h[:]))
+	}
 	if l := token.LineageOf(r.Origin); !r.Origin.IsZero() {
-		a.byLineage = a.byLineage.Delete(string(l[:]))
+		a.byLineage = ordered.Delete(a.byLineage, string(l[:]))
 	}
 	if r.KeptUntil != 0 {
-		a.kept = a.kept.Delete(keptKey(r))
+		a.kept = ordered.Delete(a.kept, keptKey(r))
 	}
 }
 
@@ -199,11 +202,11 @@ func (a *rotationArea) removeToken(h token.Hash) {
 }
 
 func (a *rotationArea) sweep(*Machine) {
-	if a.kept.Len() == 0 {
+	if ordered.Len(a.kept) == 0 {
 		return
 	}
 	left := sweepStep
-	for _, r := range a.kept.All {
+	for _, r := range ordered.All(a.kept) {
 		if left--; left < 0 || r.KeptUntil > a.meta.at {
 			return
 		}
@@ -227,10 +230,10 @@ func (ts *Tokens) releaseKey(h token.Hash) bool {
 
 // check verifies that each rotation belongs to a stored token, and that no other token has its keys.
 func (a *rotationArea) check(m *Machine) error {
-	if !m.meta.supports(KeyVersion) && a.byHash.Len() > 0 {
+	if !m.meta.supports(KeyVersion) && ordered.Len(a.byHash) > 0 {
 		return fmt.Errorf("rotated tokens at cluster version %d", m.meta.version)
 	}
-	if !m.meta.supports(LineageVersion) && a.byLineage.Len() > 0 {
+	if !m.meta.supports(LineageVersion) && ordered.Len(a.byLineage) > 0 {
 		return fmt.Errorf("lineages of keys at cluster version %d", m.meta.version)
 	}
 	f := m.tokens.forest
@@ -270,7 +273,7 @@ func (m *Machine) compareKeys(c *restoreComparison) {
 }
 
 func (a *rotationArea) memory() []memoryCount {
-	return []memoryCount{{"rotated_keys", func() int { return a.byHash.Weight() + a.byLineage.Weight() }}}
+	return []memoryCount{{"rotated_keys", func() int { return ordered.Weight(a.byHash) + ordered.Weight(a.byLineage) }}}
 }
 
 // RowRotation is the kind of the snapshot rows of rotated tokens.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -28,7 +29,7 @@ func (c *BatchLogin) apply(m *Machine, x *applyContext) Result {
 		return refuse(Invalid, refusal.BatchLoginWithEffect)
 	}
 	user := lockout.User{Mount: t.UUID, Alias: c.Alias}
-	if m.lockouts.lockedNow(m.mounts.byPath.At(t.Mount), user) {
+	if m.lockouts.lockedNow(ordered.At(m.mounts.byPath, t.Mount), user) {
 		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	r := t.apply(m, x)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/certificate"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -33,7 +34,7 @@ func (cs *Certificates) mergeEndedIssuers(mg *restoreMerge, restored map[string]
 	for _, e := range mg.present.certificates.table.EndedIssuers() {
 		if present[e.Mount] = true; restored[e.Mount] {
 			entry := storage.Entry{Value: e.Value, Version: cs.meta.index}
-			mounts.setStorage(e.Mount, mounts.stores.At(e.Mount).Put(e.Key, entry))
+			mounts.setStorage(e.Mount, ordered.At(mounts.stores, e.Mount).Put(e.Key, entry))
 		} else {
 			kept = append(kept, e)
 		}
@@ -53,7 +54,7 @@ func (cs *Certificates) merge(mg *restoreMerge) {
 	}
 	now, mounts := cs.meta.at, mg.restored.mounts.uuids()
 	present := mg.present.certificates.status(now)
-	for _, mt := range mg.restored.mounts.byPath.All {
+	for _, mt := range ordered.All(mg.restored.mounts.byPath) {
 		cs.table.KeepMount(mt.UUID)
 	}
 	if mg.sameCluster {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -66,7 +67,7 @@ func (s *Search) Certificates(q CertificateQuery, after string, limit int) (page
 		case len(page.Certificates) == limit || size > maxPageBytes:
 			page.Next = last
 		default:
-			listed := ListedCertificate{status.describe(c), path, s.mounts.At(path).Type}
+			listed := ListedCertificate{status.describe(c), path, ordered.At(s.mounts, path).Type}
 			page.Certificates, last = append(page.Certificates, listed), c.ExpiryKey()
 			size += 2 * len(listed.Bytes) // the names are in the bytes again
 		}
@@ -81,7 +82,7 @@ func (s *Search) selectCertificates(
 ) iter.Seq2[*certificate.Record, string] {
 	q.Name = strings.ToLower(q.Name)
 	paths, roots := map[string]string{}, map[*certificate.Record]bool{}
-	for path, mt := range s.mounts.All {
+	for path, mt := range ordered.All(s.mounts) {
 		if q.Mount == "" || q.Mount == path {
 			paths[mt.UUID] = path
 			for root := range s.certificates.Roots(mt.UUID) {

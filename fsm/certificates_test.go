@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -304,8 +305,8 @@ func TestDisabledMountFreesItsCertificates(t *testing.T) {
 	a.at = a.m.Certificates().NextDeadline()
 	a.mustApply(&Tick{})
 	a.mustApply(&Tick{})
-	if used := a.m.MemoryByArea()["certificates"]; used != 0 || a.m.mounts.disabled.Len() != 0 {
-		t.Errorf("%d bytes and %d disabled mounts are left, want none", used, a.m.mounts.disabled.Len())
+	if used := a.m.MemoryByArea()["certificates"]; used != 0 || ordered.Len(a.m.mounts.disabled) != 0 {
+		t.Errorf("%d bytes and %d disabled mounts are left, want none", used, ordered.Len(a.m.mounts.disabled))
 	}
 }
 
@@ -540,7 +541,7 @@ func TestRestoreKeepsTheRevocationsOfADisabledMount(t *testing.T) {
 	a.mustApply(&Tick{})
 	a.wantListed("new", "old", "tied")
 	a.wantRevoked(false, "free")
-	if got := a.m.mounts.stores.At(a.mount.UUID).Find(EndedIssuerPrefix + "ca").Value; string(got) != "revoked" {
+	if got := ordered.At(a.m.mounts.stores, a.mount.UUID).Find(EndedIssuerPrefix + "ca").Value; string(got) != "revoked" {
 		t.Errorf("the mark of the issuer is %q, want it kept", got)
 	}
 }

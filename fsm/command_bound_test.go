@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/role"
@@ -147,7 +148,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{KindEntityRenewal, func(c *largeState) Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
 	{KindClaimEntity, func(c *largeState) Command {
-		return &ClaimEntity{Caller: c.as(c.root), Claim: c.claim(c.m.mounts.byPath.At(tokenMount), "svc")}
+		return &ClaimEntity{Caller: c.as(c.root), Claim: c.claim(ordered.At(c.m.mounts.byPath, tokenMount), "svc")}
 	}},
 	{KindImportLogin, func(c *largeState) Command {
 		return &ImportLogin{Caller: c.as(c.root), Claim: c.claim(c.auth, "imported", numbered("g", identity.MaxClaimGroups)...)}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -94,7 +95,7 @@ func (c *Transact) conflicts(m *Machine) bool {
 	if !m.mounts.Unchanged(c.Mount, c.UUID, c.Caller.Epoch) {
 		return true
 	}
-	s := m.mounts.stores.At(c.UUID)
+	s := ordered.At(m.mounts.stores, c.UUID)
 	return slices.ContainsFunc(c.Reads, func(r Read) bool { return s.Find(r.Key).Version != r.Version }) ||
 		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.mounts.listingSum(c.UUID, l.Prefix) != l.Sum })
 }
@@ -118,7 +119,7 @@ func (c *Transact) growth(m *Machine) growth {
 // storageChange returns the storage of the mount before and after the writes. Invalid writes change
 // nothing; apply reports them.
 func (c *Transact) storageChange(m *Machine) (before, after storage.Store) {
-	before = m.mounts.stores.At(c.UUID)
+	before = ordered.At(m.mounts.stores, c.UUID)
 	after, err := c.storageAfterWrites(before, &m.meta)
 	if err != nil {
 		return before, before
@@ -131,7 +132,7 @@ func (c *Transact) apply(m *Machine, x *applyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return refuse(Invalid, refusal.SeveralEffects)
 	}
-	after, err := c.storageAfterWrites(m.mounts.stores.At(c.UUID), &m.meta)
+	after, err := c.storageAfterWrites(ordered.At(m.mounts.stores, c.UUID), &m.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}
@@ -186,7 +187,7 @@ func (c *Transact) storageAfterWrites(s storage.Store, md *metadata) (storage.St
 // login creates the token.
 func (c *Transact) login(m *Machine, x *applyContext) Result {
 	user := lockout.User{Mount: c.UUID, Alias: c.Login.Alias}
-	if m.lockouts.lockedNow(m.mounts.byPath.At(c.Mount), user) {
+	if m.lockouts.lockedNow(ordered.At(m.mounts.byPath, c.Mount), user) {
 		return refuse(Forbidden, refusal.PermissionDenied)
 	}
 	create := CreateToken{Token: c.Login.Token}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // IdentityVersion is the cluster version from which the state has entities and groups, and from
@@ -68,7 +69,7 @@ func (a *identityArea) deleteEntity(id identity.ID) bool {
 // IDs, and its children get the entity of their tree. It reads every token, once in the life of a
 // cluster: until it has finished, a disabled entity would keep a part of its tokens.
 func (m *Machine) adoptEarlierTokens() {
-	for _, mt := range m.mounts.byPath.All {
+	for _, mt := range ordered.All(m.mounts.byPath) {
 		if mt.Auth() && mt.Path != tokenMount {
 			m.identities.store.KeepDerivedIDs(mt.Accessor)
 		}

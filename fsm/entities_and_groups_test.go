@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -369,12 +370,12 @@ func TestRestoreKeepsEveryAccountOfADisabledEntityOut(t *testing.T) {
 	// Each change returns the entity to disable, and an account of it that the backup treats otherwise.
 	for name, change := range map[string]func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string){
 		"added alias": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
-			lab := b.m.mounts.byPath.At("auth/lab/")
+			lab := ordered.At(b.m.mounts.byPath, "auth/lab/")
 			b.mustApply(b.newAlias(1, bob.ID, lab, "robert"))
 			return bob.ID, lab, "robert"
 		},
 		"merged newer entity": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
-			lab := b.m.mounts.byPath.At("auth/lab/")
+			lab := ordered.At(b.m.mounts.byPath, "auth/lab/")
 			_, newer := b.logIn(lab, "robert")
 			b.mustApply(&MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: bob.ID, From: []identity.ID{newer}}})
 			return bob.ID, lab, "robert"

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -41,7 +42,7 @@ func (c *EntityLogin) growth(m *Machine) growth {
 
 func (c *EntityLogin) apply(m *Machine, x *applyContext) Result {
 	t := &c.Transact
-	if m.mounts.byPath.At(t.Mount).Accessor != c.Claim.Mount ||
+	if ordered.At(m.mounts.byPath, t.Mount).Accessor != c.Claim.Mount ||
 		t.Login != nil && t.Login.Token.Login.Entity != c.Claim.Entity.String() {
 		return refuse(Invalid, refusal.ClaimOfOtherLogin)
 	}
@@ -97,7 +98,7 @@ func (c *ClaimEntity) growth(*Machine) growth {
 }
 
 func (c *ClaimEntity) apply(m *Machine, _ *applyContext) Result {
-	if m.mounts.byPath.At(tokenMount).Accessor != c.Claim.Mount {
+	if ordered.At(m.mounts.byPath, tokenMount).Accessor != c.Claim.Mount {
 		return refuse(Invalid, refusal.ClaimOfOtherLogin)
 	}
 	return m.identities.login(&c.Claim, func() Result { return Result{} })
@@ -118,7 +119,7 @@ func (c *EntityRenewal) conflicts(m *Machine) bool { return c.Transact.conflicts
 func (c *EntityRenewal) growth(m *Machine) growth  { return c.Transact.growth(m) }
 
 func (c *EntityRenewal) apply(m *Machine, x *applyContext) Result {
-	if c.Transact.Renew == nil || m.mounts.byPath.At(c.Transact.Mount).Accessor != c.Claim.Mount ||
+	if c.Transact.Renew == nil || ordered.At(m.mounts.byPath, c.Transact.Mount).Accessor != c.Claim.Mount ||
 		c.Claim.Check() != nil {
 		return refuse(Invalid, refusal.ClaimOfOtherLogin)
 	}

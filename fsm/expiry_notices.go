@@ -79,21 +79,21 @@ func expiryOfKey(key string) Expiry {
 // NoticeState is a notice with the expiries that it has announced. It is an immutable value.
 type NoticeState struct {
 	Notice
-	sent ordered.Map[struct{}] // by Expiry.key, until the deadline has passed
+	sent ordered.Tree[struct{}] // by Expiry.key, until the deadline has passed
 }
 
 func (n *NoticeState) hasSent(e Expiry) bool {
-	_, ok := n.sent.Get(e.key())
+	_, ok := ordered.Get(n.sent, e.key())
 	return ok
 }
 
 // Room returns how many more expiries the notice can remember.
-func (n *NoticeState) Room() int { return MaxSentExpiries - n.sent.Len() }
+func (n *NoticeState) Room() int { return MaxSentExpiries - ordered.Len(n.sent) }
 
 // HasPassed reports whether the notice remembers a deadline at or before now, which RecordNotices
 // would remove.
 func (n *NoticeState) HasPassed(now token.Instant) (passed bool) {
-	n.sent.From("", func(key string, _ struct{}) bool {
+	ordered.From(n.sent, "", func(key string, _ struct{}) bool {
 		passed = expiryOfKey(key).Deadline <= now
 		return false
 	})
@@ -101,18 +101,18 @@ func (n *NoticeState) HasPassed(now token.Instant) (passed bool) {
 }
 
 // Notices holds the expiry notices. A copy is immutable.
-type Notices struct{ byName ordered.Map[NoticeState] }
+type Notices struct{ byName ordered.Tree[NoticeState] }
 
 // Notices returns the expiry notices.
 func (m *Machine) Notices() Notices { return *areaOf[*Notices](m) }
 
 // Get returns the notice with that name.
-func (ns Notices) Get(name string) (NoticeState, bool) { return ns.byName.Get(name) }
+func (ns Notices) Get(name string) (NoticeState, bool) { return ordered.Get(ns.byName, name) }
 
 // All yields the notices, sorted by name.
-func (ns Notices) All(yield func(string, NoticeState) bool) { ns.byName.From("", yield) }
+func (ns Notices) All(yield func(string, NoticeState) bool) { ordered.From(ns.byName, "", yield) }
 
-func (ns *Notices) put(n NoticeState) { ns.byName = ns.byName.Put(n.Name, n, 0) }
+func (ns *Notices) put(n NoticeState) { ns.byName = ordered.Put(ns.byName, n.Name, n, 0) }
 
 // PutNotice writes a notice. Notice.Version is that of the replaced one, 0 for a new one. Expiries
 // that the notice has announced are not announced again.
@@ -162,7 +162,7 @@ func (c *PutNotice) apply(m *Machine, _ *applyContext) Result {
 		return refuse(Invalid, refusal.NoticeDialectUnsupported, DialectVersion)
 	case err != nil:
 		return refuseFor(Invalid, err)
-	case !known && m.Notices().byName.Len() >= maxNotices:
+	case !known && ordered.Len(m.Notices().byName) >= maxNotices:
 		return refuse(Invalid, refusal.TooManyNotices, maxNotices)
 	}
 	next := c.Notice
@@ -182,7 +182,7 @@ func (c *DeleteNotice) caller() Caller { return c.Caller }
 
 func (c *DeleteNotice) apply(m *Machine, _ *applyContext) Result {
 	ns := areaOf[*Notices](m)
-	ns.byName = ns.byName.Delete(c.Name)
+	ns.byName = ordered.Delete(ns.byName, c.Name)
 	return Result{}
 }
 
@@ -205,17 +205,17 @@ func (c *RecordNotices) apply(m *Machine, x *applyContext) Result {
 	}
 	for _, e := range c.Sent {
 		if !n.hasSent(e) {
-			n.sent = n.sent.Put(e.key(), struct{}{}, 0)
+			n.sent = ordered.Put(n.sent, e.key(), struct{}{}, 0)
 			n.Sent++
 		}
 	}
 	before := n.sent
-	before.From("", func(key string, _ struct{}) bool {
+	ordered.From(before, "", func(key string, _ struct{}) bool {
 		if expiryOfKey(key).Deadline > x.at {
 			return false
 		}
-		n.sent = n.sent.Delete(key)
-		return before.Len()-n.sent.Len() < noticeStep
+		n.sent = ordered.Delete(n.sent, key)
+		return ordered.Len(before)-ordered.Len(n.sent) < noticeStep
 	})
 	n.LastError = c.Error
 	areaOf[*Notices](m).put(n)
@@ -274,9 +274,10 @@ const (
 // footprint inspects each of the few notices.
 func (ns Notices) footprint() (n int) {
 	for _, notice := range ns.All {
-		n += noticeBytes + footprint.Text(len(notice.Filter)+len(notice.Receiver)) + notice.sent.Len()*sentExpiryBytes
+		n += noticeBytes + footprint.Text(len(notice.Filter)+len(notice.Receiver)) +
+			ordered.Len(notice.sent)*sentExpiryBytes
 		if notice.Certificates.Subject != "" {
-			n += notice.sent.Len() * certificateIDBytes
+			n += ordered.Len(notice.sent) * certificateIDBytes
 		}
 	}
 	return n
@@ -302,7 +303,7 @@ func (ns *Notices) rowTypes(*Restorer) []rowType {
 }
 
 func (ns *Notices) restoreNotice(n Notice) error {
-	if _, known := ns.Get(n.Name); known || ns.byName.Len() >= maxNotices {
+	if _, known := ns.Get(n.Name); known || ordered.Len(ns.byName) >= maxNotices {
 		return fmt.Errorf("notice %q is a duplicate or exceeds the limit", n.Name)
 	}
 	ns.put(NoticeState{Notice: n})
@@ -314,7 +315,7 @@ func (ns *Notices) restoreExpiry(r SentExpiryRow) error {
 	if !known || n.Room() == 0 || n.hasSent(r.Expiry) {
 		return fmt.Errorf("unexpected expiry of notice %q", r.Notice)
 	}
-	n.sent = n.sent.Put(r.Expiry.key(), struct{}{}, 0)
+	n.sent = ordered.Put(n.sent, r.Expiry.key(), struct{}{}, 0)
 	ns.put(n)
 	return nil
 }
@@ -337,7 +338,7 @@ func (ns Notices) list() (all []Notice) {
 // sentExpiries yields the announced expiries, sorted by notice and deadline.
 func (ns Notices) sentExpiries(yield func(SentExpiryRow) bool) {
 	for name, n := range ns.All {
-		for key := range n.sent.All {
+		for key := range ordered.All(n.sent) {
 			if !yield(SentExpiryRow{name, expiryOfKey(key)}) {
 				return
 			}

@@ -106,7 +106,7 @@ func (lo *Lockouts) LockedUsers(mt *mount.Mount, now token.Instant) []string {
 // check verifies that all failed logins belong to a mount.
 func (lo *Lockouts) check(m *Machine) error {
 	known := m.mounts.uuids()
-	for uuid := range m.mounts.disabled.All {
+	for uuid := range ordered.All(m.mounts.disabled) {
 		known[uuid] = true
 	}
 	for _, f := range lo.failures.All() {
@@ -152,8 +152,12 @@ func (lo *Lockouts) restore(f lockout.Failures) error {
 }
 
 // frozenLockouts is an immutable copy of Lockouts.
-type frozenLockouts struct{ failures ordered.Map[lockout.Failures] }
+type frozenLockouts struct {
+	failures ordered.Tree[lockout.Failures]
+}
 
 func (lo *Lockouts) freeze(*Machine) frozenArea { return frozenLockouts{lo.failures.Freeze()} }
-func (f frozenLockouts) rows() []rowSet         { return []rowSet{rowsOf(RowFailures, f.failures.Values())} }
-func (f frozenLockouts) portable() frozenArea   { return f }
+func (f frozenLockouts) rows() []rowSet {
+	return []rowSet{rowsOf(RowFailures, ordered.Values(f.failures))}
+}
+func (f frozenLockouts) portable() frozenArea { return f }

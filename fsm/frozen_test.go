@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -22,7 +23,7 @@ func fillTables(b *fixture, first, end int, value string) {
 		name := fmt.Sprint("n", i)
 		(&PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).apply(b.m, nil)
 		(&PutRole{Role: role.Role{Name: name, PathSuffix: value}}).apply(b.m, nil)
-		b.m.mounts.byPath = b.m.mounts.byPath.Put(name, mount.Mount{Path: name, UUID: value}, 0)
+		b.m.mounts.byPath = ordered.Put(b.m.mounts.byPath, name, mount.Mount{Path: name, UUID: value}, 0)
 		b.m.mounts.setStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
 		b.m.lockouts.failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
 		b.m.dedup.answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})

@@ -91,11 +91,11 @@ func holderLockFootprint(l *HolderLock) int {
 
 // holderLocks is the table of the locks of holders. It is a value, so a Frozen can share it.
 type holderLocks struct {
-	byToken, byHolder, byDeadline ordered.Map[*HolderLock]
+	byToken, byHolder, byDeadline ordered.Tree[*HolderLock]
 }
 
-func locksWithPrefix(index ordered.Map[*HolderLock], prefix string) (found []*HolderLock) {
-	index.From(prefix, func(key string, l *HolderLock) bool {
+func locksWithPrefix(index ordered.Tree[*HolderLock], prefix string) (found []*HolderLock) {
+	ordered.From(index, prefix, func(key string, l *HolderLock) bool {
 		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
@@ -107,7 +107,7 @@ func locksWithPrefix(index ordered.Map[*HolderLock], prefix string) (found []*Ho
 
 // on returns the locks that are attached to a token, including expired ones.
 func (t *holderLocks) on(h token.Hash) []*HolderLock {
-	if t.byToken.Len() == 0 {
+	if ordered.Len(t.byToken) == 0 {
 		return nil
 	}
 	return locksWithPrefix(t.byToken, string(h[:]))
@@ -116,20 +116,21 @@ func (t *holderLocks) on(h token.Hash) []*HolderLock {
 // put adds a lock whose keys are not in the table.
 func (t *holderLocks) put(l *HolderLock) {
 	putCounted(&t.byToken, l.tokenKey(), l, holderLockFootprint)
-	t.byHolder = t.byHolder.Put(l.holderKey(), l, 0)
+	t.byHolder = ordered.Put(t.byHolder, l.holderKey(), l, 0)
 	if l.Until != 0 {
-		t.byDeadline = t.byDeadline.Put(l.deadlineKey(), l, 0)
+		t.byDeadline = ordered.Put(t.byDeadline, l.deadlineKey(), l, 0)
 	}
 }
 
 func (t *holderLocks) delete(l *HolderLock) {
-	t.byToken, t.byHolder, t.byDeadline = t.byToken.Delete(l.tokenKey()), t.byHolder.Delete(l.holderKey()),
-		t.byDeadline.Delete(l.deadlineKey())
+	t.byToken = ordered.Delete(t.byToken, l.tokenKey())
+	t.byHolder = ordered.Delete(t.byHolder, l.holderKey())
+	t.byDeadline = ordered.Delete(t.byDeadline, l.deadlineKey())
 }
 
 // nextToExpire returns nil if no lock expires.
 func (t *holderLocks) nextToExpire() *HolderLock {
-	for _, l := range t.byDeadline.All {
+	for _, l := range ordered.All(t.byDeadline) {
 		return l
 	}
 	return nil
@@ -137,11 +138,11 @@ func (t *holderLocks) nextToExpire() *HolderLock {
 
 // tops returns the tokens with a lock that is in force, or nil if the table is empty.
 func (t holderLocks) tops(now token.Instant) iter.Seq[forest.Ref] {
-	if t.byToken.Len() == 0 {
+	if ordered.Len(t.byToken) == 0 {
 		return nil
 	}
 	return func(yield func(forest.Ref) bool) {
-		t.byToken.All(func(_ string, l *HolderLock) bool { return l.expired(now) || yield(l.ref) })
+		ordered.All(t.byToken)(func(_ string, l *HolderLock) bool { return l.expired(now) || yield(l.ref) })
 	}
 }
 
@@ -172,7 +173,7 @@ func (ts *Tokens) withHolderLocks(locks []Lock, r forest.Ref, now token.Instant)
 
 // inheritedHolderLocks returns the locks of holders that cover a child of parent that is not stored.
 func (ts *Tokens) inheritedHolderLocks(parent token.Accessor, now token.Instant) []Lock {
-	if parent == "" || ts.holderLocks.byToken.Len() == 0 {
+	if parent == "" || ordered.Len(ts.holderLocks.byToken) == 0 {
 		return nil
 	}
 	return ts.withHolderLocks(nil, ts.forest.FindAccessor(parent), now)
@@ -256,28 +257,28 @@ func (t *holderLocks) sweep(m *Machine) {
 }
 
 func (t *holderLocks) check(m *Machine) error {
-	if !m.meta.supports(OwnTreeVersion) && t.byToken.Len() > 0 {
+	if !m.meta.supports(OwnTreeVersion) && ordered.Len(t.byToken) > 0 {
 		return fmt.Errorf("locks of holders at cluster version %d", m.meta.version)
 	}
 	f, expiring := m.tokens.forest, 0
-	for _, l := range t.byToken.All {
+	for _, l := range ordered.All(t.byToken) {
 		if l.ref == 0 || f.Find(l.Token) != l.ref || len(t.on(l.Token)) > maxLocksOfToken ||
-			t.byHolder.At(l.holderKey()) != l {
+			ordered.At(t.byHolder, l.holderKey()) != l {
 			return fmt.Errorf("the holder's lock %q on token %s is misplaced", l.Name, l.Token)
 		}
-		if t.byDeadline.At(l.deadlineKey()) == l {
+		if ordered.At(t.byDeadline, l.deadlineKey()) == l {
 			expiring++
 		}
 	}
-	if t.byHolder.Len() != t.byToken.Len() || t.byDeadline.Len() != expiring {
+	if ordered.Len(t.byHolder) != ordered.Len(t.byToken) || ordered.Len(t.byDeadline) != expiring {
 		return fmt.Errorf("%d locks of holders, %d by holder; %d expire, %d by deadline",
-			t.byToken.Len(), t.byHolder.Len(), expiring, t.byDeadline.Len())
+			ordered.Len(t.byToken), ordered.Len(t.byHolder), expiring, ordered.Len(t.byDeadline))
 	}
 	return checkCounted("locks of holders", t.byToken, holderLockFootprint)
 }
 
 func (t *holderLocks) memory() []memoryCount {
-	return []memoryCount{{"holder_locks", func() int { return t.byToken.Weight() }}}
+	return []memoryCount{{"holder_locks", func() int { return ordered.Weight(t.byToken) }}}
 }
 
 // merge keeps the present locks of the restored tokens, as lockTable.merge does. The locks of the
@@ -285,10 +286,10 @@ func (t *holderLocks) memory() []memoryCount {
 func (t *holderLocks) merge(mg *restoreMerge) {
 	ts, restored := &mg.restored.tokens, *t
 	*t = holderLocks{}
-	for _, l := range slices.Concat(mg.present.tokens.holderLocks.byToken.Values(), restored.byToken.Values()) {
+	for _, l := range slices.Concat(ordered.Values(mg.present.tokens.holderLocks.byToken), ordered.Values(restored.byToken)) {
 		kept := *l
 		kept.ref = ts.forest.Find(l.Token)
-		if kept.ref != 0 && !l.expired(ts.meta.at) && t.byToken.At(l.tokenKey()) == nil &&
+		if kept.ref != 0 && !l.expired(ts.meta.at) && ordered.At(t.byToken, l.tokenKey()) == nil &&
 			len(t.on(l.Token)) < maxLocksOfToken {
 			t.put(&kept)
 		}
@@ -299,7 +300,7 @@ func (t *holderLocks) merge(mg *restoreMerge) {
 // hint passes the trees of all locks to the forest.
 func (t *holderLocks) hint(f *forest.Forest) {
 	var tops []forest.Ref
-	for _, l := range t.byToken.All {
+	for _, l := range ordered.All(t.byToken) {
 		tops = append(tops, l.ref)
 	}
 	covered, _ := f.SubtreesWithin(tops, f.Len())
@@ -311,7 +312,7 @@ const RowHolderLock RowKind = 20
 
 func (t *holderLocks) rowTypes(*Restorer) []rowType {
 	return []rowType{{RowHolderLock, "holder_locks", decoding(func(l HolderLock) error {
-		if t.byToken.At(l.tokenKey()) != nil {
+		if ordered.At(t.byToken, l.tokenKey()) != nil {
 			return fmt.Errorf("the holder's lock %q on token %s exists twice", l.Name, l.Token)
 		}
 		t.put(&l)
@@ -321,7 +322,7 @@ func (t *holderLocks) rowTypes(*Restorer) []rowType {
 
 func (t *holderLocks) link(r *Restorer) error {
 	f := r.machine.tokens.forest
-	for _, l := range t.byToken.All {
+	for _, l := range ordered.All(t.byToken) {
 		if l.ref = f.Find(l.Token); l.ref == 0 {
 			return fmt.Errorf("the holder's lock %q is attached to the unknown token %s", l.Name, l.Token)
 		}
@@ -332,4 +333,6 @@ func (t *holderLocks) link(r *Restorer) error {
 
 func (t *holderLocks) freeze(*Machine) frozenArea { return *t }
 func (t holderLocks) portable() frozenArea        { return t }
-func (t holderLocks) rows() []rowSet              { return []rowSet{rowsOf(RowHolderLock, t.byToken.Values())} }
+func (t holderLocks) rows() []rowSet {
+	return []rowSet{rowsOf(RowHolderLock, ordered.Values(t.byToken))}
+}

@@ -36,7 +36,8 @@ func (m *Machine) checksWith(ofForest []func() error) []func() error {
 
 // checkAreas verifies everything except the forest, whose checks take much longer.
 func (m *Machine) checkAreas() error {
-	if !m.Initialized() && (m.tokens.forest.Len() > 0 || m.rules.policies.Len() > 0 || m.rules.roles.Len() > 0) {
+	if !m.Initialized() && (m.tokens.forest.Len() > 0 ||
+		ordered.Len(m.rules.policies) > 0 || ordered.Len(m.rules.roles) > 0) {
 		return fmt.Errorf("state before the cluster was initialized")
 	}
 	for _, a := range m.areas.all {
@@ -48,8 +49,8 @@ func (m *Machine) checkAreas() error {
 }
 
 // checkNames verifies that the keys of a map are the names of its values.
-func checkNames[V any](kind string, values ordered.Map[V], name func(V) string) error {
-	for k, v := range values.All {
+func checkNames[V any](kind string, values ordered.Tree[V], name func(V) string) error {
+	for k, v := range ordered.All(values) {
 		if name(v) != k {
 			return fmt.Errorf("%s %q is stored as %q", kind, name(v), k)
 		}

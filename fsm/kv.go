@@ -17,34 +17,34 @@ const SecretsMountType = "kv"
 
 // Secrets holds the content of the KV mounts.
 type Secrets struct {
-	tables ordered.Map[kv.Table] // by the UUID of the mount, without empty ones
+	tables ordered.Tree[kv.Table] // by the UUID of the mount, without empty ones
 	// restored collects the rows of a snapshot until link.
-	restored ordered.Map[*kv.Builder]
+	restored ordered.Tree[*kv.Builder]
 }
 
 // Secrets returns the content of the KV mounts.
 func (m *Machine) Secrets() *Secrets { return &m.secrets }
 
 // Table returns the secrets of a mount. They may be read without the machine's lock.
-func (s *Secrets) Table(uuid string) kv.Table { return s.tables.At(uuid) }
+func (s *Secrets) Table(uuid string) kv.Table { return ordered.At(s.tables, uuid) }
 
 // Usage returns the counts of all mounts together.
 func (s *Secrets) Usage() (total kv.Usage) {
-	for _, t := range s.tables.All {
+	for _, t := range ordered.All(s.tables) {
 		total.Secrets += t.Usage().Secrets
 		total.Versions += t.Usage().Versions
 	}
-	total.Memory = s.tables.Weight()
+	total.Memory = ordered.Weight(s.tables)
 	return total
 }
 
 func (s *Secrets) setTable(uuid string, t kv.Table) {
 	if t.Empty() {
-		s.tables = s.tables.Delete(uuid)
+		s.tables = ordered.Delete(s.tables, uuid)
 		return
 	}
 	// The map keeps the key of the last write, and the text of a command shares the memory of its entry.
-	if stored, _, _ := s.tables.Floor(uuid); stored == uuid {
+	if stored, _, _ := ordered.Floor(s.tables, uuid); stored == uuid {
 		uuid = stored
 	} else {
 		uuid = strings.Clone(uuid)
@@ -58,13 +58,13 @@ const tableBytes = 256
 func tableFootprint(t kv.Table) int { return tableBytes + t.Usage().Memory }
 
 func (s *Secrets) memory() []memoryCount {
-	return []memoryCount{{"secrets", func() int { return s.tables.Weight() }}}
+	return []memoryCount{{"secrets", func() int { return ordered.Weight(s.tables) }}}
 }
 
 // check verifies the tables, and that each belongs to a mount.
 func (s *Secrets) check(m *Machine) error {
 	mounted := m.mounts.uuids()
-	for uuid, t := range s.tables.All {
+	for uuid, t := range ordered.All(s.tables) {
 		if !mounted[uuid] || t.Empty() {
 			return fmt.Errorf("secrets of mount %q: mounted %v, empty %v", uuid, mounted[uuid], t.Empty())
 		}
@@ -113,22 +113,22 @@ func (s *Secrets) rowTypes(*Restorer) []rowType {
 }
 
 func (s *Secrets) builder(uuid string) *kv.Builder {
-	if _, ok := s.restored.Get(uuid); !ok {
-		s.restored = s.restored.Put(uuid, new(kv.Builder), 0)
+	if _, ok := ordered.Get(s.restored, uuid); !ok {
+		s.restored = ordered.Put(s.restored, uuid, new(kv.Builder), 0)
 	}
-	return s.restored.At(uuid)
+	return ordered.At(s.restored, uuid)
 }
 
 func (s *Secrets) link(*Restorer) error {
-	for uuid, b := range s.restored.All {
+	for uuid, b := range ordered.All(s.restored) {
 		s.setTable(uuid, b.Table())
 	}
-	s.restored = ordered.Map[*kv.Builder]{}
+	s.restored = ordered.Tree[*kv.Builder]{}
 	return nil
 }
 
 // frozenSecrets is an immutable copy of Secrets.
-type frozenSecrets struct{ tables ordered.Map[kv.Table] }
+type frozenSecrets struct{ tables ordered.Tree[kv.Table] }
 
 func (s *Secrets) freeze(*Machine) frozenArea { return frozenSecrets{s.tables} }
 func (f frozenSecrets) portable() frozenArea  { return f }
@@ -138,13 +138,13 @@ func (f frozenSecrets) rows() []rowSet {
 }
 
 func (f frozenSecrets) configs(yield func(SecretsConfigRow) bool) {
-	f.tables.All(func(uuid string, t kv.Table) bool {
+	ordered.All(f.tables)(func(uuid string, t kv.Table) bool {
 		return t.Config == kv.Settings{} || yield(SecretsConfigRow{uuid, t.Config})
 	})
 }
 
 func (f frozenSecrets) secretRows(yield func(SecretRow) bool) {
-	for uuid, t := range f.tables.All {
+	for uuid, t := range ordered.All(f.tables) {
 		for r := range t.Rows {
 			if !yield(SecretRow{uuid, []byte(r.Key), []byte(r.Header), []byte(r.Payload)}) {
 				return
@@ -163,7 +163,7 @@ func (f frozenSecrets) compare(c *restoreComparison) {
 		if presentPaths[mt.UUID] == "" {
 			continue
 		}
-		restored, present := f.tables.At(mt.UUID), frozenOf[frozenSecrets](c.present).tables.At(mt.UUID)
+		restored, present := ordered.At(f.tables, mt.UUID), ordered.At(frozenOf[frozenSecrets](c.present).tables, mt.UUID)
 		if restored.Config != present.Config {
 			c.changes.add("kv/config", RestoreReverts, mt.Path+"config")
 		}

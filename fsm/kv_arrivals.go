@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // A value can get another name after the moment of a Rewind, and be destroyed there. Its ciphertext
@@ -57,7 +58,7 @@ func (rw *Rewind) originsOf(values map[string]bool) (origins []secretVersions) {
 	if len(values) == 0 {
 		return nil
 	}
-	for uuid, past := range rw.past.secrets.tables.All {
+	for uuid, past := range ordered.All(rw.past.secrets.tables) {
 		past.VersionsWith(values, func(name string, v kv.Version) {
 			if there, _ := rw.history.secrets.Table(uuid).Version(name, v.Number); there.Sealed != v.Sealed {
 				p := SecretPath{Mount: rw.past.mounts.mountByUUID(uuid).Path, UUID: uuid, Name: strings.Clone(name)}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -166,11 +167,11 @@ func (*ReplaceUnusedMount) growth(*Machine) growth { return ordinaryGrowth }
 
 func (c *ReplaceUnusedMount) apply(m *Machine, x *applyContext) Result {
 	before := m.mounts.byPath
-	if mt, ok := before.Get(c.Unused); !ok || mt.Type != SecretsMountType || !m.secrets.Table(mt.UUID).Empty() ||
-		m.mounts.stores.At(mt.UUID).Len() > 0 {
+	if mt, ok := ordered.Get(before, c.Unused); !ok || mt.Type != SecretsMountType || !m.secrets.Table(mt.UUID).Empty() ||
+		ordered.At(m.mounts.stores, mt.UUID).Len() > 0 {
 		return c.Enable.apply(m, x)
 	}
-	m.mounts.byPath = before.Delete(c.Unused)
+	m.mounts.byPath = ordered.Delete(before, c.Unused)
 	if r := c.Enable.apply(m, x); r.Code != 0 {
 		m.mounts.byPath = before
 		return r

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -137,7 +138,7 @@ func (c *RenewLease) apply(m *Machine, x *applyContext) Result {
 	if expires <= x.at {
 		return refuse(Invalid, refusal.PastMaxTTL)
 	}
-	after, err := c.Step.storageAfterWrites(m.mounts.stores.At(c.Step.UUID), &m.meta)
+	after, err := c.Step.storageAfterWrites(ordered.At(m.mounts.stores, c.Step.UUID), &m.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -25,7 +26,7 @@ func (c *PutLeaseQuota) caller() Caller { return c.Caller }
 func (*PutLeaseQuota) needs() requirement { return requirement{QuotaVersion, refusal.QuotaUnsupported} }
 
 func (c *PutLeaseQuota) conflicts(m *Machine) bool {
-	_, exists := m.leaseQuotas.byName.Get(c.Name)
+	_, exists := ordered.Get(m.leaseQuotas.byName, c.Name)
 	return exists != c.Update
 }
 
@@ -34,13 +35,13 @@ func (*PutLeaseQuota) growth(*Machine) growth { return upkeepGrowth }
 
 func (c *PutLeaseQuota) apply(m *Machine, _ *applyContext) Result {
 	qs := &m.leaseQuotas
-	q := c.Merged(qs.byName.At(c.Name))
+	q := c.Merged(ordered.At(qs.byName, c.Name))
 	switch other, taken := qs.byScope[leasecount.Folded(q.Scope)]; {
 	case !q.Valid() || !m.validQuotaScope(q.Scope):
 		return refuse(Invalid, refusal.InvalidQuota)
 	case taken && other.Name != q.Name:
 		return refuse(Invalid, refusal.QuotaScopeTaken, other.Name)
-	case !c.Update && qs.byName.Len() >= quota.MaxQuotas:
+	case !c.Update && ordered.Len(qs.byName) >= quota.MaxQuotas:
 		return refuse(Invalid, refusal.TooManyQuotas, quota.MaxQuotas)
 	}
 	putCounted(&qs.byName, q.Name, q, leasecount.Quota.Footprint)
@@ -79,8 +80,8 @@ func (*DeleteLeaseQuota) needs() requirement {
 
 func (c *DeleteLeaseQuota) apply(m *Machine, _ *applyContext) Result {
 	qs := &m.leaseQuotas
-	if _, exists := qs.byName.Get(c.Name); exists {
-		qs.byName = qs.byName.Delete(c.Name)
+	if _, exists := ordered.Get(qs.byName, c.Name); exists {
+		qs.byName = ordered.Delete(qs.byName, c.Name)
 		m.meta.events.addQuota(causeDeleted, quota.LeaseCount, c.Name)
 		qs.changed()
 	}
@@ -90,12 +91,12 @@ func (c *DeleteLeaseQuota) apply(m *Machine, _ *applyContext) Result {
 // moveMount implements mountDependent.
 func (qs *LeaseQuotas) moveMount(m *Machine, from, to string) {
 	before := qs.byName
-	for name, q := range before.All {
+	for name, q := range ordered.All(before) {
 		if q.Scope.Mount != from {
 			continue
 		}
 		if q.Scope.Mount = to; to == "" {
-			qs.byName = qs.byName.Delete(name)
+			qs.byName = ordered.Delete(qs.byName, name)
 		} else {
 			putCounted(&qs.byName, name, q, leasecount.Quota.Footprint)
 		}

@@ -13,7 +13,7 @@ import (
 
 // LeaseQuotas holds the quotas that limit the number of service tokens and leases (P15).
 type LeaseQuotas struct {
-	byName  ordered.Map[leasecount.Quota]
+	byName  ordered.Tree[leasecount.Quota]
 	byScope map[quota.Scope]leasecount.Quota // by folded scope
 	counts  quotacount.Counts
 	// violations counts the refusals of each quota, for monitoring only: no snapshot contains it.
@@ -50,7 +50,7 @@ type LeaseQuotaStatus struct {
 
 // All returns the quotas in the order of their names.
 func (qs *LeaseQuotas) All() (all []LeaseQuotaStatus) {
-	for name := range qs.byName.All {
+	for name := range ordered.All(qs.byName) {
 		q, _ := qs.Get(name)
 		all = append(all, q)
 	}
@@ -59,7 +59,7 @@ func (qs *LeaseQuotas) All() (all []LeaseQuotaStatus) {
 
 // Get returns the quota with that name.
 func (qs *LeaseQuotas) Get(name string) (LeaseQuotaStatus, bool) {
-	q, ok := qs.byName.Get(name)
+	q, ok := ordered.Get(qs.byName, name)
 	s := LeaseQuotaStatus{Quota: q, Violations: qs.violations[name]}
 	for i, key := range q.Keys() {
 		if c := qs.counts.Enforced().Counter(key); c == nil {
@@ -74,7 +74,7 @@ func (qs *LeaseQuotas) Get(name string) (LeaseQuotaStatus, bool) {
 // EntityCounter returns the number of tokens and leases of an entity that count against the
 // MaxPerEntity of a quota.
 func (qs *LeaseQuotas) EntityCounter(name string, entity identity.ID) int {
-	q, ok := qs.byName.Get(name)
+	q, ok := ordered.Get(qs.byName, name)
 	c := qs.counts.Enforced().Counter(leasecount.Key{Scope: leasecount.Folded(q.Scope), PerEntity: true})
 	if !ok || c == nil {
 		return 0
@@ -90,20 +90,20 @@ func (qs *LeaseQuotas) sweep(*Machine) { qs.counts.Advance() }
 // changed follows a change of byName.
 func (qs *LeaseQuotas) changed() {
 	qs.indexScopes()
-	maps.DeleteFunc(qs.violations, func(name string, _ uint64) bool { return qs.byName.At(name).Name == "" })
+	maps.DeleteFunc(qs.violations, func(name string, _ uint64) bool { return ordered.At(qs.byName, name).Name == "" })
 	qs.counts.SetKeys(qs.keys())
 }
 
 func (qs *LeaseQuotas) indexScopes() {
-	qs.byScope = make(map[quota.Scope]leasecount.Quota, qs.byName.Len())
-	for _, q := range qs.byName.All {
+	qs.byScope = make(map[quota.Scope]leasecount.Quota, ordered.Len(qs.byName))
+	for _, q := range ordered.All(qs.byName) {
 		qs.byScope[leasecount.Folded(q.Scope)] = q
 	}
 }
 
 // keys returns the keys of all quotas, in the order of their names.
 func (qs *LeaseQuotas) keys() (keys []leasecount.Key) {
-	for _, q := range qs.byName.All {
+	for _, q := range ordered.All(qs.byName) {
 		keys = append(keys, q.Keys()...)
 	}
 	return keys
@@ -111,11 +111,11 @@ func (qs *LeaseQuotas) keys() (keys []leasecount.Key) {
 
 // check verifies the quotas, and counts all tokens and leases again.
 func (qs *LeaseQuotas) check(m *Machine) error {
-	if n := qs.byName.Len(); n != len(qs.byScope) || n > quota.MaxQuotas || n > 0 && !m.meta.supports(QuotaVersion) {
+	if n := ordered.Len(qs.byName); n != len(qs.byScope) || n > quota.MaxQuotas || n > 0 && !m.meta.supports(QuotaVersion) {
 		return fmt.Errorf("%d lease count quotas with %d scopes at cluster version %d",
 			n, len(qs.byScope), m.meta.version)
 	}
-	for name, q := range qs.byName.All {
+	for name, q := range ordered.All(qs.byName) {
 		if q.Name != name || !q.Valid() || !m.validQuotaScope(q.Scope) {
 			return fmt.Errorf("lease count quota %q is invalid, or its mount is gone: %+v", name, q)
 		}
@@ -128,7 +128,7 @@ func (qs *LeaseQuotas) check(m *Machine) error {
 
 // memory leaves out a recount, whose progress differs between replicas.
 func (qs *LeaseQuotas) memory() []memoryCount {
-	return []memoryCount{{"lease_quotas", func() int { return qs.byName.Weight() + qs.counts.Enforced().Footprint() }}}
+	return []memoryCount{{"lease_quotas", func() int { return ordered.Weight(qs.byName) + qs.counts.Enforced().Footprint() }}}
 }
 
 // merge keeps the quotas of the snapshot, which belong to its mounts. The counts have followed the
@@ -175,7 +175,7 @@ func (qs *LeaseQuotas) link(r *Restorer) error {
 
 // frozenLeaseQuotas is an immutable copy of the replicated part of LeaseQuotas.
 type frozenLeaseQuotas struct {
-	byName  ordered.Map[leasecount.Quota]
+	byName  ordered.Tree[leasecount.Quota]
 	recount recountRow
 }
 
@@ -190,13 +190,13 @@ func (qs *LeaseQuotas) freeze(*Machine) frozenArea {
 func (f frozenLeaseQuotas) portable() frozenArea { return frozenLeaseQuotas{byName: f.byName} }
 
 func (f frozenLeaseQuotas) compare(c *restoreComparison) {
-	present := frozenOf[frozenLeaseQuotas](c.present).byName.Values()
-	compareByName(&c.changes, "lease_count_quota", f.byName.Values(), present,
+	present := ordered.Values(frozenOf[frozenLeaseQuotas](c.present).byName)
+	compareByName(&c.changes, "lease_count_quota", ordered.Values(f.byName), present,
 		func(q leasecount.Quota) (string, leasecount.Quota) { return q.Name, q })
 }
 
 func (f frozenLeaseQuotas) rows() []rowSet {
 	return []rowSet{
-		rowsOf(RowLeaseQuota, f.byName.Values()), rowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount),
+		rowsOf(RowLeaseQuota, ordered.Values(f.byName)), rowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount),
 	}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -53,7 +54,7 @@ func (ls *Leases) Revocation(id string) (LeaseRevocation, bool) {
 }
 
 func (ls *Leases) revocation(l *lease.Lease) LeaseRevocation {
-	mt, ok := ls.mounts.disabled.Get(l.Mount)
+	mt, ok := ordered.Get(ls.mounts.disabled, l.Mount)
 	if !ok {
 		mt = ls.mounts.mountByUUID(l.Mount)
 	}

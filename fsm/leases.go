@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -53,7 +54,7 @@ type LeaseDraft struct {
 
 // add adds a lease of the caller and writes the storage of the engine. For certificate, see lease.Lease.
 func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, certificate []byte, x *applyContext) Result {
-	mt := ls.mounts.byPath.At(step.Mount)
+	mt := ordered.At(ls.mounts.byPath, step.Mount)
 	switch {
 	case x.caller == 0:
 		return refuse(Invalid, refusal.LeaseWithoutCaller)
@@ -64,7 +65,7 @@ func (ls *Leases) add(step *Transact, d *LeaseDraft, state lease.State, certific
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
 		return refuse(Invalid, refusal.InvalidLeaseTTL, d.TTL, d.MaxTTL)
 	}
-	after, err := step.storageAfterWrites(ls.mounts.stores.At(step.UUID), ls.meta)
+	after, err := step.storageAfterWrites(ordered.At(ls.mounts.stores, step.UUID), ls.meta)
 	if err != nil {
 		return refuseFor(Invalid, err)
 	}
@@ -125,8 +126,8 @@ func (ls *Leases) revokeBelow(path string, forced bool) {
 
 // finishDisabledMount deletes a disabled mount and its storage after its last lease was revoked.
 func (ls *Leases) finishDisabledMount(uuid string) {
-	if _, ok := ls.mounts.disabled.Get(uuid); ok && ls.table.OfMount(uuid) == 0 {
-		ls.mounts.disabled = ls.mounts.disabled.Delete(uuid)
+	if _, ok := ordered.Get(ls.mounts.disabled, uuid); ok && ls.table.OfMount(uuid) == 0 {
+		ls.mounts.disabled = ordered.Delete(ls.mounts.disabled, uuid)
 		ls.mounts.setStorage(uuid, storage.Store{})
 	}
 }
@@ -174,7 +175,7 @@ func (ls *Leases) IssuedBefore(
 func (ls *Leases) CountByMount(now token.Instant) map[string]int {
 	now = ls.meta.now(now)
 	counts, paths := map[string]int{}, map[string]string{}
-	for _, mt := range ls.mounts.byPath.All {
+	for _, mt := range ordered.All(ls.mounts.byPath) {
 		paths[mt.UUID] = mt.Path
 	}
 	ls.table.Walk("", "", func(l *lease.Lease) bool {
@@ -203,10 +204,10 @@ func (ls *Leases) check(*Machine) error {
 		}
 	}
 	known := map[string]bool{}
-	for _, mt := range ls.mounts.byPath.All {
+	for _, mt := range ordered.All(ls.mounts.byPath) {
 		known[mt.UUID] = true
 	}
-	for uuid, mt := range ls.mounts.disabled.All {
+	for uuid, mt := range ordered.All(ls.mounts.disabled) {
 		if known[uuid] || mt.UUID != uuid || ls.table.OfMount(uuid) == 0 {
 			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v",
 				uuid, ls.table.OfMount(uuid), known[uuid])
@@ -249,19 +250,19 @@ func (ls *Leases) merge(mg *restoreMerge) {
 func (ls *Leases) revokeIssuedSince(now *Leases) {
 	enabled := ls.mounts.uuids()
 	ls.table.RevokeUnknown(&now.table, ls.meta.at, func(uuid string) {
-		if _, disabled := ls.mounts.disabled.Get(uuid); enabled[uuid] || disabled {
+		if _, disabled := ordered.Get(ls.mounts.disabled, uuid); enabled[uuid] || disabled {
 			return
 		}
-		mt, ok := now.mounts.disabled.Get(uuid)
+		mt, ok := ordered.Get(now.mounts.disabled, uuid)
 		if !ok {
 			mt = now.mounts.mountByUUID(uuid)
 		}
 		putCounted(&ls.mounts.disabled, uuid, mt, mount.Footprint)
-		ls.mounts.setStorage(uuid, now.mounts.stores.At(uuid))
+		ls.mounts.setStorage(uuid, ordered.At(now.mounts.stores, uuid))
 	})
-	for _, mt := range append(ls.mounts.byPath.Values(), ls.mounts.disabled.Values()...) {
+	for _, mt := range append(ordered.Values(ls.mounts.byPath), ordered.Values(ls.mounts.disabled)...) {
 		if now.meta.supports(KeptStorageVersion) && ls.table.OfMount(mt.UUID) > 0 {
-			restored, present := ls.mounts.stores.At(mt.UUID), now.mounts.stores.At(mt.UUID)
+			restored, present := ordered.At(ls.mounts.stores, mt.UUID), ordered.At(now.mounts.stores, mt.UUID)
 			ls.mounts.setStorage(mt.UUID, keepMeansOfRevocation(mt.Type, restored, present, ls.meta.at))
 		}
 	}

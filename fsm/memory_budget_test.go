@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/role"
@@ -113,7 +114,7 @@ var growthKinds = []struct {
 		if b.m.MemoryByArea()["certificates"] >= b.m.budget.Limit()/2 { // certificates get only half of the budget
 			return &PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
 		}
-		c := authority{b.fixture, b.m.mounts.byPath.At("db/")}.issueTied(b.root, b.name())
+		c := authority{b.fixture, ordered.At(b.m.mounts.byPath, "db/")}.issueTied(b.root, b.name())
 		c.Added[0].Certificate.Bytes = make([]byte, 500)
 		return c
 	}},

@@ -38,17 +38,17 @@ func (m *Machine) MemoryByArea() map[string]int64 {
 }
 
 // putCounted stores a value in a table whose weights are the footprints of its values.
-func putCounted[V any](table *ordered.Map[V], key string, v V, size func(V) int) {
-	*table = table.Put(key, v, size(v))
+func putCounted[V any](table *ordered.Tree[V], key string, v V, size func(V) int) {
+	*table = ordered.Put(*table, key, v, size(v))
 }
 
-func checkCounted[V any](name string, table ordered.Map[V], size func(V) int) error {
+func checkCounted[V any](name string, table ordered.Tree[V], size func(V) int) error {
 	n := 0
-	for _, v := range table.All {
+	for _, v := range ordered.All(table) {
 		n += size(v)
 	}
-	if n != table.Weight() {
-		return fmt.Errorf("%s have %d bytes, counted %d", name, n, table.Weight())
+	if n != ordered.Weight(table) {
+		return fmt.Errorf("%s have %d bytes, counted %d", name, n, ordered.Weight(table))
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/tokengrove/grove/fsm/lease"
+import (
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
+)
 
 // Metrics are figures for monitoring.
 type Metrics struct {
@@ -30,7 +33,7 @@ func (m *Machine) Metrics() Metrics {
 		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
 		Restores: m.maintenance.lastRestore.StoreEpoch,
 		Created:  m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
-		HolderLocks: m.tokens.holderLocks.byToken.Len(), HolderRevocations: m.tokens.holderRevocations,
+		HolderLocks: ordered.Len(m.tokens.holderLocks.byToken), HolderRevocations: m.tokens.holderRevocations,
 		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
 		Certificates: m.certificates.table.Len(), TiedCertificates: m.certificates.table.Ties(),
 		RevokedCertificates: m.certificates.table.ListedLen(),

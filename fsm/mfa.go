@@ -18,7 +18,7 @@ const MFAVersion = 5
 // MFA holds the state of multi-factor authentication at login. A copy is immutable.
 type MFA struct {
 	table     mfa.Table
-	completed ordered.Map[MFARequest] // by MFARequest.key, until the deadline has passed
+	completed ordered.Tree[MFARequest] // by MFARequest.key, until the deadline has passed
 }
 
 // MFA returns the state of multi-factor authentication.
@@ -85,7 +85,7 @@ func (r MFARequest) key() string {
 
 // Awaits reports whether a request can still be completed at now.
 func (t MFA) Awaits(r MFARequest, now token.Instant) bool {
-	_, completed := t.completed.Get(r.key())
+	_, completed := ordered.Get(t.completed, r.key())
 	return !completed && now < r.Deadline
 }
 
@@ -94,12 +94,12 @@ const mfaSweepStep = 256
 
 func (t *MFA) sweep(m *Machine) {
 	before := t.completed
-	before.All(func(key string, r MFARequest) bool {
+	ordered.All(before)(func(key string, r MFARequest) bool {
 		if r.Deadline > m.meta.at {
 			return false
 		}
-		t.completed = t.completed.Delete(key)
-		return before.Len()-t.completed.Len() < mfaSweepStep
+		t.completed = ordered.Delete(t.completed, key)
+		return ordered.Len(before)-ordered.Len(t.completed) < mfaSweepStep
 	})
 }
 
@@ -110,7 +110,7 @@ const completedRequestBytes = footprint.TreeEntry + 48
 
 func (t *MFA) memory() []memoryCount {
 	return []memoryCount{{"mfa", func() int {
-		return t.table.Footprint() + t.completed.Len()*completedRequestBytes
+		return t.table.Footprint() + ordered.Len(t.completed)*completedRequestBytes
 	}}}
 }
 
@@ -127,7 +127,7 @@ const (
 //
 // No login that began before a restore can be completed, so the completed ones are forgotten.
 func (t *MFA) merge(mg *restoreMerge) {
-	t.completed = ordered.Map[MFARequest]{}
+	t.completed = ordered.Tree[MFARequest]{}
 	if !mg.sameCluster {
 		return
 	}
@@ -176,7 +176,7 @@ func (t *MFA) rowTypes(*Restorer) []rowType {
 func (t *MFA) freeze(*Machine) frozenArea { return *t }
 
 func (t MFA) portable() frozenArea {
-	t.completed = ordered.Map[MFARequest]{}
+	t.completed = ordered.Tree[MFARequest]{}
 	return t
 }
 
@@ -185,7 +185,7 @@ func (t MFA) rows() []rowSet {
 		rowsOf(RowMFAMethod, t.Methods()),
 		rowsFrom(RowMFAEnforcement, values(t.Enforcements)),
 		rowsFrom(RowMFASecret, values(t.table.Secrets)),
-		rowsOf(RowMFARequest, t.completed.Values()),
+		rowsOf(RowMFARequest, ordered.Values(t.completed)),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -215,7 +216,7 @@ func (c *VerifyMFA) apply(m *Machine, x *applyContext) Result {
 	if err != nil {
 		return refuseFor(Forbidden, err)
 	}
-	t.completed = t.completed.Put(c.Request.key(), c.Request, 0)
+	t.completed = ordered.Put(t.completed, c.Request.key(), c.Request, 0)
 	if !m.meta.supports(ProofVersion) {
 		return Result{}
 	}

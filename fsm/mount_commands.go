@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -37,15 +38,15 @@ func (c *EnableMount) check(m *Machine) Result {
 	if err := mount.CheckPath(c.Mount.Path, "", m.mounts.byPath); err != nil {
 		return refuseFor(Invalid, err)
 	}
-	for _, mt := range m.mounts.byPath.All {
+	for _, mt := range ordered.All(m.mounts.byPath) {
 		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
 			return refuse(Invalid, refusal.DuplicateMountID)
 		}
 	}
-	if _, disabled := m.mounts.disabled.Get(c.Mount.UUID); disabled {
+	if _, disabled := ordered.Get(m.mounts.disabled, c.Mount.UUID); disabled {
 		return refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
-	if m.mounts.byPath.Len()+m.mounts.disabled.Len() >= MaxMounts {
+	if ordered.Len(m.mounts.byPath)+ordered.Len(m.mounts.disabled) >= MaxMounts {
 		return refuse(Invalid, refusal.TooManyMounts, MaxMounts)
 	}
 	return Result{}
@@ -71,7 +72,7 @@ func (c *TuneMount) stale(m *Machine, epoch uint64) bool {
 }
 
 func (c *TuneMount) growth(m *Machine) growth {
-	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok {
+	if old, ok := ordered.Get(m.mounts.byPath, c.Mount.Path); ok {
 		return replacing(mount.Footprint(old), mount.Footprint(c.Mount))
 	}
 	return ordinaryGrowth
@@ -105,12 +106,12 @@ func (c *DisableMount) apply(m *Machine, _ *applyContext) Result {
 	if c.Path == tokenMount {
 		return refuse(Invalid, refusal.TokenMountNotRemovable)
 	}
-	mt, ok := m.mounts.byPath.Get(c.Path)
+	mt, ok := ordered.Get(m.mounts.byPath, c.Path)
 	if !ok {
 		return Result{}
 	}
 	m.leases.revokeBelow(strings.TrimSuffix(c.Path, "/"), false)
-	m.certificates.removeMount(mt.UUID, m.mounts.stores.At(mt.UUID))
+	m.certificates.removeMount(mt.UUID, ordered.At(m.mounts.stores, mt.UUID))
 	m.mounts.remove(&mt, m.leases.table.OfMount(mt.UUID) > 0)
 	m.lockouts.failures.ClearMount(mt.UUID)
 	m.identities.store.RemoveMount(mt.Accessor, m.identities.nextStamp())
@@ -137,7 +138,7 @@ func (c *MoveMount) caller() Caller { return c.Caller }
 func (*MoveMount) traits() traits   { return traits{revokesOthers: true} }
 
 func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
-	mt, ok := m.mounts.byPath.Get(c.From)
+	mt, ok := ordered.Get(m.mounts.byPath, c.From)
 	switch {
 	case !ok:
 		return refuse(Invalid, refusal.RemountSourceNotFound, c.From)
@@ -150,7 +151,7 @@ func (c *MoveMount) apply(m *Machine, _ *applyContext) Result {
 		return refuseFor(Invalid, err)
 	}
 	m.leases.revokeBelow(strings.TrimSuffix(c.From, "/"), false)
-	m.mounts.byPath = m.mounts.byPath.Delete(c.From)
+	m.mounts.byPath = ordered.Delete(m.mounts.byPath, c.From)
 	mt.Path = c.To
 	putCounted(&m.mounts.byPath, c.To, mt, mount.Footprint)
 	m.moveMount(c.From, c.To)
@@ -183,7 +184,7 @@ func (c *PutMount) apply(m *Machine, _ *applyContext) Result {
 	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
 		return refuse(Invalid, refusal.InvalidMount)
 	}
-	if old, ok := m.mounts.byPath.Get(c.Mount.Path); ok && old.UUID != c.Mount.UUID {
+	if old, ok := ordered.Get(m.mounts.byPath, c.Mount.Path); ok && old.UUID != c.Mount.UUID {
 		return refuse(Invalid, refusal.MountPathTaken, mount.ShortPath(c.Mount.Path))
 	} else if !ok {
 		if err := mount.CheckPath(c.Mount.Path, "", m.mounts.byPath); err != nil {

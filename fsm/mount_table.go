@@ -15,11 +15,11 @@ const MaxMounts = 1 << 14
 
 // MountTable holds the mounts with their storage.
 type MountTable struct {
-	byPath ordered.Map[mount.Mount]
+	byPath ordered.Tree[mount.Mount]
 	// disabled are the disabled mounts with unrevoked leases, by UUID. Their storage is kept,
 	// because revoking the leases needs it.
-	disabled ordered.Map[mount.Mount]
-	stores   ordered.Map[storage.Store] // by the UUID of the mount, without empty ones
+	disabled ordered.Tree[mount.Mount]
+	stores   ordered.Tree[storage.Store] // by the UUID of the mount, without empty ones
 	// listingSums caches the digests of listings that transactions have relied on, by the UUID of
 	// the mount and the prefix. A change of the storage clears them. They are not part of the
 	// state.
@@ -34,16 +34,16 @@ func (t *MountTable) init(m *Machine) {
 }
 
 // Get returns the mount at path, which ends in a slash.
-func (t *MountTable) Get(path string) (mount.Mount, bool) { return t.byPath.Get(path) }
+func (t *MountTable) Get(path string) (mount.Mount, bool) { return ordered.Get(t.byPath, path) }
 
 // All returns all mounts, sorted by path.
-func (t *MountTable) All() []mount.Mount { return t.byPath.Values() }
+func (t *MountTable) All() []mount.Mount { return ordered.Values(t.byPath) }
 
 // ByPath returns an immutable copy of the mounts, by their paths.
-func (t *MountTable) ByPath() ordered.Map[mount.Mount] { return t.byPath }
+func (t *MountTable) ByPath() ordered.Map[mount.Mount] { return ordered.Map[mount.Mount](t.byPath) }
 
 func (t *MountTable) mountByUUID(uuid string) mount.Mount {
-	for _, mt := range t.byPath.All {
+	for _, mt := range ordered.All(t.byPath) {
 		if mt.UUID == uuid {
 			return mt
 		}
@@ -53,12 +53,12 @@ func (t *MountTable) mountByUUID(uuid string) mount.Mount {
 
 // setStorage replaces the storage of a mount.
 func (t *MountTable) setStorage(uuid string, s storage.Store) {
-	if t.stores.At(uuid) == s {
+	if ordered.At(t.stores, uuid) == s {
 		return
 	}
 	delete(t.listingSums, uuid)
 	if s.Len() == 0 {
-		t.stores = t.stores.Delete(uuid)
+		t.stores = ordered.Delete(t.stores, uuid)
 	} else {
 		putCounted(&t.stores, uuid, s, storage.Store.Footprint)
 	}
@@ -77,7 +77,7 @@ func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
 	if t.listingSums[uuid] == nil || len(t.listingSums[uuid]) >= maxSums {
 		t.listingSums[uuid] = map[string]storage.Sum{}
 	}
-	sum := t.stores.At(uuid).SumOf(prefix)
+	sum := ordered.At(t.stores, uuid).SumOf(prefix)
 	t.listingSums[uuid][prefix] = sum
 	return sum
 }
@@ -85,7 +85,7 @@ func (t *MountTable) listingSum(uuid, prefix string) storage.Sum {
 // remove deletes a mount with its storage, but not its tokens, leases and failed logins.
 // The storage stays as long as there are leases, because revoking them needs it.
 func (t *MountTable) remove(mt *mount.Mount, hasLeases bool) {
-	t.byPath = t.byPath.Delete(mt.Path)
+	t.byPath = ordered.Delete(t.byPath, mt.Path)
 	if hasLeases {
 		putCounted(&t.disabled, mt.UUID, *mt, mount.Footprint)
 	} else {
@@ -99,7 +99,7 @@ func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 		if path[i] != '/' {
 			continue
 		}
-		if mt, ok := t.byPath.Get(path[:i+1]); ok {
+		if mt, ok := ordered.Get(t.byPath, path[:i+1]); ok {
 			return mt, true
 		}
 	}
@@ -108,7 +108,7 @@ func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 
 // ByAccessor returns the mount with that accessor.
 func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
-	for _, mt := range t.byPath.All {
+	for _, mt := range ordered.All(t.byPath) {
 		if mt.Accessor == accessor {
 			return mt, true
 		}
@@ -118,7 +118,7 @@ func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
 
 // mountAt returns the mount at path if it has that UUID.
 func (t *MountTable) mountAt(path, uuid string) (mount.Mount, bool) {
-	mt, ok := t.byPath.Get(path)
+	mt, ok := ordered.Get(t.byPath, path)
 	return mt, ok && mt.UUID == uuid
 }
 
@@ -139,12 +139,12 @@ func (t *MountTable) SameMount(path, uuid string, epoch uint64) bool {
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.
-func (t *MountTable) Storage(uuid string) storage.Store { return t.stores.At(uuid) }
+func (t *MountTable) Storage(uuid string) storage.Store { return ordered.At(t.stores, uuid) }
 
 // uuids returns the set of the UUIDs of the enabled mounts.
 func (t *MountTable) uuids() map[string]bool {
-	set := make(map[string]bool, t.byPath.Len())
-	for _, mt := range t.byPath.All {
+	set := make(map[string]bool, ordered.Len(t.byPath))
+	for _, mt := range ordered.All(t.byPath) {
 		set[mt.UUID] = true
 	}
 	return set
@@ -163,10 +163,10 @@ func (t *MountTable) check(*Machine) error {
 		}
 		known[mt.UUID], last = true, mt.Path
 	}
-	for uuid := range t.disabled.All {
+	for uuid := range ordered.All(t.disabled) {
 		known[uuid] = true
 	}
-	for uuid, s := range t.stores.All {
+	for uuid, s := range ordered.All(t.stores) {
 		if err := checkStore(s, t.meta); err != nil || !known[uuid] || s.Len() == 0 {
 			return fmt.Errorf("storage of mount %q, known %v, with %d entries: %w", uuid, known[uuid], s.Len(), err)
 		}
@@ -193,8 +193,8 @@ func checkStore(s storage.Store, md *metadata) error {
 
 func (t *MountTable) memory() []memoryCount {
 	return []memoryCount{
-		{"mounts", func() int { return t.byPath.Weight() + t.disabled.Weight() }},
-		{"mount_storage", func() int { return t.stores.Weight() }},
+		{"mounts", func() int { return ordered.Weight(t.byPath) + ordered.Weight(t.disabled) }},
+		{"mount_storage", func() int { return ordered.Weight(t.stores) }},
 	}
 }
 
@@ -205,7 +205,7 @@ func (t *MountTable) merge(mg *restoreMerge) {
 	if mg.preview {
 		return
 	}
-	for uuid, s := range t.stores.All {
+	for uuid, s := range ordered.All(t.stores) {
 		putCounted(&t.stores, uuid, s.CapVersions(t.meta.index), storage.Store.Footprint)
 	}
 }
@@ -241,7 +241,7 @@ func (t *MountTable) rowTypes(*Restorer) []rowType {
 
 // restoreStorage adds the next storage entry of a snapshot.
 func (t *MountTable) restoreStorage(row StorageRow) error {
-	s := t.stores.At(row.Mount)
+	s := ordered.At(t.stores, row.Mount)
 	if s.Find(row.Key).Version != 0 || row.Version == 0 {
 		return fmt.Errorf("entry %q of mount %s of version %d, after one of version %d",
 			row.Key, row.Mount, row.Version, s.Find(row.Key).Version)
@@ -253,9 +253,9 @@ func (t *MountTable) restoreStorage(row StorageRow) error {
 
 // frozenMounts is an immutable copy of a MountTable.
 type frozenMounts struct {
-	mounts      ordered.Map[mount.Mount]
-	disabled    ordered.Map[mount.Mount]
-	stores      ordered.Map[storage.Store]
+	mounts      ordered.Tree[mount.Mount]
+	disabled    ordered.Tree[mount.Mount]
+	stores      ordered.Tree[storage.Store]
 	unversioned bool // the rows omit the versions of entries, which are indexes of one cluster's log
 }
 
@@ -266,7 +266,7 @@ func (t *MountTable) freeze(*Machine) frozenArea {
 // Mounts yields the mounts with their storage, sorted by path.
 func (f *Frozen) Mounts(yield func(mount.Mount, storage.Store) bool) {
 	t := frozenOf[frozenMounts](f)
-	t.mounts.All(func(_ string, mt mount.Mount) bool { return yield(mt, t.stores.At(mt.UUID)) })
+	ordered.All(t.mounts)(func(_ string, mt mount.Mount) bool { return yield(mt, ordered.At(t.stores, mt.UUID)) })
 }
 
 func (f frozenMounts) portable() frozenArea {
@@ -276,15 +276,15 @@ func (f frozenMounts) portable() frozenArea {
 
 func (f frozenMounts) rows() []rowSet {
 	return []rowSet{
-		rowsOf(RowMount, f.mounts.Values()), rowsFrom(RowStorage, f.entries),
-		rowsOf(RowDisabledMount, f.disabled.Values()),
+		rowsOf(RowMount, ordered.Values(f.mounts)), rowsFrom(RowStorage, f.entries),
+		rowsOf(RowDisabledMount, ordered.Values(f.disabled)),
 	}
 }
 
 // entries yields the storage entries of all mounts, sorted by UUID and key.
 func (f frozenMounts) entries(yield func(StorageRow) bool) {
 	more := true
-	f.stores.All(func(uuid string, s storage.Store) bool {
+	ordered.All(f.stores)(func(uuid string, s storage.Store) bool {
 		s.Walk("", func(key string, e storage.Entry) bool {
 			if f.unversioned {
 				e.Version = 0
@@ -299,15 +299,16 @@ func (f frozenMounts) entries(yield func(StorageRow) bool) {
 // compare compares the mounts, and the data of those that both states have.
 func (f frozenMounts) compare(c *restoreComparison) {
 	present := frozenOf[frozenMounts](c.present)
-	compareByName(&c.changes, "mount", f.mounts.Values(), present.mounts.Values(),
+	compareByName(&c.changes, "mount", ordered.Values(f.mounts), ordered.Values(present.mounts),
 		func(mt mount.Mount) (string, string) { return mt.Path, encoded(mt) })
-	enabled := make(map[string]bool, present.mounts.Len())
-	for _, mt := range present.mounts.All {
+	enabled := make(map[string]bool, ordered.Len(present.mounts))
+	for _, mt := range ordered.All(present.mounts) {
 		enabled[mt.UUID] = true
 	}
-	for _, mt := range f.mounts.All {
+	for _, mt := range ordered.All(f.mounts) {
 		if enabled[mt.UUID] {
-			f.stores.At(mt.UUID).Differences(present.stores.At(mt.UUID), func(key string, inRestored, inPresent bool) {
+			restoredStore, presentStore := ordered.At(f.stores, mt.UUID), ordered.At(present.stores, mt.UUID)
+			restoredStore.Differences(presentStore, func(key string, inRestored, inPresent bool) {
 				if !strings.HasPrefix(key, formerSettings) { // no operator manages those
 					c.changes.addEntry(&mt, key, effectOf(inRestored, inPresent))
 				}

@@ -14,8 +14,8 @@ import (
 // Rules holds the policies and roles, which decide the permissions and properties of tokens. It
 // also tracks the changes that make an authorisation stale.
 type Rules struct {
-	policies ordered.Map[policy.Policy]
-	roles    ordered.Map[role.Role]
+	policies ordered.Tree[policy.Policy]
+	roles    ordered.Tree[role.Role]
 	epoch    uint64 // of the last change of a policy, role, mount or audit device
 	changes  change.Log
 }
@@ -23,31 +23,31 @@ type Rules struct {
 func (r *Rules) init(*Machine) { r.changes = change.NewLog(0) }
 
 // Policy returns a stored policy. The root policy is not stored.
-func (r *Rules) Policy(name string) (policy.Policy, bool) { return r.policies.Get(name) }
+func (r *Rules) Policy(name string) (policy.Policy, bool) { return ordered.Get(r.policies, name) }
 
 // PolicyNames returns the names of all stored policies, sorted.
-func (r *Rules) PolicyNames() []string { return r.policies.Keys() }
+func (r *Rules) PolicyNames() []string { return ordered.Keys(r.policies) }
 
 // Role returns a token role.
-func (r *Rules) Role(name string) (role.Role, bool) { return r.roles.Get(name) }
+func (r *Rules) Role(name string) (role.Role, bool) { return ordered.Get(r.roles, name) }
 
 // RoleNames returns the names of all token roles, sorted.
-func (r *Rules) RoleNames() []string { return r.roles.Keys() }
+func (r *Rules) RoleNames() []string { return ordered.Keys(r.roles) }
 
 // RoleTable returns an immutable copy of the token roles.
-func (r *Rules) RoleTable() ordered.Map[role.Role] { return r.roles }
+func (r *Rules) RoleTable() ordered.Map[role.Role] { return ordered.Map[role.Role](r.roles) }
 
 // Roles yields the token roles, sorted by name.
 func (f *Frozen) Roles(yield func(name string, r role.Role) bool) {
-	frozenOf[frozenRules](f).roles.All(yield)
+	ordered.All(frozenOf[frozenRules](f).roles)(yield)
 }
 
 // check verifies the remembered changes and the built-in policies.
 func (r *Rules) check(m *Machine) error {
-	if _, ok := r.policies.Get(policy.Root); ok {
+	if _, ok := ordered.Get(r.policies, policy.Root); ok {
 		return fmt.Errorf("the root policy is stored")
 	}
-	if _, ok := r.policies.Get(policy.Default); m.Initialized() && !ok {
+	if _, ok := ordered.Get(r.policies, policy.Default); m.Initialized() && !ok {
 		return fmt.Errorf("the default policy is missing")
 	}
 	return cmp.Or(
@@ -67,8 +67,8 @@ func (r *Rules) merge(mg *restoreMerge) {
 
 func (r *Rules) memory() []memoryCount {
 	return []memoryCount{
-		{"policies", func() int { return r.policies.Weight() }},
-		{"roles", func() int { return r.roles.Weight() }},
+		{"policies", func() int { return ordered.Weight(r.policies) }},
+		{"roles", func() int { return ordered.Weight(r.roles) }},
 	}
 }
 
@@ -95,8 +95,8 @@ func (r *Rules) rowTypes(*Restorer) []rowType {
 
 // frozenRules is an immutable copy of Rules.
 type frozenRules struct {
-	policies ordered.Map[policy.Policy]
-	roles    ordered.Map[role.Role]
+	policies ordered.Tree[policy.Policy]
+	roles    ordered.Tree[role.Role]
 	changes  change.Queue
 }
 
@@ -110,7 +110,8 @@ func (f frozenRules) rows() []rowSet {
 		changes = append(changes, Change(e))
 	}
 	return []rowSet{
-		rowsOf(RowPolicy, f.policies.Values()), rowsOf(RowRole, f.roles.Values()), rowsOf(RowChange, changes),
+		rowsOf(RowPolicy, ordered.Values(f.policies)), rowsOf(RowRole, ordered.Values(f.roles)),
+		rowsOf(RowChange, changes),
 	}
 }
 
@@ -118,9 +119,9 @@ func (f frozenRules) portable() frozenArea { return frozenRules{policies: f.poli
 
 func (f frozenRules) compare(c *restoreComparison) {
 	present := frozenOf[frozenRules](c.present)
-	compareByName(&c.changes, "policy", f.policies.Values(), present.policies.Values(),
+	compareByName(&c.changes, "policy", ordered.Values(f.policies), ordered.Values(present.policies),
 		func(p policy.Policy) (string, string) { return p.Name, fmt.Sprint(p.Templates, p.Text) })
-	compareByName(&c.changes, "token_role", f.roles.Values(), present.roles.Values(),
+	compareByName(&c.changes, "token_role", ordered.Values(f.roles), ordered.Values(present.roles),
 		func(r role.Role) (string, string) { return r.Name, encoded(r) })
 }
 
@@ -136,7 +137,7 @@ func (r *Rules) policyChanged(name string, epoch uint64) bool {
 	if r.changes.Since(policyKey(name), epoch) {
 		return true
 	}
-	p, _ := r.policies.Get(name)
+	p, _ := ordered.Get(r.policies, name)
 	return p.Templates != nil &&
 		slices.ContainsFunc(p.Templates.Mounts, func(path string) bool {
 			return r.changes.Since(mountKey(path), epoch)
@@ -144,4 +145,4 @@ func (r *Rules) policyChanged(name string, epoch uint64) bool {
 }
 
 // Policies returns the stored policies, sorted by name.
-func (r *Rules) Policies() []policy.Policy { return r.policies.Values() }
+func (r *Rules) Policies() []policy.Policy { return ordered.Values(r.policies) }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/role"
@@ -51,10 +52,10 @@ func (c *DeletePolicy) apply(m *Machine, _ *applyContext) Result {
 	case policy.Default:
 		return refuse(Invalid, refusal.DefaultPolicyNotDeletable)
 	}
-	if _, ok := m.rules.policies.Get(c.Name); !ok {
+	if _, ok := ordered.Get(m.rules.policies, c.Name); !ok {
 		return Result{}
 	}
-	m.rules.policies = m.rules.policies.Delete(c.Name)
+	m.rules.policies = ordered.Delete(m.rules.policies, c.Name)
 	m.meta.events.add(Event{Type: EventPolicyChanged, Detail: &EventDetail{Policy: c.Name}})
 	return m.rules.bumpEpoch(policyKey(c.Name))
 }
@@ -108,9 +109,9 @@ func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
 func (c *DeleteRole) caller() Caller { return c.Caller }
 
 func (c *DeleteRole) apply(m *Machine, _ *applyContext) Result {
-	if _, ok := m.rules.roles.Get(c.Name); !ok {
+	if _, ok := ordered.Get(m.rules.roles, c.Name); !ok {
 		return Result{}
 	}
-	m.rules.roles = m.rules.roles.Delete(c.Name)
+	m.rules.roles = ordered.Delete(m.rules.roles, c.Name)
 	return m.rules.bumpEpoch(roleKey(c.Name))
 }

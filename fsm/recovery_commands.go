@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -151,7 +152,7 @@ func (m *Machine) beforeDisabling(mt *mount.Mount) disabledMount {
 // MountRecovery returns the command that brings back a mount of Rewind.Past. Its group aliases lack
 // their keys. It returns false if the mount exceeds MaxRecoveredBytes.
 func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
-	s, t := rw.past.mounts.stores.At(mt.UUID), rw.past.secrets.Table(mt.UUID)
+	s, t := ordered.At(rw.past.mounts.stores, mt.UUID), rw.past.secrets.Table(mt.UUID)
 	size := RecoveredSize(s.Bytes()+t.Usage().Memory, s.Len()+t.Usage().Secrets+t.Usage().Versions)
 	if size > MaxRecoveredBytes {
 		return nil, false
@@ -189,7 +190,7 @@ func (c *RecoverMount) apply(m *Machine, x *applyContext) Result {
 	for _, e := range c.Entries {
 		s, ok = s.Put(e.Key, storage.Entry{Value: e.Value, Version: x.index}), ok && storage.CheckKey(e.Key) == nil
 	}
-	_, hasLeases := m.mounts.disabled.Get(uuid)
+	_, hasLeases := ordered.Get(m.mounts.disabled, uuid)
 	switch wasRemoved := certificates.IsRemoved(uuid); {
 	case !ok || slices.ContainsFunc(c.Certificates, func(r certificate.Row) bool {
 		return !r.Valid() || r.Mount != uuid || r.Holder != 0

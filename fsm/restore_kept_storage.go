@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -21,9 +22,9 @@ func (t *MountTable) keepStorage(mg *restoreMerge) {
 		return
 	}
 	present, restored := &mg.present.mounts, t.uuids()
-	for _, mt := range present.byPath.All {
-		s, hasKept := t.stores.At(mt.UUID), false
-		present.stores.At(mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
+	for _, mt := range ordered.All(present.byPath) {
+		s, hasKept := ordered.At(t.stores, mt.UUID), false
+		ordered.At(present.stores, mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
 			switch old := s.Find(key); {
 			case !mg.sameCluster && !restored[mt.UUID]:
 				mg.kept.addEntry(&mt, key, RestoreRemoves)
@@ -53,7 +54,7 @@ func (t *MountTable) keepMount(mg *restoreMerge, mt mount.Mount) {
 		name += " at " + mt.Path
 	}
 	putCounted(&t.byPath, mt.Path, mt, mount.Footprint)
-	t.setStorage(mt.UUID, mg.present.mounts.stores.At(mt.UUID))
+	t.setStorage(mt.UUID, ordered.At(mg.present.mounts.stores, mt.UUID))
 	mg.kept.add("mount", RestoreKeeps, name)
 }
 

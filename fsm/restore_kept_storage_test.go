@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -84,7 +85,7 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	wantKept := func(mt mount.Mount, prefix, want string) {
 		t.Helper()
 		found := false
-		b.m.mounts.stores.At(mt.UUID).Walk(prefix, func(_ string, e storage.Entry) bool {
+		ordered.At(b.m.mounts.stores, mt.UUID).Walk(prefix, func(_ string, e storage.Entry) bool {
 			found = found || string(e.Value) == want
 			return true
 		})

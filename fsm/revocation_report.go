@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -114,7 +115,7 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 	if len(byOwner) == 0 {
 		return counts
 	}
-	for _, mt := range s.mounts.All {
+	for _, mt := range ordered.All(s.mounts) {
 		paths[mt.UUID] = mt.Path
 	}
 	candidates := revoked.All

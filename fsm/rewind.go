@@ -44,13 +44,13 @@ type Rewind struct {
 	// enforcedMethods has the methods that each MFA enforcement has had since the moment, by its name.
 	enforcedMethods map[string][]string
 	// secrets has the last TOTP secrets of the history, by their keys. A destroyed one has no ID.
-	secrets ordered.Map[mfa.Secret]
+	secrets ordered.Tree[mfa.Secret]
 	// The removals of these objects follow all others. Only Merge fills the lists.
 	endedMethods   []endedMethod
 	endedCustomers []token.BudgetID
 	arrivals       []secretArrival // in the order of the log
 	// momentStorage has the storage of the mounts at the moment, by UUID.
-	momentStorage ordered.Map[storage.Store]
+	momentStorage ordered.Tree[storage.Store]
 
 	// revived has the tokens of the copy whose end or new key in the history is undone.
 	revived map[token.Hash]revival

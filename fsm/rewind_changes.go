@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -119,7 +120,7 @@ func (rw *Rewind) beginStep(c Command, request string) {
 		rights: rightsBefore(h.Identities(), c), mfa: h.mfa,
 	}
 	if t, isLogin := transactionOf(c); t != nil {
-		s.storage, s.isLogin = h.mounts.stores.At(t.UUID), isLogin
+		s.storage, s.isLogin = ordered.At(h.mounts.stores, t.UUID), isLogin
 	}
 	if ref := h.tokens.forest.Find(callerOf(c).Token); ref != 0 {
 		s.Caller = new(h.tokens.forest.Token(ref).Copy()).Accessor()
@@ -135,7 +136,7 @@ func (rw *Rewind) beginStep(c Command, request string) {
 	}
 	switch c := c.(type) {
 	case *DisableMount:
-		if s.mount = h.mounts.byPath.At(c.Path); rw.cfg.Mode == RewindForRecovery {
+		if s.mount = ordered.At(h.mounts.byPath, c.Path); rw.cfg.Mode == RewindForRecovery {
 			rw.disabledMounts[s.mount.UUID] = h.beforeDisabling(&s.mount)
 		}
 	case *DeleteEntities:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // enforcementTargets returns the lists by which e selects logins.
@@ -150,18 +151,18 @@ func (rw *Rewind) followSecret(method, entity string) {
 		return
 	}
 	if s, stored := rw.history.mfa.Secret(method, entity); stored {
-		rw.secrets = rw.secrets.Put(s.Key(), s, 0)
+		rw.secrets = ordered.Put(rw.secrets, s.Key(), s, 0)
 		return
 	}
 	for _, id := range rw.history.Identities().AllIDs(entity) { // a merge may have moved the secret
-		rw.secrets = rw.secrets.Put(mfa.SecretKey(method, id), mfa.Secret{Method: method, Entity: id}, 0)
+		rw.secrets = ordered.Put(rw.secrets, mfa.SecretKey(method, id), mfa.Secret{Method: method, Entity: id}, 0)
 	}
 }
 
 // keepLastSecrets gives the entities and methods that return their last secrets instead of those of the
 // moment. The merge takes all other secrets from the history.
 func (rw *Rewind) keepLastSecrets() {
-	for _, s := range rw.secrets.All {
+	for _, s := range ordered.All(rw.secrets) {
 		switch {
 		case rw.history.hasMFAMethodAndEntity(&s) || !rw.past.hasMFAMethodAndEntity(&s):
 		case s.ID == "":

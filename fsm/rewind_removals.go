@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -176,7 +177,7 @@ func (rw *Rewind) pastMount(path, uuid string) mount.Mount {
 	if mt := past.mountByUUID(uuid); mt.Path != "" {
 		return mt
 	}
-	if mt, ok := past.byPath.Get(path); ok && mt.Type == history.byPath.At(path).Type &&
+	if mt, ok := ordered.Get(past.byPath, path); ok && mt.Type == ordered.At(history.byPath, path).Type &&
 		history.mountByUUID(mt.UUID).Path == "" {
 		return mt
 	}
@@ -191,7 +192,7 @@ func (rw *Rewind) keepDisabledMount(path string) {
 	if uuid != "" {
 		rw.keepDisabling(rw.past.mounts.mountByUUID(uuid))
 	}
-	if mt := rw.past.mounts.byPath.At(path); mt.UUID != uuid && (uuid == "" || mt.Type != SecretsMountType) {
+	if mt := ordered.At(rw.past.mounts.byPath, path); mt.UUID != uuid && (uuid == "" || mt.Type != SecretsMountType) {
 		rw.keepDisabling(mt)
 	}
 }

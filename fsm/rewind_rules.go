@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -24,7 +25,7 @@ func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []Restore
 	c := restoreComparison{restored: m.Freeze(), present: present, now: m.meta.at, snapshotAt: moment}
 	c.compareAreas()
 	c.changes = slices.DeleteFunc(c.changes, func(change RestoreChange) bool { return !change.revertsRule() })
-	for _, mt := range frozenOf[frozenMounts](present).mounts.All { // policies name a mount by its path
+	for _, mt := range ordered.All(frozenOf[frozenMounts](present).mounts) { // policies name a mount by its path
 		if path := m.mounts.mountByUUID(mt.UUID).Path; path != "" && path != mt.Path {
 			c.changes.add("path_of_mount", RestoreReverts, path)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -84,7 +85,7 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	if mt.Path == "" {
 		return
 	}
-	s, writes, f := mounts.stores.At(mt.UUID), t.Writes, fieldMerge{sets: storedFields(t.Sets)}
+	s, writes, f := ordered.At(mounts.stores, mt.UUID), t.Writes, fieldMerge{sets: storedFields(t.Sets)}
 	if mt.UUID != t.UUID {
 		writes = slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return !w.deletesByName() })
 	}
@@ -94,7 +95,7 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	for _, w := range writes { // engines write the entry of an object after its indexes
 		effect := w.effectOn(s)
 		if effect == createsEntry && rw.step.storage.Find(w.Key).Version == 0 &&
-			rw.momentStorage.At(mt.UUID).Find(w.Key).Version != 0 {
+			ordered.At(rw.momentStorage, mt.UUID).Find(w.Key).Version != 0 {
 			effect |= recreatesEntry
 		}
 		if k := classifyWrite(&mt, w.Key, effect); k != "" {

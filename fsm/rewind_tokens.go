@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -135,7 +136,7 @@ func (rw *Rewind) reviveFrom(history *Tokens, t forest.Token) {
 	past, h := &rw.past.tokens, t.Hash()
 	rw.revived[h] = revivedToken
 	for _, l := range history.holderLocks.on(h) {
-		if past.holderLocks.byToken.At(l.tokenKey()) == nil && len(past.holderLocks.on(h)) < maxLocksOfToken {
+		if ordered.At(past.holderLocks.byToken, l.tokenKey()) == nil && len(past.holderLocks.on(h)) < maxLocksOfToken {
 			kept := *l
 			kept.ref = past.forest.Find(h)
 			past.holderLocks.put(&kept)

@@ -105,8 +105,8 @@ func insertUnique[K comparable, V any](dst map[K]V, k K, v V) error {
 }
 
 // putUnique is insertUnique for an ordered map.
-func putUnique[V any](dst *ordered.Map[V], key string, v V, size func(V) int) error {
-	if _, ok := dst.Get(key); ok {
+func putUnique[V any](dst *ordered.Tree[V], key string, v V, size func(V) int) error {
+	if _, ok := ordered.Get(*dst, key); ok {
 		return fmt.Errorf("duplicate key %v", key)
 	}
 	putCounted(dst, key, v, size)

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/fsm/usage"
 )
@@ -78,7 +79,7 @@ func (c *TokenCounter) Count(t forest.Metering, field filter.Field) int64 {
 	if field == filter.RequestsMonth || field == filter.RefusedMonth {
 		first = c.month
 	}
-	c.usage.byToken.At(string(t.Hash[:])).UnpackInto(&c.history)
+	ordered.At(c.usage.byToken, string(t.Hash[:])).UnpackInto(&c.history)
 	sum := c.history.Since(first)
 	if field == filter.RefusedToday || field == filter.RefusedMonth {
 		return int64(min(sum.Refused, math.MaxInt64))

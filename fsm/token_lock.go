@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -282,7 +283,7 @@ func (f *Frozen) CountMatches(by *filter.Filter, now token.Instant) (int, error)
 
 // CountLocked returns the number of live service tokens that a lock suspends.
 func (f *Frozen) CountLocked(now token.Instant) (int, error) {
-	if len(frozenOf[lockTable](f)) == 0 && frozenOf[holderLocks](f).byToken.Len() == 0 {
+	if len(frozenOf[lockTable](f)) == 0 && ordered.Len(frozenOf[holderLocks](f).byToken) == 0 {
 		return 0, nil
 	}
 	locked, err := filter.Parse("locked == true")

@@ -21,7 +21,7 @@ type Search struct {
 	env    forest.Environment
 	index  uint64
 	leases *lease.Frozen
-	mounts ordered.Map[mount.Mount]
+	mounts ordered.Tree[mount.Mount]
 	locks  lockTable
 
 	certificates certificate.View

@@ -19,16 +19,16 @@ const MaxUsageReports = 512
 
 // Usage holds the request counts of the tokens with TrackUsage. A token gets its entry with its
 // first request. A copy is immutable.
-type Usage struct{ byToken ordered.Map[usage.Packed] }
+type Usage struct{ byToken ordered.Tree[usage.Packed] }
 
 // Usage returns the request counts of tokens.
 func (m *Machine) Usage() Usage { return *areaOf[*Usage](m) }
 
 // Of returns the usage of a token, which is zero before its first request.
-func (u Usage) Of(h token.Hash) usage.History { return u.byToken.At(string(h[:])).Unpack() }
+func (u Usage) Of(h token.Hash) usage.History { return ordered.At(u.byToken, string(h[:])).Unpack() }
 
 // Len returns the number of tokens with recorded requests.
-func (u Usage) Len() int { return u.byToken.Len() }
+func (u Usage) Len() int { return ordered.Len(u.byToken) }
 
 func (u *Usage) put(h token.Hash, history usage.History) {
 	putCounted(&u.byToken, string(h[:]), history.Pack(), usageFootprint)
@@ -58,7 +58,7 @@ func (c *RecordUsage) apply(m *Machine, x *applyContext) (result Result) {
 		if !m.tokens.tracksUsage(r.Token) {
 			continue
 		}
-		old, known := u.byToken.Get(string(r.Token[:]))
+		old, known := ordered.Get(u.byToken, string(r.Token[:]))
 		if full && !known {
 			result.Count += r.Counts.Allowed + r.Counts.Refused
 			continue
@@ -76,8 +76,8 @@ func (ts *Tokens) tracksUsage(h token.Hash) bool {
 }
 
 func (u *Usage) removeToken(h token.Hash) {
-	if _, ok := u.byToken.Get(string(h[:])); ok {
-		u.byToken = u.byToken.Delete(string(h[:]))
+	if _, ok := ordered.Get(u.byToken, string(h[:])); ok {
+		u.byToken = ordered.Delete(u.byToken, string(h[:]))
 	}
 }
 
@@ -98,7 +98,7 @@ func (u *Usage) merge(mg *restoreMerge) {
 	if mg.preview || !mg.sameCluster {
 		return
 	}
-	for key, p := range mg.present.Usage().byToken.All {
+	for key, p := range ordered.All(mg.present.Usage().byToken) {
 		if mg.restored.tokens.tracksUsage(token.Hash([]byte(key))) {
 			putCounted(&u.byToken, key, p, usageFootprint)
 		}
@@ -106,7 +106,7 @@ func (u *Usage) merge(mg *restoreMerge) {
 }
 
 func (u *Usage) memory() []memoryCount {
-	return []memoryCount{{"usage", func() int { return u.byToken.Weight() }}}
+	return []memoryCount{{"usage", func() int { return ordered.Weight(u.byToken) }}}
 }
 
 // RowUsage is the kind of a UsageRow.
@@ -132,7 +132,7 @@ func (Usage) portable() frozenArea          { return nil }
 func (u Usage) rows() []rowSet              { return []rowSet{rowsFrom(RowUsage, u.usageRows)} }
 
 func (u Usage) usageRows(yield func(UsageRow) bool) {
-	u.byToken.From("", func(key string, p usage.Packed) bool {
+	ordered.From(u.byToken, "", func(key string, p usage.Packed) bool {
 		return yield(UsageRow{token.Hash([]byte(key)), p.Unpack()})
 	})
 }

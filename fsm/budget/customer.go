@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -95,7 +96,7 @@ func keyOf(id token.BudgetID) string {
 }
 
 // Customer returns the customer whose budget has that ID, or nil.
-func (t *Table) Customer(id token.BudgetID) *Customer { return t.customers.At(keyOf(id)) }
+func (t *Table) Customer(id token.BudgetID) *Customer { return ordered.At(t.customers, keyOf(id)) }
 
 // Account returns the customer whose budget has that ID, as it is at now.
 func (t *Table) Account(id token.BudgetID, now token.Instant) (a Account, ok bool) {
@@ -106,13 +107,13 @@ func (t *Table) Account(id token.BudgetID, now token.Instant) (a Account, ok boo
 }
 
 // NumCustomers returns the number of customers.
-func (t *Table) NumCustomers() int { return t.customers.Len() }
+func (t *Table) NumCustomers() int { return ordered.Len(t.customers) }
 
 // CustomerFootprint returns the estimated memory of the customers and plans, without their budgets.
-func (t *Table) CustomerFootprint() int { return t.customers.Weight() + len(t.plans)*planBytes }
+func (t *Table) CustomerFootprint() int { return ordered.Weight(t.customers) + len(t.plans)*planBytes }
 
 func (t *Table) putCustomer(c Customer) {
-	t.customers = t.customers.Put(keyOf(c.ID), &c, customerBytes+footprint.Text(len(c.Name)))
+	t.customers = ordered.Put(t.customers, keyOf(c.ID), &c, customerBytes+footprint.Text(len(c.Name)))
 }
 
 // setPlan changes the plan of a stored budget. Either plan may be 0.
@@ -146,7 +147,7 @@ func (t *Table) ChangePlan(id token.BudgetID, plan string, now token.Instant) {
 func (t *Table) DeleteCustomer(id token.BudgetID) {
 	t.setPlan(t.edit(t.slots[id]), 0)
 	t.remove(id)
-	t.customers = t.customers.Delete(keyOf(id))
+	t.customers = ordered.Delete(t.customers, keyOf(id))
 }
 
 // closeMonth moves the count of a customer's stored budget to its closed months, if it is older than
@@ -182,7 +183,7 @@ func (t *Table) keepCustomers(present *Table) {
 		plans[planID(p.Name)] = p
 	}
 	t.plans = plans
-	for _, c := range present.customers.All {
+	for _, c := range ordered.All(present.customers) {
 		kept, _ := present.Account(c.ID, 0)
 		merged, months := *c, kept.months()
 		if restored, ok := t.Account(c.ID, 0); ok {
@@ -242,7 +243,7 @@ func (t *Table) checkCustomers() error {
 
 // Customers yields the customers in the order of their IDs.
 func (f Frozen) Customers(yield func(*Customer) bool) {
-	f.customers.All(func(_ string, c *Customer) bool { return yield(c) })
+	ordered.All(f.customers)(func(_ string, c *Customer) bool { return yield(c) })
 }
 
 // Accounts yields the customers as they are at now, in the order of their IDs.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -53,7 +54,7 @@ func (h History) trimmed(l Limits) History {
 
 // History returns the history of a budget as it is at now, and false if it has none.
 func (t *Table) History(id token.BudgetID, now token.Instant) (h History, ok bool) {
-	if stored := t.histories.At(keyOf(id)); stored != nil {
+	if stored := ordered.At(t.histories, keyOf(id)); stored != nil {
 		return stored.at(t.find(id), now), true
 	}
 	return h, false
@@ -63,9 +64,9 @@ func (t *Table) History(id token.BudgetID, now token.Instant) (h History, ok boo
 // all periods that it may keep, because the memory budget cannot refuse the end of a period.
 func (t *Table) putHistory(h History, l Limits) {
 	if l.HasHistory() {
-		t.histories = t.histories.Put(keyOf(h.ID), new(h.trimmed(l)), historyBytes+int(l.KeptPeriods)*periodBytes)
+		t.histories = ordered.Put(t.histories, keyOf(h.ID), new(h.trimmed(l)), historyBytes+int(l.KeptPeriods)*periodBytes)
 	} else {
-		t.histories = t.histories.Delete(keyOf(h.ID))
+		t.histories = ordered.Delete(t.histories, keyOf(h.ID))
 	}
 }
 
@@ -78,7 +79,7 @@ func (t *Table) MarkLow(b *Budget, by func() token.Accessor) bool {
 	if !isLow(b.Spent, b.Limits.Requests, uint64(b.Limits.WarnPercent)) {
 		return false
 	}
-	h := *t.histories.At(keyOf(b.ID))
+	h := *ordered.At(t.histories, keyOf(b.ID))
 	if h.LowUntil == b.RefillAt {
 		return false
 	}
@@ -94,7 +95,8 @@ func isLow(spent, limit, warnPercent uint64) bool {
 // RestoreHistory adds a row of a snapshot, after the budgets.
 func (t *Table) RestoreHistory(h History) error {
 	b := t.find(h.ID)
-	if b == nil || !b.Limits.HasHistory() || len(h.Closed) > int(b.Limits.KeptPeriods) || t.histories.At(keyOf(h.ID)) != nil {
+	if b == nil || !b.Limits.HasHistory() || len(h.Closed) > int(b.Limits.KeptPeriods) ||
+		ordered.At(t.histories, keyOf(h.ID)) != nil {
 		return fmt.Errorf("the history of the budget %s is unexpected, too long or listed twice", h.ID)
 	}
 	t.putHistory(h, b.Limits)
@@ -102,14 +104,14 @@ func (t *Table) RestoreHistory(h History) error {
 }
 
 // NumHistories returns the number of budgets that have a history.
-func (t *Table) NumHistories() int { return t.histories.Len() }
+func (t *Table) NumHistories() int { return ordered.Len(t.histories) }
 
 // checkHistories verifies that exactly the budgets that need a history have one.
 func (t *Table) checkHistories() error {
 	total := 0
 	for slot := range t.Len() {
 		if b := t.at(slot); b.Limits.HasHistory() {
-			if total++; t.histories.At(keyOf(b.ID)) == nil {
+			if total++; ordered.At(t.histories, keyOf(b.ID)) == nil {
 				return fmt.Errorf("the budget %s has no history", b.ID)
 			}
 		}
@@ -122,5 +124,5 @@ func (t *Table) checkHistories() error {
 
 // Histories yields the stored histories in the order of their IDs.
 func (f Frozen) Histories(yield func(*History) bool) {
-	f.histories.All(func(_ string, h *History) bool { return yield(h) })
+	ordered.All(f.histories)(func(_ string, h *History) bool { return yield(h) })
 }

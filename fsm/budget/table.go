@@ -28,17 +28,17 @@ type Table struct {
 	pages []*[pageSize]Budget
 	owned []bool // by page: no frozen copy refers to it
 
-	histories     ordered.Map[*History] // by keyOf
+	histories     ordered.Tree[*History] // by keyOf
 	plans         planSet
-	customers     ordered.Map[*Customer] // by keyOf
-	planCustomers map[PlanID]int         // derived
+	customers     ordered.Tree[*Customer] // by keyOf
+	planCustomers map[PlanID]int          // derived
 }
 
 // Len returns the number of budgets.
 func (t *Table) Len() int { return len(t.slots) }
 
 // Footprint returns the estimated memory of all budgets.
-func (t *Table) Footprint() int { return t.Len()*budgetBytes + t.histories.Weight() }
+func (t *Table) Footprint() int { return t.Len()*budgetBytes + ordered.Weight(t.histories) }
 
 // Has reports whether the budget exists.
 func (t *Table) Has(id token.BudgetID) bool { return t.find(id) != nil }
@@ -121,7 +121,7 @@ func (t *Table) add(b Budget) {
 // remove moves the last budget into the slot of the budget id.
 func (t *Table) remove(id token.BudgetID) {
 	slot, last := t.slots[id], t.Len()-1
-	t.histories = t.histories.Delete(keyOf(id))
+	t.histories = ordered.Delete(t.histories, keyOf(id))
 	moved := *t.at(last)
 	t.slots[moved.ID], *t.edit(slot) = slot, moved
 	delete(t.slots, id)
@@ -246,9 +246,9 @@ type Frozen struct {
 	pages []*[pageSize]Budget
 	count int
 
-	histories ordered.Map[*History]
+	histories ordered.Tree[*History]
 	plans     planSet
-	customers ordered.Map[*Customer]
+	customers ordered.Tree[*Customer]
 }
 
 // Freeze returns an immutable copy in O(pages). It must run on the writer.

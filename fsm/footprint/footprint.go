@@ -11,7 +11,7 @@ const (
 	mapEntry     = 80  // a slot in a map that has just grown
 )
 
-// TreeEntry is the memory of an entry of an ordered.Map with a small value.
+// TreeEntry is the memory of an entry of an ordered.Tree with a small value.
 const TreeEntry = 112
 
 // Text returns the memory of n bytes. The allocator rounds sizes up by about an eighth at most.

@@ -84,7 +84,7 @@ func (f *Forest) deadTokens(now token.Instant, most int) (refSet, int) {
 	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
 		return nil, 0
 	}
-	set := make(refSet, f.nodes.size()/64)
+	set := make(refSet, arenaSize(&f.nodes.arena)/64)
 	n := 0
 	for l := f.queue.first; l != 0 && n <= most; l = f.queue.links(l).next {
 		if !l.isPath() {

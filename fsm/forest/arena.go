@@ -1,6 +1,9 @@
 package forest
 
-import "math/bits"
+import (
+	"iter"
+	"math/bits"
+)
 
 // pageSize is the number of items in a page. 128 nodes and 128 details each fill a size class of
 // the Go allocator (4096 and 14336). Larger pages would make a freeze cheaper, but the first write
@@ -10,8 +13,10 @@ const pageSize = 128
 // arena is a growing array of T in copy-on-write pages. After freeze, the pages are shared with the
 // frozen copy, and the writer clones each page before it first writes to it.
 //
-// A pointer from at must be read immediately: after an edit of the same page it may point to the
-// frozen copy. A pointer from edit is valid until the next freeze.
+// A pointer from itemAt must be read immediately: after an edit of the same page it may point to the
+// frozen copy. A pointer from editItem is valid until the next freeze.
+//
+// arena has functions instead of methods, for the same reason as ordered.Tree.
 type arena[T any] struct {
 	pages []*[pageSize]T
 	meta  []pageMeta
@@ -33,16 +38,16 @@ type pageMeta struct {
 // newArena returns an empty arena. Slot 0 stays unused, so that 0 can mean "none".
 func newArena[T any]() arena[T] {
 	var a arena[T]
-	a.alloc()
+	allocItem(&a)
 	a.count = 0
 	return a
 }
 
-// at returns item i for reading.
-func (a *arena[T]) at(i uint32) *T { return &a.pages[i/pageSize][i%pageSize] }
+// itemAt returns item i for reading.
+func itemAt[T any](a *arena[T], i uint32) *T { return &a.pages[i/pageSize][i%pageSize] }
 
-// edit returns item i for writing.
-func (a *arena[T]) edit(i uint32) *T {
+// editItem returns item i for writing.
+func editItem[T any](a *arena[T], i uint32) *T {
 	p := i / pageSize
 	if a.meta[p].since != a.round {
 		clone := *a.pages[p]
@@ -53,16 +58,16 @@ func (a *arena[T]) edit(i uint32) *T {
 }
 
 // addPage appends an empty page.
-func (a *arena[T]) addPage(page *[pageSize]T) {
+func addPage[T any](a *arena[T], page *[pageSize]T) {
 	a.spare = append(a.spare, uint32(len(a.pages)))
 	a.pages = append(a.pages, page)
 	a.meta = append(a.meta, pageMeta{since: a.round})
 }
 
-// alloc returns the index of a new zero item.
-func (a *arena[T]) alloc() uint32 {
+// allocItem returns the index of a new zero item.
+func allocItem[T any](a *arena[T]) uint32 {
 	if len(a.spare) == 0 {
-		a.addPage(new([pageSize]T))
+		addPage(a, new([pageSize]T))
 	}
 	p := a.spare[len(a.spare)-1]
 	m := &a.meta[p]
@@ -84,11 +89,11 @@ func (a *arena[T]) alloc() uint32 {
 	return p*pageSize + uint32(w*64+b)
 }
 
-// free zeroes and releases item i. Empty pages are freed except for one, so that emptying and
+// freeItem zeroes and releases item i. Empty pages are freed except for one, so that emptying and
 // refilling a page does not allocate.
-func (a *arena[T]) free(i uint32) {
+func freeItem[T any](a *arena[T], i uint32) {
 	var zero T
-	*a.edit(i) = zero
+	*editItem(a, i) = zero
 	p := i / pageSize
 	m := &a.meta[p]
 	m.used[i%pageSize/64] &^= 1 << (i % 64)
@@ -105,34 +110,36 @@ func (a *arena[T]) free(i uint32) {
 	}
 }
 
-// has reports whether slot i is in use.
-func (a *arena[T]) has(i uint32) bool {
+// hasItem reports whether slot i is in use.
+func hasItem[T any](a *arena[T], i uint32) bool {
 	p := i / pageSize
 	return i != 0 && int(p) < len(a.meta) && a.meta[p].used[i%pageSize/64]&(1<<(i%64)) != 0
 }
 
-// size returns a number above every index in use.
-func (a *arena[T]) size() uint32 { return uint32(len(a.pages)) * pageSize }
+// arenaSize returns a number above every index in use.
+func arenaSize[T any](a *arena[T]) uint32 { return uint32(len(a.pages)) * pageSize }
 
-// all yields the indexes of all items in ascending order.
-func (a *arena[T]) all(yield func(uint32) bool) {
-	for p := range a.meta {
-		for w, word := range a.meta[p].used {
-			if p == 0 && w == 0 {
-				word &^= 1
-			}
-			for ; word != 0; word &= word - 1 {
-				if !yield(uint32(p*pageSize + w*64 + bits.TrailingZeros64(word))) {
-					return
+// allItems yields the indexes of all items in ascending order.
+func allItems[T any](a *arena[T]) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for p := range a.meta {
+			for w, word := range a.meta[p].used {
+				if p == 0 && w == 0 {
+					word &^= 1
+				}
+				for ; word != 0; word &= word - 1 {
+					if !yield(uint32(p*pageSize + w*64 + bits.TrailingZeros64(word))) {
+						return
+					}
 				}
 			}
 		}
 	}
 }
 
-// freeze returns an immutable copy in O(pages). It copies the page pointers and starts a new round,
+// freezeArena returns an immutable copy in O(pages). It copies the page pointers and starts a new round,
 // in which all existing pages count as shared.
-func (a *arena[T]) freeze() frozenArena[T] {
+func freezeArena[T any](a *arena[T]) frozenArena[T] {
 	a.round++
 	pages := make([]*[pageSize]T, len(a.pages))
 	copy(pages, a.pages)

@@ -129,8 +129,8 @@ func appendPages[T node | detail](pages []*[pageSize]T, n int, areas [][]byte) (
 // supplyPage gives t one of the batch's pages if t has no free slot.
 func (b *Batch) supplyPage(t *nodeTable) {
 	if n := len(b.nodePages) - 1; n >= 0 && len(t.spare) == 0 {
-		t.addPage(b.nodePages[n])
-		t.details.addPage(b.detailPages[n])
+		addPage(&t.arena, b.nodePages[n])
+		addPage(&t.details, b.detailPages[n])
 		b.nodePages, b.detailPages = b.nodePages[:n], b.detailPages[:n]
 	}
 }

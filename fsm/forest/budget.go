@@ -66,7 +66,7 @@ func (f *Forest) countInBudget(r Ref, delta int) {
 // BudgetMembers yields the nearest budget of every token that has one, dead or alive. The order
 // differs between replicas.
 func (f *Forest) BudgetMembers(yield func(token.BudgetID) bool) {
-	for i := range f.properties.all {
+	for i := range allItems(&f.properties.arena) {
 		p := f.properties.at(i)
 		if id := p.budget(); id != 0 {
 			for range p.tokens {

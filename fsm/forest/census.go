@@ -36,11 +36,11 @@ func (c Census) Awaits(t Token) bool {
 
 // Step visits at most limit tokens.
 func (c *Census) Step(f *Forest, limit int, visit func(Token)) {
-	for ; limit > 0 && uint32(c.next) < f.nodes.size(); c.next++ {
+	for ; limit > 0 && uint32(c.next) < arenaSize(&f.nodes.arena); c.next++ {
 		switch t := f.Token(c.next); {
 		case f.nodes.meta[c.next/pageSize].count == 0:
 			c.next |= pageSize - 1
-		case f.nodes.has(uint32(c.next)) && f.nodes.get(c.next).state == Active && c.Awaits(t):
+		case hasItem(&f.nodes.arena, uint32(c.next)) && f.nodes.get(c.next).state == Active && c.Awaits(t):
 			visit(t)
 			limit--
 		}

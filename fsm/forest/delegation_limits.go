@@ -78,7 +78,9 @@ func (z *Frozen) HasPolicy(r Ref, name string) bool {
 
 // SamePolicies reports whether two tokens of the frozen copy have the same policies.
 func (z *Frozen) SamePolicies(a, b Ref) bool {
-	policies := func(r Ref) string { return z.properties.at(z.nodes.at(uint32(r)).properties).encodedPolicies() }
+	policies := func(r Ref) string {
+		return z.properties.at(z.nodes.at(uint32(r)).properties).encodedPolicies()
+	}
 	return policies(a) == policies(b)
 }
 

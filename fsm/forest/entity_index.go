@@ -55,9 +55,9 @@ func (x *entityIndex) update(r Ref, entity string) {
 	older := x.head(entity)
 	if older != 0 {
 		x.heads.remove(x.hash(entity), uint32(older))
-		x.links.set(older, entityLinks{r, x.at(older).older})
+		setSparse(&x.links, older, entityLinks{r, x.at(older).older})
 	}
-	x.links.set(r, entityLinks{r, older})
+	setSparse(&x.links, r, entityLinks{r, older})
 	x.heads.add(x.hash(entity), uint32(r))
 }
 
@@ -67,9 +67,9 @@ func (x *entityIndex) remove(r Ref) {
 	if k.newer == 0 {
 		return
 	}
-	x.links.set(r, entityLinks{})
+	setSparse(&x.links, r, entityLinks{})
 	if k.newer != r {
-		x.links.set(k.newer, entityLinks{x.at(k.newer).newer, k.older})
+		setSparse(&x.links, k.newer, entityLinks{x.at(k.newer).newer, k.older})
 	} else {
 		hash := x.hash(x.entityOf(r))
 		x.heads.remove(hash, uint32(r))
@@ -78,7 +78,7 @@ func (x *entityIndex) remove(r Ref) {
 		}
 	}
 	if k.older != 0 {
-		x.links.set(k.older, entityLinks{k.newer, x.at(k.older).older})
+		setSparse(&x.links, k.older, entityLinks{k.newer, x.at(k.older).older})
 	}
 }
 

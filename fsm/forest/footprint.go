@@ -33,11 +33,11 @@ func (x *propertyIndex) size() int {
 // checkFootprint verifies the counters of Footprint.
 func (f *Forest) checkFootprint() error {
 	var properties, paths int
-	for i := range f.properties.all {
+	for i := range allItems(&f.properties.arena) {
 		p := f.properties.at(i)
 		properties += len(p.text) + p.index.size()
 	}
-	for i := range f.paths.all {
+	for i := range allItems(&f.paths.arena) {
 		paths += len(f.paths.at(i).name)
 	}
 	if properties != f.properties.textBytes || paths != f.paths.textBytes {

@@ -99,13 +99,15 @@ func (f *Forest) checkInsert(rec *token.Record) error {
 }
 
 // full reports whether a further token would get a Ref that is too large.
-func (f *Forest) full() bool { return f.nodes.size() >= maxTokens && len(f.nodes.spare) == 0 }
+func (f *Forest) full() bool {
+	return arenaSize(&f.nodes.arena) >= maxTokens && len(f.nodes.spare) == 0
+}
 
 // setProperties interns the properties of rec for r. The caller releases the former ones.
 func (f *Forest) setProperties(r Ref, rec *token.Record) {
 	n := f.nodes.mutable(r)
 	if n.properties, n.flags.ttlOmitted = f.properties.acquire(rec); n.flags.ttlOmitted {
-		f.ttlOffsets.set(r, rec.TTL-rec.LeaseTTL)
+		setSparse(&f.ttlOffsets, r, rec.TTL-rec.LeaseTTL)
 	}
 }
 
@@ -141,8 +143,8 @@ func (f *Forest) remove(r Ref) {
 	f.revoked.remove(r)
 	f.countInBudget(r, -1)
 	f.properties.release(n.properties)
-	f.lastUses.set(r, 0)
-	f.ttlOffsets.set(r, 0)
+	setSparse(&f.lastUses, r, 0)
+	setSparse(&f.ttlOffsets, r, 0)
 	f.nodes.remove(r)
 }
 
@@ -177,7 +179,7 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	}
 	n, d := f.nodes.mutable(r), f.nodes.mutableDetail(r)
 	if n.flags.ttlOmitted {
-		f.ttlOffsets.set(r, sparseAt(f.ttlOffsets.pages, r)+d.terms.leaseTTL-leaseTTL)
+		setSparse(&f.ttlOffsets, r, sparseAt(f.ttlOffsets.pages, r)+d.terms.leaseTTL-leaseTTL)
 	}
 	n.deadline, d.terms.renewed, d.terms.leaseTTL = deadline, renewed, leaseTTL
 	f.deadlines.set(r, deadline)
@@ -285,7 +287,7 @@ func (f *Forest) Find(h token.Hash) Ref {
 // FindAccessor returns the token with accessor a, dead or alive, or 0.
 func (f *Forest) FindAccessor(a token.Accessor) Ref {
 	return Ref(f.index.byAccessor.find(maphash.String(f.index.seed, string(a)), func(i uint32) bool {
-		n := f.nodes.at(i)
+		n := itemAt(&f.nodes.arena, i)
 		if n.accessLen == longAccessor {
 			return f.properties.at(n.properties).longAccessor() == string(a)
 		}

@@ -51,10 +51,10 @@ type Frozen struct {
 func (f *Forest) Freeze() *Frozen {
 	return &Frozen{
 		nodes:             f.nodes.freeze(),
-		properties:        f.properties.freeze(),
-		paths:             f.paths.freeze(),
-		lastUses:          f.lastUses.freeze(),
-		ttlOffsets:        f.ttlOffsets.freeze(),
+		properties:        freezeArena(&f.properties.arena),
+		paths:             freezeArena(&f.paths.arena),
+		lastUses:          freezeArena(&f.lastUses.arena),
+		ttlOffsets:        freezeArena(&f.ttlOffsets.arena),
 		first:             f.queue.first,
 		requests:          f.queue.requests.freeze(),
 		prefixRevocations: f.paths.revocations,

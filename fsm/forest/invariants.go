@@ -67,7 +67,7 @@ func nameErrors(named []namedCheck) (checks []func() error) {
 // checkHashes verifies that the hash index finds exactly the existing tokens.
 func (f *Forest) checkHashes() error {
 	same := func(a, b uint32) bool { return f.index.sameHash(Ref(a), Ref(b)) }
-	if r := Ref(f.index.byHash.firstMissing(f.nodes.all, same)); r != 0 {
+	if r := Ref(f.index.byHash.firstMissing(allItems(&f.nodes.arena), same)); r != 0 {
 		return fmt.Errorf("token %s is not found by its hash", f.nodes.detail(r).hash)
 	}
 	if f.index.byHash.count != f.Len() {
@@ -79,7 +79,7 @@ func (f *Forest) checkHashes() error {
 // checkAccessors verifies that the accessor index finds exactly the existing tokens.
 func (f *Forest) checkAccessors() error {
 	same := func(a, b uint32) bool { return f.index.sameAccessor(Ref(a), Ref(b)) }
-	if r := Ref(f.index.byAccessor.firstMissing(f.nodes.all, same)); r != 0 {
+	if r := Ref(f.index.byAccessor.firstMissing(allItems(&f.nodes.arena), same)); r != 0 {
 		return fmt.Errorf("token %s is not found by its accessor", f.nodes.detail(r).hash)
 	}
 	if f.index.byAccessor.count != f.Len() {
@@ -130,7 +130,7 @@ func (f *Forest) checkTrees() error {
 		}
 		newer, bound := Ref(0), f.nextSeq
 		for c := d.links.child; c != 0; newer, c = c, f.nodes.detail(c).links.older {
-			if !f.nodes.has(uint32(c)) {
+			if !hasItem(&f.nodes.arena, uint32(c)) {
 				return fmt.Errorf("token %s has a child that does not exist", d.hash)
 			}
 			k := f.nodes.get(c)
@@ -150,13 +150,13 @@ func (f *Forest) checkTrees() error {
 // checkLists verifies that each path lists all its tokens, newest first.
 func (t *pathTable) checkLists(nextSeq uint64) error {
 	tokens := 0
-	for i := range t.all {
+	for i := range allItems(&t.arena) {
 		p := t.at(i)
 		listed, active := 0, 0
 		newer, bound := Ref(0), nextSeq
 		for r := p.first; r != 0; newer, r = r, t.nodes.detail(r).source.older {
 			n, d := t.nodes.get(r), t.nodes.detail(r)
-			if !t.nodes.has(uint32(r)) || n.path != i || d.source.newer != newer || n.seq >= bound {
+			if !hasItem(&t.nodes.arena, uint32(r)) || n.path != i || d.source.newer != newer || n.seq >= bound {
 				return fmt.Errorf("path %q: token %s is out of place", p.name, d.hash)
 			}
 			bound = n.seq
@@ -180,7 +180,7 @@ func (t *pathTable) checkLists(nextSeq uint64) error {
 // checkOrder verifies that each live path is in the sorted index and in the name index once.
 func (t *pathTable) checkOrder() error {
 	live := 0
-	for i := range t.all {
+	for i := range allItems(&t.arena) {
 		if t.at(i).dead {
 			continue
 		}
@@ -195,7 +195,7 @@ func (t *pathTable) checkOrder() error {
 			return fmt.Errorf("a chunk of %d paths", len(chunk))
 		}
 		for _, i := range chunk {
-			if !t.has(i) || t.at(i).dead || (last != 0 && t.at(last).name >= t.at(i).name) {
+			if !hasItem(&t.arena, i) || t.at(i).dead || (last != 0 && t.at(last).name >= t.at(i).name) {
 				return fmt.Errorf("path %q is out of place", t.at(i).name)
 			}
 			last = i
@@ -210,15 +210,15 @@ func (t *pathTable) checkOrder() error {
 
 // checkProperties verifies that properties are stored once, with the right reference count.
 func (f *Forest) checkProperties() error {
-	refs := make([]uint32, f.properties.size())
+	refs := make([]uint32, arenaSize(&f.properties.arena))
 	for r := range f.Walk {
-		if p := f.nodes.get(r).properties; !f.properties.has(p) {
+		if p := f.nodes.get(r).properties; !hasItem(&f.properties.arena, p) {
 			return fmt.Errorf("token %s has no properties", f.nodes.detail(r).hash)
 		}
 		refs[f.nodes.get(r).properties]++
 	}
 	texts, large := make(map[string]bool, f.properties.count), 0
-	for i := range f.properties.all {
+	for i := range allItems(&f.properties.arena) {
 		p := f.properties.at(i)
 		if refs[i] == 0 || refs[i] != p.tokens || texts[p.text] {
 			return fmt.Errorf("%q has %d tokens and counts %d, or is there twice", p.text, refs[i], p.tokens)
@@ -243,7 +243,7 @@ func (f *Forest) checkDeadlines() error {
 		e := d.heap.at(i)
 		n := f.nodes.get(e.ref)
 		switch {
-		case !f.nodes.has(uint32(e.ref)) || *d.places.at(int(e.ref)) != uint32(i+1):
+		case !hasItem(&f.nodes.arena, uint32(e.ref)) || *d.places.at(int(e.ref)) != uint32(i+1):
 			return fmt.Errorf("heap position %d does not match the position of its token", i)
 		case n.state != Active || n.deadline != e.deadline || e.deadline == 0:
 			return fmt.Errorf("token %s has state %d and deadline %d, its entry %d",
@@ -274,7 +274,7 @@ func (q *reclaimQueue) check() error {
 			return fmt.Errorf("token %s is active and in the queue", q.nodes.detail(r).hash)
 		}
 	}
-	for i := range q.paths.all {
+	for i := range allItems(&q.paths.arena) {
 		if q.paths.at(i).dead {
 			want++
 		}
@@ -297,22 +297,22 @@ func (q *reclaimQueue) check() error {
 
 // checkMemory verifies the counters and free lists of the arenas.
 func (f *Forest) checkMemory() error {
-	if err := f.nodes.check(); err != nil {
+	if err := checkArena(&f.nodes.arena); err != nil {
 		return fmt.Errorf("tokens: %w", err)
 	}
-	if err := f.nodes.details.check(); err != nil {
+	if err := checkArena(&f.nodes.details); err != nil {
 		return fmt.Errorf("details: %w", err)
 	}
 	if !slices.EqualFunc(f.nodes.meta, f.nodes.details.meta, func(a, b pageMeta) bool { return a.used == b.used }) {
 		return errors.New("nodes and details occupy different slots")
 	}
-	if err := f.paths.arena.check(); err != nil {
+	if err := checkArena(&f.paths.arena); err != nil {
 		return fmt.Errorf("paths: %w", err)
 	}
-	return f.properties.arena.check()
+	return checkArena(&f.properties.arena)
 }
 
-func (a *arena[T]) check() error {
+func checkArena[T any](a *arena[T]) error {
 	spare := make(map[uint32]bool, len(a.spare))
 	for _, p := range a.spare {
 		if spare[p] || a.meta[p].count == pageSize {
@@ -321,7 +321,7 @@ func (a *arena[T]) check() error {
 		spare[p] = true
 	}
 	items := 0
-	for range a.all {
+	for range allItems(a) {
 		items++
 	}
 	counted := -1 // slot 0

@@ -32,7 +32,7 @@ func TestCheckDetectsDamage(t *testing.T) {
 			g.index.byAccessor.add(g.index.accessorHash(r), uint32(r))
 			g.index.byAccessor.count--
 		},
-		"memory: nodes and details":              func(g *testForest) { g.nodes.details.alloc() },
+		"memory: nodes and details":              func(g *testForest) { allocItem(&g.nodes.details) },
 		"trees: token ":                          func(g *testForest) { g.nodes.mutable(g.ref("c")).parent = g.ref("a") },
 		"paths: path ":                           func(g *testForest) { g.paths.at(g.nodes.get(g.ref("x")).path).active++ },
 		"deadlines: 1 tokens have a deadline":    func(g *testForest) { g.nodes.mutable(g.ref("x")).deadline = 7 },

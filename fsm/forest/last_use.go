@@ -23,7 +23,7 @@ func (t Token) LastUsed() token.Instant { return sparseAt(t.forest.lastUses.page
 
 // RecordUse sets the token's last use, unless a later one is recorded.
 func (t Token) RecordUse(at token.Instant) {
-	t.forest.lastUses.set(t.ref, SecondsOf(max(at, t.LastUsed())))
+	setSparse(&t.forest.lastUses, t.ref, SecondsOf(max(at, t.LastUsed())))
 }
 
 // LastUsed returns the token's last recorded use, 0 if there is none.

@@ -59,4 +59,6 @@ func (c *LiveView) end(n *node) token.Instant {
 func (c *LiveView) End(r Ref) token.Instant { return c.end(c.nodes.at(uint32(r))) }
 
 // Depth returns the number of ancestors of a token.
-func (c *LiveView) Depth(r Ref) int { return c.lineageBelow(c.nodes.at(uint32(r)).parent).depth }
+func (c *LiveView) Depth(r Ref) int {
+	return c.lineageBelow(c.nodes.at(uint32(r)).parent).depth
+}

@@ -121,7 +121,9 @@ func (z *Frozen) detail(r Ref) *detail { return z.nodes.details.at(uint32(r)) }
 func (z *Frozen) Hash(r Ref) token.Hash { return z.detail(r).hash }
 
 // Deadline returns the token's own deadline, 0 if it has none.
-func (z *Frozen) Deadline(r Ref) token.Instant { return z.nodes.at(uint32(r)).deadline }
+func (z *Frozen) Deadline(r Ref) token.Instant {
+	return z.nodes.at(uint32(r)).deadline
+}
 
 // WriteAccessor appends the token's accessor to b.
 func (z *Frozen) WriteAccessor(b *strings.Builder, r Ref) {

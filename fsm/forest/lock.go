@@ -52,4 +52,6 @@ func (s *TokenSet) among(b block, candidates uint64) uint64 {
 }
 
 // Covers reports whether r is one of the covered tokens of a lock.
-func (z *Frozen) Covers(l *Lock, r Ref) bool { return l.Covered.has(r, z.nodes.at(uint32(r))) }
+func (z *Frozen) Covers(l *Lock, r Ref) bool {
+	return l.Covered.has(r, z.nodes.at(uint32(r)))
+}

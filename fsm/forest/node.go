@@ -82,29 +82,31 @@ type frozenNodes struct {
 	details frozenArena[detail]
 }
 
-func (t *nodeTable) freeze() frozenNodes { return frozenNodes{t.arena.freeze(), t.details.freeze()} }
+func (t *nodeTable) freeze() frozenNodes {
+	return frozenNodes{freezeArena(&t.arena), freezeArena(&t.details)}
+}
 
 // refs yields all tokens in memory order.
 func (t *nodeTable) refs(yield func(Ref) bool) {
-	t.all(func(i uint32) bool { return yield(Ref(i)) })
+	allItems(&t.arena)(func(i uint32) bool { return yield(Ref(i)) })
 }
 
 // get returns the node for reading.
-func (t *nodeTable) get(r Ref) *node { return t.at(uint32(r)) }
+func (t *nodeTable) get(r Ref) *node { return itemAt(&t.arena, uint32(r)) }
 
 // mutable returns the node for writing. The pointer is valid until the next freeze.
-func (t *nodeTable) mutable(r Ref) *node { return t.edit(uint32(r)) }
+func (t *nodeTable) mutable(r Ref) *node { return editItem(&t.arena, uint32(r)) }
 
 // detail returns the detail for reading.
-func (t *nodeTable) detail(r Ref) *detail { return t.details.at(uint32(r)) }
+func (t *nodeTable) detail(r Ref) *detail { return itemAt(&t.details, uint32(r)) }
 
 // mutableDetail returns the detail for writing. The pointer is valid until the next freeze.
-func (t *nodeTable) mutableDetail(r Ref) *detail { return t.details.edit(uint32(r)) }
+func (t *nodeTable) mutableDetail(r Ref) *detail { return editItem(&t.details, uint32(r)) }
 
 // add occupies a free slot, and returns its zero node and detail for writing.
 func (t *nodeTable) add() (Ref, *node, *detail) {
-	r := Ref(t.alloc())
-	return r, t.mutable(r), t.details.edit(t.details.alloc())
+	r := Ref(allocItem(&t.arena))
+	return r, t.mutable(r), editItem(&t.details, allocItem(&t.details))
 }
 
 // copyFrom stores the fields of rec in a zero node and detail. It sets no links, path or properties.
@@ -121,8 +123,8 @@ func (n *node) copyFrom(rec *token.Record, d *detail, seq uint64, state State) {
 
 // remove frees the slot of a token that is in no list.
 func (t *nodeTable) remove(r Ref) {
-	t.free(uint32(r))
-	t.details.free(uint32(r))
+	freeItem(&t.arena, uint32(r))
+	freeItem(&t.details, uint32(r))
 }
 
 // copyTo is the inverse of copyFrom. It also sets the path.

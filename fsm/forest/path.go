@@ -30,6 +30,9 @@ type pathTable struct {
 	textBytes   int // of all names
 }
 
+func (t *pathTable) at(i uint32) *path   { return itemAt(&t.arena, i) }
+func (t *pathTable) edit(i uint32) *path { return editItem(&t.arena, i) }
+
 func (t *pathTable) init(nodes *nodeTable) {
 	t.nodes = nodes
 	t.arena = newArena[path]()
@@ -56,7 +59,7 @@ func (t *pathTable) acquire(name string) uint32 {
 
 // add stores a path that is in no index.
 func (t *pathTable) add(name string) uint32 {
-	i := t.alloc()
+	i := allocItem(&t.arena)
 	// The caller's string may be part of a large log entry.
 	t.edit(i).name = strings.Clone(name)
 	t.textBytes += len(name)
@@ -76,7 +79,7 @@ func (t *pathTable) release(i uint32) {
 		t.order.remove(i)
 	}
 	t.textBytes -= len(t.at(i).name)
-	t.free(i)
+	freeItem(&t.arena, i)
 }
 
 // addToken adds token r to the list of path i.

@@ -309,7 +309,9 @@ func (nodes *frozenNodes) mergeByCreation(list, few []uint32) []uint32 {
 	end := len(list)
 	list = append(list, few...)
 	for i, r := range slices.Backward(few) {
-		at := sort.Search(end, func(j int) bool { return nodes.at(list[j]).seq > nodes.at(r).seq })
+		at := sort.Search(end, func(j int) bool {
+			return nodes.at(list[j]).seq > nodes.at(r).seq
+		})
 		copy(list[at+i+1:], list[at:end])
 		list[at+i], end = r, at
 	}

@@ -52,6 +52,9 @@ type propertyTable struct {
 	last      uint32 // the result of the last intern, which may be free by now
 }
 
+func (t *propertyTable) at(i uint32) *properties   { return itemAt(&t.arena, i) }
+func (t *propertyTable) edit(i uint32) *properties { return editItem(&t.arena, i) }
+
 // init prepares an empty table. The seed is random, like that of a Go map, so that an attacker
 // cannot cause collisions with chosen metadata. It affects only the slots, which are not
 // observable.
@@ -72,13 +75,13 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 // intern returns the properties with that encoding, and adds them if necessary. The caller increments
 // their reference count.
 func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
-	if t.has(t.last) && t.at(t.last).text == string(text) { // neighbors often share them
+	if hasItem(&t.arena, t.last) && t.at(t.last).text == string(text) { // neighbors often share them
 		return t.last
 	}
 	h := maphash.Bytes(t.seed, text)
 	i := t.byText.find(h, func(i uint32) bool { return t.at(i).text == string(text) })
 	if i == 0 {
-		i = t.alloc()
+		i = allocItem(&t.arena)
 		p := t.edit(i)
 		*p = properties{text: string(text), labels: labels()}
 		p.index = newPropertyIndex(p)
@@ -113,7 +116,7 @@ func (t *propertyTable) release(i uint32) {
 		t.byText.remove(maphash.String(t.seed, p.text), i)
 		t.textBytes -= len(p.text) + p.index.size()
 		t.excess -= excess(len(p.text))
-		t.free(i)
+		freeItem(&t.arena, i)
 	}
 }
 

@@ -119,8 +119,8 @@ func (b *Builder) store(batch *Batch, row *batchRow) Ref {
 	r, n, d := f.nodes.add()
 	*n, *d = row.node, row.detail
 	n.properties = p.interned
-	f.ttlOffsets.set(r, row.ttlOffset)
-	f.lastUses.set(r, row.lastUsed)
+	setSparse(&f.ttlOffsets, r, row.ttlOffset)
+	setSparse(&f.lastUses, r, row.lastUsed)
 	return r
 }
 

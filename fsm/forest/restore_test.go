@@ -136,8 +136,9 @@ func TestBatchOfRepeatedRows(t *testing.T) {
 	}
 	check(t, got)
 	sameRows(t, "restored", rows(t, got.Freeze()), want)
-	if got.Footprint() != f.Footprint() || got.nodes.size() != f.nodes.size() {
-		t.Errorf("%d bytes in %d slots, want %d in %d", got.Footprint(), got.nodes.size(), f.Footprint(), f.nodes.size())
+	if got.Footprint() != f.Footprint() || arenaSize(&got.nodes.arena) != arenaSize(&f.nodes.arena) {
+		t.Errorf("%d bytes in %d slots, want %d in %d", got.Footprint(), arenaSize(&got.nodes.arena),
+			f.Footprint(), arenaSize(&f.nodes.arena))
 	}
 }
 

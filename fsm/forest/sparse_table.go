@@ -13,7 +13,7 @@ func sparseAt[T comparable](pages []*[pageSize]T, r Ref) (value T) {
 	return value
 }
 
-func (t *sparseTable[T]) set(r Ref, value T) {
+func setSparse[T comparable](t *sparseTable[T], r Ref, value T) {
 	if sparseAt(t.pages, r) == value {
 		return
 	}
@@ -24,5 +24,5 @@ func (t *sparseTable[T]) set(r Ref, value T) {
 	if t.pages[p] == nil {
 		t.pages[p], t.meta[p].since = new([pageSize]T), t.round
 	}
-	*t.edit(uint32(r)) = value
+	*editItem(&t.arena, uint32(r)) = value
 }

@@ -3,6 +3,7 @@ package idempotency
 import (
 	"fmt"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -70,8 +71,9 @@ func (t *Table) checkCallers() error {
 			revocable++
 		}
 	}
-	if revocable != t.revocable.Len() {
-		return fmt.Errorf("%d dead callers may be revoked, %d are indexed", revocable, t.revocable.Len())
+	if revocable != ordered.Len(t.revocable) {
+		return fmt.Errorf("%d dead callers may be revoked, %d are indexed",
+			revocable, ordered.Len(t.revocable))
 	}
 	if left != len(t.deadCallers) || count != t.count {
 		return fmt.Errorf("%d answers and %d dead callers in the index, the counters are %d and %d",

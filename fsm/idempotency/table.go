@@ -28,10 +28,10 @@ type Table struct {
 	deadCallers map[token.Accessor]token.Hash
 	// revocable indexes the dead callers that a revocation of their source path affects, by path
 	// and hash. The weights are the sizes of their records.
-	revocable ordered.Map[*callerRecords]
+	revocable ordered.Tree[*callerRecords]
 	// revoked holds the ranges that were cut out of revocable. Their records are inaccessible, and
 	// DropExpired deletes them in bounded steps.
-	revoked []ordered.Map[*callerRecords]
+	revoked []ordered.Tree[*callerRecords]
 	queue   queue
 	count   int
 	bytes   int
@@ -57,7 +57,7 @@ func (t *Table) isRevoked(s *callerRecords) bool {
 	if s.path == "" || len(t.revoked) == 0 {
 		return false
 	}
-	found, _ := t.revocable.Get(s.path)
+	found, _ := ordered.Get(t.revocable, s.path)
 	return found != s
 }
 
@@ -131,13 +131,13 @@ func (t *Table) Add(r Record) {
 func (t *Table) indexRevocable(s *callerRecords, r *Record) {
 	if r.mayBeRevoked() {
 		s.path = r.revocableKey()
-		t.revocable = t.revocable.Put(s.path, s, s.bytes)
+		t.revocable = ordered.Put(t.revocable, s.path, s, s.bytes)
 	}
 }
 
 func (t *Table) unindexRevocable(s *callerRecords) {
 	if s.path != "" {
-		t.revocable = t.revocable.Delete(s.path)
+		t.revocable = ordered.Delete(t.revocable, s.path)
 		s.path = ""
 	}
 }
@@ -147,7 +147,7 @@ func (t *Table) addSize(s *callerRecords, count, bytes int) {
 	t.bytes += bytes
 	s.bytes += bytes
 	if s.path != "" {
-		t.revocable = t.revocable.Put(s.path, s, s.bytes)
+		t.revocable = ordered.Put(t.revocable, s.path, s, s.bytes)
 	}
 }
 
@@ -248,12 +248,12 @@ func (t *Table) DropDeadCaller(caller token.Hash, a token.Accessor) {
 // DropDeadCallersBelow revokes the records of the used-up callers that were issued at path or below
 // it, in O(log n).
 func (t *Table) DropDeadCallersBelow(path string) {
-	rest, cut := t.revocable.Cut(path + "/")
-	if cut.Len() == 0 {
+	rest, cut := ordered.Cut(t.revocable, path+"/")
+	if ordered.Len(cut) == 0 {
 		return
 	}
 	t.revocable = rest
-	t.bytes -= cut.Weight()
+	t.bytes -= ordered.Weight(cut)
 	t.revoked = append(t.revoked, cut)
 }
 
@@ -261,15 +261,15 @@ func (t *Table) DropDeadCallersBelow(path string) {
 func (t *Table) removeRevoked(limit int) {
 	for limit > 0 && len(t.revoked) > 0 {
 		cut := t.revoked[0]
-		cut.From("", func(path string, s *callerRecords) bool {
+		ordered.From(cut, "", func(path string, s *callerRecords) bool {
 			limit -= 1 + len(s.places)
 			if caller := token.Hash([]byte(path[len(path)-len(token.Hash{}):])); t.callers[caller] == s {
 				t.Drop(caller)
 			}
-			cut = cut.Delete(path)
+			cut = ordered.Delete(cut, path)
 			return limit > 0
 		})
-		if t.revoked[0] = cut; cut.Len() == 0 {
+		if t.revoked[0] = cut; ordered.Len(cut) == 0 {
 			t.revoked = t.revoked[1:]
 		}
 	}
@@ -299,7 +299,7 @@ func (t *Table) DropExpired(now token.Instant, limit int) {
 // All yields the records that are not revoked, in time order.
 func (t *Table) All(yield func(*Record) bool) {
 	for _, r := range t.queue.all {
-		if r.mayBeRevoked() && t.revocable.At(r.revocableKey()) == nil {
+		if r.mayBeRevoked() && ordered.At(t.revocable, r.revocableKey()) == nil {
 			continue
 		}
 		if !yield(r) {
@@ -315,13 +315,13 @@ func (t *Table) Freeze() iter.Seq[*Record] {
 }
 
 // UsedUpBytes returns the approximate memory of the records of the used-up callers.
-func (t *Table) UsedUpBytes() int { return t.revocable.Weight() }
+func (t *Table) UsedUpBytes() int { return ordered.Weight(t.revocable) }
 
 // UsedUpFrom yields the used-up callers in a fixed order, each with its position, from which a later
 // call may continue. The table must not change meanwhile.
 func (t *Table) UsedUpFrom(position string) iter.Seq2[string, UsedUpCaller] {
 	return func(yield func(string, UsedUpCaller) bool) {
-		t.revocable.From(position, func(key string, s *callerRecords) bool {
+		ordered.From(t.revocable, position, func(key string, s *callerRecords) bool {
 			r := t.anyRecord(s)
 			return yield(key, UsedUpCaller{r.Caller, r.AfterDeath})
 		})
@@ -349,8 +349,8 @@ func (t *Table) FindUsedUp(caller token.Hash, a token.Accessor) (UsedUpCaller, b
 
 // DropAllUsedUp revokes the records of all used-up callers, in O(1).
 func (t *Table) DropAllUsedUp() {
-	if t.revocable.Len() > 0 {
-		t.bytes -= t.revocable.Weight()
-		t.revoked, t.revocable = append(t.revoked, t.revocable), ordered.Map[*callerRecords]{}
+	if ordered.Len(t.revocable) > 0 {
+		t.bytes -= ordered.Weight(t.revocable)
+		t.revoked, t.revocable = append(t.revoked, t.revocable), ordered.Tree[*callerRecords]{}
 	}
 }

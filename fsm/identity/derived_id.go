@@ -1,12 +1,16 @@
 package identity
 
+import "github.com/tokengrove/grove/fsm/ordered"
+
 // KeepDerivedIDs records that the users of a mount may have tokens with derived IDs.
-func (s *Store) KeepDerivedIDs(mount string) { s.deriving = s.deriving.Put(mount, struct{}{}, 0) }
+func (s *Store) KeepDerivedIDs(mount string) {
+	s.deriving = ordered.Put(s.deriving, mount, struct{}{}, 0)
+}
 
 // DerivesIDs reports whether a new alias at the mount takes over the derived ID of its user, unless
 // that ID is Used.
 func (s *Store) DerivesIDs(mount string) bool {
-	_, ok := s.deriving.Get(mount)
+	_, ok := ordered.Get(s.deriving, mount)
 	return ok
 }
 
@@ -17,13 +21,13 @@ func (s *Store) Used(id ID) bool {
 }
 
 func (s *Store) isRetired(id ID) bool {
-	_, ok := s.retired.Get(id.key())
+	_, ok := ordered.Get(s.retired, id.key())
 	return ok
 }
 
 // retire remembers the ID of a deleted entity if it could be derived again.
 func (s *Store) retire(id ID) {
 	if !id.isRandom() {
-		s.retired = s.retired.Put(id.key(), struct{}{}, 0)
+		s.retired = ordered.Put(s.retired, id.key(), struct{}{}, 0)
 	}
 }

@@ -13,9 +13,9 @@ import (
 type Frozen struct {
 	records           pageList
 	count             int
-	groups            ordered.Map[*Group]
+	groups            ordered.Tree[*Group]
 	keyDropped        uint64
-	deriving, retired ordered.Map[struct{}]
+	deriving, retired ordered.Tree[struct{}]
 }
 
 // Freeze returns an immutable copy. It copies the page table of the entities, and shares the rest.
@@ -65,11 +65,11 @@ func (f *Frozen) sortedRecords(yield func(*record) bool) {
 
 // Groups yields the groups in the order of their IDs.
 func (f *Frozen) Groups(yield func(*Group) bool) {
-	f.groups.All(func(_ string, g *Group) bool { return yield(g) })
+	ordered.All(f.groups)(func(_ string, g *Group) bool { return yield(g) })
 }
 
 // Group returns the group with that ID, or nil.
-func (f *Frozen) Group(id ID) *Group { return f.groups.At(id.key()) }
+func (f *Frozen) Group(id ID) *Group { return ordered.At(f.groups, id.key()) }
 
 // Members returns the entities that are direct members of a group, sorted. It reads all entities.
 func (f *Frozen) Members(g *Group) (ids []ID) {

@@ -68,7 +68,7 @@ func (g *Group) footprint() int {
 // groupTable holds the groups with their indexes. Only sorted and keyDropped are state; the rest
 // is derived from them and from the entities.
 type groupTable struct {
-	sorted ordered.Map[*Group] // by ID
+	sorted ordered.Tree[*Group] // by ID
 	// keyDropped is the last authorisation epoch at which a key ceased to stand for its group.
 	keyDropped uint64
 
@@ -97,7 +97,7 @@ func (t *groupTable) put(g *Group) {
 			t.dropKey(old.key(), g.Epoch)
 		}
 	}
-	t.sorted = t.sorted.Put(g.ID.key(), g, g.footprint())
+	t.sorted = ordered.Put(t.sorted, g.ID.key(), g, g.footprint())
 	t.byID[g.ID], t.byKey[g.key()], t.byName[fold(g.Name)] = g, g, g
 	if a := g.Alias; a != nil {
 		t.byAliasID[a.ID], t.byAlias[mountedName{a.Mount, fold(a.Name)}] = g, g
@@ -111,7 +111,7 @@ func (t *groupTable) put(g *Group) {
 func (t *groupTable) remove(g *Group, epoch uint64) {
 	t.unindex(g)
 	t.dropKey(g.key(), epoch)
-	t.sorted = t.sorted.Delete(g.ID.key())
+	t.sorted = ordered.Delete(t.sorted, g.ID.key())
 }
 
 func (t *groupTable) dropKey(key ID, epoch uint64) {
@@ -214,7 +214,7 @@ func (t *groupTable) appendAncestors(groups []*Group) []*Group {
 }
 
 // GroupCount returns the number of groups.
-func (s *Store) GroupCount() int { return s.groups.sorted.Len() }
+func (s *Store) GroupCount() int { return ordered.Len(s.groups.sorted) }
 
 // Group returns the group with that ID, or nil.
 func (s *Store) Group(id ID) *Group { return s.groups.byID[id] }

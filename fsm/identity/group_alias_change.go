@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -78,7 +79,7 @@ func (s *Store) DeleteGroupAlias(id ID, stamp Stamp) {
 // RemoveMount deletes the group aliases of a mount that no longer exists, because no login could
 // end their memberships. The aliases of entities grant nothing, and stay.
 func (s *Store) RemoveMount(mount string, stamp Stamp) {
-	s.deriving = s.deriving.Delete(mount)
+	s.deriving = ordered.Delete(s.deriving, mount)
 	for _, g := range s.GroupsOfMount(mount) {
 		s.DeleteGroupAlias(g.Alias.ID, stamp)
 	}
@@ -86,7 +87,7 @@ func (s *Store) RemoveMount(mount string, stamp Stamp) {
 
 // GroupsOfMount returns the groups that have an alias at the mount with that accessor.
 func (s *Store) GroupsOfMount(mount string) (groups []*Group) {
-	for _, g := range s.groups.sorted.All {
+	for _, g := range ordered.All(s.groups.sorted) {
 		if g.followsMount(mount) {
 			groups = append(groups, g)
 		}

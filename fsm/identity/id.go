@@ -74,5 +74,5 @@ func (id ID) IsZero() bool { return id == ID{} }
 // Compare orders IDs as their texts are ordered.
 func (id ID) Compare(other ID) int { return bytes.Compare(id[:], other[:]) }
 
-// key returns id as the key of an ordered.Map.
+// key returns id as the key of an ordered.Tree.
 func (id ID) key() string { return string(id[:]) }

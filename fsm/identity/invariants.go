@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // Check verifies the invariants. epoch is the present authorisation epoch.
@@ -62,7 +64,7 @@ func (s *Store) checkUnique(e *Entity) error {
 
 func (t *groupTable) check(epoch uint64) error {
 	aliases := 0
-	for _, g := range t.sorted.All {
+	for _, g := range ordered.All(t.sorted) {
 		switch {
 		case t.byID[g.ID] != g || t.byKey[g.key()] != g || t.byName[fold(g.Name)] != g:
 			return fmt.Errorf("group %s cannot be found by its ID, key or name", g.ID)
@@ -77,7 +79,7 @@ func (t *groupTable) check(epoch uint64) error {
 			}
 		}
 	}
-	if n := t.sorted.Len(); len(t.byID) != n || len(t.byKey) != n || len(t.byName) != n ||
+	if n := ordered.Len(t.sorted); len(t.byID) != n || len(t.byKey) != n || len(t.byName) != n ||
 		len(t.byAliasID) != aliases || len(t.byAlias) != aliases {
 		return fmt.Errorf("the indexes have more entries than the %d groups with %d aliases", n, aliases)
 	}
@@ -87,7 +89,7 @@ func (t *groupTable) check(epoch uint64) error {
 // checkCycles visits each group after all its parents. A group in a cycle is never visited.
 func (t *groupTable) checkCycles() error {
 	var visited []ID
-	for _, g := range t.sorted.All {
+	for _, g := range ordered.All(t.sorted) {
 		if len(g.Parents) == 0 {
 			visited = append(visited, g.ID)
 		}
@@ -100,8 +102,8 @@ func (t *groupTable) checkCycles() error {
 			}
 		}
 	}
-	if len(visited) != t.sorted.Len() {
-		return fmt.Errorf("%d groups are in or below a cycle", t.sorted.Len()-len(visited))
+	if len(visited) != ordered.Len(t.sorted) {
+		return fmt.Errorf("%d groups are in or below a cycle", ordered.Len(t.sorted)-len(visited))
 	}
 	return nil
 }

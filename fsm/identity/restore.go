@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"slices"
+
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // KeepDisabled disables the entities of a restored snapshot that have an ID or an account of an
@@ -133,7 +135,7 @@ func (s *Store) unusedID(id ID) ID {
 // KeepRetired retires the derived IDs that are retired in the present state, unless the restored
 // snapshot has their entities.
 func (s *Store) KeepRetired(present *Store) {
-	for key := range present.retired.All {
+	for key := range ordered.All(present.retired) {
 		if id := ID([]byte(key)); !s.Used(id) {
 			s.retire(id)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -20,11 +21,11 @@ func (f *Frozen) EntityRows(yield func(EntityRow) bool) {
 
 // RetiredIDs yields the derived IDs of deleted entities, sorted.
 func (f *Frozen) RetiredIDs(yield func(ID) bool) {
-	f.retired.All(func(key string, _ struct{}) bool { return yield(ID([]byte(key))) })
+	ordered.All(f.retired)(func(key string, _ struct{}) bool { return yield(ID([]byte(key))) })
 }
 
 // DerivingMounts returns the mounts for which Store.DerivesIDs is true, sorted.
-func (f *Frozen) DerivingMounts() []string { return f.deriving.Keys() }
+func (f *Frozen) DerivingMounts() []string { return ordered.Keys(f.deriving) }
 
 // KeyDropped returns the last authorisation epoch at which a group lost all its members at once.
 func (f *Frozen) KeyDropped() uint64 { return f.keyDropped }

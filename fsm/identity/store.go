@@ -21,8 +21,8 @@ type Store struct {
 
 	groups groupTable
 
-	deriving ordered.Map[struct{}] // the accessors of the mounts whose users have derived IDs
-	retired  ordered.Map[struct{}] // the derived IDs of deleted entities
+	deriving ordered.Tree[struct{}] // the accessors of the mounts whose users have derived IDs
+	retired  ordered.Tree[struct{}] // the derived IDs of deleted entities
 }
 
 // NewStore returns an empty Store.
@@ -178,7 +178,8 @@ func entityFootprint(r *record, keys int, e *Entity) int {
 
 // Footprint returns the estimated memory of the entities and of the groups.
 func (s *Store) Footprint() (entities, groups int) {
-	return s.entityBytes + (s.retired.Len()+s.deriving.Len())*footprint.TreeEntry, s.groups.sorted.Weight()
+	return s.entityBytes + (ordered.Len(s.retired)+ordered.Len(s.deriving))*footprint.TreeEntry,
+		ordered.Weight(s.groups.sorted)
 }
 
 // AllIDs returns the IDs that stand for the same entity as that of a token, the current one first.

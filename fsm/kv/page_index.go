@@ -14,7 +14,7 @@ const maxRun = 32
 // runs, because a tree node for each page would triple the objects that the garbage collector
 // visits, and a search would miss the processor's cache at every level.
 type pageIndex struct {
-	runs ordered.Map[*run] // by their first bound. No run is empty.
+	runs ordered.Tree[*run] // by their first bound. No run is empty.
 }
 
 // run is an immutable sequence of pages. Its bounds ascend, and share one allocation.
@@ -23,7 +23,7 @@ type run struct{ bounds, pages []string }
 // runAt returns the run that would hold key, and the first bound of the next run. The run is empty if
 // key precedes all bounds.
 func (x pageIndex) runAt(key string) (r run, next string) {
-	_, found, next := x.runs.Floor(key)
+	_, found, next := ordered.Floor(x.runs, key)
 	if found != nil {
 		r = *found
 	}
@@ -49,8 +49,8 @@ func (x pageIndex) floor(key string) (bound, page, next string) {
 
 // from yields the pages whose bounds are ≥ bound, in order.
 func (x pageIndex) from(bound string, yield func(bound, page string) bool) {
-	first, _, _ := x.runs.Floor(bound)
-	x.runs.From(first, func(_ string, r *run) bool {
+	first, _, _ := ordered.Floor(x.runs, bound)
+	ordered.From(x.runs, first, func(_ string, r *run) bool {
 		for i, _ := slices.BinarySearch(r.bounds, bound); i < len(r.bounds); i++ {
 			if !yield(r.bounds[i], r.pages[i]) {
 				return false
@@ -68,7 +68,7 @@ func (x pageIndex) put(bounds, pages []string) pageIndex {
 	if found && len(bounds) == 1 {
 		r.pages = slices.Clone(r.pages)
 		r.pages[i] = pages[0]
-		return pageIndex{x.runs.Put(r.bounds[0], &r, 0)}
+		return pageIndex{ordered.Put(x.runs, r.bounds[0], &r, 0)}
 	}
 	rest := i
 	if found {
@@ -87,7 +87,7 @@ func (x pageIndex) delete(first, last string) pageIndex {
 	if kept > 0 {
 		first = head.bounds[0]
 	}
-	x.runs = x.runs.DeleteRange(first, last+"\x00")
+	x.runs = ordered.DeleteRange(x.runs, first, last+"\x00")
 	return x.putRun(slices.Concat(head.bounds[:kept], tail.bounds[dropped:]),
 		slices.Concat(head.pages[:kept], tail.pages[dropped:]))
 }
@@ -105,5 +105,5 @@ func (x pageIndex) putRun(bounds, pages []string) pageIndex {
 	for i, bound := range bounds {
 		r.bounds[i], text = text[:len(bound)], text[len(bound):]
 	}
-	return pageIndex{x.runs.Put(r.bounds[0], r, 0)}
+	return pageIndex{ordered.Put(x.runs, r.bounds[0], r, 0)}
 }

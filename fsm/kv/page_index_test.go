@@ -14,31 +14,31 @@ func TestPageIndexEqualsASortedMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	key := func() string { return fmt.Sprintf("%03d", random.IntN(600)) }
 	var got pageIndex
-	var want ordered.Map[string]
+	var want ordered.Tree[string]
 	for step := range 2000 {
-		before, pagesBefore := got, want.Values()
+		before, pagesBefore := got, ordered.Values(want)
 		switch a, b := key(), key(); {
 		case step%400 == 399:
-			got, want = got.delete(min(a, b), max(a, b)), want.DeleteRange(min(a, b), max(a, b)+"\x00")
+			got, want = got.delete(min(a, b), max(a, b)), ordered.DeleteRange(want, min(a, b), max(a, b)+"\x00")
 		case step%4 == 0:
-			got, want = got.delete(a, a), want.Delete(a)
+			got, want = got.delete(a, a), ordered.Delete(want, a)
 		default:
 			bounds, pages := []string{a}, []string{fmt.Sprint(step)}
-			if _, _, next := want.Floor(a); step%100 == 1 && !strings.HasPrefix(next, a) {
+			if _, _, next := ordered.Floor(want, a); step%100 == 1 && !strings.HasPrefix(next, a) {
 				for i := range 2 * maxRun {
 					bounds, pages = append(bounds, fmt.Sprintf("%s/%02d", a, i)), append(pages, fmt.Sprint(step, i))
 				}
 			}
 			got = got.put(bounds, pages)
 			for i := range bounds {
-				want = want.Put(bounds[i], pages[i], 0)
+				want = ordered.Put(want, bounds[i], pages[i], 0)
 			}
 		}
 		probe := key()
-		if g, w := fmt.Sprintln(got.floor(probe)), fmt.Sprintln(want.Floor(probe)); g != w {
+		if g, w := fmt.Sprintln(got.floor(probe)), fmt.Sprintln(ordered.Floor(want, probe)); g != w {
 			t.Fatalf("step %d: floor(%s) = %s, want %s", step, probe, g, w)
 		}
-		if g, w := pagesFrom(got.from, probe), pagesFrom(want.From, probe); !slices.Equal(g, w) {
+		if g, w := pagesFrom(got.from, probe), pagesFrom(ordered.Map[string](want).From, probe); !slices.Equal(g, w) {
 			t.Fatalf("step %d: from(%s) = %v, want %v", step, probe, g, w)
 		}
 		if !slices.Equal(pagesFrom(before.from, ""), pagesBefore) {

@@ -33,7 +33,7 @@ type change struct {
 type pages struct {
 	// index holds the pages by a lower bound of their keys. No page is empty.
 	index pageIndex
-	large ordered.Map[string] // the payloads above maxInline, by key
+	large ordered.Tree[string] // the payloads above maxInline, by key
 	usage Usage
 }
 
@@ -78,7 +78,7 @@ func (p *pages) get(key []byte) (Row, bool) {
 		r, isLarge, rest := cutRow(page)
 		if r.Key == string(key) {
 			if isLarge {
-				r.Payload = p.large.At(r.Key)
+				r.Payload = ordered.At(p.large, r.Key)
 			}
 			return r, true
 		}
@@ -97,7 +97,7 @@ func (p *pages) from(key string, yield func(Row) bool) {
 				continue
 			}
 			if isLarge {
-				r.Payload = p.large.At(r.Key)
+				r.Payload = ordered.At(p.large, r.Key)
 			}
 			if !yield(r) {
 				return false
@@ -145,7 +145,7 @@ func (p *pages) removeRange(from, to string) {
 	firstBound, first, _ := p.index.floor(from)
 	lastBound, last, _ := p.index.floor(to)
 	kept := append([]byte(first[:offsetOf(first, from)]), last[offsetOf(last, to):]...)
-	p.index, p.large = p.index.delete(firstBound, lastBound), p.large.DeleteRange(from, to)
+	p.index, p.large = p.index.delete(firstBound, lastBound), ordered.DeleteRange(p.large, from, to)
 	p.store(firstBound, kept)
 }
 
@@ -184,7 +184,7 @@ func (p *pages) merge(out []byte, page string, changes []change) []byte {
 		out = appendRow(out, &c.Row)
 		p.usage.add(&c.Row, 1)
 		if len(c.Payload) > maxInline {
-			p.large = p.large.Put(strings.Clone(c.Key), c.Payload, 0)
+			p.large = ordered.Put(p.large, strings.Clone(c.Key), c.Payload, 0)
 		}
 	}
 	return append(out, page...)
@@ -193,7 +193,7 @@ func (p *pages) merge(out []byte, page string, changes []change) []byte {
 // release accounts for a row that leaves its page.
 func (p *pages) release(r Row, isLarge bool) {
 	if isLarge {
-		r.Payload, p.large = p.large.At(r.Key), p.large.Delete(r.Key)
+		r.Payload, p.large = ordered.At(p.large, r.Key), ordered.Delete(p.large, r.Key)
 	}
 	p.usage.add(&r, -1)
 }

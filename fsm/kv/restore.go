@@ -3,6 +3,8 @@ package kv
 import (
 	"fmt"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // Rows yields all rows in the order of their keys.
@@ -41,9 +43,9 @@ func (t Table) Check() (err error) {
 		return err
 	case c.incomplete():
 		return fmt.Errorf("secret %q lacks version %d", c.name, c.next)
-	case c.usage != t.rows.usage || c.large != t.rows.large.Len():
+	case c.usage != t.rows.usage || c.large != ordered.Len(t.rows.large):
 		return fmt.Errorf("the rows have %+v and %d large payloads, counted %+v and %d",
-			c.usage, c.large, t.rows.usage, t.rows.large.Len())
+			c.usage, c.large, t.rows.usage, ordered.Len(t.rows.large))
 	}
 	return nil
 }

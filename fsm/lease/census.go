@@ -1,5 +1,7 @@
 package lease
 
+import "github.com/tokengrove/grove/fsm/ordered"
+
 // Watcher follows the held rows of a Table: the leases and intents of owners that are not removed.
 // Its methods must not change the Table.
 type Watcher interface {
@@ -22,7 +24,7 @@ func (t *Table) held(l *Lease) bool {
 	if !l.owned() {
 		return false
 	}
-	n, ok := t.owners.get(string(l.Owner[:]))
+	n, ok := ordered.Get(t.owners, string(l.Owner[:]))
 	return ok && n == l.Number
 }
 

@@ -3,6 +3,7 @@ package lease
 import (
 	"fmt"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -23,7 +24,7 @@ func (z *Frozen) Header() Header { return z.next }
 
 // Leases yields all rows in the order of their IDs.
 func (z *Frozen) Leases(yield func(*Lease) error) (err error) {
-	z.rows.walk("", "", func(_ string, l *Lease) bool {
+	walkPrefix(z.rows, "", "", func(_ string, l *Lease) bool {
 		err = yield(l)
 		return err == nil
 	})
@@ -32,7 +33,7 @@ func (z *Frozen) Leases(yield func(*Lease) error) (err error) {
 
 // RemovedOwners returns the removed tokens that still own rows, in the order of their removal.
 func (z *Frozen) RemovedOwners() (rows []RemovedOwnerRow) {
-	z.removedOwners.walk("", "", func(place string, n uint64) bool {
+	walkPrefix(z.removedOwners, "", "", func(place string, n uint64) bool {
 		rows = append(rows, RemovedOwnerRow{Place: uint64(keyTime(place)), Number: n})
 		return true
 	})
@@ -41,8 +42,8 @@ func (z *Frozen) RemovedOwners() (rows []RemovedOwnerRow) {
 
 // Owners returns a map whose keys are the owners that are not removed. All values are false.
 func (z *Frozen) Owners() map[token.Hash]bool {
-	owners := make(map[token.Hash]bool, z.owners.len())
-	z.owners.walk("", "", func(hash string, _ uint64) bool {
+	owners := make(map[token.Hash]bool, ordered.Len(z.owners))
+	walkPrefix(z.owners, "", "", func(hash string, _ uint64) bool {
 		owners[token.Hash([]byte(hash))] = false
 		return true
 	})
@@ -74,10 +75,10 @@ func (t *Table) RestoreLease(l Lease) error {
 // RestoreRemovedOwner adds the next removed owner of a snapshot.
 func (t *Table) RestoreRemovedOwner(row RemovedOwnerRow) error {
 	key := uintKey(row.Place)
-	if _, exists := t.removedOwners.get(key); exists || row.Place == 0 {
+	if _, exists := ordered.Get(t.removedOwners, key); exists || row.Place == 0 {
 		return fmt.Errorf("invalid or duplicate position %d of a removed owner", row.Place)
 	}
-	t.removedOwners.put(key, row.Number)
+	putEntry(&t.removedOwners, key, row.Number)
 	return nil
 }
 
@@ -90,20 +91,20 @@ func (t *Table) RestorePrefixRevocation(p PrefixRevocation) error {
 // BuildIndexes builds the indexes that depend on all rows.
 func (t *Table) BuildIndexes() error {
 	removed := map[uint64]bool{}
-	t.removedOwners.walk("", "", func(_ string, n uint64) bool {
+	walkPrefix(t.removedOwners, "", "", func(_ string, n uint64) bool {
 		removed[n] = true
 		return true
 	})
 	var err error
-	t.rows.walk("", "", func(_ string, l *Lease) bool {
+	walkPrefix(t.rows, "", "", func(_ string, l *Lease) bool {
 		if l.owned() && !removed[l.Number] {
-			if n, ok := t.owners.get(string(l.Owner[:])); ok && n != l.Number {
+			if n, ok := ordered.Get(t.owners, string(l.Owner[:])); ok && n != l.Number {
 				err = fmt.Errorf("leases of token %s have two owner numbers", l.Owner)
 			}
-			t.owners.put(string(l.Owner[:]), l.Number)
+			putEntry(&t.owners, string(l.Owner[:]), l.Number)
 		}
 		if l.State == Revoking && !l.Revocation.Parked && (l.Resource == "" || t.queueHead(l.resourceKey()) == l) {
-			t.queue.put(l.queueKey(), l.ID)
+			putEntry(&t.queue, l.queueKey(), l.ID)
 		}
 		return err == nil
 	})
@@ -113,7 +114,7 @@ func (t *Table) BuildIndexes() error {
 // RevokeUnknown adds a revocation to t for each row that only the table now has, and calls added
 // with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
-	now.rows.walk("", "", func(id string, l *Lease) bool {
+	walkPrefix(now.rows, "", "", func(id string, l *Lease) bool {
 		if t.hasRow(id) {
 			return true
 		}
@@ -140,6 +141,6 @@ func (t *Table) insertRevocation(l *Lease, at token.Instant, intent bool) {
 	head := t.queueHead(resource)
 	t.insertRow(l)
 	if head == nil {
-		t.queue.put(l.queueKey(), l.ID)
+		putEntry(&t.queue, l.queueKey(), l.ID)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -38,7 +39,7 @@ func (t *Table) Check(at token.Instant) error {
 
 // all yields every row.
 func (t *Table) all(yield func(*Lease) bool) {
-	t.rows.walk("", "", func(_ string, l *Lease) bool { return yield(l) })
+	walkPrefix(t.rows, "", "", func(_ string, l *Lease) bool { return yield(l) })
 }
 
 // check verifies a row against the counters of its table and the machine's time.
@@ -62,8 +63,8 @@ func (l *Lease) check(last Header, at token.Instant) error {
 // keys lists the contents of all indexes that are derived from the rows.
 func (z *indexes) keys() []string {
 	var all []string
-	list := func(name string, t *tree[string]) {
-		t.walk("", "", func(k, id string) bool {
+	list := func(name string, t *ordered.Tree[string]) {
+		walkPrefix(*t, "", "", func(k, id string) bool {
 			all = append(all, name+k+id)
 			return true
 		})
@@ -72,7 +73,7 @@ func (z *indexes) keys() []string {
 	list("due", &z.due)
 	list("queue", &z.queue)
 	list("resources", &z.resourceQueues)
-	z.owners.walk("", "", func(h string, n uint64) bool {
+	walkPrefix(z.owners, "", "", func(h string, n uint64) bool {
 		all = append(all, "owner"+h+uintKey(n))
 		return true
 	})

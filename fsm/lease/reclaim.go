@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -14,7 +15,7 @@ func keyTime(key string) token.Instant {
 
 // NextDeadline returns the earliest deadline of all leases and intents, 0 if there is none.
 func (t *Table) NextDeadline() token.Instant {
-	key, _, ok := t.due.first()
+	key, _, ok := firstEntry(t.due)
 	if !ok {
 		return 0
 	}
@@ -22,30 +23,32 @@ func (t *Table) NextDeadline() token.Instant {
 }
 
 // Pending reports whether Reclaim has removed owners or prefix revocations to process.
-func (t *Table) Pending() bool { return t.removedOwners.len() > 0 || len(t.prefixRevocations) > 0 }
+func (t *Table) Pending() bool {
+	return ordered.Len(t.removedOwners) > 0 || len(t.prefixRevocations) > 0
+}
 
 // Reclaim turns dead rows into revocations and inspects at most limit rows. It processes removed
 // owners in the order of their removal, then prefix revocations, then expired rows.
 func (t *Table) Reclaim(at token.Instant, limit int) {
 	for limit > 0 {
-		place, n, ok := t.removedOwners.first()
+		place, n, ok := firstEntry(t.removedOwners)
 		if !ok {
 			break
 		}
 		limit -= t.revokeOwnedBy(n, at, limit)
 		if t.usage.byOwner[n] == 0 {
-			t.removedOwners.remove(place)
+			removeEntry(&t.removedOwners, place)
 		}
 	}
 	for limit > 0 && len(t.prefixRevocations) > 0 {
 		limit -= t.continuePrefixRevocation(at, limit)
 	}
 	for limit > 0 {
-		key, id, ok := t.due.first()
+		key, id, ok := firstEntry(t.due)
 		if !ok || keyTime(key) > at {
 			return
 		}
-		l, _ := t.rows.get(id)
+		l, _ := ordered.Get(t.rows, id)
 		t.Revoke(l, at, false)
 		limit--
 	}
@@ -54,8 +57,8 @@ func (t *Table) Reclaim(at token.Instant, limit int) {
 // revokeOwnedBy revokes the leases of the removed owner n and invalidates its intents. It returns
 // the number of inspected rows.
 func (t *Table) revokeOwnedBy(n uint64, at token.Instant, limit int) (seen int) {
-	t.owned.walk(uintKey(n), "", func(_, id string) bool {
-		l, _ := t.rows.get(id)
+	walkPrefix(t.owned, uintKey(n), "", func(_, id string) bool {
+		l, _ := ordered.Get(t.rows, id)
 		t.revokeUnlessIntended(l, at, false)
 		seen++
 		return seen < limit
@@ -84,7 +87,7 @@ func (t *Table) revokeUnlessIntended(l *Lease, at token.Instant, forced bool) {
 func (t *Table) continuePrefixRevocation(at token.Instant, limit int) (seen int) {
 	c := t.prefixRevocations[0]
 	more := false
-	t.rows.walk(c.Prefix, c.After, func(id string, l *Lease) bool {
+	walkPrefix(t.rows, c.Prefix, c.After, func(id string, l *Lease) bool {
 		if seen == limit {
 			more = true
 			return false
@@ -121,7 +124,7 @@ func (c *PrefixRevocation) covers(l *Lease) bool {
 // RevokePrefix revokes all rows whose ID starts with prefix. If forced, each row, including those
 // in the queue, gets one more attempt and is then deleted.
 func (t *Table) RevokePrefix(prefix string, forced bool) {
-	if t.rows.has(prefix) {
+	if hasPrefix(t.rows, prefix) {
 		t.prefixRevocations = append(t.prefixRevocations[:len(t.prefixRevocations):len(t.prefixRevocations)],
 			PrefixRevocation{Prefix: prefix, Seq: t.next.Seq, Forced: forced})
 	}

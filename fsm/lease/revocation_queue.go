@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -35,7 +36,7 @@ func (t *Table) Finish(id string, turn uint64) bool {
 
 // revocation finds a revocation by ID and turn.
 func (t *Table) revocation(id string, turn uint64) (*Lease, bool) {
-	l, ok := t.rows.get(id)
+	l, ok := ordered.Get(t.rows, id)
 	return l, ok && l.State == Revoking && l.Revocation.Turn == turn
 }
 
@@ -85,7 +86,7 @@ func (t *Table) requeue(old, l *Lease) {
 	resource := old.resourceKey()
 	before := t.queueHead(resource)
 	if old.State == Revoking && (resource == "" || before == old) {
-		t.queue.remove(old.queueKey())
+		removeEntry(&t.queue, old.queueKey())
 	}
 	t.removeRow(old)
 	if l != nil {
@@ -94,14 +95,14 @@ func (t *Table) requeue(old, l *Lease) {
 	switch after := t.queueHead(resource); {
 	case resource == "":
 		if l != nil && !l.Revocation.Parked {
-			t.queue.put(l.queueKey(), l.ID)
+			putEntry(&t.queue, l.queueKey(), l.ID)
 		}
 	case after != before:
 		if before != nil && before != old {
-			t.queue.remove(before.queueKey())
+			removeEntry(&t.queue, before.queueKey())
 		}
 		if after != nil {
-			t.queue.put(after.queueKey(), after.ID)
+			putEntry(&t.queue, after.queueKey(), after.ID)
 		}
 	}
 }
@@ -111,8 +112,8 @@ func (t *Table) queueHead(resource string) (head *Lease) {
 	if resource == "" {
 		return nil
 	}
-	t.resourceQueues.walk(resource, "", func(_, id string) bool {
-		head, _ = t.rows.get(id)
+	walkPrefix(t.resourceQueues, resource, "", func(_, id string) bool {
+		head, _ = ordered.Get(t.rows, id)
 		return false
 	})
 	return head
@@ -122,8 +123,8 @@ func (t *Table) queueHead(resource string) (head *Lease) {
 // continues with the next mount, so that the backlog of one mount does not delay the others.
 func (t *Table) Due(now token.Instant, yield func(*Lease) bool) {
 	for _, mount := range slices.Sorted(maps.Keys(t.usage.byMount)) {
-		t.queue.walk(mount+"\x00", "", func(_, id string) bool {
-			l, _ := t.rows.get(id)
+		walkPrefix(t.queue, mount+"\x00", "", func(_, id string) bool {
+			l, _ := ordered.Get(t.rows, id)
 			return l.Revocation.Next <= now && yield(l)
 		})
 	}

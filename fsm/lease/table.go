@@ -3,6 +3,7 @@ package lease
 import (
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -38,14 +39,14 @@ func (o Observer) notify(old, l *Lease) {
 // indexes is the part of a Table that a Frozen shares. Copying it takes an immutable snapshot.
 // Everything except removedOwners, prefixRevocations and next is derived from the rows.
 type indexes struct {
-	rows              tree[*Lease]       // by ID
-	owners            tree[uint64]       // token hash → number, of tokens that are not removed
-	removedOwners     tree[uint64]       // removal order → number, of removed tokens with rows
-	owned             tree[string]       // number, sequence → ID
-	due               tree[string]       // deadline, sequence → ID
-	queue             tree[string]       // mount, next attempt, turn → ID
-	resourceQueues    tree[string]       // mount, resource, turn → ID
-	prefixRevocations []PrefixRevocation // oldest first; never changed in place
+	rows              ordered.Tree[*Lease] // by ID
+	owners            ordered.Tree[uint64] // token hash → number, of tokens that are not removed
+	removedOwners     ordered.Tree[uint64] // removal order → number, of removed tokens with rows
+	owned             ordered.Tree[string] // number, sequence → ID
+	due               ordered.Tree[string] // deadline, sequence → ID
+	queue             ordered.Tree[string] // mount, next attempt, turn → ID
+	resourceQueues    ordered.Tree[string] // mount, resource, turn → ID
+	prefixRevocations []PrefixRevocation   // oldest first; never changed in place
 	next              Header
 }
 
@@ -58,21 +59,21 @@ type Header struct {
 }
 
 // Len returns the number of rows in any state.
-func (t *Table) Len() int { return t.rows.len() }
+func (t *Table) Len() int { return ordered.Len(t.rows) }
 
 // Row returns a row in any state, dead or alive.
-func (z *indexes) Row(id string) (*Lease, bool) { return z.rows.get(id) }
+func (z *indexes) Row(id string) (*Lease, bool) { return ordered.Get(z.rows, id) }
 
 // Walk yields the rows whose IDs start with prefix and are greater than after, sorted by ID.
 func (z *indexes) Walk(prefix, after string, yield func(*Lease) bool) {
-	z.rows.walk(prefix, after, func(_ string, l *Lease) bool { return yield(l) })
+	walkPrefix(z.rows, prefix, after, func(_ string, l *Lease) bool { return yield(l) })
 }
 
 // WalkOwned yields the rows of a token whose Seq is greater than after, oldest first.
 func (t *Table) WalkOwned(owner token.Hash, after uint64, yield func(*Lease) bool) {
-	if n, ok := t.owners.get(string(owner[:])); ok {
-		t.owned.walk(uintKey(n), uintKey(n)+uintKey(after), func(_, id string) bool {
-			l, _ := t.rows.get(id)
+	if n, ok := ordered.Get(t.owners, string(owner[:])); ok {
+		walkPrefix(t.owned, uintKey(n), uintKey(n)+uintKey(after), func(_, id string) bool {
+			l, _ := ordered.Get(t.rows, id)
 			return yield(l)
 		})
 	}
@@ -80,12 +81,12 @@ func (t *Table) WalkOwned(owner token.Hash, after uint64, yield func(*Lease) boo
 
 // Owners yields the tokens that have rows and are not removed.
 func (t *Table) Owners(yield func(token.Hash) bool) {
-	t.owners.walk("", "", func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
+	walkPrefix(t.owners, "", "", func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
 }
 
 // OwnersAfter is Owners for the hashes greater than h.
 func (t *Table) OwnersAfter(h token.Hash, yield func(token.Hash) bool) {
-	t.owners.walk("", string(h[:]), func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
+	walkPrefix(t.owners, "", string(h[:]), func(h string, _ uint64) bool { return yield(token.Hash([]byte(h))) })
 }
 
 // Names lists the names directly below a prefix that is empty or ends in a slash: leases, and, with
@@ -93,7 +94,7 @@ func (t *Table) OwnersAfter(h token.Hash, yield func(token.Hash) bool) {
 // count. Within a segment, the predicate is called until the first match.
 func (z *indexes) Names(prefix string, match func(*Lease) bool) (names []string) {
 	skip := ""
-	z.rows.walk(prefix, "", func(id string, l *Lease) bool {
+	walkPrefix(z.rows, prefix, "", func(id string, l *Lease) bool {
 		if (skip != "" && strings.HasPrefix(id, skip)) || !match(l) {
 			return true
 		}
@@ -113,7 +114,7 @@ func (t *Table) Add(l Lease) error {
 	if !l.valid() {
 		return ErrBadRow
 	}
-	n, known := t.owners.get(string(l.Owner[:]))
+	n, known := ordered.Get(t.owners, string(l.Owner[:]))
 	switch {
 	case t.hasRow(l.ID):
 		return ErrTaken
@@ -124,7 +125,7 @@ func (t *Table) Add(l Lease) error {
 	case !known:
 		t.next.Number++
 		n = t.next.Number
-		t.owners.put(string(l.Owner[:]), n)
+		putEntry(&t.owners, string(l.Owner[:]), n)
 	}
 	t.next.Seq++
 	l.Seq, l.Number = t.next.Seq, n
@@ -144,41 +145,41 @@ func (l *Lease) valid() bool {
 }
 
 func (t *Table) hasRow(id string) bool {
-	_, ok := t.rows.get(id)
+	_, ok := ordered.Get(t.rows, id)
 	return ok
 }
 
 // insertRow adds a row to all indexes for its state, except the queue of its mount.
 func (t *Table) insertRow(l *Lease) {
-	t.rows.put(l.ID, l)
+	putEntry(&t.rows, l.ID, l)
 	t.usage.count(l, 1)
 	if l.owned() {
-		t.owned.put(l.ownedKey(), l.ID)
+		putEntry(&t.owned, l.ownedKey(), l.ID)
 	}
 	if l.State != Revoking {
-		t.due.put(l.dueKey(), l.ID)
+		putEntry(&t.due, l.dueKey(), l.ID)
 	} else if !l.Revocation.Parked && l.Resource != "" {
-		t.resourceQueues.put(l.resourceQueueKey(), l.ID)
+		putEntry(&t.resourceQueues, l.resourceQueueKey(), l.ID)
 	}
 }
 
 // removeRow deletes a row from all indexes, except the queue of its mount.
 func (t *Table) removeRow(l *Lease) {
 	t.notifyHeld(l, -1)
-	t.rows.remove(l.ID)
+	removeEntry(&t.rows, l.ID)
 	t.usage.count(l, -1)
 	if l.owned() {
-		t.owned.remove(l.ownedKey())
+		removeEntry(&t.owned, l.ownedKey())
 	}
 	if l.owned() && t.usage.byOwner[l.Number] == 0 { // the owner's last row
-		if n, ok := t.owners.get(string(l.Owner[:])); ok && n == l.Number {
-			t.owners.remove(string(l.Owner[:]))
+		if n, ok := ordered.Get(t.owners, string(l.Owner[:])); ok && n == l.Number {
+			removeEntry(&t.owners, string(l.Owner[:]))
 		}
 	}
 	if l.State != Revoking {
-		t.due.remove(l.dueKey())
+		removeEntry(&t.due, l.dueKey())
 	} else if l.Resource != "" {
-		t.resourceQueues.remove(l.resourceQueueKey())
+		removeEntry(&t.resourceQueues, l.resourceQueueKey())
 	}
 }
 
@@ -186,13 +187,13 @@ func (t *Table) removeRow(l *Lease) {
 func (t *Table) replace(old *Lease, l Lease) *Lease {
 	t.OnChange.notify(old, &l)
 	if old.owned() && l.owned() {
-		t.rows.put(l.ID, &l)
+		putEntry(&t.rows, l.ID, &l)
 		t.usage.bytes += l.bytes() - old.bytes()
 		if old.State == Intended && l.State != Intended {
 			t.usage.intents--
 		}
-		t.due.remove(old.dueKey())
-		t.due.put(l.dueKey(), l.ID)
+		removeEntry(&t.due, old.dueKey())
+		putEntry(&t.due, l.dueKey(), l.ID)
 		return &l
 	}
 	t.removeRow(old)
@@ -205,7 +206,7 @@ func (z *indexes) Holds(l *Lease, now token.Instant) bool {
 	if l.State != Active || l.Expires <= now {
 		return false
 	}
-	if n, ok := z.owners.get(string(l.Owner[:])); !ok || n != l.Number {
+	if n, ok := ordered.Get(z.owners, string(l.Owner[:])); !ok || n != l.Number {
 		return false
 	}
 	for i := range z.prefixRevocations {
@@ -218,7 +219,7 @@ func (z *indexes) Holds(l *Lease, now token.Instant) bool {
 
 // Commit turns an intent of owner into a lease.
 func (t *Table) Commit(id string, owner token.Hash) (*Lease, error) {
-	l, ok := t.rows.get(id)
+	l, ok := ordered.Get(t.rows, id)
 	if !ok || l.Owner != owner || l.State != Intended {
 		return nil, ErrNoIntent
 	}
@@ -239,13 +240,13 @@ func (t *Table) Renew(l *Lease, now, expires token.Instant) *Lease {
 
 // OwnerRemoved records the removal of a token. Its leases are dead, and Reclaim revokes them.
 func (t *Table) OwnerRemoved(h token.Hash) {
-	n, ok := t.owners.get(string(h[:]))
+	n, ok := ordered.Get(t.owners, string(h[:]))
 	if !ok {
 		return
 	}
-	t.owners.remove(string(h[:]))
+	removeEntry(&t.owners, string(h[:]))
 	t.next.Place++
-	t.removedOwners.put(uintKey(t.next.Place), n)
+	putEntry(&t.removedOwners, uintKey(t.next.Place), n)
 	if t.watcher != nil {
 		t.watcher.OwnerRemoved(n)
 	}

@@ -108,11 +108,11 @@ func TestFrozenIsImmutable(t *testing.T) {
 func TestCheckDetectsDamage(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(b *Table, l *Lease){
-		"no deadline":  func(b *Table, l *Lease) { b.due.remove(l.dueKey()) },
-		"no owner":     func(b *Table, l *Lease) { b.owners.remove(string(l.Owner[:])) },
-		"not owned":    func(b *Table, l *Lease) { b.owned.remove(l.ownedKey()) },
-		"in the queue": func(b *Table, l *Lease) { b.queue.put(l.queueKey(), l.ID) },
-		"no row":       func(b *Table, l *Lease) { b.rows.remove(l.ID) },
+		"no deadline":  func(b *Table, l *Lease) { removeEntry(&b.due, l.dueKey()) },
+		"no owner":     func(b *Table, l *Lease) { removeEntry(&b.owners, string(l.Owner[:])) },
+		"not owned":    func(b *Table, l *Lease) { removeEntry(&b.owned, l.ownedKey()) },
+		"in the queue": func(b *Table, l *Lease) { putEntry(&b.queue, l.queueKey(), l.ID) },
+		"no row":       func(b *Table, l *Lease) { removeEntry(&b.rows, l.ID) },
 		"bytes":        func(b *Table, _ *Lease) { b.usage.bytes++ },
 		"revocations":  func(b *Table, _ *Lease) { b.usage.revocations.Parked++ },
 		"mounts":       func(b *Table, _ *Lease) { b.usage.byMount["m"]++ },

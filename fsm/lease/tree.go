@@ -8,33 +8,27 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// tree is a persistent ordered map: a write does not affect earlier copies.
-type tree[T any] struct{ entries ordered.Map[T] }
+func putEntry[T any](t *ordered.Tree[T], key string, v T) { *t = ordered.Put(*t, key, v, 0) }
+func removeEntry[T any](t *ordered.Tree[T], key string)   { *t = ordered.Delete(*t, key) }
 
-func (t *tree[T]) len() int                 { return t.entries.Len() }
-func (t *tree[T]) get(key string) (T, bool) { return t.entries.Get(key) }
-func (t *tree[T]) put(key string, v T)      { t.entries = t.entries.Put(key, v, 0) }
-func (t *tree[T]) remove(key string)        { t.entries = t.entries.Delete(key) }
-
-// first returns the entry with the smallest key.
-func (t *tree[T]) first() (key string, v T, ok bool) {
-	t.entries.All(func(k string, value T) bool {
-		key, v, ok = k, value, true
-		return false
-	})
-	return key, v, ok
+// firstEntry returns the entry with the smallest key.
+func firstEntry[T any](t ordered.Tree[T]) (key string, v T, ok bool) {
+	for key, v := range ordered.All(t) {
+		return key, v, true
+	}
+	return key, v, false
 }
 
-// walk yields the entries whose keys start with prefix and are greater than after, in order.
-func (t *tree[T]) walk(prefix, after string, yield func(key string, v T) bool) {
-	t.entries.From(max(prefix, after), func(key string, v T) bool {
+// walkPrefix yields the entries whose keys start with prefix and are greater than after, in order.
+func walkPrefix[T any](t ordered.Tree[T], prefix, after string, yield func(key string, v T) bool) {
+	ordered.From(t, max(prefix, after), func(key string, v T) bool {
 		return strings.HasPrefix(key, prefix) && (key == after || yield(key, v))
 	})
 }
 
-// has reports whether a key starts with prefix.
-func (t *tree[T]) has(prefix string) (found bool) {
-	t.walk(prefix, "", func(string, T) bool {
+// hasPrefix reports whether a key starts with prefix.
+func hasPrefix[T any](t ordered.Tree[T], prefix string) (found bool) {
+	walkPrefix(t, prefix, "", func(string, T) bool {
 		found = true
 		return false
 	})

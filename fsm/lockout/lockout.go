@@ -45,7 +45,7 @@ type Rule struct {
 type Table struct {
 	users map[User]*entry
 	// order holds the failures by the number of the last one. It is persistent, for Freeze.
-	order  ordered.Map[Failures]
+	order  ordered.Tree[Failures]
 	next   uint64        // number of the next failure
 	latest token.Instant // time of the last failure
 	// ranks groups the same entries by failure count, each list in the same order. The last rank
@@ -79,7 +79,9 @@ const userBytes = 384
 const trimStep = 8
 
 // Footprint returns the estimated memory of the table.
-func (t *Table) Footprint() int { return len(t.users)*userBytes + footprint.Text(t.order.Weight()) }
+func (t *Table) Footprint() int {
+	return len(t.users)*userBytes + footprint.Text(ordered.Weight(t.order))
+}
 
 // Trim evicts users in the order of MakeRoom while Footprint exceeds limit, at most trimStep of
 // them. A limit of 0 evicts nobody.
@@ -130,7 +132,7 @@ func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
 	f := Failures{User: u, Count: 1, Last: at}
 	switch old, ok := t.find(u); {
 	case !ok && len(t.users) >= MaxUsers:
-		for _, oldest := range t.order.All {
+		for _, oldest := range ordered.All(t.order) {
 			t.Clear(oldest.User)
 			break
 		}
@@ -149,7 +151,7 @@ func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
 func (t *Table) push(f Failures) {
 	e := &entry{Failures: f, key: string(binary.BigEndian.AppendUint64(nil, t.next))}
 	e.place = t.rank(e).PushBack(e)
-	t.users[f.User], t.order = e, t.order.Put(e.key, f, f.User.size())
+	t.users[f.User], t.order = e, ordered.Put(t.order, e.key, f, f.User.size())
 	t.next, t.latest = t.next+1, f.Last
 }
 
@@ -164,7 +166,7 @@ func (t *Table) Clear(u User) bool {
 	e, ok := t.users[u]
 	if ok {
 		t.rank(e).Remove(e.place)
-		t.order = t.order.Delete(e.key)
+		t.order = ordered.Delete(t.order, e.key)
 		delete(t.users, u)
 	}
 	return ok
@@ -172,7 +174,7 @@ func (t *Table) Clear(u User) bool {
 
 // ClearMount forgets all failures at a mount.
 func (t *Table) ClearMount(uuid string) {
-	t.order = t.order.DeleteFunc(func(f Failures) bool {
+	t.order = ordered.DeleteFunc(t.order, func(f Failures) bool {
 		if f.User.Mount != uuid {
 			return false
 		}
@@ -184,15 +186,15 @@ func (t *Table) ClearMount(uuid string) {
 }
 
 // All returns all failures, the oldest first.
-func (t *Table) All() []Failures { return t.order.Values() }
+func (t *Table) All() []Failures { return ordered.Values(t.order) }
 
 // Freeze returns an immutable copy in constant time. Its values are those of All.
-func (t *Table) Freeze() ordered.Map[Failures] { return t.order }
+func (t *Table) Freeze() ordered.Tree[Failures] { return t.order }
 
 // LockedAt returns the locked-out aliases of a mount, in the order of their last failures.
 func (t *Table) LockedAt(uuid string, r Rule, at token.Instant) []string {
 	var names []string
-	for _, f := range t.order.All {
+	for _, f := range ordered.All(t.order) {
 		if f.User.Mount == uuid && f.locks(r, at) {
 			names = append(names, f.User.Alias)
 		}

@@ -12,17 +12,17 @@ import (
 
 // Table holds the methods, enforcements and secrets. A copy is immutable.
 type Table struct {
-	methods      ordered.Map[Method]      // by ID
-	enforcements ordered.Map[Enforcement] // by name
-	secrets      ordered.Map[Secret]      // by SecretKey
+	methods      ordered.Tree[Method]      // by ID
+	enforcements ordered.Tree[Enforcement] // by name
+	secrets      ordered.Tree[Secret]      // by SecretKey
 }
 
 // Method returns the method with that ID, or else with that name.
 func (t Table) Method(idOrName string) (Method, bool) {
-	if method, ok := t.methods.Get(idOrName); ok || idOrName == "" {
+	if method, ok := ordered.Get(t.methods, idOrName); ok || idOrName == "" {
 		return method, ok
 	}
-	for _, method := range t.methods.All {
+	for _, method := range ordered.All(t.methods) {
 		if method.Name == idOrName {
 			return method, true
 		}
@@ -31,32 +31,32 @@ func (t Table) Method(idOrName string) (Method, bool) {
 }
 
 // Methods returns all methods, sorted by ID.
-func (t Table) Methods() []Method { return t.methods.Values() }
+func (t Table) Methods() []Method { return ordered.Values(t.methods) }
 
 // Enforcement returns the enforcement with that name.
-func (t Table) Enforcement(name string) (Enforcement, bool) { return t.enforcements.Get(name) }
+func (t Table) Enforcement(name string) (Enforcement, bool) { return ordered.Get(t.enforcements, name) }
 
 // Enforced reports whether there is any enforcement.
-func (t Table) Enforced() bool { return t.enforcements.Len() > 0 }
+func (t Table) Enforced() bool { return ordered.Len(t.enforcements) > 0 }
 
 // Enforcements yields all enforcements, sorted by name.
-func (t Table) Enforcements(yield func(string, Enforcement) bool) { t.enforcements.All(yield) }
+func (t Table) Enforcements(yield func(string, Enforcement) bool) { ordered.All(t.enforcements)(yield) }
 
 // Secret returns the secret of an entity for a method.
 func (t Table) Secret(method, entity string) (Secret, bool) {
-	return t.secrets.Get(SecretKey(method, entity))
+	return ordered.Get(t.secrets, SecretKey(method, entity))
 }
 
 // SecretsAfter yields the secrets of a method, sorted by entity, that follow the given entity.
 func (t Table) SecretsAfter(method, entity string, yield func(Secret) bool) {
-	t.secrets.From(SecretKey(method, entity)+"\x00", func(_ string, s Secret) bool {
+	ordered.From(t.secrets, SecretKey(method, entity)+"\x00", func(_ string, s Secret) bool {
 		return s.Method == method && yield(s)
 	})
 }
 
 // SecretsOf returns the secrets of an entity.
 func (t Table) SecretsOf(entity string) (secrets []Secret) {
-	for id := range t.methods.All {
+	for id := range ordered.All(t.methods) {
 		if s, ok := t.Secret(id, entity); ok {
 			secrets = append(secrets, s)
 		}
@@ -68,32 +68,32 @@ func (t Table) SecretsOf(entity string) (secrets []Secret) {
 // that has a secret for any method may not: a stolen password could otherwise add a second one, and
 // satisfy an enforcement that accepts either.
 func (t Table) MaySelfEnroll(method, entity string) bool {
-	return t.methods.At(method).SelfEnrollment && len(t.SecretsOf(entity)) == 0
+	return ordered.At(t.methods, method).SelfEnrollment && len(t.SecretsOf(entity)) == 0
 }
 
 // CountSecrets returns the number of secrets, and of those that are locked out. It reads them all.
 func (t Table) CountSecrets(now token.Instant) (all, lockedOut int) {
-	for _, s := range t.secrets.All {
+	for _, s := range ordered.All(t.secrets) {
 		if s.Lockout.Active(now) {
 			lockedOut++
 		}
 	}
-	return t.secrets.Len(), lockedOut
+	return ordered.Len(t.secrets), lockedOut
 }
 
 // Secrets yields all secrets with their keys, in that order.
-func (t Table) Secrets(yield func(string, Secret) bool) { t.secrets.All(yield) }
+func (t Table) Secrets(yield func(string, Secret) bool) { ordered.All(t.secrets)(yield) }
 
 // HasMethod reports whether a method has that ID.
 func (t Table) HasMethod(id string) bool {
-	_, ok := t.methods.Get(id)
+	_, ok := ordered.Get(t.methods, id)
 	return ok
 }
 
 // Protects reports whether an entity has a secret, or an enforcement names it or a merged one.
 func (t Table) Protects(entity string, merged []string) bool {
 	login := Login{Entities: append(merged, entity)}
-	for _, e := range t.enforcements.All {
+	for _, e := range ordered.All(t.enforcements) {
 		if e.Selects(&login) {
 			return true
 		}
@@ -105,7 +105,7 @@ func (t Table) Protects(entity string, merged []string) bool {
 // has its name.
 func (t Table) MethodConflicts(m *Method) bool {
 	named, taken := t.Method(m.Name)
-	return t.methods.At(m.ID).Version != m.Version || taken && named.ID != m.ID
+	return ordered.At(t.methods, m.ID).Version != m.Version || taken && named.ID != m.ID
 }
 
 // PutMethod writes the next version of a method.
@@ -113,39 +113,41 @@ func (t *Table) PutMethod(m Method) error {
 	if err := m.Check(); err != nil {
 		return err
 	}
-	if m.Version == 0 && t.methods.Len() >= MaxMethods {
+	if m.Version == 0 && ordered.Len(t.methods) >= MaxMethods {
 		return refusal.New(refusal.TooManyMFAMethods, MaxMethods)
 	}
 	m.Version++
-	t.methods = t.methods.Put(m.ID, m, m.Footprint())
+	t.methods = ordered.Put(t.methods, m.ID, m, m.Footprint())
 	return nil
 }
 
 // DeleteMethod deletes a method with its secrets, unless an enforcement uses it.
 func (t *Table) DeleteMethod(id string) error {
-	for name, e := range t.enforcements.All {
+	for name, e := range ordered.All(t.enforcements) {
 		if slices.Contains(e.Methods, id) {
 			return refusal.New(refusal.MFAMethodInUse, name)
 		}
 	}
-	t.methods = t.methods.Delete(id)
+	t.methods = ordered.Delete(t.methods, id)
 	t.DeleteSecretsOfMethod(id)
 	return nil
 }
 
 // DeleteSecretsOfMethod deletes the secrets of all entities for a method.
-func (t *Table) DeleteSecretsOfMethod(id string) { t.secrets, _ = t.secrets.Cut(SecretKey(id, "")) }
+func (t *Table) DeleteSecretsOfMethod(id string) {
+	t.secrets, _ = ordered.Cut(t.secrets, SecretKey(id, ""))
+}
 
 // PutEnforcement writes the next version of an enforcement.
 func (t *Table) PutEnforcement(e Enforcement) error {
 	if err := cmp.Or(e.Check(), t.checkMethods(&e)); err != nil {
 		return err
 	}
-	if e.Version == 0 && t.enforcements.Len() >= MaxEnforcements {
+	if e.Version == 0 && ordered.Len(t.enforcements) >= MaxEnforcements {
 		return refusal.New(refusal.TooManyMFAEnforcements, MaxEnforcements)
 	}
 	e.Version++
-	t.enforcements = t.enforcements.Put(e.Name, e, e.Footprint())
+	t.enforcements = ordered.Put(t.enforcements, e.Name, e, e.Footprint())
 	return nil
 }
 
@@ -159,14 +161,14 @@ func (t Table) checkMethods(e *Enforcement) error {
 }
 
 // DeleteEnforcement deletes an enforcement, if it exists.
-func (t *Table) DeleteEnforcement(name string) { t.enforcements = t.enforcements.Delete(name) }
+func (t *Table) DeleteEnforcement(name string) { t.enforcements = ordered.Delete(t.enforcements, name) }
 
 // PutSecret stores or replaces a valid secret.
-func (t *Table) PutSecret(s Secret) { t.secrets = t.secrets.Put(s.Key(), s, s.Footprint()) }
+func (t *Table) PutSecret(s Secret) { t.secrets = ordered.Put(t.secrets, s.Key(), s, s.Footprint()) }
 
 // DeleteSecret deletes a secret, if it exists.
 func (t *Table) DeleteSecret(method, entity string) {
-	t.secrets = t.secrets.Delete(SecretKey(method, entity))
+	t.secrets = ordered.Delete(t.secrets, SecretKey(method, entity))
 }
 
 // DeleteSecretsOf deletes the secrets of an entity.
@@ -206,34 +208,34 @@ func (t *Table) RestoreSecret(s Secret) error {
 	return cmp.Or(s.Check(), restore(&t.secrets, s.Key(), s, s.Footprint()))
 }
 
-func restore[V any](into *ordered.Map[V], key string, v V, bytes int) error {
-	if _, ok := into.Get(key); ok {
+func restore[V any](into *ordered.Tree[V], key string, v V, bytes int) error {
+	if _, ok := ordered.Get(*into, key); ok {
 		return fmt.Errorf("duplicate key %v", key)
 	}
-	*into = into.Put(key, v, bytes)
+	*into = ordered.Put(*into, key, v, bytes)
 	return nil
 }
 
 // Footprint returns the estimated memory of the table.
 func (t Table) Footprint() int {
-	return t.methods.Weight() + t.enforcements.Weight() + t.secrets.Weight()
+	return ordered.Weight(t.methods) + ordered.Weight(t.enforcements) + ordered.Weight(t.secrets)
 }
 
 // Check verifies that enforcements and secrets refer to existing methods and entities.
 func (t Table) Check(hasEntity func(id string) bool) error {
-	for name, e := range t.enforcements.All {
+	for name, e := range ordered.All(t.enforcements) {
 		if err := t.checkMethods(&e); err != nil {
 			return fmt.Errorf("MFA enforcement %q: %w", name, err)
 		}
 	}
 	bytes := 0
-	for key, s := range t.secrets.All {
+	for key, s := range ordered.All(t.secrets) {
 		if bytes += s.Footprint(); !t.HasMethod(s.Method) || key != s.Key() || !hasEntity(s.Entity) {
 			return fmt.Errorf("MFA secret %q has the unknown method %q or entity %q", key, s.Method, s.Entity)
 		}
 	}
-	if bytes != t.secrets.Weight() {
-		return fmt.Errorf("MFA secrets have %d bytes, counted %d", bytes, t.secrets.Weight())
+	if bytes != ordered.Weight(t.secrets) {
+		return fmt.Errorf("MFA secrets have %d bytes, counted %d", bytes, ordered.Weight(t.secrets))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -85,7 +86,7 @@ func (t *Table) attempt(entity string, a Attempt, now token.Instant) (Secret, er
 		return s, s.Lockout.Refusal(now)
 	case a.Step == 0:
 		if stored {
-			s.Lockout = s.Lockout.AfterFailure(t.methods.At(a.Method).MaxAttempts, s.Parameters.Period, now)
+			s.Lockout = s.Lockout.AfterFailure(ordered.At(t.methods, a.Method).MaxAttempts, s.Parameters.Period, now)
 			t.PutSecret(s)
 		}
 		return s, refusal.New(refusal.MFAWrongPasscode)

@@ -62,7 +62,7 @@ const maxPath = 512
 
 // CheckPath refuses an invalid or reserved path, and one that overlaps with a mount other than that
 // at except.
-func CheckPath(path, except string, mounts ordered.Map[Mount]) error {
+func CheckPath(path, except string, mounts ordered.Tree[Mount]) error {
 	switch {
 	case len(path) > maxPath:
 		return refusal.New(refusal.MountPathTooLong, maxPath, len(path))
@@ -75,7 +75,7 @@ func CheckPath(path, except string, mounts ordered.Map[Mount]) error {
 			return refusal.New(refusal.ReservedMountPath, path, p)
 		}
 	}
-	for _, mt := range mounts.All {
+	for _, mt := range ordered.All(mounts) {
 		if mt.Path != except && Conflict(mt.Path, path) {
 			return refusal.New(refusal.MountPathInUse, ShortPath(mt.Path))
 		}

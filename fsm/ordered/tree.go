@@ -1,157 +1,136 @@
+// Package ordered implements a persistent sorted map.
+//
+// Contract: a Tree is immutable. A write returns a new Tree that shares all unchanged nodes with the
+// old one. Every entry has a weight, and every subtree stores its total, so removing all keys with
+// a prefix takes O(log n), including the accounting.
+//
+// The map is a weight-balanced tree (Adams 1992, with the parameters of Haskell's Data.Map).
 package ordered
 
-import "strings"
+import "iter"
 
-// node is not generic. The compiler instantiates each generic type of the state again in every
-// package that imports fsm, and a generic tree would double the time that most packages compile.
-type node struct {
-	key         string
-	value       any // the V of the Map
-	weight      int // of the entry
-	left, right *node
-	count, sum  int // of the entries and weights of this tree
+// Tree is a sorted map of strings. The zero Tree is empty.
+//
+// Tree has functions instead of methods. The compiler instantiates every method of a generic type again
+// in each package that can reach the type, even through unexported fields, as all importers of fsm do.
+type Tree[V any] struct{ root *node }
+
+// Len returns the number of entries.
+func Len[V any](t Tree[V]) int { return t.root.size() }
+
+// Weight returns the sum of all weights.
+func Weight[V any](t Tree[V]) int { return t.root.total() }
+
+// Get returns the value at key. It avoids strings.Compare, which would move the key to the heap.
+func Get[V any](t Tree[V], key string) (v V, ok bool) {
+	for n := t.root; n != nil; {
+		switch {
+		case key == n.key:
+			return n.value.(V), true
+		case key < n.key:
+			n = n.left
+		default:
+			n = n.right
+		}
+	}
+	return v, false
 }
 
-func (n *node) without(del func(*node) bool) *node {
-	if n == nil {
-		return nil
+// Floor returns the entry with the greatest key ≤ key, and the smallest key above key. Each result is
+// zero if there is no such entry.
+func Floor[V any](t Tree[V], key string) (floor string, v V, next string) {
+	var found *node
+	for n := t.root; n != nil; {
+		if n.key <= key {
+			found, n = n, n.right
+		} else {
+			next, n = n.key, n.left
+		}
 	}
-	switch left, deleted, right := n.left.without(del), del(n), n.right.without(del); {
-	case deleted:
-		return merge(left, right)
-	case left != n.left || right != n.right:
-		return n.join(left, right)
+	if found == nil {
+		return "", v, next
 	}
-	return n
+	return found.key, found.value.(V), next
 }
 
-func (n *node) from(key string, yield func(*node) bool) bool {
-	if n == nil {
+// At returns the value at key, or the zero value.
+func At[V any](t Tree[V], key string) V {
+	v, _ := Get(t, key)
+	return v
+}
+
+// All yields all entries in order.
+func All[V any](t Tree[V]) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) { From(t, "", yield) }
+}
+
+// Keys returns the keys in order.
+func Keys[V any](t Tree[V]) []string {
+	return t.root.appendKeys(nil)
+}
+
+// Values returns the values in the order of their keys.
+func Values[V any](t Tree[V]) []V {
+	values := make([]V, 0, Len(t))
+	t.root.from("", func(n *node) bool {
+		values = append(values, n.value.(V))
 		return true
-	}
-	if n.key < key {
-		return n.right.from(key, yield)
-	}
-	return n.left.from(key, yield) && yield(n) && n.right.from(key, yield)
+	})
+	return values
 }
 
-func (n *node) appendKeys(keys []string) []string {
-	if n == nil {
-		return keys
-	}
-	return n.right.appendKeys(append(n.left.appendKeys(keys), n.key))
+// Put returns a Tree with a value at key.
+func Put[V any](t Tree[V], key string, v V, weight int) Tree[V] {
+	return Tree[V]{t.root.put(&node{key: key, value: v, weight: weight})}
 }
 
-func (n *node) size() int {
-	if n == nil {
-		return 0
+// Delete returns a Tree without key.
+func Delete[V any](t Tree[V], key string) Tree[V] {
+	if _, ok := Get(t, key); !ok {
+		return t
 	}
-	return n.count
+	return Tree[V]{t.root.remove(key)}
 }
 
-func (n *node) total() int {
-	if n == nil {
-		return 0
-	}
-	return n.sum
+// DeleteRange returns a Tree without the keys that are ≥ from and < to, in O(log n).
+func DeleteRange[V any](t Tree[V], from, to string) Tree[V] {
+	before, rest := t.root.split(from)
+	_, after := rest.split(to)
+	return Tree[V]{merge(before, after)}
 }
 
-// between returns a copy of n with the given subtrees.
-func (n *node) between(left, right *node) *node {
-	return &node{
-		key: n.key, value: n.value, weight: n.weight, left: left, right: right,
-		count: left.size() + 1 + right.size(), sum: left.total() + n.weight + right.total(),
-	}
+// DeleteFunc returns a Tree without the values for which del returns true. It takes one pass, whereas
+// each Delete would copy a path.
+func DeleteFunc[V any](t Tree[V], del func(V) bool) Tree[V] {
+	return Tree[V]{t.root.without(func(n *node) bool { return del(n.value.(V)) })}
 }
 
-// The sizes of sibling trees differ by a factor of at most delta. A double rotation is needed if
-// the inner tree is at least ratio times as large as the outer one.
-const delta, ratio = 3, 2
+// Cut splits the map: cut has the keys that start with prefix, rest has all others.
+func Cut[V any](t Tree[V], prefix string) (rest, cut Tree[V]) {
+	before, from := t.root.split(prefix)
+	end, bounded := successor(prefix)
+	if !bounded {
+		return Tree[V]{before}, Tree[V]{from}
+	}
+	inside, after := from.split(end)
+	if inside == nil {
+		return t, Tree[V]{}
+	}
+	return Tree[V]{merge(before, after)}, Tree[V]{inside}
+}
 
-// balanced is like between, and corrects a small imbalance with one rotation.
-func (n *node) balanced(left, right *node) *node {
-	switch l, r := left.size(), right.size(); {
-	case l+r <= 1:
-		return n.between(left, right)
-	case r > delta*l:
-		if in := right.left; in.size() >= ratio*right.right.size() {
-			return in.between(n.between(left, in.left), right.between(in.right, right.right))
+// successor returns the smallest string greater than all strings with the prefix, false if there is
+// none.
+func successor(prefix string) (string, bool) {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] < 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1}), true
 		}
-		return right.between(n.between(left, right.left), right.right)
-	case l > delta*r:
-		if in := left.right; in.size() >= ratio*left.left.size() {
-			return in.between(left.between(left.left, in.left), n.between(in.right, right))
-		}
-		return left.between(left.left, n.between(left.right, right))
 	}
-	return n.between(left, right)
+	return "", false
 }
 
-func (n *node) put(e *node) *node {
-	if n == nil {
-		return e.between(nil, nil)
-	}
-	switch c := strings.Compare(e.key, n.key); {
-	case c == 0:
-		return e.between(n.left, n.right)
-	case c < 0:
-		return n.balanced(n.left.put(e), n.right)
-	}
-	return n.balanced(n.left, n.right.put(e))
-}
-
-// remove returns the tree without a key that it has.
-func (n *node) remove(key string) *node {
-	switch {
-	case key < n.key:
-		return n.balanced(n.left.remove(key), n.right)
-	case key > n.key:
-		return n.balanced(n.left, n.right.remove(key))
-	}
-	return merge(n.left, n.right)
-}
-
-// split returns the entries before key, and the rest.
-func (n *node) split(key string) (before, rest *node) {
-	if n == nil {
-		return nil, nil
-	}
-	if n.key < key {
-		before, rest = n.right.split(key)
-		return n.join(n.left, before), rest
-	}
-	before, rest = n.left.split(key)
-	return before, n.join(rest, n.right)
-}
-
-// join is like between, and balances subtrees of any sizes.
-func (n *node) join(left, right *node) *node {
-	switch l, r := left.size(), right.size(); {
-	case delta*l < r:
-		return right.balanced(n.join(left, right.left), right.right)
-	case delta*r < l:
-		return left.balanced(left.left, n.join(left.right, right))
-	}
-	return n.between(left, right)
-}
-
-// merge concatenates two trees. All keys of left must be smaller than those of right.
-func merge(left, right *node) *node {
-	if left == nil {
-		return right
-	}
-	if right == nil {
-		return left
-	}
-	first, rest := right.first()
-	return first.join(left, rest)
-}
-
-// first returns the first entry, and the tree without it.
-func (n *node) first() (first, rest *node) {
-	if n.left == nil {
-		return n, n.right
-	}
-	first, rest = n.left.first()
-	return first, n.balanced(rest, n.right)
+// From yields the entries whose keys are ≥ key, in order.
+func From[V any](t Tree[V], key string, yield func(key string, v V) bool) {
+	t.root.from(key, func(n *node) bool { return yield(n.key, n.value.(V)) })
 }

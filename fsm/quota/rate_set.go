@@ -10,16 +10,16 @@ import (
 
 // RateSet holds the definitions of rate limits and their configuration. A copy is immutable.
 type RateSet struct {
-	byName ordered.Map[Rate]
+	byName ordered.Tree[Rate]
 	config Config     // zero until it is written
 	table  *RateTable // derived; nil without quotas
 }
 
 // Get returns the quota with that name.
-func (s RateSet) Get(name string) (Rate, bool) { return s.byName.Get(name) }
+func (s RateSet) Get(name string) (Rate, bool) { return ordered.Get(s.byName, name) }
 
 // All returns the quotas, sorted by name.
-func (s RateSet) All() []Rate { return s.byName.Values() }
+func (s RateSet) All() []Rate { return ordered.Values(s.byName) }
 
 // Config returns the configuration. Its lists must not be modified.
 func (s RateSet) Config() Config {
@@ -40,10 +40,10 @@ func (s *RateSet) RebuildTable() { s.table = NewRateTable(s.All(), s.Config()) }
 
 // Put writes a valid quota, unless another one has its scope or there are too many.
 func (s *RateSet) Put(q Rate) error {
-	if _, exists := s.byName.Get(q.Name); !exists && s.byName.Len() >= MaxQuotas {
+	if _, exists := ordered.Get(s.byName, q.Name); !exists && ordered.Len(s.byName) >= MaxQuotas {
 		return refusal.New(refusal.TooManyQuotas, MaxQuotas)
 	}
-	for name, other := range s.byName.All {
+	for name, other := range ordered.All(s.byName) {
 		if name != q.Name && other.Scope.Same(q.Scope) {
 			return refusal.New(refusal.QuotaScopeTaken, name)
 		}
@@ -53,13 +53,13 @@ func (s *RateSet) Put(q Rate) error {
 	return nil
 }
 
-func (s *RateSet) put(q Rate) { s.byName = s.byName.Put(q.Name, q, q.footprint()) }
+func (s *RateSet) put(q Rate) { s.byName = ordered.Put(s.byName, q.Name, q, q.footprint()) }
 
 // Delete deletes a quota, and reports whether it existed.
 func (s *RateSet) Delete(name string) bool {
-	_, exists := s.byName.Get(name)
+	_, exists := ordered.Get(s.byName, name)
 	if exists {
-		s.byName = s.byName.Delete(name)
+		s.byName = ordered.Delete(s.byName, name)
 		s.RebuildTable()
 	}
 	return exists
@@ -84,7 +84,7 @@ func (s *RateSet) MoveMount(from, to string) (names []string) {
 			continue
 		}
 		if q.Scope.Mount, names = to, append(names, q.Name); to == "" {
-			s.byName = s.byName.Delete(q.Name)
+			s.byName = ordered.Delete(s.byName, q.Name)
 		} else {
 			s.put(q)
 		}
@@ -97,7 +97,8 @@ func (s *RateSet) MoveMount(from, to string) (names []string) {
 
 // Restore adds a quota of a snapshot.
 func (s *RateSet) Restore(q Rate) error {
-	if _, exists := s.byName.Get(q.Name); exists || !q.Valid() || !q.Scope.Valid() || s.byName.Len() >= MaxQuotas {
+	if _, exists := ordered.Get(s.byName, q.Name); exists || !q.Valid() || !q.Scope.Valid() ||
+		ordered.Len(s.byName) >= MaxQuotas {
 		return fmt.Errorf("rate limit quota %q is a duplicate, is invalid or exceeds the limit", q.Name)
 	}
 	s.put(q)
@@ -116,13 +117,13 @@ func (s *RateSet) RestoreConfig(c Config) error {
 // Check verifies the quotas, the table and the count of memory.
 func (s RateSet) Check(validScope func(Scope) bool) error {
 	bytes := 0
-	for name, q := range s.byName.All {
+	for name, q := range ordered.All(s.byName) {
 		if bytes += q.footprint(); name != q.Name || !q.Valid() || !validScope(q.Scope) || !s.table.Has(q.ID) {
 			return fmt.Errorf("rate limit quota %q is invalid or has no mount: %+v", name, q)
 		}
 	}
-	if bytes != s.byName.Weight() {
-		return fmt.Errorf("rate limit quotas have %d bytes, counted %d", bytes, s.byName.Weight())
+	if bytes != ordered.Weight(s.byName) {
+		return fmt.Errorf("rate limit quotas have %d bytes, counted %d", bytes, ordered.Weight(s.byName))
 	}
 	return nil
 }
@@ -130,9 +131,9 @@ func (s RateSet) Check(validScope func(Scope) bool) error {
 // Footprint returns the estimated memory of the set.
 func (s RateSet) Footprint() int {
 	if s.config.Version == 0 {
-		return s.byName.Weight()
+		return ordered.Weight(s.byName)
 	}
-	return s.byName.Weight() + footprint.Lists(s.config.Exempt, s.config.AbsoluteExempt)
+	return ordered.Weight(s.byName) + footprint.Lists(s.config.Exempt, s.config.AbsoluteExempt)
 }
 
 // rateBytes is the estimated memory of a quota without its texts, including its part of the table.

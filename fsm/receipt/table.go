@@ -50,7 +50,7 @@ func (u *UsedUp) At() token.Instant { return u.at }
 type Table struct {
 	queue  []Receipt // in time order; frozen copies share the elements
 	times  map[Key]token.Instant
-	usedUp ordered.Map[*UsedUp] // tokens that are not revoked, by hashKey and by accessorKey
+	usedUp ordered.Tree[*UsedUp] // tokens that are not revoked, by hashKey and by accessorKey
 	bytes  int
 }
 
@@ -65,7 +65,7 @@ func (t *Table) Has(k Key, now token.Instant) bool {
 
 // UsedUp returns the token h if its last use has a receipt, and nil otherwise.
 func (t *Table) UsedUp(h token.Hash) *UsedUp {
-	u, _ := t.usedUp.Get(hashKey(h))
+	u, _ := ordered.Get(t.usedUp, hashKey(h))
 	return u
 }
 
@@ -113,29 +113,29 @@ func (t *Table) push(r Receipt) {
 	if u := r.UsedUp; u != nil {
 		u.at = r.At
 		t.Revoke(u.Record.Hash, "") // an earlier token with the same ID
-		t.usedUp = t.usedUp.Put(hashKey(u.Record.Hash), u, 0).Put(accessorKey(u.Record.Accessor), u, 0)
+		t.usedUp = ordered.Put(ordered.Put(t.usedUp, hashKey(u.Record.Hash), u, 0), accessorKey(u.Record.Accessor), u, 0)
 	}
 }
 
 // Revoke ends the repeats of a used-up token, which is named by its hash or its accessor.
 func (t *Table) Revoke(h token.Hash, a token.Accessor) {
-	if t.usedUp.Len() == 0 {
+	if ordered.Len(t.usedUp) == 0 {
 		return
 	}
 	key := hashKey(h)
 	if h.IsZero() {
 		key = accessorKey(a)
 	}
-	if u, ok := t.usedUp.Get(key); ok {
-		t.usedUp = t.usedUp.Delete(hashKey(u.Record.Hash)).Delete(accessorKey(u.Record.Accessor))
+	if u, ok := ordered.Get(t.usedUp, key); ok {
+		t.usedUp = ordered.Delete(ordered.Delete(t.usedUp, hashKey(u.Record.Hash)), accessorKey(u.Record.Accessor))
 	}
 }
 
 // HasUsedUp reports whether any used-up token may repeat its last use.
-func (t *Table) HasUsedUp() bool { return t.usedUp.Len() > 0 }
+func (t *Table) HasUsedUp() bool { return ordered.Len(t.usedUp) > 0 }
 
 // RevokeAll ends the repeats of all used-up tokens.
-func (t *Table) RevokeAll() { t.usedUp = ordered.Map[*UsedUp]{} }
+func (t *Table) RevokeAll() { t.usedUp = ordered.Tree[*UsedUp]{} }
 
 // DropExpired deletes at most limit expired receipts.
 func (t *Table) DropExpired(now token.Instant, limit int) {

@@ -57,25 +57,25 @@ type Entry struct {
 // Table holds the revoked paths and lost ranges. The zero Table is empty. Changing a Table does not
 // affect its copies.
 type Table struct {
-	entries    ordered.Map[Entry]  // by number, which follows the order of versions
-	byPrefix   ordered.Map[string] // number by prefix
-	number     uint64              // of the newest entry
-	last       Version             // of the newest entry
-	lostRanges []LostRange         // sorted and disjoint
+	entries    ordered.Tree[Entry]  // by number, which follows the order of versions
+	byPrefix   ordered.Tree[string] // number by prefix
+	number     uint64               // of the newest entry
+	last       Version              // of the newest entry
+	lostRanges []LostRange          // sorted and disjoint
 }
 
 // Len returns the number of entries.
-func (t *Table) Len() int { return t.entries.Len() }
+func (t *Table) Len() int { return ordered.Len(t.entries) }
 
 // Footprint returns the estimated memory of the entries.
 func (t *Table) Footprint() int {
-	return t.entries.Len()*2*footprint.TreeEntry + footprint.Text(t.entries.Weight())
+	return ordered.Len(t.entries)*2*footprint.TreeEntry + footprint.Text(ordered.Weight(t.entries))
 }
 
 // All returns the entries, oldest first.
 func (t *Table) All() []Entry {
-	all := make([]Entry, 0, t.entries.Len())
-	t.entries.From("", func(_ string, x Entry) bool {
+	all := make([]Entry, 0, ordered.Len(t.entries))
+	ordered.From(t.entries, "", func(_ string, x Entry) bool {
 		all = append(all, x)
 		return true
 	})
@@ -93,7 +93,7 @@ func (t *Table) Add(n Entry) {
 	}
 	t.removeBelow(n.Prefix)
 	t.put(n)
-	if t.entries.Len() > MaxEntries {
+	if ordered.Len(t.entries) > MaxEntries {
 		t.mergeOldest()
 	}
 }
@@ -106,16 +106,16 @@ func (t *Table) put(n Entry) {
 }
 
 func (t *Table) set(number string, n Entry) {
-	t.entries, t.byPrefix = t.entries.Put(number, n, len(n.Prefix)), t.byPrefix.Put(n.Prefix, number, 0)
+	t.entries, t.byPrefix = ordered.Put(t.entries, number, n, len(n.Prefix)), ordered.Put(t.byPrefix, n.Prefix, number, 0)
 }
 
 func (t *Table) remove(number, prefix string) {
-	t.entries, t.byPrefix = t.entries.Delete(number), t.byPrefix.Delete(prefix)
+	t.entries, t.byPrefix = ordered.Delete(t.entries, number), ordered.Delete(t.byPrefix, prefix)
 }
 
 // oldest returns the first entry and its number, false if there is none.
 func (t *Table) oldest() (number string, first Entry, ok bool) {
-	t.entries.From("", func(n string, x Entry) bool {
+	ordered.From(t.entries, "", func(n string, x Entry) bool {
 		number, first, ok = n, x, true
 		return false
 	})
@@ -128,17 +128,17 @@ func (t *Table) removeBelow(path string) (number string, newest Entry) {
 	if path == "" {
 		below = "" // every path
 	}
-	rest, cut := t.byPrefix.Cut(below)
-	if n, ok := rest.Get(path); ok {
-		rest, cut = rest.Delete(path), cut.Put(path, n, 0)
+	rest, cut := ordered.Cut(t.byPrefix, below)
+	if n, ok := ordered.Get(rest, path); ok {
+		rest, cut = ordered.Delete(rest, path), ordered.Put(cut, path, n, 0)
 	}
 	t.byPrefix = rest
-	cut.From("", func(_, n string) bool {
+	ordered.From(cut, "", func(_, n string) bool {
 		if n > number {
 			number = n
-			newest, _ = t.entries.Get(n)
+			newest, _ = ordered.Get(t.entries, n)
 		}
-		t.entries = t.entries.Delete(n)
+		t.entries = ordered.Delete(t.entries, n)
 		return true
 	})
 	return number, newest
@@ -157,11 +157,11 @@ func (t *Table) mergeOldest() {
 // MergeLargestMount makes room in a full table. It merges the entries of the mount with the most
 // entries into one, so that many revocations at one mount do not affect other mounts.
 func (t *Table) MergeLargestMount() {
-	if t.entries.Len() < MaxEntries {
+	if ordered.Len(t.entries) < MaxEntries {
 		return
 	}
 	counts, most := map[string]int{}, ""
-	t.byPrefix.From("", func(prefix, _ string) bool {
+	ordered.From(t.byPrefix, "", func(prefix, _ string) bool {
 		m := mountOf(prefix)
 		if counts[m]++; counts[m] > counts[most] {
 			most = m
@@ -192,7 +192,7 @@ func (t *Table) Revokes(path string, p Version) bool {
 			return true
 		}
 	}
-	if t.entries.Len() == 0 || !p.Before(t.last) {
+	if ordered.Len(t.entries) == 0 || !p.Before(t.last) {
 		return false // issued after all revocations
 	}
 	if t.revokesPrefix("", p) || t.revokesPrefix(path, p) {
@@ -207,11 +207,11 @@ func (t *Table) Revokes(path string, p Version) bool {
 }
 
 func (t *Table) revokesPrefix(prefix string, p Version) bool {
-	number, ok := t.byPrefix.Get(prefix)
+	number, ok := ordered.Get(t.byPrefix, prefix)
 	if !ok {
 		return false
 	}
-	x, _ := t.entries.Get(number)
+	x, _ := ordered.Get(t.entries, number)
 	return p.Before(x.Version)
 }
 
@@ -263,7 +263,7 @@ func (t *Table) Restore(n Entry) error {
 	if n.Version.Compare(t.last) < 0 {
 		return fmt.Errorf("revoked path %q out of order", n.Prefix)
 	}
-	if _, ok := t.byPrefix.Get(n.Prefix); ok {
+	if _, ok := ordered.Get(t.byPrefix, n.Prefix); ok {
 		return fmt.Errorf("duplicate revoked path %q", n.Prefix)
 	}
 	t.put(n)
@@ -281,14 +281,14 @@ func (t *Table) Check(last Version) error {
 	if err := t.checkLostRanges(last); err != nil {
 		return err
 	}
-	if t.entries.Len() > MaxEntries || t.byPrefix.Len() != t.entries.Len() {
+	if ordered.Len(t.entries) > MaxEntries || ordered.Len(t.byPrefix) != ordered.Len(t.entries) {
 		return fmt.Errorf("%d revoked paths with %d prefixes, at most %d",
-			t.entries.Len(), t.byPrefix.Len(), MaxEntries)
+			ordered.Len(t.entries), ordered.Len(t.byPrefix), MaxEntries)
 	}
 	before := Version{}
 	for _, x := range t.All() {
-		number, _ := t.byPrefix.Get(x.Prefix)
-		known, _ := t.entries.Get(number)
+		number, _ := ordered.Get(t.byPrefix, x.Prefix)
+		known, _ := ordered.Get(t.entries, number)
 		switch {
 		case len(x.Prefix) > MaxPath || strings.HasSuffix(x.Prefix, "/"):
 			return fmt.Errorf("invalid revoked path %q", x.Prefix)

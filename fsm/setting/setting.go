@@ -45,23 +45,23 @@ type versionedValue struct {
 }
 
 // Table maps keys to values. The zero Table is empty.
-type Table struct{ entries ordered.Map[versionedValue] }
+type Table struct{ entries ordered.Tree[versionedValue] }
 
 // Footprint returns the estimated memory of all entries.
 func (t Table) Footprint() int {
-	return t.entries.Len()*(footprint.TreeEntry+MaxKey) + footprint.Text(t.entries.Weight())
+	return ordered.Len(t.entries)*(footprint.TreeEntry+MaxKey) + footprint.Text(ordered.Weight(t.entries))
 }
 
 // Get returns the value at key, or nil. The caller must not modify it.
 func (t Table) Get(key string) ([]byte, Version) {
-	e, _ := t.entries.Get(key)
+	e, _ := ordered.Get(t.entries, key)
 	return e.value, e.version
 }
 
 // Below yields the values whose keys start with prefix, sorted, with the rest of each key.
 func (t Table) Below(prefix string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		t.entries.From(prefix, func(key string, e versionedValue) bool {
+		ordered.From(t.entries, prefix, func(key string, e versionedValue) bool {
 			name, below := strings.CutPrefix(key, prefix)
 			return below && yield(name, e.value)
 		})
@@ -90,7 +90,7 @@ func (t Table) Read(key string) Read {
 		_, r.Version = t.Get(key)
 		return r
 	}
-	t.entries.From(key, func(k string, e versionedValue) bool {
+	ordered.From(t.entries, key, func(k string, e versionedValue) bool {
 		if !strings.HasPrefix(k, key) {
 			return false
 		}
@@ -104,15 +104,15 @@ func (t Table) Read(key string) Read {
 func (t Table) With(e Entry) (Table, error) {
 	switch {
 	case len(e.Value) == 0:
-		return Table{t.entries.Delete(e.Key)}, nil
+		return Table{ordered.Delete(t.entries, e.Key)}, nil
 	case e.Key == "" || len(e.Key) > MaxKey:
 		return t, refusal.New(refusal.SettingKeyLength, MaxKey, len(e.Key))
 	case len(e.Value) > MaxValue:
 		return t, refusal.New(refusal.SettingTooLarge, e.Key, len(e.Value), MaxValue)
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(e.Key), e.Key, e.Value))
-	after := t.entries.Put(e.Key, versionedValue{e.Value, Version(binary.BigEndian.Uint64(sum[:]))}, len(e.Value))
-	if after.Len() > MaxEntries || after.Weight() > MaxBytes {
+	after := ordered.Put(t.entries, e.Key, versionedValue{e.Value, Version(binary.BigEndian.Uint64(sum[:]))}, len(e.Value))
+	if ordered.Len(after) > MaxEntries || ordered.Weight(after) > MaxBytes {
 		return t, refusal.New(refusal.SettingsFull, MaxEntries, MaxBytes)
 	}
 	return Table{after}, nil

@@ -7,13 +7,13 @@ import (
 
 // PerToken maps tokens to non-empty Stores. Like a Store, it is immutable. The zero value is empty.
 type PerToken struct {
-	stores  ordered.Map[Store] // by the hash of the token
+	stores  ordered.Tree[Store] // by the hash of the token
 	entries int
 	bytes   int
 }
 
 // Len returns the number of owners.
-func (o PerToken) Len() int { return o.stores.Len() }
+func (o PerToken) Len() int { return ordered.Len(o.stores) }
 
 // Entries returns the number of entries of all owners.
 func (o PerToken) Entries() int { return o.entries }
@@ -22,7 +22,7 @@ func (o PerToken) Entries() int { return o.entries }
 func (o PerToken) Bytes() int { return o.bytes }
 
 // Of returns the Store of one token.
-func (o PerToken) Of(owner token.Hash) Store { return o.stores.At(string(owner[:])) }
+func (o PerToken) Of(owner token.Hash) Store { return ordered.At(o.stores, string(owner[:])) }
 
 // With returns a copy in which owner has the Store s.
 func (o PerToken) With(owner token.Hash, s Store) PerToken {
@@ -31,9 +31,9 @@ func (o PerToken) With(owner token.Hash, s Store) PerToken {
 		return o
 	}
 	if s.Len() == 0 {
-		o.stores = o.stores.Delete(string(owner[:]))
+		o.stores = ordered.Delete(o.stores, string(owner[:]))
 	} else {
-		o.stores = o.stores.Put(string(owner[:]), s, 0)
+		o.stores = ordered.Put(o.stores, string(owner[:]), s, 0)
 	}
 	o.entries, o.bytes = o.entries+s.Len()-old.Len(), o.bytes+s.Bytes()-old.Bytes()
 	return o
@@ -53,5 +53,5 @@ func (o PerToken) CapVersions(version uint64) PerToken {
 
 // Walk yields the Store of each owner, sorted by hash.
 func (o PerToken) Walk(yield func(owner token.Hash, s Store) bool) {
-	o.stores.All(func(key string, s Store) bool { return yield(token.Hash([]byte(key)), s) })
+	ordered.All(o.stores)(func(key string, s Store) bool { return yield(token.Hash([]byte(key)), s) })
 }

@@ -38,34 +38,34 @@ type Entry struct {
 }
 
 // Store is the storage of one mount. The zero Store is empty.
-type Store struct{ entries ordered.Map[Entry] }
+type Store struct{ entries ordered.Tree[Entry] }
 
 // Sum is a digest of the names of a listing.
 type Sum [sha256.Size]byte
 
 // Len returns the number of entries.
-func (s Store) Len() int { return s.entries.Len() }
+func (s Store) Len() int { return ordered.Len(s.entries) }
 
 // Bytes returns the size of all keys and values.
-func (s Store) Bytes() int { return s.entries.Weight() }
+func (s Store) Bytes() int { return ordered.Weight(s.entries) }
 
 // Find returns the entry at key, or the zero Entry. The caller must not modify the value.
 func (s Store) Find(key string) Entry {
-	e, _ := s.entries.Get(key)
+	e, _ := ordered.Get(s.entries, key)
 	return e
 }
 
 // Put returns a Store with e at key.
 func (s Store) Put(key string, e Entry) Store {
-	return Store{s.entries.Put(key, e, len(key)+len(e.Value))}
+	return Store{ordered.Put(s.entries, key, e, len(key)+len(e.Value))}
 }
 
 // Delete returns a Store without key.
-func (s Store) Delete(key string) Store { return Store{s.entries.Delete(key)} }
+func (s Store) Delete(key string) Store { return Store{ordered.Delete(s.entries, key)} }
 
 // DeletePrefix returns a Store without the keys that start with prefix, in O(log n).
 func (s Store) DeletePrefix(prefix string) Store {
-	rest, _ := s.entries.Cut(prefix)
+	rest, _ := ordered.Cut(s.entries, prefix)
 	return Store{rest}
 }
 
@@ -83,7 +83,7 @@ func (s Store) CapVersions(version uint64) Store {
 
 // Walk yields the entries whose keys start with prefix, sorted by key.
 func (s Store) Walk(prefix string, yield func(key string, e Entry) bool) {
-	s.entries.From(prefix, func(key string, e Entry) bool { return strings.HasPrefix(key, prefix) && yield(key, e) })
+	ordered.From(s.entries, prefix, func(key string, e Entry) bool { return strings.HasPrefix(key, prefix) && yield(key, e) })
 }
 
 // List returns at most limit sorted names directly below prefix that are greater than after: keys,
@@ -92,7 +92,7 @@ func (s Store) List(prefix, after string, limit int) []string {
 	var names []string
 	for from, more := prefix+after, true; more && len(names) < limit; {
 		more = false
-		s.entries.From(from, func(key string, _ Entry) bool {
+		ordered.From(s.entries, from, func(key string, _ Entry) bool {
 			rest, below := strings.CutPrefix(key, prefix)
 			if !below {
 				return false
@@ -144,7 +144,7 @@ func (s Store) Footprint() int { return s.Len()*footprint.TreeEntry + footprint.
 // Check verifies the count of bytes, and that all versions lie between 1 and index.
 func (s Store) Check(index uint64) error {
 	size := 0
-	for key, e := range s.entries.All {
+	for key, e := range ordered.All(s.entries) {
 		if size += len(key) + len(e.Value); e.Version == 0 || e.Version > index {
 			return fmt.Errorf("%q has version %d at index %d", key, e.Version, index)
 		}
@@ -157,12 +157,12 @@ func (s Store) Check(index uint64) error {
 
 // Differences calls report for each key that only one of the stores has, or whose values differ.
 func (s Store) Differences(other Store, report func(key string, here, there bool)) {
-	for key, e := range s.entries.All {
+	for key, e := range ordered.All(s.entries) {
 		if old := other.Find(key); old.Version == 0 || !bytes.Equal(old.Value, e.Value) {
 			report(key, true, old.Version != 0)
 		}
 	}
-	for key := range other.entries.All {
+	for key := range ordered.All(other.entries) {
 		if s.Find(key).Version == 0 {
 			report(key, false, true)
 		}

@@ -26,11 +26,13 @@ func (t *Table) StartCensus() leasecount.TieCensus { return &census{table: t, ti
 
 type census struct {
 	table *Table
-	ties  ordered.Map[*Record] // at the start
-	after string               // the ties up to this key are visited
+	ties  ordered.Tree[*Record] // at the start
+	after string                // the ties up to this key are visited
 }
 
-func (s *census) Awaits(t leasecount.Tie) bool { return t.Key > s.after && s.ties.At(t.Key) != nil }
+func (s *census) Awaits(t leasecount.Tie) bool {
+	return t.Key > s.after && ordered.At(s.ties, t.Key) != nil
+}
 
 func (s *census) Step(limit int, visit func(leasecount.Tie)) {
 	for c := range below(s.ties, "", s.after) {
@@ -38,7 +40,7 @@ func (s *census) Step(limit int, visit func(leasecount.Tie)) {
 			return
 		}
 		s.after = c.tieKey()
-		if h := s.table.Holder(c.Holder()); s.table.ties.At(s.after) != nil && counts(c, &h) {
+		if h := s.table.Holder(c.Holder()); ordered.At(s.table.ties, s.after) != nil && counts(c, &h) {
 			visit(tieOf(c, &h))
 		}
 	}

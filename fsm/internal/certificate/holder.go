@@ -2,6 +2,7 @@ package certificate
 
 import (
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,25 +20,25 @@ type Holder struct {
 func (h *Holder) endedKey() string { return numberKey(uint64(h.Ended)) + numberKey(h.Number) }
 
 // Holder returns the holder with that number. It exists while it has a tie.
-func (v *View) Holder(number uint64) Holder { return v.holders.At(numberKey(number)) }
+func (v *View) Holder(number uint64) Holder { return ordered.At(v.holders, numberKey(number)) }
 
 // Holders yields all holders in the order of their numbers.
 func (v *View) Holders(yield func(Holder) bool) { below(v.holders, "", "")(yield) }
 
 // HolderCount returns the number of Holders.
-func (v *View) HolderCount() int { return v.holders.Len() }
+func (v *View) HolderCount() int { return ordered.Len(v.holders) }
 
 // TokenCount returns the number of tokens that have ties and are not removed.
-func (v *View) TokenCount() int { return v.numbers.Len() }
+func (v *View) TokenCount() int { return ordered.Len(v.numbers) }
 
 // TokensAfter yields the tokens that have ties, are not removed, and have a hash greater than h.
 func (v *View) TokensAfter(h token.Hash, yield func(token.Hash) bool) {
-	v.numbers.From(string(h[:])+"\x00", func(key string, _ uint64) bool { return yield(token.Hash([]byte(key))) })
+	ordered.From(v.numbers, string(h[:])+"\x00", func(key string, _ uint64) bool { return yield(token.Hash([]byte(key))) })
 }
 
 // AddTied is Add for a certificate that ends with the token h. It sets Row.Holder.
 func (t *Table) AddTied(r Row, h token.Hash, entity identity.ID) {
-	if r.Holder = t.numbers.At(string(h[:])); r.Holder == 0 {
+	if r.Holder = ordered.At(t.numbers, string(h[:])); r.Holder == 0 {
 		t.lastHolder++
 		r.Holder = t.lastHolder
 		t.addHolder(Holder{Number: r.Holder, Token: h, Entity: entity})
@@ -48,21 +49,21 @@ func (t *Table) AddTied(r Row, h token.Hash, entity identity.ID) {
 func (t *Table) addHolder(h Holder) {
 	t.putHolder(h)
 	if h.Ended == 0 {
-		t.numbers = t.numbers.Put(string(h.Token[:]), h.Number, 0)
+		t.numbers = ordered.Put(t.numbers, string(h.Token[:]), h.Number, 0)
 	} else {
-		t.ended = t.ended.Put(h.endedKey(), h.Number, 0)
+		t.ended = ordered.Put(t.ended, h.endedKey(), h.Number, 0)
 	}
 }
 
-func (t *Table) putHolder(h Holder) { t.holders = t.holders.Put(numberKey(h.Number), h, 0) }
+func (t *Table) putHolder(h Holder) { t.holders = ordered.Put(t.holders, numberKey(h.Number), h, 0) }
 
 // EndHolder records the end of a token. Reclaim lists its certificates as revoked at that time.
 func (t *Table) EndHolder(h token.Hash, at token.Instant) {
-	number, ok := t.numbers.Get(string(h[:]))
+	number, ok := ordered.Get(t.numbers, string(h[:]))
 	if !ok {
 		return
 	}
-	t.numbers = t.numbers.Delete(string(h[:]))
+	t.numbers = ordered.Delete(t.numbers, string(h[:]))
 	holder := t.Holder(number)
 	holder.Ended = at
 	t.addHolder(holder)
@@ -75,26 +76,26 @@ func (t *Table) tie(c *Record) {
 	h := t.Holder(c.Holder())
 	h.Ties++
 	t.putHolder(h)
-	t.ties = t.ties.Put(c.tieKey(), c, 0)
+	t.ties = ordered.Put(t.ties, c.tieKey(), c, 0)
 	t.notify(c, &h, 1)
 }
 
 // untie removes the tie of a certificate, if it has one, and the holder with its last tie.
 func (t *Table) untie(c *Record) {
-	if c.Holder() == 0 || t.ties.At(c.tieKey()) == nil {
+	if c.Holder() == 0 || ordered.At(t.ties, c.tieKey()) == nil {
 		return
 	}
 	h := t.Holder(c.Holder())
 	t.notify(c, &h, -1)
-	t.ties = t.ties.Delete(c.tieKey())
+	t.ties = ordered.Delete(t.ties, c.tieKey())
 	if h.Ties--; h.Ties > 0 {
 		t.putHolder(h)
 		return
 	}
-	t.holders = t.holders.Delete(numberKey(h.Number))
+	t.holders = ordered.Delete(t.holders, numberKey(h.Number))
 	if h.Ended == 0 {
-		t.numbers = t.numbers.Delete(string(h.Token[:]))
+		t.numbers = ordered.Delete(t.numbers, string(h.Token[:]))
 	} else {
-		t.ended = t.ended.Delete(h.endedKey())
+		t.ended = ordered.Delete(t.ended, h.endedKey())
 	}
 }

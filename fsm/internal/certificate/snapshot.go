@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -32,8 +33,9 @@ type ListVersion struct {
 // Header returns the header, and false if it is empty.
 func (v *View) Header() (Header, bool) {
 	h := Header{
-		LastHolder: v.lastHolder, RemovedMounts: v.removedMounts.Keys(), LastSwept: []byte(v.lastSwept),
-		SweptMounts: v.sweptMounts.Keys(), NextChecked: v.nextChecked, Paths: slices.Collect(below(v.paths, "", "")),
+		LastHolder: v.lastHolder, RemovedMounts: ordered.Keys(v.removedMounts), LastSwept: []byte(v.lastSwept),
+		SweptMounts: ordered.Keys(v.sweptMounts), NextChecked: v.nextChecked,
+		Paths:        slices.Collect(below(v.paths, "", "")),
 		EndedIssuers: v.endedIssuers,
 	}
 	return h, v.lastHolder > 0 || len(h.RemovedMounts)+len(h.SweptMounts)+len(h.EndedIssuers) > 0
@@ -41,7 +43,7 @@ func (v *View) Header() (Header, bool) {
 
 // ListVersions yields the versions of all lists, sorted by mount and issuer.
 func (v *View) ListVersions(yield func(ListVersion) bool) {
-	v.lists.All(func(id string, l List) bool {
+	ordered.All(v.lists)(func(id string, l List) bool {
 		mount, issuer, _ := strings.Cut(id, ofIssuer)
 		return yield(ListVersion{mount, issuer, l.Version})
 	})
@@ -67,13 +69,13 @@ func (t *Table) RestoreHeader(h Header) error {
 	t.lastHolder, t.lastSwept, t.nextChecked = h.LastHolder, string(h.LastSwept), h.NextChecked
 	t.SetEndedIssuers(h.EndedIssuers)
 	for _, p := range h.Paths {
-		t.paths = t.paths.Put(string(p.Path), p, 0)
+		t.paths = ordered.Put(t.paths, string(p.Path), p, 0)
 	}
 	for _, uuid := range h.SweptMounts {
-		t.sweptMounts = t.sweptMounts.Put(uuid, struct{}{}, 0)
+		t.sweptMounts = ordered.Put(t.sweptMounts, uuid, struct{}{}, 0)
 	}
 	for _, uuid := range h.RemovedMounts {
-		t.removedMounts = t.removedMounts.Put(uuid, struct{}{}, 0)
+		t.removedMounts = ordered.Put(t.removedMounts, uuid, struct{}{}, 0)
 	}
 	return nil
 }
@@ -81,7 +83,7 @@ func (t *Table) RestoreHeader(h Header) error {
 // RestoreHolder adds a holder of a snapshot, before its certificates.
 func (t *Table) RestoreHolder(h Holder) error {
 	if h.Number == 0 || h.Number > t.lastHolder || t.Holder(h.Number).Number != 0 ||
-		h.Ended == 0 && t.numbers.At(string(h.Token[:])) != 0 {
+		h.Ended == 0 && ordered.At(t.numbers, string(h.Token[:])) != 0 {
 		return fmt.Errorf("holder %d of certificates is unknown or a duplicate", h.Number)
 	}
 	t.addHolder(h)
@@ -131,8 +133,8 @@ func (t *Table) Check() error {
 	var ties, listed, bytes int
 	tiesOf, shares := map[uint64]int{}, map[Requester]int64{}
 	for c := range t.Records {
-		isListed, isTied := t.Listed(c) != 0, t.ties.At(c.tieKey()) == c
-		if t.byExpiry.At(c.ExpiryKey()) != c || isTied != (c.Holder() != 0 && !isListed) {
+		isListed, isTied := t.Listed(c) != 0, ordered.At(t.ties, c.tieKey()) == c
+		if ordered.At(t.byExpiry, c.ExpiryKey()) != c || isTied != (c.Holder() != 0 && !isListed) {
 			return fmt.Errorf("certificate %q: the indexes by expiry or of ties are wrong", c.ID())
 		}
 		if isTied {
@@ -144,7 +146,8 @@ func (t *Table) Check() error {
 		bytes += c.footprint()
 		shares[c.requester()] += int64(c.footprint())
 	}
-	if t.byExpiry.Len() != t.Len() || ties != t.Ties() || listed != t.ListedLen() || bytes != t.byID.Weight() ||
+	if ordered.Len(t.byExpiry) != t.Len() || ties != t.Ties() || listed != t.ListedLen() ||
+		bytes != ordered.Weight(t.byID) ||
 		!maps.Equal(shares, t.shares) {
 		return fmt.Errorf("%d certificates, %d tied and %d listed, disagree with their indexes or counts",
 			t.Len(), ties, listed)
@@ -159,17 +162,18 @@ func (t *Table) Check() error {
 
 func (t *Table) checkHolders(tiesOf map[uint64]int) error {
 	for h := range t.Holders {
-		indexed := t.numbers.At(string(h.Token[:]))
+		indexed := ordered.At(t.numbers, string(h.Token[:]))
 		if h.Ended != 0 {
-			indexed = t.ended.At(h.endedKey())
+			indexed = ordered.At(t.ended, h.endedKey())
 		}
 		if h.Ties == 0 || h.Ties != tiesOf[h.Number] || indexed != h.Number {
 			return fmt.Errorf("holder %d counts %d of %d ties, and is indexed as %d",
 				h.Number, h.Ties, tiesOf[h.Number], indexed)
 		}
 	}
-	if n := t.holders.Len(); n != len(tiesOf) || n != t.numbers.Len()+t.ended.Len() {
-		return fmt.Errorf("%d holders, but %d have ties and %d are indexed", n, len(tiesOf), t.numbers.Len()+t.ended.Len())
+	if n := ordered.Len(t.holders); n != len(tiesOf) || n != ordered.Len(t.numbers)+ordered.Len(t.ended) {
+		return fmt.Errorf("%d holders, but %d have ties and %d are indexed",
+			n, len(tiesOf), ordered.Len(t.numbers)+ordered.Len(t.ended))
 	}
 	return nil
 }

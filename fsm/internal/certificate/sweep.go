@@ -3,6 +3,7 @@ package certificate
 import (
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -26,14 +27,14 @@ func (p *PathRevocation) covers(c *Record) bool {
 // RevokeBelow lets Reclaim revoke the tied certificates that were requested at or below a path until now.
 func (t *Table) RevokeBelow(path string, now token.Instant) {
 	if t.Ties() > 0 {
-		t.paths = t.paths.Put(path, PathRevocation{Path: []byte(path), At: now}, 0)
+		t.paths = ordered.Put(t.paths, path, PathRevocation{Path: []byte(path), At: now}, 0)
 	}
 }
 
 // PathRevokedAt returns the time of an unfinished RevokeBelow that covers a tied certificate, or 0.
 func (v *View) PathRevokedAt(c *Record) token.Instant {
 	for path := c.Path(); path != ""; path = path[:max(0, strings.LastIndexByte(path, '/'))] {
-		if p, ok := v.paths.Get(path); ok && p.covers(c) {
+		if p, ok := ordered.Get(v.paths, path); ok && p.covers(c) {
 			return p.At
 		}
 	}
@@ -42,12 +43,12 @@ func (v *View) PathRevokedAt(c *Record) token.Instant {
 
 // sweepPaths continues RevokeBelow, and returns how many of the visits are left.
 func (t *Table) sweepPaths(now token.Instant, visits int) int {
-	for path, p := range t.paths.All {
+	for path, p := range ordered.All(t.paths) {
 		after := string(p.After)
 		for c := range below(t.ties, "", after) {
 			if visits <= 0 {
 				p.After = []byte(after)
-				t.paths = t.paths.Put(path, p, 0)
+				t.paths = ordered.Put(t.paths, path, p, 0)
 				return 0
 			}
 			if after, visits = c.tieKey(), visits-1; p.covers(c) {
@@ -55,14 +56,14 @@ func (t *Table) sweepPaths(now token.Instant, visits int) int {
 				visits -= visitsPerChange
 			}
 		}
-		t.paths = t.paths.Delete(path)
+		t.paths = ordered.Delete(t.paths, path)
 	}
 	return visits
 }
 
 // StartHolderCheck lets CheckHolders visit all holders, from the first one.
 func (t *Table) StartHolderCheck() {
-	if t.holders.Len() > 0 {
+	if ordered.Len(t.holders) > 0 {
 		t.nextChecked = 1
 	}
 }
@@ -92,14 +93,14 @@ func (t *Table) CheckHolders(now token.Instant, limit int, hasEnded func(token.H
 // bring the mount back.
 func (t *Table) RemoveMount(uuid string) {
 	if t.HasMount(uuid) {
-		t.removedMounts = t.removedMounts.Put(uuid, struct{}{}, 0)
-		t.sweptMounts = t.sweptMounts.Delete(uuid)
+		t.removedMounts = ordered.Put(t.removedMounts, uuid, struct{}{}, 0)
+		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
 	}
 }
 
 // KeepMount undoes what is left of RemoveMount.
 func (t *Table) KeepMount(uuid string) {
-	t.removedMounts, t.sweptMounts = t.removedMounts.Delete(uuid), t.sweptMounts.Delete(uuid)
+	t.removedMounts, t.sweptMounts = ordered.Delete(t.removedMounts, uuid), ordered.Delete(t.sweptMounts, uuid)
 	if strings.HasPrefix(t.lastSwept, uuid+"\x00") {
 		t.lastSwept = ""
 	}
@@ -107,14 +108,14 @@ func (t *Table) KeepMount(uuid string) {
 
 // IsRemoved reports whether a removed mount still has certificates or lists.
 func (v *View) IsRemoved(uuid string) bool {
-	_, removed := v.removedMounts.Get(uuid)
-	_, swept := v.sweptMounts.Get(uuid)
+	_, removed := ordered.Get(v.removedMounts, uuid)
+	_, swept := ordered.Get(v.sweptMounts, uuid)
 	return removed || swept
 }
 
 // sweepMounts continues RemoveMount.
 func (t *Table) sweepMounts(now token.Instant, visits int) {
-	for uuid := range t.removedMounts.All {
+	for uuid := range ordered.All(t.removedMounts) {
 		after, started := strings.CutPrefix(t.lastSwept, uuid+"\x00")
 		if !started {
 			after = ""
@@ -134,16 +135,16 @@ func (t *Table) sweepMounts(now token.Instant, visits int) {
 			}
 			visits -= visitsPerChange
 		}
-		t.removedMounts, t.lastSwept = t.removedMounts.Delete(uuid), ""
-		t.sweptMounts = t.sweptMounts.Put(uuid, struct{}{}, 0)
+		t.removedMounts, t.lastSwept = ordered.Delete(t.removedMounts, uuid), ""
+		t.sweptMounts = ordered.Put(t.sweptMounts, uuid, struct{}{}, 0)
 		t.forgetEmptyMount(uuid)
 	}
 }
 
 // forgetEmptyMount deletes the lists of a swept mount after its last certificate.
 func (t *Table) forgetEmptyMount(uuid string) {
-	if _, swept := t.sweptMounts.Get(uuid); swept && !hasPrefix(t.byID, uuid+"\x00") {
-		t.lists, _ = t.lists.Cut(uuid + "\x00")
-		t.sweptMounts = t.sweptMounts.Delete(uuid)
+	if _, swept := ordered.Get(t.sweptMounts, uuid); swept && !hasPrefix(t.byID, uuid+"\x00") {
+		t.lists, _ = ordered.Cut(t.lists, uuid+"\x00")
+		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -48,7 +49,8 @@ func (t *Table) addToShare(c *Record, bytes int) {
 // Footprint returns the estimated memory of the table.
 func (t *Table) Footprint() int {
 	const shareBytes, holderBytes, listBytes = 72, 3 * footprint.TreeEntry, 3 * footprint.TreeEntry
-	return t.byID.Weight() + len(t.shares)*shareBytes + t.holders.Len()*holderBytes + t.lists.Len()*listBytes
+	return ordered.Weight(t.byID) + len(t.shares)*shareBytes +
+		ordered.Len(t.holders)*holderBytes + ordered.Len(t.lists)*listBytes
 }
 
 // Add stores a valid row whose ID is not taken. It ignores Row.Listed.
@@ -60,8 +62,8 @@ func (t *Table) Add(r Row) {
 
 func (t *Table) insert(r *Row) *Record {
 	c := pack(r)
-	t.byID = t.byID.Put(string(c.ID()), c, c.footprint())
-	t.byExpiry = t.byExpiry.Put(c.ExpiryKey(), c, 0)
+	t.byID = ordered.Put(t.byID, string(c.ID()), c, c.footprint())
+	t.byExpiry = ordered.Put(t.byExpiry, c.ExpiryKey(), c, 0)
 	t.addToShare(c, c.footprint())
 	return c
 }
@@ -74,11 +76,11 @@ func (t *Table) Remove(id ID, now token.Instant) {
 	}
 	if t.Listed(c) != 0 {
 		l := t.List(c.Mount(), c.Issuer())
-		l.entries = l.entries.Delete(c.Serial())
+		l.entries = ordered.Delete(l.entries, c.Serial())
 		t.changeList(IssuerID(c.Mount(), c.Issuer()), l, now)
 	}
 	t.untie(c)
-	t.byID, t.byExpiry = t.byID.Delete(string(id)), t.byExpiry.Delete(c.ExpiryKey())
+	t.byID, t.byExpiry = ordered.Delete(t.byID, string(id)), ordered.Delete(t.byExpiry, c.ExpiryKey())
 	t.addToShare(c, -c.footprint())
 	t.forgetEmptyMount(c.Mount())
 }
@@ -98,7 +100,7 @@ func (t *Table) Revoke(c *Record, at, now token.Instant) {
 
 func (t *Table) listWith(c *Record, revokedAt token.Instant) List {
 	l := t.List(c.Mount(), c.Issuer())
-	l.entries = l.entries.Put(c.Serial(), Entry{revokedAt, c.NotAfter()}, 0)
+	l.entries = ordered.Put(l.entries, c.Serial(), Entry{revokedAt, c.NotAfter()}, 0)
 	return l
 }
 
@@ -107,17 +109,17 @@ func (t *Table) changeList(id ID, l List, now token.Instant) {
 	t.putList(id, l)
 }
 
-func (t *Table) putList(id ID, l List) { t.lists = t.lists.Put(string(id), l, l.Len()) }
+func (t *Table) putList(id ID, l List) { t.lists = ordered.Put(t.lists, string(id), l, l.Len()) }
 
 // Pending reports whether Reclaim or CheckHolders has work other than expired certificates.
 func (t *Table) Pending() bool {
-	return t.ended.Len() > 0 || t.removedMounts.Len() > 0 || t.paths.Len() > 0 || t.ChecksHolders()
+	return ordered.Len(t.ended) > 0 || ordered.Len(t.removedMounts) > 0 || ordered.Len(t.paths) > 0 || t.ChecksHolders()
 }
 
 // Reclaim changes at most limit certificates. It revokes those of ended holders in the order of their
 // ends, deletes expired ones, and then continues RevokeBelow and RemoveMount.
 func (t *Table) Reclaim(now token.Instant, limit int) {
-	for _, number := range t.ended.All {
+	for _, number := range ordered.All(t.ended) {
 		ended := t.Holder(number).Ended
 		for c := range below(t.ties, numberKey(number), "") {
 			if limit--; limit < 0 {

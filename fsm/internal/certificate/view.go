@@ -11,64 +11,66 @@ import (
 
 // View is the part of a Table that readers need. A copy is immutable.
 type View struct {
-	byID, byExpiry ordered.Map[*Record]
-	ties           ordered.Map[*Record] // the tied certificates that are not listed, by Record.tieKey
-	lists          ordered.Map[List]    // by IssuerID
+	byID, byExpiry ordered.Tree[*Record]
+	ties           ordered.Tree[*Record] // the tied certificates that are not listed, by Record.tieKey
+	lists          ordered.Tree[List]    // by IssuerID
 
-	holders    ordered.Map[Holder] // by number
-	numbers    ordered.Map[uint64] // by the hashes of the tokens that are not removed
-	ended      ordered.Map[uint64] // the numbers of the other holders, by the time of their end
+	holders    ordered.Tree[Holder] // by number
+	numbers    ordered.Tree[uint64] // by the hashes of the tokens that are not removed
+	ended      ordered.Tree[uint64] // the numbers of the other holders, by the time of their end
 	lastHolder uint64
 
-	nextChecked uint64                      // the holder at which CheckHolders continues, or 0
-	paths       ordered.Map[PathRevocation] // by path
+	nextChecked uint64                       // the holder at which CheckHolders continues, or 0
+	paths       ordered.Tree[PathRevocation] // by path
 
-	removedMounts ordered.Map[struct{}] // by UUID, until Reclaim has visited their certificates
-	lastSwept     string                // the ID of the last one that it has visited
-	sweptMounts   ordered.Map[struct{}] // by UUID, from then until their revoked certificates have expired
-	endedIssuers  []EndedIssuer         // is replaced, never changed
+	removedMounts ordered.Tree[struct{}] // by UUID, until Reclaim has visited their certificates
+	lastSwept     string                 // the ID of the last one that it has visited
+	sweptMounts   ordered.Tree[struct{}] // by UUID, from then until their revoked certificates have expired
+	endedIssuers  []EndedIssuer          // is replaced, never changed
 }
 
 // List is the revocation list of one issuer. It is immutable.
 type List struct {
 	// Version is the time of the last change, unless that would not have increased it.
 	Version token.Instant
-	entries ordered.Map[Entry] // by serial
+	entries ordered.Tree[Entry] // by serial
 }
 
 // Entry is a revoked certificate.
 type Entry struct{ RevokedAt, NotAfter token.Instant }
 
 // Len returns the number of entries.
-func (l List) Len() int { return l.entries.Len() }
+func (l List) Len() int { return ordered.Len(l.entries) }
 
 // All yields the entries in the order of their serials.
-func (l List) All(yield func(serial string, e Entry) bool) { l.entries.All(yield) }
+func (l List) All(yield func(serial string, e Entry) bool) { ordered.All(l.entries)(yield) }
 
 // Len returns the number of certificates and issuers, including those that await Reclaim.
-func (v *View) Len() int { return v.byID.Len() }
+func (v *View) Len() int { return ordered.Len(v.byID) }
 
 // Ties returns the number of tied certificates that are in no revocation list.
-func (v *View) Ties() int { return v.ties.Len() }
+func (v *View) Ties() int { return ordered.Len(v.ties) }
 
 // Tied yields the certificates that Ties counts.
 func (v *View) Tied(yield func(*Record) bool) { below(v.ties, "", "")(yield) }
 
 // ListedLen returns the number of entries in all revocation lists.
-func (v *View) ListedLen() int { return v.lists.Weight() }
+func (v *View) ListedLen() int { return ordered.Weight(v.lists) }
 
 // Find returns a certificate, even if it has expired, or nil.
-func (v *View) Find(id ID) *Record { return v.byID.At(string(id)) }
+func (v *View) Find(id ID) *Record { return ordered.At(v.byID, string(id)) }
 
 // List returns the revocation list of an issuer.
-func (v *View) List(mount, issuer string) List { return v.lists.At(string(IssuerID(mount, issuer))) }
+func (v *View) List(mount, issuer string) List {
+	return ordered.At(v.lists, string(IssuerID(mount, issuer)))
+}
 
 // Listed returns the time in the revocation list, 0 if the certificate is not in it.
 func (v *View) Listed(c *Record) token.Instant {
 	if c.IsIssuer() {
 		return 0
 	}
-	return v.List(c.Mount(), c.Issuer()).entries.At(c.Serial()).RevokedAt
+	return ordered.At(v.List(c.Mount(), c.Issuer()).entries, c.Serial()).RevokedAt
 }
 
 // Roots yields the certificates that a mount has both as a self-signed issuer and under their serial,
@@ -101,7 +103,7 @@ func (v *View) Serials(mount, after string, limit int, now token.Instant) (seria
 func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) (serials []string) {
 	for l := range v.Lists(mount) {
 		n := 0
-		l.entries.From(after+"\x00", func(serial string, e Entry) bool {
+		ordered.From(l.entries, after+"\x00", func(serial string, e Entry) bool {
 			if e.NotAfter.Add(lastSecond) > now {
 				serials, n = append(serials, serial), n+1
 			}
@@ -140,13 +142,13 @@ func (v *View) NextDeadline() token.Instant {
 }
 
 // below yields the values whose keys start with prefix and sort behind prefix+after.
-func below[V any](m ordered.Map[V], prefix, after string) iter.Seq[V] {
+func below[V any](m ordered.Tree[V], prefix, after string) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		m.From(prefix+after+"\x00", func(key string, v V) bool { return strings.HasPrefix(key, prefix) && yield(v) })
+		ordered.From(m, prefix+after+"\x00", func(key string, v V) bool { return strings.HasPrefix(key, prefix) && yield(v) })
 	}
 }
 
-func hasPrefix[V any](m ordered.Map[V], prefix string) bool {
+func hasPrefix[V any](m ordered.Tree[V], prefix string) bool {
 	for range below(m, prefix, "") {
 		return true
 	}
