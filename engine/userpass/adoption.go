@@ -17,7 +17,7 @@ func deletionKey(name string) string { return "deleted/" + name }
 
 // adoptPassword gives a user without a password that of the login, if the old server accepts it. A
 // user with a password never gets here, so the old server cannot undo a change in Grove.
-func adoptPassword(ctx context.Context, rq *engine.Request, name string, u *user) error {
+func (m *method) adoptPassword(ctx context.Context, rq *engine.Request, name string, u *user) error {
 	password := rq.Text("password")
 	if len(password) > maxPassword || rq.Adoption() != engine.Adopting ||
 		!engine.AddressAllowed(u.BoundCIDRs, rq.Client.Address) {
@@ -35,7 +35,7 @@ func adoptPassword(ctx context.Context, rq *engine.Request, name string, u *user
 		return err
 	}
 	defer done()
-	if u.Hash, err = bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost); err != nil {
+	if u.Hash, err = bcrypt.GenerateFromPassword([]byte(password), m.cost); err != nil {
 		return err
 	}
 	return rq.Storage.Save("user/"+name, u)

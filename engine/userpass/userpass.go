@@ -8,8 +8,8 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"strings"
-	"sync"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -19,21 +19,20 @@ import (
 
 // method implements engine.Method.
 type method struct {
-	// dummyHash returns the hash that the password of an unknown user is compared with.
-	dummyHash func() []byte
+	cost int // of new password hashes
 }
 
 // New returns the userpass login method.
-func New() engine.Method {
-	return &method{
-		dummyHash: sync.OnceValue(func() []byte {
-			h, err := bcrypt.GenerateFromPassword([]byte("nobody has this password"), bcrypt.DefaultCost)
-			if err != nil {
-				panic(err) // the cost and the password length are valid
-			}
-			return h
-		}),
-	}
+func New() engine.Method { return NewWithCost(bcrypt.DefaultCost) }
+
+// NewWithCost is New with another cost of bcrypt. Tests that log in often use the lowest one.
+func NewWithCost(cost int) engine.Method { return &method{cost: cost} }
+
+// dummyHash returns the hash that the password of an unknown user is compared with. Its salt and its
+// digest are zero, because only the cost determines how long the comparison takes.
+func (m *method) dummyHash() []byte {
+	const saltAndDigestLength = 22 + 31
+	return fmt.Appendf(nil, "$2a$%02d$%s", m.cost, strings.Repeat(".", saltAndDigestLength))
 }
 
 // user is the stored form of a user.
@@ -200,7 +199,7 @@ func (m *method) passwordHash(ctx context.Context, rq *engine.Request) ([]byte, 
 		return nil, err
 	}
 	defer done()
-	return bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+	return bcrypt.GenerateFromPassword([]byte(password), m.cost)
 }
 
 // parseHash accepts a bcrypt hash, optionally in base64. It limits the cost, because login attempts
@@ -258,7 +257,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	}
 	var unchecked bool
 	if u != nil && len(u.Hash) == 0 {
-		err := adoptPassword(ctx, rq, name, u)
+		err := m.adoptPassword(ctx, rq, name, u)
 		if unchecked = errors.Is(err, engine.ErrNotAsked); err != nil && !unchecked {
 			return nil, err
 		}

@@ -47,12 +47,13 @@ func NewBareServer(t *testing.T, change ...func(*httpapi.Config)) *Server {
 	return s
 }
 
-// SharedUserpass serves all tests, because each instance computes a slow hash at its first login.
-var SharedUserpass = userpass.New()
+// SharedUserpass hashes passwords with the lowest cost, which takes a 64th of the usual time.
+var SharedUserpass = userpass.NewWithCost(4)
 
 // AllEngines adds the engines that most tests omit, because compiling their routes takes time.
 func AllEngines(c *httpapi.Config) {
 	c.Engines.Methods = registry.Methods()
+	c.Engines.Methods["userpass"] = SharedUserpass
 	c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines()
 }
 

@@ -17,7 +17,10 @@ import (
 // user exists. Measurable durations must be within a factor of two.
 func TestLoginHidesUnknownUsers(t *testing.T) {
 	t.Parallel()
-	s := apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) { c.Limits.LoginRate = -1 })
+	s := apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) {
+		c.Limits.LoginRate = -1
+		c.Engines.Methods = registry.Methods() // with the real cost of password hashes
+	})
 	cases := loginCases(s)
 	for kind := range registry.Methods() {
 		c, ok := cases[kind]
