@@ -38,10 +38,6 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 	format := c.Flags().String("format", "", "output format: table, json or yaml; also GROVE_FORMAT or VAULT_FORMAT")
 	field := c.Flags().String("field", "", "print only the value of this field")
 	nonInteractive := c.Flags().Bool("non-interactive", false, "fail instead of prompting for a password or token")
-	formats := cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
-	if err := c.RegisterFlagCompletionFunc("format", formats); err != nil {
-		panic(err) // the flag is registered above
-	}
 	markCommon(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		cl, err := f.NewClient(env)
@@ -58,6 +54,19 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 		}, args)
 	}
 	return c
+}
+
+// addFormatCompletions lets shells complete the common flag -format of c and its subcommands.
+func addFormatCompletions(c *cobra.Command) {
+	if f := c.Flags().Lookup("format"); f != nil && f.Annotations[commonAnnotation] != nil {
+		formats := cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
+		if err := c.RegisterFlagCompletionFunc(f.Name, formats); err != nil {
+			panic(err) // the flag exists, and has no other completion
+		}
+	}
+	for _, sub := range c.Commands() {
+		addFormatCompletions(sub)
+	}
 }
 
 // request is an API request of a client command.

@@ -17,7 +17,7 @@ import (
 const commonAnnotation = "common"
 
 func markCommon(c *cobra.Command) {
-	common := map[string][]string{commonAnnotation: {"true"}} // shared, because each run builds all commands
+	common := map[string][]string{commonAnnotation: {"true"}} // shared by all flags
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Annotations = common })
 }
 

@@ -59,3 +59,20 @@ func TestManualPages(t *testing.T) {
 		}
 	}
 }
+
+func TestTopLevelCommandsHaveTheirNames(t *testing.T) {
+	t.Parallel()
+	for name, newCommand := range topLevelCommands() {
+		if got := newCommand(cmdtest.Env(nil)).Name(); got != name {
+			t.Errorf("got the command %q for the name %q", got, name)
+		}
+	}
+}
+
+func TestShellsCompleteTheFormat(t *testing.T) {
+	t.Parallel()
+	r := runCLI(t.Context(), nil, "", cobra.ShellCompRequestCmd, "token", "lookup", "--format", "")
+	if want := "table\njson\nyaml\n"; !strings.HasPrefix(r.out, want) {
+		t.Errorf("got %q, want it to begin with %q", r.out, want)
+	}
+}

@@ -23,7 +23,7 @@ import (
 // Run runs the command in args and returns the exit code: 0 for success, 1 for a local error, 2 for
 // a failed API request.
 func Run(ctx context.Context, args []string, env *process.Env) int {
-	root := NewRoot(env)
+	root := newRootFor(env, args)
 	root.SetArgs(restoreSSHArguments(env, normalizeFlags(args), args))
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil || errors.Is(err, client.ErrPrinted) {
@@ -60,6 +60,23 @@ func capitalized(text string) string {
 
 // NewRoot returns the tree of all commands.
 func NewRoot(env *process.Env) *cobra.Command {
+	root := newRootWith(env, topLevelCommands())
+	addFormatCompletions(root)
+	return root
+}
+
+// newRootFor returns the branch of the tree that args select, because the whole tree has thousands of flags.
+// Help, completion and the suggestions for an unknown command get the whole tree.
+func newRootFor(env *process.Env, args []string) *cobra.Command {
+	if len(args) > 0 {
+		if newCommand, ok := topLevelCommands()[args[0]]; ok {
+			return newRootWith(env, commandTable{args[0]: newCommand})
+		}
+	}
+	return NewRoot(env)
+}
+
+func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 	root := &cobra.Command{
 		Use: "grove", Short: "Clustered token store", Version: env.Version,
 		SilenceUsage: true, SilenceErrors: true,
@@ -68,116 +85,154 @@ func NewRoot(env *process.Env) *cobra.Command {
 	root.SetErr(env.Stderr)
 	root.SetIn(env.Stdin)
 	root.SetUsageFunc(printUsage)
-	root.AddCommand(server.NewCommand(env), server.NewValidateCommand(env),
-		newVersion(env),
-		newMan(env))
-	addClientCommands(root, env)
+	for _, newCommand := range commands {
+		root.AddCommand(newCommand(env))
+	}
 	addHelpTexts(root, "")
 	wrapIntegerFlags(root)
 	return root
 }
 
-func addClientCommands(root *cobra.Command, env *process.Env) {
-	root.AddCommand(
-		newStatus(env),
-		newEvents(env),
-		newTop(env),
-		newLogin(env),
-		group("print", "Print a setting of the command line", newPrintToken(env)),
-		newUnwrap(env),
-		newQuota(env),
-		newCustomer(env),
-		group("token", "Create, find, renew, lock and revoke tokens",
-			newTokenCreate(env),
-			withOwnFlag(newTokenLookup(env)),
-			withOwnFlag(newTokenList(env)),
-			withOwnFlag(newTokenLock(env)),
-			withOwnFlag(newTokenLocks(env)),
-			withOwnFlag(newTokenUnlock(env)),
-			newTokenRenew(env),
-			newTokenRotate(env),
-			newTokenReportLeak(env),
-			withOwnFlag(newTokenRevoke(env)),
-			newTokenCapabilities(env),
-			newTokenWhy(env),
-			newTokenUsage(env),
-			newTokenImport(env),
-			newTokenBudget(env),
-			withOwnFlag(newTokenTree(env))),
-		group("policy", "Read and write policies",
-			newPolicyList(env),
-			newPolicyRead(env),
-			newPolicyWrite(env),
-			newPolicyDelete(env),
-			newPolicyTest(env),
-			newPolicyFmt(env)),
-		newIdentity(env),
-		group("auth", "List, enable, tune, move and disable login methods",
-			newMountList(env, authClass),
-			newMountEnable(env, authClass),
-			newMountDisable(env, authClass),
-			newMountTune(env, authClass),
-			newMountMove(env, authClass)),
-		newMFA(env),
-		group("secrets", "List, enable, tune, move and disable secrets engines",
-			newMountList(env, secretClass),
-			newMountEnable(env, secretClass),
-			newMountDisable(env, secretClass),
-			newMountTune(env, secretClass),
-			newMountMove(env, secretClass)),
-		newKV(env),
-		newPKI(env),
-		newTransit(env),
-		group("audit", "List, enable and disable audit devices, and search their files",
-			newAuditList(env),
-			newAuditWho(env),
-			newAuditEnable(env),
-			newAuditDisable(env)),
-		group("lease", "Look up, renew and revoke leases",
-			newLeaseLookup(env),
-			newLeaseRenew(env),
-			newLeaseRevoke(env)),
-		newCertificate(env),
-		group("operator", "Administer a cluster",
-			newOperatorInit(env),
-			newOperatorUnseal(env),
-			newOperatorSeal(env),
-			newOperatorKeyStatus(env),
-			newOperatorRotate(env),
-			newOperatorRotateKeys(env),
-			newOperatorRekey(env),
-			newOperatorGenerateRoot(env),
-			newOperatorMembers(env),
-			newOperatorStepDown(env),
-			newOperatorJoinToken(env),
-			newOperatorRotateCA(env),
-			newOperatorSealKey(env),
-			newOperatorSealStatus(env),
-			newOperatorArchive(env),
-			newOperatorStandby(env),
-			newOperatorRotateSealKey(env),
-			newOperatorCheck(env),
-			newOperatorMemory(env),
-			newOperatorSwitch(env),
-			newOperatorDelegation(env),
-			group("raft", "Manage Raft peers, snapshots and autopilot",
-				newRaftListPeers(env),
-				newRaftJoin(env),
-				newRaftRemovePeer(env),
-				newRaftPromote(env),
-				newRaftDemote(env),
-				newRaftSnapshot(env),
-				newRaftAutopilot(env))),
-		newSSH(env),
-		newMigrate(env),
-		newRead(env),
-		newWrite(env),
-		newPatch(env),
-		newList(env),
-		newDelete(env),
-		newPathHelp(env),
-		newBench(env),
-	)
+// commandTable holds the constructors of top-level commands by name.
+type commandTable map[string]func(*process.Env) *cobra.Command
+
+func topLevelCommands() commandTable {
+	return commandTable{
+		"audit":       newAuditGroup,
+		"auth":        newAuthGroup,
+		"bench":       newBench,
+		"certificate": newCertificate,
+		"customer":    newCustomer,
+		"delete":      newDelete,
+		"events":      newEvents,
+		"identity":    newIdentity,
+		"kv":          newKV,
+		"lease":       newLeaseGroup,
+		"list":        newList,
+		"login":       newLogin,
+		"man":         newMan,
+		"mfa":         newMFA,
+		"migrate":     newMigrate,
+		"operator":    newOperatorGroup,
+		"patch":       newPatch,
+		"path-help":   newPathHelp,
+		"pki":         newPKI,
+		"policy":      newPolicyGroup,
+		"print":       newPrintGroup,
+		"quota":       newQuota,
+		"read":        newRead,
+		"secrets":     newSecretsGroup,
+		"server":      server.NewCommand,
+		"ssh":         newSSH,
+		"status":      newStatus,
+		"token":       newTokenGroup,
+		"top":         newTop,
+		"transit":     newTransit,
+		"unwrap":      newUnwrap,
+		"validate":    server.NewValidateCommand,
+		"version":     newVersion,
+		"write":       newWrite,
+	}
+}
+
+func newPrintGroup(env *process.Env) *cobra.Command {
+	return group("print", "Print a setting of the command line", newPrintToken(env))
+}
+
+func newTokenGroup(env *process.Env) *cobra.Command {
+	return group("token", "Create, find, renew, lock and revoke tokens",
+		newTokenCreate(env),
+		withOwnFlag(newTokenLookup(env)),
+		withOwnFlag(newTokenList(env)),
+		withOwnFlag(newTokenLock(env)),
+		withOwnFlag(newTokenLocks(env)),
+		withOwnFlag(newTokenUnlock(env)),
+		newTokenRenew(env),
+		newTokenRotate(env),
+		newTokenReportLeak(env),
+		withOwnFlag(newTokenRevoke(env)),
+		newTokenCapabilities(env),
+		newTokenWhy(env),
+		newTokenUsage(env),
+		newTokenImport(env),
+		newTokenBudget(env),
+		withOwnFlag(newTokenTree(env)))
+}
+
+func newPolicyGroup(env *process.Env) *cobra.Command {
+	return group("policy", "Read and write policies",
+		newPolicyList(env),
+		newPolicyRead(env),
+		newPolicyWrite(env),
+		newPolicyDelete(env),
+		newPolicyTest(env),
+		newPolicyFmt(env))
+}
+
+func newAuthGroup(env *process.Env) *cobra.Command {
+	return group("auth", "List, enable, tune, move and disable login methods",
+		newMountList(env, authClass),
+		newMountEnable(env, authClass),
+		newMountDisable(env, authClass),
+		newMountTune(env, authClass),
+		newMountMove(env, authClass))
+}
+
+func newSecretsGroup(env *process.Env) *cobra.Command {
+	return group("secrets", "List, enable, tune, move and disable secrets engines",
+		newMountList(env, secretClass),
+		newMountEnable(env, secretClass),
+		newMountDisable(env, secretClass),
+		newMountTune(env, secretClass),
+		newMountMove(env, secretClass))
+}
+
+func newAuditGroup(env *process.Env) *cobra.Command {
+	return group("audit", "List, enable and disable audit devices, and search their files",
+		newAuditList(env),
+		newAuditWho(env),
+		newAuditEnable(env),
+		newAuditDisable(env))
+}
+
+func newLeaseGroup(env *process.Env) *cobra.Command {
+	return group("lease", "Look up, renew and revoke leases",
+		newLeaseLookup(env),
+		newLeaseRenew(env),
+		newLeaseRevoke(env))
+}
+
+func newOperatorGroup(env *process.Env) *cobra.Command {
+	return group("operator", "Administer a cluster",
+		newOperatorInit(env),
+		newOperatorUnseal(env),
+		newOperatorSeal(env),
+		newOperatorKeyStatus(env),
+		newOperatorRotate(env),
+		newOperatorRotateKeys(env),
+		newOperatorRekey(env),
+		newOperatorGenerateRoot(env),
+		newOperatorMembers(env),
+		newOperatorStepDown(env),
+		newOperatorJoinToken(env),
+		newOperatorRotateCA(env),
+		newOperatorSealKey(env),
+		newOperatorSealStatus(env),
+		newOperatorArchive(env),
+		newOperatorStandby(env),
+		newOperatorRotateSealKey(env),
+		newOperatorCheck(env),
+		newOperatorMemory(env),
+		newOperatorSwitch(env),
+		newOperatorDelegation(env),
+		group("raft", "Manage Raft peers, snapshots and autopilot",
+			newRaftListPeers(env),
+			newRaftJoin(env),
+			newRaftRemovePeer(env),
+			newRaftPromote(env),
+			newRaftDemote(env),
+			newRaftSnapshot(env),
+			newRaftAutopilot(env)))
 }
 
 // group returns a command that only holds subcommands.
