@@ -241,10 +241,14 @@ func (s *matrixServer) routeRequests() (all []*routeRequest) {
 	}
 	engines, types := &httpapi.NodeOf(s.Handler).Engines, s.mountTypes()
 	for _, mount := range slices.Sorted(maps.Keys(types)) {
+		body := "{}"
+		if mount == "ssh" {
+			body = `{"key_type": "ed25519"}` // a key of the default type takes about a second
+		}
 		for _, p := range cmp.Or(engines.Methods[strings.TrimPrefix(mount, "auth/")], engines.Secrets[mount]).Paths {
 			for op := range p.Route.Ops {
 				line := methodOf[op] + " " + mount + "/" + pathVariable.ReplaceAllString(p.Route.Path, "x")
-				all = append(all, &routeRequest{line, "{}", p.Route.Entrance, p.Route.EndsCredentials})
+				all = append(all, &routeRequest{line, body, p.Route.Entrance, p.Route.EndsCredentials})
 			}
 		}
 	}

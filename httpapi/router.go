@@ -126,10 +126,8 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 		if rt.Path == metricsPath {
 			h = ro.withPublicMetrics(h, *rt, metrics)
 		}
-		if literal, _, hasVariable := strings.Cut(path, "{"); hasVariable {
-			// A login passes all patterns, and a prefix refuses it faster than their regexps.
-			hasPrefix := func(r *http.Request, _ *mux.RouteMatch) bool { return strings.HasPrefix(r.URL.Path, literal) }
-			ro.patterns.MatcherFunc(hasPrefix).Path(path).Handler(h)
+		if strings.Contains(path, "{") {
+			ro.patterns.MatcherFunc(patternMatcher(path)).Handler(h)
 			if start := "/v1/" + rt.Path[:strings.IndexAny(rt.Path, "/{")]; !slices.Contains(ro.patternStarts, start) {
 				ro.patternStarts = append(ro.patternStarts, start)
 			}
@@ -145,6 +143,16 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	ro.patterns.PathPrefix("/v1/").Handler(ro.mounted)
 	ro.checks = ro.checkHandler(metrics)
 	ro.patterns.NotFoundHandler = http.NotFoundHandler()
+}
+
+// patternMatcher matches a path with variables. It first compares the text before the first variable,
+// because a login passes all patterns. The regexp is compiled when the first request gets past that text.
+func patternMatcher(path string) mux.MatcherFunc {
+	literal, _, _ := strings.Cut(path, "{")
+	compiled := sync.OnceValue(func() *mux.Route { return mux.NewRouter().Path(path) })
+	return func(r *http.Request, match *mux.RouteMatch) bool {
+		return strings.HasPrefix(r.URL.Path, literal) && compiled().Match(r, match)
+	}
 }
 
 // ServeHTTP sets the common headers, validates the path and dispatches the request.

@@ -79,7 +79,7 @@ func readSegment(b []byte) (s segment) {
 		_, end := s.lastBatchUpTo(math.MaxUint64)
 		b = b[max(end, headerBytes):]
 	}
-	s.trailingData = len(bytes.TrimLeft(b, "\x00")) > 0
+	s.trailingData = bytes.Count(b, []byte{0}) < len(b)
 	return s
 }
 
