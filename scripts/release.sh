@@ -44,7 +44,7 @@ image_archive() {
 tools=$PWD/scripts/debian
 tool() {
 	local binary=$tmp/tool-${1##*/}
-	[ -x "$binary" ] || env -u GOOS -u GOARCH go build -C "$tools" -buildvcs=false "${no_inlining[@]}" -o "$binary" "$1"
+	[ -x "$binary" ] || env -u GOOS -u GOARCH go build -C "$tools" -buildvcs=false -o "$binary" "$1"
 	shift
 	"$binary" "$@"
 }

@@ -89,7 +89,8 @@ func (c *cluster) upgradeAtOnce() {
 
 // TestUsersKeepTheirEntities upgrades a cluster whose users have derived IDs and no entities.
 func TestUsersKeepTheirEntities(t *testing.T) {
-	c := startRelease(t, earlierRelease)
+	t.Parallel()
+	c := startRelease(t, release020)
 	c.load.prepare()
 	jwt := newIssuer(c.load)
 	upper, lower, deleted, moved, prepared := jwt.newUser("Bob"), jwt.newUser("bob"), jwt.newUser("cy"), jwt.newUser("di"), jwt.newUser("ed")

@@ -8,7 +8,8 @@ import (
 
 // TestEarlierJWTsEndWithTheirBatchChildren upgrades a cluster whose JWTs name only the parent of a batch token.
 func TestEarlierJWTsEndWithTheirBatchChildren(t *testing.T) {
-	c := startRelease(t, previousRelease)
+	t.Parallel()
+	c := startRelease(t, release050)
 	l := c.load
 	l.write("identity/oidc/config", fields{"issuer": "https://grove.example", "subject": "entity"})
 	l.write("identity/oidc/key/shop", fields{"algorithm": "ES256", "allowed_client_ids": "*"})
@@ -45,7 +46,8 @@ func TestEarlierJWTsEndWithTheirBatchChildren(t *testing.T) {
 
 // TestTheSwitchEndsEarlierJWTs covers those of a clone too, which no claim tells from the cluster's own.
 func TestTheSwitchEndsEarlierJWTs(t *testing.T) {
-	c := startRelease(t, previousRelease)
+	t.Parallel()
+	c := startRelease(t, release050)
 	l := c.load
 	l.write("identity/oidc/config", fields{"issuer": "https://grove.example"})
 	l.write("identity/oidc/key/shop", fields{"algorithm": "ES256", "allowed_client_ids": "*"})

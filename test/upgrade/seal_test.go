@@ -13,7 +13,8 @@ import (
 // TestGainSeal gives a cluster of a release without seals one under load. Its nodes first ignore the
 // block, and the key service is down during the upgrade.
 func TestGainSeal(t *testing.T) {
-	c := startRelease(t, earlierRelease)
+	t.Parallel()
+	c := startRelease(t, release020)
 	service := transittest.Start(t)
 	c.load.prepare()
 	stopLoad := c.load.start()

@@ -14,6 +14,7 @@ import (
 // TestStoredTemplatesKeepTheirMeaning lets a release without templates store a templated policy and a role
 // of identity tokens. It checks them after the upgrade, and after a restore of that release's backup.
 func TestStoredTemplatesKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
 	c := startOneNode(t)
 	n, root := c.Nodes[0], c.Root
 	const policy = `
@@ -71,7 +72,7 @@ func TestStoredTemplatesKeepTheirMeaning(t *testing.T) {
 
 // startOneNode starts a single node of that release, at that release's cluster version.
 func startOneNode(t *testing.T) *cluster {
-	c := &cluster{t: t, previous: releaseBinary(t, earlierRelease)}
+	c := &cluster{t: t, previous: releaseBinary(t, release020)}
 	var err error
 	if c.current, err = build(); err != nil {
 		t.Fatal(err)

@@ -24,6 +24,7 @@ const roundsPerStage = 6
 
 // TestRollingUpgrade upgrades two of three nodes, rolls them back, and then upgrades all three.
 func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	c := startRelease(t, previousRelease)
 	c.load.prepare()
 	stopLoad := c.load.start()
@@ -72,11 +73,11 @@ type cluster struct {
 	reads             int
 }
 
-// The variables that name the binary of the previous release, and that of the last release without
-// entities, templates and seals.
+// The variables that name the binaries of earlier releases.
 const (
 	previousRelease = "GROVE_PREVIOUS_RELEASE"
-	earlierRelease  = "GROVE_EARLIER_RELEASE"
+	release050      = "GROVE_RELEASE_050" // the last one whose JWTs name no cluster
+	release020      = "GROVE_RELEASE_020" // the last one without entities, templates and seals
 )
 
 // releaseBinary returns the binary that a variable names, or skips the test.
