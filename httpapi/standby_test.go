@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -43,17 +44,17 @@ func (a *replacedArchive) AdmitRequest(context.Context) error {
 	if a.admitted.Swap(true) {
 		return fsm.Errorf(fsm.Unavailable, "this cluster was replaced")
 	}
-	for begin := time.Now(); time.Since(begin) < time.Second; {
-		time.Sleep(50 * time.Millisecond)
-	}
+	<-time.After(time.Second)
 	return nil
 }
 
 func TestASlowWriteIsNotAcknowledgedAfterItsClusterWasReplaced(t *testing.T) {
 	t.Parallel()
-	s := apitest.NewServer(t)
-	s.Configure(func(c *httpapi.Config) { c.Archive = new(replacedArchive) })
-	s.Post(rootID, "auth/token/create", nil).Refused(500, "the primary may lack this write")
+	synctest.Test(t, func(t *testing.T) {
+		s := apitest.NewServer(t)
+		s.Configure(func(c *httpapi.Config) { c.Archive = new(replacedArchive) })
+		s.Post(rootID, "auth/token/create", nil).Refused(500, "the primary may lack this write")
+	})
 }
 
 // demotedArchive is that of a primary which is demoted right after it has admitted a request.
