@@ -35,6 +35,7 @@
 //	preselect      the scan for a revocation by filter, on all members before it is proposed
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
+//	slowleader     detection of a leader that is slower than its followers (below internal)
 //	clockskew      detection of wrong clocks
 //	nodeinfo       the report that a node gives about itself
 //	gossip         address hints through memberlist

@@ -42,9 +42,6 @@ func (n *Node) Rejoin(ctx context.Context, api string) error {
 	return n.joiner.join(ctx, joinRequest{api: api})
 }
 
-// LeaderChanged reports whether a transfer that Raft calls failed has made another node lead.
-func (n *Node) LeaderChanged(ctx context.Context) bool { return n.transfer.leaderChanged(ctx) }
-
 // Gossips returns how many nodes gossip knows, this one included.
 func (n *Node) Gossips() int { return len(n.peers.gossip.Addresses()) + 1 }
 
@@ -146,6 +143,9 @@ func (n *Node) StallDisk() (last uint64, release func()) {
 	}
 	return last, sync.OnceFunc(unblock)
 }
+
+// DiskLatency returns the speed of the node's disk.
+func (n *Node) DiskLatency() raftlog.Latency { return n.raft.Store().Latency(time.Now()) }
 
 // FailWrites makes log writes fail at once, or work again.
 func (n *Node) FailWrites(fail bool) {
@@ -283,11 +283,6 @@ func privateField[T any](structPointer any, path ...string) *T {
 		v = v.FieldByName(name)
 	}
 	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(*T)
-}
-
-// BlockTransfer leaves Raft as a failed transfer does: it refuses entries for ever.
-func (n *Node) BlockTransfer() {
-	atomic.StoreInt32(privateField[int32](n.raft.Get(), "leaderState", "leadershipTransferInProgress"), 1)
 }
 
 // InitAtOnce is Init without the wait for the first election timeout.

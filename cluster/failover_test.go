@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -357,43 +356,4 @@ func TestNoTransferToIneligibleNode(t *testing.T) {
 	}
 	l.Start()
 	create(c, next, 0)
-}
-
-// TestLateTransfer: a transfer that Raft calls failed, because it took too long, has succeeded if
-// another node leads then.
-func TestLateTransfer(t *testing.T) {
-	t.Parallel()
-	c := start(t, 3)
-	ended, cancel := context.WithCancel(ctx)
-	cancel()
-	from, to := c.HandOver()
-	if c.Leader() == to && (!from.LeaderChanged(ctx) || to.LeaderChanged(ended)) {
-		t.Errorf("%s leads now: a transfer by %s is said to have failed, or one by %s to have succeeded", to.ID(), from.ID(), to.ID())
-	}
-}
-
-// TestLeaderWithStuckTransferStops: a leader that refuses entries forever (hashicorp/raft #696)
-// stops, and the others continue.
-func TestLeaderWithStuckTransferStops(t *testing.T) {
-	t.Parallel()
-	c := start(t, 3)
-	jammed, others := c.Lineup()
-	jammed.BlockTransfer()
-	create(c, others[0], 0)
-	harness.Await(t, "the jammed node stops", func() bool {
-		select {
-		case err := <-jammed.Failed():
-			checkError(t, err, "transfer of leadership")
-			return true
-		default:
-		}
-		if l := c.Leader(); l != jammed { // after an election, block the new leader
-			l.StepDown(ctx)
-		}
-		return false
-	})
-	jammed.Kill()
-	jammed.Start()
-	c.AwaitVoters(3)
-	create(c, jammed, 0)
 }

@@ -24,6 +24,8 @@ type leaderLoop struct {
 	clocks   *clockskew.Monitor
 	proposer *propose.Proposer
 
+	// onElected runs from the election on, because a slow leader may never become ready.
+	onElected func(ctx context.Context)
 	// onReady starts further work when this node is ready to lead. ctx ends with the leadership.
 	onReady func(ctx context.Context, r *raft.Raft)
 }
@@ -81,6 +83,7 @@ func (l *leaderLoop) forwardLatest(from <-chan bool, to chan bool) {
 // startLeadership starts the leader's work and returns the function that stops it.
 func (l *leaderLoop) startLeadership(r *raft.Raft) context.CancelFunc {
 	ctx, cancel := context.WithCancel(l.tasks.Context())
+	l.tasks.Go(func() { l.onElected(ctx) })
 	l.tasks.Go(func() { l.establishLeadership(ctx, r) })
 	return cancel
 }

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,137 +21,162 @@ import (
 // leaderTransfer hands leadership over to another voter.
 type leaderTransfer struct {
 	cfg      *Config
-	tasks    *task.Group
 	peers    *peerNetwork
 	raft     *localraft.Handle
 	leader   *leadership.Tracker
 	proposer *propose.Proposer
+	// askToCampaign is rafttransport.Transport.AskToCampaign.
+	askToCampaign func(context.Context, raft.Server) error
 
-	mu                 sync.Mutex // held during a transfer or a restore
-	lastFailedTransfer time.Time
+	turn sync.Mutex // orders concurrent transfers
+	mu   sync.Mutex // held during a transfer or a restore
 }
 
-// transferLeadership makes another voter the leader. Requests wait meanwhile.
-//
-// Raft's transfer does not check the target's log first. Two failures in one term can leave a
-// leader that refuses writes forever (hashicorp/raft #696). Therefore it is called only when the
-// proposer is paused, no entry is in flight, and the target has just confirmed that it has the
-// whole log. Without such a target nothing changes.
+const (
+	// probeAttempts is how often the voters are asked if none that can lead answers in time.
+	probeAttempts = 3
+	// delayStep is the precision with which the speed of successors is compared.
+	delayStep = 25 * time.Millisecond
+	// maxSuccessorDelay limits how much longer a transfer waits for a slow successor.
+	maxSuccessorDelay = time.Second
+)
+
+// successor is a voter that may take over.
+type successor struct {
+	raft.Server
+	info  nodeinfo.Info
+	delay time.Duration // of a round trip and a sync
+	late  bool          // it has not answered in time
+}
+
+func notTransferred(format string, args ...any) error {
+	return rpc.RefusedError("leadership was not transferred: " + fmt.Sprintf(format, args...))
+}
+
+// transferLeadership makes the healthiest other voter the leader. Requests wait meanwhile.
 func (lt *leaderTransfer) transferLeadership(ctx context.Context) error {
+	return lt.transferTo(ctx, "")
+}
+
+// transferTo makes the voter id the leader, or any voter if id is empty. It also succeeds if the
+// leadership ends for another reason meanwhile.
+func (lt *leaderTransfer) transferTo(ctx context.Context, id raft.ServerID) error {
+	term := lt.raft.CurrentTerm()
+	if !lt.raft.LeadsInTerm(term) {
+		return rpc.ErrNotLeader
+	}
+	lt.turn.Lock()
+	defer lt.turn.Unlock()
+	if !lt.raft.LeadsInTerm(term) {
+		return nil
+	}
 	if !lt.mu.TryLock() {
-		return rpc.RefusedError("leadership is being transferred by another request")
+		return notTransferred("a restore is in progress")
 	}
 	defer lt.mu.Unlock()
-	r, err := lt.raft.Leading()
+	voters, _ := lt.raft.OtherVoters()
+	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return id != "" && s.ID != id })
+	to, err := lt.selectSuccessor(ctx, voters)
 	if err != nil {
-		return err
-	}
-	if wait := lt.raft.Scale(2*localraft.ElectionTimeout) - time.Since(lt.lastFailedTransfer); wait > 0 {
-		return rpc.RefusedError("leadership was not transferred: the last attempt failed a moment ago: wait " +
-			wait.Round(time.Millisecond).String())
-	}
-	to, err := lt.selectSuccessor(ctx)
-	if err != nil {
-		return err
-	}
-	resume := lt.proposer.Pause(ctx)
-	defer resume()
-	if to, err = lt.waitForCatchUp(ctx, r, to); err != nil {
 		return err
 	}
 	begin := time.Now()
-	if err := lt.raft.WaitForFuture(r.LeadershipTransferToServer(raft.ServerID(to.Member.ID),
-		raft.ServerAddress(to.Member.ClusterAddr))); err != nil {
-		resume()
-		if !lt.leaderChanged(ctx) {
-			lt.lastFailedTransfer = time.Now()
-			return rpc.RefusedError(fmt.Sprintf("leadership was not transferred: %v", err))
-		}
+	if err := lt.handOver(ctx, term, to); err != nil && lt.raft.LeadsInTerm(term) {
+		return err
 	}
 	// The caller must no longer see this node as the leader.
-	lt.leader.Update(r, time.Now())
-	lt.cfg.Logger.Info("another node is now the leader", "id", to.Member.ID, "took", time.Since(begin))
+	lt.leader.Update(lt.raft.Get(), time.Now())
+	lt.cfg.Logger.Info("another node is now the leader", "id", to.ID, "took", time.Since(begin))
 	return nil
 }
 
-// leaderChanged reports whether another node leads within two election timeouts. Raft reports a
-// slow transfer as failed even if the target has started its election.
-func (lt *leaderTransfer) leaderChanged(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(2*localraft.ElectionTimeout))
-	defer cancel()
-	for {
-		t, known, leaderCtx := lt.leader.Current()
-		if known && !t.Local {
-			return true
-		}
-		select {
-		case <-leaderCtx.Done():
-		case <-ctx.Done():
-			return false
-		}
+// handOver pauses the proposer, lets the successor catch up, and asks it to campaign.
+//
+// It does not use Raft's own transfer. That one needs the main loop, which a slow disk blocks, and two
+// failures in one term can leave a leader that refuses writes forever (hashicorp/raft #696).
+func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successor) error {
+	timeout := lt.raft.Scale(localraft.ElectionTimeout)
+	// If the entries in flight do not finish, their senders repeat them at the next leader.
+	resume := lt.proposer.PauseWithin(ctx, time.After(timeout/2+2*to.delay))
+	defer resume()
+	patience := timeout + 4*to.delay
+	if !lt.pollSuccessor(ctx, term, to, patience, func(in nodeinfo.Info) bool {
+		return in.IneligibleReason == "" && in.LastIndex >= lt.raft.LastIndex()
+	}) {
+		return notTransferred("%s has not replicated all %d log entries", to.ID, lt.raft.LastIndex())
 	}
+	asking, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if lt.askToCampaign(asking, to.Server) != nil {
+		resume() // the request may have arrived nevertheless
+	}
+	if !lt.pollSuccessor(ctx, term, to, 2*patience, func(in nodeinfo.Info) bool { return in.LastTerm > term }) {
+		return notTransferred("%s has not won an election in time", to.ID)
+	}
+	lt.raft.EndTerm(term)
+	return nil
 }
 
-// selectSuccessor returns the reachable, eligible voter with the longest log.
-func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (nodeinfo.Info, error) {
-	others, _ := lt.raft.OtherVoters()
-	if len(others) == 0 {
-		return nodeinfo.Info{}, rpc.RefusedError("leadership was not transferred: this node is the only voter")
+// pollSuccessor reports whether the successor meets a condition within the timeout. It gives up when
+// this node no longer leads in term.
+func (lt *leaderTransfer) pollSuccessor(
+	ctx context.Context, term uint64, to successor, timeout time.Duration, met func(nodeinfo.Info) bool,
+) bool {
+	end := time.Now().Add(timeout)
+	for pause := time.Millisecond; ctx.Err() == nil && lt.raft.LeadsInTerm(term); pause += pause / 4 {
+		if in, err := lt.peers.info.Fetch(ctx, string(to.ID), string(to.Address)); err == nil && met(in) {
+			return lt.raft.LeadsInTerm(term)
+		}
+		if time.Now().After(end) {
+			break
+		}
+		task.Sleep(ctx, pause)
 	}
-	answers := make(chan nodeinfo.Info, len(others))
-	for _, s := range others {
-		if !lt.tasks.Go(func() {
-			answers <- lt.probeCandidate(ctx, s)
-		}) {
-			return nodeinfo.Info{}, rpc.ErrNotLeader
+	return false
+}
+
+// selectSuccessor returns the fastest eligible voter, and among equals the one with the longest log.
+func (lt *leaderTransfer) selectSuccessor(ctx context.Context, voters []raft.Server) (successor, error) {
+	if len(voters) == 0 {
+		return successor{}, notTransferred("this node is the only voter")
+	}
+	probed := make([]successor, len(voters))
+	for range probeAttempts {
+		var probing sync.WaitGroup
+		for i, s := range voters {
+			probing.Go(func() { probed[i] = lt.probeCandidate(ctx, s) })
+		}
+		probing.Wait() // Fetch has a timeout
+		slices.SortFunc(probed, func(a, b successor) int {
+			return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep),
+				cmp.Compare(b.info.LastIndex, a.info.LastIndex))
+		})
+		if i := slices.IndexFunc(probed, func(s successor) bool { return s.info.IneligibleReason == "" }); i >= 0 {
+			return probed[i], nil
+		}
+		if !slices.ContainsFunc(probed, func(s successor) bool { return s.late }) {
+			break
 		}
 	}
-	var best nodeinfo.Info
 	why := ""
-	for range others {
-		in := <-answers // Fetch has a timeout
-		if in.IneligibleReason != "" {
-			why += fmt.Sprintf("; %s: %s", in.Member.ID, in.IneligibleReason)
-		} else if best.Member.ID == "" || in.LastIndex > best.LastIndex {
-			best = in
-		}
+	for _, s := range probed {
+		why += fmt.Sprintf("; %s: %s", s.ID, s.info.IneligibleReason)
 	}
-	if best.Member.ID == "" {
-		return best, rpc.RefusedError("leadership was not transferred: no other voter can lead" + why)
-	}
-	return best, nil
+	return successor{}, notTransferred("no other voter can lead%s", why)
 }
 
-// probeCandidate returns the report of s. An unreachable server is reported as ineligible.
-func (lt *leaderTransfer) probeCandidate(ctx context.Context, s raft.Server) nodeinfo.Info {
+// probeCandidate asks s for its report. An unreachable server is ineligible.
+func (lt *leaderTransfer) probeCandidate(ctx context.Context, s raft.Server) successor {
+	start := time.Now()
 	in, err := lt.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
-	if err != nil {
-		in = nodeinfo.Info{IneligibleReason: fmt.Sprintf("does not answer (%v)", err)}
-	} else if in.Member.ID != string(s.ID) {
-		in = nodeinfo.Info{IneligibleReason: "does not answer (another node has its address)"}
+	switch {
+	case err != nil:
+		in.IneligibleReason = fmt.Sprintf("does not answer (%v)", err)
+	case in.Member.ID != string(s.ID):
+		in.IneligibleReason = "does not answer (another node has its address)"
 	}
-	in.Member.ID, in.Member.ClusterAddr = string(s.ID), string(s.Address)
-	return in
-}
-
-// waitForCatchUp waits until the successor has the whole log. The proposer must be paused.
-func (lt *leaderTransfer) waitForCatchUp(ctx context.Context, r *raft.Raft, to nodeinfo.Info) (nodeinfo.Info, error) {
-	ctx, cancel := context.WithTimeout(ctx, lt.raft.Scale(localraft.ElectionTimeout))
-	defer cancel()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
-		in, err := lt.peers.info.Fetch(ctx, to.Member.ID, to.Member.ClusterAddr)
-		if err == nil && in.IneligibleReason == "" && in.LastIndex >= r.LastIndex() {
-			return to, nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return to, rpc.RefusedError(fmt.Sprintf("leadership was not transferred: "+
-				"%s has replicated only %d of %d log entries", to.Member.ID, in.LastIndex, r.LastIndex()))
-		}
-	}
+	delay := time.Since(start) + max(in.Disk.Typical, in.Disk.Last, in.Disk.Pending)
+	return successor{Server: s, info: in, delay: min(delay, lt.raft.Scale(maxSuccessorDelay)), late: isTimeout(err)}
 }
 
 func (lt *leaderTransfer) serveStepDown(ctx context.Context, _ []byte) ([]byte, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -41,6 +42,7 @@ type Node struct {
 	leader      *leadership.Tracker
 	leaderLoop  *leaderLoop
 	leaderDeath *leaderDeathWatch
+	slowLeader  *slowleader.Monitor
 	transfer    *leaderTransfer
 	clocks      *clockskew.Monitor
 

@@ -32,7 +32,7 @@ type raftRunner struct {
 
 	// onStart starts the loops that need a running Raft. notify is Raft's NotifyCh.
 	onStart   func(r *raft.Raft, notify <-chan bool)
-	transport rafttransport.Transport // guarded by identity.mu
+	transport rafttransport.Transport // set under identity.mu, before raft has its instance
 }
 
 // resume starts Raft on an existing log, and reports whether the node is still creating its
@@ -103,12 +103,12 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
 		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog,
-		OnConflict: rr.stopOnConflict,
+		OnConflict: rr.stopOnConflict, Disk: store,
 	})
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{
 		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied,
-		Closing: rr.tasks.Done(),
+		Closing: rr.tasks.Done(), Candidate: rr.raft,
 		OnEntriesLost: func() {
 			rr.replica.Stop(errors.New("a write to the log failed, and raft expects its entries: restart the process"))
 		},

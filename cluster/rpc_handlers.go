@@ -23,6 +23,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
 		rpc.CallAuthority:  n.ca.serveAuthority,
 		rpc.CallLeaderDied: n.leaderDeath.serveReport,
+		rpc.CallSurvey:     n.slowLeader.ServeSurvey,
 		rpc.CallTerm:       n.reads.serveTerm,
 		rpc.CallHash:       n.checker.ServeHash,
 		rpc.CallCheck:      n.checker.ServeCheck,

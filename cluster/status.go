@@ -22,7 +22,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 	}
 	st.Initialized = !n.identity.isBootstrapping()
 	t, known, _ := n.leader.Current()
-	addr, id := r.LeaderWithID()
+	addr, id := n.raft.Leader()
 	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
 	st.Term, st.LeaderSince = r.CurrentTerm(), n.leader.LeaderSince()
 	if !st.IsLeader {

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/gossip"
+	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -133,7 +134,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	}, l)
 	n.peers.rpc = rpc.New(rpc.Config{Logger: n.cfg.Logger, Tasks: n.tasks, Dial: n.peers.port.Dial})
 	n.peers.info = nodeinfo.New(nodeinfo.Config{
-		Raft: n.raft, RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
+		Tasks: n.tasks, Raft: n.raft, RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
 		Local: func() nodeinfo.Info { return n.reporter.localInfo() },
 	})
 	n.peers.gossip = gossip.New(gossip.Config{
@@ -145,7 +146,7 @@ func (n *Node) wirePeers(l net.Listener) {
 func (n *Node) wireRequestPath() (err error) {
 	n.leader = leadership.New(leadership.Config{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Info: n.peers.info,
-		RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
+		RPC: n.peers.rpc,
 	})
 	n.clocks = clockskew.New(clockskew.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Raft: n.raft, Info: n.peers.info,
@@ -174,9 +175,15 @@ func (n *Node) wireServices() {
 		ConfirmLeadership: func() error { _, err := n.reads.confirmLeadership(time.Time{}); return err },
 	})
 	n.transfer = &leaderTransfer{
-		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		proposer: n.proposer,
+		cfg: n.cfg, peers: n.peers, raft: n.raft, leader: n.leader,
+		proposer:      n.proposer,
+		askToCampaign: func(ctx context.Context, s raft.Server) error { return n.runner.transport.AskToCampaign(ctx, s) },
 	}
+	n.slowLeader = slowleader.New(slowleader.Config{
+		Logger: n.cfg.Logger, Raft: n.raft, RPC: n.peers.rpc, HandOver: n.transfer.transferTo,
+		HeartbeatDelay: func(id raft.ServerID) time.Duration { return n.runner.transport.HeartbeatDelay(id) },
+		Eligible:       func() bool { return n.runner.votes.mayVote() && n.runner.votes.ineligibleReason() == "" },
+	})
 	n.uses = n.newUseCollector()
 	n.usage = usagecount.New(n.Propose)
 	n.preselect = preselect.New(preselect.Config{
@@ -245,6 +252,10 @@ func (n *Node) wireLifecycle() {
 	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
 		proposer: n.proposer, onReady: n.startLeaderLoops,
+		onElected: func(ctx context.Context) {
+			n.raft.TriggerHeartbeats()
+			n.slowLeader.Lead(ctx)
+		},
 	}
 	n.leaderDeath = &leaderDeathWatch{log: n.cfg.Logger, peers: n.peers, raft: n.raft, votes: votes}
 	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes, tls: n.peers.tls}

@@ -22,7 +22,7 @@ func (l *Tracker) quorumReachable(ctx context.Context) bool {
 // ProbeQuorum queries all voters concurrently, and returns 1 if a majority answers. If a voter has
 // a leader and a configuration without this node, this node was removed while it was down.
 func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
-	ctx, cancel := context.WithTimeout(l.cfg.Tasks.Context(), l.cfg.ProbeTimeout)
+	ctx, cancel := context.WithCancel(l.cfg.Tasks.Context()) // Fetch has a timeout
 	defer cancel()
 	var seen quorumProbe
 	answers := make(chan bool, 64)

@@ -26,12 +26,11 @@ type Target struct {
 
 // Config holds the dependencies of a Tracker. All fields are required.
 type Config struct {
-	Tasks        *task.Group
-	Replica      *replica.Replica
-	Raft         *localraft.Handle
-	Info         *nodeinfo.Client
-	RPC          *rpc.Transport
-	ProbeTimeout time.Duration // see cluster.Tuning
+	Tasks   *task.Group
+	Replica *replica.Replica
+	Raft    *localraft.Handle
+	Info    *nodeinfo.Client
+	RPC     *rpc.Transport
 }
 
 // Tracker holds this node's view of the current leader, and lets requests wait for one.
@@ -65,7 +64,7 @@ func New(cfg Config) *Tracker {
 func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	addr, id := r.LeaderWithID() // read under the lock, so an old value never replaces a newer one
+	addr, id := l.cfg.Raft.Leader() // read under the lock, so an old value never replaces a newer one
 	known := id != "" && (string(id) != l.cfg.Raft.ID() || l.readyTerm == r.CurrentTerm())
 	if id == l.leader.ID && addr == l.leader.Address && known == l.hasLeader {
 		return

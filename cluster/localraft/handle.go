@@ -8,7 +8,6 @@ import (
 	"io"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -34,6 +33,10 @@ type Handle struct {
 
 	quiesceAllowed atomic.Bool
 	servedRead     atomic.Bool // since the last call of MayQuiesce
+	readMark       atomic.Bool // see TakeReadMark
+
+	timeouts  timeouts
+	endedTerm atomic.Uint64 // see EndTerm
 }
 
 // New returns a Handle without a Raft instance.
@@ -68,17 +71,16 @@ func (h *Handle) NoteRead() {
 	if !h.servedRead.Load() {
 		h.servedRead.Store(true)
 	}
+	if !h.readMark.Load() {
+		h.readMark.Store(true)
+	}
 }
 
 // MayQuiesce reports whether quiescing is allowed and no read was served since the last call.
 func (h *Handle) MayQuiesce() bool { return !h.servedRead.Swap(false) && h.quiesceAllowed.Load() }
 
-// TriggerHeartbeats makes a leader send its next heartbeats without a pause. The library does that
-// whenever its heartbeat timeout decreases.
-func (h *Handle) TriggerHeartbeats() {
-	h.extendTimeouts(time.Nanosecond)
-	h.extendTimeouts(0)
-}
+// TakeReadMark reports whether a read was served since the last call.
+func (h *Handle) TakeReadMark() bool { return h.readMark.Swap(false) }
 
 // NoClusterError returns the error for requests to a node that is not in a cluster yet.
 func NoClusterError() error { return fsm.Errorf(fsm.Unavailable, "this node is not in a cluster yet") }
@@ -86,16 +88,30 @@ func NoClusterError() error { return fsm.Errorf(fsm.Unavailable, "this node is n
 // Leading returns the Raft instance if this node leads, and rpc.ErrNotLeader otherwise.
 func (h *Handle) Leading() (*raft.Raft, error) {
 	r := h.Get()
-	if r == nil || r.State() != raft.Leader {
+	if r == nil || !h.LeadsInTerm(r.CurrentTerm()) {
 		return nil, rpc.ErrNotLeader
 	}
 	return r, nil
 }
 
-// LeadsInTerm reports whether this node leads in term, according to Raft.
+// LeadsInTerm reports whether this node leads in term.
 func (h *Handle) LeadsInTerm(term uint64) bool {
 	r := h.Get()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > h.endedTerm.Load()
+}
+
+// EndTerm records that another node has succeeded this leader of term. Raft does not notice that while
+// it waits for the disk.
+func (h *Handle) EndTerm(term uint64) { h.endedTerm.Store(term) }
+
+// Leader returns the current leader, or empty values. Raft must be running.
+func (h *Handle) Leader() (raft.ServerAddress, raft.ServerID) {
+	r := h.Get()
+	addr, id := r.LeaderWithID()
+	if r.CurrentTerm() <= h.endedTerm.Load() {
+		return "", ""
+	}
+	return addr, id
 }
 
 // CurrentTerm returns Raft's current term, or 0 before Raft runs.

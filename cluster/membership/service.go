@@ -77,7 +77,7 @@ func (svc *Service) ChangeLock() sync.Locker { return &svc.changeMu }
 
 // membershipError maps Raft's errors that guarantee no effect to rpc.ErrNotLeader.
 func membershipError(err error) error {
-	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+	if errors.Is(err, raft.ErrNotLeader) {
 		return rpc.ErrNotLeader
 	}
 	return err

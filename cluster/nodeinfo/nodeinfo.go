@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -68,6 +69,7 @@ type Trust struct {
 
 // Config holds the dependencies of a Client. All fields are required.
 type Config struct {
+	Tasks        *task.Group
 	Raft         *localraft.Handle
 	RPC          *rpc.Transport
 	ProbeTimeout time.Duration // see cluster.Tuning
@@ -77,23 +79,24 @@ type Config struct {
 
 // Client fetches the Info of members.
 type Client struct {
-	cfg Config
+	cfg      Config
+	timeouts probeTimeouts
 }
 
 // New returns a Client.
 func New(cfg Config) *Client {
-	return &Client{cfg: cfg}
+	return &Client{cfg: cfg, timeouts: probeTimeouts{usual: cfg.ProbeTimeout, tasks: cfg.Tasks}}
 }
 
-// Fetch returns the Info of the server at addr, waiting at most ProbeTimeout. If id is this node's,
-// it answers locally.
+// Fetch returns the Info of the server at addr, waiting for ProbeTimeout, or longer if that server
+// is known to answer slowly. If id is this node's, it answers locally.
 func (c *Client) Fetch(ctx context.Context, id, addr string) (Info, error) {
 	if id == c.cfg.Raft.ID() {
 		return c.cfg.Local(), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.ProbeTimeout)
-	defer cancel()
-	b, err := c.cfg.RPC.Call(ctx, addr, rpc.CallInfo, []byte(c.cfg.Raft.Addr()))
+	b, err := c.timeouts.call(ctx, addr, func(ctx context.Context) ([]byte, error) {
+		return c.cfg.RPC.Call(ctx, addr, rpc.CallInfo, []byte(c.cfg.Raft.Addr()))
+	})
 	if err != nil {
 		return Info{}, err
 	}

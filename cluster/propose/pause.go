@@ -2,6 +2,7 @@ package propose
 
 import (
 	"context"
+	"time"
 )
 
 // pauseRequest suspends the proposer. Submissions queue up meanwhile.
@@ -13,19 +14,24 @@ type pauseRequest struct {
 // Pause stops proposing and waits until no entry is in flight. The pause lasts until the returned
 // function is called or ctx ends.
 func (p *Proposer) Pause(ctx context.Context) context.CancelFunc {
+	return p.PauseWithin(ctx, nil)
+}
+
+// PauseWithin is like Pause, but stops waiting for the entries in flight when giveUp receives.
+func (p *Proposer) PauseWithin(ctx context.Context, giveUp <-chan time.Time) context.CancelFunc {
 	until, resume := context.WithCancel(ctx)
 	w := pauseRequest{make(chan struct{}), until}
-	select {
-	case p.pauseRequests <- w:
-	case <-until.Done():
-	case <-p.cfg.Tasks.Done():
+	for requests := p.pauseRequests; ; requests = nil {
+		select {
+		case requests <- w:
+			continue
+		case <-w.idle:
+		case <-giveUp:
+		case <-until.Done():
+		case <-p.cfg.Tasks.Done():
+		}
+		return resume
 	}
-	select {
-	case <-w.idle:
-	case <-until.Done():
-	case <-p.cfg.Tasks.Done():
-	}
-	return resume
 }
 
 // servePause blocks proposeEntries during a pause. It returns the number of entries still in

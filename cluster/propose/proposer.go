@@ -49,12 +49,11 @@ type ProposerConfig struct {
 // Proposer merges the groups of all forwarders into log entries. It runs on every node, and refuses
 // submissions unless the node leads.
 type Proposer struct {
-	cfg                ProposerConfig
-	queue              chan *submission
-	inflight           chan inflightEntry // proposed, in order
-	entryDone          chan struct{}      // signals that an entry has finished
-	pauseRequests      chan pauseRequest
-	transferRejections rejectionPeriod // used only by waitForEntries
+	cfg           ProposerConfig
+	queue         chan *submission
+	inflight      chan inflightEntry // proposed, in order
+	entryDone     chan struct{}      // signals that an entry has finished
+	pauseRequests chan pauseRequest
 }
 
 // inflightEntry is a log entry that Raft has not finished yet.
@@ -186,8 +185,8 @@ func (p *Proposer) waitForEntries() {
 
 // propose stamps an entry and passes it to Raft. It reports whether the entry is in flight.
 func (p *Proposer) propose(batch []*submission) bool {
-	r := p.cfg.Raft.Get()
-	if r == nil || r.State() != raft.Leader {
+	r, err := p.cfg.Raft.Leading()
+	if err != nil {
 		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
 		return false
 	}
@@ -208,9 +207,8 @@ func (p *Proposer) propose(batch []*submission) bool {
 }
 
 func (p *Proposer) deliverResults(batch []*submission, f raft.ApplyFuture, err error) {
-	p.detectStuckTransfer(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now())
 	if err != nil {
-		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		if errors.Is(err, raft.ErrNotLeader) {
 			err = rpc.ErrNotLeader
 		}
 		respondAll(batch, replica.ApplyResult{Err: err})
@@ -250,26 +248,4 @@ func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error)
 		return fsm.Result{}, err
 	}
 	return rs[0], rs[0].Err()
-}
-
-// rejectionPeriod is the time span in which Raft has refused entries because of a leadership
-// transfer.
-type rejectionPeriod struct{ since, last time.Time }
-
-// detectStuckTransfer stops the node if Raft refuses entries for longer than a transfer can take.
-// Such a leader refuses them forever (hashicorp/raft #696), and only a restart helps. The other
-// nodes elect a new leader, and the supervisor restarts the process.
-func (p *Proposer) detectStuckTransfer(refused bool, now time.Time) {
-	q := &p.transferRejections
-	switch timeout := p.cfg.Raft.Scale(localraft.ElectionTimeout); {
-	case !refused:
-		*q = rejectionPeriod{}
-	case q.since.IsZero() || now.Sub(q.last) > timeout: // older refusals belong to another transfer
-		*q = rejectionPeriod{now, now}
-	case now.Sub(q.since) <= 2*timeout:
-		q.last = now
-	default:
-		p.cfg.Replica.Stop(
-			errors.New("raft is stuck in a failed transfer of leadership and refuses writes: restart the process"))
-	}
 }

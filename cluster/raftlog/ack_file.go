@@ -45,6 +45,7 @@ const ackFileName = "acknowledged"
 //
 // All numbers are little endian. vote is the CRC-32C of the candidate's ID.
 type ackFile struct {
+	name string
 	mu   sync.Mutex
 	file mmap.MMap
 	ackState
@@ -87,7 +88,7 @@ func openAckFile(dir string) (*ackFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mapping %s into memory: %w", name, err)
 	}
-	return &ackFile{file: m, ackState: p}, nil
+	return &ackFile{name: name, file: m, ackState: p}, nil
 }
 
 func (p ackState) encode() []byte {

@@ -153,9 +153,9 @@ func TestEncryptedVotes(t *testing.T) {
 			t.Fatalf("got the term %d, %v, %v, %v, want 7", term, err, readErr, s.CheckVotes())
 		}
 	}
-	otherValue, err := s.BoltStore.Get([]byte(keyTerm))
+	otherValue, err := s.getStored([]byte(keyTerm))
 	for name, forged := range map[string][]byte{"in clear": {0, 0, 0, 0, 0, 0, 0, 7}, "of another name": otherValue} {
-		if err := errors.Join(err, s.BoltStore.Set([]byte(keyVoteTerm), forged)); err != nil {
+		if err := errors.Join(err, s.put(seal.DiskKey{}, map[string][]byte{keyVoteTerm: forged})); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.CheckVotes(); !errors.Is(err, ErrDamaged) {

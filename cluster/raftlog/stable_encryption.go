@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 
 	"github.com/tokengrove/grove/cluster/seal"
 )
@@ -27,7 +28,7 @@ func (s *Stable) AcceptKey(key seal.DiskKey) { s.accepted = key }
 
 // Get implements raft.StableStore.
 func (s *Stable) Get(name []byte) ([]byte, error) {
-	stored, err := s.BoltStore.Get(name)
+	stored, err := s.getStored(name)
 	if err != nil {
 		return nil, err
 	}
@@ -61,15 +62,32 @@ func (s *Stable) damagedValue(name []byte, why error) error {
 	return fmt.Errorf("%s: %w: %s: %v", filepath.Join(s.dir, "raft.db"), ErrDamaged, name, why)
 }
 
-func (s *Stable) putUint64(name []byte, v uint64) error {
-	return s.put(s.key, name, binary.BigEndian.AppendUint64(nil, v))
+func encodeUint64(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
+
+// getStored returns a value as it is on the disk.
+func (s *Stable) getStored(name []byte) (v []byte, err error) {
+	err = s.db.View(func(tx *bbolt.Tx) error {
+		if v = bytes.Clone(tx.Bucket([]byte(boltBucket)).Get(name)); v == nil {
+			return raftboltdb.ErrKeyNotFound
+		}
+		return nil
+	})
+	return v, err
 }
 
-func (s *Stable) put(key seal.DiskKey, name, v []byte) error {
-	if !key.IsZero() {
-		v = append([]byte(encryptedValueMark), key.Encrypt(v, valueContext(name))...)
-	}
-	return s.BoltStore.Set(name, v)
+// put stores values by name in one transaction, which takes two syncs.
+func (s *Stable) put(key seal.DiskKey, values map[string][]byte) error {
+	return s.db.Update(func(tx *bbolt.Tx) error {
+		for name, v := range values {
+			if !key.IsZero() {
+				v = append([]byte(encryptedValueMark), key.Encrypt(v, valueContext([]byte(name)))...)
+			}
+			if err := tx.Bucket([]byte(boltBucket)).Put([]byte(name), v); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Rewrite stores the values under the key to. from decrypts the present ones. Either key may be zero.
@@ -78,7 +96,7 @@ func (s *Stable) Rewrite(from, to seal.DiskKey) error {
 	for _, name := range []string{keyTerm, keyVoteTerm, keyCandidate} {
 		v, err := s.Get([]byte(name))
 		if err == nil {
-			err = s.put(to, []byte(name), v)
+			err = s.put(to, map[string][]byte{name: v})
 		}
 		if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 			return err

@@ -24,14 +24,24 @@ const (
 
 // Stable keeps the term and the vote of a node in raft.db. It implements raft.StableStore.
 type Stable struct {
-	*raftboltdb.BoltStore
+	db          *bbolt.DB
 	dir         string
 	segmentSize int // the size of one file of the log
 	ackFile     *ackFile
 	key         seal.DiskKey // encrypts the values, unless it is zero
 	accepted    seal.DiskKey // see AcceptKey
 	voteTerm    uint64       // the term of the vote being stored; see SetUint64
+	stored      ballot       // what this process has written
 }
+
+// ballot is the content of raft.db.
+type ballot struct {
+	term, voteTerm uint64
+	candidate      string
+}
+
+// boltBucket is the bucket in which raft-boltdb keeps the values of a stable store.
+const boltBucket = "conf"
 
 // boltTimeout is how long to wait for another process that has raft.db open.
 const boltTimeout = time.Second
@@ -42,11 +52,7 @@ func OpenStable(dir string) (*Stable, error) {
 	if err := checkBolt(name); err != nil {
 		return nil, votesLostError(dir, err)
 	}
-	db, err := raftboltdb.New(raftboltdb.Options{
-		Path: name,
-		// The freelist is a map, and commits do not write it.
-		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: boltTimeout},
-	})
+	db, err := openBolt(name)
 	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // a key is where a bucket should be
 		return nil, votesLostError(dir, fmt.Errorf("%s: %w: %v", name, ErrDamaged, err))
 	}
@@ -57,7 +63,22 @@ func OpenStable(dir string) (*Stable, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening %s: %w", filepath.Join(dir, ackFileName), err), db.Close())
 	}
-	return &Stable{BoltStore: db, dir: dir, segmentSize: segmentBytes, ackFile: rec}, nil
+	return &Stable{db: db, dir: dir, segmentSize: segmentBytes, ackFile: rec}, nil
+}
+
+// openBolt lets raft-boltdb create or check the layout of the file. It then opens the file itself,
+// because that library cannot write several values in one transaction.
+func openBolt(name string) (*bbolt.DB, error) {
+	// The freelist is a map, and commits do not write it.
+	options := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: boltTimeout}
+	layout, err := raftboltdb.New(raftboltdb.Options{Path: name, BoltOptions: options})
+	if err == nil {
+		err = layout.Close()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return bbolt.Open(name, 0o600, options)
 }
 
 // votesLostError tells the operator how to recover a node that has lost the record of its vote.
@@ -112,31 +133,48 @@ func (s *Stable) uint64OrZero(key string) (uint64, error) {
 
 // SetUint64 implements raft.StableStore. Raft stores the term of a vote and then the candidate, in
 // two calls. A crash between them would pair the new term with the previous candidate, which could
-// then get this vote too. The term is therefore held back until Set has stored the candidate.
+// then get this vote too. The term is therefore held back until Set stores the candidate.
 func (s *Stable) SetUint64(key []byte, v uint64) error {
-	if string(key) == keyVoteTerm {
+	switch string(key) {
+	case keyVoteTerm:
 		s.voteTerm = v
 		return nil
+	case keyTerm:
+		return s.setTerm(v)
 	}
-	if err := s.putUint64(key, v); err != nil {
-		return err
-	}
-	if string(key) == keyTerm {
-		return s.ackFile.setTerm(v)
-	}
-	return nil
+	return s.Set(key, encodeUint64(v))
 }
 
-// Set implements raft.StableStore.
+func (s *Stable) setTerm(term uint64) error {
+	if term == 0 || term != s.stored.term {
+		if err := s.put(s.key, map[string][]byte{keyTerm: encodeUint64(term)}); err != nil {
+			return err
+		}
+		s.stored.term = term
+	}
+	return s.ackFile.setTerm(term)
+}
+
+// Set implements raft.StableStore. A vote also raises the current term to its own, in the same
+// transaction.
 func (s *Stable) Set(key, v []byte) error {
-	if err := s.put(s.key, key, v); err != nil || string(key) != keyCandidate {
+	if string(key) != keyCandidate {
+		return s.put(s.key, map[string][]byte{string(key): v})
+	}
+	term, err := s.uint64OrZero(keyTerm)
+	if err != nil {
 		return err
 	}
-	if err := s.putUint64([]byte(keyVoteTerm), s.voteTerm); err != nil {
-		return err
+	if b := (ballot{max(term, s.voteTerm), s.voteTerm, string(v)}); b != s.stored {
+		if err := s.put(s.key, map[string][]byte{
+			keyTerm: encodeUint64(b.term), keyVoteTerm: encodeUint64(b.voteTerm), keyCandidate: v,
+		}); err != nil {
+			return err
+		}
+		s.stored = b
 	}
-	return s.ackFile.setVote(s.voteTerm, v)
+	return errors.Join(s.ackFile.setTerm(s.stored.term), s.ackFile.setVote(s.voteTerm, v))
 }
 
 // Close closes raft.db.
-func (s *Stable) Close() error { return errors.Join(s.ackFile.close(), s.BoltStore.Close()) }
+func (s *Stable) Close() error { return errors.Join(s.ackFile.close(), s.db.Close()) }

@@ -44,6 +44,8 @@ type Store struct {
 	truncated   atomic.Bool // the end of the log was deleted, and nothing was written since
 	entriesLost atomic.Bool // Raft expects entries that are gone: no more writes
 	growth      growth
+	held        heldTerm
+	prober      syncProber
 	appends     appendTimes
 	voting      stopwatch // runs during a write of the term or the vote
 }
@@ -52,6 +54,8 @@ type Store struct {
 type Hooks struct {
 	// CheckVote returns an error if the node must not vote.
 	CheckVote func() error
+	// Candidate is the node in its own elections.
+	Candidate Candidate
 	// BeforeAppend receives the entries that are about to be written.
 	BeforeAppend func([]*raft.Log)
 	// OnEntriesLost is called when Raft expects entries that are gone. The process has to restart.
@@ -220,46 +224,6 @@ func (s *Store) stopWriting() {
 		s.hooks.OnEntriesLost()
 	}
 }
-
-// Set implements raft.StableStore.
-func (s *Store) Set(key, val []byte) error {
-	s.voting.start()
-	defer s.voting.stop()
-	return s.stable.Set(key, val)
-}
-
-// Get implements raft.StableStore.
-func (s *Store) Get(key []byte) ([]byte, error) { return s.stable.Get(key) }
-
-// termRetryInterval is the time between two attempts to store a term.
-const termRetryInterval = 100 * time.Millisecond
-
-// SetUint64 implements raft.StableStore. Raft stores a vote before it grants it, so an error here
-// withholds the vote. Raft panics if it cannot store its term, for example on a full disk. That
-// write is retried until it succeeds or the node closes.
-func (s *Store) SetUint64(key []byte, val uint64) error {
-	if s.hooks.CheckVote != nil && string(key) == keyVoteTerm {
-		if err := s.hooks.CheckVote(); err != nil {
-			return err
-		}
-	}
-	s.voting.start()
-	defer s.voting.stop()
-	err := s.stable.SetUint64(key, val)
-	for err != nil && string(key) == keyTerm {
-		s.failures.set(err)
-		select {
-		case <-time.After(termRetryInterval):
-			err = s.stable.SetUint64(key, val)
-		case <-s.hooks.Closing:
-			return nil // this node sends no more messages in the new term
-		}
-	}
-	return err
-}
-
-// GetUint64 implements raft.StableStore.
-func (s *Store) GetUint64(key []byte) (uint64, error) { return s.stable.GetUint64(key) }
 
 // Close closes the store.
 func (s *Store) Close() error {

@@ -151,7 +151,7 @@ func TestBoltOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	conn := reflect.ValueOf(s.stable).Elem().FieldByName("conn").Elem()
+	conn := reflect.ValueOf(s.stable).Elem().FieldByName("db").Elem()
 	if !conn.FieldByName("NoFreelistSync").Bool() {
 		t.Error("the free list is written with every commit")
 	}

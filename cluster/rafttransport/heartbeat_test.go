@@ -259,7 +259,7 @@ func TestFailedTransfers(t *testing.T) {
 		// After an ordinary failure Raft clears its transfer flag promptly. Here it never does.
 		for range 50 {
 			if err := leader.raft.Apply([]byte("z"), time.Minute).Error(); stillLeads() && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-				t.Fatalf("an entry after two failed transfers: %v; the library has changed, is the check in transferLeadership still needed?", err)
+				t.Fatalf("an entry after two failed transfers: %v; the library has changed, can leaderTransfer use its transfer?", err)
 			}
 		}
 		return stillLeads()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -20,6 +21,12 @@ type Replica interface {
 	CommitRestoreUpTo(committed uint64)
 	OnRestoreRefused(end raftlog.Position, before []string)
 	Stop(error)
+}
+
+// Disk is the part of raftlog.Store that the transport needs for votes and heartbeats.
+type Disk interface {
+	HoldTerm(term uint64) (release func())
+	Latency(now time.Time) raftlog.Latency
 }
 
 // raftReceiver passes incoming requests to Raft one at a time, and adds rules of the Raft paper
@@ -56,6 +63,11 @@ type raftReceiver struct {
 	// compared is Config.Compared.
 	compared <-chan struct{}
 	quiesced quiescedTimer
+	election *election
+
+	disk       Disk          // nil leaves votes and heartbeats to Raft
+	diskWait   time.Duration // how long a heartbeat waits for the disk
+	heartbeats chan raft.RPC // from receiveHeartbeat
 }
 
 // errBaseMismatch tells a leader that its log contradicts the follower's base. Nodes compare the
@@ -75,8 +87,12 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	for {
+	r.transport.SetHeartbeatHandler(r.heartbeatHandler(ctx))
+	for ctx.Err() == nil {
 		select {
+		case rpc := <-r.heartbeats:
+			r.replica.CommitRestoreUpTo(r.commitIndex())
+			r.handle(ctx, rpc)
 		case rpc := <-r.transport.Consumer():
 			r.replica.CommitRestoreUpTo(r.commitIndex())
 			r.handle(ctx, rpc)
@@ -90,6 +106,14 @@ func (r *raftReceiver) forwardRequests(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// heartbeatHandler returns the handler for the time in which no snapshot is being installed.
+func (r *raftReceiver) heartbeatHandler(ctx context.Context) func(raft.RPC) {
+	if r.disk == nil {
+		return nil
+	}
+	return func(rpc raft.RPC) { r.receiveHeartbeat(rpc, ctx.Done()) }
 }
 
 func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
@@ -111,10 +135,15 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}
+		if r.disk != nil && q.Term > r.currentTerm() {
+			r.requestVote(ctx, rpc, q.Term)
+			return
+		}
 	case *raft.RequestPreVoteRequest:
 		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}
+		r.election.onRival(q)
 	case *raft.InstallSnapshotRequest:
 		r.installSnapshot(ctx, rpc, q)
 		return
@@ -184,7 +213,7 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	r.forwardToRaft(ctx, raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answered})
 	select {
 	case a := <-answered:
-		r.transport.SetHeartbeatHandler(nil)
+		r.transport.SetHeartbeatHandler(r.heartbeatHandler(ctx))
 		rpc.RespChan <- r.checkInstalled(end, before, a) // buffered
 	case <-ctx.Done():
 	}

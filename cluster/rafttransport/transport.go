@@ -4,7 +4,8 @@
 //   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
 //   - resumes the replication as soon as a follower returns (reconnect.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
-//   - gives up a transfer of leadership whose target does not answer;
+//   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
+//   - adapts elections to slow disks and links (election.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -36,6 +37,7 @@ type Config struct {
 	Logger  hclog.Logger
 	Raft    *localraft.Handle
 	Replica Replica
+	Disk    Disk
 	DataDir string
 	// FirstIndex returns the first index of the log.
 	FirstIndex func() (uint64, error)
@@ -65,8 +67,8 @@ type Transport struct {
 	quiescer       *quiescer // nil if pacer is
 	reconnect      *reconnectWaiter
 	acks           *Acknowledgements
-	// transferTimeout bounds TimeoutNow.
-	transferTimeout time.Duration
+	heartbeats     *heartbeatSender // nil waits for every heartbeat
+	election       *election        // nil if heartbeats is
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -74,7 +76,7 @@ type Transport struct {
 // New returns a Transport on stream. Raft receives no requests until Run is called.
 func New(stream raft.StreamLayer, cfg Config) Transport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: 4, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout,
+		Stream: stream, MaxPool: maxHeartbeatsInFlight, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout,
 		Logger: cfg.Logger.Named("raft-net"),
 	})
 	t.TimeoutScale = snapshotTimeoutScale
@@ -84,6 +86,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
+		disk: cfg.Disk, heartbeats: make(chan raft.RPC), diskWait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 4),
+		election: &election{raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout)},
 		quiesced: quiescedTimer{
 			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
 		},
@@ -97,7 +101,7 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		NetworkTransport: t, candidacyError: cfg.CandidacyError, sender: newParallelSender(cfg.Raft.CommitIndex),
 		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
 		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
-		transferTimeout: cfg.Raft.Scale(localraft.ElectionTimeout),
+		heartbeats: &heartbeatSender{wait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 3)}, election: in.election,
 	}
 }
 
@@ -160,15 +164,12 @@ func (t Transport) AppendEntries(
 			return nil
 		}
 	}
-	err := t.NetworkTransport.AppendEntries(id, to, args, resp)
+	err := t.sendAppend(id, to, args, resp)
 	if err != nil || !resp.Success {
 		t.pacer.markActive() // a follower that has restarted needs the commit index again
 	}
 	switch {
 	case isHeartbeat(args):
-		if err == nil {
-			t.reconnect.onHeartbeatAnswered(id)
-		}
 	case err == nil:
 		if resp.Success {
 			t.acks.onAccepted(id, args.Term, endOf(args))
@@ -182,6 +183,22 @@ func (t Transport) AppendEntries(
 		t.reconnect.wait(id, args.Term)
 	}
 	return err
+}
+
+func (t Transport) sendAppend(
+	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	call := func(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+		err := t.NetworkTransport.AppendEntries(id, to, args, resp)
+		if err == nil && isHeartbeat(args) {
+			t.reconnect.onHeartbeatAnswered(id)
+		}
+		return err
+	}
+	if t.heartbeats == nil || !isHeartbeat(args) {
+		return call(args, resp)
+	}
+	return t.heartbeats.send(id, args, resp, call)
 }
 
 // InstallSnapshot implements raft.Transport.
@@ -239,50 +256,17 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	return pipeline, nil
 }
 
-// TimeoutNow implements raft.Transport. Raft refuses all writes until it returns, also after it has
-// given up the transfer. So it does not wait for the request, which ends after raftTimeout.
-func (t Transport) TimeoutNow(
-	id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse,
-) error {
+// AskToCampaign makes another voter start an election in which the voters disregard their leader. If
+// ctx ends first, the request continues until raftTimeout.
+func (t Transport) AskToCampaign(ctx context.Context, s raft.Server) error {
 	done := make(chan error, 1)
-	go func() { done <- t.NetworkTransport.TimeoutNow(id, to, args, new(raft.TimeoutNowResponse)) }()
+	go func() {
+		done <- t.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, new(raft.TimeoutNowResponse))
+	}()
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(t.transferTimeout):
-		return fmt.Errorf("%s has not answered within %v", id, t.transferTimeout)
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-}
-
-// RequestVote implements raft.Transport. It sends nothing while the node must not campaign.
-func (t Transport) RequestVote(
-	id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
-) error {
-	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
-		return err
-	}
-	return t.NetworkTransport.RequestVote(id, to, args, resp)
-}
-
-// RequestPreVote implements raft.WithPreVote.
-func (t Transport) RequestPreVote(
-	id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
-) error {
-	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
-		return err
-	}
-	return t.NetworkTransport.RequestPreVote(id, to, args, resp)
-}
-
-// checkCandidacy returns an error if this node, whose log ends at end, must not request votes.
-func (t Transport) checkCandidacy(end raftlog.Position) error {
-	if t.candidacyError != nil {
-		if err := t.candidacyError(); err != nil {
-			return err
-		}
-	}
-	if t.receiver == nil || t.receiver.checkCandidate == nil {
-		return nil
-	}
-	return t.receiver.checkCandidate(end)
 }

@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"context"
 	"errors"
 	"io"
 	"strings"
@@ -53,10 +54,11 @@ func TestPipelineAfterRejection(t *testing.T) {
 
 func TestTransferToASilentNodeEndsBeforeItsRequest(t *testing.T) {
 	t.Parallel()
-	leader, silent := Transport{NetworkTransport: openTCP(t, time.Minute), transferTimeout: time.Millisecond}, openTCP(t, time.Minute)
-	err := leader.TimeoutNow("silent", silent.LocalAddr(), &raft.TimeoutNowRequest{}, new(raft.TimeoutNowResponse))
-	if want := "silent has not answered within 1ms"; err == nil || err.Error() != want {
-		t.Errorf("got %v, want %q", err, want)
+	leader, silent := Transport{NetworkTransport: openTCP(t, time.Minute)}, openTCP(t, time.Minute)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := leader.AskToCampaign(ctx, raft.Server{ID: "silent", Address: silent.LocalAddr()}); err != ctx.Err() {
+		t.Errorf("got %v, want %v", err, ctx.Err())
 	}
 }
 

@@ -39,6 +39,7 @@ const (
 	CallRateCounts byte = 27
 
 	CallLeaderDied byte = 50
+	CallSurvey     byte = 51
 
 	CallArchiveStatus  byte = 55
 	CallFlushArchive   byte = 56

@@ -57,7 +57,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/yamux": {"cluster"},
 	// Required by raft.
 	"github.com/hashicorp/go-metrics": {"cluster"},
-	// Options of raft-boltdb.
+	// A term and a vote in one transaction, which raft-boltdb lacks.
 	"go.etcd.io/bbolt": {"cluster"},
 	// The record of acknowledged entries, without system calls.
 	"github.com/edsrzf/mmap-go": {"cluster"},

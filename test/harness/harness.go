@@ -30,6 +30,8 @@ type Options struct {
 	Tune  cluster.Tuning
 	// Multiplier scales timeouts, for the race detector and busy machines. The default is 3.
 	Multiplier float64
+	// RoundTrip, if set, returns the time that every link currently adds to a round trip.
+	RoundTrip func() time.Duration
 	// NoKey leaves the nodes without a cluster key: each joins with a join token.
 	NoKey bool
 	// SealKey is the optional cluster.Config.SealKey.

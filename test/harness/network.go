@@ -117,6 +117,9 @@ func (n *Node) dial(addr string, timeout time.Duration) (net.Conn, error) {
 		return nil, errCut
 	}
 	nw.conns[conn] = link
+	if delay := n.c.opts.RoundTrip; delay != nil {
+		return &slowConn{Conn: conn, delay: delay}, nil
+	}
 	return conn, nil
 }
 

@@ -1,0 +1,136 @@
+// Package slowleader makes a leader hand over if its disk, processor or network is much slower than
+// those of its followers.
+//
+// The leader watches symptoms that cost no message: its own writes, its timers, and the answers to
+// its heartbeats. A symptom starts a survey, in which each voter measures a sync and its round trips
+// to the others. The leader hands over if the surveys of more than a second all find a much faster
+// majority without it. A wrong verdict costs an election but never safety.
+package slowleader
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+const (
+	// persistence is for how long a leader must be slow before it hands over.
+	persistence = time.Second
+	// checkInterval is the mean time between two checks for symptoms, until activeFor has passed
+	// without a request. The checks of an idle leader share the wake-ups of its heartbeats.
+	checkInterval     = 100 * time.Millisecond
+	activeFor         = time.Second
+	idleCheckInterval = 2 * localraft.IdleHeartbeatInterval
+	// If the followers are slow too, the next survey waits for pauseFactor times the cost of their
+	// writes, and at most for maxPause.
+	pauseFactor = 20
+	maxPause    = 2 * time.Second
+)
+
+// Config holds the dependencies of a Monitor. All fields are required.
+type Config struct {
+	Logger hclog.Logger
+	Raft   *localraft.Handle
+	RPC    *rpc.Transport
+	// HeartbeatDelay returns how long a follower has recently taken to answer.
+	HeartbeatDelay func(raft.ServerID) time.Duration
+	// Eligible reports whether this node may lead.
+	Eligible func() bool
+	// HandOver transfers the leadership.
+	HandOver func(ctx context.Context, to raft.ServerID) error
+}
+
+// Monitor judges this node while it leads, and answers the surveys of other leaders.
+type Monitor struct {
+	cfg  Config
+	rest atomic.Pointer[rest]
+}
+
+// New returns a Monitor.
+func New(cfg Config) *Monitor {
+	m := &Monitor{cfg: cfg}
+	m.rest.Store(new(rest))
+	return m
+}
+
+// Lead watches this leader until it has handed over or ctx ends.
+func (m *Monitor) Lead(ctx context.Context) {
+	survey := func() verdict { return m.survey(ctx) }
+	for m.waitForSymptom(ctx) {
+		v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), survey)
+		if _, err := m.cfg.Raft.Leading(); err != nil { // a stalled Raft does not end ctx after a step-down
+			return
+		}
+		if !slow {
+			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
+			continue
+		}
+		m.cfg.Logger.Warn("this leader is much slower than its followers and hands over: "+
+			"check its disk, processor and network", "to", v.successor, "write_here", v.own, "write_there", v.their)
+		err := m.cfg.HandOver(ctx, v.successor)
+		if err == nil {
+			m.rest.Store(new(m.rest.Load().next(time.Now())))
+			return
+		}
+		m.cfg.Logger.Warn("failed to hand over", "error", err)
+	}
+}
+
+// confirm repeats a survey until one finds the leader fast enough, or until one that began after
+// the given period still finds it slow. Shorter trouble cannot reach into that last survey.
+func confirm(period, least time.Duration, survey func() verdict) (v verdict, slow bool) {
+	for start := time.Now(); ; {
+		last := time.Since(start) >= period
+		v = survey()
+		if slow = v.leaderIsSlow(least); !slow || last {
+			return v, slow
+		}
+	}
+}
+
+// waitForSymptom returns true when this leader has requests and may be slow, and false when ctx ends.
+func (m *Monitor) waitForSymptom(ctx context.Context) bool {
+	active, index := time.Now(), m.cfg.Raft.LastIndex()
+	for requested := false; ; {
+		// A fixed interval could keep step with a processor quota, and never meet its pauses.
+		start, pause := time.Now(), checkInterval/2+rand.N(checkInterval)
+		if time.Since(active) > activeFor {
+			requested, pause = false, task.UntilTick(idleCheckInterval)
+		}
+		if task.Sleep(ctx, pause); ctx.Err() != nil {
+			return false
+		}
+		slept, disk, last := time.Since(start), m.cfg.Raft.Store().Latency(time.Now()), m.cfg.Raft.LastIndex()
+		symptom := max(disk.Pending, 2*(slept-pause)) // on average, a timer meets half of a pause
+		if disk.Age < slept {
+			symptom = max(symptom, disk.Last)
+		}
+		if m.cfg.Raft.TakeReadMark() || last != index || disk.Pending > 0 {
+			requested, active, index = true, time.Now(), last
+		}
+		if requested && m.worthASurvey(symptom) {
+			return true
+		}
+	}
+}
+
+// worthASurvey reports whether a local symptom or the delay of the heartbeats is long enough.
+func (m *Monitor) worthASurvey(symptom time.Duration) bool {
+	others, need := m.cfg.Raft.OtherVoters()
+	if len(others) <= need { // every majority includes this node
+		return false
+	}
+	delays := make([]time.Duration, len(others))
+	for i, s := range others {
+		delays[i] = m.cfg.HeartbeatDelay(s.ID)
+	}
+	return max(symptom, slowestOfMajority(delays, need)) >= m.cfg.Raft.Scale(minCost)
+}

@@ -1,0 +1,134 @@
+package slowleader
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/task"
+)
+
+const (
+	// window is for how long a voter measures, and pingPause the time between two of its pings.
+	window    = 350 * time.Millisecond
+	pingPause = 2 * time.Millisecond
+	// surveyTimeout is how long the leader waits for reports.
+	surveyTimeout = 3 * time.Second
+)
+
+// report is a follower's answer to rpc.CallSurvey. The JSON names are part of the wire format.
+type report struct {
+	Sync       time.Duration                   `json:"sync"`
+	RoundTrips map[raft.ServerID]time.Duration `json:"round_trips"` // to the voters that it reaches
+	LastIndex  uint64                          `json:"last"`
+	Eligible   bool                            `json:"eligible"`
+	Resting    bool                            `json:"resting"`
+}
+
+// survey lets all voters measure at the same time. It returns as soon as the reports show that this
+// leader is slow, so a second sick node delays nothing.
+func (m *Monitor) survey(ctx context.Context) verdict {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Raft.Scale(surveyTimeout))
+	defer cancel()
+	others, need := m.cfg.Raft.OtherVoters()
+	s := survey{
+		leader: raft.ServerID(m.cfg.Raft.ID()), committed: m.cfg.Raft.CommitIndex(), need: need,
+		reports: map[raft.ServerID]report{},
+	}
+	reports, answered := make([]report, len(others)), make(chan int, len(others))
+	for i, server := range others {
+		asking.Go(func() {
+			// Earlier releases refuse the call. An empty report counts for nothing.
+			out, err := m.cfg.RPC.Call(ctx, string(server.Address), rpc.CallSurvey, nil)
+			if err != nil || json.Unmarshal(out, &reports[i]) != nil {
+				reports[i] = report{}
+			}
+			answered <- i
+		})
+	}
+	own, stop := context.WithTimeout(ctx, m.cfg.Raft.Scale(window))
+	defer stop()
+	s.sync, _ = m.measureDisk(own) // the estimate for an unfinished sync is enough
+	for range others {
+		i := <-answered
+		if s.reports[others[i].ID] = reports[i]; s.judge().leaderIsSlow(m.cfg.Raft.Scale(minCost)) {
+			break
+		}
+	}
+	m.cfg.Logger.Debug("surveyed the voters", "sync", s.sync, "reports", s.reports)
+	return s.judge()
+}
+
+// ServeSurvey answers rpc.CallSurvey.
+func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
+	if m.cfg.Raft.Get() == nil {
+		return nil, rpc.RefusedError("this node is not in a cluster")
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Raft.Scale(surveyTimeout))
+	defer cancel()
+	r := report{RoundTrips: map[raft.ServerID]time.Duration{}}
+	var pinging sync.WaitGroup
+	var mu sync.Mutex
+	others, _ := m.cfg.Raft.OtherVoters()
+	for _, s := range others {
+		pinging.Go(func() {
+			trip, err := measureRoundTrip(ctx, m.cfg.Raft.Scale(window), func(ctx context.Context) error {
+				_, err := m.cfg.RPC.Call(ctx, string(s.Address), rpc.CallTerm, nil)
+				return err
+			})
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				r.RoundTrips[s.ID] = trip
+			}
+		})
+	}
+	took, err := m.measureDisk(ctx)
+	if pinging.Wait(); err != nil {
+		return nil, err
+	}
+	r.Sync, r.LastIndex, r.Eligible = took, m.cfg.Raft.LastIndex(), m.cfg.Eligible()
+	r.Resting = time.Now().Before(m.rest.Load().until)
+	return json.Marshal(r)
+}
+
+// measureDisk returns the duration of a sync during one window. It makes a sync of its own, because
+// a follower of a stalled leader has nothing to write.
+func (m *Monitor) measureDisk(ctx context.Context) (time.Duration, error) {
+	start, store := time.Now(), m.cfg.Raft.Store()
+	took, err := store.ProbeSync(ctx)
+	task.Sleep(ctx, m.cfg.Raft.Scale(window)-time.Since(start))
+	l := store.Latency(time.Now())
+	if l.Age+l.Last < time.Since(start) {
+		took = max(took, l.Last)
+	}
+	return max(took, l.Pending), err
+}
+
+// measureRoundTrip pings for the given time, and returns the mean round trip. Each ping counts with
+// its share of that time: a lost packet or a pause delays one ping, but all requests that arrive
+// meanwhile.
+func measureRoundTrip(
+	ctx context.Context, period time.Duration, ping func(context.Context) error,
+) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, period)
+	defer cancel()
+	start, squares := time.Now(), 0.0
+	for {
+		sent := time.Now()
+		if err := ping(ctx); err != nil && ctx.Err() == nil {
+			return 0, err
+		}
+		took := float64(time.Since(sent))
+		squares += took * took
+		if task.Sleep(ctx, pingPause); ctx.Err() != nil {
+			return time.Duration(squares / float64(max(period, time.Since(start)))), nil
+		}
+	}
+}

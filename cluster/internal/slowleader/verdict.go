@@ -1,0 +1,104 @@
+package slowleader
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// A leader is slow if a write through it costs at least minCost, and slowFactor times as much as
+	// through another voter.
+	minCost    = 40 * time.Millisecond
+	slowFactor = 4
+	// From graveCost on, a leader also hands over to a voter that rests.
+	graveCost = time.Second
+	// noMajority is the cost of a voter that too few others reach.
+	noMajority time.Duration = math.MaxInt64
+)
+
+// survey is one measurement of all voters.
+type survey struct {
+	leader    raft.ServerID
+	sync      time.Duration // of the leader
+	committed uint64        // when the survey began
+	need      int           // the number of followers that a leader needs for a majority
+	reports   map[raft.ServerID]report
+}
+
+// verdict compares the leader with the best successor.
+type verdict struct {
+	successor  raft.ServerID // "" if there is none
+	own, their time.Duration // the cost of a write
+}
+
+// cost estimates the duration of a write if id leads: the longer of its own sync and the way to the
+// disks of a majority. The present leader counts for no other's majority, because a successor that
+// needs it would be no faster. The round trips are those that the others have measured, since a node
+// without processor time sends only in the moments in which it runs.
+func (s survey) cost(id raft.ServerID, sync time.Duration) time.Duration {
+	var followers []time.Duration
+	for _, r := range s.reports {
+		if trip, ok := r.RoundTrips[id]; ok {
+			followers = append(followers, trip+r.Sync)
+		}
+	}
+	return max(sync, slowestOfMajority(followers, s.need))
+}
+
+// slowestOfMajority returns the time after which need of the followers have answered.
+func slowestOfMajority(followers []time.Duration, need int) time.Duration {
+	if need < 1 || len(followers) < need {
+		return noMajority
+	}
+	slices.Sort(followers)
+	return followers[need-1]
+}
+
+// judge finds the voter through which a write would be fastest.
+func (s survey) judge() verdict {
+	v := verdict{own: s.cost(s.leader, s.sync), their: noMajority}
+	if v.own == noMajority {
+		return v
+	}
+	for id, r := range s.reports {
+		if !r.Eligible || r.LastIndex < s.committed || r.Resting && v.own < graveCost {
+			continue
+		}
+		// Among three voters both followers need both disks, so the successor's own disk counts again.
+		cost := s.cost(id, r.Sync)
+		if cost != noMajority && (v.successor == "" || cost+r.Sync < v.their+s.reports[v.successor].Sync) {
+			v.successor, v.their = id, cost
+		}
+	}
+	return v
+}
+
+// leaderIsSlow takes minCost, scaled by the performance multiplier.
+func (v verdict) leaderIsSlow(least time.Duration) bool {
+	return v.own >= least && v.own/slowFactor >= v.their
+}
+
+const (
+	minRest = time.Minute
+	maxRest = time.Hour
+)
+
+// rest is the time after a hand-over in which a node is no successor. A load that slows down
+// whichever node leads would otherwise pass the leadership around for ever.
+type rest struct {
+	until  time.Time
+	length time.Duration
+}
+
+// next returns the rest after a hand-over at now. It is four times as long if the last one has only
+// just ended.
+func (r rest) next(now time.Time) rest {
+	length := minRest
+	if now.Sub(r.until) < r.length {
+		length = min(4*r.length, maxRest)
+	}
+	return rest{now.Add(length), length}
+}

@@ -1,0 +1,150 @@
+package rafttransport
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/raftlog"
+)
+
+// voteAttempts is how often a request for a vote is sent if it times out. A vote takes two syncs
+// and may wait for a third, and each of them may take as long as raftTimeout.
+const voteAttempts = 3
+
+// RequestVote implements raft.Transport. It sends nothing while the node must not campaign.
+func (t Transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
+		return err
+	}
+	sent := time.Now()
+	err := t.NetworkTransport.RequestVote(id, to, args, resp)
+	if t.election == nil {
+		return err
+	}
+	for n := 1; n < voteAttempts && isTimeout(err, sent) && t.election.raft.Campaigning(); n++ {
+		err = t.NetworkTransport.RequestVote(id, to, args, resp)
+	}
+	if took := time.Since(sent); err == nil && resp.Granted {
+		t.heartbeats.link(id).onAnswer(took)
+		t.election.raft.GrowTimeouts(2 * took)
+	}
+	return err
+}
+
+// isTimeout reports whether a request has run into raftTimeout. The library's decoder does not wrap
+// the error of the connection.
+func isTimeout(err error, sent time.Time) bool { return err != nil && time.Since(sent) >= raftTimeout }
+
+// RequestPreVote implements raft.WithPreVote.
+func (t Transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
+		return err
+	}
+	if t.election == nil {
+		return t.NetworkTransport.RequestPreVote(id, to, args, resp)
+	}
+	sent := t.election.onPreVoteSent(args)
+	err := t.NetworkTransport.RequestPreVote(id, to, args, resp)
+	if err == nil && resp.Granted {
+		resp.Granted = t.election.acceptPreVote(sent)
+	}
+	return err
+}
+
+// checkCandidacy returns an error if this node, whose log ends at end, must not request votes.
+func (t Transport) checkCandidacy(end raftlog.Position) error {
+	if t.candidacyError != nil {
+		if err := t.candidacyError(); err != nil {
+			return err
+		}
+	}
+	if t.receiver == nil || t.receiver.checkCandidate == nil {
+		return nil
+	}
+	return t.receiver.checkCandidate(end)
+}
+
+// election adapts this node's campaigns to slow voters. A vote that comes late lengthens the
+// timeouts. Silence and refusals do not, so a node that was cut off campaigns at the usual pace.
+//
+// Random timeouts keep candidates apart only if messages are much faster than the timeouts. So when
+// the pre-votes of two candidates cross, the one with the older log or the greater ID gives way.
+type election struct {
+	raft raftlog.Candidate
+	// maxPreVoteTimeout limits the effect of a late pre-vote, whose voter may have been paused.
+	maxPreVoteTimeout time.Duration
+
+	mu  sync.Mutex
+	own raft.RequestPreVoteRequest // the latest
+	// firstRival and lastRival are the times at which a better candidate has asked for own.Term.
+	firstRival, lastRival time.Time
+}
+
+// rivalPatience limits for how long a candidate gives way, because its rival may lack a majority.
+const rivalPatience = 10 * time.Second
+
+func (e *election) onPreVoteSent(q *raft.RequestPreVoteRequest) time.Time {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if q.Term != e.own.Term {
+		e.firstRival = time.Time{}
+	}
+	e.own = *q
+	return time.Now()
+}
+
+// onRival is called when another node asks for a pre-vote.
+func (e *election) onRival(q *raft.RequestPreVoteRequest) {
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	own := raftlog.Position{Term: e.own.LastLogTerm, Index: e.own.LastLogIndex}
+	theirs := raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}
+	if q.Term != e.own.Term || theirs.Behind(own) || theirs == own && string(q.ID) > string(e.own.ID) {
+		return
+	}
+	if e.lastRival = time.Now(); e.firstRival.IsZero() {
+		e.firstRival = e.lastRival
+	}
+}
+
+// acceptPreVote reports whether Raft may count a pre-vote that was requested at sent.
+func (e *election) acceptPreVote(sent time.Time) bool {
+	took := min(time.Since(sent), e.maxPreVoteTimeout/2)
+	e.raft.GrowTimeouts(2 * took)
+	// A late voter may have been storing a vote for itself. Its request should arrive first.
+	time.Sleep(took / 8)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.lastRival.Before(sent) || time.Since(e.firstRival) > rivalPatience
+}
+
+// requestVote passes a request for a vote to Raft, so that the term and the vote are stored together.
+func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint64) {
+	// An earlier append of the same term must not be acknowledged while the term is held. Raft takes
+	// this request of a past term when it has finished the earlier ones, and ignores it.
+	r.forwardToRaft(ctx, raft.RPC{
+		Command: &raft.AppendEntriesRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1),
+	})
+	if ctx.Err() != nil {
+		return
+	}
+	release, answered := r.disk.HoldTerm(term), make(chan raft.RPCResponse, 1)
+	r.forwardToRaft(ctx, raft.RPC{Command: rpc.Command, RespChan: answered})
+	select {
+	case a := <-answered:
+		if release(); ctx.Err() == nil {
+			rpc.RespChan <- a // buffered
+		}
+	case <-ctx.Done():
+	}
+}

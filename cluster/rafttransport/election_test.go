@@ -1,0 +1,57 @@
+package rafttransport
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/localraft"
+)
+
+func TestCrossingPreVotes(t *testing.T) {
+	request := func(id string, term, last uint64) *raft.RequestPreVoteRequest {
+		return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, Term: term, LastLogIndex: last}
+	}
+	for name, c := range map[string]struct {
+		rival    *raft.RequestPreVoteRequest
+		givesWay bool
+	}{
+		"a smaller ID":    {request("a", 3, 9), true},
+		"a greater ID":    {request("c", 3, 9), false},
+		"a longer log":    {request("c", 3, 10), true},
+		"a shorter log":   {request("a", 3, 8), false},
+		"an earlier term": {request("a", 2, 9), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e := &election{raft: localraft.New(localraft.Config{})}
+			for round, want := range []bool{c.givesWay, false} {
+				sent := e.onPreVoteSent(request("b", 3, 9))
+				e.onRival(c.rival)
+				if got := !e.acceptPreVote(sent); got != want {
+					t.Errorf("a rival with %s, round %d: gives way %t, want %t", name, round, got, want)
+				}
+				time.Sleep(2 * rivalPatience)
+			}
+		})
+	}
+}
+
+// TestVoteWaitsForItsTerm plays Raft and the disk. Steps in another order end in a deadlock.
+func TestVoteWaitsForItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, answer := fakeDisk{terms: make(chan uint64)}, make(chan raft.RPCResponse, 1)
+		r := &raftReceiver{disk: disk, toRaft: make(chan raft.RPC)}
+		go r.requestVote(t.Context(), raft.RPC{Command: &raft.RequestVoteRequest{Term: 7}, RespChan: answer}, 7)
+		<-r.toRaft // Raft has finished the earlier requests
+		<-disk.terms
+		vote := <-r.toRaft
+		vote.Respond(&raft.RequestVoteResponse{Term: 7}, nil)
+		if synctest.Wait(); len(answer) > 0 {
+			t.Error("the response has left before the term was stored")
+		}
+		<-disk.terms
+		<-answer
+	})
+}

@@ -1,0 +1,94 @@
+package cluster_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/test/harness"
+)
+
+func awaitService(c *harness.Cluster, nodes []*harness.Node) {
+	c.T.Helper()
+	for _, n := range nodes {
+		harness.Await(c.T, n.Name+" writes", func() bool {
+			_, err := n.Propose(ctx, newToken(c, 0))
+			return err == nil
+		})
+	}
+}
+
+// TestElectionWithSlowVotes: each vote takes longer than the longest usual election.
+func TestElectionWithSlowVotes(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: func(_ *harness.Node, message string) {
+		if strings.Contains(message, "received a requestVote with a newer term") { // on Raft's main loop
+			<-time.After(2*localraft.ElectionTimeout + 50*time.Millisecond)
+		}
+	}})
+	leader, others := c.Lineup()
+	leader.Kill()
+	awaitService(c, others)
+	harness.Await(t, "the timeouts return", func() bool {
+		return c.Leader().ElectionTimeout() == localraft.ElectionTimeout
+	})
+}
+
+// TestElectionOverSlowLinks: each round trip takes longer than a leader's lease and a probe.
+func TestElectionOverSlowLinks(t *testing.T) {
+	t.Parallel()
+	var roundTrip atomic.Int64
+	c := startWith(t, harness.Options{
+		Nodes: 3, Multiplier: 1, Tune: cluster.Tuning{ProbeTimeout: 300 * time.Millisecond},
+		RoundTrip: func() time.Duration { return time.Duration(roundTrip.Load()) },
+	})
+	leader, others := c.Lineup()
+	roundTrip.Store(int64(500 * time.Millisecond))
+	leader.Kill()
+	awaitService(c, others)
+}
+
+// TestStalledLeaderHandsOver repeats the stall if a busy machine has caused an election first.
+func TestStalledLeaderHandsOver(t *testing.T) {
+	t.Parallel()
+	var handsOver atomic.Bool
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: func(_ *harness.Node, message string) {
+		if strings.Contains(message, "much slower than its followers") {
+			handsOver.Store(true)
+		}
+	}})
+	harness.Await(t, "a stalled leader hands over", func() bool {
+		stalled, others := c.Lineup()
+		_, release := stalled.StallDisk()
+		defer release()
+		awaitService(c, others)
+		return handsOver.Load()
+	})
+}
+
+// TestStepDownOfAStalledLeader: the multiplier puts off the automatic hand-over.
+func TestStepDownOfAStalledLeader(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	stalled, others := c.Lineup()
+	_, release := stalled.StallDisk()
+	defer release()
+	written := make(chan error, 1)
+	go func() {
+		_, err := others[0].Propose(ctx, newToken(c, 0))
+		written <- err
+	}()
+	harness.Await(t, "the disk stalls", func() bool { return stalled.DiskLatency().Pending > 0 })
+	harness.Await(t, "the leader steps down", func() bool {
+		return !stalled.Status().IsLeader || others[1].StepDown(ctx) == nil
+	})
+	if stalled.Status().IsLeader {
+		t.Error("the node has stepped down, and says that it leads")
+	}
+	if err := <-written; err != nil {
+		t.Errorf("the write in flight: %v", err)
+	}
+}
