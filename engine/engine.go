@@ -181,10 +181,10 @@ type Client struct {
 	Identity Identity
 	TLS      *tls.ConnectionState
 	Header   func(name string) string
-	// WaitForCPU waits for a slot for CPU-heavy work such as password hashing. Slots are shared
-	// fairly among clients. On success, the caller must call leave. A nil WaitForCPU means no
-	// limit.
+	// WaitForCPU admits ShortWork, and Schedule the other kinds. Engines use both through
+	// Request.AwaitCPU. If both are nil, there is no limit.
 	WaitForCPU func(ctx context.Context) (leave func(), err error)
+	Schedule   func(ctx context.Context, work Work) (leave func(), err error)
 	// Sent holds the request's fields before type conversion. Numbers are json.Number.
 	Sent map[string]any
 }

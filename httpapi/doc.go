@@ -104,7 +104,7 @@
 //	memory of decoded JSON                400 bytes a value, of max_body_memory  503
 //	strings, lists and objects in a body  1 MiB, 10,000 elements                 400
 //	concurrent logins                     max_requests, counted separately       as other requests
-//	passwords hashed at once              one for each processor, for 20 s       503
+//	costly jobs of engines                one for each processor, for 20 s       503
 //	addresses with a login rate           16,384                                 evicts the oldest
 //	requests to one external server       32, for 10 s                           503
 //	compiled ACLs                         a sixteenth of the memory, to 256 MiB  evicts the least recently used

@@ -82,7 +82,7 @@ type limits struct {
 	loginSlots      *limit.Concurrency // separate, so that slow logins block no other request
 	quickLoginSlots *limit.Concurrency // logins that check a generated secret; slow ones must not block them
 	publicPathSlots *limit.Concurrency // paths of engines that need no token
-	cpuSlots        *limit.Concurrency // CPU-intensive work of engines
+	scheduler       *limit.Scheduler   // CPU-intensive work of engines
 	listSlots       *limit.SharedSlots // responses that grow with the number of tokens
 	dryRunSlots     *limit.SharedSlots
 	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
@@ -100,7 +100,7 @@ func newLimits(l Limits) limits {
 		loginSlots:      limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		quickLoginSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		publicPathSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
-		cpuSlots:        limit.NewConcurrency(max(1, runtime.GOMAXPROCS(0)), l.Waiting, enginecall.Timeout),
+		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), l.Requests, enginecall.Timeout),
 		listSlots:       limit.NewSharedSlots(maxConcurrentLists, 2*maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewSharedSlots(1, 2, maxWaitingDryRuns, maxListWait),
 		pageSlots:       limit.NewConcurrency(pages, l.Waiting, l.Wait),

@@ -56,6 +56,7 @@ const (
 // Worker runs the periodic work of all mounts.
 type Worker struct {
 	cfg Config
+	cpu chan struct{} // holds a value while a mount does costly work
 
 	mu   sync.Mutex
 	busy map[string]bool      // UUIDs of mounts with work in progress
@@ -71,7 +72,7 @@ func New(c Config) *Worker {
 		c.Now = time.Now
 	}
 	c.Pause = cmp.Or(c.Pause, time.Second)
-	return &Worker{cfg: c, busy: map[string]bool{}, next: map[string]time.Time{}}
+	return &Worker{cfg: c, cpu: make(chan struct{}, 1), busy: map[string]bool{}, next: map[string]time.Time{}}
 }
 
 // Run polls the engines until ctx ends, and then waits for the canceled calls to return.
@@ -99,6 +100,16 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 			return
 		case <-time.After(engine.UntilTick(w.cfg.Pause)):
 		}
+	}
+}
+
+// waitForCPU gives all mounts one processor, because many keys can be due at once and no caller waits.
+func (w *Worker) waitForCPU(ctx context.Context) (leave func(), err error) {
+	select {
+	case w.cpu <- struct{}{}:
+		return func() { <-w.cpu }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
@@ -201,7 +212,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,
 		},
-		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
+		Client: engine.Client{WaitForCPU: w.waitForCPU, Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
 		PasswordPolicy:  func(name string) (*password.Policy, error) { return password.Load(s, name) },
 		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },
 	}, epoch

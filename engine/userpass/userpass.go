@@ -229,10 +229,7 @@ const (
 // acquireHashSlot waits for permission to run bcrypt, which occupies a CPU for about 50 ms. The
 // caller must call done afterwards.
 func acquireHashSlot(ctx context.Context, rq *engine.Request) (done func(), err error) {
-	if rq.Client.WaitForCPU == nil {
-		return func() {}, nil
-	}
-	done, err = rq.Client.WaitForCPU(ctx)
+	done, err = rq.AwaitCPU(ctx, engine.ShortWork)
 	if err != nil {
 		return nil, engine.Unreachable("too many concurrent password checks: try again")
 	}

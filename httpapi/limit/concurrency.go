@@ -28,13 +28,16 @@ type Concurrency struct {
 	mu       sync.Mutex
 	running  int
 	waiting  int
-	queues   map[netip.Addr]*clientQueue // only non-empty queues
-	rotation list.List                   // of *clientQueue; the front is served next
+	queues   map[queueID]*clientQueue // only non-empty queues
+	rotation list.List                // of *clientQueue; the front is served next
 }
+
+// queueID identifies a client: by its network, or in a Scheduler also by its owner.
+type queueID [16]byte
 
 // clientQueue holds the waiting requests of one client.
 type clientQueue struct {
-	client  netip.Addr
+	client  queueID
 	waiters list.List     // of *waiter
 	elem    *list.Element // in Concurrency.rotation
 }
@@ -48,7 +51,7 @@ type waiter struct {
 
 // NewConcurrency returns a limiter with the given slot count, queue capacity and maximum wait.
 func NewConcurrency(slots, queue int, wait time.Duration) *Concurrency {
-	return &Concurrency{slots: slots, maxWaiting: queue, wait: wait, queues: map[netip.Addr]*clientQueue{}}
+	return &Concurrency{slots: slots, maxWaiting: queue, wait: wait, queues: map[queueID]*clientQueue{}}
 }
 
 // ErrOverloaded rejects a request that did not get a slot. The request had no effect.
@@ -58,13 +61,17 @@ var ErrOverloaded = fsm.Errorf(fsm.Unavailable,
 // Acquire waits for a slot. If it returns nil, the caller must call Release. remote is the client's
 // address and port. ctx ends when the client disconnects.
 func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
+	return a.acquire(ctx, func() queueID { return parseClientNetwork(remote).As16() })
+}
+
+func (a *Concurrency) acquire(ctx context.Context, identify func() queueID) error {
 	a.mu.Lock()
 	if a.running < a.slots {
 		a.running++ // the queues are empty, because Release passes slots directly to waiters
 		a.mu.Unlock()
 		return nil
 	}
-	t := a.enqueue(parseClientNetwork(remote))
+	t := a.enqueue(identify())
 	a.mu.Unlock()
 	if t == nil {
 		return ErrOverloaded
@@ -117,7 +124,7 @@ func (a *Concurrency) Release() {
 
 // enqueue appends a request to its client's queue, or returns nil if there is no room. When the
 // queues are full, a client below its fair share evicts a request of another client. a.mu is held.
-func (a *Concurrency) enqueue(client netip.Addr) *waiter {
+func (a *Concurrency) enqueue(client queueID) *waiter {
 	l := a.queues[client]
 	if l == nil {
 		l = &clientQueue{client: client}

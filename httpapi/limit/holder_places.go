@@ -72,6 +72,13 @@ func (p *Places) Enter(s Share, n int) error {
 	return nil
 }
 
+// reenter takes one place whatever the limits are, for a request that has just left it.
+func (p *Places) reenter(s Share) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.add(s, 1)
+}
+
 // Leave frees n places.
 func (p *Places) Leave(s Share, n int) {
 	p.mu.Lock()

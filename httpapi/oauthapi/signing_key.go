@@ -105,11 +105,11 @@ func withPrivateKeys(rq *request.Context, f func(engine.Sealer) error) error {
 	if rq.Node.Keys == nil {
 		return request.ErrNoKeys
 	}
-	slots := rq.Node.Engines.CPUSlots
-	if err := slots.Acquire(rq.Ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+	release, err := rq.Pacer().AwaitCPU(rq.Ctx, engine.ShortWork)
+	if err != nil {
 		return err
 	}
-	defer slots.Release()
+	defer release()
 	return f(rq.Node.Keys)
 }
 

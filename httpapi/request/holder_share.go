@@ -1,6 +1,11 @@
 package request
 
-import "github.com/tokengrove/grove/httpapi/limit"
+import (
+	"context"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
 
 // Share returns the holder for which the authorized request counts. It must not be called inside
 // Store.View.
@@ -14,6 +19,23 @@ func (p Pacer) Share() limit.Share {
 // AcquireSlot waits for one of slots in the share of the caller, for as long as the client does.
 func (p Pacer) AcquireSlot(slots *limit.SharedSlots) (release func(), err error) {
 	return slots.Acquire(p.rq.Input.HTTP.Context(), p.rq.Input.HTTP.RemoteAddr, p.Share())
+}
+
+// AwaitCPU waits until the node's scheduler admits a piece of the request's work, for as long as the client
+// does. It must not be called inside Store.View.
+func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), err error) {
+	rq := p.rq
+	job := limit.Job{Work: work, Remote: rq.Input.HTTP.RemoteAddr, Continues: rq.Outcome.UsedCPUSlot}
+	if !rq.Caller.Hash.IsZero() {
+		job.Share = new(p.Share())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(rq.Input.HTTP.Context(), cancel)()
+	if release, err = rq.Node.Engines.Scheduler.Acquire(ctx, job); err == nil {
+		rq.Outcome.UsedCPUSlot = true
+	}
+	return release, err
 }
 
 // Each of these amounts costs about as much memory and time as a whole small request.

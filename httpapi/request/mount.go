@@ -46,9 +46,9 @@ type Mount struct {
 type Engines struct {
 	Methods, Secrets map[string]*EngineType
 	Sealer           engine.Sealer
-	CPUSlots         *limit.Concurrency // for expensive work such as password hashing
-	Version          string             // reported as the running plugin version
-	SampleMount      string             // see Engines.SampleMount in package httpapi
+	Scheduler        *limit.Scheduler // for expensive work such as password hashing
+	Version          string           // reported as the running plugin version
+	SampleMount      string           // see Engines.SampleMount in package httpapi
 
 	Lockouts      map[string]mount.Lockout // the user_lockout settings, by type of auth method
 	LockoutWarned *sync.Map                // UUIDs of mounts that were logged as overriding them

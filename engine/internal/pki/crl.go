@@ -113,17 +113,21 @@ func (e *Engine) currentCRL(ctx context.Context, a *authority, i *issuer, rq *en
 	if c := i.crl.Load(); c.serves(version, rq.Now) {
 		return c, nil
 	}
-	err := e.crlPacer.run(ctx, func() error {
-		if i.crl.Load().serves(version, rq.Now) { // an earlier request has signed it meanwhile
-			return nil
-		}
-		c, err := a.signCRL(i, rq)
-		if err == nil {
-			i.crl.Store(c)
-		}
-		return err
-	})
-	return i.crl.Load(), err
+	leave, err := rq.AwaitCPU(ctx, engine.PublicList)
+	if err != nil {
+		return nil, errBusy
+	}
+	defer leave()
+	e.crlMu.Lock()
+	defer e.crlMu.Unlock()
+	if c := i.crl.Load(); c.serves(version, rq.Now) { // an earlier request has signed it meanwhile
+		return c, nil
+	}
+	c, err := a.signCRL(i, rq)
+	if err == nil {
+		i.crl.Store(c)
+	}
+	return c, err
 }
 
 func (a *authority) signCRL(i *issuer, rq *engine.Request) (*signedCRL, error) {

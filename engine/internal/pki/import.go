@@ -60,7 +60,7 @@ func parseCACertificate(block *pem.Block) (*x509.Certificate, error) {
 // importBundle returns the handler that imports the certificates in a field, and perhaps its keys.
 func importBundle(field string, withKeys bool) changeHandler {
 	return func(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
-		leave, err := waitForCPU(ctx, rq)
+		leave, err := rq.AwaitCPU(ctx, engine.ShortWork)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (a *authority) addBundle(rq *engine.Request, b bundle) (*engine.Response, e
 }
 
 func importKey(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
-	leave, err := waitForCPU(ctx, rq)
+	leave, err := rq.AwaitCPU(ctx, engine.ShortWork)
 	if err != nil {
 		return nil, err
 	}

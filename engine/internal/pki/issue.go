@@ -86,7 +86,7 @@ func (e *Engine) issue(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if r.Type != keyAny && (rq.Has("key_type") || rq.Has("key_bits")) {
 		l.warn("key_type and key_bits have no effect unless the key_type of the role is any.")
 	}
-	private, err := e.keys.generate(ctx, rq, spec)
+	private, err := newPrivateKey(ctx, rq, spec)
 	if err != nil {
 		return nil, err
 	}

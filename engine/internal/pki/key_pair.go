@@ -11,9 +11,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"runtime"
 	"slices"
-	"sync/atomic"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -84,26 +82,8 @@ func specOf(public crypto.PublicKey) (keySpec, error) {
 // isSlow reports whether a signature with such a key takes several milliseconds.
 func (s keySpec) isSlow() bool { return s.Type == keyRSA && s.Bits > minRSABits }
 
-// maxRSARequests bounds the requests that wait for an RSA key. Each holds one of the node's request
-// slots, most of which must stay free for others.
-const maxRSARequests = 128
-
-var errTooManyKeys = engine.Unreachable("too many RSA keys are being generated on this node, and nothing was done: " +
-	"try again, or use EC keys")
-
-// keyGenerator creates private keys, and keeps RSA from stalling other requests.
-type keyGenerator struct {
-	pending atomic.Int32
-	// large leaves half of the CPU slots to others, because a key of over 2048 bits takes seconds.
-	large chan struct{}
-}
-
-func newKeyGenerator() *keyGenerator {
-	return &keyGenerator{large: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
-}
-
-// generate returns the request's new key. Handlers call it after their checks.
-func (g *keyGenerator) generate(ctx context.Context, rq *engine.Request, s keySpec) (crypto.Signer, error) {
+// newPrivateKey returns the request's new key. Handlers call it after their checks.
+func newPrivateKey(ctx context.Context, rq *engine.Request, s keySpec) (crypto.Signer, error) {
 	switch s.Type {
 	case keyEC:
 		return ecdsa.GenerateKey(curves[s.Bits], rq.Rand)
@@ -111,35 +91,14 @@ func (g *keyGenerator) generate(ctx context.Context, rq *engine.Request, s keySp
 		_, private, err := ed25519.GenerateKey(rq.Rand)
 		return private, err
 	}
-	return engine.Once(rq, fmt.Sprint(s), func() (crypto.Signer, error) { return g.generateRSA(ctx, rq, int(s.Bits)) })
-}
-
-func (g *keyGenerator) generateRSA(ctx context.Context, rq *engine.Request, bits int) (crypto.Signer, error) {
-	defer g.pending.Add(-1)
-	if g.pending.Add(1) > maxRSARequests {
-		return nil, errTooManyKeys
-	}
-	if bits > minRSABits {
-		select {
-		case g.large <- struct{}{}:
-			defer func() { <-g.large }()
-		case <-ctx.Done():
-			return nil, errTooManyKeys
+	return engine.Once(rq, fmt.Sprint(s), func() (crypto.Signer, error) {
+		leave, err := rq.AwaitCPU(ctx, engine.KeyWork(int(s.Bits)))
+		if err != nil {
+			return nil, err
 		}
-	}
-	leave, err := waitForCPU(ctx, rq)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
-	return rsa.GenerateKey(rq.Rand, bits)
-}
-
-func waitForCPU(ctx context.Context, rq *engine.Request) (leave func(), err error) {
-	if rq.Client.WaitForCPU == nil {
-		return func() {}, nil
-	}
-	return rq.Client.WaitForCPU(ctx)
+		defer leave()
+		return rsa.GenerateKey(rq.Rand, int(s.Bits))
+	})
 }
 
 // parsePrivateKey reads a key in PKCS #8, PKCS #1 or SEC 1, whatever the type of its block says.

@@ -99,7 +99,7 @@ func (e *Engine) obtainKey(ctx context.Context, a *authority, rq *engine.Request
 	if err != nil {
 		return nil, nil, err
 	}
-	private, err := e.keys.generate(ctx, rq, spec)
+	private, err := newPrivateKey(ctx, rq, spec)
 	if err != nil {
 		return nil, nil, err
 	}

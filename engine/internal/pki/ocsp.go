@@ -123,23 +123,27 @@ func (e *Engine) currentOCSP(
 	if r, ok := lane.responses.Get(s); ok && rq.Now.Sub(r.signed).Abs() < maxAge {
 		return r.der, nil
 	}
-	err = lane.pacer.run(ctx, func() (err error) {
-		if der, err = i.signOCSP(rq, s, lifetime); err == nil {
-			lane.responses.Add(s, signedOCSP{der, rq.Now})
-		}
-		return err
-	})
+	leave, err := rq.AwaitCPU(ctx, lane.work)
+	if err != nil {
+		return nil, errBusy
+	}
+	defer leave()
+	if der, err = i.signOCSP(rq, s, lifetime); err == nil {
+		lane.responses.Add(s, signedOCSP{der, rq.Now})
+	}
 	return der, err
 }
 
+var errBusy = engine.Unreachable("too many requests wait for a signature: try again")
+
 // ocspLane signs and keeps the responses for one class of serial numbers.
 type ocspLane struct {
-	pacer     *pacer
+	work      engine.Work
 	responses *lru.Cache[ocspStatement, signedOCSP]
 }
 
-func newOCSPLane(maxWaiting int64, responses int) ocspLane {
-	return ocspLane{newPacer(maxWaiting), newLRU[ocspStatement, signedOCSP](responses)}
+func newOCSPLane(work engine.Work, responses int) ocspLane {
+	return ocspLane{work, newLRU[ocspStatement, signedOCSP](responses)}
 }
 
 func (i *issuer) signOCSP(rq *engine.Request, s ocspStatement, lifetime time.Duration) ([]byte, error) {

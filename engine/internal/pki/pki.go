@@ -9,13 +9,14 @@
 //     sign-intermediate and sign-self-issued copy bytes of the caller.
 //   - Each node signs CRLs and OCSP responses when it is asked, from the table. It keeps them only
 //     while the table says the same, so no node hides a revocation that it has applied.
-//   - Callers without a token get at most one processor for signatures; see pacer.
+//   - Callers without a token get at most one processor for signatures; see engine.PublicList.
 package pki
 
 import (
 	"context"
 	_ "embed"
 	"slices"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -23,13 +24,12 @@ import (
 //go:embed reference.yaml
 var reference string
 
-// Engine is the PKI engine. Its fields are caches and limits of one node.
+// Engine is the PKI engine. Its fields are caches of one node.
 type Engine struct {
 	authorities entryCache[authority]
 	roles       entryCache[role]
 
-	keys                    *keyGenerator
-	crlPacer                *pacer
+	crlMu                   sync.Mutex // keeps an earlier CRL from replacing a later one
 	storedOCSP, unknownOCSP ocspLane
 }
 
@@ -37,8 +37,7 @@ type Engine struct {
 func New() *Engine {
 	return &Engine{
 		authorities: newEntryCache[authority](256), roles: newEntryCache[role](1024),
-		keys:     newKeyGenerator(),
-		crlPacer: newPacer(256), storedOCSP: newOCSPLane(64, 8192), unknownOCSP: newOCSPLane(8, 1024),
+		storedOCSP: newOCSPLane(engine.PublicStatus, 8192), unknownOCSP: newOCSPLane(engine.PublicGuess, 1024),
 	}
 }
 

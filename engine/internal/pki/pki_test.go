@@ -12,7 +12,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -283,13 +282,9 @@ func TestRSAKeyIsGeneratedOnceInACPUSlot(t *testing.T) {
 	slots := 0
 	rq := &engine.Request{Rand: rand.Reader, Memo: &engine.Memo{}}
 	rq.Client.WaitForCPU = func(context.Context) (func(), error) { slots++; return func() {}, nil }
-	g, spec := newKeyGenerator(), keySpec{keyRSA, minRSABits}
-	if first, retry := must(g.generate(t.Context(), rq, spec)), must(g.generate(t.Context(), rq, spec)); first != retry || slots != 1 {
+	spec := keySpec{keyRSA, minRSABits}
+	if first, retry := must(newPrivateKey(t.Context(), rq, spec)), must(newPrivateKey(t.Context(), rq, spec)); first != retry || slots != 1 {
 		t.Errorf("got the same key: %t, in %d slots, want true and 1", first == retry, slots)
-	}
-	g.pending.Store(maxRSARequests)
-	if _, err := g.generate(t.Context(), &engine.Request{}, spec); !errors.Is(err, errTooManyKeys) {
-		t.Errorf("got %v with a full queue, want %v", err, errTooManyKeys)
 	}
 }
 

@@ -78,7 +78,7 @@ func checkPossession(ctx context.Context, rq *engine.Request, c *x509.Certificat
 	if err != nil {
 		return err
 	}
-	leave, err := waitForCPU(ctx, rq)
+	leave, err := rq.AwaitCPU(ctx, engine.ShortWork)
 	if err != nil {
 		return err
 	}

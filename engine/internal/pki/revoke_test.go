@@ -2,18 +2,15 @@ package pki
 
 import (
 	"bytes"
-	"context"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"maps"
 	"math/big"
 	"net/http"
 	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/crypto/ocsp"
@@ -163,23 +160,6 @@ func TestRevocationNeedsProof(t *testing.T) {
 
 	m.Write("revoke-with-key", values{"serial_number": mine["serial_number"], "private_key": mine["private_key"]})
 	m.Lists("certs/revoked", mine["serial_number"].(string))
-}
-
-func TestPacerBoundsWorkAndWaiters(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p, start := newPacer(2), time.Now()
-		results := make(chan error)
-		for range 3 {
-			go func() { results <- p.run(context.Background(), func() error { time.Sleep(time.Second); return nil }) }()
-		}
-		if got := []error{<-results, <-results, <-results}; !errors.Is(got[0], errBusy) || got[1] != nil || got[2] != nil {
-			t.Errorf("got %v, want one refusal and two jobs", got)
-		}
-		if got, want := time.Since(start), (paceFactor+1)*time.Second-paceBurst; got != want {
-			t.Errorf("two jobs of a second took %v, want %v", got, want)
-		}
-	})
 }
 
 func TestRevokedIssuerStaysRevokedAfterItsDeletion(t *testing.T) {

@@ -116,7 +116,7 @@ func (d *draft) signWith(
 	}
 	if k.Spec.isSlow() {
 		// The handler's deadline may have passed while it generated a key.
-		leave, err := waitForCPU(context.WithoutCancel(ctx), rq)
+		leave, err := rq.AwaitCPU(context.WithoutCancel(ctx), engine.ShortWork)
 		if err != nil {
 			return err
 		}

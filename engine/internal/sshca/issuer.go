@@ -162,7 +162,7 @@ var issuerKeyFields = keySpecFields.With(engine.Fields{
 
 // obtainIssuerKey generates or checks the key that the issuerKeyFields describe. It returns the issuer
 // and its private key in PEM.
-func (e *Engine) obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, error) {
+func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, error) {
 	private, public := rq.Text("private_key"), rq.Text("public_key")
 	switch generate := rq.Boolean("generate_signing_key"); {
 	case private == "" && public == "" && (generate || !rq.Has("generate_signing_key")):
@@ -170,7 +170,7 @@ func (e *Engine) obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issu
 		if err != nil {
 			return nil, nil, err
 		}
-		key, err := e.keys.generate(ctx, rq, spec)
+		key, err := generateKeyPair(ctx, rq, spec)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -190,22 +190,22 @@ func (e *Engine) obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issu
 	return &issuer{ID: issuerID(key), PublicKey: public}, []byte(private), checkKeyPair(ctx, rq, private, key)
 }
 
-func (e *Engine) writeCA(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	return e.addIssuer(ctx, rq, "", true)
+func writeCA(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	return addIssuer(ctx, rq, "", true)
 }
 
-func (e *Engine) importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	return e.addIssuer(ctx, rq, rq.Text("issuer_name"), rq.Boolean("set_default"))
+func importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	return addIssuer(ctx, rq, rq.Text("issuer_name"), rq.Boolean("set_default"))
 }
 
-func (e *Engine) addIssuer(
+func addIssuer(
 	ctx context.Context, rq *engine.Request, name string, asDefault bool,
 ) (*engine.Response, error) {
 	a, err := loadAuthority(rq)
 	if err != nil {
 		return nil, err
 	}
-	is, private, err := e.obtainIssuerKey(ctx, rq)
+	is, private, err := obtainIssuerKey(ctx, rq)
 	if err != nil {
 		return nil, err
 	}

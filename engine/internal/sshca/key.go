@@ -146,7 +146,7 @@ func checkKeyPair(ctx context.Context, rq *engine.Request, private string, publi
 	if len(private) > maxKeyText {
 		return engine.Invalid("private_key may have at most %d bytes", maxKeyText)
 	}
-	leave, err := waitForRSA(ctx, rq, true) // the type is unknown until the key is parsed
+	leave, err := rq.AwaitCPU(ctx, engine.ShortWork) // the type is unknown until the key is parsed
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func signKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) 
 }
 
 // issueKey checks the whole request before it generates a key, which can take seconds.
-func (e *Engine) issueKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+func issueKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := requireRole(rq, rq.Text("role"), caRole)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (e *Engine) issueKey(ctx context.Context, rq *engine.Request) (*engine.Resp
 	if err != nil {
 		return nil, err
 	}
-	key, err := e.keys.generate(ctx, rq, spec)
+	key, err := generateKeyPair(ctx, rq, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -155,11 +155,13 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, key ssh.PublicKey)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the public key of issuer %s: %w", d.issuer.ID, err)
 	}
-	leave, err := waitForRSA(ctx, rq, issuerKey.Type() == ssh.KeyAlgoRSA)
-	if err != nil {
-		return nil, err
+	if issuerKey.Type() == ssh.KeyAlgoRSA { // other keys take microseconds
+		leave, err := rq.AwaitCPU(ctx, engine.ShortWork)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
 	}
-	defer leave()
 	signer, err := d.signer(rq)
 	if err != nil {
 		return nil, err

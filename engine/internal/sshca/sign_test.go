@@ -257,12 +257,8 @@ func TestRSAIssuerWaitsForCPU(t *testing.T) {
 		_, err := h(t.Context(), rq)
 		m.Fails(fsm.Unavailable, "busy", err)
 	}
-	e := New()
-	busy(e.writeCA, nil)
-	busy(e.issueKey, values{"role": "r"})
-	e.keys.waiting.Store(maxWaitingKeys)
-	_, err := e.issueKey(t.Context(), m.Request(engine.Write, "", values{"role": "r"}))
-	m.Fails(fsm.Unavailable, "too many RSA keys", err)
+	busy(writeCA, nil)
+	busy(issueKey, values{"role": "r"})
 	m.Write("config/ca", values{"key_bits": int64(2048)})
 	busy(signKey, values{"role": "r", "public_key": userKey})
 	for algorithm, want := range map[string]string{"": ssh.KeyAlgoRSASHA256, "rsa-sha2-512": ssh.KeyAlgoRSASHA512} {

@@ -19,12 +19,11 @@ var reference string
 
 // Engine serves all mounts of the type "ssh".
 type Engine struct {
-	keys  *keyGenerator
 	lists krlCache
 }
 
 // New returns the engine.
-func New() *Engine { return &Engine{keys: newKeyGenerator()} }
+func New() *Engine { return &Engine{} }
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
@@ -42,14 +41,14 @@ func (e *Engine) Paths() []engine.Path {
 	importFields := issuerKeyFields.With(engine.Fields{"issuer_name": engine.Text, "set_default": engine.Boolean})
 	return []engine.Path{
 		{Pattern: "config/ca", Fields: issuerKeyFields, Ops: ops{
-			engine.Write: e.writeCA, engine.Read: readIssuer, engine.Delete: deleteAllIssuers,
+			engine.Write: writeCA, engine.Read: readIssuer, engine.Delete: deleteAllIssuers,
 		}},
 		{Pattern: "config/issuers", Fields: engine.Fields{defaultRef: engine.Text}, Ops: ops{
 			engine.Write: writeDefaultIssuer, engine.Read: readDefaultIssuer,
 		}},
 		{Pattern: "issuers", Fields: engine.PageFields, Ops: ops{engine.List: listIssuers}},
-		{Pattern: "issuers/import", Fields: importFields, Ops: ops{engine.Write: e.importIssuer}},
-		{Pattern: "issuers/import/{issuer_name}", Fields: importFields, Ops: ops{engine.Write: e.importIssuer}},
+		{Pattern: "issuers/import", Fields: importFields, Ops: ops{engine.Write: importIssuer}},
+		{Pattern: "issuers/import/{issuer_name}", Fields: importFields, Ops: ops{engine.Write: importIssuer}},
 		{Pattern: "issuer/{issuer_ref}", Schema: issuerSchema, Ops: ops{
 			engine.Write: renameIssuer, engine.Read: readIssuer, engine.Delete: deleteIssuer,
 		}},
@@ -68,7 +67,7 @@ func (e *Engine) Paths() []engine.Path {
 		},
 		{
 			Pattern: "issue/{role}", Fields: certificateFields.With(keySpecFields),
-			Indirect: defaultPrincipals, Ops: ops{engine.Write: e.issueKey},
+			Indirect: defaultPrincipals, Ops: ops{engine.Write: issueKey},
 		},
 		{Pattern: "certs", Fields: engine.PageFields, Ops: ops{engine.List: listCertificates}},
 		{Pattern: "cert/{serial_number}", Ops: ops{engine.Read: readCertificate}},

@@ -34,12 +34,6 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 	if len(items) == 0 {
 		return nil, engine.Invalid("missing batch input to process")
 	}
-	if len(items) > cheapBatch {
-		defer k.backend.batches.Add(-1)
-		if k.backend.batches.Add(1) > maxBatches {
-			return nil, errBusy
-		}
-	}
 	turns, results, refused := turnsOf(k.rq), make([]result, len(items)), 0
 	defer turns.stop()
 	for i, item := range items {

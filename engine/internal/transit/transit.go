@@ -1,8 +1,9 @@
 package transit
 
 import (
+	"crypto/rsa"
 	_ "embed"
-	"sync/atomic"
+	"io"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -14,15 +15,14 @@ type backend struct {
 	settings  *entryCache[settings]
 	versions  *entryCache[version]
 	scans     *lru.Cache[string, scanTime] // by the UUID of the mount
-	generator *rsaGenerator
-	batches   atomic.Int32 // the costly batches that run or wait
+	newRSAKey func(random io.Reader, bits int) (*rsa.PrivateKey, error)
 }
 
 // New returns the engine.
 func New() engine.SecretsEngine {
 	return &backend{
 		settings: newEntryCache[settings](), versions: newEntryCache[version](),
-		scans: newLRU[string, scanTime](), generator: newRSAGenerator(),
+		scans: newLRU[string, scanTime](), newRSAKey: rsa.GenerateKey,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"encoding/base64"
 	"encoding/json"
+	"io"
 	"maps"
 	"strings"
 	"testing"
@@ -44,7 +45,7 @@ type testMount struct {
 func newMount(t *testing.T) *testMount {
 	m := &testMount{backend: New().(*backend)}
 	m.TestMount = enginetest.New(t, m.backend)
-	m.backend.generator.newKey = func(*engine.Request, int) (*rsa.PrivateKey, error) {
+	m.backend.newRSAKey = func(io.Reader, int) (*rsa.PrivateKey, error) {
 		m.rsaKeys++
 		for _, v := range vectors(t) {
 			if v.Name == "rsa" {

@@ -95,7 +95,7 @@ func (b *backend) generateVersion(ctx context.Context, rq *engine.Request, t *ke
 	case t == hmacType:
 		material, err = randomBytes(rq, size)
 	case t.isRSA():
-		private, err = b.generator.generate(ctx, rq, t)
+		private, err = b.generateRSA(ctx, rq, t)
 	case t == ed25519Type:
 		_, private, err = ed25519.GenerateKey(rq.Rand)
 	default:

@@ -2,8 +2,10 @@ package transit
 
 import (
 	"context"
+	"crypto/rsa"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -74,8 +76,6 @@ func TestRSAKeyIsGeneratedOnceForARequest(t *testing.T) {
 	if m.rsaKeys != 2 || slots != 1 {
 		t.Errorf("got %d RSA keys and %d CPU slots for a creation and a rotation, want 2 and 1", m.rsaKeys, slots)
 	}
-	m.backend.generator.pending.Store(maxGenerations)
-	m.Refused(fsm.Unavailable, "too many RSA keys", engine.Write, "keys/k/rotate", nil)
 }
 
 func TestOnlyLargeBatchesWaitForTheCPU(t *testing.T) {
@@ -107,7 +107,7 @@ func TestKeysRotateByTheirPeriod(t *testing.T) {
 	m.mustRunDue(time.Minute)
 	m.Is(m.readKey(), "latest_version", 2)
 
-	m.backend.generator.pending.Store(maxGenerations)
+	m.backend.newRSAKey = func(io.Reader, int) (*rsa.PrivateKey, error) { return nil, io.ErrUnexpectedEOF }
 	if err := m.runDue(5 * time.Hour); err == nil || !strings.Contains(err.Error(), "key a: ") {
 		t.Errorf("got %v, want the failure of the key a", err)
 	}

@@ -37,7 +37,7 @@ func Request(rq *request.Context) *engine.Request {
 			},
 			Client: engine.Client{
 				Address: rq.Input.HTTP.RemoteAddr, TLS: rq.Input.HTTP.TLS, Header: rq.Input.HTTP.Header.Get,
-				Sent: rq.Input.Data, WaitForCPU: h.waitForCPU,
+				Sent: rq.Input.Data, WaitForCPU: h.waitForCPU, Schedule: rq.Pacer().AwaitCPU,
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
@@ -92,9 +92,7 @@ type callbacks struct{ rq *request.Context }
 
 // waitForCPU waits for a slot for CPU-intensive work.
 func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
-	c.rq.Outcome.UsedCPUSlot = true
-	slots := c.rq.Node.Engines.CPUSlots
-	return slots.Release, slots.Acquire(ctx, c.rq.Input.HTTP.RemoteAddr)
+	return c.rq.Pacer().AwaitCPU(ctx, engine.ShortWork)
 }
 
 func (c callbacks) lockedOut(alias string) bool { return LockedOut(c.rq, alias) }

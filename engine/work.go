@@ -1,0 +1,41 @@
+package engine
+
+import "context"
+
+// Work is a kind of costly computation. One scheduler of the node shares the processors among the work
+// of all engines, so an engine needs no queue of its own.
+type Work int
+
+const (
+	// ShortWork takes a fraction of a second, such as a password hash or a signature.
+	ShortWork Work = iota
+	// LongWork can take seconds, and gets at most half of the processors.
+	LongWork
+	// PublicList signs a revocation list for a caller without a token. Each of the three public kinds gets
+	// a third of one processor, so none delays another.
+	PublicList
+	// PublicStatus signs a statement about a stored object for a caller without a token.
+	PublicStatus
+	// PublicGuess is PublicStatus for a name that the caller may have invented.
+	PublicGuess
+)
+
+// AwaitCPU waits until the request may do a piece of work. On success, the caller must call leave before
+// it waits again.
+func (rq *Request) AwaitCPU(ctx context.Context, work Work) (leave func(), err error) {
+	switch c := &rq.Client; {
+	case work != ShortWork && c.Schedule != nil:
+		return c.Schedule(ctx, work)
+	case c.WaitForCPU != nil:
+		return c.WaitForCPU(ctx)
+	}
+	return func() {}, nil
+}
+
+// KeyWork returns the kind of work that generates an RSA key of the given size.
+func KeyWork(bits int) Work {
+	if bits > 2048 {
+		return LongWork
+	}
+	return ShortWork
+}
