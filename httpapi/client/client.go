@@ -2,8 +2,9 @@
 // index, writes with an idempotency key, cached checks of other parties' tokens, and many
 // calls in one request. It imports only the standard library.
 //
-// A request that a node cannot answer is repeated at the next address. After three rounds, or when
-// its context ends, the request fails.
+// Calls are spread over all addresses, and avoid a node that is slow or fails. A request that a node cannot
+// answer is repeated at another one. After three rounds, or when its context ends, the request fails. A request
+// that is only late is also sent to another node, if that can neither charge nor apply it twice.
 package client
 
 import (
@@ -15,22 +16,20 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
-	rounds          = 3
 	retryPause      = 250 * time.Millisecond
 	defaultTimeout  = 10 * time.Second
 	idleConnections = 64
 	maxResponse     = 64 << 20
+	statusUnhealthy = 474 // of sys/health
 )
 
 // ErrOutcomeUnknown marks a failed write that may have been applied.
@@ -84,7 +83,7 @@ type Client struct {
 	config    Config
 	transport http.RoundTripper // used directly, so that no token follows a redirect
 	baseURLs  []string
-	preferred atomic.Int64 // the index in baseURLs of the node to try first
+	balancer  *balancer
 	cache     *cache
 	combiners []*combiner // by node; nil without Config.Combine
 	stop      context.CancelFunc
@@ -109,6 +108,7 @@ func New(config Config) (*Client, error) {
 			c.combiners = append(c.combiners, &combiner{client: c, node: node})
 		}
 	}
+	c.balancer = newBalancer(len(c.baseURLs), func(node int) bool { return c.isHealthy(ctx, node) })
 	if config.CacheSize > 0 {
 		c.stream.Go(func() { c.followEvents(ctx) })
 	}
@@ -119,6 +119,7 @@ func New(config Config) (*Client, error) {
 func (c *Client) Close() {
 	c.stop()
 	c.stream.Wait()
+	c.balancer.close()
 	if c.config.Transport == nil {
 		c.transport.(*http.Transport).CloseIdleConnections()
 	}
@@ -230,50 +231,10 @@ func (rq *request) header() http.Header {
 	return h
 }
 
-// call tries the nodes in turn until one of them decides the request.
-func (c *Client) call(ctx context.Context, rq request) (rs *Response, err error) {
-	first, nodes := int(c.preferred.Load()), len(c.baseURLs)
-	unknown := false
-	for attempt := 0; attempt < rounds*nodes; attempt++ {
-		if attempt == 1 && !rq.repeatUntil.IsZero() { // most calls never need this timer
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, rq.repeatUntil)
-			defer cancel()
-		}
-		if ctx.Err() != nil || attempt > 0 && attempt%nodes == 0 && !pause(ctx, retryPause) {
-			break
-		}
-		node := (first + attempt) % nodes
-		if rs, err = c.attempt(ctx, node, rq); err == nil {
-			return rs, nil
-		}
-		if status := statusOf(err); status != 0 && status < http.StatusInternalServerError {
-			break
-		}
-		unknown = unknown || rq.writes && mayHaveApplied(err)
-		if ctx.Err() != context.Canceled { // a caller that hangs up says nothing about the node
-			c.preferred.CompareAndSwap(int64(node), int64((node+1)%nodes))
-		}
-		if unknown && rq.key == "" {
-			break
-		}
-	}
-	if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
-		err = errors.Join(err, ended)
-	}
-	if unknown { // also after a refusal: the first attempt may have revoked the caller
-		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
-	}
-	return nil, fmt.Errorf("grove: %s %s: %w", rq.method, rq.path, err)
-}
-
-// mayHaveApplied reports whether a failed attempt can have had an effect.
-func mayHaveApplied(err error) bool {
-	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
-		return false
-	}
-	_, refused := errors.AsType[unavailableError](err)
-	return !refused
+// isHealthy asks a node whether it serves. The refusal of a proxy that hides the route counts as a yes.
+func (c *Client) isHealthy(ctx context.Context, node int) bool {
+	_, err := c.attemptAlone(ctx, node, request{method: http.MethodGet, path: "sys/health"})
+	return isDecided(err) && statusOf(err) != statusUnhealthy
 }
 
 // attempt sends a request to one node and decodes the answer.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,7 +60,7 @@ func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
 		{"denied ok", "key", 1, 403, false},
 		{"redirect ok", "key", 1, 307, false},
 		{"down busy", "key", 6, 503, false},
-		{"silent busy", "key", 6, 503, true},
+		{"silent busy", "key", 126, 503, true}, // 40 hedges beside each silent attempt
 		{"lost denied", "key", 2, 403, true},
 		{"down busy ok", "", 3, 0, false},
 		{"lost ok", "", 1, 500, true},
@@ -67,10 +68,13 @@ func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
 		{"proxy ok", "key", 2, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			var mu sync.Mutex
 			attempts, keys := 0, map[string]bool{}
 			config := Config{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+				mu.Lock()
 				attempts++
 				keys[r.Header.Get("Idempotency-Key")] = true
+				mu.Unlock()
 				return respondByHost(r)
 			})}
 			for host := range strings.FieldsSeq(tc.hosts) {
@@ -92,7 +96,7 @@ func TestNextRequestAvoidsASilentNode(t *testing.T) {
 		c := newClient(t, Config{Addresses: []string{"http://silent", "http://ok"}, Transport: transportFunc(respondByHost)})
 		for _, want := range []error{context.DeadlineExceeded, nil} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if _, err := c.Read(ctx, "sys/mounts"); !errors.Is(err, want) {
+			if _, err := c.Write(ctx, "auth/token/create", nil, ""); !errors.Is(err, want) {
 				t.Errorf("got %v, want %v", err, want)
 			}
 			cancel()

@@ -49,7 +49,9 @@ type group struct {
 	waiting  int // callers that have not left
 	answered bool
 
-	done chan struct{} // closed once each call has its result
+	ctx    context.Context // ends when all callers have left, so that a late node does not serve them
+	cancel context.CancelFunc
+	done   chan struct{} // closed once each call has its result
 }
 
 // call is one part of a group.
@@ -101,6 +103,7 @@ func (c *combiner) join(own *call) *group {
 	g := c.gathering
 	if g == nil {
 		g = &group{done: make(chan struct{})}
+		g.ctx, g.cancel = context.WithCancel(context.Background())
 		g.timer, c.gathering = time.AfterFunc(maxGathering, func() { c.dispatchLate(g) }), g
 	}
 	g.calls, g.bytes = append(g.calls, own), g.bytes+len(own.part)+len(",")
@@ -113,7 +116,9 @@ func (c *combiner) join(own *call) *group {
 func (c *combiner) leave(g *group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	g.waiting--
+	if g.waiting--; g.waiting == 0 && g != c.gathering {
+		g.cancel()
+	}
 	if c.grouped--; g.answered {
 		c.returning--
 		c.dispatchIfDue()
@@ -177,7 +182,7 @@ func (c *combiner) send(g *group) {
 	if len(calls) == 0 {
 		return
 	}
-	responses, err := c.exchange(append(body[:len(body)-1], "]}"...), len(calls))
+	responses, err := c.exchange(g.ctx, append(body[:len(body)-1], "]}"...), len(calls))
 	if status := statusOf(err); status != 0 && status < http.StatusInternalServerError {
 		c.mu.Lock()
 		c.refused, err = time.Now(), errSendAlone
@@ -190,8 +195,8 @@ func (c *combiner) send(g *group) {
 	}
 }
 
-func (c *combiner) exchange(body []byte, parts int) ([]partResponse, error) {
-	ctx, cancel := c.client.withTimeout(context.Background())
+func (c *combiner) exchange(ctx context.Context, body []byte, parts int) ([]partResponse, error) {
+	ctx, cancel := c.client.withTimeout(ctx)
 	defer cancel()
 	answer, err := c.client.send(ctx, c.node, request{method: http.MethodPost, path: combinedPath, body: body})
 	if err != nil {

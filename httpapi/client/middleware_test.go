@@ -97,25 +97,27 @@ func TestRequireRefusesAnInvalidRequirement(t *testing.T) {
 }
 
 func TestCallerThatHangsUpIsNoFailureOfTheNode(t *testing.T) {
-	ctx, hangUp := context.WithCancel(t.Context())
-	var logged strings.Builder
-	var hosts []string
-	c := newClient(t, Config{
-		Addresses: []string{"http://first", "http://second"}, ErrorLog: log.New(&logged, "", 0),
-		Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
-			hosts = append(hosts, r.Host)
-			if hangUp(); r.Context().Err() != nil {
-				return nil, r.Context().Err()
-			}
-			return decideByToken(r)
-		}),
+	synctest.Test(t, func(t *testing.T) {
+		ctx, hangUp := context.WithCancel(t.Context())
+		var logged strings.Builder
+		var hosts []string
+		c := newClient(t, Config{
+			Addresses: []string{"http://first", "http://second"}, ErrorLog: log.New(&logged, "", 0),
+			Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+				hosts = append(hosts, r.Host)
+				if hangUp(); r.Context().Err() != nil {
+					return nil, r.Context().Err()
+				}
+				return decideByToken(r)
+			}),
+		})
+		for _, ctx := range []context.Context{ctx, t.Context(), t.Context()} {
+			r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
+			r.Header.Set("X-Vault-Token", "junk")
+			c.Require("read", "app/a", http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+		}
+		if !slices.Equal(hosts, []string{"first", "second", "first"}) || logged.Len() > 0 {
+			t.Errorf("got requests to %v and the log %q, want both nodes in turn and no log", hosts, &logged)
+		}
 	})
-	for _, ctx := range []context.Context{ctx, t.Context()} {
-		r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
-		r.Header.Set("X-Vault-Token", "junk")
-		c.Require("read", "app/a", http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
-	}
-	if !slices.Equal(hosts, []string{"first", "first"}) || logged.Len() > 0 {
-		t.Errorf("got requests to %v and the log %q, want two to the first node and no log", hosts, &logged)
-	}
 }

@@ -124,7 +124,7 @@ func (l *lab) measureRow(ctx context.Context, row combinedRow, baseline target, 
 func (l *lab) clientColumns(ctx context.Context, row combinedRow) (columns []column, err error) {
 	var op operation
 	for i, combine := range []bool{false, true} {
-		c, err := client.New(client.Config{Addresses: row.target.addresses, Token: row.target.token, Combine: combine})
+		c, err := client.New(client.Config{Addresses: row.target.addresses[:1], Token: row.target.token, Combine: combine})
 		if err != nil {
 			return nil, err
 		}

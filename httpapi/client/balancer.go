@@ -1,0 +1,167 @@
+package client
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// An attempt is late after lateFactor times the median of its kind, and never before minPatience.
+	lateFactor  = 4
+	minPatience = 100 * time.Millisecond
+	// maxKinds bounds balancer.patience. One more kind empties it.
+	maxKinds = 1024
+
+	// A node is avoided for minPenalty, and for twice as long each time that its trouble soon returns.
+	minPenalty = time.Second
+	maxPenalty = 32 * time.Second
+)
+
+// balancer chooses the node for each attempt. It only ranks the nodes and excludes none, so trouble that all of
+// them share changes nothing. It sends nothing while there are no calls.
+type balancer struct {
+	isHealthy func(node int) bool
+	probes    sync.WaitGroup
+
+	mu       sync.Mutex
+	nodes    []nodeState
+	next     int // wins among equal nodes
+	patience map[requestKind]time.Duration
+	closed   bool
+}
+
+// nodeState is what the attempts have shown about a node.
+type nodeState struct {
+	attempts     int // under way
+	avoidedUntil time.Time
+	penalty      time.Duration
+	// silent means that the node has answered nothing since an attempt was late or lost. A probe finds out when
+	// it is back, because a write without a key could not be repeated.
+	silent    bool
+	probing   bool
+	nextProbe time.Time
+}
+
+// rank is lower for a better node.
+func (n *nodeState) rank(now time.Time) int {
+	switch {
+	case n.silent:
+		return 2
+	case now.Before(n.avoidedUntil):
+		return 1
+	}
+	return 0
+}
+
+func (n *nodeState) avoid(now time.Time) {
+	if trusted := now.Sub(n.avoidedUntil); trusted > maxPenalty {
+		n.penalty = minPenalty
+	} else if trusted >= 0 {
+		n.penalty = min(2*n.penalty, maxPenalty)
+	}
+	n.avoidedUntil = now.Add(n.penalty)
+}
+
+func newBalancer(nodes int, isHealthy func(node int) bool) *balancer {
+	return &balancer{isHealthy: isHealthy, nodes: make([]nodeState, nodes), patience: map[requestKind]time.Duration{}}
+}
+
+func (b *balancer) close() {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	b.probes.Wait()
+}
+
+// assignment is the choice for one attempt.
+type assignment struct {
+	node     int
+	kind     requestKind
+	began    time.Time
+	patience time.Duration // after which the attempt is late; 0 means never
+}
+
+// assign chooses the best node that is not excluded, and among equal ones that with the fewest attempts under
+// way. At least one node must be left. The caller must call finish.
+func (b *balancer) assign(kind requestKind, excluded []int) assignment {
+	a := assignment{node: -1, kind: kind, began: time.Now()}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var best *nodeState
+	for i := range b.nodes {
+		node := (b.next + i) % len(b.nodes)
+		if n := &b.nodes[node]; !slices.Contains(excluded, node) &&
+			(best == nil || cmp.Or(n.rank(a.began)-best.rank(a.began), n.attempts-best.attempts) < 0) {
+			a.node, best = node, n
+		}
+	}
+	best.attempts++
+	b.next = a.node + 1
+	if len(b.nodes) > 1 && !kind.waits {
+		a.patience = max(b.patience[kind], minPatience)
+	}
+	return a
+}
+
+// probeSilentNodes starts a probe of each silent node that has had none recently.
+func (b *balancer) probeSilentNodes() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for node := range b.nodes {
+		n := &b.nodes[node]
+		if !n.silent || n.probing || b.closed || len(b.nodes) == 1 || time.Now().Before(n.nextProbe) {
+			continue
+		}
+		n.probing = true
+		b.probes.Go(func() {
+			healthy := b.isHealthy(node)
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			n.silent, n.probing, n.nextProbe = n.silent && !healthy, false, time.Now().Add(retryPause)
+		})
+	}
+}
+
+// noteLate records that an attempt is late, and still under way.
+func (b *balancer) noteLate(a assignment) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.nodes[a.node].silent = true
+	b.nodes[a.node].avoid(time.Now())
+}
+
+// finish records the end of an attempt. The error of a canceled one says nothing about the node.
+func (b *balancer) finish(a assignment, err error, canceled bool) {
+	now := time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := &b.nodes[a.node]
+	switch n.attempts--; {
+	case isDecided(err):
+		n.silent = false
+		if took := now.Sub(a.began); a.patience > 0 {
+			if b.adjustPatience(a.kind, took); took > a.patience {
+				n.avoid(now)
+			}
+		}
+	case !canceled:
+		n.silent = n.silent || statusOf(err) == 0
+		n.avoid(now)
+	}
+}
+
+// adjustPatience takes one step up or down for each answer, and so follows the median. A slow node gives only a
+// minority of the answers, and cannot raise that. b.mu is held.
+func (b *balancer) adjustPatience(kind requestKind, took time.Duration) {
+	switch patience := max(b.patience[kind], minPatience); {
+	case lateFactor*took > patience:
+		if len(b.patience) >= maxKinds {
+			clear(b.patience)
+		}
+		b.patience[kind] = patience * 5 / 4
+	case patience > minPatience:
+		b.patience[kind] = patience * 4 / 5
+	}
+}
