@@ -120,7 +120,7 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 // Create prepares an empty store for a writer. It refuses a store that ignores the condition of a write,
 // because two writers could then replace each other's objects.
 func Create(ctx context.Context, store Store, o Openers) error {
-	if err := store.Init(); err != nil {
+	if err := store.Init(ctx); err != nil {
 		return err
 	}
 	a := &Archive{store: store}

@@ -91,7 +91,7 @@ func TestAHandoverAnswersOneClaimForOneTenure(t *testing.T) {
 	inEachStore(t, func(t *testing.T, store Store) {
 		ctx, key := t.Context(), newSealKey()
 		ended, successor := Tenure{"a", 1, key}, Tenure{"b", 5, key}
-		if err := errors.Join(store.Init(), Claim(ctx, store, successor), HandOver(ctx, store, ended, successor)); err != nil {
+		if err := errors.Join(store.Init(ctx), Claim(ctx, store, successor), HandOver(ctx, store, ended, successor)); err != nil {
 			t.Fatal(err)
 		}
 		for _, tc := range []struct {

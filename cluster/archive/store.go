@@ -23,7 +23,7 @@ import (
 // concurrent use.
 type Store interface {
 	// Init makes room for a new archive.
-	Init() error
+	Init(ctx context.Context) error
 	// Create stores an object durably. The error wraps fs.ErrExist if the name is taken.
 	Create(ctx context.Context, name string, data []byte) error
 	// Upload stores a large object under a name that no other writer uses.
@@ -65,7 +65,7 @@ type bucketStore struct {
 	prefix string
 }
 
-func (bucketStore) Init() error { return nil }
+func (bucketStore) Init(context.Context) error { return nil }
 
 func (s bucketStore) Create(ctx context.Context, name string, data []byte) error {
 	return s.bucket.Create(ctx, s.prefix+name, data)
@@ -111,7 +111,7 @@ func (s bucketStore) Close()                 { s.bucket.Close() }
 // folderStore is a Store in a directory, which the nodes share.
 type folderStore string
 
-func (s folderStore) Init() error { return makeDir(s.URL(keyFolder)) }
+func (s folderStore) Init(context.Context) error { return makeDir(s.URL(keyFolder)) }
 
 // checkMounted fails if the directory is no longer that of Init. Otherwise a writer would fill the empty
 // mount point of a lost file system, and a reader would take that for an archive without claims.
@@ -160,7 +160,8 @@ func (s folderStore) write(ctx context.Context, name string, content io.Reader) 
 	}
 	defer os.Remove(f.Name())
 	_, err = io.Copy(f, content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+	// A write that was abandoned meanwhile must not appear long afterwards.
+	if err := errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.Link(f.Name(), s.URL(name)); err != nil {

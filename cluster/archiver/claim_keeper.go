@@ -55,7 +55,7 @@ func (t *term) keepClaim() {
 func (t *term) checkClaims(conn *connection, c fsm.ArchiveConfig) error {
 	s := t.svc
 	tenure, err := s.tenure(c)
-	if err := cmp.Or(err, conn.open(s, c)); err != nil {
+	if err := cmp.Or(err, conn.open(t.ctx, s, c)); err != nil {
 		return err
 	}
 	stored, err := archive.CheckClaims(t.ctx, conn.store, tenure)

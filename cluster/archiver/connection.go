@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"context"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -19,11 +20,11 @@ type connection struct {
 }
 
 // open makes sure that the connection has a store for c.
-func (cn *connection) open(s *Service, c fsm.ArchiveConfig) (err error) {
+func (cn *connection) open(ctx context.Context, s *Service, c fsm.ArchiveConfig) (err error) {
 	if cn.store == nil || cn.config != versionOf(c) || elapsed(cn.since) > maxClientAge {
 		cn.close()
 		cn.config, cn.since = versionOf(c), time.Now()
-		cn.store, err = s.openStore(c.Location)
+		cn.store, err = s.openStore(ctx, c.Location)
 	}
 	return err
 }

@@ -229,8 +229,10 @@ func (s *Service) look(ctx context.Context, c fsm.ArchiveConfig, previous *look,
 // checkStore returns nil unless the store shows a successor. Only a returning node also compares its log, so that
 // a copy of a cluster does not stop the one that runs.
 func (s *Service) checkStore(ctx context.Context, c fsm.ArchiveConfig, returning bool) error {
+	ctx, cancel := s.untilMoved(ctx, c.Location)
+	defer cancel()
 	tenure, err := s.tenure(c)
-	if err := cmp.Or(err, s.fence.conn.open(s, c)); err != nil {
+	if err := cmp.Or(err, s.fence.conn.open(ctx, s, c)); err != nil {
 		return err
 	}
 	switch end, err := archive.CheckTenure(ctx, s.fence.conn.store, tenure); {

@@ -30,7 +30,7 @@ func awaitsSuccessor(c fsm.ArchiveConfig) bool {
 func (t *term) handOver(conn *connection, c fsm.ArchiveConfig) error {
 	s := t.svc
 	ended, err := s.tenure(c)
-	if err := cmp.Or(err, conn.open(s, c)); err != nil {
+	if err := cmp.Or(err, conn.open(t.ctx, s, c)); err != nil {
 		return err
 	}
 	successor, err := archive.LaterClaim(t.ctx, conn.store, ended)

@@ -39,6 +39,7 @@ import (
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -78,6 +79,7 @@ type Service struct {
 	cfg   Config
 	term  atomic.Pointer[term] // nil while this node does not lead
 	fence fence
+	calls task.Detacher // to all stores
 
 	unloggedToken chan struct{} // wakes LogAfterUnloggedTokens
 }
@@ -139,7 +141,7 @@ func (s *Service) open(ctx context.Context, c fsm.ArchiveConfig, keys archive.Ke
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.openStore(c.Location)
+	store, err := s.openStore(ctx, c.Location)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +164,7 @@ func (s *Service) withOwnKeys(c fsm.ArchiveConfig, keys archive.Keys) (archive.K
 	return keys, nil
 }
 
-func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {
+func (s *Service) openStore(ctx context.Context, l fsm.ArchiveLocation) (archive.Store, error) {
 	var secret []byte
 	if l.S3 != nil && l.S3.AccessKeyID != "" {
 		var err error
@@ -170,7 +172,31 @@ func (s *Service) openStore(l fsm.ArchiveLocation) (archive.Store, error) {
 			return nil, fmt.Errorf("aws_secret_access_key cannot be decrypted, so configure it again: %w", err)
 		}
 	}
-	return archive.OpenStore(l, string(secret), os.Getenv)
+	// Opening a bucket reads the files of AWS in the home directory.
+	place := s.calls.At("the source of the credentials for " + l.PathPrefix)
+	store, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (archive.Store, error) {
+		return archive.OpenStore(l, string(secret), os.Getenv)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return archive.Detached(store, &s.calls), nil
+}
+
+// untilMoved returns a context that ends soon after the cluster has left a location, so that a store
+// that hangs does not delay the work at the next one.
+func (s *Service) untilMoved(ctx context.Context, from fsm.ArchiveLocation) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(stepInterval, func() { // most work ends earlier, and needs no goroutine
+		for ctx.Err() == nil && s.config().Location.SamePlace(from) {
+			task.Sleep(ctx, stepInterval)
+		}
+		cancel()
+	})
+	return ctx, func() {
+		watch.Stop()
+		cancel()
+	}
 }
 
 var errConfigChanged = errors.New("the configuration of the archive has changed meanwhile: try again")

@@ -94,12 +94,34 @@ func (s *Service) create(ctx context.Context, l fsm.ArchiveLocation) error {
 	if err != nil {
 		return err
 	}
-	store, err := s.openStore(l)
+	store, err := s.openStore(ctx, l)
 	if err != nil {
 		return err
 	}
 	defer store.Close()
 	return archive.Create(ctx, store, o)
+}
+
+// CheckAccess reads what this node would need to read if c were the configuration: the claims on a primary,
+// and the keys on a standby.
+func (s *Service) CheckAccess(ctx context.Context, c fsm.ArchiveConfig) error {
+	if c.Role.Follows() {
+		a, err := s.open(ctx, c, archive.Keys{})
+		if err == nil {
+			a.Close()
+		}
+		return err
+	}
+	var conn connection
+	defer conn.close()
+	tenure, err := s.tenure(c)
+	if err := cmp.Or(err, conn.open(ctx, s, c)); err != nil {
+		return err
+	}
+	if _, err := archive.CheckTenure(ctx, conn.store, tenure); !errors.Is(err, archive.ErrUnclaimed) {
+		return err
+	}
+	return nil // the shipper claims it
 }
 
 // Unlock returns the fsm.ArchiveConfig.SealKeys with which this cluster can follow an archive to its end.

@@ -128,7 +128,7 @@ func (sh *shipper) distrustStore() { sh.connected = time.Time{} }
 func (sh *shipper) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 	s := sh.svc
 	tenure, err := s.tenure(c)
-	if err := cmp.Or(err, sh.conn.open(s, c)); err != nil {
+	if err := cmp.Or(err, sh.conn.open(ctx, s, c)); err != nil {
 		return err
 	}
 	withSeal := func() (*archive.Archive, error) {

@@ -132,6 +132,8 @@ func (t *term) reset(c fsm.ArchiveConfig) {
 
 // step ships or replays all that there is, and records the outcome.
 func (t *term) step(ctx context.Context) (err error) {
+	ctx, cancel := t.svc.untilMoved(ctx, t.config.Location)
+	defer cancel()
 	var st fsm.ArchiveStatus
 	begin, applied := time.Now(), t.svc.cfg.Replica.Applied()
 	t.dropUselessRestore()

@@ -91,6 +91,7 @@ type Service struct {
 	previewSem task.Semaphore // previews and replays, each of which holds further states in memory
 	drillSem   task.Semaphore // the scheduled drill
 	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
+	calls      task.Detacher  // to the folders and buckets of schedules
 
 	interruptDrill atomic.Pointer[context.CancelFunc] // of the last drill; nil before the first
 }

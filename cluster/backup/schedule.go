@@ -111,29 +111,38 @@ func isOwnFile(name string, s fsm.Schedule, tag string) bool {
 // writeScheduledSnapshot writes, verifies and renames one file, and then deletes the files beyond
 // the retention.
 func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
-	folder, err := svc.prepareFolder(s)
+	place := svc.calls.At(s.PathPrefix)
+	folder, err := task.Detach(ctx, place, task.CallTimeout, func(ctx context.Context) (scheduleFolder, error) {
+		return svc.prepareFolder(ctx, s)
+	})
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(s.PathPrefix, "."+folder.tag+"-*.tmp") // mode 0600
+	temp, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (*os.File, error) {
+		return os.CreateTemp(s.PathPrefix, "."+folder.tag+"-*.tmp") // mode 0600
+	})
 	if err != nil {
 		return err
 	}
-	defer closeAndRemove(f)
+	f := &detachedFile{ctx: ctx, place: place, file: temp}
+	defer f.remove()
 	quota := &quotaWriter{ctx: ctx, file: f, room: folder.room, used: folder.used, limited: s.MaxSpace > 0}
 	if err := svc.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
 	}
-	run.File = filepath.Join(s.PathPrefix, fileName(s, run, folder.tag))
-	if err := os.Rename(f.Name(), run.File); err != nil {
-		return err
-	}
-	// the new file must be durable before an old one is deleted
-	if err := disk.SyncDir(s.PathPrefix); err != nil {
-		return err
-	}
-	svc.deleteOldSnapshots(folder.tooMany)
-	return nil
+	name := filepath.Join(s.PathPrefix, fileName(s, run, folder.tag))
+	run.File = name
+	return place.Do(ctx, task.TransferTimeout(f.size), func(context.Context) error {
+		if err := os.Rename(temp.Name(), name); err != nil {
+			return err
+		}
+		// the new file must be durable before an old one is deleted
+		if err := disk.SyncDir(s.PathPrefix); err != nil {
+			return err
+		}
+		svc.deleteOldSnapshots(folder.tooMany)
+		return nil
+	})
 }
 
 func (svc *Service) deleteOldSnapshots(files []string) {
@@ -145,14 +154,14 @@ func (svc *Service) deleteOldSnapshots(files []string) {
 }
 
 // saveAndVerify writes a snapshot to f through quota, and reads it back.
-func (svc *Service) saveAndVerify(ctx context.Context, f *os.File, quota *quotaWriter, run *fsm.SnapshotRun) error {
+func (svc *Service) saveAndVerify(ctx context.Context, f *detachedFile, quota *quotaWriter, run *fsm.SnapshotRun) error {
 	if err := svc.saveScheduled(ctx, quota, run); err != nil {
 		return err
 	}
-	if err := f.Sync(); err != nil {
+	if err := f.sync(); err != nil {
 		return fmt.Errorf("writing: %w", err)
 	}
-	return verifySaved(f)
+	return verifySaved(io.NewSectionReader(f, 0, f.size))
 }
 
 // saveScheduled writes a snapshot to quota, and sets run.Index.
@@ -189,13 +198,14 @@ type scheduleFolder struct {
 
 // prepareFolder creates the folder, deletes the schedule's unfinished files, and lists its
 // snapshots. Files without the schedule's tag are never deleted.
-func (svc *Service) prepareFolder(s fsm.Schedule) (d scheduleFolder, err error) {
+func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d scheduleFolder, err error) {
 	if err := os.MkdirAll(s.PathPrefix, 0o700); err != nil {
 		return d, err
 	}
 	d.tag = svc.scheduleTag(s)
 	entries, err := os.ReadDir(s.PathPrefix) // sorted: oldest first
-	if err != nil {
+	// An abandoned call must not delete the unfinished file of a later snapshot.
+	if err := errors.Join(err, ctx.Err()); err != nil {
 		return d, err
 	}
 	left := regexp.MustCompile(`^\.` + d.tag + `-\d+\.tmp$`)

@@ -23,13 +23,19 @@ type Keys interface {
 // uploadScheduledSnapshot saves a snapshot in the data directory, uploads and verifies it, and then
 // deletes the objects beyond the retention. It lists them first, so an outage costs no snapshot.
 func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
-	bucket, err := svc.openBucket(s)
+	// The credentials may come from a file or a program, for which the bucket has no deadline.
+	place := svc.calls.At("s3://" + s.S3.Bucket)
+	bucket, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (*s3.Bucket, error) {
+		return svc.openBucket(s)
+	})
 	if err != nil {
 		return err
 	}
 	defer bucket.Close()
 	folder, tag := strings.TrimLeft(strings.TrimRight(s.PathPrefix, "/")+"/", "/"), svc.scheduleTag(s)
-	objects, err := bucket.List(ctx, folder+s.FilePrefix+"-")
+	objects, err := task.Detach(ctx, place, task.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
+		return bucket.List(ctx, folder+s.FilePrefix+"-")
+	})
 	if err != nil {
 		return err
 	}
@@ -44,23 +50,27 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 		return err
 	}
 	key := folder + fileName(s, run, tag)
-	if err := bucket.Upload(ctx, key, f.SectionReader); err != nil {
+	upload := func(ctx context.Context) error { return bucket.Upload(ctx, key, f.SectionReader) }
+	if err := place.Do(ctx, 3*task.TransferTimeout(f.Size()), upload); err != nil { // it writes, reads and may delete
 		return err
 	}
 	run.File = bucket.URL(key)
 	objects = slices.DeleteFunc(objects, func(o s3.Object) bool {
 		return !isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag)
 	})
-	svc.deleteOldObjects(ctx, bucket, objects, int(s.Retain)-1)
+	svc.deleteOldObjects(ctx, place, bucket, objects, int(s.Retain)-1)
 	return nil
 }
 
 // deleteOldObjects deletes all but the newest keep objects. The next snapshot continues after an
 // error.
-func (svc *Service) deleteOldObjects(ctx context.Context, bucket *s3.Bucket, objects []s3.Object, keep int) {
+func (svc *Service) deleteOldObjects(
+	ctx context.Context, place task.Place, bucket *s3.Bucket, objects []s3.Object, keep int,
+) {
 	slices.SortFunc(objects, func(a, b s3.Object) int { return strings.Compare(a.Key, b.Key) })
 	for _, old := range objects[:max(0, len(objects)-keep)] {
-		if err := bucket.Delete(ctx, old.Key); err != nil {
+		err := place.Do(ctx, task.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old.Key) })
+		if err != nil {
 			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "error", err)
 			return
 		}

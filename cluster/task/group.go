@@ -1,5 +1,5 @@
 // Package task has the concurrency helpers of a node: a group that owns its goroutines, a
-// semaphore, and a coalescer for requests.
+// semaphore, a coalescer for requests, and a detacher for calls that can hang.
 package task
 
 import (

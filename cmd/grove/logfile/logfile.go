@@ -1,11 +1,13 @@
 // Package logfile copies the server's log to a file that it rotates by size and age, with the
 // options and file names of Vault's log_file.
 //
-// Contract: the console receives every line. A file that cannot be written never fails a write: the
-// console is told once, and each later line tries the file again.
+// Contract: a file that cannot be written never fails a write: the console is told once, and each later
+// line tries the file again. A console or a file that hangs stops neither the caller nor the other of the
+// two, and loses the lines beyond a backlog.
 package logfile
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -14,7 +16,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -37,7 +38,9 @@ type Writer struct {
 	console io.Writer
 	now     func() time.Time
 
-	mu      sync.Mutex
+	consoleQueue, fileQueue queue
+
+	// Only the jobs of fileQueue use the other fields.
 	cfg     Config
 	file    *os.File // nil until the next write opens it
 	size    int64
@@ -56,31 +59,44 @@ func New(c Config, console io.Writer) *Writer {
 
 // Write implements io.Writer.
 func (w *Writer) Write(line []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.cfg.Path != "" {
-		err := w.writeFile(line)
+	line = bytes.Clone(line)
+	w.fileQueue.run(len(line), func(dropped int) {
+		if w.cfg.Path == "" {
+			return
+		}
+		err := w.writeFile(withGap(dropped, line))
 		if err != nil && !w.failing {
-			fmt.Fprintf(w.console, "cannot write or rotate log_file, the log continues here: %v\n", err)
+			w.writeConsole(fmt.Appendf(nil, "cannot write or rotate log_file, the log continues here: %v\n", err))
 		}
 		w.failing = err != nil
+	})
+	w.writeConsole(line)
+	return len(line), nil
+}
+
+func (w *Writer) writeConsole(line []byte) {
+	w.consoleQueue.run(len(line), func(dropped int) { w.console.Write(withGap(dropped, line)) })
+}
+
+// withGap puts a note before a line that follows dropped ones.
+func withGap(dropped int, line []byte) []byte {
+	if dropped == 0 {
+		return line
 	}
-	return w.console.Write(line)
+	return fmt.Appendf(nil, "%d lines of the log were dropped, because this output was blocked\n%s", dropped, line)
 }
 
 // Reopen makes the next write open the file again, for tools such as logrotate that have moved it.
-func (w *Writer) Reopen() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closeFile()
-}
+func (w *Writer) Reopen() { w.fileQueue.run(0, func(int) { w.closeFile() }) }
 
-// Close closes the file. Later lines go only to the console.
+// Close writes the backlog if it can, and closes the file. Later lines go only to the console.
 func (w *Writer) Close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closeFile()
-	w.cfg.Path = ""
+	w.fileQueue.run(0, func(int) {
+		w.closeFile()
+		w.cfg.Path = ""
+	})
+	w.fileQueue.drain()
+	w.consoleQueue.drain()
 }
 
 func (w *Writer) closeFile() {

@@ -2,14 +2,21 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"os"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/task"
 )
 
-const defaultReloadInterval = 30 * time.Second
+const (
+	defaultReloadInterval = 30 * time.Second
+	// reloadTimeout is short, because a node that stops waits for the reload.
+	reloadTimeout = 5 * time.Second
+)
 
 // fileDigests identifies the content of a listener's certificate, key and client CAs. Times of
 // modification would not do: Kubernetes replaces a symbolic link, and copies can keep the old time.
@@ -31,16 +38,26 @@ func (l *listenerTLS) reloadWhenChanged(done <-chan struct{}, log hclog.Logger) 
 	}
 	ticker := time.NewTicker(cmp.Or(max(l.options.AutoReloadInterval, 0), defaultReloadInterval))
 	defer ticker.Stop()
+	files := new(task.Detacher).At(l.options.CertFile)
 	for seen := l.opened; ; {
 		select {
 		case <-done:
 			return
 		case <-ticker.C:
 		}
-		if now := l.options.digests(); now != seen {
-			seen = now
-			l.reload(log)
+		last := seen
+		now, err := task.Detach(context.Background(), files, reloadTimeout, func(context.Context) (fileDigests, error) {
+			now := l.options.digests()
+			if now != last {
+				l.reload(log)
+			}
+			return now, nil
+		})
+		if err != nil {
+			log.Error("cannot reload certificates, keeping the current ones", "error", err)
+			continue
 		}
+		seen = now
 	}
 }
 

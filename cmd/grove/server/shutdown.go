@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -17,6 +18,7 @@ func waitAndStop(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var reloads task.Detacher
 	failed := make(chan error, len(ins))
 	for _, in := range ins {
 		go func() {
@@ -34,7 +36,11 @@ func waitAndStop(
 		case err := <-failed:
 			return errors.Join(err, stopAll(ins))
 		case <-hangup:
-			onHangup()
+			// A file that hangs must not keep the node from stopping.
+			reloads.At("reload").Do(ctx, task.CallTimeout, func(context.Context) error {
+				onHangup()
+				return nil
+			})
 		}
 	}
 }
