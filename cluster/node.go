@@ -63,6 +63,7 @@ type Node struct {
 	ca        *caService
 	keys      *dataKeyRotator
 	admission *admissionService
+	audit     auditProber
 
 	// The seal key, and its protection on this node.
 	sealKeys        *sealKeyService

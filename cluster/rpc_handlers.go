@@ -39,6 +39,8 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
 		rpc.CallCatchUpStandby: n.raft.RequireMember(n.serveCatchUpStandby),
 		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
+		rpc.CallTryArchive:     n.serveTrial(n.tryArchive),
+		rpc.CallTryAudit:       n.serveTrial(n.tryAuditDevice),
 
 		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),
 		rpc.CallStoreSealKey:    n.sealKeys.serveStore,

@@ -46,6 +46,8 @@ const (
 	CallVerifyArchive  byte = 58
 	CallCatchUpStandby byte = 59
 	CallRestoreMoment  byte = 60
+	CallTryArchive     byte = 61
+	CallTryAudit       byte = 62
 
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41

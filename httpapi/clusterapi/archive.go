@@ -206,10 +206,16 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	put := &fsm.PutArchive{Caller: rq.CommandCaller(), Config: c}
-	// The other settings can be changed while the store is down.
+	// Settings that stop no node can be changed while the store is down.
 	if takeOver := rq.Fields.Boolean("take_over"); takeOver || !access.Location.IsZero() {
 		access.Location = c.Location
 		if put.Setup, err = a.Archive.PrepareArchive(rq.Ctx, access, takeOver); err != nil {
+			return nil, err
+		}
+		c.Tenure = put.Setup.Tenure
+	}
+	if !access.Location.IsZero() || stopsSooner(c, present) {
+		if err := a.tryArchive(rq, c); err != nil {
 			return nil, err
 		}
 	}

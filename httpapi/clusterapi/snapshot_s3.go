@@ -45,7 +45,26 @@ func readS3Fields(rq *request.Context, s *fsm.Schedule) error {
 			"policies and metadata can be read on the network")
 	}
 	old, _ := findSchedule(rq)
-	return readS3Secret(rq, s.S3, old.S3, fsm.S3SecretContext(s.Name))
+	if err := readS3Secret(rq, s.S3, old.S3, fsm.S3SecretContext(s.Name)); err != nil {
+		return err
+	}
+	if hasSessionToken(rq, s.S3, fsm.S3SecretContext(s.Name)) {
+		rq.Advise(temporaryCredentials, "the snapshots fail")
+	}
+	return nil
+}
+
+const temporaryCredentials = "the stored AWS credentials are temporary, and Grove cannot renew them. When they " +
+	"expire, %s. Give the nodes a role, or store a permanent access key"
+
+// hasSessionToken reports whether t, which may be nil, holds temporary credentials.
+func hasSessionToken(rq *request.Context, t *fsm.S3Target, context []byte) bool {
+	if t == nil || t.AccessKeyID == "" || rq.Node.Keys == nil {
+		return false
+	}
+	secret, _ := rq.Node.Keys.Open(t.Secret, context) // the first use of the store reports the error
+	_, session, _ := strings.Cut(string(secret), "\n")
+	return session != ""
 }
 
 // s3Fields describe a bucket.

@@ -26,7 +26,7 @@ func TestS3SecretIsProtected(t *testing.T) {
 	s := apitest.NewAuditedServer(t)
 	s.RaiseClusterVersion()
 	s.Enable("file", s.File)
-	s.Post(rootID, s3Config, s3Schedule(obj{"aws_session_token": "the-session"})).Want(204)
+	s.Post(rootID, s3Config, s3Schedule(obj{"aws_session_token": "the-session"})).Want(204).Advises("credentials are temporary")
 	s.Post(rootID, s3Config, s3Schedule(obj{"retain": 9, "aws_secret_access_key": nil})).Want(204)
 	s.Get(rootID, s3Config).Want(200).Is("data.storage_type", "aws-s3").Is("data.aws_s3_region", "us-east-1").Is("data.retain", 9).
 		Is("data.aws_access_key_id", "ID").Is("data.aws_secret_access_key", nil).Is("data.aws_session_token", nil)

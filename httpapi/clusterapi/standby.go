@@ -44,6 +44,9 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		c.Role = fsm.RoleStandby
 		warnOfOwnWrites(rq)
 	}
+	if err := a.tryArchive(rq, c); err != nil {
+		return nil, err
+	}
 	if _, err = putArchive(rq, c); err != nil {
 		return nil, err
 	}

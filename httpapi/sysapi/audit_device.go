@@ -1,8 +1,10 @@
 package sysapi
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -68,7 +70,7 @@ func auditDevice(rq *request.Context) (table.Device, error) {
 	return d, nil
 }
 
-// enableAudit adds a device after testing it on this node. The device is open here before the
+// enableAudit adds a device after testing it on all nodes. The device is open here before the
 // response is sent. Other nodes open it before they serve any later request.
 func enableAudit(rq *request.Context) (*wire.Response, error) {
 	d, err := auditDevice(rq)
@@ -85,10 +87,35 @@ func enableAudit(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Node.Audit.Probe(d, rq.ID()); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
+	if err := tryOnOtherNodes(rq, d); err != nil {
+		return nil, err
+	}
 	if err := startDeathRecords(rq); err != nil {
 		return nil, err
 	}
 	return nil, changeAudit(rq, &fsm.EnableAudit{Caller: rq.CommandCaller(), Device: d})
+}
+
+// auditTrier is a store with other members.
+type auditTrier interface {
+	TryAuditDevice(ctx context.Context, d table.Device, requestID string) (failed, untested []string)
+}
+
+// tryOnOtherNodes refuses a device that fails on another node, because a node that cannot audit serves nobody.
+func tryOnOtherNodes(rq *request.Context, d table.Device) error {
+	members, ok := rq.Node.Store.(auditTrier)
+	if skip, _ := strconv.ParseBool(d.Options["skip_test"]); skip || !ok {
+		return nil
+	}
+	failed, untested := members.TryAuditDevice(rq.Ctx, d, rq.ID())
+	if len(failed) > 0 {
+		return apierror.BadRequest("the device does not work on every node: %s. Prepare every node, or accept "+
+			"that with the option skip_test=true", strings.Join(failed, "; "))
+	}
+	if len(untested) > 0 {
+		rq.Advise("the device was not tested on %d of the nodes, which are down or run an earlier release", len(untested))
+	}
+	return nil
 }
 
 // startDeathRecords makes the state machine keep dead tokens until they are audited. It runs before

@@ -35,7 +35,7 @@ func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
 	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	store.Down.Store(true)
 	early := c.newRoot()
-	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10})
+	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10, "force": true})
 	c.awaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	release, revoked := map[string]any{"has_standby": false}, c.newRoot()
 	c.expect(200, nd, "POST", standbyRoutes+"revoke-roots", revoked, map[string]any{"tokens": "self"})

@@ -55,7 +55,8 @@ func newArchiveEnable(env *process.Env) *cobra.Command {
 		"go on although the archive has writes that this cluster has lost, or has disappeared")
 	settings.Bool("seal-key-saved", false, "confirm that you keep the seal key, if nothing else opens the archive")
 	settings.Bool("force", false,
-		"accept a retention below an hour, or move the archive although the former one cannot be marked as abandoned")
+		"accept a retention below an hour, -has-standby although a node cannot read the archive, "+
+			"or a move although the former archive cannot be marked as abandoned")
 	c.Flags().AddFlagSet(settings)
 	return c
 }

@@ -30,6 +30,7 @@ func TestAPrimaryKeepsAnArchiveThatOthersWouldTakeForCurrent(t *testing.T) {
 	if err := os.Rename(l.folder, l.folder+".away"); err != nil {
 		t.Fatal(err)
 	}
+	l.refuses("not every node can read the archive", "operator archive enable -has-standby")
 	for _, command := range []string{"disable", "enable " + elsewhere} {
 		l.refuses("cannot be marked as abandoned", "operator archive "+command)
 	}

@@ -8,7 +8,7 @@ routes:
   - route: POST sys/storage/raft/archive/config
     summary: Enables the archive, or changes its settings.
     description: Settings that are omitted stay as they are, but a location is always given as a whole.
-      The node tries a location before it stores it. A restore keeps the configuration.
+      Every node tries a location before it is stored. A restore keeps the configuration.
     permission: Keys need a root token.
     parameters:
       retention: (default 168h) How long each moment stays restorable.
@@ -23,12 +23,12 @@ routes:
       seal_key_saved: Confirms that you keep the seal key. A cluster with neither unseal keys nor a seal needs it
         to begin an archive.
       force: Accepts a retention below an hour, and changes the location also if the former archive cannot be
-        marked as abandoned.
+        marked as abandoned. It also accepts `has_standby` and `stop_after` although a node cannot read the archive.
     example: {storage_type: local, path_prefix: /mnt/archive/grove, retention: 72h}
     errors:
       400: The store cannot be used, the archive belongs to another cluster, or this cluster is a standby.
         The location of an archive with `has_standby` cannot change, and that of one that cannot be marked
-        as abandoned needs `force`.
+        as abandoned needs `force`. So does a setting that would stop a node that cannot read the archive.
       409: The location is stored, but the leader has not saved the first base yet.
 
   - route: GET sys/storage/raft/archive/config

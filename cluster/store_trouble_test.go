@@ -1,0 +1,68 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/test/harness"
+)
+
+func TestTheArchiveMovesAwayFromAFolderThatHangs(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	objects, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/*"))
+	last := objects[len(objects)-1]
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	number, _ := strconv.Atoi(filepath.Base(last))
+	for os.IsExist(os.Link(pipe, fmt.Sprintf("%s/%0*d", filepath.Dir(last), len(filepath.Base(last)), number))) {
+		number++
+	}
+	c.write()
+	harness.Await(t, "a read of the next object, which never ends", func() bool {
+		writer, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails without a reader
+		if err == nil {
+			t.Cleanup(func() { writer.Close() })
+		}
+		return err == nil
+	})
+	c.archiveTo(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
+}
+
+func TestEveryMemberTriesASetting(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 2})
+	asking, other := c.Nodes[0], c.Nodes[1]
+	wantFailures := func(what string, want int, try func() (failed, untested []string)) {
+		t.Helper()
+		var failed, untested []string
+		harness.Await(t, "the answers of all members", func() bool {
+			failed, untested = try()
+			return len(untested) == 0
+		})
+		if len(failed) != want || want > 0 && !strings.Contains(strings.Join(failed, ""), "node "+other.Node.ID()) {
+			t.Errorf("%s: got the failures %q, want %d", what, failed, want)
+		}
+	}
+	var config fsm.ArchiveConfig
+	c.Leader().View(func(m *fsm.Machine) { config = m.Maintenance().Archive() })
+	tryArchive := func() (failed, untested []string) { return asking.TryArchive(ctx, config) }
+	wantFailures("a shared folder", 0, tryArchive)
+	config.Location.PathPrefix = t.TempDir()
+	wantFailures("an empty mount point", 2, tryArchive)
+
+	other.SetAuditProbe(func(audit.Device, string) error { return errors.New("permission denied") })
+	wantFailures("an audit device", 1, func() (failed, untested []string) {
+		return asking.TryAuditDevice(ctx, audit.Device{Path: "file/"}, "id")
+	})
+}
