@@ -65,6 +65,7 @@ type Node struct {
 	ca        *caService
 	keys      *dataKeyRotator
 	admission *admissionService
+	audit     auditProber
 
 	// The seal key, and its protection on this node.
 	sealKeys        *sealKeyService
