@@ -69,7 +69,7 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	}
 	p := nodeinfo.LogProgress{
 		Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(),
-		Stored: ir.acks.Committed(),
+		Stored: ir.acks.Committed(), Disk: ir.raft.Store().Latency(time.Now()),
 	}
 	p.LastTerm = localraft.LastLogTerm(r)
 	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {

@@ -47,6 +47,8 @@ type LogProgress struct {
 	// Stored holds the last committed index that each member is known to have stored, by node ID.
 	// Earlier releases do not send it.
 	Stored map[string]uint64 `json:"stored,omitempty"`
+	// Disk is the speed of the node's disk. Earlier releases do not send it.
+	Disk raftlog.Latency `json:"disk,omitzero"`
 }
 
 // JoinInfo holds the fields of a join request. Cluster is the ID of the cluster to join. Returning

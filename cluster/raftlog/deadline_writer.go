@@ -11,6 +11,7 @@ type deadlineWriter struct {
 	writeSem chan struct{} // holds one value during a write
 	writes   chan write    // to writeLoop
 	closed   chan struct{}
+	busy     stopwatch // runs while a write waits or works
 }
 
 func newDeadlineWriter() deadlineWriter {
@@ -37,18 +38,25 @@ func (w *deadlineWriter) writeLoop() {
 		case <-w.closed:
 			return
 		}
-		err := x.do()
+		err := w.timed(x.do)
 		x.done <- err
-		if <-x.timedOut && err == nil && x.undo() != nil {
+		if <-x.timedOut && err == nil && w.timed(x.undo) != nil {
 			continue // keeps writeSem, so that all further writes fail
 		}
 		<-w.writeSem
 	}
 }
 
+func (w *deadlineWriter) timed(f func() error) error {
+	w.busy.start()
+	defer w.busy.stop()
+	return f()
+}
+
 // write runs do and returns ErrDiskStalled at the deadline. If do succeeds later, undo reverts it
 // before the next write. If undo fails, all further writes fail.
 func (w *deadlineWriter) write(do, undo func() error) error {
+	w.busy.start()
 	t := time.NewTimer(w.deadline)
 	defer t.Stop()
 	select {
@@ -77,5 +85,8 @@ func (w *deadlineWriter) write(do, undo func() error) error {
 // tests.
 func (s *Store) BlockWrites() (release func()) {
 	s.writer.writeSem <- struct{}{}
-	return func() { <-s.writer.writeSem }
+	return func() {
+		s.writer.busy.stop()
+		<-s.writer.writeSem
+	}
 }

@@ -44,6 +44,8 @@ type Store struct {
 	truncated   atomic.Bool // the end of the log was deleted, and nothing was written since
 	entriesLost atomic.Bool // Raft expects entries that are gone: no more writes
 	growth      growth
+	appends     appendTimes
+	voting      stopwatch // runs during a write of the term or the vote
 }
 
 // Hooks connects a Store to its node. Each field may be zero.
@@ -166,7 +168,10 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 		s.hooks.BeforeAppend(logs)
 	}
 	first, last := logs[0].Index, logs[len(logs)-1].Index
-	return s.write(func() error { return s.log.StoreLogs(logs) }, func() error {
+	return s.write(func() error {
+		defer s.appends.record(time.Now())
+		return s.log.StoreLogs(logs)
+	}, func() error {
 		return s.log.DeleteRange(first, last)
 	})
 }
@@ -217,7 +222,11 @@ func (s *Store) stopWriting() {
 }
 
 // Set implements raft.StableStore.
-func (s *Store) Set(key, val []byte) error { return s.stable.Set(key, val) }
+func (s *Store) Set(key, val []byte) error {
+	s.voting.start()
+	defer s.voting.stop()
+	return s.stable.Set(key, val)
+}
 
 // Get implements raft.StableStore.
 func (s *Store) Get(key []byte) ([]byte, error) { return s.stable.Get(key) }
@@ -234,6 +243,8 @@ func (s *Store) SetUint64(key []byte, val uint64) error {
 			return err
 		}
 	}
+	s.voting.start()
+	defer s.voting.stop()
 	err := s.stable.SetUint64(key, val)
 	for err != nil && string(key) == keyTerm {
 		s.failures.set(err)
