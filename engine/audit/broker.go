@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,9 @@ type Broker struct {
 
 	enabling   sync.Mutex  // serializes the proposals of EnableDeclared
 	reconciled atomic.Bool // EnableDeclared has succeeded once
+	// candidate is a declared device that has failed its test, or nil. It keeps running, so that the node
+	// notices its recovery, and so that a stuck one is not opened again for each request.
+	candidate atomic.Pointer[device]
 }
 
 // deviceSet holds the running devices for one version of the audit table.
@@ -68,11 +72,18 @@ func (b *Broker) Table() *table.Table { return b.current.Load().table }
 // an older table never replaces a newer one. Sync does not wait for devices to open: a device that
 // cannot be opened fails each record and tries again with the next.
 func (b *Broker) Sync(read func() *table.Table) {
+	for _, d := range b.replaceDevices(read) {
+		d.writer.close() // without the lock, for which requests may wait
+	}
+}
+
+// replaceDevices starts the devices of the table, and returns those that are no longer needed.
+func (b *Broker) replaceDevices(read func() *table.Table) (unused []*device) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old, want := b.current.Load(), read()
 	if old.table == want {
-		return
+		return nil
 	}
 	next := &deviceSet{table: want}
 	kept := map[*device]bool{}
@@ -96,9 +107,13 @@ func (b *Broker) Sync(read func() *table.Table) {
 	b.current.Store(next)
 	for _, d := range old.devices {
 		if !kept[d] {
-			d.writer.close()
+			unused = append(unused, d)
 		}
 	}
+	if d := b.candidate.Swap(nil); d != nil {
+		unused = append(unused, d)
+	}
+	return unused
 }
 
 // find returns the running device with the configuration d, or nil.
@@ -121,6 +136,16 @@ func (b *Broker) Failures() map[string]uint64 {
 	return all
 }
 
+// Works reports whether requests can be recorded: a device works, or none is needed. It does not wait.
+func (b *Broker) Works() bool {
+	if d := b.candidate.Load(); d != nil && !d.writer.works() {
+		return false
+	}
+	s := b.current.Load()
+	return len(s.devices)+len(s.broken) == 0 ||
+		slices.ContainsFunc(s.devices, func(d *device) bool { return d.writer.works() })
+}
+
 // Reopen reopens all files and connections, as needed after log rotation.
 func (b *Broker) Reopen() {
 	for _, d := range b.current.Load().devices {
@@ -135,33 +160,35 @@ func (b *Broker) Close() { b.Sync(func() *table.Table { return &table.Table{} })
 // checks them against Config.Permissions. Unless skip_test is set, it then opens d temporarily and,
 // like Vault, writes a test record with the given request ID.
 func (b *Broker) Probe(d table.Device, request string) error {
-	return b.probe(d, request, b.cfg.Permissions)
+	failed, err := b.probe(d, request, b.cfg.Permissions)
+	if failed != nil {
+		failed.writer.close()
+	}
+	return err
 }
 
-func (b *Broker) probe(d table.Device, request string, p *Permissions) error {
+// probe is Probe. It returns a device that has not written the test record, and the caller closes it.
+func (b *Broker) probe(d table.Device, request string, p *Permissions) (failed *device, err error) {
 	o, err := b.cfg.parse(&d)
 	if err == nil {
 		err = p.check(&o)
 	}
 	if err != nil || o.skipTest {
-		return err
+		return nil, err
 	}
 	quiet := b.cfg
 	quiet.Report = func(string, error) {}
 	probe, err := quiet.start(d)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer probe.writer.close()
-	r := &Record{Entry: Entry{Type: "request", Auth: Anonymous(), Request: &Request{
-		ID: request, Operation: "update", Path: "sys/audit/test", Namespace: &Namespace{ID: "root"},
-	}}}
-	if err := b.write(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, r); err != nil {
+	if err := b.write(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, testRecord(request)); err != nil {
 		var e *deviceError
 		errors.As(err, &e)
-		return fmt.Errorf("sanity check failed; %w", e.err)
+		return probe, fmt.Errorf("sanity check failed; %w", e.err)
 	}
-	return nil
+	probe.writer.close()
+	return nil, nil
 }
 
 // deviceError is a write error together with the path of the device.

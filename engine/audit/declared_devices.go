@@ -113,13 +113,25 @@ func replicatedOptions(d table.Device) map[string]string {
 // records the requests and deaths between them.
 func standInPath(d table.Device) string { return strings.TrimSuffix(d.Path, "/") + ".replacing/" }
 
+// probeDeclared tests d, and keeps it as the candidate if it fails.
+func (b *Broker) probeDeclared(d table.Device) error {
+	if c := b.candidate.Load(); c != nil && c.writer.stuck() {
+		return errStuck
+	}
+	failed, err := b.probe(d, "", nil)
+	if previous := b.candidate.Swap(failed); previous != nil {
+		previous.writer.close()
+	}
+	return err
+}
+
 // enable tests d and puts it into the table.
 func (b *Broker) enable(ctx context.Context, r Replica, d table.Device) error {
 	t, _ := readTable(r)
 	if !b.needsUpdate(t, d) {
 		return nil
 	}
-	if err := b.probe(d, "", nil); err != nil {
+	if err := b.probeDeclared(d); err != nil {
 		return err
 	}
 	for _, c := range enableCommands(t, d) {

@@ -27,7 +27,20 @@ func (c *Config) start(d table.Device) (*device, error) {
 		return nil, err
 	}
 	report := func(err error) { c.Report(d.Path, err) }
-	return &device{Device: d, format: o.format, writer: startWriter(o.sink, o.timeout, report)}, nil
+	testLine := func() (line, error) {
+		r := testRecord("")
+		r.Time, r.heads = c.Now().UTC().Format(time.RFC3339Nano), new(heads)
+		b, err := o.format.line(r, nil)
+		return line{b: b, done: make(chan error, 1)}, err
+	}
+	return &device{Device: d, format: o.format, writer: startWriter(o.sink, o.timeout, report, testLine)}, nil
+}
+
+// testRecord returns the record with which Vault tests a device.
+func testRecord(requestID string) *Record {
+	return &Record{Entry: Entry{Type: "request", Auth: Anonymous(), Request: &Request{
+		ID: requestID, Operation: "update", Path: "sys/audit/test", Namespace: &Namespace{ID: "root"},
+	}}}
 }
 
 // encodeRecord formats r for this device.

@@ -6,7 +6,7 @@
 //   - A record is written when the call returns nil: at least one device has handed it to the
 //     operating system.
 //   - A call returns within the longest write deadline of the devices. A stuck device fails at once
-//     until it recovers, and holds at most queueLines records.
+//     until it writes a test record in time, and holds at most queueLines records.
 //   - Tokens, accessors and all strings in requests and responses appear as HMAC-SHA256 under the
 //     device's salt, unless the device has log_raw. So does any text in the form of a token or a key,
 //     wherever it stands.

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 	"sync/atomic"
@@ -11,6 +12,8 @@ import (
 const (
 	queueLines = 1024      // capacity of a writer's queue
 	writeBytes = 256 << 10 // size at which a writer stops adding lines to one write
+	// retryInterval is the time between two test records for a failing sink.
+	retryInterval = time.Second
 )
 
 var (
@@ -40,26 +43,30 @@ type line struct {
 // writer queues lines and writes them to a sink on its own goroutine, so that callers can time out
 // even if the sink blocks.
 type writer struct {
-	sink    sink
-	timeout time.Duration
-	report  func(err error) // see Config.Report
+	sink     sink
+	timeout  time.Duration
+	report   func(err error) // see Config.Report
+	testLine func() (line, error)
 
 	lines     chan line
 	reopenCh  chan struct{}
 	quit      chan struct{}
 	stopped   chan struct{} // closed when run has returned
 	busySince atomic.Int64  // start of the current sink call in Unix nanoseconds; 0 if idle
+	overran   atomic.Bool   // the last sink call has exceeded the timeout
+	broken    atomic.Bool   // the last sink call has failed or overrun, and not because of its record
 
 	// Only the writer's goroutine uses these fields.
-	isOpen  bool
-	failing bool
-	joined  []byte
+	isOpen   bool
+	failing  bool
+	testedAt time.Time
+	joined   []byte
 }
 
 // startWriter starts the goroutine, which opens the sink in the background.
-func startWriter(s sink, timeout time.Duration, report func(error)) *writer {
+func startWriter(s sink, timeout time.Duration, report func(error), testLine func() (line, error)) *writer {
 	w := &writer{
-		sink: s, timeout: timeout, report: report,
+		sink: s, timeout: timeout, report: report, testLine: testLine,
 		lines: make(chan line, queueLines), reopenCh: make(chan struct{}, 1),
 		quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
@@ -76,9 +83,13 @@ func (w *writer) reopen() {
 	}
 }
 
-// close stops the goroutine and waits for it, at most for the write timeout.
+// close stops the goroutine and waits for it, at most for the write timeout. It does not wait for a
+// stuck one.
 func (w *writer) close() {
 	close(w.quit)
+	if w.stuck() {
+		return
+	}
 	t := time.NewTimer(w.timeout)
 	defer t.Stop()
 	select {
@@ -87,7 +98,8 @@ func (w *writer) close() {
 	}
 }
 
-// run writes queued lines until close is called.
+// run writes queued lines until close is called. It tries a broken sink with test records, because a
+// stuck device gets no records, and an unhealthy node no requests.
 func (w *writer) run() {
 	defer close(w.stopped)
 	defer w.closeSink()
@@ -99,15 +111,32 @@ func (w *writer) run() {
 		case <-w.reopenCh:
 			w.markBusy()
 			w.closeSink()
-			w.reportHealth(w.openSink())
+			if err := w.openSink(); err != nil || !w.broken.Load() { // only a write proves a recovery
+				w.endCall(err)
+			}
 			w.busySince.Store(0)
 		case first := <-w.lines:
 			runtime.Gosched() // let runnable requests add their lines to this write
 			w.markBusy()
 			w.flush(w.collectLines(first))
-			w.busySince.Store(0)
+		case w.testedAt = <-w.nextTest():
+			if l, err := w.testLine(); err == nil {
+				w.markBusy()
+				w.flush([]line{l})
+			}
 		}
 	}
+}
+
+// nextTest returns a channel that yields when a test record is due, or nil for a working sink.
+func (w *writer) nextTest() <-chan time.Time {
+	switch {
+	case w.overran.Load(): // the first test is due at once, because the device may be back already
+		return time.After(time.Until(w.testedAt.Add(retryInterval)))
+	case w.broken.Load():
+		return time.After(retryInterval)
+	}
+	return nil
 }
 
 func (w *writer) markBusy() { w.busySince.Store(time.Now().UnixNano()) }
@@ -159,7 +188,7 @@ func (w *writer) flush(ls []line) {
 		}
 		w.closeSink()
 	}
-	w.reportHealth(err)
+	w.endCall(err)
 	for _, l := range ls {
 		l.done <- err
 	}
@@ -207,19 +236,29 @@ func (w *writer) closeSink() {
 	}
 }
 
-// reportHealth calls report when the sink starts to fail or recovers.
-func (w *writer) reportHealth(err error) {
+// endCall records the outcome of a sink call, and calls report when the sink starts to fail or recovers.
+func (w *writer) endCall(err error) {
+	overran := time.Now().UnixNano()-w.busySince.Load() >= int64(w.timeout)
+	if overran {
+		err = cmp.Or(err, errStuck)
+	}
+	w.overran.Store(overran)
+	w.broken.Store(err != nil && !errors.Is(err, syscall.EMSGSIZE)) // a client chooses the size of a record
+	w.busySince.Store(0)
 	if (err != nil) != w.failing {
 		w.failing = err != nil
 		w.report(err)
 	}
 }
 
-// stuck reports whether the current sink call has exceeded the write timeout.
+// stuck reports whether the current or the last sink call has exceeded the write timeout.
 func (w *writer) stuck() bool {
 	since := w.busySince.Load()
-	return since != 0 && time.Now().UnixNano()-since > int64(w.timeout)
+	return w.overran.Load() || since != 0 && time.Now().UnixNano()-since > int64(w.timeout)
 }
+
+// works reports whether the sink is likely to accept a record.
+func (w *writer) works() bool { return !w.broken.Load() && !w.stuck() }
 
 // submit queues l without blocking, or fails l if the sink is stuck. It returns false if the queue
 // is full.
