@@ -475,6 +475,7 @@ func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
 	harness.Await(t, "a look at the archive", func() bool { return n.CheckServing(ctx) == nil })
 	resume := c.interruptStore()
 	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
+	awaitUnhealthy(t, n, fsm.CauseArchive)
 	resume()
 	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
 }

@@ -52,6 +52,9 @@ type Config struct {
 	// any other raft/peers.json.
 	ConfirmedPeers string
 	Tune           Tuning
+	// CanAudit reports whether the node can record requests, which is a part of its health. It must not
+	// block. nil means that it always can.
+	CanAudit func() bool
 	// LeaderTask, if set, runs on its own goroutine while this node leads a primary. It must return
 	// soon after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)

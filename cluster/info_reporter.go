@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
@@ -29,6 +30,7 @@ type infoReporter struct {
 	votes    *voteGuard
 	acks     *rafttransport.Acknowledgements
 	seal     *sealMigration
+	health   *health.Monitor
 }
 
 // serveInfo returns this node's Info and records addr as the caller's address.
@@ -46,7 +48,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
-		Memory: ir.cfg.Memory, Seal: ir.seal.current(),
+		Memory: ir.cfg.Memory, Seal: ir.seal.current(), Problem: ir.health.Verdict().Health,
 	}
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}

@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -34,6 +35,8 @@ type Node struct {
 	identity *identityStore
 	peers    *peerNetwork
 	reporter *infoReporter
+	health   *health.Monitor
+	pauses   health.PauseDetector
 
 	// Raft and leadership.
 	raft        *localraft.Handle
@@ -185,7 +188,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	index, err := n.reads.readIndex(ctx)
 	if err == nil {
 		n.replica.NoteCommitted(index)
-		err = n.WaitIndex(ctx, index)
+		err = n.waitIndexUnless(ctx, index, n.checkReplication)
 	}
 	switch {
 	case err == nil:
@@ -202,6 +205,11 @@ const logCheckInterval = 500 * time.Millisecond
 // WaitIndex returns when the local machine has applied index. It gives up early while the node cannot
 // write its log, so that the client can turn to another node.
 func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
+	return n.waitIndexUnless(ctx, index, func() error { return nil })
+}
+
+// waitIndexUnless is WaitIndex, but also ends with an error of hopeless.
+func (n *Node) waitIndexUnless(ctx context.Context, index uint64, hopeless func() error) error {
 	if n.replica.Applied() >= index {
 		return nil
 	}
@@ -214,6 +222,9 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 		}
 		if failure := n.failureToStore(index); failure != nil {
 			return fsm.Errorf(fsm.Unavailable, "this node could not write its log: %v", failure)
+		}
+		if err := hopeless(); err != nil {
+			return err
 		}
 		if ctx.Err() != nil || time.Since(start) >= rpc.RequestTimeout {
 			return fsm.Errorf(fsm.Unavailable, "index %d is not applied on this node yet (at %d): %v",

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -13,6 +14,13 @@ import (
 // Status returns this node's local view of the cluster. It works without a quorum and before the
 // node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
+	st, v := n.localStatus(), n.health.Verdict()
+	st.Fault, st.CommonOutage = cmp.Or(st.Fault, v.Fault), v.CommonOutage
+	return st
+}
+
+// localStatus is Status without the verdict of the health monitor.
+func (n *Node) localStatus() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{
 		NodeID: n.raft.ID(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge(), Seal: n.sealMigration.current(),
 	}
@@ -30,7 +38,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 	}
 	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
 	st.Committed = max(r.CommitIndex(), st.Applied)
-	st.Leader = n.leaderMember(id, addr)
+	st.Leader, st.Fault = n.leaderMember(id, addr), n.localFault()
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
 	skews := n.clocks.SkewByNode(f.Configuration().Servers)

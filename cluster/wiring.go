@@ -85,6 +85,8 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(n.ca.followRotation)
 	n.tasks.Go(n.keys.monitorSealKey)
+	n.tasks.Go(n.health.Run)
+	n.tasks.Go(func() { n.pauses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
 	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica) })
 	n.tasks.Go(func() { n.shamirSeal.run(n.tasks.Context()) })
@@ -144,9 +146,10 @@ func (n *Node) wirePeers(l net.Listener) {
 
 func (n *Node) wireRequestPath() (err error) {
 	n.leader = leadership.New(leadership.Config{
-		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Info: n.peers.info,
+		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Info: n.peers.info, CheckStranded: n.checkStranded,
 		RPC: n.peers.rpc, ProbeTimeout: n.cfg.Tune.ProbeTimeout,
 	})
+	n.health = n.newHealthMonitor()
 	n.clocks = clockskew.New(clockskew.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Raft: n.raft, Info: n.peers.info,
 		Now: n.cfg.Now, Limit: n.cfg.Tune.ClockSkew,
@@ -240,7 +243,7 @@ func (n *Node) wireLifecycle() {
 	votes.joinIndex.Store(n.identity.current.JoinIndex)
 	n.reporter = &infoReporter{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft,
-		members: n.members, identity: n.identity, votes: votes, acks: acks, seal: n.sealMigration,
+		members: n.members, identity: n.identity, votes: votes, acks: acks, seal: n.sealMigration, health: n.health,
 	}
 	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,

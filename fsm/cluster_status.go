@@ -29,6 +29,10 @@ type ClusterStatus struct {
 	// more than StateAge ago. It is UnknownAge until the node has caught up after its start.
 	StateAge time.Duration
 	Seal     NodeSeal
+	// Fault is a problem that the other fields do not show. Health combines them.
+	Fault HealthProblem
+	// CommonOutage means that this node reaches a majority of the voters, and none of them can serve.
+	CommonOutage bool
 }
 
 // UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
@@ -69,6 +73,7 @@ type AutopilotServer struct {
 	LastTerm    uint64
 	LastIndex   uint64
 	Healthy     bool
+	Problem     HealthProblem `json:",omitzero"` // why it is not healthy; earlier releases do not send it
 	StableSince time.Time
 	// MaxClusterVersion is the newest cluster version that the server's release supports. It is nil
 	// if the server has not reported it.

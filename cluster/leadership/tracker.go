@@ -1,6 +1,6 @@
 // Package leadership tracks the current leader and lets requests wait for one. A request without a
 // leader waits 1.2 s and then probes the voters. If no majority answers, it is refused. Otherwise
-// an election is in progress, and it waits up to 10 s.
+// an election is in progress, and it waits up to 10 s, or until the node is found to be stranded.
 package leadership
 
 import (
@@ -32,6 +32,8 @@ type Config struct {
 	Info         *nodeinfo.Client
 	RPC          *rpc.Transport
 	ProbeTimeout time.Duration // see cluster.Tuning
+	// CheckStranded returns an error while no request can succeed, whether or not a leader exists.
+	CheckStranded func() error
 }
 
 // Tracker holds this node's view of the current leader, and lets requests wait for one.

@@ -36,6 +36,9 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 			"the leader did not answer within the request's deadline: %v", err)
 	}
 	for {
+		if err := l.strandedError(start); err != nil {
+			return Target{}, nil, err
+		}
 		t, ok, leaderCtx := l.Current()
 		if ok && l.cfg.Replica.Err() == nil { // Raft shuts down shortly after the replica stops
 			if !t.Local {
@@ -87,8 +90,19 @@ func (l *Tracker) WaitStart(start time.Time) time.Time {
 	return start
 }
 
+// strandedError returns an error if the node is stranded, and a request has waited for WaitTimeout.
+func (l *Tracker) strandedError(start time.Time) error {
+	if err := l.cfg.CheckStranded(); err != nil && time.Since(l.WaitStart(start)) >= l.cfg.Raft.Scale(WaitTimeout) {
+		return err
+	}
+	return nil
+}
+
 // NoLeaderError returns an error if a request that began at start should stop waiting for a leader.
 func (l *Tracker) NoLeaderError(start time.Time) error {
+	if err := l.strandedError(start); err != nil {
+		return err
+	}
 	if _, known, _ := l.Current(); known || time.Since(l.WaitStart(start)) < l.cfg.Raft.Scale(WaitTimeout) ||
 		l.quorumReachable(l.cfg.Tasks.Context()) {
 		return nil

@@ -167,14 +167,22 @@ func (svc *Service) ServeAutopilot(ctx context.Context, _ []byte) ([]byte, error
 	return json.Marshal(p.status(p.GetState()))
 }
 
-// status converts the library's state, with the servers sorted by ID.
+// status converts the library's state, with the servers sorted by ID. The library judges only the
+// replication, which is enough for a promotion. A healthy server must also be able to serve.
 func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
-	st := fsm.AutopilotStatus{Healthy: s.Healthy, FailureTolerance: s.FailureTolerance, Leader: string(s.Leader)}
+	st := fsm.AutopilotStatus{Healthy: s.Healthy, Leader: string(s.Leader)}
+	healthyVoters := 0
 	for id, sv := range s.Servers { // order: sorted below
 		if !sv.HasVotingRights() {
 			st.NonVoters = append(st.NonVoters, string(id))
 		} else {
 			st.Voters = append(st.Voters, string(id))
+		}
+		problem := p.problemOf(sv)
+		if problem.Exists() {
+			st.Healthy = false
+		} else if sv.HasVotingRights() {
+			healthyVoters++
 		}
 		contact := sv.Stats.LastContact
 		if sv.State == autopilot.RaftLeader {
@@ -185,12 +193,27 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 			Status:   string(sv.State),
 			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact,
 			LastTerm:  sv.Stats.LastTerm,
-			LastIndex: sv.Stats.LastIndex, Healthy: sv.Health.Healthy, StableSince: sv.Health.StableSince,
+			LastIndex: sv.Stats.LastIndex, Healthy: !problem.Exists(), Problem: problem,
+			StableSince:       sv.Health.StableSince,
 			MaxClusterVersion: p.service.maxClusterVersion(string(id)),
 		})
 	}
+	st.FailureTolerance = max(0, healthyVoters-(len(st.Voters)/2+1))
 	slices.Sort(st.Voters)
 	slices.Sort(st.NonVoters)
 	slices.SortFunc(st.Servers, func(a, b fsm.AutopilotServer) int { return strings.Compare(a.ID, b.ID) })
 	return st
+}
+
+// problemOf returns why a server cannot serve: in its own words, unless its report is out of date.
+func (p *Autopilot) problemOf(sv *autopilot.ServerState) fsm.HealthProblem {
+	reported, ok := p.service.reports.get(string(sv.Server.ID))
+	silent := !ok || time.Since(reported.receivedAt) > p.config().LastContactThreshold
+	switch {
+	case !sv.Health.Healthy && (silent || sv.Server.NodeStatus != autopilot.NodeAlive):
+		return fsm.HealthProblem{Cause: fsm.CauseCutOff, Reason: "this node does not answer the leader"}
+	case sv.Health.Healthy || reported.info.Problem.Exists():
+		return reported.info.Problem
+	}
+	return fsm.HealthProblem{Cause: fsm.CauseBehind, Reason: "this node has not caught up with the leader"}
 }

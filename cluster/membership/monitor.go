@@ -65,7 +65,7 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	end := time.Now().Add(task.UntilTick(max(longest, memberPollInterval)))
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
-		return !ok || in.MayNotVote || in.LastIndex != r.LastIndex() ||
+		return !ok || in.MayNotVote || in.Problem.Exists() || in.LastIndex != r.LastIndex() ||
 			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in)
 	}
 	for ctx.Err() == nil {

@@ -31,6 +31,8 @@ type Info struct {
 	Memory int64 `json:"memory,omitempty"`
 	// Seal says how the node stores its keys.
 	Seal fsm.NodeSeal `json:"seal,omitzero"`
+	// Problem says why the node cannot serve. Earlier releases do not send it.
+	Problem fsm.HealthProblem `json:"problem,omitzero"`
 	JoinInfo
 }
 

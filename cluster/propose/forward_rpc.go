@@ -5,16 +5,19 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/receipt"
 )
 
 // sendBatch sends a batch until every proposal has a result or has failed. numbered is the session
 // that assigned their sequence numbers, or zero if they have none yet.
 func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
+	var lost lostAttempts
 	for len(batch) > 0 {
 		t, leaderCtx, err := f.cfg.Leader.Wait(f.cfg.Tasks.Context(), batch[0].start)
 		if err != nil {
@@ -25,6 +28,12 @@ func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 		var refused rpc.RefusedError
 		switch {
 		case err == nil:
+		case lost.add(t.Term, err) >= maxLostTerms && f.cfg.Raft.Store().Backoff(time.Now()) > 0:
+			for _, p := range batch {
+				f.session.fail(p, fsm.Errorf(fsm.Unavailable, "several leaders have failed to store the write, and "+
+					"this node could not write its log: check the disks"))
+			}
+			return
 		case !errors.As(err, &refused):
 			f.cfg.Leader.WaitForChange(f.cfg.Tasks.Context(), leaderCtx)
 		case len(batch) > 1: // bisect, so that one bad command does not fail the others
@@ -38,6 +47,24 @@ func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 	}
 }
 
+// maxLostTerms is the number of leaders that a node whose own disk has just failed tries with one batch.
+// Full disks can still have room for an election. A larger batch then deposes one leader after another.
+const maxLostTerms = 2
+
+// lostAttempts counts the terms whose leaders may have taken a batch, and have returned no results.
+type lostAttempts struct {
+	terms    int
+	lastTerm uint64
+}
+
+// add records a failed attempt, and returns the count.
+func (l *lostAttempts) add(term uint64, err error) int {
+	if term != l.lastTerm && !rpc.NotApplied(err) {
+		l.terms, l.lastTerm = l.terms+1, term
+	}
+	return l.terms
+}
+
 // trySendBatch sends the batch once and returns the proposals to resend. ctx ends when the leader
 // changes, because a lost leader may never answer.
 func (f *Forwarder) trySendBatch(
@@ -47,7 +74,7 @@ func (f *Forwarder) trySendBatch(
 	if err := f.session.open(ctx, f.cfg.Raft.ID(), toLeader); err != nil {
 		return batch, numbered, err
 	}
-	batch, g := f.session.prepareBatch(batch, numbered)
+	batch, g := f.session.prepareBatch(f.failExpired(batch), numbered)
 	if len(batch) == 0 {
 		return nil, numbered, nil
 	}
@@ -104,6 +131,22 @@ func (f *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session f
 		}
 	}
 	return again
+}
+
+// maxSendDelay is the age at which a proposal is no longer sent. Its client may have repeated it at another
+// node while this one was paused, and only a receipt that is still valid prevents a second charge.
+const maxSendDelay = receipt.Lifetime - 5*time.Second
+
+// failExpired fails the proposals that are older than maxSendDelay, and returns the others.
+func (f *Forwarder) failExpired(batch []*proposal) []*proposal {
+	now := time.Now()
+	return slices.DeleteFunc(batch, func(p *proposal) bool {
+		expired := now.Sub(p.start) > maxSendDelay
+		if expired {
+			f.session.fail(p, fsm.Errorf(fsm.Unavailable, "not done within %s", maxSendDelay))
+		}
+		return expired
+	})
 }
 
 // failOverdue fails the proposals that have waited too long for a leader, and returns the others.

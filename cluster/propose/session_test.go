@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 )
@@ -112,5 +113,18 @@ func TestLostSession(t *testing.T) {
 	fresh := s.id
 	if err := s.replaceID(g.Session); err != nil || s.id != fresh {
 		t.Error("the fresh session was replaced too")
+	}
+}
+
+func TestAProposalFromBeforeALongPauseIsNotSent(t *testing.T) {
+	t.Parallel()
+	f, ps := &Forwarder{session: newTestSession(t)}, proposals(2)
+	old, recent := ps[0], ps[1]
+	old.start, recent.start = time.Now().Add(-40*time.Second), time.Now().Add(time.Hour)
+	if left := f.failExpired(ps); len(left) != 1 || left[0] != recent {
+		t.Fatalf("got %v, want only the recent proposal", left)
+	}
+	if e, ok := errors.AsType[*fsm.Error]((<-old.done).err); !ok || e.Code != fsm.Unavailable {
+		t.Errorf("got %v, want Unavailable", e)
 	}
 }

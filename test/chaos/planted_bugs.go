@@ -29,10 +29,10 @@ var bugs = []bug{
 `},
 	}},
 	{"stale-index", "a read waits for an index that is three entries old", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/node.go", "err = n.WaitIndex(ctx, index)", `if PLANTED {
+		{"cluster/node.go", "err = n.waitIndexUnless(ctx, index, n.checkReplication)", `if PLANTED {
 			index -= min(index, 3)
 		}
-		err = n.WaitIndex(ctx, index)`},
+		err = n.waitIndexUnless(ctx, index, n.checkReplication)`},
 	}},
 	{"no-barrier", "reads have no barrier", []string{"P3", "P4", "P6", "lost", "lin"}, []edit{
 		{"cluster/node.go", "index, err := n.reads.readIndex(ctx)", `index, err := uint64(0), error(nil)

@@ -167,6 +167,8 @@ func (c *cluster) writes(nd *grovetest.Node, path string, body map[string]any, m
 	ok := err == nil && (a.Status == 200 || a.Status == 204)
 	if !ok && must {
 		c.t.Errorf("%s, while two nodes of three have room: %v %d %s", path, err, a.Status, a.Raw)
+	} else if !ok && !strings.Contains(a.Raw, "write its log") && !strings.Contains(a.Raw, "write their logs") {
+		c.t.Errorf("%s with full disks: got %v %d %s, want the cause", path, err, a.Status, a.Raw)
 	}
 	return ok
 }

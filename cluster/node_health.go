@@ -1,0 +1,101 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archiver"
+	"github.com/tokengrove/grove/cluster/internal/health"
+	"github.com/tokengrove/grove/fsm"
+)
+
+func (n *Node) newHealthMonitor() *health.Monitor {
+	return health.NewMonitor(health.Config{
+		Logger: n.cfg.Logger, Tasks: n.tasks, Fetch: n.peers.info.Fetch, Scale: n.raft.Scale,
+		Local: func() health.Local {
+			return health.Local{
+				Status: n.localStatus(), Disk: n.raft.Store().Latency(time.Now()), LastIndex: n.raft.LastIndex(),
+			}
+		},
+		LeaderChanged: func() <-chan struct{} {
+			_, _, leaderCtx := n.leader.Current()
+			return leaderCtx.Done()
+		},
+	})
+}
+
+// CheckHealth returns an *fsm.Error with code Unavailable if this node knows that a new request would
+// wait in vain. It returns nil during an ordinary election. Audit devices and the archive refuse requests
+// by themselves.
+func (n *Node) CheckHealth(ctx context.Context) error {
+	if n.raft.Get() == nil {
+		return nil
+	}
+	if err := refusalFor(n.diskFault()); err != nil {
+		return err
+	}
+	return refusalFor(n.health.Refusal(ctx))
+}
+
+// LastPause returns the end and the length of the last time in which this process did not run, or zeros.
+func (n *Node) LastPause() (end time.Time, length time.Duration) { return n.pauses.LastPause() }
+
+// checkStranded returns an error if the requests that wait for the leader cannot succeed.
+func (n *Node) checkStranded() error {
+	if v := n.health.Verdict(); v.Stranded {
+		return refusalFor(v.Fault)
+	}
+	return nil
+}
+
+// checkReplication returns an error if this node does not get the leader's entries soon. Only a read
+// barrier gives up for that: other waits follow a write, whose client cannot start again elsewhere.
+func (n *Node) checkReplication() error {
+	if v := n.health.Verdict(); v.Stranded || v.Fault.Cause == fsm.CauseDiskSlow {
+		return refusalFor(v.Fault)
+	}
+	return nil
+}
+
+func refusalFor(p fsm.HealthProblem) error {
+	if !p.Exists() {
+		return nil
+	}
+	return fsm.Errorf(fsm.Unavailable, "%s", p.Reason)
+}
+
+// localFault returns a fault that a member sees without asking the others. It does not wait.
+func (n *Node) localFault() fsm.HealthProblem {
+	switch disk := n.diskFault(); {
+	case disk.Exists():
+		return disk
+	case !n.freshness.confirmed(): // the replica may have settings that were changed since
+		return fsm.HealthProblem{}
+	case n.cfg.CanAudit != nil && !n.cfg.CanAudit():
+		return fsm.HealthProblem{Cause: fsm.CauseAudit, Reason: "no audit device of this node works: see its log"}
+	}
+	return n.archiveFault()
+}
+
+func (n *Node) diskFault() fsm.HealthProblem {
+	if err := n.raft.Store().Failure(); err != nil {
+		return fsm.HealthProblem{Cause: fsm.CauseDiskFailed, Reason: "this node could not write its log: " + err.Error()}
+	}
+	return fsm.HealthProblem{}
+}
+
+// archiveFault concerns only a primary, because a standby is meant to refuse clients. A node with an old
+// state needs a leader before it can judge the archive.
+func (n *Node) archiveFault() fsm.HealthProblem {
+	var c fsm.ArchiveConfig
+	n.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+	if !c.Enabled() || c.Role != fsm.RolePrimary || n.stateAge() > archiver.MaxInterruption {
+		return fsm.HealthProblem{}
+	}
+	withoutWaiting, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := n.archiver.CheckServing(withoutWaiting); err != nil {
+		return fsm.HealthProblem{Cause: fsm.CauseArchive, Reason: err.Error()}
+	}
+	return fsm.HealthProblem{}
+}
