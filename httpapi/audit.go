@@ -24,7 +24,8 @@ import (
 
 // Errors for a record that no audit device accepted, before and after the request's effect.
 var (
-	errRequestNotAudited  = apierror.New(http.StatusInternalServerError, apierror.Multi("internal error"))
+	errRequestNotAudited = apierror.New(http.StatusServiceUnavailable,
+		"no audit device of this node accepts the request: see its log; nothing was done")
 	errResponseNotAudited = apierror.New(http.StatusInternalServerError, "internal error")
 )
 
@@ -35,6 +36,7 @@ type auditTrail struct {
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
 	declaredErr        error         // of enableDeclaredDevices; final for this request
+	failed             bool          // no device has accepted the request record
 
 	mask  tokenMask
 	route *request.Route    // nil until it is known
@@ -63,21 +65,38 @@ func (t *auditTrail) recordRequest(err error) error {
 	if e := t.enableDeclaredDevices(); e != nil {
 		return e
 	}
+	if t.failed {
+		return t.refuseUnrecorded(err)
+	}
 	if t.requestRecord != nil || !rq.IsAudited() {
 		return nil
-	}
-	if err == errRequestNotAudited {
-		return err
 	}
 	rq.Node.SyncAudit(rq.State.AuditTable)
 	r := t.newRecord(err)
 	r.Type = "request"
 	if e := rq.Node.Audit.Write(r); e != nil {
 		rq.Node.Log.Error("failed to audit request", "path", recordedPath(rq), "error", e)
-		return errRequestNotAudited
+		t.failed = true
+		return t.refuseUnrecorded(err)
 	}
 	t.requestRecord, t.recordedEvaluation = r, rq.Auth.Evaluations
 	return nil
+}
+
+// healthPaths are the routes with a token that tell an operator why nodes do not serve.
+var healthPaths = []string{metricsPath, "sys/storage/raft/autopilot/state"}
+
+// refuseUnrecorded returns the error for a request without a record. It is nil for an admitted read of
+// healthPaths that changes nothing, because the failure of the devices would otherwise hide itself.
+func (t *auditTrail) refuseUnrecorded(refusal error) error {
+	switch rq := t.rq; {
+	case rq.Outcome.Decided: // the request has enabled the first device
+		return errResponseNotAudited
+	case refusal == nil && t.route != nil && rq.Mount == nil && slices.Contains(healthPaths, t.route.Path) &&
+		rq.Op == acl.Read && rq.Input.WrapTTL == 0 && !rq.Meter().IsCharged():
+		return nil
+	}
+	return errRequestNotAudited
 }
 
 // recordResponse writes the remaining records of a finished request and passes its result through.
@@ -98,6 +117,8 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	}
 	if e := t.recordRequest(err); e != nil {
 		return nil, e
+	} else if t.failed {
+		return rs, err
 	}
 	r := t.responseRecord(err)
 	r.Response = auditResponse(rq, rs, err, &r.Request.Mount)

@@ -40,9 +40,9 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
-		p.audit.check = check
+		p.audit.check, p.begin = check, begin
 		rs, err := p.serveCheck(check)
-		rs, err = p.confirmServing(begin, rs, err)
+		rs, err = p.confirmServing(rs, err)
 		check.SetHeaders(w.Header(), err)
 		timer.Observe(p.respond(w, rs, err), time.Since(begin))
 	}
@@ -51,6 +51,9 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 // serveCheck runs the stages of an authorization check. The request of a gateway is not decoded,
 // because its method, query, body and most of its headers come from the gateway's client.
 func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
+	if err := p.checkHealth(false); err != nil {
+		return nil, err
+	}
 	if err := p.checkServing(); err != nil {
 		return nil, err
 	}
@@ -85,6 +88,9 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	if err := p.checkAbandoned(&checkRoute); err != nil {
 		return nil, err
 	}
 	if err := check.Charge(); err != nil {

@@ -65,6 +65,7 @@ type Operations struct {
 	Snapshots Snapshots
 	History   History
 	Prober    Prober
+	Health    Health // nil makes the node try every request
 	Archive   Archive
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing

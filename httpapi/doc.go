@@ -145,7 +145,8 @@
 // on three nodes, but needs 800 lines that parse untrusted input. fasthttp lacks HTTP/2, and its
 // limits and errors differ from those that clients expect.
 //
-// An admitted request finishes even if its client disconnects; see initContext.
+// An admitted request finishes even if its client disconnects; see initContext. checkAbandoned keeps
+// a late one from starting.
 //
 // Lookups and new tokens are encoded without reflection, and IDs are hashed with pooled states.
 // Tests compare both with the standard library. Lists of all tokens or leases read a frozen copy of

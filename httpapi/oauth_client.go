@@ -34,7 +34,7 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wire.Auth, error) {
 	rq := *p.rq
 	rq.Input.Path, rq.Input.Data = loginPath, data
-	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq}}
+	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq}, begin: p.begin}
 	rs, err := inner.audit.recordResponse(inner.login())
 	if err != nil {
 		p.rq.Auth.RefusedBy, p.rq.Outcome.RateCounted = rq.Auth.RefusedBy, rq.Outcome.RateCounted

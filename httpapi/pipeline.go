@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
@@ -28,6 +29,7 @@ type pipeline struct {
 	rq     *request.Context
 	route  *request.Route // nil if the path is not in the route table; a mount may serve it
 	audit  auditTrail
+	begin  time.Time
 
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one
@@ -60,6 +62,9 @@ func (p *pipeline) recycle() {
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
 	defer p.releaseSlot()
+	if err := p.checkHealth(asksForStaleRead(p.rq)); err != nil {
+		return nil, err
+	}
 	if err := p.checkServing(); err != nil {
 		return nil, err
 	}
@@ -179,7 +184,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 		if rq.Tokens().RevokesUnadoptedCaller(rt) {
 			return nil, p.barCaller(err)
 		}
-		return nil, sysapi.WrappingTokenError(rq, rt, err)
+		return nil, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err)) // a denial costs, too
 	}
 	if err := checkStandbyOperator(rq, rt); err != nil {
 		return nil, err
@@ -197,6 +202,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 		return nil, cmp.Or(err, errReadmit)
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	if err := p.checkAbandoned(rt); err != nil {
 		return nil, err
 	}
 	if rt == nil {
@@ -280,6 +288,9 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	}
 	rq.State.AuditTable = rq.Node.AuditTable()
 	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	if err := p.checkAbandoned(rt); err != nil {
 		return nil, err
 	}
 	if err := mounts.StoreLockoutDefaults(rq); err != nil {

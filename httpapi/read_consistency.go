@@ -70,7 +70,7 @@ func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 			return nil
 		}
 	case rt.Has(request.WithoutQuorum):
-		if !request.LacksQuorum(ro.cluster.Status()) {
+		if st := ro.cluster.Status(); !st.LacksLeader(time.Now()) {
 			rq.TryBarrier(diagnosisTimeout)
 		}
 		return nil

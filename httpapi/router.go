@@ -34,6 +34,7 @@ import (
 type router struct {
 	node        *request.Node
 	cluster     Cluster
+	health      Health // may be nil
 	limits      limits
 	maxStaleAge time.Duration // of the state that serves a stale read
 	// static holds the paths without variables, which avoids the linear search of patterns.
@@ -77,7 +78,7 @@ func New(cfg Config) (http.Handler, error) {
 		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
 	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
-	ro.clusterAPI = cluster
+	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates
 	migration := migrationapi.New()
 	node.Adopter = migration
@@ -216,6 +217,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
 		p := ro.newPipeline(w, r, rt)
+		p.begin = begin
 		rq := p.rq
 		if recycles {
 			defer p.recycle()
@@ -227,7 +229,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 			p.route = nil
 		}
 		rs, err := p.serve()
-		rs, err = p.confirmServing(begin, rs, err)
+		rs, err = p.confirmServing(rs, err)
 		status := p.deliver(w, rs, err)
 
 		timer := routeTimer

@@ -24,8 +24,8 @@ const slowRequest = time.Second
 
 // confirmServing withholds the success of a slow request if the cluster has stopped serving meanwhile. Its write would
 // otherwise be acknowledged long after a promotion that lacks it. Streams check that by themselves.
-func (p *pipeline) confirmServing(begin time.Time, rs *wire.Response, err error) (*wire.Response, error) {
-	if err != nil || rs != nil && rs.Stream != nil || time.Since(begin) < slowRequest {
+func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response, error) {
+	if err != nil || rs != nil && rs.Stream != nil || time.Since(p.begin) < slowRequest {
 		return rs, err
 	}
 	switch err := p.checkServing(); {
@@ -38,7 +38,8 @@ func (p *pipeline) confirmServing(begin time.Time, rs *wire.Response, err error)
 	}
 }
 
-// checkDecoded repeats checkServing for a request that asks for a stale read, and has turned out to be a write.
+// checkDecoded repeats checkHealth and checkServing for a request that asks for a stale read, and has
+// turned out to be a write.
 func (p *pipeline) checkDecoded() error {
 	rq, rt := p.rq, p.route
 	if !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
@@ -46,7 +47,11 @@ func (p *pipeline) checkDecoded() error {
 	} else if rt == nil {
 		rt = mountview.FindRoute(rq)
 	}
-	return checkPrimary(rq, mayBeStale(rq, rt))
+	stale := mayBeStale(rq, rt)
+	if err := p.checkHealth(stale); err != nil {
+		return err
+	}
+	return checkPrimary(rq, stale)
 }
 
 // mayBeStale reports whether a decoded request is a read that the client accepts from an old replica. rt may be nil.

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"context"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -32,13 +31,6 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
 		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
 	}}, nil
-}
-
-// servesNow reports whether this node would take the request of a client.
-func (a *API) servesNow(rq *request.Context) bool {
-	ctx, cancel := context.WithTimeout(rq.Ctx, catchUpTimeout)
-	defer cancel()
-	return a.Archive == nil || a.Archive.CheckServing(ctx) == nil
 }
 
 // collectArchive yields the role of the cluster, and on the leader its progress.

@@ -76,7 +76,7 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 	}
 	servers := map[string]any{}
 	for _, s := range st.Servers {
-		servers[s.ID] = map[string]any{
+		server := map[string]any{
 			"id": s.ID, "name": s.ID, "address": s.Address, "node_status": s.NodeStatus, "status": s.Status,
 			"node_type": s.NodeType,
 			"version":   s.Version, "last_contact": s.LastContact.String(), "last_term": s.LastTerm,
@@ -84,6 +84,8 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 			"healthy":    s.Healthy, "stable_since": s.StableSince.Format(time.RFC3339Nano),
 			"max_cluster_version": s.MaxClusterVersion,
 		}
+		describeProblem(server, s.Problem)
+		servers[s.ID] = server
 	}
 	return &wire.Response{Data: map[string]any{
 		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,

@@ -1,10 +1,12 @@
 package clusterapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
+	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -12,19 +14,22 @@ import (
 // health serves load balancers. Every node of an initialized primary is active, because it accepts
 // reads and writes. The handler also answers without a quorum.
 func (a *API) health(rq *request.Context) (*wire.Response, error) {
-	st := a.Cluster.Status()
-	if st.Leader.ID != "" && st.StateAge > maxHealthyAge && rq.TryBarrier(catchUpTimeout) {
-		st = a.Cluster.Status()
-	}
-	condition, waiting := healthCondition(st), !st.Initialized && a.admissionStatus().Waiting
-	if waiting {
+	st, problem := a.awaitHealth(rq)
+	role, waiting := archiveConfig(rq.Node).Role, !st.Initialized && a.admissionStatus().Waiting
+	condition := "activecode"
+	switch {
+	case waiting:
 		condition = "sealedcode" // as in Vault, a node that waits for unseal keys is initialized and sealed
-	}
-	role := archiveConfig(rq.Node).Role
-	if condition == "activecode" && role != fsm.RolePrimary {
-		condition = "drsecondarycode"
-	} else if condition == "activecode" && !a.servesNow(rq) {
+	case problem.Cause == fsm.CauseUninitialized:
+		condition = "uninitcode"
+	case problem.Cause == fsm.CauseRemoved:
+		condition = "removedcode"
+	case problem.Exists() && st.CommonOutage && rq.Input.HTTP.URL.Query().Has("outagecode"):
+		condition = "outagecode"
+	case problem.Exists():
 		condition = "haunhealthycode"
+	case role != fsm.RolePrimary:
+		condition = "drsecondarycode"
 	}
 	code, err := nodestatus.HealthCode(rq.Input.HTTP, condition)
 	if err != nil {
@@ -32,6 +37,7 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	}
 	body := nodestatus.HealthBody(a.Version, st, rq.Node.Now())
 	body["initialized"] = st.Initialized || waiting
+	describeProblem(body, problem)
 	if role != fsm.RolePrimary {
 		body["replication_dr_mode"] = "secondary"
 	}
@@ -43,27 +49,46 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{Status: code, PlainBody: body}, nil
 }
 
-const (
-	// maxHealthyAge is how far the state of a node with a leader may be behind.
-	maxHealthyAge = 5 * time.Second
-	// catchUpTimeout is how long a health check waits for such a node. It covers a node that has
-	// just been initialized or has just got a new leader.
-	catchUpTimeout = 250 * time.Millisecond
-)
+// catchUpTimeout is how long a health check waits for a node that has just been initialized, or has just
+// got a new leader.
+const catchUpTimeout = 250 * time.Millisecond
 
-// healthCondition returns the condition of this node for nodestatus.HealthCode. A node that cannot
-// serve is unhealthy, so that load balancers avoid it.
-func healthCondition(st fsm.ClusterStatus) string {
-	switch {
-	case !st.Initialized:
-		return "uninitcode"
-	case nodestatus.IsRemoved(st):
-		return "removedcode"
-	case request.LacksQuorum(st), st.Lagging, st.StateAge == fsm.UnknownAge,
-		st.Leader.ID != "" && st.StateAge > maxHealthyAge:
-		return "haunhealthycode"
+// awaitHealth returns the status and the health of this node. Like a request, it first waits for the
+// confirmations that are due from the leader and from the archive.
+func (a *API) awaitHealth(rq *request.Context) (st fsm.ClusterStatus, problem fsm.HealthProblem) {
+	read := func() {
+		st = a.Cluster.Status()
+		problem = st.Health(time.Now())
 	}
-	return "activecode"
+	read()
+	catchingUp := problem.Cause == fsm.CauseStarting || problem.Cause == fsm.CauseBehind
+	if catchingUp && st.Leader.ID != "" && rq.TryBarrier(catchUpTimeout) {
+		read()
+	}
+	if a.Archive != nil && (!problem.Exists() || problem.Cause == fsm.CauseArchive) {
+		ctx, cancel := context.WithTimeout(rq.Ctx, catchUpTimeout)
+		defer cancel()
+		_ = a.Archive.CheckServing(ctx) // the status has the result
+		read()
+	}
+	return st, problem
+}
+
+// describeProblem adds the fields that name the problem of an unhealthy member.
+func describeProblem(body map[string]any, p fsm.HealthProblem) {
+	if p.Exists() && p.Cause != fsm.CauseUninitialized {
+		body["unhealthy_cause"], body["unhealthy_reason"] = p.Cause, p.Reason
+	}
+}
+
+// collectHealth yields the gauges of the node's health.
+func collectHealth(p fsm.HealthProblem, yield func(metric.Metric)) {
+	if !p.Exists() {
+		yield(metric.Metric{ID: metric.Healthy, Value: 1})
+		return
+	}
+	yield(metric.Metric{ID: metric.Healthy})
+	yield(metric.Metric{ID: metric.UnhealthyCause, LabelValue: string(p.Cause), Value: 1})
 }
 
 func (a *API) sealStatus(rq *request.Context) (*wire.Response, error) {
@@ -95,6 +120,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"memory_level":        rq.Node.Memory().Level(),
 		"seal":                st.Seal.Stored, "seal_pending": st.Seal.Pending, "seal_failure": st.Seal.Failure,
 	}
+	describeProblem(body, st.Health(time.Now()))
 	if c := a.Genesis.Candidate; c != nil && !st.Initialized {
 		body["initialize_candidate"], body["initialize_vote"] = c.Ballot()
 	}

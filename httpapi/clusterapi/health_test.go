@@ -1,6 +1,7 @@
 package clusterapi_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +74,22 @@ func TestHealth(t *testing.T) {
 	s.Cluster.State.LeaderSince = time.Now().Add(-time.Minute)
 	s.Get("", "sys/health").Want(474)
 	s.Get("", "sys/health?haunhealthycode=298").Want(298)
+}
+
+func TestAllViewsOfHealthNameTheCause(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.Cluster.State.Fault = fsm.HealthProblem{Cause: fsm.CauseAudit, Reason: "no device"}
+	s.Get("", "sys/health?outagecode=200").Want(474).Is("unhealthy_cause", "audit").Is("unhealthy_reason", "no device")
+	s.Get("", "sys/grove/cluster").Want(200).Is("unhealthy_cause", "audit")
+	metrics := s.Get(rootID, "sys/metrics?format=prometheus").Want(200).Raw
+	for _, want := range []string{"grove_healthy 0", `grove_unhealthy_cause{cause="audit"} 1`} {
+		if !strings.Contains(metrics, want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
+	s.Cluster.State.CommonOutage = true
+	s.Get("", "sys/health").Want(474)
+	s.Get("", "sys/health?outagecode=200").Want(200).Is("unhealthy_cause", "audit")
+	s.Get("", "sys/health?haunhealthycode=200").Want(200) // a liveness probe
 }

@@ -57,6 +57,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 		yield(metric.Metric{ID: metric.Revocations, LabelValue: state, Value: float64(n)})
 	}
 	st := a.Cluster.Status()
+	collectHealth(st.Health(time.Now()), yield)
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
 	a.collectArchive(n, yield)

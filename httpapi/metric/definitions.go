@@ -60,6 +60,8 @@ const (
 	RaftAppliedIndex
 	RaftLastContact
 	StateAge
+	Healthy
+	UnhealthyCause
 	ClockSkew
 	AuditFailures
 	BuildInfo
@@ -343,6 +345,16 @@ var definitions = [numberOfIDs]Definition{
 		Details: "It is usually under three seconds, " +
 			"and is absent until the node has caught up after its start. Stale reads " +
 			"compare it with `max_stale_age`.",
+	},
+	Healthy: {
+		Name: "grove_healthy", Type: Gauge,
+		Help:    "It is 1 if this node can serve now, and 0 otherwise.",
+		Details: "It agrees with `sys/health`, and is also 1 on a healthy node of a standby. Alert if it stays 0.",
+	},
+	UnhealthyCause: {
+		Name: "grove_unhealthy_cause", Type: Gauge, Labels: []string{"cause"},
+		Help:    "It is 1 for the cause that keeps this node from serving.",
+		Details: "A healthy node does not have it. The label is the `unhealthy_cause` of `sys/health`.",
 	},
 	ClockSkew: {
 		Name: "grove_clock_skew_seconds", Type: Gauge,

@@ -3,17 +3,7 @@ package request
 import (
 	"context"
 	"time"
-
-	"github.com/tokengrove/grove/fsm"
 )
-
-// maxElectionTime is much longer than an election takes.
-const maxElectionTime = 5 * time.Second
-
-// LacksQuorum reports whether a node has been without a leader for too long to expect one soon.
-func LacksQuorum(st fsm.ClusterStatus) bool {
-	return st.Leader.ID == "" && time.Since(st.LeaderSince) > maxElectionTime
-}
 
 // TryBarrier is Barrier for a request that is also answered without a quorum. It waits at most
 // timeout, and reports whether the barrier was passed.

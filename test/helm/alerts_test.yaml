@@ -8,6 +8,7 @@ tests:
       - {series: 'up{job="g",instance="a"}', values: 1x100}
       - {series: 'up{job="other",instance="x"}', values: 0x100}
       - {series: 'grove_build_info{job="g",instance="a"}', values: 1x100}
+      - {series: 'grove_healthy{job="g",instance="a"}', values: 1x100}
       - {series: 'grove_raft_leader{job="g",instance="a"}', values: 1x100}
       - {series: 'grove_raft_leader{job="g",instance="b"}', values: 0x100}
       - {series: 'grove_backup_age_seconds{job="g",instance="a"}', values: 60x100}
@@ -24,6 +25,8 @@ tests:
       - {series: 'up{job="g",instance="b"}', values: 0x1500}
       - {series: 'grove_build_info{job="g",instance="a"}', values: 1x1500}
       - {series: 'grove_raft_leader{job="g",instance="a"}', values: 0x1500}
+      - {series: 'grove_healthy{job="g",instance="a"}', values: 0x1500}
+      - {series: 'grove_unhealthy_cause{job="g",instance="a",cause="audit"}', values: 1x1500}
       - {series: 'grove_sealed{job="g",instance="c"}', values: 1x1500}
       - {series: 'grove_seal_failing{job="g",instance="a"}', values: 1x1500}
       - {series: 'grove_state_age_seconds{job="g",instance="a"}', values: 0+60x1500}
@@ -42,7 +45,7 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 17}]
+        exp_samples: [{labels: "{}", value: 19}]
   - name: all targets disappear
     interval: 1m
     input_series:

@@ -86,8 +86,8 @@ func TestFullDisk(t *testing.T) {
 		status, id := createToken(t, addr, s.root)
 		if status == http.StatusOK {
 			served = append(served, id)
-		} else if status != http.StatusInternalServerError {
-			t.Fatalf("status %d, want 200 or 500", status)
+		} else if status != http.StatusInternalServerError && status != http.StatusServiceUnavailable {
+			t.Fatalf("status %d, want 200, 500 or 503", status)
 		}
 		return status == http.StatusOK
 	}
@@ -102,12 +102,12 @@ func TestFullDisk(t *testing.T) {
 			t.Error("served with a full disk")
 		}
 	}
-	if got := callStatus(t, addr, "", "GET", "sys/health", ""); got != http.StatusOK {
-		t.Errorf("health: %d; it needs no record", got)
-	}
+	health := func() int { return callStatus(t, addr, "", "GET", "sys/health", "") }
+	eventually(t, "an unhealthy node", func() bool { return health() == 474 })
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
+	eventually(t, "health without a request", func() bool { return health() == http.StatusOK })
 	eventually(t, "room again", works)
 	for range 20 {
 		if !works() {

@@ -142,6 +142,9 @@ func autopilotText(d map[string]any) string {
 			{"Version", "version"}, {"Node Type", "node_type"}} {
 			line(6, 23, f.head, sv[f.key])
 		}
+		if reason, ok := sv["unhealthy_reason"]; ok {
+			line(6, 23, "Problem", reason)
+		}
 		if version := sv["max_cluster_version"]; version != nil {
 			line(6, 23, "Supports", "cluster version "+output.Text(version))
 		}

@@ -42,22 +42,25 @@ func newStatus(env *process.Env) *cobra.Command {
 			return nil
 		})
 	c.Flags().BoolVar(&health, "health", false,
-		"for health checks: exit code 0 if a leader is known, or the node is waiting for init or join; 2 if not")
+		"for health checks: exit code 0 if the node can serve, or is waiting for init or join; 2 if not")
 	return c
 }
 
-// checkHealth fails for a node that was removed from its cluster, is sealed or knows no leader. A
-// node that waits for init or join is healthy.
+// checkHealth fails for a node that was removed from its cluster, is sealed, knows no leader or
+// names another problem. A node that waits for init or join is healthy.
 func checkHealth(status map[string]any) error {
 	removed, _ := status["removed_from_cluster"].(bool)
 	sealed, _ := status["sealed"].(bool)
 	self, _ := status["is_self"].(bool)
 	leader, _ := status["leader_address"].(string)
+	reason, _ := status["unhealthy_reason"].(string)
 	switch {
 	case removed:
 		return process.Exit(2, errors.New("the node was removed from its cluster"))
 	case isSealedMember(status):
 		return process.Exit(2, errors.New("the node is sealed"))
+	case !sealed && reason != "":
+		return process.Exit(2, errors.New(reason))
 	case !sealed && !self && leader == "":
 		return process.Exit(2, errors.New("the node knows no leader"))
 	}
@@ -105,12 +108,12 @@ func (s *session) status() (map[string]any, []output.Row, error) {
 		return nil, nil, err
 	}
 	maps.Copy(whole, l.Fields)
-	return whole, slices.Concat(rows, clusterRows(whole), s.versionRows(whole)), nil
+	return whole, slices.Concat(rows, clusterRows(whole), s.groveRows(whole)), nil
 }
 
-// versionRows adds Grove's own versions to whole, and returns their rows. Vault and earlier
-// releases report none, so a failure is no error.
-func (s *session) versionRows(whole map[string]any) (rows []output.Row) {
+// groveRows adds Grove's own versions and the node's problem to whole, and returns their rows. Vault and
+// earlier releases report none, so a failure is no error.
+func (s *session) groveRows(whole map[string]any) (rows []output.Row) {
 	if version, _ := whole["version"].(string); !strings.Contains(version, "+grove.") {
 		return nil
 	}
@@ -121,6 +124,7 @@ func (s *session) versionRows(whole map[string]any) (rows []output.Row) {
 	for _, c := range []column{
 		{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"},
 		{"Max Cluster Version", "max_cluster_version"},
+		{"Unhealthy Cause", "unhealthy_cause"}, {"Unhealthy Reason", "unhealthy_reason"},
 	} {
 		if value, ok := a.Fields[c.key]; ok {
 			whole[c.key] = value

@@ -75,6 +75,7 @@ func startNode(c nodeConfig) (*instance, error) {
 	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
 	in.auditBroker = in.newAuditBroker(&c)
 	c.cluster.LeaderTask = leaderTasks(&c.api, in.auditBroker)
+	c.cluster.CanAudit = in.auditBroker.Works
 	if in.node, err = cluster.Open(c.cluster); err != nil {
 		closeAll()
 		return nil, ExplainStartError(err)
@@ -110,7 +111,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	in.events.LimitBytes(cmp.Or(c.eventBytes, event.DefaultBytes))
 	in.node.SetEventSink(in.events)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
-	c.api.Voters, c.api.History = in.node, in.node
+	c.api.Voters, c.api.History, c.api.Health = in.node, in.node, in.node
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,
 		in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds

@@ -103,8 +103,12 @@ func (d *dashboard) nodeLines(width int) []output.Line {
 		if contact, err := time.ParseDuration(s.LastContact); err == nil {
 			s.LastContact = contact.Round(time.Millisecond).String()
 		}
+		healthy := fmt.Sprint(s.Healthy)
+		if s.Cause != "" {
+			healthy += " (" + s.Cause + ")"
+		}
 		rows = append(rows, []string{
-			id, s.Status, fmt.Sprint(s.Healthy), fmt.Sprint(s.LastIndex), s.LastContact, s.Address, s.Version,
+			id, s.Status, healthy, fmt.Sprint(s.LastIndex), s.LastContact, s.Address, s.Version,
 		})
 	}
 	lines := output.FitTable(width, []string{

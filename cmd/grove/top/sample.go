@@ -44,6 +44,7 @@ type health struct {
 	Servers map[string]struct {
 		Status, Address, Version string
 		Healthy                  bool
+		Cause                    string `json:"unhealthy_cause"`
 		LastContact              string `json:"last_contact"`
 		LastIndex                uint64 `json:"last_index"`
 	}

@@ -150,6 +150,9 @@ routes:
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.
       leader_cluster_address: (string) The address at which other nodes reach the leader.
+      unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
+        serving. A healthy node does not have it.
+      unhealthy_reason: (string; optional) An explanation of that cause.
       initialize_candidate: (string; optional) The name of this node in the election of the one that
         runs the `initialize` blocks. Only a node with such blocks and without a cluster has it.
       initialize_vote: (string; optional) The name that this node votes for, or an empty text.
@@ -190,7 +193,7 @@ routes:
     summary: Returns the leader's view of the health of all members.
     data:
       healthy: (boolean) Whether all members are healthy.
-      failure_tolerance: (integer) The number of voters that can fail without an outage.
+      failure_tolerance: (integer) The number of healthy voters beyond a majority.
       leader: (string) The ID of the leader.
       cluster_version: (integer) The version of the replicated behavior that is in force.
       voters: (list of string) The IDs of the voters.
@@ -321,8 +324,11 @@ objects:
       status: (string) Its present part, which is `leader`, `voter` or `non-voter`.
       node_type: (string) Whether it is meant to be a `voter` or a `non-voter`.
       node_status: (string) Whether the other nodes consider it `alive`.
-      healthy: (boolean) Whether it is in contact and has caught up.
-      stable_since: (time) The time at which `healthy` last changed.
+      healthy: (boolean) Whether it is in contact, has caught up, and reports that it can serve.
+      unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
+        serving. A healthy node does not have it.
+      unhealthy_reason: (string; optional) An explanation of that cause.
+      stable_since: (time) The time at which it last caught up, fell behind or lost contact.
       last_contact: (string) The time since its last contact with the leader, such as `12ms`.
       last_term: (integer) Its Raft term.
       last_index: (integer) The last log index of the leader, less the lag of the node.

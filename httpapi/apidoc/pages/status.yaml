@@ -12,8 +12,9 @@ routes:
       100 to 999.
     parameters:
       activecode: (direct; type integer; default 200) The status of a healthy node.
-      haunhealthycode: (direct; type integer; default 474) The status of a node that has no leader
-        or is far behind it.
+      haunhealthycode: (direct; type integer; default 474) The status of a member that cannot serve.
+      outagecode: (direct; type integer) The status of such a member if it reaches a majority in
+        which no voter can serve. Without it, `haunhealthycode` applies.
       uninitcode: (direct; type integer; default 501) The status of a node that is not part of a
         cluster yet.
       removedcode: (direct; type integer; default 530) The status of a node that was removed from
@@ -31,6 +32,9 @@ routes:
     plain:
       +: node_identity
       standby: (boolean) It is true until the node is initialized.
+      unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
+        serving. A healthy node does not have it.
+      unhealthy_reason: (string; optional) An explanation of that cause.
       server_time_utc: (integer) The time of the node, in seconds since 1970.
       clock_skew_ms: (integer) The difference between its clock and the median of the voters'
         clocks.
@@ -42,8 +46,7 @@ routes:
       echo_duration_ms: (integer) It is always 0.
     errors:
       472: The cluster is a standby.
-      474: The node has had no leader for five seconds, its state is not confirmed as current, or it
-        waits for the archive.
+      474: The node cannot serve now. `unhealthy_cause` says why.
       501: The node is not initialized and has not joined a cluster.
       503: The node is sealed. It waits for its key service or for unseal keys.
       530: The node was removed from its cluster.

@@ -17,7 +17,7 @@ func HealthBody(version string, st fsm.ClusterStatus, now time.Time) map[string]
 		"performance_standby":          false,
 		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "server_time_utc": now.Unix(),
 		"version": version, "enterprise": false, "echo_duration_ms": 0, "clock_skew_ms": ClockSkewMillis(st, st.NodeID),
-		"replication_primary_canary_age_ms": 0, "removed_from_cluster": IsRemoved(st),
+		"replication_primary_canary_age_ms": 0, "removed_from_cluster": st.IsRemoved(),
 	}
 }
 
@@ -26,6 +26,7 @@ func HealthBody(version string, st fsm.ClusterStatus, now time.Time) map[string]
 var healthCodes = map[string]int{
 	"activecode": http.StatusOK, "uninitcode": http.StatusNotImplemented, "removedcode": 530, "haunhealthycode": 474,
 	"sealedcode": http.StatusServiceUnavailable, "standbycode": 0, "performancestandbycode": 0, "drsecondarycode": 472,
+	"outagecode": 474,
 }
 
 // HealthCode returns the status code of a condition, which the query may override. As in Vault, any

@@ -6,26 +6,13 @@ package nodestatus
 
 import "github.com/tokengrove/grove/fsm"
 
-// IsRemoved reports whether the node was taken out of its cluster's configuration.
-func IsRemoved(st fsm.ClusterStatus) bool {
-	if !st.Initialized || len(st.Servers) == 0 {
-		return false
-	}
-	for _, s := range st.Servers {
-		if s.ID == st.NodeID {
-			return false
-		}
-	}
-	return true
-}
-
 // SealBody returns the body of sys/seal-status.
 func SealBody(version string, st fsm.ClusterStatus) map[string]any {
 	return map[string]any{
 		"type": "shamir", "initialized": st.Initialized, "sealed": !st.Initialized, "t": 1, "n": 1, "progress": 0,
 		"nonce":   "",
 		"version": version, "build_date": BuildDate, "migration": false, "recovery_seal": false, "storage_type": "raft",
-		"removed_from_cluster": IsRemoved(st),
+		"removed_from_cluster": st.IsRemoved(),
 	}
 }
 

@@ -26,6 +26,7 @@ type health struct {
 type serverHealth struct {
 	Status, Version string
 	Healthy         bool
+	Reason          string `json:"unhealthy_reason"`
 	LastContact     string `json:"last_contact"`
 	LastIndex       uint64 `json:"last_index"`
 	// MaxClusterVersion is nil if the node has not reported it.

@@ -3,6 +3,8 @@ package page
 import (
 	"encoding/json"
 	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 // Node is the public state of the node that serves a request.
@@ -21,6 +23,9 @@ type Node struct {
 	SealPending string `json:"seal_pending"`
 	// SealFailure says why the last check of the key service has failed.
 	SealFailure string `json:"seal_failure"`
+	// Cause and Reason say why the node cannot serve. They are empty if it can.
+	Cause  fsm.HealthCause `json:"unhealthy_cause"`
+	Reason string          `json:"unhealthy_reason"`
 	// Applied is the log index before the page reads its data. Live updates continue from it.
 	Applied uint64 `json:"raft_applied_index"`
 
@@ -36,6 +41,15 @@ func (n Node) Serving() bool { return !n.unhealthy }
 // Standby reports whether the node is healthy, but serves no client because its cluster is not the
 // primary. It then answers only the routes that operate a cluster.
 func (n Node) Standby() bool { return n.standby }
+
+// Faulty reports whether the node needs a repair, and does not merely wait for a leader or catch up.
+func (n Node) Faulty() bool {
+	switch n.Cause {
+	case "", fsm.CauseStarting, fsm.CauseBehind, fsm.CauseNoLeader, fsm.CauseRemoved:
+		return false
+	}
+	return n.Cause != fsm.CauseNoQuorum || n.Leader != ""
+}
 
 // readNode asks routes that need neither a token nor a quorum. A node that cannot serve is thus
 // recognized at once, instead of after a timeout for each call of the page. Rate limits do not count
@@ -66,6 +80,8 @@ func (c *Context) renderUnavailable() error {
 		title = "This node was removed from its cluster"
 	case c.Node.Standby():
 		title = "This cluster is a standby"
+	case c.Node.Faulty():
+		title = "This node cannot serve"
 	case c.Node.Leader != "":
 		title = "This node is catching up"
 	}

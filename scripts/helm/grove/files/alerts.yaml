@@ -25,6 +25,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer the scrapes of Prometheus."
           description: Check the node's log, and the token with which Prometheus reads the metrics.
+      - alert: GroveNodeUnhealthy
+        expr: grove_unhealthy_cause == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve. The cause is {{ $labels.cause }}."
+          description: The command grove status shows the reason. Do not restart the other nodes meanwhile.
+      - alert: GroveNoHealthyNode
+        expr: max by (job) (grove_healthy) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} can serve."
+          description: The command grove status shows the reason. Check what the nodes share, such as an audit receiver.
       - alert: GroveSealed
         expr: grove_sealed == 1
         for: 2m

@@ -97,9 +97,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node is ready if it is a member, has a leader, and has caught up.
+          # A node is ready if it can serve. If no node can, all stay in the service, so that clients and
+          # operators get the cause instead of a refused connection.
           readinessProbe:
-            httpGet: {path: "/v1/sys/health?drsecondarycode=200", port: api, scheme: {{ upper $scheme }}}
+            httpGet: {path: "/v1/sys/health?drsecondarycode=200&outagecode=200", port: api, scheme: {{ upper $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

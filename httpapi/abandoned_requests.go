@@ -1,0 +1,58 @@
+package httpapi
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// A client that gets no answer in time repeats its request at another node, and pays there. The first
+// node must not charge for its copy when it gets to it at last. The end of the connection alone proves
+// nothing, because some clients half-close it and still read the answer. It counts for a late request.
+const (
+	// backlogTime is the time after a pause in which a node reads the requests that arrived meanwhile.
+	backlogTime = 2 * time.Second
+	// Such a request waits until hangUpDelay after the pause, and at least for minHangUpDelay. net/http
+	// needs that time to find the end of a connection or of a stream behind the request.
+	hangUpDelay    = 250 * time.Millisecond
+	minHangUpDelay = 5 * time.Millisecond
+	// After a longPause, the whole backlog counts as abandoned. A proxy may have kept the connections
+	// open, and the receipts of the repeats may expire before this node charges.
+	longPause = receipt.Lifetime / 2
+)
+
+var errAbandoned = apierror.New(http.StatusServiceUnavailable,
+	"this node was paused or slow, and the client may have repeated the request; nothing was done; try again")
+
+// checkAbandoned refuses a request that costs its caller something, if the client has given it up. It
+// runs before the handler, so that a client gains nothing by hanging up. rt may be nil.
+func (p *pipeline) checkAbandoned(rt *request.Route) error {
+	rq := p.rq
+	costs := rq.Caller.UseLimited() || rq.Caller.Budget != 0 || rq.Caller.TrackUsage || rt.Enters(request.Login)
+	if costs && !rq.Outcome.Decided && !rq.Outcome.Waited && p.isAbandoned() && !rq.EndsCredentials(rt) {
+		return errAbandoned
+	}
+	return nil
+}
+
+func (p *pipeline) isAbandoned() bool {
+	if p.router.health == nil {
+		return false
+	}
+	client := p.rq.Input.HTTP.Context()
+	woke, paused := p.router.health.LastPause()
+	switch {
+	case p.begin.After(woke.Add(backlogTime)):
+		return client.Err() != nil && time.Since(p.begin) >= slowRequest
+	case paused >= longPause:
+		return true
+	}
+	select {
+	case <-client.Done():
+	case <-time.After(max(time.Until(woke.Add(hangUpDelay)), minHangUpDelay)):
+	}
+	return client.Err() != nil
+}
