@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -96,6 +97,9 @@ type Tuning struct {
 	// MaxLogBytes limits the log on disk, except for entries that arrive during a snapshot.
 	// Default: 512 MiB.
 	MaxLogBytes int64
+	// SegmentBytes is the size of one file of the log. A node fills two such files when it starts, so
+	// tests that start many nodes lower it. Default: 8 MiB.
+	SegmentBytes int
 	// Dial opens connections to peers. Tests replace it to inject faults. Default: TCP.
 	Dial func(addr string, timeout time.Duration) (net.Conn, error)
 	// NoGossip disables memberlist.
@@ -129,6 +133,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Multiplier < 0 || c.Multiplier > 100 {
 		return fmt.Errorf("performance multiplier %v: want 0 to 100", c.Multiplier)
+	}
+	if size := c.Tune.SegmentBytes; size != 0 && (size < 64<<10 || size > raftlog.DefaultSegmentBytes) {
+		return fmt.Errorf("segment size %d: want 64 KiB to 8 MiB", size)
 	}
 	c.Multiplier = cmp.Or(c.Multiplier, 1)
 	if c.Logger == nil {
@@ -173,6 +180,7 @@ func (t *Tuning) setDefaults() {
 	t.TrailingLogs = cmp.Or(t.TrailingLogs, 1<<16)
 	t.SnapshotInterval = cmp.Or(t.SnapshotInterval, 30*time.Second)
 	t.MaxLogBytes = cmp.Or(t.MaxLogBytes, 512<<20)
+	t.SegmentBytes = cmp.Or(t.SegmentBytes, raftlog.DefaultSegmentBytes)
 	if t.Dial == nil {
 		t.Dial = func(addr string, timeout time.Duration) (net.Conn, error) {
 			return net.DialTimeout("tcp", addr, timeout)

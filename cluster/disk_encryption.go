@@ -78,7 +78,7 @@ func (rc *recovery) openEmptyLog() (*raftlog.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return raftlog.OpenEmpty(rc.cfg.DataDir, rc.tls.DiskKey(), rc.cfg.Logger.Named("wal"))
+	return raftlog.OpenEmpty(rc.cfg.DataDir, rc.cfg.Tune.SegmentBytes, rc.tls.DiskKey(), rc.cfg.Logger.Named("wal"))
 }
 
 // openInspectedLog opens the log of a member, after it has given all files the form that the seal asks for.

@@ -142,7 +142,7 @@ func issueTestCredentials(founder *pki.Credentials, name string, cfg *Config) (*
 // startRaftOnly is startRaft without Grove's hooks and background loops.
 func (n *Node) startRaftOnly(b *testing.B, voters raft.Configuration) *raft.Raft {
 	b.Helper()
-	store, err := raftlog.OpenEmpty(n.cfg.DataDir, seal.DiskKey{}, n.cfg.Logger)
+	store, err := raftlog.OpenEmpty(n.cfg.DataDir, raftlog.DefaultSegmentBytes, seal.DiskKey{}, n.cfg.Logger)
 	if err != nil {
 		b.Fatal(err)
 	}

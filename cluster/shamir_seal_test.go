@@ -287,7 +287,7 @@ func TestForgedMembersInTheLog(t *testing.T) {
 	if err = errors.Join(err, n.Close()); err != nil {
 		t.Fatal(err)
 	}
-	log, err := raftlog.OpenEmpty(dir, seal.DiskKey{}, hclog.NewNullLogger()) // keeps the entries
+	log, err := raftlog.OpenEmpty(dir, raftlog.DefaultSegmentBytes, seal.DiskKey{}, hclog.NewNullLogger()) // keeps the entries
 	if err != nil {
 		t.Fatal(err)
 	}

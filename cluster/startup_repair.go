@@ -66,6 +66,7 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 	if err := finishRewrite(rc.cfg.DataDir); err != nil {
 		return nil, err
 	}
+	votes.SetSegmentSize(rc.cfg.Tune.SegmentBytes)
 	votes.SetKey(rc.requiredDiskKey())
 	votes.AcceptKey(rc.tls.DiskKey())
 	snapshots, err := snapshotstore.Inspect(rc.cfg.DataDir, rc.requiredDiskKey(), rc.cfg.Logger)

@@ -119,7 +119,7 @@ func (a Adoptions) Bars(h token.Hash) bool { return a.Has(hashAsAccessor(h)) }
 
 // All yields the remembered accessors in their order, those of dead tokens included.
 func (a Adoptions) All(yield func(Adoption) bool) {
-	ordered.All(a.deadlines)(func(accessor string, deadline token.Instant) bool {
+	ordered.From(a.deadlines, "", func(accessor string, deadline token.Instant) bool {
 		l := ordered.At(a.lineages, accessor)
 		return yield(Adoption{token.Accessor(accessor), deadline, l.childIssued, l.creates})
 	})

@@ -139,7 +139,7 @@ func (t Rotations) changedSince(h token.Hash, epoch uint64) bool {
 
 // all yields each rotation once, in the order of the tokens' hashes.
 func (t Rotations) all(yield func(Rotation) bool) {
-	ordered.All(t.byHash)(func(key string, r *Rotation) bool { return key != string(r.Token[:]) || yield(*r) })
+	ordered.From(t.byHash, "", func(key string, r *Rotation) bool { return key != string(r.Token[:]) || yield(*r) })
 }
 
 // rotationArea is the area of Rotations.

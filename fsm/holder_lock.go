@@ -142,7 +142,7 @@ func (t holderLocks) tops(now token.Instant) iter.Seq[forest.Ref] {
 		return nil
 	}
 	return func(yield func(forest.Ref) bool) {
-		ordered.All(t.byToken)(func(_ string, l *HolderLock) bool { return l.expired(now) || yield(l.ref) })
+		ordered.From(t.byToken, "", func(_ string, l *HolderLock) bool { return l.expired(now) || yield(l.ref) })
 	}
 }
 

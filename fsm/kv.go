@@ -138,7 +138,7 @@ func (f frozenSecrets) rows() []rowSet {
 }
 
 func (f frozenSecrets) configs(yield func(SecretsConfigRow) bool) {
-	ordered.All(f.tables)(func(uuid string, t kv.Table) bool {
+	ordered.From(f.tables, "", func(uuid string, t kv.Table) bool {
 		return t.Config == kv.Settings{} || yield(SecretsConfigRow{uuid, t.Config})
 	})
 }

@@ -94,7 +94,7 @@ const mfaSweepStep = 256
 
 func (t *MFA) sweep(m *Machine) {
 	before := t.completed
-	ordered.All(before)(func(key string, r MFARequest) bool {
+	ordered.From(before, "", func(key string, r MFARequest) bool {
 		if r.Deadline > m.meta.at {
 			return false
 		}

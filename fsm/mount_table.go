@@ -266,7 +266,7 @@ func (t *MountTable) freeze(*Machine) frozenArea {
 // Mounts yields the mounts with their storage, sorted by path.
 func (f *Frozen) Mounts(yield func(mount.Mount, storage.Store) bool) {
 	t := frozenOf[frozenMounts](f)
-	ordered.All(t.mounts)(func(_ string, mt mount.Mount) bool { return yield(mt, ordered.At(t.stores, mt.UUID)) })
+	ordered.From(t.mounts, "", func(_ string, mt mount.Mount) bool { return yield(mt, ordered.At(t.stores, mt.UUID)) })
 }
 
 func (f frozenMounts) portable() frozenArea {
@@ -284,7 +284,7 @@ func (f frozenMounts) rows() []rowSet {
 // entries yields the storage entries of all mounts, sorted by UUID and key.
 func (f frozenMounts) entries(yield func(StorageRow) bool) {
 	more := true
-	ordered.All(f.stores)(func(uuid string, s storage.Store) bool {
+	ordered.From(f.stores, "", func(uuid string, s storage.Store) bool {
 		s.Walk("", func(key string, e storage.Entry) bool {
 			if f.unversioned {
 				e.Version = 0

@@ -39,7 +39,7 @@ func (r *Rules) RoleTable() ordered.Map[role.Role] { return ordered.Map[role.Rol
 
 // Roles yields the token roles, sorted by name.
 func (f *Frozen) Roles(yield func(name string, r role.Role) bool) {
-	ordered.All(frozenOf[frozenRules](f).roles)(yield)
+	ordered.From(frozenOf[frozenRules](f).roles, "", yield)
 }
 
 // check verifies the remembered changes and the built-in policies.

@@ -93,7 +93,7 @@ func New(cfg Config) (http.Handler, error) {
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler
-	node.Engines.Lockouts, node.Engines.LockoutWarned = cfg.Engines.Lockouts, new(sync.Map)
+	mounts.SetLockouts(&node.Engines, cfg.Engines.Lockouts)
 
 	closing := context.Background()
 	if cfg.Events != nil {

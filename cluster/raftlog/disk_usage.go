@@ -6,7 +6,7 @@ import "github.com/hashicorp/raft"
 // so neither bounds the disk space of the log. The node bounds it with the methods in this file.
 
 // growthStep is the number of written bytes after which the size of the log is checked.
-const growthStep = segmentBytes
+const growthStep = DefaultSegmentBytes
 
 // growth sends to its channel each time the log has grown by growthStep.
 type growth struct {

@@ -15,8 +15,8 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// segmentBytes is the size of one file of the log.
-const segmentBytes = 8 << 20
+// DefaultSegmentBytes is the size of one file of the log.
+const DefaultSegmentBytes = 8 << 20
 
 // diskRetryInterval is the time between two attempts of a failed disk operation.
 const diskRetryInterval = 200 * time.Millisecond

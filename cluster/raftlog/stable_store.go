@@ -63,8 +63,11 @@ func OpenStable(dir string) (*Stable, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening %s: %w", filepath.Join(dir, ackFileName), err), db.Close())
 	}
-	return &Stable{db: db, dir: dir, segmentSize: segmentBytes, ackFile: rec}, nil
+	return &Stable{db: db, dir: dir, segmentSize: DefaultSegmentBytes, ackFile: rec}, nil
 }
+
+// SetSegmentSize sets the size of the files that the log creates. Call it before Inspect.
+func (s *Stable) SetSegmentSize(bytes int) { s.segmentSize = bytes }
 
 // openBolt lets raft-boltdb create or check the layout of the file. It then opens the file itself,
 // because that library cannot write several values in one transaction.

@@ -71,11 +71,12 @@ type Hooks struct {
 // OpenEmpty opens the log and the votes of a node that starts from scratch: it founds a cluster, or
 // joined one without a log. Records of earlier entries and votes in the data directory do not
 // count.
-func OpenEmpty(dir string, key seal.DiskKey, log hclog.Logger) (*Store, error) {
+func OpenEmpty(dir string, segmentBytes int, key seal.DiskKey, log hclog.Logger) (*Store, error) {
 	votes, err := OpenStable(dir)
 	if err != nil {
 		return nil, err
 	}
+	votes.SetSegmentSize(segmentBytes)
 	var s *Store
 	found, err := votes.Inspect(0)
 	if err == nil {

@@ -78,7 +78,7 @@ func TestStalledDisk(t *testing.T) {
 func TestLogStore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, err := OpenEmpty(dir, seal.DiskKey{}, hclog.NewNullLogger())
+	s, err := OpenEmpty(dir, DefaultSegmentBytes, seal.DiskKey{}, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,13 +88,13 @@ func TestLogStore(t *testing.T) {
 	if err := s.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: []byte("x")}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenEmpty(dir, seal.DiskKey{}, hclog.NewNullLogger()); err == nil {
+	if _, err := OpenEmpty(dir, DefaultSegmentBytes, seal.DiskKey{}, hclog.NewNullLogger()); err == nil {
 		t.Error("the log was opened twice")
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if s, err = OpenEmpty(dir, seal.DiskKey{}, hclog.NewNullLogger()); err != nil {
+	if s, err = OpenEmpty(dir, DefaultSegmentBytes, seal.DiskKey{}, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
@@ -146,7 +146,7 @@ func TestWriteBackoff(t *testing.T) {
 // TestBoltOptions checks that raft.db does not write its free list with every commit.
 func TestBoltOptions(t *testing.T) {
 	t.Parallel()
-	s, err := OpenEmpty(t.TempDir(), seal.DiskKey{}, hclog.NewNullLogger())
+	s, err := OpenEmpty(t.TempDir(), DefaultSegmentBytes, seal.DiskKey{}, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -243,7 +243,7 @@ func (t *Table) checkCustomers() error {
 
 // Customers yields the customers in the order of their IDs.
 func (f Frozen) Customers(yield func(*Customer) bool) {
-	ordered.All(f.customers)(func(_ string, c *Customer) bool { return yield(c) })
+	ordered.From(f.customers, "", func(_ string, c *Customer) bool { return yield(c) })
 }
 
 // Accounts yields the customers as they are at now, in the order of their IDs.

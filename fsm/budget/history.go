@@ -124,5 +124,5 @@ func (t *Table) checkHistories() error {
 
 // Histories yields the stored histories in the order of their IDs.
 func (f Frozen) Histories(yield func(*History) bool) {
-	ordered.All(f.histories)(func(_ string, h *History) bool { return yield(h) })
+	ordered.From(f.histories, "", func(_ string, h *History) bool { return yield(h) })
 }

@@ -65,7 +65,7 @@ func (f *Frozen) sortedRecords(yield func(*record) bool) {
 
 // Groups yields the groups in the order of their IDs.
 func (f *Frozen) Groups(yield func(*Group) bool) {
-	ordered.All(f.groups)(func(_ string, g *Group) bool { return yield(g) })
+	ordered.From(f.groups, "", func(_ string, g *Group) bool { return yield(g) })
 }
 
 // Group returns the group with that ID, or nil.

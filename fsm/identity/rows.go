@@ -21,7 +21,7 @@ func (f *Frozen) EntityRows(yield func(EntityRow) bool) {
 
 // RetiredIDs yields the derived IDs of deleted entities, sorted.
 func (f *Frozen) RetiredIDs(yield func(ID) bool) {
-	ordered.All(f.retired)(func(key string, _ struct{}) bool { return yield(ID([]byte(key))) })
+	ordered.From(f.retired, "", func(key string, _ struct{}) bool { return yield(ID([]byte(key))) })
 }
 
 // DerivingMounts returns the mounts for which Store.DerivesIDs is true, sorted.

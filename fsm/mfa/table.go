@@ -40,7 +40,9 @@ func (t Table) Enforcement(name string) (Enforcement, bool) { return ordered.Get
 func (t Table) Enforced() bool { return ordered.Len(t.enforcements) > 0 }
 
 // Enforcements yields all enforcements, sorted by name.
-func (t Table) Enforcements(yield func(string, Enforcement) bool) { ordered.All(t.enforcements)(yield) }
+func (t Table) Enforcements(yield func(string, Enforcement) bool) {
+	ordered.From(t.enforcements, "", yield)
+}
 
 // Secret returns the secret of an entity for a method.
 func (t Table) Secret(method, entity string) (Secret, bool) {
@@ -82,7 +84,7 @@ func (t Table) CountSecrets(now token.Instant) (all, lockedOut int) {
 }
 
 // Secrets yields all secrets with their keys, in that order.
-func (t Table) Secrets(yield func(string, Secret) bool) { ordered.All(t.secrets)(yield) }
+func (t Table) Secrets(yield func(string, Secret) bool) { ordered.From(t.secrets, "", yield) }
 
 // HasMethod reports whether a method has that ID.
 func (t Table) HasMethod(id string) bool {

@@ -53,5 +53,5 @@ func (o PerToken) CapVersions(version uint64) PerToken {
 
 // Walk yields the Store of each owner, sorted by hash.
 func (o PerToken) Walk(yield func(owner token.Hash, s Store) bool) {
-	ordered.All(o.stores)(func(key string, s Store) bool { return yield(token.Hash([]byte(key)), s) })
+	ordered.From(o.stores, "", func(key string, s Store) bool { return yield(token.Hash([]byte(key)), s) })
 }

@@ -1,7 +1,10 @@
 package mounts
 
 import (
+	"sync"
+
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -30,8 +33,18 @@ func StoreLockoutDefaults(rq *request.Context) error {
 	return apierror.ErrStale
 }
 
+// SetLockouts sets the lockouts of the node's configuration.
+func SetLockouts(e *request.Engines, lockouts map[string]mount.Lockout) {
+	var logged sync.Map // as a field of Engines, its generic code would compile again in every family of routes
+	e.Lockouts = lockouts
+	e.IsNewLockoutOverride = func(uuid string) bool {
+		_, known := logged.LoadOrStore(uuid, true)
+		return !known
+	}
+}
+
 func warnLockoutOverridden(n *request.Node, uuid, path string) {
-	if _, warned := n.Engines.LockoutWarned.LoadOrStore(uuid, true); !warned {
+	if n.Engines.IsNewLockoutOverride(uuid) {
 		n.Log.Warn("user_lockout is overridden by the mount's tuning, which may come from an earlier configuration: "+
 			"change it with `grove auth tune`", "mount", path)
 	}

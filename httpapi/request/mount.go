@@ -3,7 +3,6 @@ package request
 import (
 	"cmp"
 	"strings"
-	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -50,8 +49,9 @@ type Engines struct {
 	Version          string           // reported as the running plugin version
 	SampleMount      string           // see Engines.SampleMount in package httpapi
 
-	Lockouts      map[string]mount.Lockout // the user_lockout settings, by type of auth method
-	LockoutWarned *sync.Map                // UUIDs of mounts that were logged as overriding them
+	Lockouts map[string]mount.Lockout // the user_lockout settings, by type of auth method
+	// IsNewLockoutOverride reports true once for the UUID of each mount, so that its override is logged once.
+	IsNewLockoutOverride func(uuid string) bool
 }
 
 // Of returns the type of a mount, nil if this build does not know it.

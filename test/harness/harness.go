@@ -63,6 +63,7 @@ type Cluster struct {
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	o.Multiplier = cmp.Or(o.Multiplier, 3)
+	o.Tune.SegmentBytes = cmp.Or(o.Tune.SegmentBytes, 512<<10)
 	if o.Init == nil {
 		o.Init = (*cluster.Node).Init
 	}

@@ -43,7 +43,7 @@ func (v *View) Header() (Header, bool) {
 
 // ListVersions yields the versions of all lists, sorted by mount and issuer.
 func (v *View) ListVersions(yield func(ListVersion) bool) {
-	ordered.All(v.lists)(func(id string, l List) bool {
+	ordered.From(v.lists, "", func(id string, l List) bool {
 		mount, issuer, _ := strings.Cut(id, ofIssuer)
 		return yield(ListVersion{mount, issuer, l.Version})
 	})

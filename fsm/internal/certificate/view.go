@@ -43,7 +43,7 @@ type Entry struct{ RevokedAt, NotAfter token.Instant }
 func (l List) Len() int { return ordered.Len(l.entries) }
 
 // All yields the entries in the order of their serials.
-func (l List) All(yield func(serial string, e Entry) bool) { ordered.All(l.entries)(yield) }
+func (l List) All(yield func(serial string, e Entry) bool) { ordered.From(l.entries, "", yield) }
 
 // Len returns the number of certificates and issuers, including those that await Reclaim.
 func (v *View) Len() int { return ordered.Len(v.byID) }
