@@ -307,3 +307,23 @@ func (n *Node) SkipTimeout() error {
 func (n *Node) ElectionTimeout() time.Duration {
 	return n.raft.Get().ReloadableConfig().ElectionTimeout
 }
+
+// TransferThrough transfers the leadership. link stands for the network, and may call deliver to pass
+// the request to campaign to the successor.
+func (n *Node) TransferThrough(ctx context.Context, link func(deliver func()) error) error {
+	lt := &leaderTransfer{
+		cfg: n.cfg, peers: n.peers, raft: n.raft, leader: n.leader, proposer: n.proposer,
+		askToCampaign: func(_ context.Context, s raft.Server) error {
+			return link(func() { n.transfer.askToCampaign(ctx, s) })
+		},
+	}
+	return lt.transferLeadership(ctx)
+}
+
+// FallBehind makes the replica lag for ever.
+func (n *Node) FallBehind() { n.replica.NoteCommitted(1 << 40) }
+
+// AnswerSurvey returns the node's report to a leader that may be slow.
+func (n *Node) AnswerSurvey(ctx context.Context) ([]byte, error) {
+	return n.slowLeader.ServeSurvey(ctx, nil)
+}

@@ -100,10 +100,17 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	resume := lt.proposer.PauseWithin(ctx, time.After(timeout/2+2*to.delay))
 	defer resume()
 	patience := timeout + 4*to.delay
+	deposed := false
 	if !lt.pollSuccessor(ctx, term, to, patience, func(in nodeinfo.Info) bool {
-		return in.IneligibleReason == "" && in.LastIndex >= lt.raft.LastIndex()
+		deposed = in.LastTerm > term
+		return deposed || in.IneligibleReason == "" && in.LastIndex >= lt.raft.LastIndex()
 	}) {
 		return notTransferred("%s has not replicated all %d log entries", to.ID, lt.raft.LastIndex())
+	}
+	// A stalled Raft misses elections. The request to campaign has no term, and would depose the winner.
+	if deposed {
+		lt.raft.EndTerm(term)
+		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -135,7 +142,19 @@ func (lt *leaderTransfer) pollSuccessor(
 	return false
 }
 
-// selectSuccessor returns the fastest eligible voter, and among equals the one with the longest log.
+// compareSuccessors prefers a healthy voter, then a fast one, then the longest log. An unhealthy voter
+// remains a choice, because the present leader may be the cause of its problem.
+func compareSuccessors(a, b successor) int {
+	switch sickA, sickB := a.info.Problem.Exists(), b.info.Problem.Exists(); {
+	case sickA && !sickB:
+		return 1
+	case sickB && !sickA:
+		return -1
+	}
+	return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep), cmp.Compare(b.info.LastIndex, a.info.LastIndex))
+}
+
+// selectSuccessor returns the best eligible voter.
 func (lt *leaderTransfer) selectSuccessor(ctx context.Context, voters []raft.Server) (successor, error) {
 	if len(voters) == 0 {
 		return successor{}, notTransferred("this node is the only voter")
@@ -147,10 +166,7 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context, voters []raft.Ser
 			probing.Go(func() { probed[i] = lt.probeCandidate(ctx, s) })
 		}
 		probing.Wait() // Fetch has a timeout
-		slices.SortFunc(probed, func(a, b successor) int {
-			return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep),
-				cmp.Compare(b.info.LastIndex, a.info.LastIndex))
-		})
+		slices.SortFunc(probed, compareSuccessors)
 		if i := slices.IndexFunc(probed, func(s successor) bool { return s.info.IneligibleReason == "" }); i >= 0 {
 			return probed[i], nil
 		}

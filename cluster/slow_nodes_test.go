@@ -83,12 +83,24 @@ func TestStepDownOfAStalledLeader(t *testing.T) {
 	}()
 	harness.Await(t, "the disk stalls", func() bool { return stalled.DiskLatency().Pending > 0 })
 	harness.Await(t, "the leader steps down", func() bool {
-		return !stalled.Status().IsLeader || others[1].StepDown(ctx) == nil
+		return !stalled.Status().IsLeader || stalled.StepDown(ctx) == nil
 	})
 	if stalled.Status().IsLeader {
 		t.Error("the node has stepped down, and says that it leads")
 	}
 	if err := <-written; err != nil {
 		t.Errorf("the write in flight: %v", err)
+	}
+}
+
+func TestLaggingVoterDoesNotRelieveASlowLeader(t *testing.T) {
+	t.Parallel()
+	n := startWith(t, harness.Options{Nodes: 1, Multiplier: 1}).Any()
+	for _, want := range []string{`"eligible":true`, `"eligible":false`} {
+		harness.Await(t, "a report with "+want, func() bool {
+			report, _ := n.AnswerSurvey(ctx)
+			return strings.Contains(string(report), want)
+		})
+		n.FallBehind()
 	}
 }

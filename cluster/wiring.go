@@ -185,7 +185,9 @@ func (n *Node) wireServices() {
 	n.slowLeader = slowleader.New(slowleader.Config{
 		Logger: n.cfg.Logger, Raft: n.raft, RPC: n.peers.rpc, HandOver: n.transfer.transferTo,
 		HeartbeatDelay: func(id raft.ServerID) time.Duration { return n.runner.transport.HeartbeatDelay(id) },
-		Eligible:       func() bool { return n.runner.votes.mayVote() && n.runner.votes.ineligibleReason() == "" },
+		Eligible: func() bool { // a new leader serves only after it has applied its whole log
+			return n.runner.votes.mayVote() && n.runner.votes.ineligibleReason() == "" && !n.replica.Lagging()
+		},
 	})
 	n.uses = n.newUseCollector()
 	n.usage = usagecount.New(n.Propose)
