@@ -24,8 +24,10 @@ import (
 
 // Errors for a record that no audit device accepted, before and after the request's effect.
 var (
-	errRequestNotAudited = apierror.New(http.StatusServiceUnavailable,
-		"no audit device of this node accepts the request: see its log; nothing was done")
+	errRequestNotAudited = &apierror.Error{
+		Status: http.StatusInternalServerError, Messages: []string{apierror.Multi("internal error")}, NoEffect: true,
+	}
+	errEffectNotAudited   = apierror.New(http.StatusInternalServerError, apierror.Multi("internal error"))
 	errResponseNotAudited = apierror.New(http.StatusInternalServerError, "internal error")
 )
 
@@ -90,8 +92,9 @@ var healthPaths = []string{metricsPath, "sys/storage/raft/autopilot/state"}
 // healthPaths that changes nothing, because the failure of the devices would otherwise hide itself.
 func (t *auditTrail) refuseUnrecorded(refusal error) error {
 	switch rq := t.rq; {
-	case rq.Outcome.Decided: // the request has enabled the first device
-		return errResponseNotAudited
+	case refusal == errRequestNotAudited:
+	case rq.Outcome.Decided, refusal != nil && apierror.From(refusal).Status == http.StatusInternalServerError:
+		return errEffectNotAudited // the request may have run before the first device was enabled
 	case refusal == nil && t.route != nil && rq.Mount == nil && slices.Contains(healthPaths, t.route.Path) &&
 		rq.Op == acl.Read && rq.Input.WrapTTL == 0 && !rq.Meter().IsCharged():
 		return nil

@@ -88,23 +88,27 @@ func TestAuditFailureRefusesRequests(t *testing.T) {
 	r.Apply(&fsm.EnableAudit{Device: table.Device{Path: "full/", Type: "file", Options: map[string]string{"file_path": "/dev/full"}}})
 	commands := len(r.Store.Log)
 	for range 2 {
-		r.Post(rootID, "auth/token/create", obj{}).Refused(503, "no audit device")
-		r.Get(rootID, "auth/token/lookup-self").Refused(503, "no audit device")
-		r.Get(limited, "auth/token/lookup-self").Refused(503, "no audit device")
-		r.Get(limited, "sys/mounts").Refused(503, "no audit device")
-		r.Delete(rootID, "sys/audit/full").Refused(503, "no audit device")
-		r.Post("", "auth/userpass/login/alice", obj{"password": "x"}).Want(503)
+		r.Post(rootID, "auth/token/create", obj{}).Refused(500, "1 error occurred:\n\t* internal error\n\n").HasHeader("X-Grove-No-Effect", "true")
+		r.Get(rootID, "auth/token/lookup-self").Refused(500, "internal error")
+		r.Get(limited, "auth/token/lookup-self").Refused(500, "internal error")
+		r.Get(limited, "sys/mounts").Refused(500, "internal error")
+		r.Delete(rootID, "sys/audit/full").Refused(500, "internal error")
+		r.Post("", "auth/userpass/login/alice", obj{"password": "x"}).Want(500)
 		r.Get(rootID, "sys/metrics").Want(200)
-		r.Get(limited, "sys/metrics").Refused(503, "no audit device")
-		r.Get("", "sys/metrics").Refused(503, "no audit device")
-		r.Call("GET", rootID, "sys/metrics", nil, apitest.WrapHeader, "60").Refused(503, "no audit device")
+		r.Get(limited, "sys/metrics").Refused(500, "internal error")
+		r.Get("", "sys/metrics").Refused(500, "internal error")
+		r.Call("GET", rootID, "sys/metrics", nil, apitest.WrapHeader, "60").Refused(500, "internal error")
+	}
+	combined := r.Post("", "sys/grove/requests", obj{"requests": []obj{{"path": "auth/token/create", "token": rootID}}})
+	if want := `{"status":500,"headers":{"X-Grove-No-Effect":["true"]}`; !strings.Contains(string(combined.Raw), want) {
+		t.Errorf("got %s, want a part with %s", combined.Raw, want)
 	}
 	for _, c := range r.Store.Log[commands:] {
 		t.Errorf("%T was proposed by a request that nobody could record", c)
 	}
 	r.Apply(&fsm.EnableAudit{Device: r.Device()})
 	r.Post(rootID, "auth/token/create", obj{}).Want(200)
-	r.WantUses(limited, 5) // a request that is refused with 503 is not charged
+	r.WantUses(limited, 5) // a request that is refused with 500 is not charged
 	r.Delete(rootID, "sys/audit/full").Want(204)
 	r.Get(limited, "auth/token/lookup-self").Want(200)
 }

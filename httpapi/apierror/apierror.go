@@ -14,6 +14,7 @@ type Error struct {
 	Status   int
 	Messages []string
 	InData   bool // the messages are repeated in data.error
+	NoEffect bool // a 500 has certainly done nothing, and says so in the header X-Grove-No-Effect
 	// RetryAfter is sent in the header of that name if it is positive.
 	RetryAfter time.Duration
 }

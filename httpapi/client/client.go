@@ -289,7 +289,7 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 	refusal := &Error{Status: answer.StatusCode}
 	page, _ := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
 	json.Unmarshal(page, refusal) // the error page of a proxy has only its status
-	if IsGroveUnavailable(answer, page) {
+	if IsGroveUnavailable(answer, page) || hadNoEffect(answer.Header) {
 		return nil, unavailableError{refusal}
 	}
 	return nil, withRetryAfter(refusal, answer.Header)

@@ -44,6 +44,10 @@ func respondByHost(r *http.Request) (*http.Response, error) {
 		answer, _ := respond(503, `{"errors":["no leader"]}`)
 		answer.Header = http.Header{"Retry-After": {"1"}, "Cache-Control": {"no-store"}}
 		return answer, nil
+	case "unaudited":
+		answer, _ := respond(500, `{"errors":["internal error"]}`)
+		answer.Header = http.Header{"X-Grove-No-Effect": {"true"}}
+		return answer, nil
 	case "truncated":
 		return respond(200, `{"data":`)
 	}
@@ -63,6 +67,8 @@ func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
 		{"silent busy", "key", 126, 503, true}, // 40 hedges beside each silent attempt
 		{"lost denied", "key", 2, 403, true},
 		{"down busy ok", "", 3, 0, false},
+		{"unaudited ok", "", 2, 0, false},
+		{"unaudited", "", 3, 500, false},
 		{"lost ok", "", 1, 500, true},
 		{"proxy ok", "", 1, 503, true},
 		{"proxy ok", "key", 2, 0, false},
@@ -88,6 +94,15 @@ func TestWriteKeepsItsKeyAndItsOutcome(t *testing.T) {
 				t.Errorf("%s: got the keys %v, want %q", tc.hosts, keys, tc.key)
 			}
 		})
+	}
+}
+
+func TestAPartWithStatus500MayHaveAppliedUnlessItsHeaderDeniesIt(t *testing.T) {
+	for header, want := range map[string]bool{"X-Grove-No-Effect": false, "X-Other": true} {
+		part := partResponse{Status: 500, Headers: http.Header{header: {"true"}}}
+		if _, err := part.result(new(call)); mayHaveApplied(err) != want {
+			t.Errorf("%s: got %t, want %t", header, !want, want)
+		}
 	}
 }
 

@@ -100,7 +100,7 @@ func (p *partResponse) result(of *call) (*Response, error) {
 		return &rs, nil
 	}
 	refusal := &Error{Status: p.Status, Messages: p.Body.Errors}
-	if p.Status == http.StatusServiceUnavailable { // no proxy can have sent it
+	if p.Status == http.StatusServiceUnavailable || hadNoEffect(p.Headers) { // no proxy can have sent it
 		return nil, unavailableError{refusal}
 	}
 	return nil, withRetryAfter(refusal, p.Headers)

@@ -18,7 +18,11 @@ func IsGroveUnavailable(answer *http.Response, body []byte) bool {
 		json.Unmarshal(body, &fields) == nil && len(fields) == 1 && fields["errors"] != nil
 }
 
-// unavailableError marks the *Error of an answer that satisfies IsGroveUnavailable.
+// hadNoEffect reports whether the headers of an error give the same guarantee. A node that cannot audit
+// sends them with Vault's 500.
+func hadNoEffect(h http.Header) bool { return h.Get("X-Grove-No-Effect") == "true" }
+
+// unavailableError marks the *Error of an answer that satisfies IsGroveUnavailable or hadNoEffect.
 type unavailableError struct{ error }
 
 func (e unavailableError) Unwrap() error { return e.error }

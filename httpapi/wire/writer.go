@@ -78,6 +78,9 @@ func (w Writer) WriteError(e *apierror.Error) {
 		w.HTTP.Header().Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	e.SetRetryAfter(w.HTTP.Header())
+	if e.NoEffect {
+		w.HTTP.Header().Set("X-Grove-No-Effect", "true")
+	}
 	if e.InData {
 		w.writeJSON(e.Status, map[string]any{"errors": e.Messages, "data": map[string]string{"error": e.Error()}})
 		return

@@ -86,8 +86,8 @@ func TestFullDisk(t *testing.T) {
 		status, id := createToken(t, addr, s.root)
 		if status == http.StatusOK {
 			served = append(served, id)
-		} else if status != http.StatusInternalServerError && status != http.StatusServiceUnavailable {
-			t.Fatalf("status %d, want 200, 500 or 503", status)
+		} else if status != http.StatusInternalServerError {
+			t.Fatalf("status %d, want 200 or 500", status)
 		}
 		return status == http.StatusOK
 	}

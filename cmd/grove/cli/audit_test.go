@@ -48,8 +48,7 @@ func callAPI(t *testing.T, addr, token, method, path, body string) (status int, 
 			t.Fatal(err)
 		}
 		status = a.StatusCode
-		return status != http.StatusServiceUnavailable && !bytes.Contains(content, []byte(outcomeUnknown)) ||
-			bytes.Contains(content, []byte("no audit device"))
+		return status != http.StatusServiceUnavailable && !bytes.Contains(content, []byte(outcomeUnknown))
 	})
 	return status, content
 }

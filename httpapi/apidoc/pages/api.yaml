@@ -85,6 +85,7 @@ intro: |
   | `X-Grove-Revoked` | The number of tokens that a revocation selected. Their descendants end too, but are not counted. If a prefix covers very many source paths, only the first ones count. |
   | `X-Grove-Warning` | A warning about a write whose status stays 204 for Vault's clients: a role or user names a policy that does not exist, a deleted policy was in use, or parameters were sent in the query of a write or in the body of a `DELETE`. |
   | `Idempotency-Replayed` | It is `true` if the response is the stored one of an earlier request. |
+  | `X-Grove-No-Effect` | It is `true` on the 500 of a request that no audit device has recorded. The request had no effect, and another node may serve it. |
   | `Retry-After` | The seconds to wait after a 503. |
 
   ## Idempotency-Key
