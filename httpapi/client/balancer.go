@@ -28,6 +28,7 @@ type balancer struct {
 	mu       sync.Mutex
 	nodes    []nodeState
 	next     int // wins among equal nodes
+	pinned   int // gets the requests for nodePaths, until one of them fails there
 	patience map[requestKind]time.Duration
 	closed   bool
 }
@@ -97,7 +98,10 @@ func (b *balancer) assign(kind requestKind, excluded []int) assignment {
 			a.node, best = node, n
 		}
 	}
-	best.attempts++
+	if kind.pinned && !slices.Contains(excluded, b.pinned) {
+		a.node = b.pinned
+	}
+	b.nodes[a.node].attempts++
 	b.next = a.node + 1
 	if len(b.nodes) > 1 && !kind.waits {
 		a.patience = max(b.patience[kind], minPatience)
@@ -149,6 +153,9 @@ func (b *balancer) finish(a assignment, err error, canceled bool) {
 	case !canceled:
 		n.silent = n.silent || statusOf(err) == 0
 		n.avoid(now)
+		if a.kind.pinned && a.node == b.pinned {
+			b.pinned = (a.node + 1) % len(b.nodes)
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ func (c *Client) mayHedge(rq *request, late lateAttempts) bool {
 		return !rq.writes
 	case actsOutsideLog(rq.path):
 		return false
-	case rq.writes:
+	case rq.writes && (rq.key == "" || !hasAnyPrefix(rq.path, postedReadPaths)):
 		return rq.key != ""
 	}
 	return rq.token == "" || c.readsAreFree(rq.token, late)
@@ -92,13 +92,27 @@ var (
 	}
 )
 
+// postedReadPaths only read, although they take a POST. Grove ignores their keys, and charges each attempt.
+var postedReadPaths = []string{"identity/lookup/", "identity/oidc/introspect"}
+
+// nodePaths concern the node that gets the request. Several take steps that must all reach the same node.
+var nodePaths = []string{
+	"sys/init", "sys/seal", "sys/unseal", "sys/generate-root", "sys/rekey", "sys/rotate/", "sys/storage/raft/",
+	"sys/leader", "sys/metrics", "sys/pprof/", "sys/grove/cluster", "sys/grove/memory", "sys/grove/seal",
+	"sys/grove/stats",
+}
+
+func hasAnyPrefix(path string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(path, p) })
+}
+
 func actsOutsideLog(path string) bool {
 	u, err := url.Parse("/" + strings.TrimLeft(path, "/"))
 	if err != nil {
 		return true
 	}
 	if rest, ok := strings.CutPrefix(u.Path, "/sys/"); ok {
-		return !slices.ContainsFunc(replicatedSystemPaths, func(p string) bool { return strings.HasPrefix(rest, p) })
+		return !hasAnyPrefix(rest, replicatedSystemPaths)
 	}
 	return slices.ContainsFunc(strings.Split(u.Path, "/"), func(s string) bool { return slices.Contains(outsideSegments, s) })
 }
@@ -107,6 +121,7 @@ func actsOutsideLog(path string) bool {
 type requestKind struct {
 	method, prefix string
 	waits          bool // for the next version of a secret, so it is never late
+	pinned         bool // to one node; see nodePaths
 }
 
 // kind uses the first two segments of the path, which usually name a mount and an operation. Below auth/ and
@@ -120,5 +135,8 @@ func (rq *request) kind() requestKind {
 	for range segments {
 		_, rest, _ = strings.Cut(rest, "/")
 	}
-	return requestKind{rq.method, path[:len(path)-len(rest)], strings.Contains(query, "after_version=")}
+	return requestKind{
+		method: rq.method, prefix: path[:len(path)-len(rest)],
+		waits: strings.Contains(query, "after_version="), pinned: hasAnyPrefix(path, nodePaths),
+	}
 }

@@ -68,6 +68,9 @@ func TestALateRequestIsHedgedOnlyIfThatIsSafe(t *testing.T) {
 		{"write", "auth/token/create", "", "", slow},
 		{"write", "auth/userpass/login/bob", "key", "", slow},
 		{"write", "db/rotate-root/main", "key", "", slow},
+		{"write", "identity/lookup/entity", "key", `"limited":true`, slow},
+		{"write", "identity/lookup/entity", "key", "", hedged + normal},
+		{"write", "identity/oidc/introspect", "key", `"budget":{}`, slow},
 		{"write", "sys/step-down", "key", "", slow},
 		{"write", authorizePath, "key", "", slow},
 		{"read", "secret/data/a", "", "", hedged + normal},
@@ -102,6 +105,26 @@ func TestTheRefusalOfAHedgeDoesNotHideTheFirstAttempt(t *testing.T) {
 			nodes := &timedCluster{delays: map[string]time.Duration{"a": delay}, status: map[string]int{"b": 403}}
 			if _, err := nodes.client(t, false).Write(t.Context(), "auth/token/revoke-self", nil, "key"); !errors.Is(err, want) {
 				t.Errorf("first answer after %v: got %v, want %v", delay, err, want)
+			}
+		})
+	}
+}
+
+func TestTheStepsOfANodeOperationStayAtOneNodeUntilItFails(t *testing.T) {
+	for _, path := range []string{"sys/unseal", "sys/generate-root/update", "sys/rekey/update", "sys/rotate/root/update"} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := &timedCluster{delays: map[string]time.Duration{"a": time.Second}}
+			grove := nodes.client(t, false)
+			for _, node := range []string{"a", "b"} {
+				clear(nodes.received)
+				for range 3 {
+					grove.Write(t.Context(), path, nil, "")
+				}
+				if nodes.received[node] != 3 {
+					t.Errorf("%s: got the requests %v, want all at %s", path, nodes.received, node)
+				}
+				nodes.locked(func() { nodes.delays[node] = paused })
+				grove.Write(t.Context(), path, nil, "")
 			}
 		})
 	}
