@@ -152,7 +152,7 @@ func TestNonVoter(t *testing.T) {
 // that wait, so the test retries with another node after an election.
 func TestStabilization(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	apply(t, c.Leader(), &fsm.PutAutopilot{ServerStabilizationTime: new(2 * time.Second)})
 	for i := 4; i < 10; i++ {
 		l := c.Leader()

@@ -20,7 +20,7 @@ import (
 // TestGossipIsSecret: members find each other, and a node without the key cannot join the pool.
 func TestGossipIsSecret(t *testing.T) {
 	t.Parallel()
-	c := start(t, 2)
+	c := startSteady(t, 2)
 	harness.Await(t, "both nodes gossip", func() bool { return c.Nodes[0].Gossips() == 2 && c.Nodes[1].Gossips() == 2 })
 	var label string
 	c.Nodes[0].View(func(m *fsm.Machine) { label = m.ClusterIdentity().ClusterID })

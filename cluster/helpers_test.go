@@ -26,6 +26,18 @@ func start(t *testing.T, nodes int) *harness.Cluster {
 	return startWith(t, harness.Options{Nodes: nodes})
 }
 
+func TestMain(m *testing.M) {
+	poll.RaiseParallelism()
+	m.Run()
+}
+
+// startSteady starts a cluster for a test that needs no election. Its timeouts are so long that a busy
+// machine causes none.
+func startSteady(t *testing.T, nodes int) *harness.Cluster {
+	t.Helper()
+	return startWith(t, harness.Options{Nodes: nodes, Multiplier: 20})
+}
+
 // startWith starts a cluster that waits neither for its first election nor before a promotion.
 func startWith(t *testing.T, o harness.Options) *harness.Cluster {
 	t.Helper()

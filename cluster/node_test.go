@@ -56,7 +56,7 @@ func lookup(n *harness.Node, h token.Hash) (bool, error) {
 
 func TestWriteAnywhereReadEverywhere(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	for i := range 30 {
 		h := create(c, c.Nodes[i%3], 0)
 		for _, n := range c.Nodes {
@@ -158,7 +158,7 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 // TestCanceledCallToLeader checks that a call is not retried after its context has ended.
 func TestCanceledCallToLeader(t *testing.T) {
 	t.Parallel()
-	_, followers := start(t, 2).Lineup()
+	_, followers := startSteady(t, 2).Lineup()
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := followers[0].TrustStatus(canceled); !isRefusal(err, fsm.Unavailable, "") {

@@ -104,7 +104,7 @@ func TestRestore(t *testing.T) {
 func TestRestoreElsewhere(t *testing.T) {
 	t.Parallel()
 	a := start(t, 1)
-	b := start(t, 3)
+	b := startSteady(t, 3)
 	h := create(a, a.Nodes[0], 0)
 	file := saveSnapshot(t, a.Nodes[0])
 	if _, err := b.Nodes[1].RestoreSnapshot(ctx, bytes.NewReader(file), false); !isRefusal(err, fsm.Invalid, "force") {
@@ -165,7 +165,7 @@ func TestRestoreElsewhereOrphansNoLease(t *testing.T) {
 // interrupted upload, and nothing changes.
 func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	h := create(c, c.Nodes[0], 0)
 	flipped := bytes.Clone(file)
@@ -192,7 +192,7 @@ func TestNothingOfAWrongFileIsRestored(t *testing.T) {
 // get an error that guarantees no effect.
 func TestRestoreUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	marker := create(c, c.Nodes[0], 0) // alive before, gone after
 	clients := newLoad(t)
@@ -237,7 +237,7 @@ func TestRestoreUnderLoad(t *testing.T) {
 // after the frozen state would make the replicas ignore the snapshot.
 func TestRestoreWhileMembersChange(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	leader, others := c.Lineup()
 	changes := newLoad(t) // it pauses, so that most restores begin between two changes

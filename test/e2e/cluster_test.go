@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // cluster is a cluster of processes that fails its test when something does not happen in time.
@@ -29,6 +30,7 @@ var build = sync.OnceValues(func() (string, error) {
 })
 
 func TestMain(m *testing.M) {
+	poll.RaiseParallelism()
 	code := m.Run()
 	if bin, err := build(); err == nil {
 		os.RemoveAll(filepath.Dir(bin))

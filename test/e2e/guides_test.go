@@ -9,6 +9,7 @@ import (
 
 // TestGuides runs the guides that need nothing but a server.
 func TestGuides(t *testing.T) {
+	t.Parallel()
 	for name, programs := range map[string][]string{
 		"docs/tokens.md":            nil,
 		"docs/api-keys.md":          nil,

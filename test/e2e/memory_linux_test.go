@@ -148,6 +148,7 @@ func TestSmallNodeRefusesGrowth(t *testing.T) {
 }
 
 func TestBudgetFollowsMemoryAndOperator(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	nd := c.Nodes[0]
 	awaitBudget := func(mib int) {
@@ -174,6 +175,7 @@ func TestBudgetFollowsMemoryAndOperator(t *testing.T) {
 
 // A page must refuse a dead token before it reads the form.
 func TestFormWithoutLiveTokenIsNotRead(t *testing.T) {
+	t.Parallel()
 	c := start(t, 1)
 	body, unfinished := io.Pipe()
 	defer unfinished.Close()
