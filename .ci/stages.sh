@@ -10,7 +10,7 @@ limit_seconds=5100 # for the whole run
 stage_seconds=2400 # for one stage, so that the others still run if it hangs
 tmp=$(mktemp -d)
 trap 'stop_stages; stop_docker; rm -rf "$tmp"' EXIT
-trap 'exit 130' INT TERM
+trap 'exit 130' INT TERM HUP
 
 # run_stage NAME runs a stage until its first failing command, and records its time and its result. The output
 # goes through a file, because a process that outlives the stage would keep a pipe open.
@@ -18,12 +18,13 @@ run_stage() {
 	local name=$1 start=$SECONDS left=$((limit_seconds - SECONDS)) result=ok pid
 	left=$((left < 1 ? 1 : left > stage_seconds ? stage_seconds : left))
 	export -f "stage_$name"
-	timeout -k 60 "$left" bash -euo pipefail -c "stage_$name" >>"$tmp/$name.log" 2>&1 &
+	# With a trap, the shell outlives a signal until the stage has cleaned up.
+	timeout --verbose -k 60 "$left" bash -euo pipefail -c "trap 'exit 130' TERM; stage_$name" >>"$tmp/$name.log" 2>&1 &
 	pid=$!
-	trap 'kill "$pid"; wait "$pid"; exit 130' TERM
+	trap 'kill "$pid"; wait "$pid"; exit 130' TERM HUP
 	wait "$pid" || result=FAILED
 	times >"$tmp/$name.times" # its second line has the user and system time of the stage
-	printf '%-9s %-6s from %4d s, for %4d s, with %4d s of CPU\n' "$name" "$result" "$start" "$((SECONDS - start))" \
+	printf '%-11s %-6s from %4d s, for %4d s, with %4d s of CPU\n' "$name" "$result" "$start" "$((SECONDS - start))" \
 		"$(awk -F '[ms ]+' 'END { printf "%d", 60 * ($1 + $3) + $2 + $4 }' "$tmp/$name.times")" >>"$tmp/results"
 }
 

@@ -1,5 +1,5 @@
-# The one build configuration of the scripts: static, without machine paths and without debug
-# information. All scripts share it, so the libraries are compiled once. Source this file.
+# The build settings of all scripts: static, without machine paths and without debug information. Scripts
+# with equal settings share the compiled libraries. Source this file.
 export CGO_ENABLED=0
 case $(go env GOFLAGS) in
 *-dwarf=false*) ;; # a calling script has set the flags
