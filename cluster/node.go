@@ -68,7 +68,7 @@ type Node struct {
 	ca        *caService
 	keys      *dataKeyRotator
 	admission *admissionService
-	audit     auditProber
+	audit     *auditProber
 
 	// The seal key, and its protection on this node.
 	sealKeys        *sealKeyService
@@ -98,6 +98,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork),
+		audit: new(auditProber),
 	}
 	if err := n.loadCredentials(id); err != nil {
 		return nil, err
