@@ -9,7 +9,7 @@ goal_seconds=1500  # a longer run says so, but a slow machine fails nothing
 limit_seconds=5100 # for the whole run
 stage_seconds=2400 # for one stage, so that the others still run if it hangs
 tmp=$(mktemp -d)
-trap 'stop_stages; stop_docker; rm -rf "$tmp"' EXIT
+trap 'trap "" INT TERM HUP; stop_stages; stop_docker; rm -rf "$tmp"' EXIT
 trap 'exit 130' INT TERM HUP
 
 # run_stage NAME runs a stage until its first failing command, and records its time and its result. The output
@@ -17,6 +17,7 @@ trap 'exit 130' INT TERM HUP
 run_stage() {
 	local name=$1 start=$SECONDS left=$((limit_seconds - SECONDS)) result=ok pid
 	left=$((left < 1 ? 1 : left > stage_seconds ? stage_seconds : left))
+	trap '' INT # after Ctrl-C, stop_stages ends the stage
 	export -f "stage_$name"
 	# With a trap, the shell outlives a signal until the stage has cleaned up.
 	timeout --verbose -k 60 "$left" bash -euo pipefail -c "trap 'exit 130' TERM; stage_$name" >>"$tmp/$name.log" 2>&1 &

@@ -7,7 +7,7 @@
 free_base() {
 	local base offset
 	while :; do
-		base=$((20000 + RANDOM % 12000))
+		base=$((20000 + RANDOM % 7000)) # the checks of released data listen on 27400
 		for offset in 0 1 2 10 11 12 20 21 22; do
 			if (exec 3<>"/dev/tcp/127.0.0.1/$((base + offset))") 2>/dev/null; then
 				continue 2
