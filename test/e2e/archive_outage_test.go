@@ -16,8 +16,8 @@ import (
 
 // startVerification returns the new key of a rekey, and the command that finishes it.
 func (c *cluster) startVerification(key string) (next string, command []string) {
-	nonce := c.write("sys/rekey/init", map[string]any{"secret_shares": 1, "require_verification": true}).Text("nonce")
-	issued := c.write("sys/rekey/update", map[string]any{"nonce": nonce, "key": key})
+	nonce := c.Write("sys/rekey/init", map[string]any{"secret_shares": 1, "require_verification": true}).Text("nonce")
+	issued := c.Write("sys/rekey/update", map[string]any{"nonce": nonce, "key": key})
 	next = issued.Body["keys"].([]any)[0].(string)
 	return next, []string{"operator", "rekey", "-verify", "-nonce=" + issued.Text("verification_nonce"), next}
 }
@@ -28,11 +28,11 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
 	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
-	later := c.create(nd, c.Root, nil)
+	later := c.Create(nd, c.Root, nil)
 	c.awaitShipped()
-	sealKey := dataField(c.expect(200, nd, "GET", "sys/grove/seal", c.Root, nil), "seal_key_id")
+	sealKey := dataField(c.Expect(200, nd, "GET", "sys/grove/seal", c.Root, nil), "seal_key_id")
 	next, verify := c.startVerification(keys[0])
 
 	store.Down.Store(true)
@@ -50,8 +50,8 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	c.Kill()
 
 	heir := startHeir(t)
-	heir.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": []string{next}}))
-	heir.write(standbyRoutes+"promote", nil)
+	heir.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": []string{next}}))
+	heir.Write(standbyRoutes+"promote", nil)
 	heir.wantValid(later)
 
 	heir.Root = c.Root
@@ -64,7 +64,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
 	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 
 	// Only the effect of a command adds an object with such a name.
@@ -96,13 +96,13 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 		c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	}
 	nd.Kill()
-	c.restart(nd)
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Restart(nd)
+	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	store.RefusedUploads.Store(new("/base/"))
 	c.wantOutput(nd, 0, "", "operator", "unseal", key)
 
-	c.create(nd, c.Root, nil)
+	c.Create(nd, c.Root, nil)
 	c.awaitShipped()
 	store.Down.Store(true)
 	c.wantOutput(nd, 0, "", "operator", "unseal", key) // a spare key, which the archive has
@@ -110,7 +110,7 @@ func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 
 	moved := s3Archive(store, map[string]any{})
 	moved["path_prefix"] = "other"
-	c.expect(409, nd, "POST", archiveRoutes+"config", c.Root, moved)
+	c.Expect(409, nd, "POST", archiveRoutes+"config", c.Root, moved)
 }
 
 func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
@@ -120,9 +120,9 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	nd, folder, backup := c.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
 	c.wantOutput(nd, 0, "", "operator", "rekey")
 	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
-	c.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["update", "sudo"] }`})
-	admin := c.create(nd, c.Root, map[string]any{"policies": []string{"admin"}})
-	c.expect(400, nd, "POST", "sys/grove/unseal-keys", admin, map[string]any{"secret_shares": 1})
+	c.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["update", "sudo"] }`})
+	admin := c.Create(nd, c.Root, map[string]any{"policies": []string{"admin"}})
+	c.Expect(400, nd, "POST", "sys/grove/unseal-keys", admin, map[string]any{"secret_shares": 1})
 	c.wantOutput(nd, 2, "without unseal keys that open its archive", "operator", "rekey", "-remove")
 
 	key := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
@@ -142,8 +142,8 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	c.wantOutput(nd, 0, "", "operator", "unseal", key)
 	c.Kill()
 	heir := startHeir(t)
-	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
-	heir.write(standbyRoutes+"promote", nil)
+	heir.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
+	heir.Write(standbyRoutes+"promote", nil)
 	heir.wantValid(other.Root)
 }
 
@@ -156,7 +156,7 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	c.wantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
 	theirs := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	other.write("sys/policies/acl/theirs", map[string]any{"policy": `path "x" { capabilities = ["read"] }`})
+	other.Write("sys/policies/acl/theirs", map[string]any{"policy": `path "x" { capabilities = ["read"] }`})
 	other.wantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
 	other.Kill()
 	keyFile := filepath.Join(dir, "keys")
@@ -172,13 +172,13 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	c.Root = other.Root
 	c.wantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
 	c.wantOutput(nd, 0, "", "operator", "rotate-seal-key")
-	later := c.create(nd, c.Root, nil)
+	later := c.Create(nd, c.Root, nil)
 	c.awaitShipped()
 	c.Kill()
 
 	heir := startHeir(t)
-	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
-	heir.write(standbyRoutes+"promote", nil)
+	heir.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	heir.Write(standbyRoutes+"promote", nil)
 	heir.wantValid(later)
 }
 
@@ -198,7 +198,7 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.wantOutput(atA, 0, "", "operator", "archive", "enable", folder)
-	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
 	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
 
 	b.wantOutput(atB, 2, "grove operator rekey", "operator", "standby", "promote")
@@ -209,7 +209,7 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 	adopt(2, "have NOT become")
 	b.wantOutput(atB, 2, "have NOT become", "operator", "unseal", retired[0])
 	heir := start(t, 1)
-	heir.expect(400, heir.Nodes[0], "POST", standbyRoutes+"follow", heir.Root,
+	heir.Expect(400, heir.Nodes[0], "POST", standbyRoutes+"follow", heir.Root,
 		map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": retired})
 }
 
@@ -219,17 +219,17 @@ func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T
 	c, _ := startSealed(t, 1)
 	nd := c.Nodes[0]
 	old := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	next, verify := c.startVerification(old[0])
 	store.RefusedUploads.Store(new("-unseal-"))
 	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
 
 	for _, key := range []string{next, old[0]} {
 		nd.Kill()
-		c.restart(nd)
-		c.awaitStatus(503, nd, "GET", "sys/health", "", nil)
+		c.Restart(nd)
+		c.AwaitStatus(503, nd, "GET", "sys/health", "", nil)
 		c.wantOutput(nd, 0, "", "operator", "unseal", key)
-		c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+		c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 		c.wantOutput(nd, 0, "a rekey was interrupted", "status")
 		c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	}
@@ -249,14 +249,14 @@ func TestTakeOverReplacesAVanishedArchive(t *testing.T) {
 	if err := os.Rename(folder, folder+".lost"); err != nil {
 		t.Fatal(err)
 	}
-	created := c.create(nd, c.Root, nil)
+	created := c.Create(nd, c.Root, nil)
 	c.wantOutput(nd, 2, "-take-over", "operator", "archive", "enable", folder)
 	c.wantOutput(nd, 0, "", "operator", "archive", "enable", "-take-over", folder)
 	c.Kill()
 
 	heir := startHeir(t)
-	heir.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
-	heir.write(standbyRoutes+"promote", nil)
+	heir.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
+	heir.Write(standbyRoutes+"promote", nil)
 	heir.wantValid(created)
 }
 
@@ -264,12 +264,12 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd := c.Nodes[0]
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	store.RefusedUploads.Store(new("-seal-"))
 	nd.Kill()
 	c.configureSeal(nd, staticSeal(false))
-	c.restart(nd)
-	c.await("the node has the seal, so that only the archive lacks it", func() bool {
+	c.Restart(nd)
+	c.Await("the node has the seal, so that only the archive lacks it", func() bool {
 		out, _ := c.operate(nd, "operator", "seal-status")
 		return strings.Contains(out, "static, done")
 	})
@@ -283,13 +283,13 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	nd.Kill()
 	c.configureSeal(nd, staticSeal(true)+fmt.Sprintf(
 		"seal \"transit\" {\n  address = %q\n  token = \"t\"\n  mount_path = \"transit/\"\n  key_name = \"k\"\n}\n", down.URL))
-	c.restart(nd)
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Restart(nd)
+	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 }
 
 func (c *cluster) awaitSealConfirmed(nd *grovetest.Node) {
-	c.await("the confirmation of the seal", func() bool {
+	c.Await("the confirmation of the seal", func() bool {
 		_, code := c.operate(nd, "operator", "seal-status")
 		return code == 0
 	})
@@ -303,7 +303,7 @@ func TestConfirmedKeyOfAServiceOpensTheArchive(t *testing.T) {
 	for restarts := 1; restarts <= 3; restarts++ { // each start wraps the seal key anew
 		nd.Kill()
 		c.configureSeal(nd, staticSeal(false))
-		c.restart(nd)
+		c.Restart(nd)
 		c.awaitSealConfirmed(nd)
 		if files, _ := filepath.Glob(filepath.Join(folder, "key", "*-seal-*")); len(files) != restarts {
 			t.Fatalf("got the key files %q after %d restarts, want one for each", files, restarts)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -14,7 +15,7 @@ import (
 // without a DNS server.
 func TestAutoJoinByDNS(t *testing.T) {
 	t.Parallel()
-	bin, err := build()
+	bin, err := e2etest.Build()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/s3test"
 )
@@ -25,9 +26,9 @@ func s3Schedule(store *s3test.Server, folder string) map[string]any {
 
 // awaitSchedule waits until the status of a schedule at nd satisfies ok.
 func (c *cluster) awaitSchedule(nd *grovetest.Node, name, what string, ok func(text func(field string) string) bool) (status grovetest.Response) {
-	c.t.Helper()
-	c.await(what, func() bool {
-		status, _ = call(nd, "GET", scheduleRoutes+"status/"+name, c.Root, nil)
+	c.T.Helper()
+	c.Await(what, func() bool {
+		status, _ = e2etest.Call(nd, "GET", scheduleRoutes+"status/"+name, c.Root, nil)
 		return status.Status == 200 && ok(func(field string) string { return status.Text("data", field) })
 	})
 	return status
@@ -35,7 +36,7 @@ func (c *cluster) awaitSchedule(nd *grovetest.Node, name, what string, ok func(t
 
 // awaitNewSnapshot waits for a snapshot that begins after the call.
 func (c *cluster) awaitNewSnapshot(nd *grovetest.Node, name string) (status grovetest.Response) {
-	c.t.Helper()
+	c.T.Helper()
 	for range 3 { // the present one, one that may be under way, and the new one
 		last := status.Text("data", "last_snapshot_url")
 		status = c.awaitSchedule(nd, name, "another snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != last })
@@ -45,7 +46,7 @@ func (c *cluster) awaitNewSnapshot(nd *grovetest.Node, name string) (status grov
 
 // runWithStore runs a command against the first node and the store.
 func (c *cluster) runWithStore(store *s3test.Server, args ...string) (string, error) {
-	cmd := exec.CommandContext(c.t.Context(), c.Nodes[0].Binary, args...)
+	cmd := exec.CommandContext(c.T.Context(), c.Nodes[0].Binary, args...)
 	cmd.Env = append(store.Environment(), "VAULT_ADDR="+c.Nodes[0].URL, "VAULT_TOKEN="+c.Root)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -59,8 +60,8 @@ func TestBackupsToS3(t *testing.T) {
 	bucket := "s3://" + store.Bucket + "/"
 	const foreign = "old/vault-snapshot-20200101T000000.000000000Z-1-000000000000.snap.txt"
 	store.Put(foreign, "not Grove's")
-	c.write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
-	leader := c.awaitLeader()
+	c.Write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
+	leader := c.AwaitLeader()
 	survivor := c.Nodes[slices.IndexFunc(c.Nodes, func(nd *grovetest.Node) bool { return nd != leader })]
 	first := c.awaitNewSnapshot(survivor, "often").Text("data", "last_snapshot_url")
 
@@ -71,14 +72,14 @@ func TestBackupsToS3(t *testing.T) {
 	c.awaitSchedule(survivor, "often", "a failure", func(text func(string) string) bool {
 		return strings.Contains(text("last_snapshot_error"), bucket+"old/")
 	})
-	metrics := c.expect(200, survivor, "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw
+	metrics := c.Expect(200, survivor, "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw
 	if failures := `grove_backup_schedule_failures{schedule="often"} `; !strings.Contains(metrics, failures) || strings.Contains(metrics, failures+"0") {
 		t.Errorf("the metrics show no failure:\n%s", metrics)
 	}
-	during := c.create(survivor, c.Root, map[string]any{"policies": []string{"default"}})
+	during := c.Create(survivor, c.Root, map[string]any{"policies": []string{"default"}})
 	store.Down.Store(false)
 	c.awaitNewSnapshot(survivor, "often")
-	c.await("three snapshots and the foreign object", func() bool { return len(store.Keys()) == 4 })
+	c.Await("three snapshots and the foreign object", func() bool { return len(store.Keys()) == 4 })
 	if keys := store.Keys(); keys[0] != foreign || slices.Contains(keys, strings.TrimPrefix(first, bucket)) {
 		t.Errorf("got the objects %q, want %s and the latest snapshots", keys, foreign)
 	}
@@ -97,15 +98,15 @@ func TestBackupsToS3(t *testing.T) {
 			t.Errorf("%s: got %v and %s, want only snapshots", command, err, out)
 		}
 	}
-	next.write(scheduleRoutes+"config/early", s3Schedule(store, "new"))
+	next.Write(scheduleRoutes+"config/early", s3Schedule(store, "new"))
 	if out, err := next.runWithStore(store, "operator", "raft", "snapshot", "restore", "-force", bucket+"old/"); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
-	next.expect(200, next.Nodes[0], "GET", "auth/token/lookup-self", during, nil)
+	next.Expect(200, next.Nodes[0], "GET", "auth/token/lookup-self", during, nil)
 	next.Root = c.Root
 	next.awaitNewSnapshot(next.Nodes[0], "early") // the restore has replaced the keys of its credentials
 
-	next.write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
+	next.Write(scheduleRoutes+"config/often", s3Schedule(store, "old"))
 	next.awaitSchedule(next.Nodes[0], "often", "a snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != "" })
 	if out, _ := next.runWithStore(store, "operator", "raft", "snapshot", "inspect", bucket+"old"); !strings.Contains(out, "end the URL with a slash") {
 		t.Errorf("inspecting a folder without its slash: got %q, want a hint", out)
@@ -138,8 +139,8 @@ func TestScheduleThatMovesDuringABackupIsDue(t *testing.T) {
 		schedule["interval"] = "24h"
 		return schedule
 	}
-	store.BeforeUpload.Store(new(func() { call(c.Nodes[0], "POST", scheduleRoutes+"config/daily", c.Root, daily("new")) }))
-	c.write(scheduleRoutes+"config/daily", daily("old"))
+	store.BeforeUpload.Store(new(func() { e2etest.Call(c.Nodes[0], "POST", scheduleRoutes+"config/daily", c.Root, daily("new")) }))
+	c.Write(scheduleRoutes+"config/daily", daily("old"))
 	c.awaitSchedule(c.Nodes[0], "daily", "a snapshot in the new folder", func(text func(string) string) bool {
 		return strings.Contains(text("last_snapshot_url"), "/new/")
 	})

@@ -7,15 +7,13 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
 	"github.com/tokengrove/grove/test/cloudtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
-
-// buildTags gives the binary the build tags of these tests.
-const buildTags = "cloud"
 
 // TestBackupUnderEachCloudSealSurvivesTheLossOfAllNodes is not parallel, because the nodes inherit the
 // environment that it sets.
 func TestBackupUnderEachCloudSealSurvivesTheLossOfAllNodes(t *testing.T) {
-	if _, err := build(); err != nil { // the compiler needs the original environment
+	if _, err := e2etest.Build(); err != nil { // the compiler needs the original environment
 		t.Fatal(err)
 	}
 	clouds := cloudtest.Start(t)

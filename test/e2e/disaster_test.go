@@ -72,20 +72,20 @@ type savedBackup struct {
 
 // takeBackup saves the seal key from the last node, adds a secret, and saves a snapshot.
 func (c *cluster) takeBackup(earlier ...string) savedBackup {
-	c.t.Helper()
+	c.T.Helper()
 	last, name := c.Nodes[len(c.Nodes)-1], fmt.Sprint("password-", len(earlier))
-	b := savedBackup{file: filepath.Join(c.t.TempDir(), "backup.snap"), secrets: append([]string{name}, earlier...)}
+	b := savedBackup{file: filepath.Join(c.T.TempDir(), "backup.snap"), secrets: append([]string{name}, earlier...)}
 	b.sealKey = c.wantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config())
 	c.wantOutput(last, 0, "", "kv", "put", "secret/"+name, "value="+name)
 	if out := c.wantOutput(last, 0, "Saved", "operator", "raft", "snapshot", "save", b.file); strings.Contains(out, "seal key") {
-		c.t.Errorf("got a warning about a snapshot that unseal keys open:\n%s", out)
+		c.T.Errorf("got a warning about a snapshot that unseal keys open:\n%s", out)
 	}
 	c.wantOutput(last, 0, "or 3 unseal keys", "operator", "raft", "snapshot", "inspect", b.file)
 	return b
 }
 
 func (c *cluster) restoreWithUnsealKeys(b savedBackup, root string, keys []string) {
-	c.t.Helper()
+	c.T.Helper()
 	nd := c.Nodes[len(c.Nodes)-1]
 	c.wantOutput(nd, 0, "WOULD BE UNREADABLE", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", b.file)
 	c.wantOutput(nd, 0, "give one node 3 unseal keys", "operator", "raft", "snapshot", "restore", "-force", b.file)
@@ -94,14 +94,14 @@ func (c *cluster) restoreWithUnsealKeys(b savedBackup, root string, keys []strin
 	c.unseal(nd, keys[4], keys[0])
 	c.wantOutput(nd, 0, "2/3", "operator", "unseal", keys[0])
 	c.wantSealStatus(nd, map[string]any{"t": 3.0, "n": 5.0, "progress": 2.0})
-	c.expect(503, nd, "GET", "secret/data/"+b.secrets[0], root, nil)
+	c.Expect(503, nd, "GET", "secret/data/"+b.secrets[0], root, nil)
 	c.unseal(nd, keys[2], keys[1])
 	c.wantSealStatus(nd, map[string]any{"progress": 0.0, "warnings": nil})
 	c.wantSecrets(b)
 }
 
 func (c *cluster) restoreReadable(b savedBackup, root string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, dryRun := range []string{"-dry-run=true", "-dry-run=false"} {
 		c.wantOutput(c.Nodes[0], 0, `"secrets_readable": true`, "operator", "raft", "snapshot", "restore", "-force", "-format=json", dryRun, b.file)
 	}
@@ -110,7 +110,7 @@ func (c *cluster) restoreReadable(b savedBackup, root string) {
 }
 
 func (c *cluster) wantSecrets(b savedBackup) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range c.Nodes {
 		for _, name := range b.secrets {
 			c.wantOutput(nd, 0, name, "kv", "get", "-field=value", "secret/"+name)
@@ -153,8 +153,8 @@ func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {
 	c := start(t, 1, strings.Replace(service.Block(false), transittest.Token, "file://"+tokenFile, 1))
 	nd := c.Nodes[0]
 	awaitMetric := func(line string) {
-		c.await(line, func() bool {
-			return strings.Contains(c.expect(200, nd, "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw, line)
+		c.Await(line, func() bool {
+			return strings.Contains(c.Expect(200, nd, "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw, line)
 		})
 	}
 	writeToken("a-dead-token")

@@ -10,19 +10,20 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/test/damage"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // restartWithShortLog restarts a node with seal blocks. It takes snapshots often, and keeps few entries.
 func (c *cluster) restartWithShortLog(nd *grovetest.Node, blocks string) {
-	c.t.Helper()
+	c.T.Helper()
 	nd.Kill()
 	err := c.Configure(nd, "performance_multiplier = 3", "snapshot_threshold = 1", `snapshot_interval = "1s"`,
 		"trailing_logs = 2")
 	if err = errors.Join(err, nd.PrependConfig(blocks)); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	c.restart(nd)
+	c.Restart(nd)
 }
 
 // startMigrated starts a cluster without a seal, stores names, and gives the first node the unseal keys
@@ -32,7 +33,7 @@ func startMigrated(t *testing.T, n int) (c *cluster, keys []string, names map[st
 	for _, nd := range c.Nodes {
 		c.restartWithShortLog(nd, "")
 	}
-	c.initialize()
+	c.Initialize()
 	c.storeKeptSecret()
 	names = c.storeNames()
 	c.awaitSnapshots()
@@ -41,7 +42,7 @@ func startMigrated(t *testing.T, n int) (c *cluster, keys []string, names map[st
 	c.restartWithShortLog(first, shamirBlock)
 	c.wantKeptSecret()
 	for _, key := range keys[:2] {
-		c.awaitStatus(200, first, "PUT", "sys/unseal", "", map[string]any{"key": key, "migrate": true})
+		c.AwaitStatus(200, first, "PUT", "sys/unseal", "", map[string]any{"key": key, "migrate": true})
 	}
 	c.wantSealStatus(first, map[string]any{"migration": true, "sealed_by_keys": true})
 	return c, keys, names
@@ -49,10 +50,10 @@ func startMigrated(t *testing.T, n int) (c *cluster, keys []string, names map[st
 
 // sendKeys is unsealWhenAsked for a caller that checks the effect in another way.
 func (c *cluster) sendKeys(nd *grovetest.Node, keys []string) {
-	c.t.Helper()
-	c.awaitStatus(503, nd, "GET", "sys/health", "", nil)
+	c.T.Helper()
+	c.AwaitStatus(503, nd, "GET", "sys/health", "", nil)
 	for _, key := range keys[:2] {
-		call(nd, "PUT", "sys/unseal", "", map[string]any{"key": key})
+		e2etest.Call(nd, "PUT", "sys/unseal", "", map[string]any{"key": key})
 	}
 }
 
@@ -63,11 +64,11 @@ func stateFiles(nd *grovetest.Node) []string {
 
 // damageSnapshots kills a node and cuts its snapshots in half, so that it needs one of the leader.
 func (c *cluster) damageSnapshots(nd *grovetest.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	nd.Kill()
 	for _, file := range stateFiles(nd) {
 		if err := damage.Halve(file); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 }
@@ -89,21 +90,21 @@ func TestOneMemberEncryptsItsFiles(t *testing.T) {
 	c.Kill() // a running leader still sends the compacted entries of its last segment
 	c.wantOutput(sealed, 1, "encrypted for its node", "operator", "raft", "snapshot", "inspect", stateFiles(sealed)[0])
 	c.damageSnapshots(sealed)
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	c.sendKeys(sealed, keys) // a node without a log counts as sealed until it has rejoined
 	c.awaitLog(sealed, "Installed remote snapshot")
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 	c.wantKeptSecret()
 
 	c.damageSnapshots(plain)
-	c.await("the sealed node leads", func() bool {
-		leader := c.awaitLeader()
+	c.Await("the sealed node leads", func() bool {
+		leader := c.AwaitLeader()
 		if leader != sealed {
-			call(leader, "PUT", "sys/step-down", c.Root, nil) // a failure is repeated
+			e2etest.Call(leader, "PUT", "sys/step-down", c.Root, nil) // a failure is repeated
 		}
 		return leader == sealed
 	})
-	c.restart(plain)
+	c.Restart(plain)
 	c.awaitLog(plain, "Installed remote snapshot")
 	c.wantKeptSecret()
 
@@ -113,15 +114,15 @@ func TestOneMemberEncryptsItsFiles(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(peers), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(sealed)
-	c.awaitStatus(503, sealed, "GET", "sys/health", "", nil)
+	c.Restart(sealed)
+	c.AwaitStatus(503, sealed, "GET", "sys/health", "", nil)
 	c.wantOutput(sealed, 2, "would replace the members", "operator", "unseal", keys[0])
 	c.wantOutput(sealed, 2, "would replace the members", "operator", "unseal", "-confirm-peers=00", keys[0])
 	confirm := fmt.Sprintf("-confirm-peers=%x", sha256.Sum256([]byte(peers)))
 	for _, key := range keys[:2] {
 		c.wantOutput(sealed, 0, "Sealed", "operator", "unseal", confirm, key)
 	}
-	c.awaitStatus(200, sealed, "GET", "kept/a", c.Root, nil)
+	c.AwaitStatus(200, sealed, "GET", "kept/a", c.Root, nil)
 	sealed.Kill()
 	c.wantNames(false, names, sealed.Data())
 }
@@ -142,7 +143,7 @@ func TestInterruptedEncryption(t *testing.T) {
 			if err := errors.Join(os.Rename(in("wal"), in("log")), os.Symlink("log", in("wal"))); err != nil {
 				t.Fatal(err)
 			}
-			c.restart(nd)
+			c.Restart(nd)
 			c.sendKeys(nd, keys)
 			c.awaitLog(nd, "is a symbolic link")
 			nd.Kill()
@@ -184,11 +185,11 @@ func TestMigrationRefusesALogThatItCannotReplace(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.configureSeal(nd, shamirBlock)
-	c.restart(nd)
+	c.Restart(nd)
 	c.wantKeptSecret()
 	c.wantOutput(nd, 2, "is a symbolic link", "operator", "unseal", "-migrate", keys[0])
 	nd.Kill()
-	c.restart(nd)
+	c.Restart(nd)
 	c.wantKeptSecret()
 }
 
@@ -213,7 +214,7 @@ func TestForgedFilesAreNotEncrypted(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(nd)
+	c.Restart(nd)
 	c.sendKeys(nd, keys)
 	c.awaitLog(nd, "is not encrypted")
 }
@@ -254,7 +255,7 @@ func TestAlteredFilesOfASealedNode(t *testing.T) {
 		if err := errors.Join(os.RemoveAll(nd.Data()), damage.Copy(nd.Data(), intact), edit.apply()); err != nil {
 			t.Fatal(err)
 		}
-		c.restart(nd)
+		c.Restart(nd)
 		c.sendKeys(nd, keys)
 		c.awaitLog(nd, edit.refusal)
 		nd.Kill()
@@ -281,7 +282,7 @@ func TestCredentialsWithoutTheDiskKey(t *testing.T) {
 	earlier := exchange(nil)
 	c.restartSealed(keys, nd)
 	present := exchange(earlier)
-	c.restart(nd)
+	c.Restart(nd)
 	c.sendKeys(nd, keys) // the last one ends the process
 	c.awaitLog(nd, "a key that credentials.json does not have")
 	exchange(present)

@@ -52,10 +52,10 @@ func startExtAuthz(t *testing.T) (c *cluster, envoys []envoyClient) {
 		t.Cleanup(func() { conn.Close() })
 		envoys = append(envoys, envoyClient{t, authv3.NewAuthorizationClient(conn)})
 	}
-	c.restart(c.Nodes...)
-	c.initialize()
-	c.awaitStatus(204, c.Nodes[0], "POST", "sys/grove/gateways/shop", c.Root, map[string]any{"preset": "envoy", "charge": true, "trusted_addresses": "127.0.0.1"})
-	c.awaitStatus(204, c.Nodes[0], "POST", "sys/policies/acl/shop", c.Root, map[string]any{"policy": `path "app/shop/orders/*" { capabilities = ["read"] }`})
+	c.Restart(c.Nodes...)
+	c.Initialize()
+	c.AwaitStatus(204, c.Nodes[0], "POST", "sys/grove/gateways/shop", c.Root, map[string]any{"preset": "envoy", "charge": true, "trusted_addresses": "127.0.0.1"})
+	c.AwaitStatus(204, c.Nodes[0], "POST", "sys/policies/acl/shop", c.Root, map[string]any{"policy": `path "app/shop/orders/*" { capabilities = ["read"] }`})
 	return c, envoys
 }
 
@@ -104,7 +104,7 @@ func TestExtAuthz(t *testing.T) {
 	t.Parallel()
 	c, envoys := startExtAuthz(t)
 	post := func(status int, path string, body map[string]any) string {
-		return c.awaitStatus(status, c.Nodes[0], "POST", path, c.Root, body).Text("auth", "client_token")
+		return c.AwaitStatus(status, c.Nodes[0], "POST", path, c.Root, body).Text("auth", "client_token")
 	}
 	id, e := post(200, "auth/token/create", map[string]any{"policies": []string{"shop"}}), envoys[1]
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -165,7 +166,7 @@ func (l filterLab) measure(c *filterCondition, other string) {
 //   - locks: the most expensive locks, and no other client.
 //   - worst: these locks, and neighbours with the largest tokens and the most expensive filter.
 func BenchmarkWriteUnderFilters(b *testing.B) {
-	bin, err := build()
+	bin, err := e2etest.Build()
 	if err != nil {
 		b.Fatal(err)
 	}

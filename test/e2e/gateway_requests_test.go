@@ -33,8 +33,8 @@ func (g *gateway) requests() []gatewayRequest {
 func (g *gateway) ordinaryRequests() []gatewayRequest {
 	c := g.cluster
 	locked := c.shopToken("meta", map[string]string{"customer": "initech"})
-	c.write("sys/grove/locks/initech", map[string]any{"filter": `meta.customer == "initech"`, "reason": `"unpaid"`})
-	c.write("sys/policies/acl/files", map[string]any{"policy": `path "app/shop/files/*" { capabilities = ["read", "update"] }`})
+	c.Write("sys/grove/locks/initech", map[string]any{"filter": `meta.customer == "initech"`, "reason": `"unpaid"`})
+	c.Write("sys/policies/acl/files", map[string]any{"policy": `path "app/shop/files/*" { capabilities = ["read", "update"] }`})
 	files := c.shopToken("policies", []string{"files"})
 	websocket := []string{"Connection: keep-alive, Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="}
 	preflight := []string{"Origin: https://app.example", "Access-Control-Request-Method: POST"}
@@ -146,7 +146,7 @@ func (g *gateway) identityRequests() (rows []gatewayRequest) {
 		for i := range count {
 			policies = append(policies, fmt.Sprint("department-research-group-", i))
 		}
-		token := c.create(c.Nodes[0], c.Root, map[string]any{"policies": policies, "meta": map[string]string{"customer": "acme"}})
+		token := c.Create(c.Nodes[0], c.Root, map[string]any{"policies": policies, "meta": map[string]string{"customer": "acme"}})
 		add(token, "X-Grove-Meta-Customer: acme\r\n")
 		// The body fills the buffer in which HAProxy must add the headers.
 		rows = append(rows, gatewayRequest{line: "POST /orders/new", token: token, body: strings.Repeat("a", 1<<17), status: 200, received: []string{"X-Grove-Meta-Customer: acme\r\n"}})
@@ -166,7 +166,7 @@ func (g *gateway) check(row gatewayRequest) {
 	}
 	g.received.Store(nil)
 	var a gatewayAnswer
-	g.cluster.await("a decision", func() bool { // there may be an election
+	g.cluster.Await("a decision", func() bool { // there may be an election
 		a = g.sendBody(row.line, headers, row.body)
 		return a.status < 500 || row.status < 0
 	})

@@ -278,15 +278,15 @@ func bearer(token string) string { return "Authorization: Bearer " + token }
 
 // shopToken creates a token with the policy "shop" and one more field.
 func (c *cluster) shopToken(field string, value any) string {
-	c.t.Helper()
-	return c.create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"shop"}, field: value})
+	c.T.Helper()
+	return c.Create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"shop"}, field: value})
 }
 
 // boundShopToken creates a token with the policy "shop" that is bound to a network.
 func (c *cluster) boundShopToken(cidr string) string {
-	c.t.Helper()
-	c.write("auth/token/roles/bound", map[string]any{"allowed_policies": "shop", "token_bound_cidrs": cidr})
-	return c.write("auth/token/create/bound", map[string]any{}).Text("auth", "client_token")
+	c.T.Helper()
+	c.Write("auth/token/roles/bound", map[string]any{"allowed_policies": "shop", "token_bound_cidrs": cidr})
+	return c.Write("auth/token/create/bound", map[string]any{}).Text("auth", "client_token")
 }
 
 func (g *gateway) checkBoundTokens() {
@@ -321,7 +321,7 @@ func (g *gateway) checkRevocation() {
 	for _, nd := range c.Nodes {
 		token := c.shopToken("ttl", "1h")
 		g.expect(200, "GET /orders/7", bearer(token))
-		c.expect(204, nd, "POST", "auth/token/revoke", c.Root, map[string]any{"token": token})
+		c.Expect(204, nd, "POST", "auth/token/revoke", c.Root, map[string]any{"token": token})
 		for range c.Nodes {
 			g.expect(401, "GET /orders/7", bearer(token), "X-Grove-Consistency: stale")
 		}
@@ -342,10 +342,10 @@ func (g *gateway) checkLostAnswer() {
 // killFollower kills a node, and waits until the gateway avoids it for two rounds of all nodes.
 func (g *gateway) killFollower() {
 	c := g.cluster
-	i := (slices.Index(c.Nodes, c.awaitLeader()) + 1) % len(c.Nodes)
+	i := (slices.Index(c.Nodes, c.AwaitLeader()) + 1) % len(c.Nodes)
 	g.relays[i].Close()
 	c.Nodes[i].Kill()
-	c.await("no request fails", func() bool {
+	c.Await("no request fails", func() bool {
 		for range 2 * len(c.Nodes) {
 			if g.send("GET /orders/7", bearer(g.token)).status != 200 {
 				return false

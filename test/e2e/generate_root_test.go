@@ -5,15 +5,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
 // generateRoot runs the command on the machine of nd.
 func (c *cluster) generateRoot(nd *grovetest.Node, more ...string) (token, errors string) {
 	args := append([]string{"operator", "generate-root", "-field=token", "-data-dir=" + nd.Data()}, more...)
-	bin, err := build()
+	bin, err := e2etest.Build()
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	cmd := exec.Command(bin, args...)
 	var out, errOut strings.Builder
@@ -29,15 +30,15 @@ func (c *cluster) generateRoot(nd *grovetest.Node, more ...string) (token, error
 func TestGenerateRoot(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	c.expect(204, c.Nodes[0], "POST", "auth/token/revoke-self", c.Root, nil)
+	c.Expect(204, c.Nodes[0], "POST", "auth/token/revoke-self", c.Root, nil)
 	for _, nd := range c.Nodes {
 		token, errors := c.generateRoot(nd)
 		for _, other := range c.Nodes {
-			if a, err := call(other, "GET", "sys/audit", token, nil); err != nil || a.Status != 200 {
+			if a, err := e2etest.Call(other, "GET", "sys/audit", token, nil); err != nil || a.Status != 200 {
 				t.Errorf("%s with the root token of %s: %v %d %s\n%s", other.Name, nd.Name, err, a.Status, a.Raw, errors)
 			}
 		}
-		if !strings.Contains(tail(nd.Log()), "a root token was generated") {
+		if !strings.Contains(e2etest.Tail(nd.Log()), "a root token was generated") {
 			t.Errorf("the log of %s does not say that a root token was generated", nd.Name)
 		}
 	}

@@ -14,11 +14,11 @@ import (
 func TestTheGoClientPassesAPausedNodeAndPaysOnce(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	leader, paused := c.awaitLeader(), c.Nodes[0]
+	leader, paused := c.AwaitLeader(), c.Nodes[0]
 	if paused == leader {
 		paused = c.Nodes[1]
 	}
-	limited := c.create(leader, c.Root, map[string]any{"num_uses": 10})
+	limited := c.Create(leader, c.Root, map[string]any{"num_uses": 10})
 	// A new client begins at the paused node, and with this timeout only a hedge gets an answer.
 	newClient := func(token string) *client.Client {
 		grove, err := client.New(client.Config{Addresses: []string{paused.URL, leader.URL}, Token: token, Timeout: time.Hour})
@@ -38,7 +38,7 @@ func TestTheGoClientPassesAPausedNodeAndPaysOnce(t *testing.T) {
 	if err := errors.Join(checkErr, writeErr, readErr); err != nil || !allowed {
 		t.Fatalf("got the decision %t and the error %v, want true and none", allowed, err)
 	}
-	c.awaitStatus(200, paused, "POST", "auth/token/create", c.Root, nil)
+	c.AwaitStatus(200, paused, "POST", "auth/token/create", c.Root, nil)
 	rs, err := newClient(c.Root).Write(ctx, "auth/token/lookup", map[string]string{"token": limited}, "")
 	var token struct {
 		Uses int `json:"num_uses"`

@@ -22,25 +22,25 @@ func initializeExample(t *testing.T) string {
 
 // logInAsAdmin waits for the cluster, and checks that the administrator's token is the only one.
 func (c *cluster) logInAsAdmin() {
-	c.t.Helper()
+	c.T.Helper()
 	first := c.Nodes[0]
-	c.awaitStatus(200, first, "GET", "sys/health", "", nil)
-	c.Root = c.expect(200, first, "POST", "auth/userpass/login/amy", "", map[string]any{"password": adminPassword}).Text("auth", "client_token")
-	c.awaitVoters(len(c.Nodes))
-	accessors := c.expect(200, first, "LIST", "auth/token/accessors", c.Root, nil)
+	c.AwaitStatus(200, first, "GET", "sys/health", "", nil)
+	c.Root = c.Expect(200, first, "POST", "auth/userpass/login/amy", "", map[string]any{"password": adminPassword}).Text("auth", "client_token")
+	c.AwaitVoters(len(c.Nodes))
+	accessors := c.Expect(200, first, "LIST", "auth/token/accessors", c.Root, nil)
 	if keys := accessors.Body["data"].(map[string]any)["keys"].([]any); len(keys) != 1 {
-		c.t.Errorf("got the tokens %v, want only the administrator's", keys)
+		c.T.Errorf("got the tokens %v, want only the administrator's", keys)
 	}
 	for _, nd := range c.Nodes {
 		if _, err := os.Stat(filepath.Join(nd.Data(), "initialize.json")); err == nil {
-			c.t.Errorf("%s has kept its progress file", nd.Name)
+			c.T.Errorf("%s has kept its progress file", nd.Name)
 		}
 	}
 }
 
 func (c *cluster) countInLogs(text string) (n int) {
 	for _, nd := range c.Nodes {
-		n += strings.Count(cmdtest.ReadFile(c.t, nd.Log()), text)
+		n += strings.Count(cmdtest.ReadFile(c.T, nd.Log()), text)
 	}
 	return n
 }
@@ -51,7 +51,7 @@ func TestInitializeMakesOneCluster(t *testing.T) {
 	for _, nd := range c.Nodes {
 		nd.Env = []string{"INITIAL_ADMIN_PASSWORD=" + adminPassword}
 	}
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	c.logInAsAdmin()
 
 	// The founder loses its disk while the other nodes are down.
@@ -62,10 +62,10 @@ func TestInitializeMakesOneCluster(t *testing.T) {
 	if err := os.Truncate(c.Nodes[0].Log(), 0); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(c.Nodes[0])
+	c.Restart(c.Nodes[0])
 	c.awaitLog(c.Nodes[0], "all nodes in retry_join must answer")
-	c.restart(c.Nodes[1:]...)
-	c.awaitVoters(3)
+	c.Restart(c.Nodes[1:]...)
+	c.AwaitVoters(3)
 	if n := c.countInLogs("running the initialize blocks"); n != 0 {
 		t.Errorf("got %d further runs of the blocks, want none", n)
 	}
@@ -96,17 +96,17 @@ initialize "more" {
   }
 }`, pipe))
 	nd := c.Nodes[0]
-	c.restart(nd)
-	c.await("the node exits", func() bool { return !nd.Running() })
+	c.Restart(nd)
+	c.Await("the node exits", func() bool { return !nd.Running() })
 	c.awaitLog(nd, `initialize "admin", request "user": data: password: the environment variable INITIAL_ADMIN_PASSWORD is not set`)
 	file := filepath.Join(nd.Data(), "initialize.json")
 	withoutHistory := regexp.MustCompile(`,"history":"[^"]*"`).ReplaceAllString(cmdtest.ReadFile(t, file), "")
 
 	nd.Env = []string{"INITIAL_ADMIN_PASSWORD=" + adminPassword}
-	c.restart(nd)
+	c.Restart(nd)
 	c.awaitLog(nd, "request=exists") // the next request waits for the pipe
-	c.expect(503, nd, "GET", "sys/health", "", nil)
-	c.expect(503, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": adminPassword})
+	c.Expect(503, nd, "GET", "sys/health", "", nil)
+	c.Expect(503, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": adminPassword})
 	nd.Kill()
 	if n := c.countInLogs("request=method\n"); n != 1 {
 		t.Errorf("got %d runs of a request that had succeeded, want 1", n)
@@ -118,9 +118,9 @@ initialize "more" {
 			t.Fatal(err)
 		}
 	}
-	c.restart(nd)
+	c.Restart(nd)
 	c.logInAsAdmin()
-	got := c.expect(200, nd, "GET", "sys/auth/approle/tune", c.Root, nil).Text("data", "description")
+	got := c.Expect(200, nd, "GET", "sys/auth/approle/tune", c.Root, nil).Text("data", "description")
 	if want := fmt.Sprintf("%x", sha256.Sum256([]byte(adminPassword))); got != want {
 		t.Errorf("got the description %q, want %q", got, want)
 	}

@@ -18,9 +18,9 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	nd.Output = w
-	c.restart(nd)
+	c.Restart(nd)
 	w.Close()
-	c.initialize()
+	c.Initialize()
 	r.Close()
 	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", nd.Port()+1))
 	if err != nil {
@@ -31,5 +31,5 @@ func TestReaderOfTheLogEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	io.Copy(io.Discard, conn) // ends after the node has logged that it refuses the connection
-	c.expect(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Expect(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 }

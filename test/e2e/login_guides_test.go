@@ -113,12 +113,12 @@ func TestJWTGuide(t *testing.T) {
 	c, ci := start(t, 1), newCIPlatform(t)
 	c.followJWTGuide(ci)
 	stranger := ci.issue(map[string]any{"project_id": "43", "project_path": "shop/backend", "ref_protected": "true", "job_id": "7"})
-	c.expect(400, c.Nodes[0], "POST", "auth/gitlab/login", "", map[string]any{"role": "deploy", "jwt": stranger})
+	c.Expect(400, c.Nodes[0], "POST", "auth/gitlab/login", "", map[string]any{"role": "deploy", "jwt": stranger})
 	for event, want := range map[string]int{"push": 200, "pull_request_target": 400} {
 		workflow := ci.issue(map[string]any{
 			"repository_id": "123456", "repository": "shop/backend", "ref": "refs/heads/main", "event_name": event, "run_id": "7",
 		})
-		c.expect(want, c.Nodes[0], "POST", "auth/actions/login", "", map[string]any{"role": "deploy", "jwt": workflow})
+		c.Expect(want, c.Nodes[0], "POST", "auth/actions/login", "", map[string]any{"role": "deploy", "jwt": workflow})
 	}
 }
 
@@ -144,5 +144,5 @@ func TestLeasesGuide(t *testing.T) {
 	if got := p.runScript(job); !strings.Contains(got, "v-gitlab") {
 		t.Errorf("the job printed %q, want the name of its database user", got)
 	}
-	c.await("all users are dropped", func() bool { return db.Roles("v-") == 0 })
+	c.Await("all users are dropped", func() bool { return db.Roles("v-") == 0 })
 }

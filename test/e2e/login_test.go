@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/vault/api/auth/kubernetes"
 	"github.com/hashicorp/vault/api/auth/userpass"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -27,15 +28,15 @@ func startWithLogins(t *testing.T, ttl, maxTTL string) *loginCluster {
 	c := start(t, 3)
 	pods := testservices.NewKubernetes(t)
 	for _, kind := range []string{"approle", "userpass", "kubernetes"} {
-		c.write("sys/auth/"+kind, map[string]any{"type": kind})
+		c.Write("sys/auth/"+kind, map[string]any{"type": kind})
 	}
-	c.write("auth/approle/role/r", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "role_id": "rid"})
-	secret := c.write("auth/approle/role/r/secret-id", nil)
-	c.write("auth/userpass/users/bob", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "password": "pw"})
-	c.write("auth/kubernetes/config", map[string]any{
+	c.Write("auth/approle/role/r", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "role_id": "rid"})
+	secret := c.Write("auth/approle/role/r/secret-id", nil)
+	c.Write("auth/userpass/users/bob", map[string]any{"token_ttl": ttl, "token_max_ttl": maxTTL, "password": "pw"})
+	c.Write("auth/kubernetes/config", map[string]any{
 		"kubernetes_host": pods.URL, "kubernetes_ca_cert": pods.CA, "token_reviewer_jwt": testservices.Reviewer, "pem_keys": []string{pods.PublicKey()},
 	})
-	c.write("auth/kubernetes/role/web", map[string]any{
+	c.Write("auth/kubernetes/role/web", map[string]any{
 		"token_ttl": ttl, "token_max_ttl": maxTTL, "bound_service_account_names": "web-*", "bound_service_account_namespaces": "prod", "audience": "grove",
 	})
 	jwt := pods.Issue(testservices.Account{Namespace: "prod", Name: "web-1", UID: "u-1", Audience: "grove"}, time.Now())
@@ -58,12 +59,12 @@ func startWithLogins(t *testing.T, ttl, maxTTL string) *loginCluster {
 
 // login logs in at a node by a method, with a public client of its own.
 func (r *loginCluster) login(nd *grovetest.Node, method string) (*api.Client, *api.Secret) {
-	r.t.Helper()
-	cl := apiClient(r.t, nd.URL, "")
+	r.T.Helper()
+	cl := e2etest.VaultClient(r.T, nd.URL, "")
 	cl.SetMaxRetries(2) // the default
 	s, err := cl.Auth().Login(context.Background(), r.methods[method])
 	if err != nil {
-		r.t.Fatalf("login by %s at %s: %v", method, nd.Name, err)
+		r.T.Fatalf("login by %s at %s: %v", method, nd.Name, err)
 	}
 	return cl, s
 }
@@ -141,7 +142,7 @@ func TestLifetimeWatcher(t *testing.T) {
 	}
 	for _, x := range all {
 		for _, nd := range r.Nodes {
-			r.awaitStatus(403, nd, "GET", "auth/token/lookup-self", x.cl.Token(), nil)
+			r.AwaitStatus(403, nd, "GET", "auth/token/lookup-self", x.cl.Token(), nil)
 			if age := time.Since(x.from); age < maxTTL-time.Second {
 				t.Errorf("%s at %s: the token was dead after %s", x.method, nd.Name, age)
 			}

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -29,41 +30,41 @@ const smallNodeMiB = 256
 // boot starts the process under a hard limit. The limit of the data segment also counts about
 // 170 MiB that the Go runtime maps and never uses, so kill checks the resident memory, too.
 func (c *smallNode) boot() {
-	c.t.Helper()
+	c.T.Helper()
 	c.node.Env = []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", smallNodeMiB*9/10)}
-	c.restart(c.node)
+	c.Restart(c.node)
 	limit := unix.Rlimit{Cur: (smallNodeMiB + 170) << 20, Max: (smallNodeMiB + 170) << 20}
 	if err := unix.Prlimit(c.node.PID(), unix.RLIMIT_DATA, &limit, nil); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }
 
 // kill ends the process and checks the most memory that it has had. The pages of the binary do not
 // count, because a container drops them under pressure.
 func (c *smallNode) kill() {
-	c.t.Helper()
+	c.T.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.node.PID()))
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	mib := func(field string) int {
 		_, rest, _ := strings.Cut(string(status), field)
 		kib, err := strconv.Atoi(strings.Fields(rest + " x")[0])
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		return kib >> 10
 	}
 	peak := mib("VmHWM:") - mib("RssFile:")
-	if c.t.Logf("peak memory: %d MiB", peak); peak > smallNodeMiB {
-		c.t.Errorf("peak memory %d MiB, want at most %d", peak, smallNodeMiB)
+	if c.T.Logf("peak memory: %d MiB", peak); peak > smallNodeMiB {
+		c.T.Errorf("peak memory %d MiB, want at most %d", peak, smallNodeMiB)
 	}
 	c.node.Kill()
 }
 
 // fill repeats a write from several clients until it is refused, and checks the refusal.
 func (c *smallNode) fill(write func() (grovetest.Response, error)) {
-	c.t.Helper()
+	c.T.Helper()
 	var clients sync.WaitGroup
 	var accepted, warned atomic.Int64
 	for range 16 {
@@ -75,12 +76,12 @@ func (c *smallNode) fill(write func() (grovetest.Response, error)) {
 				}
 			}
 			if a.Status != 503 || !strings.Contains(a.Raw, "memory budget") || !strings.Contains(a.Raw, "Revoke tokens") {
-				c.t.Errorf("got %v %d %.300s, want a 503 that names the remedy", err, a.Status, a.Raw)
+				c.T.Errorf("got %v %d %.300s, want a 503 that names the remedy", err, a.Status, a.Raw)
 			}
 		})
 	}
 	clients.Wait()
-	c.t.Logf("%d writes were accepted, %d with a warning", accepted.Load(), warned.Load())
+	c.T.Logf("%d writes were accepted, %d with a warning", accepted.Load(), warned.Load())
 }
 
 // TestSmallNodeRefusesGrowth fills a node with 256 MiB in several ways. The slow ways, with many
@@ -89,7 +90,7 @@ func TestSmallNodeRefusesGrowth(t *testing.T) {
 	text := func(n int) string { return strings.Repeat(rand.Text(), n/26) }
 	withMeta := func(n int) func(*smallNode, string) (grovetest.Response, error) {
 		return func(c *smallNode, holder string) (grovetest.Response, error) {
-			return call(c.node, "POST", "auth/token/create", holder, map[string]any{"meta": map[string]string{"job": text(n)}})
+			return e2etest.Call(c.node, "POST", "auth/token/create", holder, map[string]any{"meta": map[string]string{"job": text(n)}})
 		}
 	}
 	for _, tt := range []struct {
@@ -103,7 +104,7 @@ func TestSmallNodeRefusesGrowth(t *testing.T) {
 			if a.Status != 200 {
 				return a, err
 			}
-			return call(c.node, "POST", "cubbyhole/k", a.Text("auth", "client_token"), map[string]string{"v": text(200_000)})
+			return e2etest.Call(c.node, "POST", "cubbyhole/k", a.Text("auth", "client_token"), map[string]string{"v": text(200_000)})
 		}},
 		{"tokens with 900 bytes", true, withMeta(900)},
 		{"small tokens", true, withMeta(0)},
@@ -115,33 +116,33 @@ func TestSmallNodeRefusesGrowth(t *testing.T) {
 			c := &smallNode{cluster: newCluster(t, 1)}
 			c.node = c.Nodes[0]
 			c.boot()
-			c.initialize()
-			c.write("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
-			c.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
-			c.write("sys/auth/userpass", map[string]any{"type": "userpass"})
-			c.write("auth/userpass/users/ada", map[string]any{"password": "secret", "token_policies": "admin"})
-			holder := c.create(c.node, c.Root, map[string]any{"policies": []string{"ci"}})
-			c.await("the cluster has a memory budget", func() bool {
-				return c.expect(200, c.node, "GET", "sys/grove/memory", c.Root, nil).Text("data", "smallest_voter") != ""
+			c.Initialize()
+			c.Write("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
+			c.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
+			c.Write("sys/auth/userpass", map[string]any{"type": "userpass"})
+			c.Write("auth/userpass/users/ada", map[string]any{"password": "secret", "token_policies": "admin"})
+			holder := c.Create(c.node, c.Root, map[string]any{"policies": []string{"ci"}})
+			c.Await("the cluster has a memory budget", func() bool {
+				return c.Expect(200, c.node, "GET", "sys/grove/memory", c.Root, nil).Text("data", "smallest_voter") != ""
 			})
 			c.fill(func() (grovetest.Response, error) { return tt.write(c, holder) })
 
 			for range 2 {
 				c.kill()
 				c.boot()
-				c.awaitStatus(200, c.node, "GET", "auth/token/lookup-self", holder, nil)
-				c.expect(503, c.node, "POST", "auth/token/create", holder, nil)
+				c.AwaitStatus(200, c.node, "GET", "auth/token/lookup-self", holder, nil)
+				c.Expect(503, c.node, "POST", "auth/token/create", holder, nil)
 			}
-			if a := c.expect(200, c.node, "POST", "auth/token/renew-self", holder, nil); !strings.Contains(a.Raw, "of its memory budget") {
+			if a := c.Expect(200, c.node, "POST", "auth/token/renew-self", holder, nil); !strings.Contains(a.Raw, "of its memory budget") {
 				t.Errorf("a renewal got %s, want a warning", a.Raw)
 			}
-			if a := c.expect(200, c.node, "GET", "sys/metrics?format=prometheus", c.Root, nil); !strings.Contains(a.Raw, "memory_refusals_total 1") {
+			if a := c.Expect(200, c.node, "GET", "sys/metrics?format=prometheus", c.Root, nil); !strings.Contains(a.Raw, "memory_refusals_total 1") {
 				t.Errorf("got the metrics %s, want one refusal", a.Raw)
 			}
-			c.write("sys/audit/file", map[string]any{"type": "file", "options": map[string]string{"file_path": filepath.Join(t.TempDir(), "audit")}})
-			admin := c.expect(200, c.node, "POST", "auth/userpass/login/ada", "", map[string]string{"password": "secret"}).Text("auth", "client_token")
-			c.expect(204, c.node, "POST", "auth/token/revoke", admin, map[string]string{"token": holder})
-			c.awaitStatus(200, c.node, "POST", "auth/token/create", c.Root, nil)
+			c.Write("sys/audit/file", map[string]any{"type": "file", "options": map[string]string{"file_path": filepath.Join(t.TempDir(), "audit")}})
+			admin := c.Expect(200, c.node, "POST", "auth/userpass/login/ada", "", map[string]string{"password": "secret"}).Text("auth", "client_token")
+			c.Expect(204, c.node, "POST", "auth/token/revoke", admin, map[string]string{"token": holder})
+			c.AwaitStatus(200, c.node, "POST", "auth/token/create", c.Root, nil)
 			c.kill()
 		})
 	}
@@ -153,23 +154,23 @@ func TestBudgetFollowsMemoryAndOperator(t *testing.T) {
 	nd := c.Nodes[0]
 	awaitBudget := func(mib int) {
 		t.Helper()
-		c.await(fmt.Sprintf("the budget has %d MiB", mib), func() bool {
-			a, _ := call(nd, "GET", "sys/grove/memory", c.Root, nil)
+		c.Await(fmt.Sprintf("the budget has %d MiB", mib), func() bool {
+			a, _ := e2etest.Call(nd, "GET", "sys/grove/memory", c.Root, nil)
 			return strings.Contains(a.Raw, fmt.Sprintf(`"budget_bytes":%d,`, mib<<20))
 		})
 	}
 	nd.Env = []string{"GOMEMLIMIT=128MiB"}
-	c.restart(nd)
-	c.initialize()
+	c.Restart(nd)
+	c.Initialize()
 	awaitBudget(32)
 	nd.Kill()
 	nd.Env = []string{"GOMEMLIMIT=256MiB"}
-	c.restart(nd)
+	c.Restart(nd)
 	awaitBudget(64)
-	c.expect(400, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "much"})
-	c.expect(204, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "2MiB"})
+	c.Expect(400, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "much"})
+	c.Expect(204, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "2MiB"})
 	awaitBudget(2)
-	c.expect(204, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "auto"})
+	c.Expect(204, nd, "POST", "sys/grove/memory", c.Root, map[string]string{"budget": "auto"})
 	awaitBudget(64)
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/migrate"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 var (
@@ -181,14 +182,14 @@ func readEverything(c *cluster) map[string]fields {
 }
 
 func (r *serverReader) read(path string) fields {
-	a, err := call(r.Nodes[0], "GET", path, r.Root, nil)
+	a, err := e2etest.Call(r.Nodes[0], "GET", path, r.Root, nil)
 	if a.Status == 404 {
 		return nil
 	}
 	var body struct{ Data fields }
 	d := json.NewDecoder(strings.NewReader(r.accessors.Replace(a.Raw)))
 	if d.UseNumber(); err != nil || a.Status != 200 || d.Decode(&body) != nil {
-		r.t.Fatalf("GET %s: %v, status %d: %s", path, err, a.Status, a.Raw)
+		r.T.Fatalf("GET %s: %v, status %d: %s", path, err, a.Status, a.Raw)
 	}
 	return body.Data
 }
@@ -233,12 +234,12 @@ type randomEditor struct {
 func newRandomEditor(c *cluster, seed uint64) *randomEditor {
 	e := &randomEditor{cluster: c, rand: rand.New(rand.NewPCG(seed, 0))}
 	for _, mount := range [][2]string{{"auth/apps", "approle"}, {"auth/people", "userpass"}, {"auth/ci", "jwt"}, {"mounts/one", "generic"}, {"mounts/two", "kv-v2"}} {
-		c.write("sys/"+mount[0], fields{"type": mount[1], "local": mount[1] != "jwt" && mount[1] != "userpass" && e.flip(), "seal_wrap": e.flip()})
+		c.Write("sys/"+mount[0], fields{"type": mount[1], "local": mount[1] != "jwt" && mount[1] != "userpass" && e.flip(), "seal_wrap": e.flip()})
 	}
-	c.write("sys/auth/pods", fields{"type": "kubernetes"})
-	c.write("sys/auth/staff", fields{"type": "ldap"})
-	c.awaitStatus(200, c.Nodes[0], "GET", "two/config", c.Root, nil)
-	methods := c.expect(200, c.Nodes[0], "GET", "sys/auth", c.Root, nil)
+	c.Write("sys/auth/pods", fields{"type": "kubernetes"})
+	c.Write("sys/auth/staff", fields{"type": "ldap"})
+	c.AwaitStatus(200, c.Nodes[0], "GET", "two/config", c.Root, nil)
+	methods := c.Expect(200, c.Nodes[0], "GET", "sys/auth", c.Root, nil)
 	e.accessors = []string{methods.Text("data", "people/", "accessor"), methods.Text("data", "ci/", "accessor")}
 	return e
 }
@@ -266,9 +267,9 @@ func (e *randomEditor) some(all fields) fields {
 }
 
 func (e *randomEditor) send(method, path string, body fields) fields {
-	a, err := call(e.Nodes[0], method, path, e.Root, body)
+	a, err := e2etest.Call(e.Nodes[0], method, path, e.Root, body)
 	if err != nil {
-		e.t.Fatalf("%s %s: %v", method, path, err)
+		e.T.Fatalf("%s %s: %v", method, path, err)
 	}
 	return dataOf(a)
 }

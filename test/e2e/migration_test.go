@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/migrate"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/grovetest"
 )
@@ -58,22 +59,22 @@ func testMigration(t *testing.T, size migrationSize) {
 	target.checkCopy(old)
 
 	// Every token reads the secret of its entity at Grove, through a rewritten template.
-	target.write("sys/grove/migration/adoption", fields{"address": old.Nodes[0].URL, "token": old.Root, "duration": "1h", "check_interval": "5s"})
+	target.Write("sys/grove/migration/adoption", fields{"address": old.Nodes[0].URL, "token": old.Root, "duration": "1h", "check_interval": "5s"})
 	forEachIndex(size.tokens, func(i int) { readOwnSecret(t, target.Nodes[i%3], tokens, i, size) })
-	target.expect(403, target.Nodes[0], "GET", "auth/token/lookup-self", old.Root, nil)
-	target.expect(200, target.Nodes[1], "POST", "auth/token/renew-self", tokens[0], fields{"increment": "3h"})
-	if ttl := dataOf(old.expect(200, old.Nodes[0], "GET", "auth/token/lookup-self", tokens[0], nil))["ttl"].(float64); ttl <= 2*3600 {
+	target.Expect(403, target.Nodes[0], "GET", "auth/token/lookup-self", old.Root, nil)
+	target.Expect(200, target.Nodes[1], "POST", "auth/token/renew-self", tokens[0], fields{"increment": "3h"})
+	if ttl := dataOf(old.Expect(200, old.Nodes[0], "GET", "auth/token/lookup-self", tokens[0], nil))["ttl"].(float64); ttl <= 2*3600 {
 		t.Errorf("the old server shows a TTL of %.0f s after a renewal by 3h at Grove", ttl)
 	}
 
-	target.expect(204, target.Nodes[2], "POST", "auth/token/revoke-self", tokens[1], nil)
-	old.write("auth/token/revoke", fields{"token": tokens[2]})
+	target.Expect(204, target.Nodes[2], "POST", "auth/token/revoke-self", tokens[1], nil)
+	old.Write("auth/token/revoke", fields{"token": tokens[2]})
 	for _, nd := range target.Nodes {
-		target.expect(403, nd, "GET", "auth/token/lookup-self", tokens[1], nil)
-		target.awaitStatus(403, nd, "GET", "auth/token/lookup-self", tokens[2], nil)
+		target.Expect(403, nd, "GET", "auth/token/lookup-self", tokens[1], nil)
+		target.AwaitStatus(403, nd, "GET", "auth/token/lookup-self", tokens[2], nil)
 	}
 	target.checkAdoptedLogins(old)
-	status := dataOf(target.expect(200, target.Nodes[0], "GET", "sys/grove/migration/adoption", target.Root, nil))
+	status := dataOf(target.Expect(200, target.Nodes[0], "GET", "sys/grove/migration/adoption", target.Root, nil))
 	if status["adopted"] != float64(size.tokens) || status["revoked_by_old_server"] != 1.0 {
 		t.Errorf("got the status %v, want %d adopted tokens and 1 revoked one", status, size.tokens)
 	}
@@ -82,27 +83,27 @@ func testMigration(t *testing.T, size migrationSize) {
 // checkAdoptedLogins logs in with the password and a secret ID of the old server.
 func (c *cluster) checkAdoptedLogins(old *cluster) {
 	const role, dana = "auth/approle/role/ci", "auth/people/login/dana"
-	c.expect(400, c.Nodes[0], "POST", dana, "", fields{"password": "another one"})
-	c.expect(200, c.Nodes[1], "POST", dana, "", fields{"password": "a password"})
-	old.write("auth/people/users/dana/password", fields{"password": "a later one"})
-	c.expect(200, c.Nodes[2], "POST", dana, "", fields{"password": "a password"})
+	c.Expect(400, c.Nodes[0], "POST", dana, "", fields{"password": "another one"})
+	c.Expect(200, c.Nodes[1], "POST", dana, "", fields{"password": "a password"})
+	old.Write("auth/people/users/dana/password", fields{"password": "a later one"})
+	c.Expect(200, c.Nodes[2], "POST", dana, "", fields{"password": "a password"})
 
 	terms := fields{"ttl": "1h", "num_uses": 3, "metadata": `{"team":"a"}`, "cidr_list": "127.0.0.0/8"}
-	id := fields{"secret_id": old.write(role+"/secret-id", terms).Text("data", "secret_id")}
-	want, login := dataOf(old.write(role+"/secret-id/lookup", id)), fields{"role_id": "the-role-id", "secret_id": id["secret_id"]}
-	c.expect(400, c.Nodes[0], "POST", "auth/approle/login", "", fields{"role_id": "the-role-id", "secret_id": "a guess"})
-	c.expect(200, c.Nodes[1], "POST", "auth/approle/login", "", login)
-	got := dataOf(c.write(role+"/secret-id/lookup", id))
+	id := fields{"secret_id": old.Write(role+"/secret-id", terms).Text("data", "secret_id")}
+	want, login := dataOf(old.Write(role+"/secret-id/lookup", id)), fields{"role_id": "the-role-id", "secret_id": id["secret_id"]}
+	c.Expect(400, c.Nodes[0], "POST", "auth/approle/login", "", fields{"role_id": "the-role-id", "secret_id": "a guess"})
+	c.Expect(200, c.Nodes[1], "POST", "auth/approle/login", "", login)
+	got := dataOf(c.Write(role+"/secret-id/lookup", id))
 	want["secret_id_num_uses"] = 2
 	for _, key := range []string{"secret_id_accessor", "secret_id_num_uses", "secret_id_ttl", "metadata", "cidr_list"} {
 		if fmt.Sprint(got[key]) != fmt.Sprint(want[key]) {
-			c.t.Errorf("%s of the adopted secret ID: got %v, want %v", key, got[key], want[key])
+			c.T.Errorf("%s of the adopted secret ID: got %v, want %v", key, got[key], want[key])
 		}
 	}
-	old.expect(400, old.Nodes[0], "POST", "auth/approle/login", "", login)
-	dependents := dataOf(c.expect(200, c.Nodes[0], "GET", "sys/grove/migration/dependents", c.Root, nil))
+	old.Expect(400, old.Nodes[0], "POST", "auth/approle/login", "", login)
+	dependents := dataOf(c.Expect(200, c.Nodes[0], "GET", "sys/grove/migration/dependents", c.Root, nil))
 	if objectAt(dependents, "secret_ids")["count"] != 1.0 || objectAt(dependents, "users")["count"] != 0.0 {
-		c.t.Errorf("got the dependents %v, want no user and the one secret ID that has not logged in", dependents)
+		c.T.Errorf("got the dependents %v, want no user and the one secret ID that has not logged in", dependents)
 	}
 }
 
@@ -138,12 +139,13 @@ func startOldServer(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Wait() }) // the end of the test kills it
-	c := &cluster{Cluster: &grovetest.Cluster{Nodes: []*grovetest.Node{{Name: "old", URL: "http://" + address}}}, t: t}
-	c.awaitStatus(200, c.Nodes[0], "GET", "sys/seal-status", "", nil)
-	made := c.expect(200, c.Nodes[0], "POST", "sys/init", "", fields{"secret_shares": 1, "secret_threshold": 1})
+	nodes := []*grovetest.Node{{Name: "old", URL: "http://" + address}}
+	c := &cluster{&e2etest.Driver{Cluster: &grovetest.Cluster{Nodes: nodes}, T: t}}
+	c.AwaitStatus(200, c.Nodes[0], "GET", "sys/seal-status", "", nil)
+	made := c.Expect(200, c.Nodes[0], "POST", "sys/init", "", fields{"secret_shares": 1, "secret_threshold": 1})
 	c.Root = made.Text("root_token")
-	c.expect(200, c.Nodes[0], "POST", "sys/unseal", "", fields{"key": made.Body["keys"].([]any)[0]})
-	c.awaitStatus(200, c.Nodes[0], "GET", "sys/health", "", nil)
+	c.Expect(200, c.Nodes[0], "POST", "sys/unseal", "", fields{"key": made.Body["keys"].([]any)[0]})
+	c.AwaitStatus(200, c.Nodes[0], "GET", "sys/health", "", nil)
 	return c
 }
 
@@ -164,9 +166,9 @@ func forEachIndex(n int, do func(i int)) {
 
 // post writes as root. Unlike write, it may run in any goroutine.
 func (c *cluster) post(path string, body fields) grovetest.Response {
-	r, err := call(c.Nodes[0], "POST", path, c.Root, body)
+	r, err := e2etest.Call(c.Nodes[0], "POST", path, c.Root, body)
 	if err != nil || r.Status >= 300 {
-		c.t.Errorf("POST %s: %v, status %d: %s", path, err, r.Status, r.Raw)
+		c.T.Errorf("POST %s: %v, status %d: %s", path, err, r.Status, r.Raw)
 	}
 	return r
 }
@@ -175,33 +177,33 @@ func (c *cluster) post(path string, body fields) grovetest.Response {
 // i modulo their number, which may read only its own folder.
 func (c *cluster) fillForMigration(size migrationSize) []string {
 	for path, kind := range map[string]string{"approle": "approle", "people": "userpass", "ldap": "ldap", "jwt": "jwt", "cert": "cert", "kubernetes": "kubernetes"} {
-		c.write("sys/auth/"+path, fields{"type": kind, "description": "for " + path, "config": fields{"max_lease_ttl": "9h"}})
+		c.Write("sys/auth/"+path, fields{"type": kind, "description": "for " + path, "config": fields{"max_lease_ttl": "9h"}})
 	}
-	methods := c.expect(200, c.Nodes[0], "GET", "sys/auth", c.Root, nil)
+	methods := c.Expect(200, c.Nodes[0], "GET", "sys/auth", c.Root, nil)
 	tokenStore, people := methods.Text("data", "token/", "accessor"), methods.Text("data", "people/", "accessor")
-	c.write("auth/approle/role/ci", fields{"token_policies": "team-0", "token_ttl": "20m", "secret_id_num_uses": 5})
-	c.write("auth/approle/role/ci/role-id", fields{"role_id": "the-role-id"})
-	c.write("auth/people/users/dana", fields{"password": "a password", "token_policies": "team-1"})
-	c.write("auth/ldap/config", fields{"url": "ldaps://127.0.0.1:1", "userdn": "ou=people,dc=example,dc=com"})
-	c.write("auth/ldap/groups/admins", fields{"policies": "team-1,team-2"})
-	c.write("auth/jwt/role/ci", fields{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove", "bound_claims": fields{"project": "shop"}})
-	c.write("auth/kubernetes/role/ci", fields{"bound_service_account_names": "ci", "bound_service_account_namespaces": "build"})
-	c.write("auth/token/roles/apps", fields{"allowed_entity_aliases": "app-*", "allowed_policies_glob": "team-*", "token_explicit_max_ttl": "8h"})
+	c.Write("auth/approle/role/ci", fields{"token_policies": "team-0", "token_ttl": "20m", "secret_id_num_uses": 5})
+	c.Write("auth/approle/role/ci/role-id", fields{"role_id": "the-role-id"})
+	c.Write("auth/people/users/dana", fields{"password": "a password", "token_policies": "team-1"})
+	c.Write("auth/ldap/config", fields{"url": "ldaps://127.0.0.1:1", "userdn": "ou=people,dc=example,dc=com"})
+	c.Write("auth/ldap/groups/admins", fields{"policies": "team-1,team-2"})
+	c.Write("auth/jwt/role/ci", fields{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove", "bound_claims": fields{"project": "shop"}})
+	c.Write("auth/kubernetes/role/ci", fields{"bound_service_account_names": "ci", "bound_service_account_namespaces": "build"})
+	c.Write("auth/token/roles/apps", fields{"allowed_entity_aliases": "app-*", "allowed_policies_glob": "team-*", "token_explicit_max_ttl": "8h"})
 
-	c.write("sys/mounts/plain", fields{"type": "kv"})
-	c.write("plain/a/b c", fields{"number": json.Number("12345678901234567890")})
-	c.write("sys/mounts/kv", fields{"type": "kv", "options": fields{"version": "2"}})
-	c.awaitStatus(200, c.Nodes[0], "GET", "kv/config", c.Root, nil)
-	c.write("kv/metadata/history", fields{"max_versions": 4, "custom_metadata": fields{"owner": "dana"}})
+	c.Write("sys/mounts/plain", fields{"type": "kv"})
+	c.Write("plain/a/b c", fields{"number": json.Number("12345678901234567890")})
+	c.Write("sys/mounts/kv", fields{"type": "kv", "options": fields{"version": "2"}})
+	c.AwaitStatus(200, c.Nodes[0], "GET", "kv/config", c.Root, nil)
+	c.Write("kv/metadata/history", fields{"max_versions": 4, "custom_metadata": fields{"owner": "dana"}})
 	for version := 1; version <= 6; version++ {
-		c.write("kv/data/history", fields{"data": fields{"value": fmt.Sprint(version)}})
+		c.Write("kv/data/history", fields{"data": fields{"value": fmt.Sprint(version)}})
 	}
-	c.write("kv/destroy/history", fields{"versions": []int{4}})
-	c.write("kv/delete/history", fields{"versions": []int{5}})
+	c.Write("kv/destroy/history", fields{"versions": []int{4}})
+	c.Write("kv/delete/history", fields{"versions": []int{5}})
 
-	c.write("sys/quotas/config", fields{"enable_rate_limit_response_headers": true})
-	c.write("sys/quotas/rate-limit/plain", fields{"path": "plain/a/*", "rate": 897.3, "interval": "2m", "block_interval": "5s"})
-	c.write("sys/quotas/rate-limit/ci", fields{"path": "auth/approle", "role": "ci", "rate": 100})
+	c.Write("sys/quotas/config", fields{"enable_rate_limit_response_headers": true})
+	c.Write("sys/quotas/rate-limit/plain", fields{"path": "plain/a/*", "rate": 897.3, "interval": "2m", "block_interval": "5s"})
+	c.Write("sys/quotas/rate-limit/ci", fields{"path": "auth/approle", "role": "ci", "rate": 100})
 
 	forEachIndex(size.policies, func(i int) {
 		c.post(fmt.Sprint("sys/policies/acl/team-", i), fields{"policy": `path "kv/data/{{identity.entity.aliases.` + tokenStore + `.name}}/*" { capabilities = ["read"] }`})
@@ -212,12 +214,12 @@ func (c *cluster) fillForMigration(size migrationSize) []string {
 		c.post("identity/entity-alias", fields{"name": fmt.Sprint("app-", i), "canonical_id": members[i], "mount_accessor": tokenStore})
 	})
 	members = members[:min(len(members), 900)] // OpenBao accepts at most 1,000 strings in a request
-	apps := c.write("identity/group", fields{"name": "apps", "member_entity_ids": members, "policies": "apps"}).Text("data", "id")
-	c.write("identity/group", fields{"name": "all", "member_group_ids": []string{apps}})
-	staff := c.write("identity/group", fields{"name": "staff", "type": "external", "policies": "staff"}).Text("data", "id")
-	c.write("identity/group-alias", fields{"name": "staff", "mount_accessor": people, "canonical_id": staff})
-	secretID := c.write("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
-	c.write("auth/approle/login", fields{"role_id": "the-role-id", "secret_id": secretID}) // leaves an alias with metadata
+	apps := c.Write("identity/group", fields{"name": "apps", "member_entity_ids": members, "policies": "apps"}).Text("data", "id")
+	c.Write("identity/group", fields{"name": "all", "member_group_ids": []string{apps}})
+	staff := c.Write("identity/group", fields{"name": "staff", "type": "external", "policies": "staff"}).Text("data", "id")
+	c.Write("identity/group-alias", fields{"name": "staff", "mount_accessor": people, "canonical_id": staff})
+	secretID := c.Write("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
+	c.Write("auth/approle/login", fields{"role_id": "the-role-id", "secret_id": secretID}) // leaves an alias with metadata
 	forEachIndex(size.secrets, func(i int) {
 		c.post(fmt.Sprintf("kv/data/app-%d/%d", i%size.entities, i), fields{"data": fields{"value": fmt.Sprint(i)}})
 	})
@@ -226,14 +228,14 @@ func (c *cluster) fillForMigration(size migrationSize) []string {
 		body := fields{"entity_alias": fmt.Sprint("app-", i%size.entities), "policies": []string{fmt.Sprint("team-", i%size.policies)}, "ttl": "2h"}
 		tokens[i] = c.post("auth/token/create/apps", body).Text("auth", "client_token")
 	})
-	if c.t.Failed() {
-		c.t.FailNow()
+	if c.T.Failed() {
+		c.T.FailNow()
 	}
 	return tokens
 }
 
 func readOwnSecret(t *testing.T, nd *grovetest.Node, tokens []string, i int, size migrationSize) {
-	r, err := call(nd, "GET", fmt.Sprintf("kv/data/app-%d/%d", i%size.entities, i), tokens[i], nil)
+	r, err := e2etest.Call(nd, "GET", fmt.Sprintf("kv/data/app-%d/%d", i%size.entities, i), tokens[i], nil)
 	if !t.Failed() && (err != nil || r.Text("data", "data", "value") != fmt.Sprint(i)) {
 		t.Errorf("token %d at %s: %v, status %d: %s; want its secret", i, nd.Name, err, r.Status, r.Raw)
 	}
@@ -273,18 +275,18 @@ func (c *cluster) checkCopy(old *cluster) {
 		"sys/quotas/rate-limit/plain":  {"path", "rate", "interval", "block_interval"},
 		"sys/quotas/rate-limit/ci":     {"path", "role"},
 	} {
-		got, want := dataOf(c.expect(200, c.Nodes[1], "GET", path, c.Root, nil)), dataOf(old.expect(200, old.Nodes[0], "GET", path, old.Root, nil))
+		got, want := dataOf(c.Expect(200, c.Nodes[1], "GET", path, c.Root, nil)), dataOf(old.Expect(200, old.Nodes[0], "GET", path, old.Root, nil))
 		for _, key := range keys {
 			if want[key] == nil || fmt.Sprint(got[key]) != fmt.Sprint(want[key]) {
-				c.t.Errorf("%s of %s: got %v, want %v", key, path, got[key], want[key])
+				c.T.Errorf("%s of %s: got %v, want %v", key, path, got[key], want[key])
 			}
 		}
 	}
 	for _, version := range []string{"2", "4", "5"} {
-		c.expect(404, c.Nodes[1], "GET", "kv/data/history?version="+version, c.Root, nil)
+		c.Expect(404, c.Nodes[1], "GET", "kv/data/history?version="+version, c.Root, nil)
 	}
-	if raw := c.expect(200, c.Nodes[1], "GET", "plain/a/b%20c", c.Root, nil).Raw; !strings.Contains(raw, "12345678901234567890") {
-		c.t.Errorf("got %s, want the exact number", raw)
+	if raw := c.Expect(200, c.Nodes[1], "GET", "plain/a/b%20c", c.Root, nil).Raw; !strings.Contains(raw, "12345678901234567890") {
+		c.T.Errorf("got %s, want the exact number", raw)
 	}
 }
 
@@ -337,7 +339,7 @@ func watchingProxy(t *testing.T, address string, watch func(*http.Request)) stri
 }
 
 func (m *migrationRun) command(flag string) *exec.Cmd {
-	bin, err := build()
+	bin, err := e2etest.Build()
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/client/rp"
 	"github.com/zitadel/oidc/v3/pkg/client/rs"
 	"github.com/zitadel/oidc/v3/pkg/oidc"
+
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 const issuerPath = "/v1/identity/oidc"
@@ -21,10 +23,10 @@ func TestOAuth(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	// Settings wait for the cluster version, which the leader raises in the background.
-	c.awaitStatus(204, c.Nodes[0], "POST", "identity/oidc/config", c.Root, map[string]any{"issuer": ""})
+	c.AwaitStatus(204, c.Nodes[0], "POST", "identity/oidc/config", c.Root, map[string]any{"issuer": ""})
 	for _, nd := range c.Nodes {
-		c.await("the first node as the default issuer", func() bool {
-			metadata, _ := call(nd, "GET", "identity/oidc/.well-known/openid-configuration", "", nil)
+		c.Await("the first node as the default issuer", func() bool {
+			metadata, _ := e2etest.Call(nd, "GET", "identity/oidc/.well-known/openid-configuration", "", nil)
 			return metadata.Text("issuer") == c.Nodes[0].URL+issuerPath
 		})
 	}
@@ -39,20 +41,20 @@ func TestOAuth(t *testing.T) {
 			t.Fatalf("the example with %q printed %q, want %q", step.example, got, step.want)
 		}
 	}
-	t.Run("client library", func(t *testing.T) { useOAuthLibrary(&cluster{c.Cluster, t}) })
-	t.Run("key rotation", func(t *testing.T) { verifyThroughRotation(&cluster{c.Cluster, t}) })
+	t.Run("client library", func(t *testing.T) { useOAuthLibrary(&cluster{&e2etest.Driver{Cluster: c.Cluster, T: t}}) })
+	t.Run("key rotation", func(t *testing.T) { verifyThroughRotation(&cluster{&e2etest.Driver{Cluster: c.Cluster, T: t}}) })
 }
 
 func useOAuthLibrary(c *cluster) {
-	ctx, base := c.t.Context(), c.Nodes[0].URL
+	ctx, base := c.T.Context(), c.Nodes[0].URL
 	check := func(err error) {
-		c.t.Helper()
+		c.T.Helper()
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 	const secret = "needs +encoding: 100%"
-	c.write("auth/approle/role/shop/custom-secret-id", map[string]any{"secret_id": secret})
+	c.Write("auth/approle/role/shop/custom-secret-id", map[string]any{"secret_id": secret})
 	for _, path := range []string{"", issuerPath} {
 		_, err := client.Discover(ctx, base+path, http.DefaultClient, base+"/.well-known/oauth-authorization-server"+path)
 		check(err)
@@ -67,13 +69,13 @@ func useOAuthLibrary(c *cluster) {
 			server, err := rs.NewResourceServerClientCredentials(ctx, base+issuerPath, "shop", secret, rs.WithStaticEndpoints(at+"token", at+"introspect"))
 			check(err)
 			var got *oidc.IntrospectionResponse
-			c.await("an introspection", func() bool {
+			c.Await("an introspection", func() bool {
 				got, err = rs.Introspect[*oidc.IntrospectionResponse](ctx, server, issued.AccessToken)
 				return !lacksLeader(err)
 			})
 			check(err)
 			if got.Active != want || want && got.Scope.String() != "default oauth" {
-				c.t.Errorf("%s: got %+v, want active = %t", nd.Name, got, want)
+				c.T.Errorf("%s: got %+v, want active = %t", nd.Name, got, want)
 			}
 		}
 	}
@@ -90,13 +92,13 @@ func lacksLeader(err error) bool {
 func verifyThroughRotation(c *cluster) {
 	sign := func() (jwts []string) {
 		for _, nd := range c.Nodes {
-			jwts = append(jwts, c.awaitStatus(200, nd, "GET", "identity/oidc/token/shop", c.Root, nil).Text("data", "token"))
+			jwts = append(jwts, c.AwaitStatus(200, nd, "GET", "identity/oidc/token/shop", c.Root, nil).Text("data", "token"))
 		}
 		return jwts
 	}
 	rotate := func(body map[string]any) {
-		if a, err := call(c.Nodes[1], "POST", "identity/oidc/key/main/rotate", c.Root, body); a.Status != 204 {
-			c.t.Errorf("rotation: %v %d %s", err, a.Status, a.Raw)
+		if a, err := e2etest.Call(c.Nodes[1], "POST", "identity/oidc/key/main/rotate", c.Root, body); a.Status != 204 {
+			c.T.Errorf("rotation: %v %d %s", err, a.Status, a.Raw)
 		}
 	}
 	before := sign()
@@ -120,15 +122,15 @@ func verifyThroughRotation(c *cluster) {
 
 // verifyAtEveryNode verifies JWTs with the keys that each node publishes now.
 func (c *cluster) verifyAtEveryNode(jwts []string, valid bool) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range c.Nodes {
-		keys := verifier.NewRemoteKeySet(c.t.Context(), nd.URL+issuerPath+"/.well-known/keys")
+		keys := verifier.NewRemoteKeySet(c.T.Context(), nd.URL+issuerPath+"/.well-known/keys")
 		v := verifier.NewVerifier(c.Nodes[0].URL+issuerPath, keys, &verifier.Config{ClientID: "shop"})
 		for _, jwt := range jwts {
 			var err error
-			c.await("the keys", func() bool { _, err = v.Verify(c.t.Context(), jwt); return !lacksLeader(err) })
+			c.Await("the keys", func() bool { _, err = v.Verify(c.T.Context(), jwt); return !lacksLeader(err) })
 			if (err == nil) != valid {
-				c.t.Fatalf("with the keys of %s: got error %v, want valid = %t", nd.Name, err, valid)
+				c.T.Fatalf("with the keys of %s: got error %v, want valid = %t", nd.Name, err, valid)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/poll"
 )
 
@@ -37,24 +38,24 @@ var (
 // openPage reads a page, such as "docs/search.md". Its examples reach the first node with the root
 // token. replacements are pairs of a text on the page, such as a URL, and the text to use instead.
 func (c *cluster) openPage(name string, replacements ...string) *page {
-	c.t.Helper()
-	bin, err := build()
+	c.T.Helper()
+	bin, err := e2etest.Build()
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	p := &page{t: c.t, dir: c.t.TempDir(), used: map[string]bool{}}
+	p := &page{t: c.T, dir: c.T.TempDir(), used: map[string]bool{}}
 	p.env = []string{
 		"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "HOME=" + p.dir, "TZ=UTC",
 		"VAULT_ADDR=" + c.Nodes[0].URL, "VAULT_TOKEN=" + c.Root,
 	}
-	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(c.t, filepath.Join("../..", name)))
+	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(c.T, filepath.Join("../..", name)))
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		p.examples = append(p.examples, shellExample.FindAllString(block[1], -1)...)
 	}
-	c.t.Cleanup(func() {
+	c.T.Cleanup(func() {
 		unused := slices.DeleteFunc(p.examples, func(e string) bool { return p.used[e] })
-		if len(unused) > 0 && !c.t.Failed() && !c.t.Skipped() {
-			c.t.Errorf("%s has examples that the test did not run:\n%s", name, strings.Join(unused, ""))
+		if len(unused) > 0 && !c.T.Failed() && !c.T.Skipped() {
+			c.T.Errorf("%s has examples that the test did not run:\n%s", name, strings.Join(unused, ""))
 		}
 	})
 	return p

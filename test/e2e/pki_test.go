@@ -45,19 +45,19 @@ func TestPKIGuide(t *testing.T) {
 
 	p.followUntil("# In another terminal")
 	log := p.start("# In another terminal")
-	c.await("nginx listens", succeeds(visit))
+	c.Await("nginx listens", succeeds(visit))
 	p.followUntil("grove token revoke")
 	wantStatus("good")
 
 	p.followUntil("-s reload")
 	wantStatus("revoked")
 	for _, nd := range c.Nodes {
-		c.await("the CRL lists the certificate", succeeds(`serial=$(openssl x509 -in client.pem -noout -serial)
+		c.Await("the CRL lists the certificate", succeeds(`serial=$(openssl x509 -in client.pem -noout -serial)
 [[ $(curl -fsS `+nd.URL+`/v1/pki/crl/pem | openssl crl -noout -text) == *"${serial#serial=}"* ]]`))
 	}
 	p.run("-s reload")
 	// The old worker answers for a moment after a reload.
-	c.await("the old worker of nginx has ended", func() bool { return strings.Contains(log.String(), "exited with code 0") })
+	c.Await("the old worker of nginx has ended", func() bool { return strings.Contains(log.String(), "exited with code 0") })
 	if got := p.runScript(visit + "\n"); !strings.Contains(got, "SSL certificate error") {
 		t.Errorf("got %q from nginx, want a refusal of the certificate", got)
 	}
@@ -69,18 +69,18 @@ func TestPKIRestore(t *testing.T) {
 	t.Parallel()
 	c, snapshot := start(t, 1), filepath.Join(t.TempDir(), "backup.snap")
 	nd := c.Nodes[0]
-	c.write("sys/mounts/pki", map[string]any{"type": "pki"})
-	c.write("pki/root/generate/internal", map[string]any{"common_name": "First", "key_type": "ec"})
-	c.write("pki/roles/r", map[string]any{"key_type": "ec", "ttl": "1h"})
+	c.Write("sys/mounts/pki", map[string]any{"type": "pki"})
+	c.Write("pki/root/generate/internal", map[string]any{"common_name": "First", "key_type": "ec"})
+	c.Write("pki/roles/r", map[string]any{"key_type": "ec", "ttl": "1h"})
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", snapshot)
-	c.write("pki/root/rotate/internal", map[string]any{"common_name": "Second", "key_type": "ec"})
-	serial := c.write("pki/issuer/next/issue/r", map[string]any{"common_name": "localhost"}).Text("data", "serial_number")
-	c.write("pki/revoke", map[string]any{"serial_number": serial})
-	c.write("pki/issuer/default/revoke", nil)
+	c.Write("pki/root/rotate/internal", map[string]any{"common_name": "Second", "key_type": "ec"})
+	serial := c.Write("pki/issuer/next/issue/r", map[string]any{"common_name": "localhost"}).Text("data", "serial_number")
+	c.Write("pki/revoke", map[string]any{"serial_number": serial})
+	c.Write("pki/issuer/default/revoke", nil)
 
 	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", snapshot)
-	c.expect(400, nd, "POST", "pki/issue/r", c.Root, map[string]any{"common_name": "localhost"})
-	block, _ := pem.Decode([]byte(c.expect(200, nd, "GET", "pki/issuer/next/crl", "", nil).Text("data", "crl")))
+	c.Expect(400, nd, "POST", "pki/issue/r", c.Root, map[string]any{"common_name": "localhost"})
+	block, _ := pem.Decode([]byte(c.Expect(200, nd, "GET", "pki/issuer/next/crl", "", nil).Text("data", "crl")))
 	if block == nil {
 		t.Fatal("the newer issuer has no CRL")
 	}

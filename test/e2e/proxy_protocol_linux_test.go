@@ -44,8 +44,8 @@ func TestBehindHAProxy(t *testing.T) {
 	}
 	t.Cleanup(func() { balancer.Wait() })
 
-	c.write("auth/token/roles/bound", map[string]any{"token_bound_cidrs": "127.0.0.7", "allowed_policies": "default"})
-	bound := c.write("auth/token/create/bound", nil).Text("auth", "client_token")
+	c.Write("auth/token/roles/bound", map[string]any{"token_bound_cidrs": "127.0.0.7", "allowed_policies": "default"})
+	bound := c.Write("auth/token/create/bound", nil).Text("auth", "client_token")
 	// get returns 0 if there is no answer.
 	get := func(from string, port int, path, token string) int {
 		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
@@ -58,7 +58,7 @@ func TestBehindHAProxy(t *testing.T) {
 		rs.Body.Close()
 		return rs.StatusCode
 	}
-	c.await("HAProxy serves", func() bool {
+	c.Await("HAProxy serves", func() bool {
 		return get("127.0.0.1", port+1, "sys/health", "") == 200 && get("127.0.0.1", port+2, "sys/health", "") == 200
 	})
 	for _, r := range []struct {

@@ -12,19 +12,19 @@ func TestRateLimitAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	const path, rate = "auth/token/lookup-self", 5
-	token := c.create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}})
-	c.write("sys/quotas/rate-limit/lookups", map[string]any{"path": path, "rate": rate, "interval": "1h", "group_by": "token_then_ip"})
+	token := c.Create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}})
+	c.Write("sys/quotas/rate-limit/lookups", map[string]any{"path": path, "rate": rate, "interval": "1h", "group_by": "token_then_ip"})
 	for range rate {
-		c.expect(200, c.Nodes[0], "GET", path, token, nil)
+		c.Expect(200, c.Nodes[0], "GET", path, token, nil)
 	}
 	for _, nd := range c.Nodes {
 		// An explanation is not counted, so the node can know the count only from the first one.
-		c.await("the node knows the count", func() bool {
+		c.Await("the node knows the count", func() bool {
 			question := map[string]any{"token": token, "path": path, "capability": "read"}
-			return c.expect(200, nd, "POST", "sys/grove/explain", c.Root, question).Text("data", "reason") == "rate_limit"
+			return c.Expect(200, nd, "POST", "sys/grove/explain", c.Root, question).Text("data", "reason") == "rate_limit"
 		})
-		c.expect(429, nd, "GET", path, token, nil)
-		c.expect(200, nd, "GET", path, c.Root, nil)
+		c.Expect(429, nd, "GET", path, token, nil)
+		c.Expect(200, nd, "GET", path, c.Root, nil)
 	}
 }
 
@@ -36,8 +36,8 @@ func (g *gateway) checkRateLimit(describesSuccess bool) {
 	const rate = 2
 	c := g.cluster
 	greedy := bearer(c.shopToken("meta", map[string]string{"customer": "globex"}))
-	c.write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": true})
-	c.write("sys/quotas/rate-limit/reports", map[string]any{
+	c.Write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": true})
+	c.Write("sys/quotas/rate-limit/reports", map[string]any{
 		"path": "app/shop/orders/reports/*", "rate": rate, "interval": "1h", "group_by": "meta_then_ip", "meta_key": "customer",
 	})
 	// Even nodes that have not heard of each other admit no more than the rate each.

@@ -22,7 +22,7 @@ func TestRecipesPage(t *testing.T) {
 		t.Helper()
 		p.run(example)
 		for _, name := range variables {
-			c.expect(status, nd, "GET", "sys/grove/authorize?path=app/shop/orders/7&capability=read", p.variable(name), nil)
+			c.Expect(status, nd, "GET", "sys/grove/authorize?path=app/shop/orders/7&capability=read", p.variable(name), nil)
 		}
 	}
 	if got := p.run("questions"); strings.Count(got, `"allowed":true`) != 1 || strings.Count(got, `"allowed":false`) != 2 {
@@ -31,16 +31,16 @@ func TestRecipesPage(t *testing.T) {
 
 	p.run("# Prepare")
 	run("# Issue", 200, "key")
-	accessor := c.write("auth/token/lookup", map[string]any{"token": p.variable("key")}).Text("data", "accessor")
+	accessor := c.Write("auth/token/lookup", map[string]any{"token": p.variable("key")}).Text("data", "accessor")
 	if got := p.run("# List"); !strings.Contains(got, accessor) {
 		t.Errorf("got %s, want the accessor %s", got, accessor)
 	}
 	run("# Suspend", 401, "key")
 	run("# Resume", 200, "key")
 	run("# Rotate", 200, "key", "new_key")
-	c.expect(403, nd, "POST", "auth/token/renew-self", p.variable("key"), nil)
+	c.Expect(403, nd, "POST", "auth/token/renew-self", p.variable("key"), nil)
 	for name, want := range map[string]time.Duration{"key": 24 * time.Hour, "new_key": 8760 * time.Hour} {
-		end, err := time.Parse(time.RFC3339, c.write("auth/token/lookup", map[string]any{"token": p.variable(name)}).Text("data", "expire_time"))
+		end, err := time.Parse(time.RFC3339, c.Write("auth/token/lookup", map[string]any{"token": p.variable(name)}).Text("data", "expire_time"))
 		if got := time.Until(end).Round(time.Hour); err != nil || got != want {
 			t.Errorf("%s: got a TTL of %s (%v), want %s", name, got, err, want)
 		}
@@ -53,19 +53,19 @@ func TestRecipesPage(t *testing.T) {
 	if len(members) != 2 {
 		t.Fatalf("got the credentials %q, want those of two members", members)
 	}
-	login := c.expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
-	amy := c.expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
+	login := c.Expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
+	amy := c.Expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
 		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),
 		"mfa_payload":    map[string]any{"team": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
 	}).Text("auth", "client_token")
 	for folder, status := range map[string]int{"shared": 200, "home/amy": 200, "home/bob": 403} {
-		c.expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
+		c.Expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
 	}
-	c.expect(204, nd, "POST", "auth/userpass/users/amy/password", amy, map[string]any{"password": "chosen"})
+	c.Expect(204, nd, "POST", "auth/userpass/users/amy/password", amy, map[string]any{"password": "chosen"})
 
 	p.run("# Factory")
 	run("# First boot", 200, "device")
-	c.expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
+	c.Expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
 	run("# Daily", 200, "device")
 	run("# Device lost", 401, "device")
 
@@ -74,8 +74,8 @@ func TestRecipesPage(t *testing.T) {
 
 	p.run("# Set up tasks")
 	run("# Start a task", 200, "task", "agent")
-	c.expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
-	c.expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.variable("agent"), nil)
+	c.Expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
+	c.Expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.variable("agent"), nil)
 	run("# Supervise", 200, "task", "agent")
 	run("# Find out why", 200, "task", "agent")
 	run("# End all", 401, "task", "agent")
@@ -85,10 +85,10 @@ func TestGoClient(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	c.openGatewaysPage()
-	c.write("sys/policies/acl/events", map[string]any{"policy": `path "sys/grove/events" { capabilities = ["read", "sudo"] }`})
+	c.Write("sys/policies/acl/events", map[string]any{"policy": `path "sys/grove/events" { capabilities = ["read", "sudo"] }`})
 	grove := c.goClient(client.Config{Token: c.shopToken("policies", []string{"events"}), CacheSize: 100, Gateway: "shop"})
 	allowed := func(token string) (ok bool) {
-		c.await("a decision", func() bool {
+		c.Await("a decision", func() bool {
 			var err error
 			ok, err = grove.Allowed(t.Context(), token, "read", "app/shop/orders/7")
 			return err == nil
@@ -118,11 +118,11 @@ func TestGoClient(t *testing.T) {
 		{team("c"), "sys/grove/tokens/revoke", "filter", `meta.team == "c"`},
 		{team("d"), "sys/policies/acl/shop", "policy", `path "app/*" { capabilities = ["deny"] }`},
 	} {
-		c.await("the cache is in use", func() bool { return grove.CacheStatus() == nil })
+		c.Await("the cache is in use", func() bool { return grove.CacheStatus() == nil })
 		if !allowed(tc.token) {
 			t.Fatalf("the token is refused before %s", tc.path)
 		}
-		c.write(tc.path, map[string]any{tc.field: tc.value})
+		c.Write(tc.path, map[string]any{tc.field: tc.value})
 		// A slow machine cannot fail this check, because a late stream turns the cache off.
 		for acknowledged, late := time.Now(), false; allowed(tc.token); late = time.Since(acknowledged) > time.Second {
 			if late {
@@ -131,7 +131,7 @@ func TestGoClient(t *testing.T) {
 		}
 	}
 	c.checkClientRepeatsAWrite()
-	c.await("the cache follows another node", func() bool { return grove.CacheStatus() == nil })
+	c.Await("the cache follows another node", func() bool { return grove.CacheStatus() == nil })
 }
 
 // goClient returns a client for all nodes.
@@ -141,30 +141,30 @@ func (c *cluster) goClient(config client.Config) *client.Client {
 	}
 	grove, err := client.New(config)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	c.t.Cleanup(grove.Close)
+	c.T.Cleanup(grove.Close)
 	return grove
 }
 
 // checkClientRepeatsAWrite kills the first node between a write and its repetition.
 func (c *cluster) checkClientRepeatsAWrite() {
-	ctx, grove := c.t.Context(), c.goClient(client.Config{Token: c.Root})
+	ctx, grove := c.T.Context(), c.goClient(client.Config{Token: c.Root})
 	const path = "auth/token/roles/ci"
 	body := json.RawMessage(`{"orphan":true}`)
 	first, err := grove.Write(ctx, path, body, "key")
 	if err != nil || first.Index == 0 {
-		c.t.Fatalf("got %+v, %v, want an index", first, err)
+		c.T.Fatalf("got %+v, %v, want an index", first, err)
 	}
 	c.Nodes[0].Kill()
-	c.await("the write is replayed", func() bool {
+	c.Await("the write is replayed", func() bool {
 		again, err := grove.Write(ctx, path, body, "key")
 		return err == nil && again.Replayed
 	})
 	if role, err := grove.ReadAt(ctx, path, first.Index); err != nil || !strings.Contains(string(role.Data), `"orphan":true`) {
-		c.t.Errorf("got %+v, %v, want the role", role, err)
+		c.T.Errorf("got %+v, %v, want the role", role, err)
 	}
 	if _, err := grove.Delete(ctx, path, "another-key"); err != nil {
-		c.t.Error(err)
+		c.T.Error(err)
 	}
 }

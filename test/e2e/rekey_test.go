@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -29,7 +30,7 @@ func newRekeyRun(nd *grovetest.Node, present []string, verify bool) *rekeyRun {
 	run, nonce := new(rekeyRun), ""
 	step := func(path string, body func() map[string]any) {
 		run.steps = append(run.steps, func() (grovetest.Response, error) {
-			r, err := call(nd, "PUT", "sys/rekey/"+path, "", body())
+			r, err := e2etest.Call(nd, "PUT", "sys/rekey/"+path, "", body())
 			if len(keysOf(r)) > 0 {
 				run.keys, nonce = keysOf(r), r.Text("verification_nonce")
 			} else if r.Status == 200 {
@@ -52,20 +53,20 @@ func newRekeyRun(nd *grovetest.Node, present []string, verify bool) *rekeyRun {
 
 // play repeats a step that finds no leader.
 func (c *cluster) play(steps []func() (grovetest.Response, error)) {
-	c.t.Helper()
+	c.T.Helper()
 	for i, step := range steps {
 		var r grovetest.Response
 		var err error
-		c.await("a step of the rekey finds a leader", func() bool { r, err = step(); return r.Status != 503 })
+		c.Await("a step of the rekey finds a leader", func() bool { r, err = step(); return r.Status != 503 })
 		if err != nil || r.Status != 200 {
-			c.t.Fatalf("step %d of the rekey: got %v %d %s, want 200", i+1, err, r.Status, r.Raw)
+			c.T.Fatalf("step %d of the rekey: got %v %d %s, want 200", i+1, err, r.Status, r.Raw)
 		}
 	}
 }
 
 // rekey returns the new keys once they are active.
 func (c *cluster) rekey(nd *grovetest.Node, present []string, verify bool) []string {
-	c.t.Helper()
+	c.T.Helper()
 	run := newRekeyRun(nd, present, verify)
 	c.play(run.steps)
 	c.awaitOnlyKeys(run.keys)
@@ -75,9 +76,9 @@ func (c *cluster) rekey(nd *grovetest.Node, present []string, verify bool) []str
 // awaitOnlyKeys waits until no other keys open the disks of the running nodes. A rekey waits only briefly
 // for each of them.
 func (c *cluster) awaitOnlyKeys(keys []string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range c.Nodes {
-		c.await("only the new keys open "+nd.Name, func() bool {
+		c.Await("only the new keys open "+nd.Name, func() bool {
 			return !nd.Running() || opens(nd, keys) && len(pki.Envelope(nd.Data()).KeySets()) == 1
 		})
 	}
@@ -97,10 +98,10 @@ func opens(nd *grovetest.Node, keys []string) bool {
 // recoverFromRekey kills all nodes, and unseals each with the new keys if the client has got them and the
 // node takes them, and else with the old ones. It returns the keys of the cluster afterwards.
 func (c *cluster) recoverFromRekey(old, received []string) []string {
-	c.t.Helper()
+	c.T.Helper()
 	c.Kill()
 	keys := old
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	for _, nd := range c.Nodes {
 		if opens(nd, received) {
 			keys = received
@@ -110,11 +111,11 @@ func (c *cluster) recoverFromRekey(old, received []string) []string {
 		}
 	}
 	c.wantKeptSecret()
-	c.awaitVoters(len(c.Nodes))
+	c.AwaitVoters(len(c.Nodes))
 	if len(received) > 0 && c.isPresentKey(received[0]) { // the log may have had the rekey before any disk
 		keys = received
 	}
-	c.await("one set of keys opens all nodes", func() bool {
+	c.Await("one set of keys opens all nodes", func() bool {
 		return !slices.ContainsFunc(c.Nodes, func(nd *grovetest.Node) bool {
 			return !opens(nd, keys) || !slices.Equal(keys, old) && opens(nd, old)
 		})
@@ -125,13 +126,13 @@ func (c *cluster) recoverFromRekey(old, received []string) []string {
 // isPresentKey reports whether the cluster accepts a key for a rekey.
 func (c *cluster) isPresentKey(key string) bool {
 	nd := c.Nodes[0]
-	nonce := c.awaitStatus(200, nd, "PUT", "sys/rekey/init", "", map[string]any{"secret_shares": 1}).Text("nonce")
+	nonce := c.AwaitStatus(200, nd, "PUT", "sys/rekey/init", "", map[string]any{"secret_shares": 1}).Text("nonce")
 	var r grovetest.Response
-	c.await("the key is judged", func() bool {
-		r, _ = call(nd, "PUT", "sys/rekey/update", "", map[string]any{"key": key, "nonce": nonce})
+	c.Await("the key is judged", func() bool {
+		r, _ = e2etest.Call(nd, "PUT", "sys/rekey/update", "", map[string]any{"key": key, "nonce": nonce})
 		return r.Status == 200 || r.Status == 400
 	})
-	c.awaitStatus(204, nd, "DELETE", "sys/rekey/init", "", nil)
+	c.AwaitStatus(204, nd, "DELETE", "sys/rekey/init", "", nil)
 	return r.Status == 200
 }
 
@@ -167,13 +168,13 @@ func TestRekeySurvivesKillsAtEachWrite(t *testing.T) {
 				t.Parallel()
 				c, keys := startSealed(t, size)
 				for _, point := range killPoints {
-					nd := c.awaitLeader()
+					nd := c.AwaitLeader()
 					run := newRekeyRun(nd, keys, verify)
 					last := len(run.steps) - 1
 					c.play(run.steps[:last])
 					tracer := c.killAt(nd, point)
 					answered := false
-					c.await("the node is killed at "+point.name, func() bool {
+					c.Await("the node is killed at "+point.name, func() bool {
 						if !answered { // the node may die before it answers, or find no leader
 							r, _ := run.steps[last]()
 							answered = r.Status == 200
@@ -205,22 +206,22 @@ var killPoints = []killPoint{
 
 // killAt attaches strace, which kills the node at a system call.
 func (c *cluster) killAt(nd *grovetest.Node, p killPoint) *exec.Cmd {
-	c.t.Helper()
+	c.T.Helper()
 	args := []string{"-f", "-o", os.DevNull, "-p", strconv.Itoa(nd.PID()), "-e", "trace=" + p.call, "-e",
 		"inject=" + p.call + ":signal=KILL"}
 	if p.file != "" {
 		args = append(args, "-P", filepath.Join(nd.Data(), p.file))
 	}
-	tracer := exec.CommandContext(c.t.Context(), "strace", args...)
+	tracer := exec.CommandContext(c.T.Context(), "strace", args...)
 	messages, err := tracer.StderrPipe()
 	if err == nil {
 		err = tracer.Start()
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if line, err := bufio.NewReader(messages).ReadString('\n'); !strings.Contains(line, "attached") {
-		c.t.Fatalf("strace: got %q (%v), want it attached", line, err)
+		c.T.Fatalf("strace: got %q (%v), want it attached", line, err)
 	}
 	go io.Copy(io.Discard, messages)
 	return tracer
@@ -230,7 +231,7 @@ func (c *cluster) killAt(nd *grovetest.Node, p killPoint) *exec.Cmd {
 func TestRekeyWithAStoppedFollower(t *testing.T) {
 	t.Parallel()
 	c, old := startSealed(t, 3)
-	leader := c.awaitLeader()
+	leader := c.AwaitLeader()
 	stopped := c.Nodes[(slices.Index(c.Nodes, leader)+1)%3]
 	stopped.Kill()
 	command := func(want string, args ...string) (fields map[string]any) {
@@ -257,19 +258,19 @@ func TestRekeyWithAStoppedFollower(t *testing.T) {
 	c.awaitOnlyKeys(keys)
 
 	c.Kill()
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	for _, nd := range c.Nodes {
 		right, wrong := keys, old
 		if nd == stopped {
 			right, wrong = old, keys
 		}
-		c.awaitStatus(400, nd, "PUT", "sys/unseal", "", map[string]any{"key": wrong[0]})
+		c.AwaitStatus(400, nd, "PUT", "sys/unseal", "", map[string]any{"key": wrong[0]})
 		c.unsealWhenAsked(nd, right)
 	}
 	c.wantKeptSecret()
-	c.await("the follower has the new keys", func() bool { return opens(stopped, keys) && !opens(stopped, old) })
+	c.Await("the follower has the new keys", func() bool { return opens(stopped, keys) && !opens(stopped, old) })
 	c.restartSealed(keys, stopped)
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 
 	keys = keysIn(c.wantOutput(stopped, 0, "unseal a node after each start", "operator", "rekey", "-lost-keys",
 		"-key-shares=2"))
@@ -320,8 +321,8 @@ func TestRekeyWhileTheSealedMemberIsDown(t *testing.T) {
 	nd := c.Nodes[1]
 	for method, want := range map[string]string{"PUT": "-lost-keys", "DELETE": "remove that seal"} {
 		var r grovetest.Response
-		c.await("an answer with a leader", func() bool {
-			r, _ = call(nd, method, "sys/grove/unseal-keys", c.Root, map[string]any{"secret_shares": 1})
+		c.Await("an answer with a leader", func() bool {
+			r, _ = e2etest.Call(nd, method, "sys/grove/unseal-keys", c.Root, map[string]any{"secret_shares": 1})
 			return r.Status != 503
 		})
 		if r.Status != 400 || !strings.Contains(r.Raw, want) {
@@ -336,11 +337,11 @@ func TestPlainRekeyWithAnAttemptInProgress(t *testing.T) {
 	attempt, prompt := map[string]any{"secret_shares": 1}, "New shares: 1\nNew threshold: 1"
 	c := start(t, 1)
 	c.wantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
-	c.expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
+	c.Expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
 	c.wantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
 	c.wantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-target=recovery", "-non-interactive")
 
 	c, _ = startSealed(t, 1)
-	c.expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
+	c.Expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
 	c.wantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-non-interactive")
 }

@@ -38,7 +38,7 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 		t.Parallel()
 		service := transittest.Start(t)
 		c := newTracedCluster(t, service.Block(false))
-		c.initialize()
+		c.Initialize()
 		secrets := map[string][]byte{"the token of the seal": []byte(transittest.Token)}
 		c.searchDisks(secrets, openWithService(t, service), func() {
 			c.wantOutput(c.Nodes[0], 1, "-config", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
@@ -56,9 +56,9 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 			c.wantOutput(first, 1, "only the unseal keys", "operator", "seal-key", "-config="+first.Config())
 			secrets["a generated root token"] = []byte(c.generateRootWithKeys(first, keys[:2]))
 			keys = c.rekey(first, keys[1:], false)
-			c.expect(204, first, "PUT", "sys/seal", c.Root, nil)
+			c.Expect(204, first, "PUT", "sys/seal", c.Root, nil)
 			c.unseal(first, keys[:2]...)
-			c.awaitVoters(3)
+			c.AwaitVoters(3)
 			c.collectKeys(open, "after the rekey", secrets)
 		})
 	})
@@ -73,7 +73,7 @@ func newTracedCluster(t *testing.T, sealBlock string) *cluster {
 			t.Fatal(err)
 		}
 	}
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	return c
 }
 
@@ -82,22 +82,22 @@ type envelopeOpener func(*seal.Envelope) (*seal.Keeper, []byte)
 
 // searchDisks stores secrets, rotates the keys and calls operate. Then it searches all files.
 func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, operate func()) {
-	t := c.t
+	t := c.T
 	first, dir := c.Nodes[0], t.TempDir()
-	c.write("sys/audit/file", map[string]any{"type": "file", "options": map[string]string{"file_path": filepath.Join(dir, "audit.log")}})
+	c.Write("sys/audit/file", map[string]any{"type": "file", "options": map[string]string{"file_path": filepath.Join(dir, "audit.log")}})
 	maps.Copy(secrets, c.storeSecrets())
 	names := c.storeNames()
 	c.collectKeys(open, "before the rotations", secrets)
-	c.write("sys/grove/rotate-seal-key", nil)
+	c.Write("sys/grove/rotate-seal-key", nil)
 	c.wantOutput(first, 0, "", "operator", "rotate-ca")
 	c.collectKeys(open, "after the rotations", secrets)
 
-	if got := c.expect(200, c.Nodes[2], "GET", "plain/a", c.Root, nil).Text("data", "value"); got != string(secrets["a value of KV version 1"]) {
+	if got := c.Expect(200, c.Nodes[2], "GET", "plain/a", c.Root, nil).Text("data", "value"); got != string(secrets["a value of KV version 1"]) {
 		t.Errorf("after the rotations: got the value %q, want the one that was written", got)
 	}
 
 	// This node has not opened the key before.
-	exported := c.expect(200, c.Nodes[2], "GET", "transit/export/encryption-key/k", c.Root, nil).Text("data", "keys", "1")
+	exported := c.Expect(200, c.Nodes[2], "GET", "transit/export/encryption-key/k", c.Root, nil).Text("data", "keys", "1")
 	if exported != base64.StdEncoding.EncodeToString(secrets["a transit key"]) {
 		t.Error("after the rotations: the transit key is another one")
 	}
@@ -140,25 +140,25 @@ func (c *cluster) storeSecrets() map[string][]byte {
 		secrets[what] = []byte(rand.Text())
 		return string(secrets[what])
 	}
-	c.write("sys/mounts/plain", map[string]any{"type": "kv"})
-	c.write("plain/a", map[string]any{"value": secret("a value of KV version 1")})
-	c.write("sys/mounts/versioned", map[string]any{"type": "kv-v2"})
+	c.Write("sys/mounts/plain", map[string]any{"type": "kv"})
+	c.Write("plain/a", map[string]any{"value": secret("a value of KV version 1")})
+	c.Write("sys/mounts/versioned", map[string]any{"type": "kv-v2"})
 	for _, what := range []string{"an old version of a KV secret", "the current version of a KV secret"} {
-		c.write("versioned/data/a", map[string]any{"data": map[string]string{"value": secret(what)}})
+		c.Write("versioned/data/a", map[string]any{"data": map[string]string{"value": secret(what)}})
 	}
-	c.write("versioned/metadata/a", map[string]any{"custom_metadata": map[string]string{"note": secret("custom metadata")}})
-	c.expect(200, c.Nodes[2], "GET", "versioned/data/a", c.Root, nil)
-	c.write("sys/mounts/database", map[string]any{"type": "database"})
-	c.write("database/config/main", map[string]any{
+	c.Write("versioned/metadata/a", map[string]any{"custom_metadata": map[string]string{"note": secret("custom metadata")}})
+	c.Expect(200, c.Nodes[2], "GET", "versioned/data/a", c.Root, nil)
+	c.Write("sys/mounts/database", map[string]any{"type": "database"})
+	c.Write("database/config/main", map[string]any{
 		"plugin_name": "postgresql-database-plugin", "verify_connection": false, "username": "grove", "password": secret("a database password"),
 		"connection_url": "postgresql://{{username}}:{{password}}@127.0.0.1:1/main",
 	})
 	c.storeTransitKey(secrets)
 	c.storePKIKeys(secrets)
-	c.write("cubbyhole/a", map[string]any{"value": secret("a value in a cubbyhole")})
+	c.Write("cubbyhole/a", map[string]any{"value": secret("a value in a cubbyhole")})
 	c.storeSSHSecrets(secrets)
-	secrets["a join token"] = []byte(c.write("sys/grove/join-token", nil).Text("data", "join_token"))
-	secrets["a token"] = []byte(c.create(c.Nodes[1], c.Root, nil))
+	secrets["a join token"] = []byte(c.Write("sys/grove/join-token", nil).Text("data", "join_token"))
+	secrets["a token"] = []byte(c.Create(c.Nodes[1], c.Root, nil))
 	return secrets
 }
 
@@ -167,24 +167,24 @@ func (c *cluster) storeTransitKey(secrets map[string][]byte) {
 	add := func(what, encoded string) {
 		var err error
 		if secrets[what], err = base64.StdEncoding.DecodeString(encoded); err != nil || encoded == "" {
-			c.t.Fatalf("got %q as %s, want base64", encoded, what)
+			c.T.Fatalf("got %q as %s, want base64", encoded, what)
 		}
 	}
-	read := func(path string) grovetest.Response { return c.expect(200, c.Nodes[1], "GET", path, c.Root, nil) }
-	c.write("sys/mounts/transit", map[string]any{"type": "transit"})
-	c.write("transit/keys/k", map[string]any{"exportable": true, "allow_plaintext_backup": true})
+	read := func(path string) grovetest.Response { return c.Expect(200, c.Nodes[1], "GET", path, c.Root, nil) }
+	c.Write("sys/mounts/transit", map[string]any{"type": "transit"})
+	c.Write("transit/keys/k", map[string]any{"exportable": true, "allow_plaintext_backup": true})
 	add("a transit key", read("transit/export/encryption-key/k").Text("data", "keys", "1"))
 	add("the HMAC key of a transit key", read("transit/export/hmac-key/k").Text("data", "keys", "1"))
-	add("a data key", c.write("transit/datakey/plaintext/k", nil).Text("data", "plaintext"))
+	add("a data key", c.Write("transit/datakey/plaintext/k", nil).Text("data", "plaintext"))
 	add("the backup of a transit key", read("transit/backup/k").Text("data", "backup"))
-	c.write("transit/restore/copy", map[string]any{"backup": secrets["the backup of a transit key"]})
+	c.Write("transit/restore/copy", map[string]any{"backup": secrets["the backup of a transit key"]})
 	plain := []byte(rand.Text())
 	secrets["a plaintext"] = plain
-	c.write("transit/encrypt/created", map[string]any{"batch_input": []any{map[string]any{"plaintext": plain}}})
-	item := map[string]any{"ciphertext": c.write("transit/encrypt/k", map[string]any{"plaintext": plain}).Text("data", "ciphertext")}
-	c.write("transit/decrypt/copy", item)
-	c.write("transit/decrypt/copy", map[string]any{"batch_input": []any{item}})
-	c.expect(400, c.Nodes[1], "POST", "transit/encrypt/k", c.Root, map[string]any{"plaintext": []any{plain}})
+	c.Write("transit/encrypt/created", map[string]any{"batch_input": []any{map[string]any{"plaintext": plain}}})
+	item := map[string]any{"ciphertext": c.Write("transit/encrypt/k", map[string]any{"plaintext": plain}).Text("data", "ciphertext")}
+	c.Write("transit/decrypt/copy", item)
+	c.Write("transit/decrypt/copy", map[string]any{"batch_input": []any{item}})
+	c.Expect(400, c.Nodes[1], "POST", "transit/encrypt/k", c.Root, map[string]any{"plaintext": []any{plain}})
 }
 
 // storePKIKeys moves private keys through each kind of PKI path, and adds them to secrets.
@@ -193,31 +193,31 @@ func (c *cluster) storePKIKeys(secrets map[string][]byte) {
 		text = r.Text("data", "private_key")
 		block, _ := pem.Decode([]byte(text))
 		if block == nil {
-			c.t.Fatalf("got %q as %s, want PEM", text, what)
+			c.T.Fatalf("got %q as %s, want PEM", text, what)
 		}
 		key, err := x509.ParseECPrivateKey(block.Bytes)
 		if err == nil {
 			secrets[what], err = key.Bytes() // every encoding of the key contains this number
 		}
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		secrets[what+" in PEM"] = []byte(strings.Split(text, "\n")[1])
 		return text
 	}
 	for _, path := range []string{"pki", "pki-copy"} {
-		c.write("sys/mounts/"+path, map[string]any{"type": "pki"})
+		c.Write("sys/mounts/"+path, map[string]any{"type": "pki"})
 	}
 	ca := map[string]any{"common_name": "CA", "key_type": "ec"}
-	root := c.write("pki/root/generate/exported", ca)
-	c.write("pki-copy/config/ca", map[string]any{"pem_bundle": add("the key of a root", root) + "\n" + root.Text("data", "certificate")})
-	add("the key of an intermediate", c.write("pki/intermediate/generate/exported", ca))
-	c.write("pki/roles/r", map[string]any{"key_type": "ec", "ttl": "1h", "generate_lease": true})
-	leaf := c.write("pki/issue/r", map[string]any{"common_name": "localhost", "format": "pem_bundle"})
-	c.write("pki/revoke-with-key", map[string]any{
+	root := c.Write("pki/root/generate/exported", ca)
+	c.Write("pki-copy/config/ca", map[string]any{"pem_bundle": add("the key of a root", root) + "\n" + root.Text("data", "certificate")})
+	add("the key of an intermediate", c.Write("pki/intermediate/generate/exported", ca))
+	c.Write("pki/roles/r", map[string]any{"key_type": "ec", "ttl": "1h", "generate_lease": true})
+	leaf := c.Write("pki/issue/r", map[string]any{"common_name": "localhost", "format": "pem_bundle"})
+	c.Write("pki/revoke-with-key", map[string]any{
 		"serial_number": leaf.Text("data", "serial_number"), "private_key": add("the key of a certificate", leaf),
 	})
-	c.expect(400, c.Nodes[1], "POST", "pki/sign/r", c.Root, map[string]any{"csr": leaf.Text("data", "private_key")})
+	c.Expect(400, c.Nodes[1], "POST", "pki/sign/r", c.Root, map[string]any{"csr": leaf.Text("data", "private_key")})
 }
 
 // storeNames gives the cluster names and metadata of each kind, and returns them by their descriptions.
@@ -228,36 +228,36 @@ func (c *cluster) storeNames() map[string]string {
 		return names[what]
 	}
 	mount := name("the path of a mount")
-	c.write("sys/mounts/"+mount, map[string]any{"type": "kv"})
-	c.write(mount+"/"+name("the name of a secret"), map[string]any{"value": "a"})
-	c.write("sys/policies/acl/"+name("the name of a policy"),
+	c.Write("sys/mounts/"+mount, map[string]any{"type": "kv"})
+	c.Write(mount+"/"+name("the name of a secret"), map[string]any{"value": "a"})
+	c.Write("sys/policies/acl/"+name("the name of a policy"),
 		map[string]any{"policy": `path "` + name("the text of a policy") + `" { capabilities = ["read"] }`})
-	c.write("sys/auth/users", map[string]any{"type": "userpass"})
-	c.write("auth/users/users/"+name("the name of a user"), map[string]any{"password": rand.Text()})
-	c.write("auth/token/roles/"+name("the name of a role"), map[string]any{"orphan": true})
-	c.write("identity/entity", map[string]any{"name": name("the name of an entity")})
-	c.create(c.Nodes[0], c.Root, map[string]any{"meta": map[string]string{"owner": name("the metadata of a token")}})
+	c.Write("sys/auth/users", map[string]any{"type": "userpass"})
+	c.Write("auth/users/users/"+name("the name of a user"), map[string]any{"password": rand.Text()})
+	c.Write("auth/token/roles/"+name("the name of a role"), map[string]any{"orphan": true})
+	c.Write("identity/entity", map[string]any{"name": name("the name of an entity")})
+	c.Create(c.Nodes[0], c.Root, map[string]any{"meta": map[string]string{"owner": name("the metadata of a token")}})
 	return names
 }
 
 // wantNames checks that the files below root contain all names, or none.
 func (c *cluster) wantNames(want bool, names map[string]string, root string) {
-	c.t.Helper()
+	c.T.Helper()
 	files := readFiles(root)
 	for what, name := range names {
 		got := slices.ContainsFunc(encodings([]byte(name)), func(form string) bool { return anyContains(files, form) })
 		if got != want {
-			c.t.Errorf("whether %s contains %s: got %t, want %t", root, what, got, want)
+			c.T.Errorf("whether %s contains %s: got %t, want %t", root, what, got, want)
 		}
 	}
 }
 
 // awaitSnapshots waits until every node has a snapshot of all earlier writes through the first node.
 func (c *cluster) awaitSnapshots() {
-	c.t.Helper()
-	written, _ := c.expect(200, c.Nodes[0], "GET", "sys/leader", "", nil).Body["raft_committed_index"].(float64)
+	c.T.Helper()
+	written, _ := c.Expect(200, c.Nodes[0], "GET", "sys/leader", "", nil).Body["raft_committed_index"].(float64)
 	for _, nd := range c.Nodes {
-		c.await(nd.Name+" has a recent snapshot", func() bool {
+		c.Await(nd.Name+" has a recent snapshot", func() bool {
 			folders, _ := filepath.Glob(filepath.Join(nd.Data(), "snapshots", "*[0-9]")) // the pattern is valid
 			return slices.ContainsFunc(folders, func(folder string) bool {
 				var term, index int
@@ -306,15 +306,15 @@ func openWithKeys(t *testing.T, e *seal.Envelope, keys []string, secrets map[str
 
 // collectKeys adds the keys in the credentials of all nodes to secrets.
 func (c *cluster) collectKeys(open envelopeOpener, when string, secrets map[string][]byte) {
-	c.t.Helper()
+	c.T.Helper()
 	add := func(nd *grovetest.Node, what string, key []byte) { secrets[what+" of "+nd.Name+" "+when] = key }
 	for _, nd := range c.Nodes {
 		var credentials *pki.Credentials
 		var envelopeKey []byte
-		c.await("the credentials of "+nd.Name+" open", func() bool { // the node may replace them meanwhile
+		c.Await("the credentials of "+nd.Name+" open", func() bool { // the node may replace them meanwhile
 			var keeper *seal.Keeper
 			keeper, envelopeKey = open(pki.Envelope(nd.Data()))
-			credentials, _ = pki.Open(c.t.Context(), nd.Data(), keeper)
+			credentials, _ = pki.Open(c.T.Context(), nd.Data(), keeper)
 			return credentials != nil
 		})
 		add(nd, "the node key", credentials.Key.Seed())

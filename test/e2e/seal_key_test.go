@@ -36,7 +36,7 @@ func TestSealKeyFileAfterInit(t *testing.T) {
 		t.Fatal("got a warning about the key that initialized the cluster")
 	}
 	writeNewKey()
-	c.restart(c.Nodes...)
-	c.await("a warning about the other key", warned)
-	c.awaitVoters(1)
+	c.Restart(c.Nodes...)
+	c.Await("a warning about the other key", warned)
+	c.AwaitVoters(1)
 }

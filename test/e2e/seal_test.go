@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/transittest"
 )
@@ -23,50 +24,50 @@ func staticSeal(disabled bool) string {
 
 // configureSeal replaces the seal blocks of a node's next start.
 func (c *cluster) configureSeal(nd *grovetest.Node, blocks string) {
-	c.t.Helper()
+	c.T.Helper()
 	if err := c.Configure(nd, "performance_multiplier = 3"); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if err := nd.PrependConfig(blocks); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }
 
 // operate runs a command against a node, and returns its output and exit code.
 func (c *cluster) operate(nd *grovetest.Node, args ...string) (output string, code int) {
-	cmd := exec.CommandContext(c.t.Context(), nd.Binary, args...)
-	cmd.Env = append([]string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.t.TempDir()}, nd.Env...)
+	cmd := exec.CommandContext(c.T.Context(), nd.Binary, args...)
+	cmd.Env = append([]string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.T.TempDir()}, nd.Env...)
 	out, _ := cmd.CombinedOutput() // the exit code tells
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
 // wantOutput runs a command that must end with code and print text.
 func (c *cluster) wantOutput(nd *grovetest.Node, code int, text string, args ...string) string {
-	c.t.Helper()
+	c.T.Helper()
 	out, got := c.operate(nd, args...)
 	if got != code || !strings.Contains(out, text) {
-		c.t.Fatalf("%v: got exit code %d and\n%s\nwant %d and %q", args, got, out, code, text)
+		c.T.Fatalf("%v: got exit code %d and\n%s\nwant %d and %q", args, got, out, code, text)
 	}
 	return out
 }
 
 // batchToken returns a token that is valid only on nodes that can decrypt its data key.
 func (c *cluster) batchToken() string {
-	return c.create(c.Nodes[0], c.Root, map[string]any{"type": "batch", "policies": []string{"default"}, "no_parent": true, "ttl": "1h"})
+	return c.Create(c.Nodes[0], c.Root, map[string]any{"type": "batch", "policies": []string{"default"}, "no_parent": true, "ttl": "1h"})
 }
 
 func (c *cluster) wantValid(tokens ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range c.Nodes {
 		for _, token := range tokens {
-			c.expect(200, nd, "GET", "auth/token/lookup-self", token, nil)
+			c.Expect(200, nd, "GET", "auth/token/lookup-self", token, nil)
 		}
 	}
 }
 
 func (c *cluster) awaitLog(nd *grovetest.Node, text string) {
-	c.t.Helper()
-	c.await(nd.Name+" logs "+text, func() bool {
+	c.T.Helper()
+	c.Await(nd.Name+" logs "+text, func() bool {
 		log, err := os.ReadFile(nd.Log())
 		return err == nil && strings.Contains(string(log), text)
 	})
@@ -96,22 +97,22 @@ func TestSealedCopyNeedsTheKeyService(t *testing.T) {
 	}
 
 	c.configureSeal(nd, transittest.Start(t).Block(false))
-	c.restart(nd)
+	c.Restart(nd)
 	c.awaitSealed(nd, "answers with the status 400")
 	nd.Kill()
 
 	service.Stop()
 	c.configureSeal(nd, service.Block(false))
-	c.restart(nd)
+	c.Restart(nd)
 	c.awaitSealed(nd, "is unreachable")
 	c.awaitLog(nd, "connection refused")
-	c.expect(503, nd, "GET", "sys/health", "", nil)
-	c.expect(200, nd, "GET", "sys/health?sealedcode=200", "", nil)
-	c.expect(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	c.expect(503, nd, "PUT", "sys/init", "", map[string]any{})
+	c.Expect(503, nd, "GET", "sys/health", "", nil)
+	c.Expect(200, nd, "GET", "sys/health?sealedcode=200", "", nil)
+	c.Expect(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Expect(503, nd, "PUT", "sys/init", "", map[string]any{})
 	c.wantOutput(nd, 2, "is unreachable", "status")
 	c.wantOutput(nd, 2, "The node is sealed", "status", "-health")
-	if r := c.expect(200, nd, "GET", "sys/metrics?format=prometheus", "", nil); !strings.Contains(r.Raw, "grove_sealed 1") {
+	if r := c.Expect(200, nd, "GET", "sys/metrics?format=prometheus", "", nil); !strings.Contains(r.Raw, "grove_sealed 1") {
 		t.Errorf("got the metrics %s, want grove_sealed 1", r.Raw)
 	}
 	page, err := http.Get(nd.URL + "/ui/")
@@ -124,14 +125,14 @@ func TestSealedCopyNeedsTheKeyService(t *testing.T) {
 	}
 
 	service.Resume()
-	c.awaitVoters(1)
+	c.AwaitVoters(1)
 	c.wantValid(token)
 }
 
 func (c *cluster) awaitSealed(nd *grovetest.Node, reason string) {
-	c.t.Helper()
-	c.await("the node is sealed, because its key service "+reason, func() bool {
-		r, _ := call(nd, "GET", "sys/seal-status", "", nil) // an error leaves r empty
+	c.T.Helper()
+	c.Await("the node is sealed, because its key service "+reason, func() bool {
+		r, _ := e2etest.Call(nd, "GET", "sys/seal-status", "", nil) // an error leaves r empty
 		return r.Body["sealed"] == true && r.Body["initialized"] == true && r.Text("type") == "transit" && strings.Contains(r.Raw, reason)
 	})
 }
@@ -159,19 +160,19 @@ func TestSealMigrationSurvivesKills(t *testing.T) {
 					nd.Kill()
 				}
 			})
-			c.restart(nd)
-			c.await("a kill or the new file", func() bool { return !nd.Running() || pki.SealType(nd.Data()) == step.stored })
+			c.Restart(nd)
+			c.Await("a kill or the new file", func() bool { return !nd.Running() || pki.SealType(nd.Data()) == step.stored })
 			nd.Kill()
 			if seen.Load() < request && pki.SealType(nd.Data()) != step.stored {
 				t.Fatalf("the node has ended by itself after %d requests", seen.Load())
 			}
 		}
 		service.Observe(nil)
-		c.restart(nd)
-		c.awaitVoters(1)
+		c.Restart(nd)
+		c.AwaitVoters(1)
 		c.wantValid(token)
-		c.await("snapshots follow the seal", func() bool {
-			return c.expect(200, nd, "GET", "sys/grove/seal", c.Root, nil).Text("data", "snapshot_seal") == step.stored
+		c.Await("snapshots follow the seal", func() bool {
+			return c.Expect(200, nd, "GET", "sys/grove/seal", c.Root, nil).Text("data", "snapshot_seal") == step.stored
 		})
 		if left, _ := filepath.Glob(filepath.Join(nd.Data(), "credentials.json.*")); len(left) > 0 {
 			t.Errorf("got the leftovers %v, want none", left)
@@ -180,29 +181,29 @@ func TestSealMigrationSurvivesKills(t *testing.T) {
 	nd.Kill()
 	service.Stop()
 	c.configureSeal(nd, "")
-	c.restart(nd)
-	c.awaitVoters(1)
+	c.Restart(nd)
+	c.AwaitVoters(1)
 	c.wantValid(token)
 }
 
 // killAtRename starts a node, which dies when it is about to replace its credentials.
 func (c *cluster) killAtRename(nd *grovetest.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	if exec.Command("strace", "-o", os.DevNull, "true").Run() != nil {
-		c.t.Log("NO STRACE: a kill between writing and renaming the credentials is NOT tested")
+		c.T.Log("NO STRACE: a kill between writing and renaming the credentials is NOT tested")
 		return
 	}
-	binary, script := nd.Binary, filepath.Join(c.t.TempDir(), "traced")
+	binary, script := nd.Binary, filepath.Join(c.T.TempDir(), "traced")
 	text := fmt.Sprintf("#!/bin/sh\nexec strace -D -f -o /dev/null -P '%s/credentials.json' -e trace=/^rename -e inject=/^rename:signal=KILL '%s' \"$@\"\n", nd.Data(), binary)
 	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	nd.Binary = script
-	c.await("the script starts", func() bool { return nd.Start() == nil }) // a concurrent fork can keep it open for writing
+	c.Await("the script starts", func() bool { return nd.Start() == nil }) // a concurrent fork can keep it open for writing
 	nd.Binary = binary
-	c.await("the node is killed", func() bool { return !nd.Running() })
+	c.Await("the node is killed", func() bool { return !nd.Running() })
 	if left, _ := filepath.Glob(filepath.Join(nd.Data(), "credentials.json.*")); len(left) != 1 {
-		c.t.Fatalf("got the temporary files %v, want the new credentials", left)
+		c.T.Fatalf("got the temporary files %v, want the new credentials", left)
 	}
 }
 
@@ -216,8 +217,8 @@ func TestSealFollowsTheServiceKey(t *testing.T) {
 	for oldest := 1; oldest <= 2; oldest++ {
 		c.Kill()
 		service.RotateKey(oldest)
-		c.restart(c.Nodes...)
-		c.awaitVoters(1)
+		c.Restart(c.Nodes...)
+		c.AwaitVoters(1)
 		c.wantValid(token)
 	}
 }
@@ -236,7 +237,7 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	c.wantOutput(last, 1, "-config", "operator", "seal-key", "-data-dir="+last.Data())
 
 	last.Kill()
-	c.await("the rotation is refused", func() bool {
+	c.Await("the rotation is refused", func() bool {
 		out, _ := c.operate(first, "operator", "rotate-seal-key")
 		return strings.Contains(out, "n3 does not answer")
 	})
@@ -245,8 +246,8 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.restart(last)
-	c.awaitVoters(3)
+	c.Restart(last)
+	c.AwaitVoters(3)
 	c.wantOutput(last, 0, "transit, done", "operator", "rotate-seal-key")
 	after := c.batchToken()
 	c.wantValid(before, after)
@@ -254,9 +255,9 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	if err := os.WriteFile(credentials, oldCredentials, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(c.Nodes...)
-	c.awaitVoters(3)
-	c.await("the node that lacks the new key has fetched it", func() bool {
+	c.Restart(c.Nodes...)
+	c.AwaitVoters(3)
+	c.Await("the node that lacks the new key has fetched it", func() bool {
 		return c.wantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config()) != oldKey
 	})
 	c.wantValid(before, after)
@@ -281,7 +282,7 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	fresh.wantOutput(fresh.Nodes[1], 0, "transit, done", "operator", "rotate-seal-key", "-revoke-batch-tokens")
 	fresh.wantValid(fresh.batchToken())
 	for _, nd := range fresh.Nodes {
-		fresh.expect(403, nd, "GET", "auth/token/lookup-self", before, nil)
+		fresh.Expect(403, nd, "GET", "auth/token/lookup-self", before, nil)
 	}
 }
 

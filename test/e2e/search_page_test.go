@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -30,24 +31,18 @@ func startAt(t *testing.T, at time.Time) (c *cluster, setClock func(time.Time)) 
 		}
 	}
 	writeOffset(at)
-	c = newClusterOf(t, bin, 1)
+	c = &cluster{e2etest.NewOf(t, bin, 1)}
 	c.Nodes[0].Env = []string{"GROVE_TEST_CLOCK_OFFSET_FILE=" + offset}
-	c.restart(c.Nodes...)
-	c.initialize()
+	c.Restart(c.Nodes...)
+	c.Initialize()
 	return c, func(to time.Time) {
 		writeOffset(to)
-		c.await("the clock has moved", func() bool {
-			a, _ := call(c.Nodes[0], "GET", "sys/health", "", nil) // no body after an error
+		c.Await("the clock has moved", func() bool {
+			a, _ := e2etest.Call(c.Nodes[0], "GET", "sys/health", "", nil) // no body after an error
 			now, _ := a.Body["server_time_utc"].(float64)
 			return int64(now) >= to.Unix()
 		})
 	}
-}
-
-// awaitFilterVersion waits until the cluster accepts writes with filters.
-func (c *cluster) awaitFilterVersion() {
-	c.t.Helper()
-	c.awaitStatus(200, c.Nodes[0], "POST", "sys/grove/tokens/revoke", c.Root, map[string]any{"filter": `role == "none"`})
 }
 
 // TestSearchPage runs every command of the guides to searches, locks and events, and checks its effect.
@@ -56,12 +51,12 @@ func TestSearchPage(t *testing.T) {
 	// The server's time is yesterday noon: its "tomorrow" is stable, and Monday is in its future.
 	noon := time.Now().Truncate(24 * time.Hour).Add(-12 * time.Hour)
 	c, setClock := startAt(t, noon.Add(-31*24*time.Hour))
-	c.awaitFilterVersion()
+	c.AwaitFilterVersion()
 	node := c.Nodes[0]
 
 	type issued struct{ id, accessor string }
 	issue := func(path string, body map[string]any) issued {
-		a := c.write(path, body)
+		a := c.Write(path, body)
 		return issued{a.Text("auth", "client_token"), a.Text("auth", "accessor")}
 	}
 	create := func(policy, ttl, key, value string) issued {
@@ -69,7 +64,7 @@ func TestSearchPage(t *testing.T) {
 	}
 	use := func(status int, token issued) string {
 		t.Helper()
-		return c.expect(status, node, "GET", "auth/token/lookup-self", token.id, nil).Raw
+		return c.Expect(status, node, "GET", "auth/token/lookup-self", token.id, nil).Raw
 	}
 	contains := func(got string, want ...string) {
 		t.Helper()
@@ -82,8 +77,8 @@ func TestSearchPage(t *testing.T) {
 
 	job := map[string]any{"role_id": "job"}
 	for _, mount := range []string{"ci", "ci2"} {
-		c.write("sys/auth/"+mount, map[string]any{"type": "approle"})
-		c.write("auth/"+mount+"/role/job", map[string]any{"role_id": "job", "bind_secret_id": false, "secret_id_bound_cidrs": "127.0.0.1/32"})
+		c.Write("sys/auth/"+mount, map[string]any{"type": "approle"})
+		c.Write("auth/"+mount+"/role/job", map[string]any{"role_id": "job", "bind_secret_id": false, "secret_id_bound_cidrs": "127.0.0.1/32"})
 	}
 	unused := issue("auth/ci/login", job)
 	issue("auth/ci2/login", job)
@@ -118,7 +113,7 @@ func TestSearchPage(t *testing.T) {
 	contains(p.run("busiest keys"), "Accessor")
 
 	events := eventsPage.start("grove events")
-	c.await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
+	c.Await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
 
 	contains(locksPage.run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
 	contains(use(403, teamA), "team-a", "audit")
@@ -135,15 +130,15 @@ func TestSearchPage(t *testing.T) {
 	}
 	use(200, otherCustomer)
 
-	c.await("the event of the revocation", func() bool { return strings.Contains(events.String(), "token.revoked") })
+	c.Await("the event of the revocation", func() bool { return strings.Contains(events.String(), "token.revoked") })
 	contains(events.String(), acme3.accessor, "token.locked", "token.unlocked")
 	if strings.Contains(events.String(), hidden.accessor) {
 		t.Error("got an event of another customer")
 	}
-	c.awaitStatus(200, node, "GET", "sys/storage/raft/autopilot/state", c.Root, nil)
+	c.AwaitStatus(200, node, "GET", "sys/storage/raft/autopilot/state", c.Root, nil)
 	contains(eventsPage.run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
 
-	c.await("the notice", func() bool { return strings.Contains(notices.String(), teamA.accessor) })
+	c.Await("the notice", func() bool { return strings.Contains(notices.String(), teamA.accessor) })
 	if strings.Contains(notices.String(), teamB.accessor) {
 		t.Error("got a notice 100 hours before the expiry")
 	}

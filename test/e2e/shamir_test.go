@@ -21,22 +21,22 @@ const (
 func startSealed(t *testing.T, n int) (*cluster, []string) {
 	t.Helper()
 	c := newCluster(t, n, shamirBlock)
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	keys := c.initializeSealed()
 	c.storeKeptSecret()
 	return c, keys
 }
 
 func (c *cluster) initializeSealed() []string {
-	c.t.Helper()
-	c.awaitStatus(501, c.Nodes[0], "GET", "sys/health", "", nil)
-	r := c.expect(200, c.Nodes[0], "PUT", "sys/init", "", map[string]any{"secret_shares": 3, "secret_threshold": 2})
+	c.T.Helper()
+	c.AwaitStatus(501, c.Nodes[0], "GET", "sys/health", "", nil)
+	r := c.Expect(200, c.Nodes[0], "PUT", "sys/init", "", map[string]any{"secret_shares": 3, "secret_threshold": 2})
 	keys := keysOf(r)
 	c.Root = r.Text("root_token")
 	for _, nd := range c.Nodes {
 		c.unsealWhenAsked(nd, keys)
 	}
-	c.awaitVoters(len(c.Nodes))
+	c.AwaitVoters(len(c.Nodes))
 	return keys
 }
 
@@ -48,43 +48,43 @@ func keysOf(r grovetest.Response) []string {
 
 // unsealWhenAsked waits until a node is sealed, and gives it two keys.
 func (c *cluster) unsealWhenAsked(nd *grovetest.Node, keys []string) {
-	c.t.Helper()
-	c.awaitStatus(503, nd, "GET", "sys/health", "", nil)
-	c.awaitStatus(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[0]})
-	if r := c.awaitStatus(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[1]}); r.Body["sealed"] != false {
-		c.t.Fatalf("%s after the last key: got %s, want it unsealed", nd.Name, r.Raw)
+	c.T.Helper()
+	c.AwaitStatus(503, nd, "GET", "sys/health", "", nil)
+	c.AwaitStatus(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[0]})
+	if r := c.AwaitStatus(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[1]}); r.Body["sealed"] != false {
+		c.T.Fatalf("%s after the last key: got %s, want it unsealed", nd.Name, r.Raw)
 	}
 }
 
 // restartSealed kills and starts nodes, and gives them two keys.
 func (c *cluster) restartSealed(keys []string, nodes ...*grovetest.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range nodes {
 		nd.Kill()
 	}
-	c.restart(nodes...)
+	c.Restart(nodes...)
 	for _, nd := range nodes {
 		c.unsealWhenAsked(nd, keys)
 	}
 }
 
 func (c *cluster) storeKeptSecret() {
-	c.write("sys/mounts/kept", map[string]any{"type": "kv"})
-	c.write("kept/a", map[string]any{"value": "kept"})
+	c.Write("sys/mounts/kept", map[string]any{"type": "kv"})
+	c.Write("kept/a", map[string]any{"value": "kept"})
 }
 
 func (c *cluster) wantKeptSecret() {
-	c.t.Helper()
+	c.T.Helper()
 	for _, nd := range c.Nodes {
-		if got := c.awaitStatus(200, nd, "GET", "kept/a", c.Root, nil).Text("data", "value"); got != "kept" {
-			c.t.Fatalf("%s: got the secret %q, want %q", nd.Name, got, "kept")
+		if got := c.AwaitStatus(200, nd, "GET", "kept/a", c.Root, nil).Text("data", "value"); got != "kept" {
+			c.T.Fatalf("%s: got the secret %q, want %q", nd.Name, got, "kept")
 		}
 	}
 }
 
 // generateRootWithKeys makes a root token with the commands of Vault's runbook.
 func (c *cluster) generateRootWithKeys(nd *grovetest.Node, keys []string) string {
-	c.t.Helper()
+	c.T.Helper()
 	run := func(args ...string) string {
 		return strings.TrimSpace(c.wantOutput(nd, 0, "", append([]string{"operator", "generate-root"}, args...)...))
 	}
@@ -113,13 +113,13 @@ func TestShamirRunbook(t *testing.T) {
 	c.Root = strings.Fields(out)[3]
 	c.wantOutput(first, 2, "0/3", "status")
 	c.wantOutput(first, 2, "already initialized", "operator", "init")
-	c.expect(503, first, "GET", "sys/mounts", c.Root, nil)
+	c.Expect(503, first, "GET", "sys/mounts", c.Root, nil)
 
 	c.unseal(first, keys[0], keys[0], keys[1])
 	c.wantOutput(first, 2, "invalid key", "operator", "unseal", strings.Repeat("02", 33))
 	c.wantOutput(first, 2, "valid hex or base64", "operator", "unseal", "text")
 	c.wantSealStatus(first, map[string]any{"initialized": true, "sealed": true, "t": 3.0, "n": 5.0, "progress": 2.0})
-	metrics := c.expect(200, first, "GET", "sys/metrics?format=prometheus", "", nil).Raw
+	metrics := c.Expect(200, first, "GET", "sys/metrics?format=prometheus", "", nil).Raw
 	if !strings.Contains(metrics, "grove_wrong_unseal_keys_total 2") {
 		t.Errorf("got the metrics\n%s\nwant two wrong keys", metrics)
 	}
@@ -128,33 +128,33 @@ func TestShamirRunbook(t *testing.T) {
 	c.storeKeptSecret()
 	for _, nd := range c.Nodes[1:] {
 		c.wantOutput(nd, 0, "true", "operator", "raft", "join", first.URL)
-		if r := c.expect(503, nd, "GET", "sys/health", "", nil); r.Body["initialized"] != true {
+		if r := c.Expect(503, nd, "GET", "sys/health", "", nil); r.Body["initialized"] != true {
 			t.Errorf("a waiting node: got %s, want it initialized", r.Raw)
 		}
 		c.unseal(nd, keys[:2]...)
-		r := c.expect(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[2]})
+		r := c.Expect(200, nd, "PUT", "sys/unseal", "", map[string]any{"key": keys[2]})
 		if r.Body["sealed"] != false || r.Body["t"] != 3.0 || r.Body["n"] != 5.0 {
 			t.Errorf("the last key of a joining node: got %s, want it unsealed with 3 of 5", r.Raw)
 		}
 	}
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 
 	c.Kill()
-	c.restart(c.Nodes...)
+	c.Restart(c.Nodes...)
 	for _, nd := range c.Nodes {
-		c.awaitStatus(503, nd, "GET", "sys/health", "", nil)
+		c.AwaitStatus(503, nd, "GET", "sys/health", "", nil)
 		c.unseal(nd, keys[1:4]...)
 	}
 	c.wantKeptSecret()
 
-	leader := c.awaitLeader()
-	c.expect(403, leader, "PUT", "sys/seal", c.create(leader, c.Root,
+	leader := c.AwaitLeader()
+	c.Expect(403, leader, "PUT", "sys/seal", c.Create(leader, c.Root,
 		map[string]any{"policies": []string{"default"}}), nil)
 	c.wantOutput(leader, 0, "Vault is sealed", "operator", "seal")
-	c.expect(503, leader, "GET", "kept/a", c.Root, nil)
+	c.Expect(503, leader, "GET", "kept/a", c.Root, nil)
 	c.wantOutput(leader, 2, "node is sealed", "status", "-health")
 	c.unseal(leader, keys[:3]...)
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 	c.Root = c.generateRootWithKeys(first, keys[2:])
 	c.wantKeptSecret()
 	if ttl := c.wantOutput(first, 0, "", "token", "lookup", "-field=ttl"); !strings.HasPrefix(ttl, "0") {
@@ -173,12 +173,12 @@ func TestShamirMigration(t *testing.T) {
 	restartWith := func(blocks string) {
 		nd.Kill()
 		c.configureSeal(nd, blocks)
-		c.restart(nd)
+		c.Restart(nd)
 	}
 	wantStored := func(want string) {
 		t.Helper()
 		c.wantKeptSecret()
-		c.await("the keys are stored under the seal "+want, func() bool { return pki.SealType(nd.Data()) == want })
+		c.Await("the keys are stored under the seal "+want, func() bool { return pki.SealType(nd.Data()) == want })
 	}
 	takeUp := func(blocks, before string) {
 		t.Helper()
@@ -218,7 +218,7 @@ func TestShamirMigration(t *testing.T) {
 func TestShamirRestore(t *testing.T) {
 	t.Parallel()
 	old, keys := startSealed(t, 1)
-	old.write("sys/grove/rotate-seal-key", nil)
+	old.Write("sys/grove/rotate-seal-key", nil)
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	old.wantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()
@@ -252,18 +252,18 @@ func TestShamirRestoreWithoutUnsealKeys(t *testing.T) {
 	old.wantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()
 	c, ended := startSealed(t, 3)
-	leader := c.awaitLeader()
+	leader := c.AwaitLeader()
 	stopped := c.Nodes[(slices.Index(c.Nodes, leader)+1)%3]
 	stopped.Kill()
 	keys := c.rekey(leader, ended, false)
 	c.wantOutput(leader, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
-	c.create(leader, old.Root, map[string]any{"type": "batch", "policies": []string{"default"}}) // needs a data key
+	c.Create(leader, old.Root, map[string]any{"type": "batch", "policies": []string{"default"}}) // needs a data key
 	c.Root = c.generateRootWithKeys(leader, keys[:2])
-	c.expect(200, leader, "GET", "sys/mounts", c.Root, nil)
+	c.Expect(200, leader, "GET", "sys/mounts", c.Root, nil)
 
 	c.restartSealed(ended, stopped)
-	nonce := c.awaitStatus(200, stopped, "PUT", "sys/generate-root/attempt", "", nil).Text("nonce")
-	c.awaitStatus(400, stopped, "PUT", "sys/generate-root/update", "", map[string]any{"nonce": nonce, "key": ended[0]})
+	nonce := c.AwaitStatus(200, stopped, "PUT", "sys/generate-root/attempt", "", nil).Text("nonce")
+	c.AwaitStatus(400, stopped, "PUT", "sys/generate-root/update", "", map[string]any{"nonce": nonce, "key": ended[0]})
 	c.restartSealed(c.rekey(leader, keys, false), leader)
 }
 
@@ -279,7 +279,7 @@ func TestShamirDamagedCredentials(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(nd.Data(), "credentials.json"), []byte(damaged), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(nd)
+	c.Restart(nd)
 	c.awaitLog(nd, "names no unseal keys")
 }
 
@@ -287,7 +287,7 @@ func TestShamirGuide(t *testing.T) {
 	t.Parallel()
 	needPrograms(t, "awk")
 	c := newCluster(t, 1, shamirBlock)
-	c.restart(c.Nodes...)
-	c.awaitStatus(501, c.Nodes[0], "GET", "sys/health", "", nil)
+	c.Restart(c.Nodes...)
+	c.AwaitStatus(501, c.Nodes[0], "GET", "sys/health", "", nil)
 	c.openPage("docs/unseal-keys.md").follow()
 }

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 const sshdProgram = "/usr/sbin/sshd"
@@ -117,12 +118,12 @@ do sleep 0.1; done
 func TestSSHPasswordIsUsedOnce(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	c.write("sys/mounts/ssh", map[string]any{"type": "ssh"})
-	c.write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
-	token := c.create(c.Nodes[0], c.Root, nil)
-	accessor := c.expect(200, c.Nodes[0], "GET", "auth/token/lookup-self", token, nil).Text("data", "accessor")
+	c.Write("sys/mounts/ssh", map[string]any{"type": "ssh"})
+	c.Write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
+	token := c.Create(c.Nodes[0], c.Root, nil)
+	accessor := c.Expect(200, c.Nodes[0], "GET", "auth/token/lookup-self", token, nil).Text("data", "accessor")
 	issue := func() (otp map[string]any, lease string) {
-		r := c.expect(200, c.Nodes[1], "PUT", "ssh/creds/jump", token, map[string]any{"ip": "10.0.0.7"})
+		r := c.Expect(200, c.Nodes[1], "PUT", "ssh/creds/jump", token, map[string]any{"ip": "10.0.0.7"})
 		return map[string]any{"otp": r.Text("data", "key")}, r.Text("lease_id")
 	}
 	otp, _ := issue()
@@ -130,7 +131,7 @@ func TestSSHPasswordIsUsedOnce(t *testing.T) {
 	var hosts sync.WaitGroup
 	for i := range 9 {
 		hosts.Go(func() {
-			if r, _ := call(c.Nodes[i%3], "PUT", "ssh/verify", "", otp); r.Status == http.StatusOK {
+			if r, _ := e2etest.Call(c.Nodes[i%3], "PUT", "ssh/verify", "", otp); r.Status == http.StatusOK {
 				accepted.Add(1)
 			}
 		})
@@ -140,18 +141,18 @@ func TestSSHPasswordIsUsedOnce(t *testing.T) {
 	}
 
 	otp, lease := issue()
-	c.expect(204, c.Nodes[2], "PUT", "sys/leases/revoke", c.Root, map[string]any{"lease_id": lease, "sync": true})
-	c.expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
+	c.Expect(204, c.Nodes[2], "PUT", "sys/leases/revoke", c.Root, map[string]any{"lease_id": lease, "sync": true})
+	c.Expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
 
 	otp, _ = issue()
-	c.write("sys/grove/locks/jump", map[string]any{"filter": `accessor == "` + accessor + `"`})
-	c.expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
-	c.expect(204, c.Nodes[2], "DELETE", "sys/grove/locks/jump", c.Root, nil)
-	c.expect(200, c.Nodes[0], "PUT", "ssh/verify", "", otp)
+	c.Write("sys/grove/locks/jump", map[string]any{"filter": `accessor == "` + accessor + `"`})
+	c.Expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
+	c.Expect(204, c.Nodes[2], "DELETE", "sys/grove/locks/jump", c.Root, nil)
+	c.Expect(200, c.Nodes[0], "PUT", "ssh/verify", "", otp)
 
 	otp, _ = issue()
-	c.expect(204, c.Nodes[2], "PUT", "auth/token/revoke", c.Root, map[string]any{"token": token})
-	c.expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
+	c.Expect(204, c.Nodes[2], "PUT", "auth/token/revoke", c.Root, map[string]any{"token": token})
+	c.Expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
 }
 
 // storeSSHSecrets imports an issuer, and obtains a private key and a one-time password.
@@ -159,7 +160,7 @@ func (c *cluster) storeSSHSecrets(secrets map[string][]byte) {
 	add := func(what, text string) {
 		key, err := ssh.ParseRawPrivateKey([]byte(text))
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		secrets[what] = key.(*ed25519.PrivateKey).Seed()
 		secrets[what+" in PEM"] = []byte(strings.Split(text, "\n")[4])
@@ -167,13 +168,13 @@ func (c *cluster) storeSSHSecrets(secrets map[string][]byte) {
 	public, private, _ := ed25519.GenerateKey(nil)
 	block, _ := ssh.MarshalPrivateKey(private, "") // an Ed25519 key is always valid
 	publicKey, _ := ssh.NewPublicKey(public)
-	c.write("sys/mounts/ssh", map[string]any{"type": "ssh"})
-	c.write("ssh/config/ca", map[string]any{
+	c.Write("sys/mounts/ssh", map[string]any{"type": "ssh"})
+	c.Write("ssh/config/ca", map[string]any{
 		"private_key": string(pem.EncodeToMemory(block)), "public_key": base64.StdEncoding.EncodeToString(publicKey.Marshal()),
 	})
 	add("the key of an SSH issuer", string(pem.EncodeToMemory(block)))
-	c.write("ssh/roles/users", map[string]any{"key_type": "ca", "allow_user_certificates": true, "allowed_users": "*"})
-	add("an issued SSH key", c.write("ssh/issue/users", map[string]any{"key_type": "ed25519", "valid_principals": "app"}).Text("data", "private_key"))
-	c.write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
-	secrets["a one-time password"] = []byte(c.write("ssh/creds/jump", map[string]any{"ip": "10.0.0.7"}).Text("data", "key"))
+	c.Write("ssh/roles/users", map[string]any{"key_type": "ca", "allow_user_certificates": true, "allowed_users": "*"})
+	add("an issued SSH key", c.Write("ssh/issue/users", map[string]any{"key_type": "ed25519", "valid_principals": "app"}).Text("data", "private_key"))
+	c.Write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
+	secrets["a one-time password"] = []byte(c.Write("ssh/creds/jump", map[string]any{"ip": "10.0.0.7"}).Text("data", "key"))
 }

@@ -13,15 +13,15 @@ import (
 func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 	store, a, b = s3test.Start(t), start(t, 1), startHeir(t)
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	a.awaitShipped()
 	return store, a, b
 }
 
 // newRoot generates a root token at the first node.
 func (c *cluster) newRoot() string {
-	c.t.Helper()
+	c.T.Helper()
 	out := c.wantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-config="+c.Nodes[0].Config())
 	_, rest, _ := strings.Cut(out, "Root token: ")
 	return strings.Fields(rest)[0]
@@ -31,23 +31,23 @@ func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd := c.Nodes[0]
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	store.Down.Store(true)
 	early := c.newRoot()
-	c.write(archiveRoutes+"config", map[string]any{"stop_after": 10, "force": true})
-	c.awaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Write(archiveRoutes+"config", map[string]any{"stop_after": 10, "force": true})
+	c.AwaitStatus(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	release, revoked := map[string]any{"has_standby": false}, c.newRoot()
-	c.expect(200, nd, "POST", standbyRoutes+"revoke-roots", revoked, map[string]any{"tokens": "self"})
-	c.expect(403, nd, "POST", archiveRoutes+"config", revoked, release)
+	c.Expect(200, nd, "POST", standbyRoutes+"revoke-roots", revoked, map[string]any{"tokens": "self"})
+	c.Expect(403, nd, "POST", archiveRoutes+"config", revoked, release)
 	for _, old := range []string{c.Root, early} {
-		c.expect(503, nd, "POST", archiveRoutes+"config", old, release)
+		c.Expect(503, nd, "POST", archiveRoutes+"config", old, release)
 	}
 	c.wantOutput(nd, 0, "emergency root token", "operator", "generate-root", "-data-dir="+nd.Data())
 	c.Root = c.newRoot()
-	c.write(archiveRoutes+"config", release)
-	c.awaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	c.expect(400, nd, "POST", standbyRoutes+"revoke-roots", c.Root, map[string]any{"tokens": "others"})
+	c.Write(archiveRoutes+"config", release)
+	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
+	c.Expect(400, nd, "POST", standbyRoutes+"revoke-roots", c.Root, map[string]any{"tokens": "others"})
 }
 
 // A successor could revoke such a token, and the old site would go on trusting it.
@@ -64,7 +64,7 @@ func TestASuccessorLacksTheEmergencyRootThatTheArchiveHas(t *testing.T) {
 		},
 		"a demotion that waits for the store": func(_ *testing.T, store *s3test.Server, a *cluster) {
 			store.RefusedUploads.Store(new("/log/"))
-			a.write(standbyRoutes+"demote", nil)
+			a.Write(standbyRoutes+"demote", nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -72,17 +72,17 @@ func TestASuccessorLacksTheEmergencyRootThatTheArchiveHas(t *testing.T) {
 			store, a, b := startSites(t)
 			stop(t, store, a)
 			emergency := a.newRoot()
-			a.expect(200, a.Nodes[0], "GET", archiveRoutes+"config", emergency, nil)
+			a.Expect(200, a.Nodes[0], "GET", archiveRoutes+"config", emergency, nil)
 			store.Down.Store(false)
 			store.RefusedUploads.Store(nil)
-			a.await("the archive", func() bool {
-				status := a.expect(200, a.Nodes[0], "GET", archiveRoutes+"status", a.Root, nil)
+			a.Await("the archive", func() bool {
+				status := a.Expect(200, a.Nodes[0], "GET", archiveRoutes+"status", a.Root, nil)
 				return dataField(status, "lag_seconds") == "0" || dataField(status, "demoted") == "true"
 			})
-			b.write(standbyRoutes+"promote", nil)
-			b.expect(200, b.Nodes[0], "GET", "auth/token/lookup-self", a.Root, nil)
-			b.expect(403, b.Nodes[0], "GET", "auth/token/lookup-self", emergency, nil)
-			a.expect(200, a.Nodes[0], "POST", standbyRoutes+"revoke-roots", emergency, map[string]any{"tokens": "self"})
+			b.Write(standbyRoutes+"promote", nil)
+			b.Expect(200, b.Nodes[0], "GET", "auth/token/lookup-self", a.Root, nil)
+			b.Expect(403, b.Nodes[0], "GET", "auth/token/lookup-self", emergency, nil)
+			a.Expect(200, a.Nodes[0], "POST", standbyRoutes+"revoke-roots", emergency, map[string]any{"tokens": "self"})
 		})
 	}
 }
@@ -93,25 +93,25 @@ func TestAStandbyRevokesTheRootTokensOfItsSite(t *testing.T) {
 	atA, atB, config := a.Nodes[0], b.Nodes[0], archiveRoutes+"config"
 	first, leaked := b.Root, b.newRoot()
 	b.Root = b.newRoot()
-	b.expect(400, atB, "POST", standbyRoutes+"revoke-roots", b.Root, map[string]any{"tokens": ""})
+	b.Expect(400, atB, "POST", standbyRoutes+"revoke-roots", b.Root, map[string]any{"tokens": ""})
 	b.wantOutput(atB, 2, "wraps no response", "operator", "standby", "revoke-roots", "-wrap-ttl=1m")
 	b.wantOutput(atB, 0, "2", "operator", "standby", "revoke-roots")
-	b.expect(403, atB, "GET", config, first, nil)
-	b.expect(403, atB, "GET", config, leaked, nil)
+	b.Expect(403, atB, "GET", config, first, nil)
+	b.Expect(403, atB, "GET", config, leaked, nil)
 	b.wantOutput(atB, 0, "1", "operator", "standby", "revoke-roots", "-self")
-	b.expect(403, atB, "GET", config, b.Root, nil)
+	b.Expect(403, atB, "GET", config, b.Root, nil)
 
 	// A former primary keeps the tokens that its successor has.
 	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
 	leaked = a.newRoot()
 	a.wantOutput(atA, 2, "revoke it at the cluster that serves", "operator", "standby", "revoke-roots", "-self")
-	r := a.expect(200, atA, "POST", standbyRoutes+"revoke-roots", a.Root, map[string]any{"tokens": "others"})
+	r := a.Expect(200, atA, "POST", standbyRoutes+"revoke-roots", a.Root, map[string]any{"tokens": "others"})
 	if !strings.Contains(r.Raw, "NOT REVOKED (1)") {
 		t.Errorf("got %s, want a warning that counts the token of the caller", r.Raw)
 	}
-	a.expect(403, atA, "GET", config, leaked, nil)
+	a.Expect(403, atA, "GET", config, leaked, nil)
 	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
-	a.expect(403, atA, "GET", "auth/token/lookup-self", leaked, nil)
+	a.Expect(403, atA, "GET", "auth/token/lookup-self", leaked, nil)
 }
 
 func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
@@ -119,13 +119,13 @@ func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
 	store, a, b := s3test.Start(t), start(t, 1), startHeir(t)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	leaked := b.create(atB, b.Root, map[string]any{"no_parent": true})
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	leaked := b.Create(atB, b.Root, map[string]any{"no_parent": true})
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	b.wantOutput(atB, 0, "", "operator", "standby", "revoke-roots")
-	b.expect(403, atB, "POST", standbyRoutes+"promote", leaked, nil)
+	b.Expect(403, atB, "POST", standbyRoutes+"promote", leaked, nil)
 }
 
 func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *testing.T) {
@@ -135,18 +135,18 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	standbyKeys := keysIn(standby.wantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
 	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
 	keys := keysIn(primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
-	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	standby.Kill()
 	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	primary.Root = standby.Root
 	primary.wantOutput(atPrimary, 0, "", "operator", "unseal", standbyKeys[0])
 	primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1")
 	primary.wantOutput(atPrimary, 0, "", "operator", "rotate-seal-key")
-	standby.restart(atStandby)
-	standby.awaitStatus(200, atStandby, "GET", archiveRoutes+"status", standby.Root, nil)
-	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, map[string]any{"force": true})
-	r := standby.expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
+	standby.Restart(atStandby)
+	standby.AwaitStatus(200, atStandby, "GET", archiveRoutes+"status", standby.Root, nil)
+	standby.Expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, map[string]any{"force": true})
+	r := standby.Expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
 	if !strings.Contains(r.Raw, "NOT REVOKED (1)") {
 		t.Errorf("got %s, want a warning that the primary has the token too", r.Raw)
 	}
@@ -158,18 +158,18 @@ func TestWithoutTheArchiveAStandbyDistrustsItsEarlierRootTokens(t *testing.T) {
 	store, primary, standby := s3test.Start(t), start(t, 1), startHeir(t)
 	atStandby, config := standby.Nodes[0], archiveRoutes+"config"
 	keys := keysIn(primary.wantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	primary.write(config, s3Archive(store, map[string]any{}))
-	r := standby.expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
+	primary.Write(config, s3Archive(store, map[string]any{}))
+	r := standby.Expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
 	if !strings.Contains(r.Raw, "generate-root") {
 		t.Errorf("got %s, want a warning that the token needs the archive", r.Raw)
 	}
-	standby.expect(200, atStandby, "GET", config, standby.Root, nil)
+	standby.Expect(200, atStandby, "GET", config, standby.Root, nil)
 
 	// The standby cannot know whether a snapshot of it has filled the primary since.
 	store.Down.Store(true)
 	force := map[string]any{"force": true}
-	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, force)
-	standby.expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), force)
+	standby.Expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, force)
+	standby.Expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), force)
 }
 
 func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) {
@@ -182,12 +182,12 @@ func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) 
 	first.Root = standby.Root
 	for _, primary := range []*cluster{first, second} {
 		store := s3test.Start(t)
-		primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-		standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+		primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+		standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
 	}
-	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
-	standby.expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
-	standby.expect(403, atStandby, "GET", archiveRoutes+"config", standby.Root, nil)
+	standby.Expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
+	standby.Expect(200, atStandby, "POST", standbyRoutes+"revoke-roots", standby.newRoot(), map[string]any{"tokens": "others"})
+	standby.Expect(403, atStandby, "GET", archiveRoutes+"config", standby.Root, nil)
 }
 
 func TestAStandbyDistrustsRootTokensThatThePrimaryHasHadUnseen(t *testing.T) {
@@ -200,13 +200,13 @@ func TestAStandbyDistrustsRootTokensThatThePrimaryHasHadUnseen(t *testing.T) {
 	}
 	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "standby"))
 	primary.Root = primary.newRoot()
-	primary.write("auth/token/revoke", map[string]any{"token": standby.Root})
+	primary.Write("auth/token/revoke", map[string]any{"token": standby.Root})
 	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "primary"))
 	primary.Root = firstRoot
-	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	standby.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
-	standby.expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
-	standby.expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), nil)
+	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	standby.Expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, nil)
+	standby.Expect(200, atStandby, "POST", standbyRoutes+"promote", standby.newRoot(), nil)
 }
 
 func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.T) {
@@ -215,7 +215,7 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	atOld, backup := old.Nodes[0], filepath.Join(t.TempDir(), "backup")
 	roots := map[string]string{}
 	for _, fate := range []string{"kept", "locked", "reused"} {
-		roots[fate] = old.create(atOld, old.Root, map[string]any{"id": "root-" + fate, "meta": map[string]any{"fate": fate}})
+		roots[fate] = old.Create(atOld, old.Root, map[string]any{"id": "root-" + fate, "meta": map[string]any{"fate": fate}})
 	}
 	keys := keysIn(old.wantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
 	old.wantOutput(atOld, 0, "", "operator", "raft", "snapshot", "save", backup)
@@ -223,17 +223,17 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	primary.Root = old.Root
 	primary.wantOutput(primary.Nodes[0], 0, "", "operator", "unseal", keys[0])
 	primary.wantOutput(primary.Nodes[0], 0, "", "token", "lock", "leak", `-filter=meta.fate == "locked"`)
-	primary.write("auth/token/revoke", map[string]any{"token": roots["reused"]})
-	primary.create(primary.Nodes[0], primary.Root, map[string]any{"id": roots["reused"], "policies": []string{"default"}})
-	primary.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	old.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	primary.Write("auth/token/revoke", map[string]any{"token": roots["reused"]})
+	primary.Create(primary.Nodes[0], primary.Root, map[string]any{"id": roots["reused"], "policies": []string{"default"}})
+	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	old.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 
 	for fate, status := range map[string]int{"kept": 200, "locked": 403, "reused": 403} {
-		old.expect(status, atOld, "GET", archiveRoutes+"config", roots[fate], nil)
+		old.Expect(status, atOld, "GET", archiveRoutes+"config", roots[fate], nil)
 	}
 	primary.wantOutput(primary.Nodes[0], 0, "", "token", "unlock", "leak")
-	old.awaitStatus(200, atOld, "GET", archiveRoutes+"config", roots["locked"], nil)
+	old.AwaitStatus(200, atOld, "GET", archiveRoutes+"config", roots["locked"], nil)
 	old.wantOutput(atOld, 0, "NOT REVOKED (3)", "operator", "standby", "revoke-roots")
 	store.Down.Store(true)
-	old.expect(403, atOld, "DELETE", archiveRoutes+"config?force=true", roots["kept"], nil)
+	old.Expect(403, atOld, "DELETE", archiveRoutes+"config?force=true", roots["kept"], nil)
 }

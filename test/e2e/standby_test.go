@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/s3test"
@@ -39,31 +40,31 @@ func dataField(r grovetest.Response, name string) string {
 
 // awaitArchive waits until a field in the status of the archive contains a text.
 func (c *cluster) awaitArchive(field, text string) {
-	c.t.Helper()
-	c.await(field+" "+text, func() bool {
-		status, _ := call(c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
+	c.T.Helper()
+	c.Await(field+" "+text, func() bool {
+		status, _ := e2etest.Call(c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
 		return status.Status == 200 && strings.Contains(dataField(status, field), text)
 	})
 }
 
 // awaitShipped waits until the archive has all writes.
 func (c *cluster) awaitShipped() {
-	c.t.Helper()
-	c.await("the archive", func() bool {
-		status := c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
+	c.T.Helper()
+	c.Await("the archive", func() bool {
+		status := c.Expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil)
 		return dataField(status, "lag_seconds") == "0" && dataField(status, "timeline") != "0"
 	})
 }
 
 // issueAndAwaitShipped returns a new token that needs no log entry, when the archive covers it.
 func (c *cluster) issueAndAwaitShipped(issue func() string) string {
-	c.t.Helper()
+	c.T.Helper()
 	lastIndex := func() string {
-		return dataField(c.expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil), "last_index")
+		return dataField(c.Expect(200, c.Nodes[0], "GET", archiveRoutes+"status", c.Root, nil), "last_index")
 	}
 	c.awaitShipped()
 	before, token := lastIndex(), issue()
-	c.await("an entry after the token", func() bool { return lastIndex() != before })
+	c.Await("an entry after the token", func() bool { return lastIndex() != before })
 	c.awaitShipped()
 	return token
 }
@@ -88,43 +89,43 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	keysOfA := keysIn(a.wantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
 	keysOfB := keysIn(b.wantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
 	a.wantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
-	a.write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
-	admin := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
-	secondRoot := a.create(atA, a.Root, map[string]any{"policies": []string{"root"}})
-	batch := a.create(atA, a.Root, map[string]any{"policies": []string{"admin"}, "type": "batch"})
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+	a.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
+	admin := a.Create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
+	secondRoot := a.Create(atA, a.Root, map[string]any{"policies": []string{"root"}})
+	batch := a.Create(atA, a.Root, map[string]any{"policies": []string{"admin"}, "type": "batch"})
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 
-	a.expect(403, atA, "POST", archiveRoutes+"config", admin, map[string]any{"take_over": true})
-	a.expect(400, atA, "POST", archiveRoutes+"config", a.Root, map[string]any{"has_standby": nil})
-	a.expect(403, atA, "POST", standbyRoutes+"follow", admin, nil)
-	a.expect(403, atA, "POST", standbyRoutes+"demote", admin, nil)
-	b.expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
-	b.awaitStatus(472, atB, "GET", "sys/health", "", nil)
-	b.expect(503, atB, "GET", "auth/token/lookup-self", b.Root, nil)
-	b.expect(503, atB, "GET", "sys/grove/authorize?path=a&operation=read", b.Root, nil)
+	a.Expect(403, atA, "POST", archiveRoutes+"config", admin, map[string]any{"take_over": true})
+	a.Expect(400, atA, "POST", archiveRoutes+"config", a.Root, map[string]any{"has_standby": nil})
+	a.Expect(403, atA, "POST", standbyRoutes+"follow", admin, nil)
+	a.Expect(403, atA, "POST", standbyRoutes+"demote", admin, nil)
+	b.Expect(400, atB, "POST", standbyRoutes+"follow", b.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfA[:2]}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
+	b.AwaitStatus(472, atB, "GET", "sys/health", "", nil)
+	b.Expect(503, atB, "GET", "auth/token/lookup-self", b.Root, nil)
+	b.Expect(503, atB, "GET", "sys/grove/authorize?path=a&operation=read", b.Root, nil)
 
 	// A rotation locks the standby out until it gets keys again.
 	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.wantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
 	a.awaitShipped()
 	b.awaitArchive("error", "no known key opens it")
-	b.expect(403, atB, "POST", standbyRoutes+"promote", b.Root, nil)
-	b.expect(400, atB, "POST", standbyRoutes+"promote", b.newRoot(), nil)
-	b.write(standbyRoutes+"follow", map[string]any{"unseal_keys": keysOfA[2:]})
+	b.Expect(403, atB, "POST", standbyRoutes+"promote", b.Root, nil)
+	b.Expect(400, atB, "POST", standbyRoutes+"promote", b.newRoot(), nil)
+	b.Write(standbyRoutes+"follow", map[string]any{"unseal_keys": keysOfA[2:]})
 
 	store.Down.Store(true)
-	lost := a.create(atA, a.Root, nil)
+	lost := a.Create(atA, a.Root, nil)
 	a.Kill()
 	store.Down.Store(false)
 	b.wantOutput(atB, 0, "at most the last", "operator", "standby", "promote")
-	b.expect(403, atB, "GET", "auth/token/lookup-self", b.Root, nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", b.Root, nil)
 	b.Root = a.Root
 	b.wantSecrets(savedBackup{secrets: []string{"first"}})
-	b.expect(200, atB, "GET", "auth/token/lookup-self", batch, nil)
-	b.expect(403, atB, "GET", "auth/token/lookup-self", lost, nil)
+	b.Expect(200, atB, "GET", "auth/token/lookup-self", batch, nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", lost, nil)
 	b.wantOutput(atB, 0, "", "kv", "put", "secret/second", "value=second")
-	b.write("auth/token/revoke", map[string]any{"token": secondRoot})
+	b.Write("auth/token/revoke", map[string]any{"token": secondRoot})
 	b.awaitShipped()
 
 	// The old site returns while the store is down, and again after it has seen the claim.
@@ -134,8 +135,8 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		if err := atA.Start(); err != nil {
 			t.Fatal(err)
 		}
-		a.await(want, func() bool {
-			r, _ := call(atA, "POST", "auth/token/create", a.Root, nil)
+		a.Await(want, func() bool {
+			r, _ := e2etest.Call(atA, "POST", "auth/token/create", a.Root, nil)
 			if r.Status == 200 {
 				t.Fatal("the old primary has accepted a write")
 			}
@@ -143,30 +144,30 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		})
 		// No root token from before operates it, because it cannot read which ones are revoked.
 		a.wantOutput(atA, 2, "generate-root", "operator", "rekey", "-ignore-archive")
-		a.expect(200, atA, "GET", archiveRoutes+"config", a.newRoot(), nil)
+		a.Expect(200, atA, "GET", archiveRoutes+"config", a.newRoot(), nil)
 		store.Down.Store(false)
 		a.awaitArchive("role", "replaced")
 	}
 	// Until it can read which root tokens are revoked, they can only give it the keys.
 	a.awaitArchive("error", "standby follow -keys-file")
-	a.expect(403, atA, "GET", "sys/pprof/heap", secondRoot, nil)
-	a.expect(403, atA, "DELETE", archiveRoutes+"config?force=true", secondRoot, nil)
-	a.expect(403, atA, "POST", standbyRoutes+"promote", secondRoot, map[string]any{"force": true})
-	a.expect(403, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})
-	a.expect(400, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"unseal_keys": keysOfA[:3]})
-	if r := a.expect(200, atA, "POST", standbyRoutes+"follow", a.Root, map[string]any{"unseal_keys": keysOfB[:3]}); !strings.Contains(r.Raw, "rotate-seal-key") {
+	a.Expect(403, atA, "GET", "sys/pprof/heap", secondRoot, nil)
+	a.Expect(403, atA, "DELETE", archiveRoutes+"config?force=true", secondRoot, nil)
+	a.Expect(403, atA, "POST", standbyRoutes+"promote", secondRoot, map[string]any{"force": true})
+	a.Expect(403, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"storage_type": "local", "path_prefix": t.TempDir()})
+	a.Expect(400, atA, "POST", standbyRoutes+"follow", secondRoot, map[string]any{"unseal_keys": keysOfA[:3]})
+	if r := a.Expect(200, atA, "POST", standbyRoutes+"follow", a.Root, map[string]any{"unseal_keys": keysOfB[:3]}); !strings.Contains(r.Raw, "rotate-seal-key") {
 		t.Errorf("got %s, want a warning that names the rotation", r.Raw)
 	}
-	a.expect(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
+	a.Expect(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
 	a.wantOutput(atA, 2, "rotate-seal-key", "operator", "standby", "status")
 	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
 	a.wantOutput(atA, 0, "", "operator", "standby", "status")
 	store.Down.Store(true)
-	a.expect(403, atA, "POST", standbyRoutes+"promote", a.Root, map[string]any{"force": true})
+	a.Expect(403, atA, "POST", standbyRoutes+"promote", a.Root, map[string]any{"force": true})
 	store.Down.Store(false)
-	a.expect(200, atA, "GET", archiveRoutes+"status", admin, nil)
-	a.expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
-	a.expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
+	a.Expect(200, atA, "GET", archiveRoutes+"status", admin, nil)
+	a.Expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
+	a.Expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
 
 	b.wantOutput(atB, 0, "", "kv", "put", "secret/third", "value=third")
 	events := openEventStream(t, atB, b.Root)
@@ -176,16 +177,16 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	}
 	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
-	a.expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
+	a.Expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
 	a.awaitShipped()
 	a.Kill()
 	b.Kill()
 
 	// Each site has kept its unseal keys, and those of the last primary open the archive.
 	fresh := startHeir(t)
-	fresh.expect(400, fresh.Nodes[0], "POST", standbyRoutes+"follow", fresh.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfB}))
-	fresh.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[1:4]}))
-	fresh.write(standbyRoutes+"promote", nil)
+	fresh.Expect(400, fresh.Nodes[0], "POST", standbyRoutes+"follow", fresh.Root, s3Archive(store, map[string]any{"unseal_keys": keysOfB}))
+	fresh.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[1:4]}))
+	fresh.Write(standbyRoutes+"promote", nil)
 	fresh.Root = a.Root
 	fresh.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
 	for _, nd := range append(a.Nodes, b.Nodes...) {
@@ -206,8 +207,8 @@ func startHeir(t *testing.T) *cluster {
 func startWithStore(t *testing.T, store *s3test.Server) *cluster {
 	c := newCluster(t, 1)
 	c.Nodes[0].Env = store.Environment()
-	c.restart(c.Nodes...)
-	c.initialize()
+	c.Restart(c.Nodes...)
+	c.Initialize()
 	return c
 }
 
@@ -237,10 +238,10 @@ func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 1)
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.wantOutput(b.Nodes[0], 0, "", "operator", "rekey")
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	a.await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	a.Await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
 	store.Down.Store(true)
 	b.Root = b.newRoot()
 	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
@@ -258,12 +259,12 @@ func TestSitesWithOneSealSwitchWithoutKeys(t *testing.T) {
 	t.Parallel()
 	service := transittest.Start(t)
 	store, a, b := s3test.Start(t), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
 	b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
 	b.Root = a.Root
-	created := b.create(b.Nodes[0], b.Root, nil)
+	created := b.Create(b.Nodes[0], b.Root, nil)
 	b.wantOutput(b.Nodes[0], 0, "", "operator", "standby", "demote")
 	a.wantOutput(a.Nodes[0], 2, "rotate-seal-key", "operator", "standby", "promote")
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "rotate-seal-key")
@@ -281,8 +282,8 @@ func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	b.Root = other.Root
 	b.wantOutput(atB, 0, "", "operator", "unseal", adopted[0])
 	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	for _, command := range []string{"rekey", "rotate-seal-key"} {
 		b.wantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote")
 		b.wantOutput(atB, 0, "", "operator", command)
@@ -296,10 +297,10 @@ func TestAPromotionTellsThatADemotedClusterMayHaveServed(t *testing.T) {
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
 	store.Down.Store(true)
 	generated := a.newRoot()
-	a.expect(200, a.Nodes[0], "DELETE", archiveRoutes+"config?force=true", generated, nil)
-	a.create(a.Nodes[0], a.Root, map[string]any{"ttl": "1m"})
+	a.Expect(200, a.Nodes[0], "DELETE", archiveRoutes+"config?force=true", generated, nil)
+	a.Create(a.Nodes[0], a.Root, map[string]any{"ttl": "1m"})
 	store.Down.Store(false)
-	r := b.expect(200, b.Nodes[0], "POST", standbyRoutes+"promote", b.Root, nil)
+	r := b.Expect(200, b.Nodes[0], "POST", standbyRoutes+"promote", b.Root, nil)
 	if dataField(r, "complete") != "false" || !strings.Contains(r.Raw, "has not answered") {
 		t.Errorf("got %s, want a promotion that may lack writes, and says why", r.Raw)
 	}
@@ -308,28 +309,28 @@ func TestAPromotionTellsThatADemotedClusterMayHaveServed(t *testing.T) {
 func TestAClusterDoesNotFollowAnArchiveThatItHasOutgrown(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	store.Down.Store(true)
 	c.wantOutput(c.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
 	store.Down.Store(false)
-	if r := c.expect(400, c.Nodes[0], "POST", standbyRoutes+"follow", c.Root, s3Archive(store, map[string]any{})); !strings.Contains(r.Raw, "would lose") {
+	if r := c.Expect(400, c.Nodes[0], "POST", standbyRoutes+"follow", c.Root, s3Archive(store, map[string]any{})); !strings.Contains(r.Raw, "would lose") {
 		t.Errorf("got %s, want a refusal that names the loss", r.Raw)
 	}
-	c.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 }
 
 func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.T) {
 	t.Parallel()
 	service, store := transittest.Start(t), s3test.Start(t)
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
-	a.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	b.write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
 	b.Root = b.newRoot()
-	b.write(standbyRoutes+"promote", map[string]any{"force": true})
+	b.Write(standbyRoutes+"promote", map[string]any{"force": true})
 	b.Root = a.Root
 	b.awaitShipped()
-	r := a.expect(200, a.Nodes[0], "POST", standbyRoutes+"follow", a.Root, s3Archive(store, map[string]any{}))
+	r := a.Expect(200, a.Nodes[0], "POST", standbyRoutes+"follow", a.Root, s3Archive(store, map[string]any{}))
 	if !strings.Contains(r.Raw, "LACKS THE WRITES") {
 		t.Errorf("got %s, want a warning of the writes without an archive", r.Raw)
 	}
@@ -339,10 +340,10 @@ func TestALostClusterReturnsFromAStoreWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
 	store, lost, heir := s3test.Start(t), start(t, 1), startHeir(t)
 	keys := keysIn(lost.wantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	lost.write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
+	lost.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	lost.Kill()
 	store.Unconditional.Store(true)
-	heir.write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
+	heir.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	heir.wantOutput(heir.Nodes[0], 2, "If-None-Match", "operator", "standby", "status")
 	heir.wantOutput(heir.Nodes[0], 0, "DAMAGE", "operator", "standby", "promote", "-force")
 	heir.wantValid(lost.Root)
@@ -367,7 +368,7 @@ func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
 			a.wantValid(a.Root)
 			a.awaitArchive("error", want)
 			b.Kill()
-			b.restart(b.Nodes...) // a new leader checks at once
+			b.Restart(b.Nodes...) // a new leader checks at once
 			b.awaitArchive("error", want)
 			b.wantOutput(b.Nodes[0], 2, want, "operator", "standby", "promote")
 			fault(store, false)
@@ -386,23 +387,23 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	a.wantOutput(atA, 0, "", "operator", "archive", "enable", original)
 	before, moment := a.issueAndAwaitShipped(a.batchToken), time.Now().UTC().Format(time.RFC3339Nano)
-	a.create(atA, a.Root, nil)
+	a.Create(atA, a.Root, nil)
 	last := a.issueAndAwaitShipped(a.batchToken)
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 		t.Fatal(err)
 	}
 	after := a.batchToken() // equals a token from after the promotion, if the clock of the primary is behind
-	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
-	b.write(standbyRoutes+"promote", nil)
+	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
+	b.Write(standbyRoutes+"promote", nil)
 	b.Root = a.Root
 	b.wantValid(before, last, b.batchToken())
-	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
-	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
 	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-time="+moment)
 	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end", "-hold-again")
-	b.expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	b.wantValid(before, b.batchToken())
 }
 
@@ -418,8 +419,8 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	b.Root = a.Root
 	b.wantValid(first)
-	b.expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
-	a.expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
+	b.Expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
+	a.Expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
 
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.wantOutput(atB, 0, "", "operator", "archive", "enable", original)
@@ -428,13 +429,13 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
 		t.Fatal(err)
 	}
-	a.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
-	a.write(standbyRoutes+"promote", nil)
+	a.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
+	a.Write(standbyRoutes+"promote", nil)
 	late := b.batchToken()
 	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
-	a.expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
+	a.Expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
 	a.wantOutput(atA, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
-	a.expect(403, atA, "GET", "auth/token/lookup-self", late, nil)
+	a.Expect(403, atA, "GET", "auth/token/lookup-self", late, nil)
 	a.wantValid(first, second, a.batchToken())
 }
 
@@ -443,20 +444,20 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	service := transittest.Start(t)
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	original, copied := t.TempDir(), t.TempDir()
-	a.write("identity/oidc/config", map[string]any{"issuer": "https://grove.example", "subject": "entity"})
-	a.write("identity/oidc/key/shop", map[string]any{"algorithm": "ES256", "allowed_client_ids": "*"})
-	a.write("identity/oidc/role/shop", map[string]any{"key": "shop"})
-	a.write("sys/policies/acl/jwt", map[string]any{"policy": `path "identity/oidc/token/shop" { capabilities = ["read"] }`})
-	a.write("sys/auth/userpass", map[string]any{"type": "userpass"})
-	a.write("auth/userpass/users/app", map[string]any{"password": "pw", "token_type": "batch", "token_policies": "jwt"})
+	a.Write("identity/oidc/config", map[string]any{"issuer": "https://grove.example", "subject": "entity"})
+	a.Write("identity/oidc/key/shop", map[string]any{"algorithm": "ES256", "allowed_client_ids": "*"})
+	a.Write("identity/oidc/role/shop", map[string]any{"key": "shop"})
+	a.Write("sys/policies/acl/jwt", map[string]any{"policy": `path "identity/oidc/token/shop" { capabilities = ["read"] }`})
+	a.Write("sys/auth/userpass", map[string]any{"type": "userpass"})
+	a.Write("auth/userpass/users/app", map[string]any{"password": "pw", "token_type": "batch", "token_policies": "jwt"})
 	batch := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
-	a.write("auth/userpass/users/app", map[string]any{"token_type": "service"})
+	a.Write("auth/userpass/users/app", map[string]any{"token_type": "service"})
 	stored := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
 	signedAt := func(c *cluster, token string) string {
-		return dataField(c.expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(token), nil), "token")
+		return dataField(c.Expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(token), nil), "token")
 	}
 	isActive := func(jwt string) bool {
-		r := b.expect(200, b.Nodes[0], "POST", "sys/grove/oauth2/introspect", a.Root, map[string]any{"token": jwt})
+		r := b.Expect(200, b.Nodes[0], "POST", "sys/grove/oauth2/introspect", a.Root, map[string]any{"token": jwt})
 		return strings.Contains(r.Raw, `"active":true`)
 	}
 	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", original)
@@ -469,8 +470,8 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 		t.Fatal(err)
 	}
 	after := map[string]string{stored: signedAt(a, stored), batch: signedAt(a, batch)}
-	b.write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
-	b.write(standbyRoutes+"promote", nil)
+	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
+	b.Write(standbyRoutes+"promote", nil)
 	for kind, token := range map[string]string{"batch": batch, "service": stored} {
 		if !isActive(before[token]) || !isActive(signedAt(b, token)) {
 			t.Errorf("%s token: want the earlier JWT of the predecessor and a new one of the successor to be active", kind)

@@ -25,16 +25,16 @@ func TestTransitGuide(t *testing.T) {
 	// The second cluster's envelope gets a version that the snapshot lacks.
 	snapshot := filepath.Join(t.TempDir(), "backup.snap")
 	service.wantOutput(service.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", snapshot)
-	service.write("transit/keys/seal/rotate", nil)
-	c.write("sys/grove/rotate-seal-key", nil)
-	service.write("transit/keys/seal/config", map[string]any{"min_decryption_version": 2})
+	service.Write("transit/keys/seal/rotate", nil)
+	c.Write("sys/grove/rotate-seal-key", nil)
+	service.Write("transit/keys/seal/config", map[string]any{"min_decryption_version": 2})
 	service.wantOutput(service.Nodes[0], 0, "transit/version", "operator", "raft", "snapshot", "restore", snapshot)
 
-	service.expect(200, service.Nodes[0], "DELETE", "transit/keys/seal/soft-delete", service.Root, nil)
+	service.Expect(200, service.Nodes[0], "DELETE", "transit/keys/seal/soft-delete", service.Root, nil)
 	nd.Kill()
-	c.restart(nd)
+	c.Restart(nd)
 	c.awaitSealed(nd, "answers with the status 400")
-	service.write("transit/keys/seal/soft-delete-restore", nil)
-	c.awaitVoters(1)
+	service.Write("transit/keys/seal/soft-delete-restore", nil)
+	c.AwaitVoters(1)
 	c.wantValid(token)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/transittest"
 )
@@ -22,20 +23,20 @@ var (
 // startLikeVault starts a node with the options of Vault's manual for Raft storage: no cluster key,
 // and retry_join only if asked. blocks are added to the configuration.
 func (c *cluster) startLikeVault(nd *grovetest.Node, retryJoin bool, blocks string) {
-	c.t.Helper()
+	c.T.Helper()
 	text, err := os.ReadFile(nd.Config())
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	text = clusterKeyLine.ReplaceAll(text, nil)
 	if !retryJoin {
 		text = retryJoinBlock.ReplaceAll(text, nil)
 	}
 	if err := os.WriteFile(nd.Config(), append(text, "ui = true\ndisable_mlock = true\n"+blocks...), 0o600); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	c.restart(nd)
-	c.awaitStatus(200, nd, "GET", "sys/grove/cluster", "", nil)
+	c.Restart(nd)
+	c.AwaitStatus(200, nd, "GET", "sys/grove/cluster", "", nil)
 }
 
 // keysIn returns the unseal keys in the output of a command.
@@ -48,17 +49,17 @@ func keysIn(output string) (keys []string) {
 
 // wantSealStatus checks fields of sys/seal-status.
 func (c *cluster) wantSealStatus(nd *grovetest.Node, want map[string]any) {
-	c.t.Helper()
-	got := c.expect(200, nd, "GET", "sys/seal-status", "", nil)
+	c.T.Helper()
+	got := c.Expect(200, nd, "GET", "sys/seal-status", "", nil)
 	for field, value := range want {
 		if got.Body[field] != value {
-			c.t.Fatalf("%s: got %s, want %s = %v", nd.Name, got.Raw, field, value)
+			c.T.Fatalf("%s: got %s, want %s = %v", nd.Name, got.Raw, field, value)
 		}
 	}
 }
 
 func (c *cluster) unseal(nd *grovetest.Node, keys ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, key := range keys {
 		c.wantOutput(nd, 0, "Sealed", "operator", "unseal", key)
 	}
@@ -91,10 +92,10 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 	// Wrong keys are limited, and neither admit the node nor undo the progress.
 	c.unseal(third, keys[1], keys[3])
 	wrong := map[string]any{"key": strings.Repeat("02", 33)}
-	if r := c.expect(400, third, "PUT", "sys/unseal", "", wrong); !strings.Contains(r.Raw, "invalid key") {
+	if r := c.Expect(400, third, "PUT", "sys/unseal", "", wrong); !strings.Contains(r.Raw, "invalid key") {
 		t.Errorf("got %s, want an invalid key", r.Raw)
 	}
-	c.awaitStatus(http.StatusTooManyRequests, third, "PUT", "sys/unseal", "", wrong)
+	c.AwaitStatus(http.StatusTooManyRequests, third, "PUT", "sys/unseal", "", wrong)
 	c.wantSealStatus(third, map[string]any{"sealed": true, "progress": 2.0})
 	if peers := c.wantOutput(first, 0, second.Name, "operator", "raft", "list-peers"); strings.Contains(peers, third.Name) {
 		t.Fatalf("got the members\n%s\nwant %s outside", peers, third.Name)
@@ -102,13 +103,13 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(third.Data(), "credentials.json")); !os.IsNotExist(err) {
 		t.Fatalf("the credentials of a node outside: got %v, want no file", err)
 	}
-	c.awaitStatus(200, third, "PUT", "sys/unseal", "", map[string]any{"key": keys[4]})
-	c.awaitVoters(3)
+	c.AwaitStatus(200, third, "PUT", "sys/unseal", "", map[string]any{"key": keys[4]})
+	c.AwaitVoters(3)
 	c.wantValid(c.batchToken())
 
 	third.Kill()
-	c.restart(third) // a member needs no keys
-	c.awaitVoters(3)
+	c.Restart(third) // a member needs no keys
+	c.AwaitVoters(3)
 }
 
 // TestRaftJoinAndRekey gives keys to a cluster that has none, replaces them, and admits a node
@@ -121,15 +122,15 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	c.startLikeVault(second, false, "")
 	c.wantOutput(second, 2, "has found no cluster", "operator", "unseal", strings.Repeat("02", 33))
 	c.wantOutput(second, 0, "false", "operator", "raft", "join", "-retry", first.URL)
-	c.Root = c.expect(200, first, "PUT", "sys/init", "", map[string]any{}).Text("root_token")
+	c.Root = c.Expect(200, first, "PUT", "sys/init", "", map[string]any{}).Text("root_token")
 	c.awaitLog(second, "no credentials to join")
 
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	c.wantOutput(first, 0, "Success", "audit", "enable", "file", "file_path="+audit)
-	c.expect(403, first, "PUT", "sys/grove/unseal-keys", "", map[string]any{"secret_shares": 1})
+	c.Expect(403, first, "PUT", "sys/grove/unseal-keys", "", map[string]any{"secret_shares": 1})
 	old := keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=2"))
 	c.awaitLog(second, "waits for the unseal keys")
-	c.await("raft join is not busy", func() bool {
+	c.Await("raft join is not busy", func() bool {
 		out, code := c.operate(second, "operator", "raft", "join", first.URL)
 		return code == 0 && strings.Contains(out, "true")
 	})
@@ -137,13 +138,13 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	c.unseal(second, old[0])
 
 	keys := keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
-	if r, err := call(second, "PUT", "sys/unseal", "", map[string]any{"key": old[1]}); err != nil || r.Status < 400 {
+	if r, err := e2etest.Call(second, "PUT", "sys/unseal", "", map[string]any{"key": old[1]}); err != nil || r.Status < 400 {
 		t.Fatalf("replaced keys: got %v %s, want a refusal", err, r.Raw)
 	}
 	c.wantOutput(first, 0, "", "operator", "rotate-ca")
 	c.wantOutput(first, 0, "Seal Key ID", "operator", "rotate-seal-key")
 	c.unseal(second, keys[2], keys[0])
-	c.awaitVoters(2)
+	c.AwaitVoters(2)
 	if trail, err := os.ReadFile(audit); err != nil || !strings.Contains(string(trail), "sys/grove/unseal-keys") || strings.Contains(string(trail), keys[0]) {
 		t.Errorf("got the audit trail %s (%v), want the request without the keys", trail, err)
 	}
@@ -175,7 +176,7 @@ func TestRunbookWithTransitSeal(t *testing.T) {
 		t.Fatalf("got %s (%v), want three recovery keys", out, err)
 	}
 	c.Root = answer.Root
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 	c.wantValid(c.batchToken())
 	c.wantSealStatus(members[2], map[string]any{"type": "transit", "recovery_seal": true, "sealed": false, "t": 2.0, "n": 3.0})
 

@@ -26,8 +26,11 @@ func Build(dir string, args ...string) (string, error) {
 	bin := filepath.Join(dir, "grove")
 	args = append(append([]string{"build", "-o", bin}, args...), "github.com/tokengrove/grove/cmd/grove")
 	cmd := exec.Command("go", args...)
-	// The race detector needs cgo for the tests. With it, the server would be compiled once more.
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	// The server shares the compiled packages of the tests, so it inherits their settings. The scripts
+	// turn cgo on only for the race detector, and compile everything else without it.
+	if os.Getenv("CGO_ENABLED") == "1" {
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
 	}

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -36,14 +37,14 @@ func (l *steady) run(a, b *grovetest.Node) {
 	defer pace.Stop()
 	for ; !l.ended.Load(); <-pace.C {
 		begin := time.Now()
-		r, err := call(a, "POST", "auth/token/create", l.c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+		r, err := e2etest.Call(a, "POST", "auth/token/create", l.c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 		if err != nil || r.Status != 200 {
-			l.c.t.Errorf("%s survives, and refuses a create: %v %d %s", a.Name, err, r.Status, r.Raw)
+			l.c.T.Errorf("%s survives, and refuses a create: %v %d %s", a.Name, err, r.Status, r.Raw)
 			return
 		}
 		token := r.Text("auth", "client_token")
-		if r, err = call(b, "GET", "auth/token/lookup-self", token, nil); err != nil || r.Status != 200 {
-			l.c.t.Errorf("%s survives, and refuses a lookup: %v %d %s", b.Name, err, r.Status, r.Raw)
+		if r, err = e2etest.Call(b, "GET", "auth/token/lookup-self", token, nil); err != nil || r.Status != 200 {
+			l.c.T.Errorf("%s survives, and refuses a lookup: %v %d %s", b.Name, err, r.Status, r.Raw)
 			return
 		}
 		l.mu.Lock()
@@ -62,9 +63,9 @@ func (l *steady) halt() {
 func (l *steady) stop(nd *grovetest.Node) {
 	l.halt()
 	for _, token := range l.made {
-		l.c.expect(200, nd, "GET", "auth/token/lookup-self", token, nil)
+		l.c.Expect(200, nd, "GET", "auth/token/lookup-self", token, nil)
 	}
-	l.c.t.Logf("%d tokens, none lost; the slowest create and lookup took %s", len(l.made), l.longest.Round(time.Millisecond))
+	l.c.T.Logf("%d tokens, none lost; the slowest create and lookup took %s", len(l.made), l.longest.Round(time.Millisecond))
 }
 
 // TestMembersComeAndGo wipes, moves and replaces a node under load. The operator only starts
@@ -73,7 +74,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	const path = "sys/storage/raft/autopilot/configuration"
-	c.expect(204, c.Nodes[0], "POST", path, c.Root, map[string]any{"cleanup_dead_servers": true, "min_quorum": 3, "server_stabilization_time": "1s", "dead_server_last_contact_threshold": "1m"})
+	c.Expect(204, c.Nodes[0], "POST", path, c.Root, map[string]any{"cleanup_dead_servers": true, "min_quorum": 3, "server_stabilization_time": "1s", "dead_server_last_contact_threshold": "1m"})
 	l := c.steady()
 	t.Cleanup(l.halt) // before the nodes are killed
 	victim := c.Nodes[2]
@@ -82,17 +83,17 @@ func TestMembersComeAndGo(t *testing.T) {
 	if err := os.RemoveAll(victim.Data()); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(victim)
-	c.awaitVoters(3)
+	c.Restart(victim)
+	c.AwaitVoters(3)
 	t.Log("a wiped node is a voter again")
 
 	victim.Kill()
 	if err := c.Move(victim); err != nil {
 		t.Fatal(err)
 	}
-	c.restart(victim)
-	c.awaitVoters(3)
-	c.await("the new address is in the configuration", func() bool { return c.has(fmt.Sprintf("127.0.0.1:%d", victim.Port()+1)) })
+	c.Restart(victim)
+	c.AwaitVoters(3)
+	c.Await("the new address is in the configuration", func() bool { return c.has(fmt.Sprintf("127.0.0.1:%d", victim.Port()+1)) })
 	t.Log("a node changed its address")
 
 	victim.Kill()
@@ -100,16 +101,16 @@ func TestMembersComeAndGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	fresh := c.Nodes[2]
-	c.restart(fresh)
-	c.await("the successor is there", func() bool { return c.has(`"n4"`) })
+	c.Restart(fresh)
+	c.Await("the successor is there", func() bool { return c.has(`"n4"`) })
 	// The dead node stays a voter for a minute. TestDeadServersAreCleanedUp covers its removal.
-	c.awaitVoters(4)
+	c.AwaitVoters(4)
 	t.Log("a node was replaced")
 	l.stop(fresh)
 }
 
 // has reports whether the Raft configuration holds a text.
 func (c *cluster) has(text string) bool {
-	a, err := call(c.Nodes[0], "GET", "sys/storage/raft/configuration", c.Root, nil)
+	a, err := e2etest.Call(c.Nodes[0], "GET", "sys/storage/raft/configuration", c.Root, nil)
 	return err == nil && a.Status == 200 && strings.Contains(a.Raw, text)
 }

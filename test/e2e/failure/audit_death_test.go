@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"bytes"
@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 // deaths counts the records of dead tokens by accessor, and notes the requests that they name.
@@ -41,28 +43,28 @@ func TestEveryDeathIsOnRecord(t *testing.T) {
 	t.Parallel()
 	const children, batch = 20_000, 1024
 	cl := start(t, 3)
-	parent := cl.create(cl.Nodes[0], cl.Root, map[string]any{"policies": "root", "ttl": "1h"})
+	parent := cl.Create(cl.Nodes[0], cl.Root, map[string]any{"policies": "root", "ttl": "1h"})
 	accessors := make([]string, children)
 	inParallel(children, func(i int) {
-		a, err := call(cl.Nodes[i%3], "POST", "auth/token/create", parent, map[string]any{"policies": "default", "ttl": "1h"})
+		a, err := e2etest.Call(cl.Nodes[i%3], "POST", "auth/token/create", parent, map[string]any{"policies": "default", "ttl": "1h"})
 		if accessors[i] = a.Text("auth", "accessor"); accessors[i] == "" && !t.Failed() {
 			t.Errorf("create: %v %d %s", err, a.Status, a.Raw)
 		}
 	})
 	file := filepath.Join(t.TempDir(), "audit.log")
-	cl.expect(204, cl.Nodes[0], "PUT", "sys/audit/f", cl.Root, map[string]any{"type": "file", "options": map[string]any{"file_path": file, "hmac_accessor": "false"}})
+	cl.Expect(204, cl.Nodes[0], "PUT", "sys/audit/f", cl.Root, map[string]any{"type": "file", "options": map[string]any{"file_path": file, "hmac_accessor": "false"}})
 	if t.Failed() {
 		t.FailNow()
 	}
-	leader := cl.awaitLeader()
+	leader := cl.AwaitLeader()
 	begin := time.Now()
-	cl.expect(204, leader, "POST", "auth/token/revoke", cl.Root, map[string]any{"token": parent})
+	cl.Expect(204, leader, "POST", "auth/token/revoke", cl.Root, map[string]any{"token": parent})
 	t.Logf("a tree of %d was revoked in %s", children, time.Since(begin))
-	cl.await("the first deaths", func() bool { dead, _ := deaths(t, file); return len(dead) > 0 })
+	cl.Await("the first deaths", func() bool { dead, _ := deaths(t, file); return len(dead) > 0 })
 	leader.Kill()
 	at, _ := deaths(t, file)
 	t.Logf("the leader was killed after %d records", len(at))
-	cl.await("the other deaths", func() bool { dead, _ := deaths(t, file); return len(dead) == children+1 })
+	cl.Await("the other deaths", func() bool { dead, _ := deaths(t, file); return len(dead) == children+1 })
 	t.Logf("all were on record after %s", time.Since(begin))
 	dead, requests := deaths(t, file)
 	twice := 0
@@ -76,11 +78,11 @@ func TestEveryDeathIsOnRecord(t *testing.T) {
 		t.Errorf("%d deaths are there twice, want %d at most; the requests are %v, want one", twice, batch, requests)
 	}
 	cl.Kill()
-	cl.restart(cl.Nodes...)
-	cl.awaitVoters(3)
-	last := cl.create(cl.Nodes[1], cl.Root, map[string]any{"ttl": "1h"})
-	cl.expect(204, cl.Nodes[1], "POST", "auth/token/revoke-self", last, nil)
-	cl.await("a death after the restart", func() bool { dead, _ := deaths(t, file); return len(dead) > children+1 })
+	cl.Restart(cl.Nodes...)
+	cl.AwaitVoters(3)
+	last := cl.Create(cl.Nodes[1], cl.Root, map[string]any{"ttl": "1h"})
+	cl.Expect(204, cl.Nodes[1], "POST", "auth/token/revoke-self", last, nil)
+	cl.Await("a death after the restart", func() bool { dead, _ := deaths(t, file); return len(dead) > children+1 })
 	again, _ := deaths(t, file)
 	for a, n := range dead {
 		if again[a] != n {

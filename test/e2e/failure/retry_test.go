@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"context"
@@ -66,7 +66,7 @@ func (c *cluster) sendAndReplay(at int, token, method, path, body, key string, h
 	first := c.retryUntilAnswered(at+1, token, method, path, body, key, headers...)
 	again := c.retryUntilAnswered(at+2, token, method, path, body, key, headers...)
 	if again.Status != first.Status || again.Raw != first.Raw || !again.replayed {
-		c.t.Errorf("%s %s: answered %d %s\nand again, replayed %v, %d %s", method, path, first.Status, first.Raw, again.replayed, again.Status, again.Raw)
+		c.T.Errorf("%s %s: answered %d %s\nand again, replayed %v, %d %s", method, path, first.Status, first.Raw, again.replayed, again.Status, again.Raw)
 	}
 	return first
 }
@@ -79,7 +79,7 @@ func (c *cluster) retryUntilAnswered(at int, token, method, path, body, key stri
 			return a
 		}
 		if time.Now().After(deadline) {
-			c.t.Errorf("%s %s: not answered within two minutes: %d %s %v", method, path, a.Status, a.Raw, err)
+			c.T.Errorf("%s %s: not answered within two minutes: %d %s %v", method, path, a.Status, a.Raw, err)
 			return a
 		}
 		<-time.After(10 * time.Millisecond) // a node that is down answers at once
@@ -129,8 +129,8 @@ func TestEveryRequestAgain(t *testing.T) {
 	var wg sync.WaitGroup
 	for n := range againClients {
 		// These requests have no key, so they must end before the first kill.
-		parent := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "policies": []string{"root"}})
-		limited := c.create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "num_uses": *againRequests + 1, "policies": []string{"default"}})
+		parent := c.Create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "policies": []string{"root"}})
+		limited := c.Create(c.Nodes[0], c.Root, map[string]any{"ttl": "2h", "num_uses": *againRequests + 1, "policies": []string{"default"}})
 		wg.Go(func() {
 			m, r, err := c.runRetryingClient(n, parent, limited, &done)
 			if err != nil {
@@ -140,7 +140,7 @@ func TestEveryRequestAgain(t *testing.T) {
 			living.Add(int64(2 + m - r))
 		})
 	}
-	c.killLeaders(*againKills, &done, againClients**againRequests)
+	c.KillLeaders(*againKills, &done, againClients**againRequests)
 	wg.Wait()
 	if got := c.countTokens() - before; got != living.Load() {
 		t.Errorf("%d tokens came to live, want %d: a request happened twice or not at all", got, living.Load())
@@ -150,8 +150,8 @@ func TestEveryRequestAgain(t *testing.T) {
 
 // countTokens counts the living tokens.
 func (c *cluster) countTokens() int64 {
-	c.t.Helper()
-	data, _ := c.awaitStatus(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil).Body["data"].(map[string]any)
+	c.T.Helper()
+	data, _ := c.AwaitStatus(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil).Body["data"].(map[string]any)
 	keys, _ := data["keys"].([]any)
 	return int64(len(keys))
 }

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"flag"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -44,13 +45,13 @@ func TestBreakGlass(t *testing.T) {
 	}
 	g.report("%d tokens and %d roles, laid down in", len(g.ids), *glassRoles)(time.Since(begin), 0)
 
-	leader := g.awaitLeader()
+	leader := g.AwaitLeader()
 	at := g.Nodes[0]
 	if at == leader {
 		at = g.Nodes[1]
 	}
 	begin = time.Now()
-	a, err := call(at, "PUT", "sys/leases/revoke-prefix/auth/ci/", g.Root, nil)
+	a, err := e2etest.Call(at, "PUT", "sys/leases/revoke-prefix/auth/ci/", g.Root, nil)
 	answered := time.Now()
 	if err != nil || a.Status >= 300 {
 		t.Fatalf("revoke-prefix: %v %d %s", err, a.Status, a.Raw)
@@ -67,8 +68,8 @@ func TestBreakGlass(t *testing.T) {
 	}
 	g.report("all roles are gone, with the leader killed and PostgreSQL away for %s; after the answer", *glassOutage)(time.Since(answered), time.Minute)
 	both.Wait()
-	g.await("nothing is left to take back", func() bool {
-		a, err := call(at, "GET", "sys/grove/revocations", g.Root, nil)
+	g.Await("nothing is left to take back", func() bool {
+		a, err := e2etest.Call(at, "GET", "sys/grove/revocations", g.Root, nil)
 		data, _ := a.Body["data"].(map[string]any)
 		return err == nil && a.Status == 200 && data["pending"] == 0. && data["retrying"] == 0. && data["parked"] == 0.
 	})
@@ -77,13 +78,13 @@ func TestBreakGlass(t *testing.T) {
 // report prints the duration of a step and compares it with its limit. A limit of 0 means none.
 func (g *breakGlassRun) report(format string, args ...any) func(took, limit time.Duration) {
 	return func(took, limit time.Duration) {
-		g.t.Helper()
+		g.T.Helper()
 		verdict := ""
 		switch {
 		case limit > 0 && took > limit:
 			verdict = fmt.Sprintf(" (at most %s: MISSED)", limit)
 			if *glassStrict {
-				g.t.Fail()
+				g.T.Fail()
 			}
 		case limit > 0:
 			verdict = fmt.Sprintf(" (at most %s: kept)", limit)
@@ -94,16 +95,16 @@ func (g *breakGlassRun) report(format string, args ...any) func(took, limit time
 
 // prepare creates the login method, the database mount and the policy of the tokens.
 func (g *breakGlassRun) prepare() {
-	g.write("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] } path "db/creds/ci" { capabilities = ["read"] }`})
-	g.write("sys/auth/ci", map[string]any{"type": "approle"})
-	g.write("auth/ci/role/job", map[string]any{"role_id": "job", "token_policies": "ci", "token_ttl": "8h"})
-	g.write("auth/ci/role/job/custom-secret-id", map[string]any{"secret_id": "the secret of all jobs"})
-	g.write("sys/mounts/db", map[string]any{"type": "database"})
-	g.write("db/config/main", map[string]any{
+	g.Write("sys/policies/acl/ci", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] } path "db/creds/ci" { capabilities = ["read"] }`})
+	g.Write("sys/auth/ci", map[string]any{"type": "approle"})
+	g.Write("auth/ci/role/job", map[string]any{"role_id": "job", "token_policies": "ci", "token_ttl": "8h"})
+	g.Write("auth/ci/role/job/custom-secret-id", map[string]any{"secret_id": "the secret of all jobs"})
+	g.Write("sys/mounts/db", map[string]any{"type": "database"})
+	g.Write("db/config/main", map[string]any{
 		"plugin_name": "postgresql-database-plugin", "connection_url": g.db.URL("{{username}}", "{{password}}"), "username": g.db.Username, "password": g.db.Password,
 		"allowed_roles": "ci",
 	})
-	g.write("db/roles/ci", map[string]any{
+	g.Write("db/roles/ci", map[string]any{
 		"db_name": "main", "default_ttl": "8h", "creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; GRANT SELECT ON things TO "{{name}}"`,
 	})
 	g.db.Exec("CREATE TABLE things (n int)")
@@ -131,13 +132,13 @@ func (g *breakGlassRun) createTokens() {
 	inParallel(n, func(i int) {
 		nd := g.Nodes[i%len(g.Nodes)]
 		must := func(method, path, as string, body any) grovetest.Response {
-			a, err := call(nd, method, path, as, body)
+			a, err := e2etest.Call(nd, method, path, as, body)
 			if err != nil || a.Status != http.StatusOK {
-				g.t.Errorf("%s: %v %d %s", path, err, a.Status, a.Raw)
+				g.T.Errorf("%s: %v %d %s", path, err, a.Status, a.Raw)
 			}
 			return a
 		}
-		if g.t.Failed() {
+		if g.T.Failed() {
 			return
 		}
 		g.ids[i] = must("POST", "auth/ci/login", "", map[string]any{"role_id": "job", "secret_id": "the secret of all jobs"}).Text("auth", "client_token")
@@ -146,14 +147,14 @@ func (g *breakGlassRun) createTokens() {
 			must("GET", "db/creds/ci", g.ids[i], nil)
 		}
 	})
-	if g.t.Failed() {
-		g.t.FailNow()
+	if g.T.Failed() {
+		g.T.FailNow()
 	}
 }
 
 // injectFaults kills the leader once the first roles are gone, and stops PostgreSQL for a while.
 func (g *breakGlassRun) injectFaults(leader *grovetest.Node) {
-	g.await("the first roles are gone", func() bool { return g.db.Roles("v-") < *glassRoles })
+	g.Await("the first roles are gone", func() bool { return g.db.Roles("v-") < *glassRoles })
 	left := g.db.Roles("v-")
 	leader.Kill()
 	g.db.Stop()
@@ -161,7 +162,7 @@ func (g *breakGlassRun) injectFaults(leader *grovetest.Node) {
 	<-time.After(*glassOutage)
 	g.db.Start()
 	if err := leader.Start(); err != nil {
-		g.t.Error(err)
+		g.T.Error(err)
 	}
 }
 
@@ -172,7 +173,7 @@ func (g *breakGlassRun) checkAllRefused(since time.Time) {
 	var refused, accepted atomic.Int64
 	ask := func(nd *grovetest.Node, id string) {
 		for end := time.Now().Add(3 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
-			a, err := call(nd, "GET", "auth/token/lookup-self", id, nil)
+			a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", id, nil)
 			switch {
 			case err == nil && a.Status == http.StatusForbidden:
 				refused.Add(1)
@@ -181,7 +182,7 @@ func (g *breakGlassRun) checkAllRefused(since time.Time) {
 				accepted.Add(1)
 				return
 			case time.Now().After(end):
-				g.t.Errorf("%s gives no answer: %v %d %s", nd.Name, err, a.Status, a.Raw)
+				g.T.Errorf("%s gives no answer: %v %d %s", nd.Name, err, a.Status, a.Raw)
 				return
 			}
 		}
@@ -196,6 +197,6 @@ func (g *breakGlassRun) checkAllRefused(since time.Time) {
 	})
 	g.report("%d tokens asked for, %d times on all nodes: %d accepted; after the answer", len(g.ids), refused.Load()+accepted.Load(), accepted.Load())(time.Since(since), 0)
 	if n := accepted.Load(); n > 0 {
-		g.t.Errorf("%d dead tokens were accepted", n)
+		g.T.Errorf("%d dead tokens were accepted", n)
 	}
 }

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -15,17 +15,17 @@ func TestBudgetIsExactThroughLeaderKills(t *testing.T) {
 	t.Parallel()
 	const clients, requests, tokenCount, kills = 64, 10_000, 100, 3
 	c := start(t, 3)
-	top := c.awaitStatus(200, c.Nodes[0], "POST", "auth/token/create", c.Root, map[string]any{
+	top := c.AwaitStatus(200, c.Nodes[0], "POST", "auth/token/create", c.Root, map[string]any{
 		"ttl": "1h", "budget_requests": requests, "budget_tokens": tokenCount,
 	}).Text("auth", "client_token")
 	tokens := []string{top}
 	for len(tokens) < tokenCount { // a random tree with orphans
 		body := map[string]any{"ttl": "1h", "no_parent": len(tokens)%10 == 0}
-		tokens = append(tokens, c.create(c.Nodes[len(tokens)%3], tokens[rand.IntN(len(tokens))], body))
+		tokens = append(tokens, c.Create(c.Nodes[len(tokens)%3], tokens[rand.IntN(len(tokens))], body))
 	}
-	c.expect(429, c.Nodes[0], "POST", "auth/token/create", top, map[string]any{"ttl": "1h"})
-	path := "sys/grove/budgets/" + c.expect(200, c.Nodes[0], "GET", "sys/grove/budgets/self", top, nil).Text("data", "id")
-	c.write(path, map[string]any{"reset": true}) // the creations have spent requests
+	c.Expect(429, c.Nodes[0], "POST", "auth/token/create", top, map[string]any{"ttl": "1h"})
+	path := "sys/grove/budgets/" + c.Expect(200, c.Nodes[0], "GET", "sys/grove/budgets/self", top, nil).Text("data", "id")
+	c.Write(path, map[string]any{"reset": true}) // the creations have spent requests
 
 	var admitted, replayed atomic.Int64
 	var balances sync.Map // every admitted request leaves another one
@@ -52,15 +52,15 @@ func TestBudgetIsExactThroughLeaderKills(t *testing.T) {
 			}
 		})
 	}
-	c.killLeaders(kills, &admitted, requests)
+	c.KillLeaders(kills, &admitted, requests)
 	running.Wait()
 	if admitted.Load() != requests {
 		t.Errorf("%d requests were admitted, want %d", admitted.Load(), requests)
 	}
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 	for _, nd := range c.Nodes {
-		c.expect(429, nd, "GET", "auth/token/lookup-self", top, nil)
-		c.expect(200, nd, "POST", "auth/token/renew-self", top, nil) // an empty budget kills nothing
+		c.Expect(429, nd, "GET", "auth/token/lookup-self", top, nil)
+		c.Expect(200, nd, "POST", "auth/token/renew-self", top, nil) // an empty budget kills nothing
 	}
 	t.Logf("%d leaders killed: %d requests admitted, %d of them by a repeat after a lost answer", kills, admitted.Load(), replayed.Load())
 }

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -75,7 +76,7 @@ func TestFlood(t *testing.T) {
 	c := start(t, 1, "max_requests = 4", "max_requests_waiting = 64", `max_request_wait = "1m"`)
 	nd := c.Nodes[0]
 	// Every request is a write: it stays in work for a sync of the disk.
-	token := c.create(nd, c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h", "num_uses": 100_000_000})
+	token := c.Create(nd, c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h", "num_uses": 100_000_000})
 	request := "GET /v1/auth/token/lookup-self HTTP/1.1\r\nHost: x\r\nX-Vault-Token: " + token + "\r\n\r\n"
 	var served, refused, wrong atomic.Int64
 	var flood sync.WaitGroup
@@ -111,7 +112,7 @@ func TestFlood(t *testing.T) {
 			}
 		})
 	}
-	c.await("the flood is refused", func() bool { return refused.Load() > 1000 })
+	c.Await("the flood is refused", func() bool { return refused.Load() > 1000 })
 	other := clientAt(t, "127.0.0.2")
 	for range 50 {
 		if rs, err := lookup(other, nd, token); err != nil || rs.StatusCode != 200 {
@@ -176,15 +177,15 @@ func TestSlowClients(t *testing.T) {
 func TestStoppedFollower(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	leader := slices.Index(c.Nodes, c.awaitLeader())
+	leader := slices.Index(c.Nodes, c.AwaitLeader())
 	stopped, others := c.Nodes[(leader+1)%3], []*grovetest.Node{c.Nodes[leader], c.Nodes[(leader+2)%3]}
 	memory, files := map[*grovetest.Node]int{}, map[*grovetest.Node]int{}
 	load := func(requests int) {
 		inParallel(requests, func(i int) {
 			nd := others[i%len(others)]
-			a, err := call(nd, "POST", "auth/token/create", c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+			a, err := e2etest.Call(nd, "POST", "auth/token/create", c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 			if err == nil && a.Status == 200 {
-				a, err = call(nd, "GET", "auth/token/lookup-self", a.Text("auth", "client_token"), nil)
+				a, err = e2etest.Call(nd, "GET", "auth/token/lookup-self", a.Text("auth", "client_token"), nil)
 			}
 			if (err != nil || a.Status != 200) && !t.Failed() {
 				t.Errorf("%s: %v %d %s", nd.Name, err, a.Status, a.Raw)
@@ -197,7 +198,7 @@ func TestStoppedFollower(t *testing.T) {
 	}
 	stopped.Signal(syscall.SIGSTOP)
 	load(5000)
-	last := c.create(others[0], c.Root, nil)
+	last := c.Create(others[0], c.Root, nil)
 	for _, nd := range others {
 		if mb := resident(t, nd); mb > 2*memory[nd]+128 {
 			t.Errorf("%s: memory grew from %d to %d MB while a follower was stopped", nd.Name, memory[nd], mb)
@@ -207,5 +208,5 @@ func TestStoppedFollower(t *testing.T) {
 		}
 	}
 	stopped.Signal(syscall.SIGCONT)
-	c.awaitStatus(200, stopped, "GET", "auth/token/lookup-self", last, nil)
+	c.AwaitStatus(200, stopped, "GET", "auth/token/lookup-self", last, nil)
 }

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -33,11 +34,11 @@ func (k *keyClients) run(client int) {
 		if nd == k.dying.Load() {
 			continue
 		}
-		switch a, err := call(nd, r.method, r.path, *k.keys[client].Load(), nil); {
+		switch a, err := e2etest.Call(nd, r.method, r.path, *k.keys[client].Load(), nil); {
 		case a.Status == http.StatusOK:
 			k.served[client].Add(1)
 		case err == nil || nd != k.dying.Load():
-			k.t.Errorf("client %d: %s %s on %s: %d %s, error %v", client, r.method, r.path, nd.Name, a.Status, a.Raw, err)
+			k.T.Errorf("client %d: %s %s on %s: %d %s, error %v", client, r.method, r.path, nd.Name, a.Status, a.Raw, err)
 			return
 		}
 	}
@@ -47,7 +48,7 @@ func (k *keyClients) run(client int) {
 func (k *keyClients) awaitRound() {
 	for client := range k.served {
 		want := k.served[client].Load() + int64(len(k.Nodes)*len(keyRequests)) + 1
-		k.await("the clients get on", func() bool { return k.served[client].Load() >= want || k.t.Failed() })
+		k.Await("the clients get on", func() bool { return k.served[client].Load() >= want || k.T.Failed() })
 	}
 }
 
@@ -66,11 +67,11 @@ func TestRotationThroughLeaderKills(t *testing.T) {
 	t.Parallel()
 	const clients, rotations = 3, 3
 	c := start(t, 3)
-	c.write("sys/policies/acl/shop", map[string]any{"policy": `
+	c.Write("sys/policies/acl/shop", map[string]any{"policy": `
 path "app/shop/*" { capabilities = ["read"] }
 path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`})
-	c.awaitStatus(204, c.Nodes[0], "POST", "auth/token/roles/key", c.Root, map[string]any{"key_prefix": "acme_live_", "allowed_policies": "shop"})
-	key := c.write("auth/token/create/key", nil).Text("auth", "client_token")
+	c.AwaitStatus(204, c.Nodes[0], "POST", "auth/token/roles/key", c.Root, map[string]any{"key_prefix": "acme_live_", "allowed_policies": "shop"})
+	key := c.Write("auth/token/create/key", nil).Text("auth", "client_token")
 
 	k := &keyClients{cluster: c, keys: make([]atomic.Pointer[string], clients), served: make([]atomic.Int64, clients)}
 	var running sync.WaitGroup
@@ -82,7 +83,7 @@ path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`})
 	}
 	for i := range rotations {
 		k.awaitRound()
-		leader := c.awaitLeader()
+		leader := c.AwaitLeader()
 		k.dying.Store(leader)
 		var killing sync.WaitGroup
 		killing.Go(func() { leader.Kill() })
@@ -93,11 +94,11 @@ path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`})
 		previous := key
 		key = a.Text("auth", "client_token")
 		k.switchTo(key)
-		c.restart(leader)
-		c.awaitStatus(200, leader, "GET", "auth/token/lookup-self", previous, nil)
-		c.expect(204, leader, "POST", "auth/token/revoke-self", previous, nil)
+		c.Restart(leader)
+		c.AwaitStatus(200, leader, "GET", "auth/token/lookup-self", previous, nil)
+		c.Expect(204, leader, "POST", "auth/token/revoke-self", previous, nil)
 		for _, nd := range c.Nodes {
-			c.expect(403, nd, "GET", "auth/token/lookup-self", previous, nil)
+			c.Expect(403, nd, "GET", "auth/token/lookup-self", previous, nil)
 		}
 	}
 	k.stop.Store(true)
@@ -109,11 +110,11 @@ path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`})
 // so the previous key must work for each request that is answered before the end of the overlap, and
 // for none that is sent after it.
 func (c *cluster) expectOverlapEndsOnTime(previous string) {
-	leader := c.awaitLeader()
-	a := c.expect(200, leader, "POST", "sys/grove/keys/rotate-self", previous, map[string]any{"overlap": "2s"})
+	leader := c.AwaitLeader()
+	a := c.Expect(200, leader, "POST", "sys/grove/keys/rotate-self", previous, map[string]any{"overlap": "2s"})
 	end, err := time.Parse(time.RFC3339Nano, a.Text("data", "previous_key_expire_time"))
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	leader.Kill()
 	var accepted, refused int
@@ -122,15 +123,15 @@ func (c *cluster) expectOverlapEndsOnTime(previous string) {
 		if nd == leader {
 			continue
 		}
-		switch got, err := call(nd, r.method, r.path, previous, nil); {
+		switch got, err := e2etest.Call(nd, r.method, r.path, previous, nil); {
 		case got.Status == http.StatusOK && sent.Before(end):
 			accepted++
 		case (got.Status == http.StatusUnauthorized || got.Status == http.StatusForbidden) && !time.Now().Before(end):
 			refused++
-			c.expect(200, nd, r.method, r.path, a.Text("auth", "client_token"), nil)
+			c.Expect(200, nd, r.method, r.path, a.Text("auth", "client_token"), nil)
 		default:
-			c.t.Fatalf("%s %s, sent %s after the end of the overlap: %d %s, error %v", r.method, r.path, sent.Sub(end), got.Status, got.Raw, err)
+			c.T.Fatalf("%s %s, sent %s after the end of the overlap: %d %s, error %v", r.method, r.path, sent.Sub(end), got.Status, got.Raw, err)
 		}
 	}
-	c.t.Logf("the previous key was accepted %d times before its end, and refused %d times after it", accepted, refused)
+	c.T.Logf("the previous key was accepted %d times before its end, and refused %d times after it", accepted, refused)
 }

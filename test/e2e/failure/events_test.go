@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"encoding/json"
@@ -22,9 +22,9 @@ func (c *cluster) eventsUpTo(nd *grovetest.Node, after, end uint64) (ids, types 
 			}
 		}
 	}
-	a := c.awaitStatus(200, nd, "GET", fmt.Sprint("sys/grove/events?follow=false&after=", after), c.Root, nil)
+	a := c.AwaitStatus(200, nd, "GET", fmt.Sprint("sys/grove/events?follow=false&after=", after), c.Root, nil)
 	if err := json.Unmarshal([]byte(a.Raw), &page); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	for _, e := range page.Data.Events {
 		if e.Index <= end {
@@ -59,23 +59,23 @@ func TestEventsAndNoticesThroughFailover(t *testing.T) {
 	}
 	const notice = "sys/grove/notices/n"
 	create := func(nd *grovetest.Node) string {
-		return c.awaitStatus(200, nd, "POST", "auth/token/create", c.Root, map[string]any{"ttl": "1h"}).Text("auth", "accessor")
+		return c.AwaitStatus(200, nd, "POST", "auth/token/create", c.Root, map[string]any{"ttl": "1h"}).Text("auth", "accessor")
 	}
 	read := func(nd *grovetest.Node, path string) (v struct{ Data struct{ Index, Sent uint64 } }) {
-		json.Unmarshal([]byte(c.awaitStatus(200, nd, "GET", path, c.Root, nil).Raw), &v)
+		json.Unmarshal([]byte(c.AwaitStatus(200, nd, "GET", path, c.Root, nil).Raw), &v)
 		return v
 	}
 	begin := read(c.Nodes[0], "sys/grove/events?follow=false").Data.Index
 	first := create(c.Nodes[0])
-	c.awaitStatus(204, c.Nodes[0], "POST", notice, c.Root, map[string]any{"before": "2h", "url": receiver.URL, "allowed_urls": receiver.URL, "secret": "a secret of enough bytes"})
-	c.await("the first notice is recorded", func() bool { return read(c.Nodes[0], notice).Data.Sent > 0 })
+	c.AwaitStatus(204, c.Nodes[0], "POST", notice, c.Root, map[string]any{"before": "2h", "url": receiver.URL, "allowed_urls": receiver.URL, "secret": "a secret of enough bytes"})
+	c.Await("the first notice is recorded", func() bool { return read(c.Nodes[0], notice).Data.Sent > 0 })
 
-	leader := c.awaitLeader()
+	leader := c.AwaitLeader()
 	leader.Kill()
 	before := callsFor(first)
 	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(nd *grovetest.Node) bool { return nd == leader })
 	second := create(rest[0])
-	c.await("the second notice is recorded", func() bool { return callsFor(second) > 0 && read(rest[0], notice).Data.Sent > 1 })
+	c.Await("the second notice is recorded", func() bool { return callsFor(second) > 0 && read(rest[0], notice).Data.Sent > 1 })
 	if got := callsFor(first); got != before || got == 0 {
 		t.Errorf("the first token had %d calls before the failover and %d after it", before, got)
 	}

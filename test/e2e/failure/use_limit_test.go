@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"flag"
@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -45,16 +46,16 @@ func TestFiveUsesThroughTenLeaders(t *testing.T) {
 				t.Errorf("round %d token %d: %d uses granted, %d clients cut off, want %d", round, i, g, x, raceUses)
 			}
 		}
-		c.awaitVoters(3)
+		c.AwaitVoters(3)
 	}
 	t.Logf("%d tokens, %d leaders killed: %d uses granted, %d requests cut off with their node", *raceTokens, *raceKills, granted, cut)
 }
 
 func (c *cluster) fiveUseTokens(n int) []string {
-	c.t.Helper()
+	c.T.Helper()
 	tokens := make([]string, n)
 	for i := range tokens {
-		tokens[i] = c.create(c.Nodes[i%len(c.Nodes)], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h", "num_uses": raceUses})
+		tokens[i] = c.Create(c.Nodes[i%len(c.Nodes)], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h", "num_uses": raceUses})
 	}
 	return tokens
 }
@@ -79,11 +80,11 @@ func (c *cluster) race(tokens []string, tallies []tally) {
 		})
 	}
 	<-third
-	l := c.awaitLeader()
+	l := c.AwaitLeader()
 	victim.Store(l)
 	l.Kill()
 	if err := l.Start(); err != nil {
-		c.t.Error(err)
+		c.T.Error(err)
 	}
 	wg.Wait()
 }
@@ -93,7 +94,7 @@ func (c *cluster) race(tokens []string, tallies []tally) {
 func (c *cluster) useUp(token string, ta *tally, at int, victim *atomic.Pointer[grovetest.Node]) int {
 	for {
 		nd := c.Nodes[at%len(c.Nodes)]
-		a, err := call(nd, "GET", "auth/token/lookup-self", token, nil)
+		a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", token, nil)
 		switch {
 		case err == nil && a.Status == 200:
 			ta.granted.Add(1)
@@ -105,7 +106,7 @@ func (c *cluster) useUp(token string, ta *tally, at int, victim *atomic.Pointer[
 			}
 			at++
 		default:
-			c.t.Errorf("%s survived, but answered: %v %d %s", nd.Name, err, a.Status, a.Raw)
+			c.T.Errorf("%s survived, but answered: %v %d %s", nd.Name, err, a.Status, a.Raw)
 			at++
 		}
 	}

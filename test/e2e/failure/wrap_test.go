@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"flag"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -57,7 +58,7 @@ func TestOneOf32Unwraps(t *testing.T) {
 					as, body = w, nil
 				}
 				<-gate
-				a, err := call(c.Nodes[n%3], "POST", "sys/wrapping/unwrap", as, body)
+				a, err := e2etest.Call(c.Nodes[n%3], "POST", "sys/wrapping/unwrap", as, body)
 				switch {
 				case err == nil && a.Status == 200 && strings.Contains(a.Raw, fmt.Sprintf(`"data":{"n":%d}`, i)):
 					won.Add(1)
@@ -95,7 +96,7 @@ func TestWrappedThroughKilledLeaders(t *testing.T) {
 			}
 		})
 	}
-	c.killLeaders(*wrapKills, &done, wrapPairs**wrapKept)
+	c.KillLeaders(*wrapKills, &done, wrapPairs**wrapKept)
 	wg.Wait()
 	t.Logf("%d answers, %d leaders killed", done.Load(), *wrapKills)
 }
@@ -118,7 +119,7 @@ func (c *cluster) contend(name string) error {
 			sendWithKey(c.Nodes[at], as, "POST", "sys/wrapping/unwrap", body, key, time.Duration(1+rand.IntN(4000))*time.Microsecond)
 			got[i] = c.retryUntilAnswered(at+1, as, "POST", "sys/wrapping/unwrap", body, key)
 			if again := c.retryUntilAnswered(at+2, as, "POST", "sys/wrapping/unwrap", body, key); again.Status != got[i].Status || again.Raw != got[i].Raw {
-				c.t.Errorf("%s: answered %d %s\nand again %d %s", name, got[i].Status, got[i].Raw, again.Status, again.Raw)
+				c.T.Errorf("%s: answered %d %s\nand again %d %s", name, got[i].Status, got[i].Raw, again.Status, again.Raw)
 			}
 		})
 	}
@@ -136,7 +137,7 @@ func (c *cluster) contend(name string) error {
 func TestPublicClientUnwraps(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	at := func(n int, token string) *api.Client { return apiClient(t, c.Nodes[n].URL, token) }
+	at := func(n int, token string) *api.Client { return e2etest.VaultClient(t, c.Nodes[n].URL, token) }
 	giver := at(0, c.Root)
 	giver.SetWrappingLookupFunc(func(_, path string) string {
 		if path == "auth/token/create" {

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -35,9 +36,9 @@ func TestFullDisk(t *testing.T) {
 			for _, nd := range full {
 				mountSmall(t, nd)
 			}
-			c.restart(c.Nodes...)
-			c.initialize()
-			token := c.create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+			c.Restart(c.Nodes...)
+			c.Initialize()
+			token := c.Create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 			for _, nd := range full {
 				fillDisk(t, nd)
 			}
@@ -47,11 +48,11 @@ func TestFullDisk(t *testing.T) {
 			}
 			for _, nd := range full {
 				nd.Kill()
-				c.restart(nd)
+				c.Restart(nd)
 			}
 			for _, nd := range full {
-				c.await("the node that was started with a full disk answers, or ends", func() bool {
-					_, err := call(nd, "GET", "sys/health", "", nil)
+				c.Await("the node that was started with a full disk answers, or ends", func() bool {
+					_, err := e2etest.Call(nd, "GET", "sys/health", "", nil)
 					return err == nil || !nd.Running()
 				})
 			}
@@ -69,11 +70,11 @@ func TestFullDisk(t *testing.T) {
 
 // wantNoHangingRead checks that a follower with a full disk serves a read, or refuses it with the cause.
 func (c *cluster) wantNoHangingRead(nd *grovetest.Node, token string) {
-	c.t.Helper()
-	a, err := call(nd, "GET", "auth/token/lookup-self", token, nil)
-	c.t.Logf("a read with a full disk: %d %s", a.Status, a.Raw)
+	c.T.Helper()
+	a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", token, nil)
+	c.T.Logf("a read with a full disk: %d %s", a.Status, a.Raw)
 	if err != nil || a.Status != 200 && !strings.Contains(a.Raw, "could not write its log") {
-		c.t.Errorf("a read with a full disk: got %v, want an answer or the cause", err)
+		c.T.Errorf("a read with a full disk: got %v, want an answer or the cause", err)
 	}
 }
 
@@ -82,7 +83,7 @@ func (c *cluster) wantNoHangingRead(nd *grovetest.Node, token string) {
 func TestFileLimit(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	token := c.create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
+	token := c.Create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"})
 	nd := c.Nodes[2]
 	var before unix.Rlimit
 	pid := nd.PID()
@@ -141,7 +142,7 @@ func fillDisk(t *testing.T, nd *grovetest.Node) {
 // set, none may. Most entries are small, so that the index at the end of the segment is longer than
 // the room that is left there.
 func (c *cluster) fillLog(nd *grovetest.Node, must bool) {
-	c.t.Helper()
+	c.T.Helper()
 	value := make([]byte, 384<<10)
 	rand.Read(value)
 	for range 13 {
@@ -163,12 +164,12 @@ func (c *cluster) fillLog(nd *grovetest.Node, must bool) {
 }
 
 func (c *cluster) writes(nd *grovetest.Node, path string, body map[string]any, must bool) bool {
-	a, err := call(nd, "POST", path, c.Root, body)
+	a, err := e2etest.Call(nd, "POST", path, c.Root, body)
 	ok := err == nil && (a.Status == 200 || a.Status == 204)
 	if !ok && must {
-		c.t.Errorf("%s, while two nodes of three have room: %v %d %s", path, err, a.Status, a.Raw)
+		c.T.Errorf("%s, while two nodes of three have room: %v %d %s", path, err, a.Status, a.Raw)
 	} else if !ok && !strings.Contains(a.Raw, "write its log") && !strings.Contains(a.Raw, "write their logs") {
-		c.t.Errorf("%s with full disks: got %v %d %s, want the cause", path, err, a.Status, a.Raw)
+		c.T.Errorf("%s with full disks: got %v %d %s, want the cause", path, err, a.Status, a.Raw)
 	}
 	return ok
 }
@@ -176,7 +177,7 @@ func (c *cluster) writes(nd *grovetest.Node, path string, body map[string]any, m
 // awaitWrites waits until each node takes a write and knows an old token, and all have the same
 // state. A process that has ended is started again.
 func (c *cluster) awaitWrites(token string) error {
-	c.t.Helper()
+	c.T.Helper()
 	begin, errs := time.Now(), make([]error, len(c.Nodes))
 	var wg sync.WaitGroup
 	for i, nd := range c.Nodes {
@@ -185,7 +186,7 @@ func (c *cluster) awaitWrites(token string) error {
 				if !nd.Running() {
 					nd.Start()
 				}
-				a, err := call(nd, "POST", "auth/token/create", c.Root, map[string]any{"ttl": "1h"})
+				a, err := e2etest.Call(nd, "POST", "auth/token/create", c.Root, map[string]any{"ttl": "1h"})
 				return err == nil && a.Status == 200 && lookupSelf(nd, token).Status == 200
 			})
 		})
@@ -195,7 +196,7 @@ func (c *cluster) awaitWrites(token string) error {
 		return err
 	}
 	took := time.Since(begin).Round(time.Millisecond)
-	if c.t.Logf("everything worked again after %s", took); took > 30*time.Second {
+	if c.T.Logf("everything worked again after %s", took); took > 30*time.Second {
 		return fmt.Errorf("it took %s until every node took writes again, want at most 30s", took)
 	}
 	return c.compareStates()

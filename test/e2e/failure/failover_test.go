@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -108,8 +109,8 @@ type load struct {
 
 // failover runs one failover under load, and waits until all nodes vote again.
 func (c *cluster) failover(kind string, measure bool) failoverResult {
-	c.t.Helper()
-	victim := c.awaitLeader()
+	c.T.Helper()
+	victim := c.AwaitLeader()
 	var entries []*grovetest.Node
 	for _, nd := range c.Nodes {
 		if nd != victim || kind == "step-down" {
@@ -121,25 +122,25 @@ func (c *cluster) failover(kind string, measure bool) failoverResult {
 	for w := range writers {
 		l.wg.Go(func() { l.run(entries[w%len(entries)]) })
 	}
-	c.await("a first 100 writes", func() bool { return l.count() >= 100 })
+	c.Await("a first 100 writes", func() bool { return l.count() >= 100 })
 	at := time.Now()
 	if kind == "step-down" {
 		// On a busy machine the transfer can time out.
-		c.awaitStatus(204, entries[1], "PUT", "sys/step-down", c.Root, nil)
+		c.AwaitStatus(204, entries[1], "PUT", "sys/step-down", c.Root, nil)
 	} else {
 		victim.Kill()
 	}
 	enough := l.count() + 400
-	c.await("writes after the failover", func() bool { return l.count() >= enough })
+	c.Await("writes after the failover", func() bool { return l.count() >= enough })
 	if measure { // a fixed time, so that the pauses of a quiet cluster count alike
 		<-time.After(max(0, time.Until(at.Add(3*time.Second))))
 	}
 	l.stop.Store(true)
 	l.wg.Wait()
 	if kind != "step-down" {
-		c.restart(victim)
+		c.Restart(victim)
 	}
-	c.awaitVoters(3)
+	c.AwaitVoters(3)
 	usual, gap := l.gaps(at)
 	f := failoverResult{gap: gap, usual: usual}
 	f.writes, f.failed, f.wrong = int64(len(l.ends)), l.failed.Load(), l.wrong.Load()
@@ -161,7 +162,7 @@ func (l *load) run(nd *grovetest.Node) {
 			continue
 		}
 		for _, want := range []int{200, 200, 403} {
-			a, err := call(nd, "GET", "auth/token/lookup-self", id, nil)
+			a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", id, nil)
 			switch {
 			case err != nil || a.Status >= 500:
 				l.failed.Add(1)
@@ -175,7 +176,7 @@ func (l *load) run(nd *grovetest.Node) {
 }
 
 func (l *load) create(nd *grovetest.Node, body map[string]any) string {
-	a, err := call(nd, "POST", "auth/token/create", l.c.Root, body)
+	a, err := e2etest.Call(nd, "POST", "auth/token/create", l.c.Root, body)
 	if err != nil || a.Status != 200 {
 		l.failed.Add(1)
 		return ""
@@ -215,7 +216,7 @@ func (l *load) lost() int64 {
 	for _, nd := range l.c.Nodes {
 		wg.Go(func() {
 			for _, id := range l.kept {
-				if a, err := call(nd, "GET", "auth/token/lookup-self", id, nil); err != nil || a.Status != 200 {
+				if a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", id, nil); err != nil || a.Status != 200 {
 					lost.Add(1)
 				}
 			}

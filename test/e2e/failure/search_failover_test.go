@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -24,18 +25,18 @@ const (
 
 // callAndKillLeader sends a request and kills the leader. The status is 0 if the response is lost.
 func (c *cluster) callAndKillLeader(when killMoment, method, path string, body any) (status int, killed *grovetest.Node) {
-	leader := c.awaitLeader()
+	leader := c.AwaitLeader()
 	via := leader
 	if when == killForwarded {
 		via = c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
 	}
 	begin := time.Now()
-	c.awaitStatus(200, via, "POST", "auth/token/create", c.Root, nil)
+	c.AwaitStatus(200, via, "POST", "auth/token/create", c.Root, nil)
 	writeTime := time.Since(begin)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		a, _ := call(via, method, path, c.Root, body)
+		a, _ := e2etest.Call(via, method, path, c.Root, body)
 		status = a.Status
 	}()
 	if when == killAcknowledged {
@@ -50,8 +51,8 @@ func (c *cluster) callAndKillLeader(when killMoment, method, path string, body a
 
 // readStatus repeats a read until the node can answer it.
 func (c *cluster) readStatus(nd *grovetest.Node, path, token string) (status int) {
-	c.await(nd.Name+" answers "+path, func() bool {
-		a, err := call(nd, "GET", path, token, nil)
+	c.Await(nd.Name+" answers "+path, func() bool {
+		a, err := e2etest.Call(nd, "GET", path, token, nil)
 		status = a.Status
 		return err == nil && status < 500
 	})
@@ -89,23 +90,23 @@ func (c *cluster) checkAtomic(when killMoment, a filterAction) {
 	if !acknowledged { // a later write on each node settles a command that is still under way
 		for _, nd := range c.Nodes {
 			if nd != killed {
-				c.awaitStatus(200, nd, "POST", "auth/token/create", c.Root, nil)
+				c.AwaitStatus(200, nd, "POST", "auth/token/create", c.Root, nil)
 			}
 		}
 	}
 	got := c.statuses(a)
 	applied, notApplied := slices.Equal(got, []int{a.after}), slices.Equal(got, []int{a.before})
 	if status/100 == 4 || applied == notApplied || acknowledged && !applied || status == 503 && applied {
-		c.t.Fatalf("%s: reads got %v; %d means applied, %d not applied", name, got, a.after, a.before)
+		c.T.Fatalf("%s: reads got %v; %d means applied, %d not applied", name, got, a.after, a.before)
 	}
-	c.t.Logf("%s, applied: %t", name, applied)
-	c.restart(killed)
+	c.T.Logf("%s, applied: %t", name, applied)
+	c.Restart(killed)
 	if again := c.statuses(a); !slices.Equal(again, got) {
-		c.t.Fatalf("%s: reads got %v after the restart, want %v", name, again, got)
+		c.T.Fatalf("%s: reads got %v after the restart, want %v", name, again, got)
 	}
-	c.await("the repeated action takes effect", func() bool {
+	c.Await("the repeated action takes effect", func() bool {
 		if !applied {
-			call(killed, a.method, a.path, c.Root, a.body) // the reads show the outcome
+			e2etest.Call(killed, a.method, a.path, c.Root, a.body) // the reads show the outcome
 		}
 		return applied || slices.Equal(c.statuses(a), []int{a.after})
 	})
@@ -116,10 +117,10 @@ func (c *cluster) checkAtomic(when killMoment, a filterAction) {
 func TestFilterActionsThroughLeaderKills(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	c.awaitFilterVersion()
+	c.AwaitFilterVersion()
 	create := func(parent, team string) string {
 		body := map[string]any{"ttl": "1h", "meta": map[string]string{"team": team}}
-		return c.awaitStatus(200, c.Nodes[0], "POST", "auth/token/create", parent, body).Text("auth", "client_token")
+		return c.AwaitStatus(200, c.Nodes[0], "POST", "auth/token/create", parent, body).Text("auth", "client_token")
 	}
 	const self = "auth/token/lookup-self"
 	bystander := filterAction{readPath: self, readers: []string{create(c.Root, "other")}}
@@ -144,8 +145,8 @@ func TestFilterActionsThroughLeaderKills(t *testing.T) {
 			}
 		}
 	}
-	c.await("all replicas are equal", func() bool {
-		a, err := call(c.Nodes[0], "POST", "sys/grove/check", c.Root, nil)
+	c.Await("all replicas are equal", func() bool {
+		a, err := e2etest.Call(c.Nodes[0], "POST", "sys/grove/check", c.Root, nil)
 		data, _ := a.Body["data"].(map[string]any)
 		return err == nil && data["ok"] == true
 	})
@@ -155,11 +156,11 @@ func TestFilterActionsThroughLeaderKills(t *testing.T) {
 func TestLockHoldsWhenAcknowledged(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	c.awaitFilterVersion()
-	token := c.create(c.Nodes[0], c.Root, map[string]any{"meta": map[string]string{"team": "a"}})
+	c.AwaitFilterVersion()
+	token := c.Create(c.Nodes[0], c.Root, map[string]any{"meta": map[string]string{"team": "a"}})
 	for i := range 30 {
 		team, want := []string{"a", "b"}[i%2], []int{403, 200}[i%2]
-		c.awaitStatus(200, c.Nodes[i%3], "POST", "sys/grove/locks/l", c.Root, map[string]any{"filter": fmt.Sprintf("meta.team == %q", team)})
+		c.AwaitStatus(200, c.Nodes[i%3], "POST", "sys/grove/locks/l", c.Root, map[string]any{"filter": fmt.Sprintf("meta.team == %q", team)})
 		got := c.statuses(filterAction{readPath: "auth/token/lookup-self", readers: []string{token}})
 		if !slices.Equal(got, []int{want}) {
 			t.Fatalf("with team %s locked, a token of team a got %v, want %d", team, got, want)

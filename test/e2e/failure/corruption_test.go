@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/test/damage"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -77,7 +78,7 @@ func (p *preparedCluster) runCase(t *testing.T, survives func(p *preparedCluster
 	if err := survives(p); err != nil {
 		t.Error(err)
 		for _, nd := range p.Nodes {
-			t.Logf("%s ended its log with\n%s", nd.Name, tail(nd.Log()))
+			t.Logf("%s ended its log with\n%s", nd.Name, e2etest.Tail(nd.Log()))
 		}
 	}
 }
@@ -269,7 +270,7 @@ func (p *preparedCluster) verify(nodes ...*grovetest.Node) error {
 func lookupSelf(nd *grovetest.Node, token string) (a grovetest.Response) {
 	grovetest.Await(context.Background(), "an answer", func() bool {
 		var err error
-		a, err = call(nd, "GET", "auth/token/lookup-self", token, nil)
+		a, err = e2etest.Call(nd, "GET", "auth/token/lookup-self", token, nil)
 		return !nd.Running() || err == nil && a.Status != 503
 	})
 	return a
@@ -279,7 +280,7 @@ func lookupSelf(nd *grovetest.Node, token string) (a grovetest.Response) {
 func (c *cluster) compareStates() error {
 	var last string
 	err := grovetest.Await(context.Background(), "equal states", func() bool {
-		a, err := call(c.Nodes[0], "POST", "sys/grove/check", c.Root, nil)
+		a, err := e2etest.Call(c.Nodes[0], "POST", "sys/grove/check", c.Root, nil)
 		data, _ := a.Body["data"].(map[string]any)
 		ok, _ := data["ok"].(bool)
 		last = fmt.Sprint(err, a.Raw)

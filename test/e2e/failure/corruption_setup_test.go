@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"crypto/rand"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/test/damage"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -35,26 +36,26 @@ func prepareCluster(t *testing.T) *preparedCluster {
 	p.ahead, p.damaged, p.behind = p.Nodes[0], p.Nodes[1], p.Nodes[2]
 	for _, nd := range p.Nodes {
 		p.configure(nd, "snapshot_threshold = 200", "trailing_logs = 110", `snapshot_interval = "200ms"`)
-		p.restart(nd)
+		p.Restart(nd)
 	}
-	p.initialize()
+	p.Initialize()
 	p.createTokens(230)
-	p.await("a snapshot on each node", func() bool { return p.haveSnapshots(1) })
+	p.Await("a snapshot on each node", func() bool { return p.haveSnapshots(1) })
 	p.createTokens(110)
 	p.fillSegment()
 	p.createTokens(90)
-	p.await("two snapshots on each node", func() bool { return p.haveSnapshots(2) })
+	p.Await("two snapshots on each node", func() bool { return p.haveSnapshots(2) })
 	for _, nd := range p.Nodes {
 		nd.Kill()
 		p.configure(nd, "snapshot_threshold = 1000000") // later writes are in the log only
 	}
 	p.save(t, p.damaged, p.old)
-	p.restart(p.ahead)
-	p.restart(p.damaged)
-	p.await("two of three nodes serve", func() bool { return p.serves(p.ahead) && p.serves(p.damaged) })
+	p.Restart(p.ahead)
+	p.Restart(p.damaged)
+	p.Await("two of three nodes serve", func() bool { return p.serves(p.ahead) && p.serves(p.damaged) })
 	p.createTokens(20)
 	for _, token := range p.alive[:10] {
-		p.expect(204, p.ahead, "POST", "auth/token/revoke", p.Root, map[string]any{"token": token})
+		p.Expect(204, p.ahead, "POST", "auth/token/revoke", p.Root, map[string]any{"token": token})
 	}
 	p.alive, p.revoked = p.alive[10:], p.alive[:10:10]
 	p.alive = p.alive[len(p.alive)-30:] // the latest ones are enough
@@ -74,26 +75,26 @@ func (p *preparedCluster) save(t *testing.T, nd *grovetest.Node, to string) {
 
 // createTokens creates n tokens, each in a log entry of its own.
 func (p *preparedCluster) createTokens(n int) {
-	p.t.Helper()
+	p.T.Helper()
 	for range n {
-		p.alive = append(p.alive, p.create(p.ahead, p.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"}))
+		p.alive = append(p.alive, p.Create(p.ahead, p.Root, map[string]any{"policies": []string{"default"}, "ttl": "1h"}))
 	}
 }
 
 // fillSegment writes more into the log than one segment holds.
 func (p *preparedCluster) fillSegment() {
-	p.t.Helper()
+	p.T.Helper()
 	value := make([]byte, 384<<10)
 	for range 17 {
 		rand.Read(value)
 		body := map[string]any{"value": base64.StdEncoding.EncodeToString(value)}
-		p.expect(204, p.ahead, "POST", "cubbyhole/x", p.Root, body)
+		p.Expect(204, p.ahead, "POST", "cubbyhole/x", p.Root, body)
 	}
 }
 
 // serves reports whether a node answers a linearizable read.
 func (p *preparedCluster) serves(nd *grovetest.Node) bool {
-	a, err := call(nd, "GET", "auth/token/lookup-self", p.Root, nil)
+	a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", p.Root, nil)
 	return err == nil && a.Status == 200
 }
 
@@ -122,8 +123,8 @@ func (p *preparedCluster) restore() error {
 // configure replaces the lines in the storage block of a node. The time-outs are those of the
 // product then.
 func (p *preparedCluster) configure(nd *grovetest.Node, storage ...string) {
-	p.t.Helper()
+	p.T.Helper()
 	if err := p.Configure(nd, storage...); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 }

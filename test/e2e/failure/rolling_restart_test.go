@@ -1,10 +1,12 @@
-package e2e
+package failure
 
 import (
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 // TestRollingRestart restarts one node after the other, five times, under 200 logins a second. A
@@ -12,9 +14,9 @@ import (
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	c.write("sys/auth/approle", map[string]any{"type": "approle"})
-	c.write("auth/approle/role/ci", map[string]any{"role_id": "ci", "token_ttl": "10m"})
-	secret := c.write("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
+	c.Write("sys/auth/approle", map[string]any{"type": "approle"})
+	c.Write("auth/approle/role/ci", map[string]any{"role_id": "ci", "token_ttl": "10m"})
+	secret := c.Write("auth/approle/role/ci/secret-id", nil).Text("data", "secret_id")
 
 	var logins sync.WaitGroup
 	var done, unavailable atomic.Int64
@@ -28,7 +30,7 @@ func TestRollingRestart(t *testing.T) {
 			<-tick.C
 			nd := c.Nodes[i%len(c.Nodes)]
 			logins.Go(func() {
-				a, err := call(nd, "POST", "auth/approle/login", "", map[string]any{"role_id": "ci", "secret_id": secret})
+				a, err := e2etest.Call(nd, "POST", "auth/approle/login", "", map[string]any{"role_id": "ci", "secret_id": secret})
 				switch {
 				case err != nil || a.Status == 503 || a.Status == 429:
 					unavailable.Add(1)
@@ -45,8 +47,8 @@ func TestRollingRestart(t *testing.T) {
 		if err := nd.Terminate(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c.restart(nd)
-		c.awaitStatus(200, nd, "GET", "sys/health?standbyok=true", "", nil)
+		c.Restart(nd)
+		c.AwaitStatus(200, nd, "GET", "sys/health?standbyok=true", "", nil)
 	}
 	stop()
 	t.Logf("%d logins, %d times a node was not available", done.Load(), unavailable.Load())

@@ -1,4 +1,4 @@
-package e2e
+package failure
 
 import (
 	"fmt"
@@ -19,19 +19,19 @@ func TestLeaseQuotaThroughLeaderKills(t *testing.T) {
 	t.Parallel()
 	const clients, limit, kills = 64, 10_000, 3
 	c := start(t, 3)
-	c.write("sys/policies/acl/parent", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
+	c.Write("sys/policies/acl/parent", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
 	quota := map[string]any{"path": "auth/token/create", "max_leases": limit}
-	c.write(leaseQuotaPath, quota)
+	c.Write(leaseQuotaPath, quota)
 	var admitted atomic.Int64
 	var wg sync.WaitGroup
 	parents := make([]string, clients)
 	for i := range parents {
-		parents[i] = c.write("auth/token/create-orphan", map[string]any{"policies": "parent", "ttl": "1h"}).Text("auth", "client_token")
+		parents[i] = c.Write("auth/token/create-orphan", map[string]any{"policies": "parent", "ttl": "1h"}).Text("auth", "client_token")
 	}
 	for i, parent := range parents {
 		wg.Go(func() { c.fillLeaseQuota(parent, i, &admitted) })
 	}
-	c.killLeaders(kills, &admitted, limit)
+	c.KillLeaders(kills, &admitted, limit)
 	wg.Wait()
 	if n := admitted.Load(); n != limit {
 		t.Fatalf("%d tokens were admitted, want exactly %d", n, limit)
@@ -39,20 +39,20 @@ func TestLeaseQuotaThroughLeaderKills(t *testing.T) {
 	for _, nd := range c.Nodes {
 		c.wantLeaseCounter(nd, limit)
 	}
-	accessors := c.expect(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil)
+	accessors := c.Expect(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil)
 	if n, want := len(accessors.Body["data"].(map[string]any)["keys"].([]any)), limit+clients+1; n != want {
 		t.Errorf("%d tokens exist, want %d with the parents and the root token", n, want)
 	}
 
 	// A new quota needs several log entries to count these tokens, and holds when its write returns.
-	c.expect(204, c.Nodes[1], "DELETE", leaseQuotaPath, c.Root, nil)
-	c.expect(204, c.Nodes[1], "POST", leaseQuotaPath, c.Root, quota)
-	c.expect(429, c.Nodes[2], "POST", "auth/token/create", parents[0], nil)
+	c.Expect(204, c.Nodes[1], "DELETE", leaseQuotaPath, c.Root, nil)
+	c.Expect(204, c.Nodes[1], "POST", leaseQuotaPath, c.Root, quota)
+	c.Expect(429, c.Nodes[2], "POST", "auth/token/create", parents[0], nil)
 
 	// With an audit device, descendants are free when their deaths are recorded.
-	c.write("sys/audit/file", map[string]any{"type": "file", "options": map[string]any{"file_path": "discard"}})
-	c.write("auth/token/revoke", map[string]any{"token": parents[0]})
-	c.awaitStatus(200, c.Nodes[2], "POST", "auth/token/create", parents[1], nil)
+	c.Write("sys/audit/file", map[string]any{"type": "file", "options": map[string]any{"file_path": "discard"}})
+	c.Write("auth/token/revoke", map[string]any{"token": parents[0]})
+	c.AwaitStatus(200, c.Nodes[2], "POST", "auth/token/create", parents[1], nil)
 }
 
 // fillLeaseQuota creates children until the quota refuses one. It repeats an unanswered request with
@@ -68,7 +68,7 @@ func (c *cluster) fillLeaseQuota(parent string, at int, admitted *atomic.Int64) 
 		case err == nil && a.Status == 429 && strings.Contains(a.Raw, "lease count quota exceeded"):
 			return
 		case err == nil && a.Status < 500 || time.Now().After(deadline):
-			c.t.Errorf("got %v %d %s, want a token or the refusal of the quota", err, a.Status, a.Raw)
+			c.T.Errorf("got %v %d %s, want a token or the refusal of the quota", err, a.Status, a.Raw)
 			return
 		default:
 			at++
@@ -77,9 +77,9 @@ func (c *cluster) fillLeaseQuota(parent string, at int, admitted *atomic.Int64) 
 }
 
 func (c *cluster) wantLeaseCounter(nd *grovetest.Node, want int) {
-	c.t.Helper()
-	a := c.expect(200, nd, "GET", leaseQuotaPath, c.Root, nil)
+	c.T.Helper()
+	a := c.Expect(200, nd, "GET", leaseQuotaPath, c.Root, nil)
 	if got := a.Body["data"].(map[string]any)["counter"]; got != float64(want) {
-		c.t.Errorf("%s counts %v, want %d", nd.Name, got, want)
+		c.T.Errorf("%s counts %v, want %d", nd.Name, got, want)
 	}
 }
