@@ -1,10 +1,9 @@
 package e2e
 
 import (
-	"os/exec"
-	"regexp"
-	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 // TestGuides runs the guides that need nothing but a server.
@@ -41,60 +40,9 @@ func TestGuides(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			needPrograms(t, programs...)
+			e2etest.NeedPrograms(t, programs...)
 			files := t.TempDir()
-			start(t, 1).openPage(name, "/var/log/grove", files, "/var/backups/grove", files).follow()
+			start(t, 1).OpenPage(name, "/var/log/grove", files, "/var/backups/grove", files).Follow()
 		})
 	}
-}
-
-// needPrograms skips the test unless the programs that a guide calls are installed.
-func needPrograms(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, name := range programs {
-		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("NO %s: THIS GUIDE IS NOT TESTED", strings.ToUpper(name))
-		}
-	}
-}
-
-// checkedCommand matches a command, with its continued lines, whose comment states its result.
-var checkedCommand = regexp.MustCompile(`(?m)^((?:.*\\\n)*.*\S) +# (prints|refused): (.+)$`)
-
-// resultChecks defines the shell functions that take the place of checked commands.
-const resultChecks = `
-prints() { local out; out=$(eval "$1") && [[ $out == *"$2"* ]] || { echo "$1: got '$out', want '$2'" >&2; exit 1; }; }
-refused() { local out; ! out=$(eval "$1" 2>&1) && [[ $out == *"$2"* ]] || { echo "$1: got '$out', want a refusal with '$2'" >&2; exit 1; }; }
-`
-
-// follow runs the remaining examples in their order. A command with the comment "# prints: TEXT"
-// must print the text, and one with "# refused: TEXT" must fail with it.
-func (p *page) follow() {
-	p.t.Helper()
-	p.followUntil("")
-}
-
-// followUntil is follow for the examples before the first one that contains words, if these are not empty.
-func (p *page) followUntil(words string) {
-	p.t.Helper()
-	for _, example := range p.examples {
-		if p.used[example] {
-			continue
-		}
-		if words != "" && strings.Contains(example, words) {
-			return
-		}
-		p.used[example] = true
-		p.runChecked(example)
-	}
-}
-
-// runChecked runs one example, and checks the results that its comments state.
-func (p *page) runChecked(example string) {
-	p.t.Helper()
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
-	p.runScript(resultChecks + checkedCommand.ReplaceAllStringFunc(example, func(line string) string {
-		m := checkedCommand.FindStringSubmatch(line)
-		return m[2] + " " + quote(m[1]) + " " + quote(m[3])
-	}))
 }

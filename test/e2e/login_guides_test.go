@@ -14,6 +14,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/oidctest"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -21,23 +22,23 @@ import (
 func TestLDAPGuide(t *testing.T) {
 	t.Parallel()
 	directory := testservices.NewSlapd(t)
-	p := start(t, 1).openPage("docs/login/ldap.md",
+	p := start(t, 1).OpenPage("docs/login/ldap.md",
 		"ldaps://ldap1.example,ldaps://ldap2.example", directory.SecureURL+" certificate=@ca.crt",
 		"cn=grove,dc=example", directory.Reader, "dc=example", "dc=example,dc=org")
-	p.writeFile("ca.crt", directory.Certificate)
-	p.writeFile("bind-password", directory.Password)
-	p.writeFile("password", "amy-pw")
-	p.follow()
+	p.WriteFile("ca.crt", directory.Certificate)
+	p.WriteFile("bind-password", directory.Password)
+	p.WriteFile("password", "amy-pw")
+	p.Follow()
 }
 
 func TestKubernetesGuide(t *testing.T) {
 	t.Parallel()
 	api := testservices.NewKubernetes(t)
-	p := start(t, 1).openPage("docs/login/kubernetes.md", "https://kubernetes.example:6443", api.URL, "@/var/run/secrets/grove/", "@")
-	p.writeFile("kubernetes-ca.crt", api.CA)
-	p.writeFile("reviewer-token", testservices.Reviewer)
-	p.writeFile("token", api.Issue(testservices.Account{Namespace: "shop", Name: "web", UID: "u-1", Audience: "grove"}, time.Now()))
-	p.follow()
+	p := start(t, 1).OpenPage("docs/login/kubernetes.md", "https://kubernetes.example:6443", api.URL, "@/var/run/secrets/grove/", "@")
+	p.WriteFile("kubernetes-ca.crt", api.CA)
+	p.WriteFile("reviewer-token", testservices.Reviewer)
+	p.WriteFile("token", api.Issue(testservices.Account{Namespace: "shop", Name: "web", UID: "u-1", Audience: "grove"}, time.Now()))
+	p.Follow()
 }
 
 func TestGitHubGuide(t *testing.T) {
@@ -46,18 +47,18 @@ func TestGitHubGuide(t *testing.T) {
 	github.Put("amys-token", testservices.User{
 		Login: "amy", Orgs: []string{"example"}, Teams: []testservices.Team{{Org: "example", Name: "Developers", Slug: "developers"}},
 	})
-	p := start(t, 1).openPage("docs/login/github.md", "organization=example", "organization=example base_url="+github.URL)
-	p.writeFile("github-token", "amys-token")
-	p.follow()
+	p := start(t, 1).OpenPage("docs/login/github.md", "organization=example", "organization=example base_url="+github.URL)
+	p.WriteFile("github-token", "amys-token")
+	p.Follow()
 }
 
 func TestOIDCGuide(t *testing.T) {
 	t.Parallel()
 	provider := oidctest.New(t, "grove", "secret", "http://localhost:8250/oidc/callback")
-	p := start(t, 1).openPage("docs/login/oidc.md", "https://id.example", provider.URL+" oidc_discovery_ca_pem=@ca.crt")
-	p.writeFile("ca.crt", provider.CA)
-	p.writeFile("client-secret", "secret")
-	p.follow()
+	p := start(t, 1).OpenPage("docs/login/oidc.md", "https://id.example", provider.URL+" oidc_discovery_ca_pem=@ca.crt")
+	p.WriteFile("ca.crt", provider.CA)
+	p.WriteFile("client-secret", "secret")
+	p.Follow()
 }
 
 // ciPlatform signs the JWTs of jobs, and serves its public key at every path.
@@ -100,11 +101,11 @@ func (ci *ciPlatform) issue(claims map[string]any) string {
 
 // followJWTGuide sets up both platforms of docs/login/jwt.md, and returns the JWT of a GitLab job.
 func (c *cluster) followJWTGuide(ci *ciPlatform) string {
-	p := c.openPage("docs/login/jwt.md", "https://gitlab.example", ci.url, "https://token.actions.githubusercontent.com", ci.url)
+	p := c.OpenPage("docs/login/jwt.md", "https://gitlab.example", ci.url, "https://token.actions.githubusercontent.com", ci.url)
 	job := ci.issue(map[string]any{"project_id": "42", "project_path": "shop/backend", "ref_protected": "true", "job_id": "7"})
-	p.env = append(p.env, "CI_JWT="+job)
-	p.run("-path=actions jwt") // before the job's login replaces the root token
-	p.follow()
+	p.Env = append(p.Env, "CI_JWT="+job)
+	p.Run("-path=actions jwt") // before the job's login replaces the root token
+	p.Follow()
 	return job
 }
 
@@ -127,7 +128,7 @@ var sqlBlock = regexp.MustCompile("(?ms)^```sql\n(.*?)^```")
 // TestLeasesGuide follows docs/leases.md until a CI job has used a PostgreSQL user.
 func TestLeasesGuide(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "jq", "psql")
+	e2etest.NeedPrograms(t, "jq", "psql")
 	db := testservices.NewPostgreSQL(t)
 	// The test server's superuser has the name of the guide's account, which must not be a superuser.
 	setup := sqlBlock.FindStringSubmatch(cmdtest.ReadFile(t, "../../docs/leases.md"))[1]
@@ -135,13 +136,13 @@ func TestLeasesGuide(t *testing.T) {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hook.Close)
 	c := start(t, 1)
-	p := c.openPage("docs/leases.md", "username=grove", "username=engine", "https://ci.example", hook.URL,
+	p := c.OpenPage("docs/leases.md", "username=grove", "username=engine", "https://ci.example", hook.URL,
 		"db.example:5432/shop?sslmode=verify-full", db.Addr()+"/postgres?sslmode=disable")
-	p.env = append(p.env, "CI_JWT="+c.followJWTGuide(newCIPlatform(t)))
-	p.writeFile("db-password", "first")
-	job := p.example("$CI_JWT")
-	p.follow()
-	if got := p.runScript(job); !strings.Contains(got, "v-gitlab") {
+	p.Env = append(p.Env, "CI_JWT="+c.followJWTGuide(newCIPlatform(t)))
+	p.WriteFile("db-password", "first")
+	job := p.Example("$CI_JWT")
+	p.Follow()
+	if got := p.RunScript(job); !strings.Contains(got, "v-gitlab") {
 		t.Errorf("the job printed %q, want the name of its database user", got)
 	}
 	c.Await("all users are dropped", func() bool { return db.Roles("v-") == 0 })

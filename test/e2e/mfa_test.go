@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/totptest"
 )
@@ -24,10 +25,10 @@ print("%06d" % (int.from_bytes(mac[mac[-1] & 15:][:4], "big") % 2**31 % 10**6))
 
 func TestMFAGuide(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "openssl", "jq", "python3")
-	p := start(t, 1).openPage("docs/mfa.md", "oathtool --totp --base32", "python3 oathtool.py")
-	p.writeFile("oathtool.py", oathtool)
-	p.follow()
+	e2etest.NeedPrograms(t, "openssl", "jq", "python3")
+	p := start(t, 1).OpenPage("docs/mfa.md", "oathtool --totp --base32", "python3 oathtool.py")
+	p.WriteFile("oathtool.py", oathtool)
+	p.Follow()
 }
 
 // TestMFAOnThreeNodes sends the passcodes of one user to all nodes at once.

@@ -383,7 +383,7 @@ func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
 	old := startOldServer(t)
 	tokens := old.fillForMigration(migrationSize{3, 2, 2, 1})
-	p := start(t, 1).openPage("docs/migration.md", "https://vault.example.com:8200", old.Nodes[0].URL)
-	p.env = append(p.env, "OLD_ADMIN_TOKEN="+old.Root, "CLIENT_TOKEN="+tokens[0])
-	p.follow()
+	p := start(t, 1).OpenPage("docs/migration.md", "https://vault.example.com:8200", old.Nodes[0].URL)
+	p.Env = append(p.Env, "OLD_ADMIN_TOKEN="+old.Root, "CLIENT_TOKEN="+tokens[0])
+	p.Follow()
 }

@@ -30,14 +30,14 @@ func TestOAuth(t *testing.T) {
 			return metadata.Text("issuer") == c.Nodes[0].URL+issuerPath
 		})
 	}
-	p := c.openPage("docs/oauth.md")
+	p := c.OpenPage("docs/oauth.md")
 	for _, step := range []struct{ example, want string }{
 		{"issuer=", "introspection_endpoint"}, {"auth enable", ""},
 		{"RFC 7662", `"active":true`}, {"scope=billing", `"active":false`}, {"RFC 7009", "{}"}, {"RFC 7662", `"active":false`},
 		{"grant_type=", `"access_token"`},
 		{"template=", ""}, {"/rotate", `"RS256"`}, {"token=$JWT", `"policies":["root"]`},
 	} {
-		if got := p.run(step.example); !strings.Contains(got, step.want) {
+		if got := p.Run(step.example); !strings.Contains(got, step.want) {
 			t.Fatalf("the example with %q printed %q, want %q", step.example, got, step.want)
 		}
 	}

@@ -92,9 +92,9 @@ func TestSearchPage(t *testing.T) {
 	notices := &cmdtest.Buffer{}
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { io.Copy(notices, r.Body) }))
 	defer hook.Close()
-	p, locksPage := c.openPage("docs/search.md"), c.openPage("docs/locks.md")
-	eventsPage := c.openPage("docs/events.md", "https://hooks.example", hook.URL)
-	eventsPage.run("sys/grove/notices")
+	p, locksPage := c.OpenPage("docs/search.md"), c.OpenPage("docs/locks.md")
+	eventsPage := c.OpenPage("docs/events.md", "https://hooks.example", hook.URL)
+	eventsPage.Run("sys/grove/notices")
 
 	for example, want := range map[string][]string{
 		"Tokens with acme in":        {acme1.accessor, acme2.accessor, otherCustomer.accessor},
@@ -102,29 +102,29 @@ func TestSearchPage(t *testing.T) {
 		"unused for 30 days":         {unused.accessor},
 		"expiring tomorrow":          {teamA.accessor},
 	} {
-		table := p.run(example)
+		table := p.Run(example)
 		contains(table, want...)
 		if rows := strings.Count(table, "\n") - 1; rows != len(want) {
 			t.Errorf("%s: got %d tokens, want %d:\n%s", example, rows, len(want), table)
 		}
 	}
 
-	contains(p.run("near the limit"), "0 tokens")
-	contains(p.run("busiest keys"), "Accessor")
+	contains(p.Run("near the limit"), "0 tokens")
+	contains(p.Run("busiest keys"), "Accessor")
 
-	events := eventsPage.start("grove events")
+	events := eventsPage.Start("grove events")
 	c.Await("the stream is ready", func() bool { return strings.Contains(events.String(), "Waiting for events") })
 
-	contains(locksPage.run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
+	contains(locksPage.Run("Suspend a team"), "Locked 1 token until Monday", "00:00 UTC")
 	contains(use(403, teamA), "team-a", "audit")
 	use(200, teamB)
-	contains(locksPage.run("token unlock"), `meta.team == "a"`)
+	contains(locksPage.Run("token unlock"), `meta.team == "a"`)
 	use(200, teamA)
 
 	hidden, acme3 := create("app", "1h", "customer", "b"), create("app", "1h", "customer", "acme")
-	contains(p.run("# Preview"), "Would revoke 3 tokens", acme1.accessor)
+	contains(p.Run("# Preview"), "Would revoke 3 tokens", acme1.accessor)
 	use(200, acme1)
-	contains(p.run("# Revoke"), "Revoked 3 tokens")
+	contains(p.Run("# Revoke"), "Revoked 3 tokens")
 	for _, revoked := range []issued{acme1, acme2, acme3} {
 		use(403, revoked)
 	}
@@ -136,7 +136,7 @@ func TestSearchPage(t *testing.T) {
 		t.Error("got an event of another customer")
 	}
 	c.AwaitStatus(200, node, "GET", "sys/storage/raft/autopilot/state", c.Root, nil)
-	contains(eventsPage.run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
+	contains(eventsPage.Run("grove top"), "Grove on "+node.Name, "Node requests", "token.revoked")
 
 	c.Await("the notice", func() bool { return strings.Contains(notices.String(), teamA.accessor) })
 	if strings.Contains(notices.String(), teamB.accessor) {

@@ -1,9 +1,6 @@
 package e2e
 
 import (
-	"crypto/ed25519"
-	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"net/http"
@@ -12,12 +9,9 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"golang.org/x/crypto/ssh"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
@@ -28,8 +22,8 @@ const sshdProgram = "/usr/sbin/sshd"
 // startSSHD serves OpenSSH on a loopback port, with the configuration in etc. Each connection gets a
 // process of its own, as with inetd, so that changes need no reload. The examples of p reach it
 // under any host name.
-func startSSHD(p *page, etc string) {
-	t := p.t
+func startSSHD(p *e2etest.Page, etc string) {
+	t := p.T
 	if os.Getuid() == 0 {
 		if err := os.MkdirAll("/run/sshd", 0o755); err != nil { // the empty directory of its unprivileged part
 			t.Skipf("NO /RUN/SSHD: THIS GUIDE IS NOT TESTED: %v", err)
@@ -40,7 +34,7 @@ func startSSHD(p *page, etc string) {
 		t.Fatal(err)
 	}
 	client, _ := exec.LookPath("ssh")
-	p.runScript(fmt.Sprintf(`mkdir bin %[1]s/sshd_config.d
+	p.RunScript(fmt.Sprintf(`mkdir bin %[1]s/sshd_config.d
 ssh-keygen -q -t ed25519 -N '' -f %[1]s/ssh_host_ed25519_key
 printf '%%s\n' 'Include %[1]s/sshd_config.d/*.conf' 'HostKey %[1]s/ssh_host_ed25519_key' 'AuthorizedKeysFile none' \
   'AuthenticationMethods publickey' 'StrictModes no' 'UsePAM no' 'PermitUserRC no' >%[1]s/sshd_config
@@ -81,24 +75,24 @@ PATH=$PWD/bin:$PATH
 // TestSSHGuide follows the guide with a real sshd, which admits a signed key until its token is revoked.
 func TestSSHGuide(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, sshdProgram, "ssh", "ssh-keygen", "curl")
+	e2etest.NeedPrograms(t, sshdProgram, "ssh", "ssh-keygen", "curl")
 	account, err := user.Current()
 	if err != nil {
 		t.Skipf("NO ACCOUNT TO LOG IN TO: THIS GUIDE IS NOT TESTED: %v", err)
 	}
 	c, etc := start(t, 1), t.TempDir()
-	p := c.openPage("docs/ssh.md", "/etc/ssh", etc, "deploy", account.Username)
+	p := c.OpenPage("docs/ssh.md", "/etc/ssh", etc, "deploy", account.Username)
 	startSSHD(p, etc)
 
 	// The guide promises the list within seconds of the revocation.
-	for i, example := range p.examples {
+	for i, example := range p.Examples {
 		if example == "grove token revoke \"$token\"\n" {
-			p.examples[i] += `until curl -fsS -o krl "$VAULT_ADDR/v1/ssh/krl" && ssh-keygen -Q -l -f krl >listed && grep -q serial listed
+			p.Examples[i] += `until curl -fsS -o krl "$VAULT_ADDR/v1/ssh/krl" && ssh-keygen -Q -l -f krl >listed && grep -q serial listed
 do sleep 0.1; done
 `
 		}
 	}
-	p.follow()
+	p.Follow()
 
 	// A download that is no revocation list must not replace the previous one.
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +101,7 @@ do sleep 0.1; done
 	defer proxy.Close()
 	list := cmdtest.ReadFile(t, filepath.Join(etc, "grove.krl"))
 	for _, url := range []string{proxy.URL + "/empty", proxy.URL + "/page", proxy.URL + "/cut", c.Nodes[0].URL + "/v1/gone/krl"} {
-		err := p.shell(t.Context(), "sh "+etc+"/refresh-krl "+url).Run()
+		err := p.Shell(t.Context(), "sh "+etc+"/refresh-krl "+url).Run()
 		if got := cmdtest.ReadFile(t, filepath.Join(etc, "grove.krl")); err == nil || got != list {
 			t.Errorf("%s: got %v and the list %q, want a failure and the previous list", url, err, got)
 		}
@@ -153,28 +147,4 @@ func TestSSHPasswordIsUsedOnce(t *testing.T) {
 	otp, _ = issue()
 	c.Expect(204, c.Nodes[2], "PUT", "auth/token/revoke", c.Root, map[string]any{"token": token})
 	c.Expect(400, c.Nodes[0], "PUT", "ssh/verify", "", otp)
-}
-
-// storeSSHSecrets imports an issuer, and obtains a private key and a one-time password.
-func (c *cluster) storeSSHSecrets(secrets map[string][]byte) {
-	add := func(what, text string) {
-		key, err := ssh.ParseRawPrivateKey([]byte(text))
-		if err != nil {
-			c.T.Fatal(err)
-		}
-		secrets[what] = key.(*ed25519.PrivateKey).Seed()
-		secrets[what+" in PEM"] = []byte(strings.Split(text, "\n")[4])
-	}
-	public, private, _ := ed25519.GenerateKey(nil)
-	block, _ := ssh.MarshalPrivateKey(private, "") // an Ed25519 key is always valid
-	publicKey, _ := ssh.NewPublicKey(public)
-	c.Write("sys/mounts/ssh", map[string]any{"type": "ssh"})
-	c.Write("ssh/config/ca", map[string]any{
-		"private_key": string(pem.EncodeToMemory(block)), "public_key": base64.StdEncoding.EncodeToString(publicKey.Marshal()),
-	})
-	add("the key of an SSH issuer", string(pem.EncodeToMemory(block)))
-	c.Write("ssh/roles/users", map[string]any{"key_type": "ca", "allow_user_certificates": true, "allowed_users": "*"})
-	add("an issued SSH key", c.Write("ssh/issue/users", map[string]any{"key_type": "ed25519", "valid_principals": "app"}).Text("data", "private_key"))
-	c.Write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
-	secrets["a one-time password"] = []byte(c.Write("ssh/creds/jump", map[string]any{"ip": "10.0.0.7"}).Text("data", "key"))
 }

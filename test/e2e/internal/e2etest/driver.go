@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -205,4 +207,22 @@ func VaultClient(t *testing.T, addr, token string) *api.Client {
 	}
 	c.SetToken(token)
 	return c
+}
+
+// Operate runs a command against a node, and returns its output and exit code.
+func (c *Driver) Operate(nd *grovetest.Node, args ...string) (output string, code int) {
+	cmd := exec.CommandContext(c.T.Context(), nd.Binary, args...)
+	cmd.Env = append([]string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.T.TempDir()}, nd.Env...)
+	out, _ := cmd.CombinedOutput() // the exit code tells
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// WantOutput runs a command that must end with code and print text.
+func (c *Driver) WantOutput(nd *grovetest.Node, code int, text string, args ...string) string {
+	c.T.Helper()
+	out, got := c.Operate(nd, args...)
+	if got != code || !strings.Contains(out, text) {
+		c.T.Fatalf("%v: got exit code %d and\n%s\nwant %d and %q", args, got, out, code, text)
+	}
+	return out
 }

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"path/filepath"
@@ -12,7 +12,7 @@ import (
 // startSites returns a primary and its standby, each with one node.
 func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 	store, a, b = s3test.Start(t), start(t, 1), startHeir(t)
-	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	a.awaitShipped()
@@ -22,7 +22,7 @@ func startSites(t *testing.T) (store *s3test.Server, a, b *cluster) {
 // newRoot generates a root token at the first node.
 func (c *cluster) newRoot() string {
 	c.T.Helper()
-	out := c.wantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-config="+c.Nodes[0].Config())
+	out := c.WantOutput(c.Nodes[0], 0, "Root token: ", "operator", "generate-root", "-config="+c.Nodes[0].Config())
 	_, rest, _ := strings.Cut(out, "Root token: ")
 	return strings.Fields(rest)[0]
 }
@@ -43,7 +43,7 @@ func TestOnlyAGeneratedRootTokenOperatesAPrimaryThatHasStopped(t *testing.T) {
 	for _, old := range []string{c.Root, early} {
 		c.Expect(503, nd, "POST", archiveRoutes+"config", old, release)
 	}
-	c.wantOutput(nd, 0, "emergency root token", "operator", "generate-root", "-data-dir="+nd.Data())
+	c.WantOutput(nd, 0, "emergency root token", "operator", "generate-root", "-data-dir="+nd.Data())
 	c.Root = c.newRoot()
 	c.Write(archiveRoutes+"config", release)
 	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
@@ -94,23 +94,23 @@ func TestAStandbyRevokesTheRootTokensOfItsSite(t *testing.T) {
 	first, leaked := b.Root, b.newRoot()
 	b.Root = b.newRoot()
 	b.Expect(400, atB, "POST", standbyRoutes+"revoke-roots", b.Root, map[string]any{"tokens": ""})
-	b.wantOutput(atB, 2, "wraps no response", "operator", "standby", "revoke-roots", "-wrap-ttl=1m")
-	b.wantOutput(atB, 0, "2", "operator", "standby", "revoke-roots")
+	b.WantOutput(atB, 2, "wraps no response", "operator", "standby", "revoke-roots", "-wrap-ttl=1m")
+	b.WantOutput(atB, 0, "2", "operator", "standby", "revoke-roots")
 	b.Expect(403, atB, "GET", config, first, nil)
 	b.Expect(403, atB, "GET", config, leaked, nil)
-	b.wantOutput(atB, 0, "1", "operator", "standby", "revoke-roots", "-self")
+	b.WantOutput(atB, 0, "1", "operator", "standby", "revoke-roots", "-self")
 	b.Expect(403, atB, "GET", config, b.Root, nil)
 
 	// A former primary keeps the tokens that its successor has.
-	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
+	a.WantOutput(atA, 0, "", "operator", "standby", "demote")
 	leaked = a.newRoot()
-	a.wantOutput(atA, 2, "revoke it at the cluster that serves", "operator", "standby", "revoke-roots", "-self")
+	a.WantOutput(atA, 2, "revoke it at the cluster that serves", "operator", "standby", "revoke-roots", "-self")
 	r := a.Expect(200, atA, "POST", standbyRoutes+"revoke-roots", a.Root, map[string]any{"tokens": "others"})
 	if !strings.Contains(r.Raw, "NOT REVOKED (1)") {
 		t.Errorf("got %s, want a warning that counts the token of the caller", r.Raw)
 	}
 	a.Expect(403, atA, "GET", config, leaked, nil)
-	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
+	a.WantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", leaked, nil)
 }
 
@@ -118,13 +118,13 @@ func TestAStandbyThatHasRestoredASnapshotRevokesItsRootTokensToo(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), startHeir(t)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	leaked := b.Create(atB, b.Root, map[string]any{"no_parent": true})
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	b.wantOutput(atB, 0, "", "operator", "standby", "revoke-roots")
+	b.WantOutput(atB, 0, "", "operator", "standby", "revoke-roots")
 	b.Expect(403, atB, "POST", standbyRoutes+"promote", leaked, nil)
 }
 
@@ -132,17 +132,17 @@ func TestAStandbyNoticesSharedRootTokensInAnArchiveThatItCannotReadToTheEnd(t *t
 	t.Parallel()
 	store, primary, standby := s3test.Start(t), start(t, 1), start(t, 1)
 	atPrimary, atStandby, backup := primary.Nodes[0], standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	standbyKeys := keysIn(standby.wantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
-	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
-	keys := keysIn(primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
+	standbyKeys := keysIn(standby.WantOutput(atStandby, 0, "", "operator", "rekey", "-key-shares=1"))
+	standby.WantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
+	keys := keysIn(primary.WantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1"))
 	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	standby.Kill()
-	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	primary.WantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	primary.Root = standby.Root
-	primary.wantOutput(atPrimary, 0, "", "operator", "unseal", standbyKeys[0])
-	primary.wantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1")
-	primary.wantOutput(atPrimary, 0, "", "operator", "rotate-seal-key")
+	primary.WantOutput(atPrimary, 0, "", "operator", "unseal", standbyKeys[0])
+	primary.WantOutput(atPrimary, 0, "", "operator", "rekey", "-key-shares=1")
+	primary.WantOutput(atPrimary, 0, "", "operator", "rotate-seal-key")
 	standby.Restart(atStandby)
 	standby.AwaitStatus(200, atStandby, "GET", archiveRoutes+"status", standby.Root, nil)
 	standby.Expect(403, atStandby, "POST", standbyRoutes+"promote", standby.Root, map[string]any{"force": true})
@@ -157,7 +157,7 @@ func TestWithoutTheArchiveAStandbyDistrustsItsEarlierRootTokens(t *testing.T) {
 	t.Parallel()
 	store, primary, standby := s3test.Start(t), start(t, 1), startHeir(t)
 	atStandby, config := standby.Nodes[0], archiveRoutes+"config"
-	keys := keysIn(primary.wantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(primary.WantOutput(primary.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	primary.Write(config, s3Archive(store, map[string]any{}))
 	r := standby.Expect(200, atStandby, "POST", standbyRoutes+"follow", standby.Root, s3Archive(store, map[string]any{"unseal_keys": keys}))
 	if !strings.Contains(r.Raw, "generate-root") {
@@ -177,8 +177,8 @@ func TestAStandbyDistrustsOnceSharedRootTokensUnderAnotherPrimary(t *testing.T) 
 	service := transittest.Start(t)
 	first, second, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atStandby, backup := standby.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	standby.wantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
-	first.wantOutput(first.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	standby.WantOutput(atStandby, 0, "", "operator", "raft", "snapshot", "save", backup)
+	first.WantOutput(first.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	first.Root = standby.Root
 	for _, primary := range []*cluster{first, second} {
 		store := s3test.Start(t)
@@ -196,12 +196,12 @@ func TestAStandbyDistrustsRootTokensThatThePrimaryHasHadUnseen(t *testing.T) {
 	primary, standby := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atPrimary, atStandby, firstRoot := primary.Nodes[0], standby.Nodes[0], primary.Root
 	for name, c := range map[string]*cluster{"primary": primary, "standby": standby} {
-		c.wantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, name))
+		c.WantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, name))
 	}
-	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "standby"))
+	primary.WantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "standby"))
 	primary.Root = primary.newRoot()
 	primary.Write("auth/token/revoke", map[string]any{"token": standby.Root})
-	primary.wantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "primary"))
+	primary.WantOutput(atPrimary, 0, "", "operator", "raft", "snapshot", "restore", "-force", filepath.Join(dir, "primary"))
 	primary.Root = firstRoot
 	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	standby.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
@@ -217,12 +217,12 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	for _, fate := range []string{"kept", "locked", "reused"} {
 		roots[fate] = old.Create(atOld, old.Root, map[string]any{"id": "root-" + fate, "meta": map[string]any{"fate": fate}})
 	}
-	keys := keysIn(old.wantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
-	old.wantOutput(atOld, 0, "", "operator", "raft", "snapshot", "save", backup)
-	primary.wantOutput(primary.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	keys := keysIn(old.WantOutput(atOld, 0, "", "operator", "rekey", "-key-shares=1"))
+	old.WantOutput(atOld, 0, "", "operator", "raft", "snapshot", "save", backup)
+	primary.WantOutput(primary.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	primary.Root = old.Root
-	primary.wantOutput(primary.Nodes[0], 0, "", "operator", "unseal", keys[0])
-	primary.wantOutput(primary.Nodes[0], 0, "", "token", "lock", "leak", `-filter=meta.fate == "locked"`)
+	primary.WantOutput(primary.Nodes[0], 0, "", "operator", "unseal", keys[0])
+	primary.WantOutput(primary.Nodes[0], 0, "", "token", "lock", "leak", `-filter=meta.fate == "locked"`)
 	primary.Write("auth/token/revoke", map[string]any{"token": roots["reused"]})
 	primary.Create(primary.Nodes[0], primary.Root, map[string]any{"id": roots["reused"], "policies": []string{"default"}})
 	primary.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
@@ -231,9 +231,9 @@ func TestAStandbyWhoseSnapshotHasFilledThePrimarySharesItsRootTokens(t *testing.
 	for fate, status := range map[string]int{"kept": 200, "locked": 403, "reused": 403} {
 		old.Expect(status, atOld, "GET", archiveRoutes+"config", roots[fate], nil)
 	}
-	primary.wantOutput(primary.Nodes[0], 0, "", "token", "unlock", "leak")
+	primary.WantOutput(primary.Nodes[0], 0, "", "token", "unlock", "leak")
 	old.AwaitStatus(200, atOld, "GET", archiveRoutes+"config", roots["locked"], nil)
-	old.wantOutput(atOld, 0, "NOT REVOKED (3)", "operator", "standby", "revoke-roots")
+	old.WantOutput(atOld, 0, "NOT REVOKED (3)", "operator", "standby", "revoke-roots")
 	store.Down.Store(true)
 	old.Expect(403, atOld, "DELETE", archiveRoutes+"config?force=true", roots["kept"], nil)
 }

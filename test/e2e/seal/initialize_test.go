@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"crypto/sha256"
@@ -17,7 +17,7 @@ const adminPassword = "a password from the environment"
 
 // initializeExample returns the blocks of docs/initialize.md.
 func initializeExample(t *testing.T) string {
-	return regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(cmdtest.ReadFile(t, "../../docs/initialize.md"))[1]
+	return regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(cmdtest.ReadFile(t, "../../../docs/initialize.md"))[1]
 }
 
 // logInAsAdmin waits for the cluster, and checks that the administrator's token is the only one.

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"errors"
@@ -27,9 +27,9 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 	later := c.Create(nd, c.Root, nil)
 	c.awaitShipped()
 	sealKey := dataField(c.Expect(200, nd, "GET", "sys/grove/seal", c.Root, nil), "seal_key_id")
@@ -40,13 +40,13 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 		verify, {"operator", "rekey"}, {"operator", "rotate-seal-key"},
 		{"operator", "raft", "snapshot", "restore", backup}, {"operator", "archive", "restore", "-end"},
 	} {
-		c.wantOutput(nd, 2, "nothing was changed, because this cluster cannot write to its archive", command...)
+		c.WantOutput(nd, 2, "nothing was changed, because this cluster cannot write to its archive", command...)
 	}
 	c.wantValid(later)
-	c.wantOutput(nd, 2, sealKey, "operator", "seal-status") // it cannot confirm any keys
-	c.wantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "rotate-seal-key", "-ignore-archive")
+	c.WantOutput(nd, 2, sealKey, "operator", "seal-status") // it cannot confirm any keys
+	c.WantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "rotate-seal-key", "-ignore-archive")
 	store.Down.Store(false)
-	c.wantOutput(nd, 0, "successful", verify...)
+	c.WantOutput(nd, 0, "successful", verify...)
 	c.Kill()
 
 	heir := startHeir(t)
@@ -55,57 +55,57 @@ func TestKeysAndRestoresNeedTheArchive(t *testing.T) {
 	heir.wantValid(later)
 
 	heir.Root = c.Root
-	heir.wantOutput(heir.Nodes[0], 0, "", "operator", "standby", "demote")
-	heir.wantOutput(heir.Nodes[0], 2, "nothing was changed", "operator", "rekey")
+	heir.WantOutput(heir.Nodes[0], 0, "", "operator", "standby", "demote")
+	heir.WantOutput(heir.Nodes[0], 2, "nothing was changed", "operator", "rekey")
 }
 
 func TestStoreFailsDuringAChangeThatNeedsTheArchive(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
 	nd, backup := c.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "save", backup)
 
 	// Only the effect of a command adds an object with such a name.
 	store.RefusedUploads.Store(new("-unseal-"))
-	c.wantOutput(nd, 2, "nothing was changed", "operator", "rekey", "-key-shares=5")
+	c.WantOutput(nd, 2, "nothing was changed", "operator", "rekey", "-key-shares=5")
 	c.wantSealStatus(nd, map[string]any{"n": 1.0, "warnings": nil})
 	next, verify := c.startVerification(keys[0])
-	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
-	c.wantOutput(nd, 2, "valid already", "operator", "rekey", "-cancel")
-	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", next)
+	c.WantOutput(nd, 2, "valid besides the old ones", verify...)
+	c.WantOutput(nd, 2, "valid already", "operator", "rekey", "-cancel")
+	c.WantOutput(nd, 2, "nothing was changed", "operator", "unseal", next)
 	store.RefusedUploads.Store(nil)
-	c.wantOutput(nd, 0, "successful", verify...)
+	c.WantOutput(nd, 0, "successful", verify...)
 	store.RefusedUploads.Store(new("-unseal-"))
-	c.wantOutput(nd, 2, "the seal key is rotated, but", "operator", "rotate-seal-key")
+	c.WantOutput(nd, 2, "the seal key is rotated, but", "operator", "rotate-seal-key")
 	store.RefusedUploads.Store(new("/base/"))
-	c.wantOutput(nd, 2, "The cluster is restored, but", "operator", "raft", "snapshot", "restore", backup)
-	c.wantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "raft", "snapshot", "restore", "-ignore-archive", backup)
+	c.WantOutput(nd, 2, "The cluster is restored, but", "operator", "raft", "snapshot", "restore", backup)
+	c.WantOutput(nd, 0, "THE ARCHIVE LACKS THIS CHANGE", "operator", "raft", "snapshot", "restore", "-ignore-archive", backup)
 	store.RefusedUploads.Store(nil)
 	c.awaitShipped()
-	c.wantOutput(nd, 0, "", "operator", "archive", "drill")
+	c.WantOutput(nd, 0, "", "operator", "archive", "drill")
 
 	other := start(t, 1)
-	key := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
-	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
-	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	key := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	c.Root = other.Root
 	store.RefusedUploads.Store(new("-unseal-"))
 	for range 2 {
-		c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
+		c.WantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	}
 	nd.Kill()
 	c.Restart(nd)
 	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	c.wantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
+	c.WantOutput(nd, 2, "not archived yet", "operator", "unseal", key)
 	store.RefusedUploads.Store(new("/base/"))
-	c.wantOutput(nd, 0, "", "operator", "unseal", key)
+	c.WantOutput(nd, 0, "", "operator", "unseal", key)
 
 	c.Create(nd, c.Root, nil)
 	c.awaitShipped()
 	store.Down.Store(true)
-	c.wantOutput(nd, 0, "", "operator", "unseal", key) // a spare key, which the archive has
+	c.WantOutput(nd, 0, "", "operator", "unseal", key) // a spare key, which the archive has
 	store.Down.Store(false)
 
 	moved := s3Archive(store, map[string]any{})
@@ -118,28 +118,28 @@ func TestKeysThatOpenTheArchiveDoNotEndUnnoticed(t *testing.T) {
 	dir := t.TempDir()
 	c, other := start(t, 1), start(t, 1)
 	nd, folder, backup := c.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
-	c.wantOutput(nd, 0, "", "operator", "rekey")
-	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	c.WantOutput(nd, 0, "", "operator", "rekey")
+	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	c.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["update", "sudo"] }`})
 	admin := c.Create(nd, c.Root, map[string]any{"policies": []string{"admin"}})
 	c.Expect(400, nd, "POST", "sys/grove/unseal-keys", admin, map[string]any{"secret_shares": 1})
-	c.wantOutput(nd, 2, "without unseal keys that open its archive", "operator", "rekey", "-remove")
+	c.WantOutput(nd, 2, "without unseal keys that open its archive", "operator", "rekey", "-remove")
 
-	key := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
-	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
-	c.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	key := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))[0]
+	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	c.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	c.Root = other.Root
 
 	// A lost file system leaves an empty mount point.
 	if err := errors.Join(os.Rename(folder, folder+".away"), os.MkdirAll(folder, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	c.wantOutput(nd, 2, "nothing was changed", "operator", "unseal", key)
-	c.wantOutput(nd, 2, "has had one there", "operator", "archive", "enable", folder)
+	c.WantOutput(nd, 2, "nothing was changed", "operator", "unseal", key)
+	c.WantOutput(nd, 2, "has had one there", "operator", "archive", "enable", folder)
 	if err := errors.Join(os.RemoveAll(folder), os.Rename(folder+".away", folder)); err != nil {
 		t.Fatal(err)
 	}
-	c.wantOutput(nd, 0, "", "operator", "unseal", key)
+	c.WantOutput(nd, 0, "", "operator", "unseal", key)
 	c.Kill()
 	heir := startHeir(t)
 	heir.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": []string{key}})
@@ -152,26 +152,26 @@ func TestOwnKeysOpenTheArchiveAfterTheRestoreOfAnotherCluster(t *testing.T) {
 	dir := t.TempDir()
 	c, other := start(t, 1), start(t, 1)
 	nd, folder, foreign := c.Nodes[0], filepath.Join(dir, "own"), filepath.Join(dir, "foreign")
-	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
-	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
-	c.wantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
-	theirs := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	c.WantOutput(nd, 1, "location is empty", "operator", "archive", "restore", "-end", "")
+	theirs := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	other.Write("sys/policies/acl/theirs", map[string]any{"policy": `path "x" { capabilities = ["read"] }`})
-	other.wantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
+	other.WantOutput(other.Nodes[0], 0, "", "operator", "archive", "enable", foreign)
 	other.Kill()
 	keyFile := filepath.Join(dir, "keys")
 	if err := os.WriteFile(keyFile, []byte(theirs[0]), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	out := c.wantOutput(nd, 0, "still opens with the unseal keys that it had",
+	out := c.WantOutput(nd, 0, "still opens with the unseal keys that it had",
 		"operator", "archive", "restore", "-end", "-force", "-keys-file="+keyFile, foreign)
 	if want := "adds to this cluster: policy theirs"; !strings.Contains(out, want) {
 		t.Errorf("the restore printed\n%s\nwant %q", out, want)
 	}
 	c.Root = other.Root
-	c.wantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
-	c.wantOutput(nd, 0, "", "operator", "rotate-seal-key")
+	c.WantOutput(nd, 0, "the key has changed nothing", "operator", "unseal", theirs[0])
+	c.WantOutput(nd, 0, "", "operator", "rotate-seal-key")
 	later := c.Create(nd, c.Root, nil)
 	c.awaitShipped()
 	c.Kill()
@@ -187,27 +187,27 @@ func TestRetiredUnsealKeysOpenTheirSnapshotButNotTheArchive(t *testing.T) {
 	dir := t.TempDir()
 	a, b := start(t, 1), start(t, 1)
 	atA, atB, folder, backup := a.Nodes[0], b.Nodes[0], filepath.Join(dir, "archive"), filepath.Join(dir, "backup")
-	retired := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
-	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	retired := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	adopt := func(code int, output string) {
-		b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+		b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 		b.Root = a.Root
-		b.wantOutput(atB, code, output, "operator", "unseal", retired[0])
+		b.WantOutput(atB, code, output, "operator", "unseal", retired[0])
 	}
 	adopt(0, "")
-	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
-	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
-	a.wantOutput(atA, 0, "", "operator", "archive", "enable", folder)
+	keys := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.WantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.WantOutput(atA, 0, "", "operator", "archive", "enable", folder)
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": keys})
-	a.wantOutput(atA, 0, "", "operator", "standby", "demote")
+	a.WantOutput(atA, 0, "", "operator", "standby", "demote")
 
-	b.wantOutput(atB, 2, "grove operator rekey", "operator", "standby", "promote")
-	b.wantOutput(atB, 0, "", "operator", "rekey", "-key-shares=1")
-	b.wantOutput(atB, 2, "grove operator rotate-seal-key", "operator", "standby", "promote")
-	b.wantOutput(atB, 0, "", "operator", "rotate-seal-key")
-	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
+	b.WantOutput(atB, 2, "grove operator rekey", "operator", "standby", "promote")
+	b.WantOutput(atB, 0, "", "operator", "rekey", "-key-shares=1")
+	b.WantOutput(atB, 2, "grove operator rotate-seal-key", "operator", "standby", "promote")
+	b.WantOutput(atB, 0, "", "operator", "rotate-seal-key")
+	b.WantOutput(atB, 0, "", "operator", "standby", "promote")
 	adopt(2, "have NOT become")
-	b.wantOutput(atB, 2, "have NOT become", "operator", "unseal", retired[0])
+	b.WantOutput(atB, 2, "have NOT become", "operator", "unseal", retired[0])
 	heir := start(t, 1)
 	heir.Expect(400, heir.Nodes[0], "POST", standbyRoutes+"follow", heir.Root,
 		map[string]any{"storage_type": "local", "path_prefix": folder, "unseal_keys": retired})
@@ -218,40 +218,40 @@ func TestUnsealingLeavesARekeyUnfinishedWhileTheArchiveLacksItsKeys(t *testing.T
 	store := s3test.Start(t)
 	c, _ := startSealed(t, 1)
 	nd := c.Nodes[0]
-	old := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
+	old := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1", "-lost-keys"))
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	next, verify := c.startVerification(old[0])
 	store.RefusedUploads.Store(new("-unseal-"))
-	c.wantOutput(nd, 2, "valid besides the old ones", verify...)
+	c.WantOutput(nd, 2, "valid besides the old ones", verify...)
 
 	for _, key := range []string{next, old[0]} {
 		nd.Kill()
 		c.Restart(nd)
 		c.AwaitStatus(503, nd, "GET", "sys/health", "", nil)
-		c.wantOutput(nd, 0, "", "operator", "unseal", key)
+		c.WantOutput(nd, 0, "", "operator", "unseal", key)
 		c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-		c.wantOutput(nd, 0, "a rekey was interrupted", "status")
-		c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+		c.WantOutput(nd, 0, "a rekey was interrupted", "status")
+		c.WantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	}
 	store.RefusedUploads.Store(nil)
-	c.wantOutput(nd, 0, "a rekey was interrupted", "operator", "seal-status")
-	c.wantOutput(nd, 0, "", "operator", "unseal", next)
+	c.WantOutput(nd, 0, "a rekey was interrupted", "operator", "seal-status")
+	c.WantOutput(nd, 0, "", "operator", "unseal", next)
 	c.wantSealStatus(nd, map[string]any{"warnings": nil})
-	c.wantOutput(nd, 0, "", "operator", "seal-status")
+	c.WantOutput(nd, 0, "", "operator", "seal-status")
 }
 
 func TestTakeOverReplacesAVanishedArchive(t *testing.T) {
 	t.Parallel()
 	c, folder := start(t, 1), filepath.Join(t.TempDir(), "archive")
 	nd := c.Nodes[0]
-	keys := keysIn(c.wantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
-	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	keys := keysIn(c.WantOutput(nd, 0, "", "operator", "rekey", "-key-shares=1"))
+	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	if err := os.Rename(folder, folder+".lost"); err != nil {
 		t.Fatal(err)
 	}
 	created := c.Create(nd, c.Root, nil)
-	c.wantOutput(nd, 2, "-take-over", "operator", "archive", "enable", folder)
-	c.wantOutput(nd, 0, "", "operator", "archive", "enable", "-take-over", folder)
+	c.WantOutput(nd, 2, "-take-over", "operator", "archive", "enable", folder)
+	c.WantOutput(nd, 0, "", "operator", "archive", "enable", "-take-over", folder)
 	c.Kill()
 
 	heir := startHeir(t)
@@ -270,10 +270,10 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 	c.configureSeal(nd, staticSeal(false))
 	c.Restart(nd)
 	c.Await("the node has the seal, so that only the archive lacks it", func() bool {
-		out, _ := c.operate(nd, "operator", "seal-status")
+		out, _ := c.Operate(nd, "operator", "seal-status")
 		return strings.Contains(out, "static, done")
 	})
-	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+	c.WantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 	store.RefusedUploads.Store(nil)
 	c.awaitSealConfirmed(nd)
 
@@ -285,12 +285,12 @@ func TestSealStatusFailsWhileTheArchiveLacksTheSeal(t *testing.T) {
 		"seal \"transit\" {\n  address = %q\n  token = \"t\"\n  mount_path = \"transit/\"\n  key_name = \"k\"\n}\n", down.URL))
 	c.Restart(nd)
 	c.AwaitStatus(200, nd, "GET", "auth/token/lookup-self", c.Root, nil)
-	c.wantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
+	c.WantOutput(nd, 2, "keep the earlier seal", "operator", "seal-status")
 }
 
 func (c *cluster) awaitSealConfirmed(nd *grovetest.Node) {
 	c.Await("the confirmation of the seal", func() bool {
-		_, code := c.operate(nd, "operator", "seal-status")
+		_, code := c.Operate(nd, "operator", "seal-status")
 		return code == 0
 	})
 }
@@ -299,7 +299,7 @@ func TestConfirmedKeyOfAServiceOpensTheArchive(t *testing.T) {
 	t.Parallel()
 	c, folder := start(t, 1), filepath.Join(t.TempDir(), "archive")
 	nd := c.Nodes[0]
-	c.wantOutput(nd, 0, "", "operator", "archive", "enable", folder)
+	c.WantOutput(nd, 0, "", "operator", "archive", "enable", folder)
 	for restarts := 1; restarts <= 3; restarts++ { // each start wraps the seal key anew
 		nd.Kill()
 		c.configureSeal(nd, staticSeal(false))

@@ -1,4 +1,4 @@
-package e2e
+package gateway
 
 import (
 	"bufio"
@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/poll"
@@ -28,33 +29,23 @@ import (
 
 func TestGatewayNginx(t *testing.T) {
 	t.Parallel()
-	testGateway(t, "# nginx", installedProgram(t, "nginx"))
+	testGateway(t, "# nginx", e2etest.InstalledProgram(t, "nginx"))
 }
 
 func TestGatewayHAProxy(t *testing.T) {
 	t.Parallel()
-	testGateway(t, "# HAProxy", installedProgram(t, "haproxy"))
+	testGateway(t, "# HAProxy", e2etest.InstalledProgram(t, "haproxy"))
 }
 
 func TestGatewayCaddy(t *testing.T) {
 	t.Parallel()
-	testGateway(t, "# Caddy", installedProgram(t, "caddy"))
+	testGateway(t, "# Caddy", e2etest.InstalledProgram(t, "caddy"))
 }
 
 // TestGatewayTraefik runs no Traefik. A stand-in serves its configuration.
 func TestGatewayTraefik(t *testing.T) {
 	t.Parallel()
 	testGateway(t, "# Traefik", buildStandIn(t, "traefik"))
-}
-
-func installedProgram(t *testing.T, name string) string {
-	for _, candidate := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path
-		}
-	}
-	t.Skipf("NO %s: its configuration is not tested (Debian: apt-get install %[1]s)", name)
-	return ""
 }
 
 // buildStandIn builds a command of the module in testdata/gateways.
@@ -102,11 +93,11 @@ func testGateway(t *testing.T, example, program string) {
 }
 
 // openGatewaysPage runs the first example of docs/gateways.md and marks the others as used.
-func (c *cluster) openGatewaysPage(replacements ...string) *page {
-	p := c.openPage("docs/gateways.md", replacements...)
-	p.run("# Protect a shop")
+func (c *cluster) openGatewaysPage(replacements ...string) *e2etest.Page {
+	p := c.OpenPage("docs/gateways.md", replacements...)
+	p.Run("# Protect a shop")
 	for _, other := range append([]string{"# nginx", "# HAProxy", "# Caddy", "# Traefik", "# Envoy", "# In another terminal"}, optionExamples...) {
-		p.example(other)
+		p.Example(other)
 	}
 	return p
 }
@@ -128,15 +119,15 @@ func startGateway(t *testing.T, example, program string) *gateway {
 		ports = append(ports, fmt.Sprint("127.0.0.1:", 8200+10*i), g.relay(nd.Port()))
 	}
 	p := g.cluster.openGatewaysPage(ports...)
-	p.copyFiles("docs/gateways", ports...)
-	p.env = append(p.env, "PATH="+filepath.Dir(program)+":"+p.variable("PATH"))
-	g.token = p.variable("token")
+	p.CopyFiles("docs/gateways", ports...)
+	p.Env = append(p.Env, "PATH="+filepath.Dir(program)+":"+p.Variable("PATH"))
+	g.token = p.Variable("token")
 	for _, options := range optionExamples {
-		p.run(options)
+		p.Run(options)
 	}
-	p.start(example)
+	p.Start(example)
 	poll.Until(t, "the gateway serves", func() bool { return g.send("GET /").status == 401 })
-	if got := p.run("# In another terminal"); !strings.HasPrefix(got, "GET /orders/7 ") {
+	if got := p.Run("# In another terminal"); !strings.HasPrefix(got, "GET /orders/7 ") {
 		t.Errorf("got %q, want the application's answer", got)
 	}
 	return g

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -86,7 +87,7 @@ func (c *cluster) wantKeptSecret() {
 func (c *cluster) generateRootWithKeys(nd *grovetest.Node, keys []string) string {
 	c.T.Helper()
 	run := func(args ...string) string {
-		return strings.TrimSpace(c.wantOutput(nd, 0, "", append([]string{"operator", "generate-root"}, args...)...))
+		return strings.TrimSpace(c.WantOutput(nd, 0, "", append([]string{"operator", "generate-root"}, args...)...))
 	}
 	otp := run("-generate-otp")
 	nonce := run("-init", "-otp="+otp, "-field=nonce")
@@ -106,28 +107,28 @@ func TestShamirRunbook(t *testing.T) {
 		c.startLikeVault(nd, false, shamirBlock)
 	}
 	c.wantSealStatus(first, map[string]any{"initialized": false, "sealed": true, "t": 0.0, "recovery_seal": false})
-	c.wantOutput(first, 2, "you must keep the keys", "operator", "init", "-field=root_token")
-	c.wantOutput(first, 1, "want unseal_keys_b64", "operator", "init", "-field=recovery_keys_b64")
-	out := c.wantOutput(first, 0, "unseal a node after each start", "operator", "init")
+	c.WantOutput(first, 2, "you must keep the keys", "operator", "init", "-field=root_token")
+	c.WantOutput(first, 1, "want unseal_keys_b64", "operator", "init", "-field=recovery_keys_b64")
+	out := c.WantOutput(first, 0, "unseal a node after each start", "operator", "init")
 	keys := keysIn(out)
 	c.Root = strings.Fields(out)[3]
-	c.wantOutput(first, 2, "0/3", "status")
-	c.wantOutput(first, 2, "already initialized", "operator", "init")
+	c.WantOutput(first, 2, "0/3", "status")
+	c.WantOutput(first, 2, "already initialized", "operator", "init")
 	c.Expect(503, first, "GET", "sys/mounts", c.Root, nil)
 
 	c.unseal(first, keys[0], keys[0], keys[1])
-	c.wantOutput(first, 2, "invalid key", "operator", "unseal", strings.Repeat("02", 33))
-	c.wantOutput(first, 2, "valid hex or base64", "operator", "unseal", "text")
+	c.WantOutput(first, 2, "invalid key", "operator", "unseal", strings.Repeat("02", 33))
+	c.WantOutput(first, 2, "valid hex or base64", "operator", "unseal", "text")
 	c.wantSealStatus(first, map[string]any{"initialized": true, "sealed": true, "t": 3.0, "n": 5.0, "progress": 2.0})
 	metrics := c.Expect(200, first, "GET", "sys/metrics?format=prometheus", "", nil).Raw
 	if !strings.Contains(metrics, "grove_wrong_unseal_keys_total 2") {
 		t.Errorf("got the metrics\n%s\nwant two wrong keys", metrics)
 	}
-	c.wantOutput(first, 0, "0/3", "operator", "unseal", "-reset")
+	c.WantOutput(first, 0, "0/3", "operator", "unseal", "-reset")
 	c.unseal(first, keys[2:]...)
 	c.storeKeptSecret()
 	for _, nd := range c.Nodes[1:] {
-		c.wantOutput(nd, 0, "true", "operator", "raft", "join", first.URL)
+		c.WantOutput(nd, 0, "true", "operator", "raft", "join", first.URL)
 		if r := c.Expect(503, nd, "GET", "sys/health", "", nil); r.Body["initialized"] != true {
 			t.Errorf("a waiting node: got %s, want it initialized", r.Raw)
 		}
@@ -150,14 +151,14 @@ func TestShamirRunbook(t *testing.T) {
 	leader := c.AwaitLeader()
 	c.Expect(403, leader, "PUT", "sys/seal", c.Create(leader, c.Root,
 		map[string]any{"policies": []string{"default"}}), nil)
-	c.wantOutput(leader, 0, "Vault is sealed", "operator", "seal")
+	c.WantOutput(leader, 0, "Vault is sealed", "operator", "seal")
 	c.Expect(503, leader, "GET", "kept/a", c.Root, nil)
-	c.wantOutput(leader, 2, "node is sealed", "status", "-health")
+	c.WantOutput(leader, 2, "node is sealed", "status", "-health")
 	c.unseal(leader, keys[:3]...)
 	c.AwaitVoters(3)
 	c.Root = c.generateRootWithKeys(first, keys[2:])
 	c.wantKeptSecret()
-	if ttl := c.wantOutput(first, 0, "", "token", "lookup", "-field=ttl"); !strings.HasPrefix(ttl, "0") {
+	if ttl := c.WantOutput(first, 0, "", "token", "lookup", "-field=ttl"); !strings.HasPrefix(ttl, "0") {
 		t.Errorf("got a generated root token with the TTL %s, want none", ttl)
 	}
 }
@@ -168,8 +169,8 @@ func TestShamirMigration(t *testing.T) {
 	c := start(t, 1)
 	nd := c.Nodes[0]
 	c.storeKeptSecret()
-	c.wantOutput(nd, 2, "cannot be sealed", "operator", "seal")
-	keys := keysIn(c.wantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	c.WantOutput(nd, 2, "cannot be sealed", "operator", "seal")
+	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	restartWith := func(blocks string) {
 		nd.Kill()
 		c.configureSeal(nd, blocks)
@@ -185,22 +186,22 @@ func TestShamirMigration(t *testing.T) {
 		restartWith(blocks)
 		c.wantKeptSecret()
 		c.unseal(nd, keys...) // only -migrate seals a disk
-		c.wantOutput(nd, 2, "invalid key", "operator", "unseal", "-migrate", strings.Repeat("02", 33))
-		c.wantOutput(nd, 0, "1/2", "operator", "unseal", "-migrate", keys[0])
+		c.WantOutput(nd, 2, "invalid key", "operator", "unseal", "-migrate", strings.Repeat("02", 33))
+		c.WantOutput(nd, 0, "1/2", "operator", "unseal", "-migrate", keys[0])
 		c.wantSealStatus(nd, map[string]any{"sealed": false, "migration": true})
 		wantStored(before)
-		c.wantOutput(nd, 0, "", "operator", "unseal", "-migrate", keys[2])
-		c.wantOutput(nd, 0, "shamir, pending: the log and the snapshots", "operator", "seal-status")
-		c.wantOutput(nd, 0, "sealed", "operator", "seal")
+		c.WantOutput(nd, 0, "", "operator", "unseal", "-migrate", keys[2])
+		c.WantOutput(nd, 0, "shamir, pending: the log and the snapshots", "operator", "seal-status")
+		c.WantOutput(nd, 0, "sealed", "operator", "seal")
 		c.unsealWhenAsked(nd, keys)
 		wantStored("shamir")
-		c.wantOutput(nd, 0, "shamir, done", "operator", "seal-status")
+		c.WantOutput(nd, 0, "shamir, done", "operator", "seal-status")
 		c.restartSealed(keys, nd)
 		wantStored("shamir")
 	}
 
 	takeUp(shamirBlock, "")
-	c.wantOutput(nd, 2, "remove that seal", "operator", "rekey", "-remove")
+	c.WantOutput(nd, 2, "remove that seal", "operator", "rekey", "-remove")
 	restartWith("")
 	c.awaitLog(nd, "does not start without that block")
 	restartWith(staticSeal(false))
@@ -220,14 +221,14 @@ func TestShamirRestore(t *testing.T) {
 	old, keys := startSealed(t, 1)
 	old.Write("sys/grove/rotate-seal-key", nil)
 	file := filepath.Join(t.TempDir(), "backup.snap")
-	old.wantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
+	old.WantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()
 	for name, restarts := range map[string]bool{"the keys follow at once": false, "the node restarts first": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, interim := startSealed(t, 1)
 			nd := c.Nodes[0]
-			c.wantOutput(nd, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
+			c.WantOutput(nd, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
 			c.Root = old.Root
 			if restarts {
 				c.restartSealed(interim, nd)
@@ -247,16 +248,16 @@ func TestShamirRestoreWithoutUnsealKeys(t *testing.T) {
 	t.Parallel()
 	old := start(t, 1)
 	old.storeKeptSecret()
-	old.wantOutput(old.Nodes[0], 0, "", "operator", "rekey", "-remove")
+	old.WantOutput(old.Nodes[0], 0, "", "operator", "rekey", "-remove")
 	file := filepath.Join(t.TempDir(), "backup.snap")
-	old.wantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
+	old.WantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()
 	c, ended := startSealed(t, 3)
 	leader := c.AwaitLeader()
 	stopped := c.Nodes[(slices.Index(c.Nodes, leader)+1)%3]
 	stopped.Kill()
 	keys := c.rekey(leader, ended, false)
-	c.wantOutput(leader, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
+	c.WantOutput(leader, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
 	c.Create(leader, old.Root, map[string]any{"type": "batch", "policies": []string{"default"}}) // needs a data key
 	c.Root = c.generateRootWithKeys(leader, keys[:2])
 	c.Expect(200, leader, "GET", "sys/mounts", c.Root, nil)
@@ -285,9 +286,9 @@ func TestShamirDamagedCredentials(t *testing.T) {
 
 func TestShamirGuide(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "awk")
+	e2etest.NeedPrograms(t, "awk")
 	c := newCluster(t, 1, shamirBlock)
 	c.Restart(c.Nodes...)
 	c.AwaitStatus(501, c.Nodes[0], "GET", "sys/health", "", nil)
-	c.openPage("docs/unseal-keys.md").follow()
+	c.OpenPage("docs/unseal-keys.md").Follow()
 }

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"fmt"
@@ -86,9 +86,9 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 2)
 	atA, atB := a.Nodes[0], b.Nodes[1]
-	keysOfA := keysIn(a.wantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
-	keysOfB := keysIn(b.wantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
-	a.wantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
+	keysOfA := keysIn(a.WantOutput(atA, 0, "open a snapshot", "operator", "rekey"))
+	keysOfB := keysIn(b.WantOutput(atB, 0, "open a snapshot", "operator", "rekey"))
+	a.WantOutput(atA, 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	a.Write("sys/policies/acl/admin", map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})
 	admin := a.Create(atA, a.Root, map[string]any{"policies": []string{"admin"}})
 	secondRoot := a.Create(atA, a.Root, map[string]any{"policies": []string{"root"}})
@@ -106,8 +106,8 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	b.Expect(503, atB, "GET", "sys/grove/authorize?path=a&operation=read", b.Root, nil)
 
 	// A rotation locks the standby out until it gets keys again.
-	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
-	a.wantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
+	a.WantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.WantOutput(atA, 0, "", "kv", "put", "secret/first", "value=first")
 	a.awaitShipped()
 	b.awaitArchive("error", "no known key opens it")
 	b.Expect(403, atB, "POST", standbyRoutes+"promote", b.Root, nil)
@@ -118,13 +118,13 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	lost := a.Create(atA, a.Root, nil)
 	a.Kill()
 	store.Down.Store(false)
-	b.wantOutput(atB, 0, "at most the last", "operator", "standby", "promote")
+	b.WantOutput(atB, 0, "at most the last", "operator", "standby", "promote")
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", b.Root, nil)
 	b.Root = a.Root
 	b.wantSecrets(savedBackup{secrets: []string{"first"}})
 	b.Expect(200, atB, "GET", "auth/token/lookup-self", batch, nil)
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", lost, nil)
-	b.wantOutput(atB, 0, "", "kv", "put", "secret/second", "value=second")
+	b.WantOutput(atB, 0, "", "kv", "put", "secret/second", "value=second")
 	b.Write("auth/token/revoke", map[string]any{"token": secondRoot})
 	b.awaitShipped()
 
@@ -143,7 +143,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 			return strings.Contains(r.Raw, want)
 		})
 		// No root token from before operates it, because it cannot read which ones are revoked.
-		a.wantOutput(atA, 2, "generate-root", "operator", "rekey", "-ignore-archive")
+		a.WantOutput(atA, 2, "generate-root", "operator", "rekey", "-ignore-archive")
 		a.Expect(200, atA, "GET", archiveRoutes+"config", a.newRoot(), nil)
 		store.Down.Store(false)
 		a.awaitArchive("role", "replaced")
@@ -159,9 +159,9 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 		t.Errorf("got %s, want a warning that names the rotation", r.Raw)
 	}
 	a.Expect(403, atA, "GET", archiveRoutes+"status", secondRoot, nil)
-	a.wantOutput(atA, 2, "rotate-seal-key", "operator", "standby", "status")
-	a.wantOutput(atA, 0, "", "operator", "rotate-seal-key")
-	a.wantOutput(atA, 0, "", "operator", "standby", "status")
+	a.WantOutput(atA, 2, "rotate-seal-key", "operator", "standby", "status")
+	a.WantOutput(atA, 0, "", "operator", "rotate-seal-key")
+	a.WantOutput(atA, 0, "", "operator", "standby", "status")
 	store.Down.Store(true)
 	a.Expect(403, atA, "POST", standbyRoutes+"promote", a.Root, map[string]any{"force": true})
 	store.Down.Store(false)
@@ -169,13 +169,13 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 	a.Expect(403, atA, "POST", "sys/grove/join-token", admin, nil)
 	a.Expect(400, atA, "DELETE", archiveRoutes+"config", a.Root, nil)
 
-	b.wantOutput(atB, 0, "", "kv", "put", "secret/third", "value=third")
+	b.WantOutput(atB, 0, "", "kv", "put", "secret/third", "value=third")
 	events := openEventStream(t, atB, b.Root)
-	b.wantOutput(atB, 0, "has every write", "operator", "standby", "demote")
+	b.WantOutput(atB, 0, "has every write", "operator", "standby", "demote")
 	if _, err := io.Copy(io.Discard, events); err != nil {
 		t.Errorf("a stream of events outlasts the demotion: %v", err)
 	}
-	a.wantOutput(atA, 0, "nothing", "operator", "standby", "promote")
+	a.WantOutput(atA, 0, "nothing", "operator", "standby", "promote")
 	a.wantSecrets(savedBackup{secrets: []string{"first", "second", "third"}})
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", lost, nil)
 	a.awaitShipped()
@@ -199,7 +199,7 @@ func TestLosingASiteAndChangingBack(t *testing.T) {
 // startHeir starts a cluster with the unseal keys that a promotion needs.
 func startHeir(t *testing.T) *cluster {
 	c := start(t, 1)
-	c.wantOutput(c.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1")
+	c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1")
 	return c
 }
 
@@ -215,41 +215,41 @@ func startWithStore(t *testing.T, store *s3test.Server) *cluster {
 func TestArchiveGuide(t *testing.T) {
 	t.Parallel()
 	store := s3test.Start(t)
-	p := startWithStore(t, store).openPage("docs/archive.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1")
-	p.env = append(p.env, store.Environment()...)
-	p.follow()
+	p := startWithStore(t, store).OpenPage("docs/archive.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1")
+	p.Env = append(p.Env, store.Environment()...)
+	p.Follow()
 }
 
 func TestStandbyGuide(t *testing.T) {
 	t.Parallel()
 	store := s3test.Start(t)
 	a, b := startWithStore(t, store), startWithStore(t, store)
-	p := a.openPage("docs/standby.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1",
+	p := a.OpenPage("docs/standby.md", "example-archive", store.Bucket, "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", a.Nodes[0].URL, "https://grove.b.example.com:8200", b.Nodes[0].URL)
-	p.env = append(append(p.env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root)
-	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
-	p.writeFile("keys-of-a.txt", strings.Join(keys[:3], "\n"))
-	keys = keysIn(b.wantOutput(b.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
-	p.writeFile("keys-of-b.txt", strings.Join(keys[:3], "\n"))
-	p.follow()
+	p.Env = append(append(p.Env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root)
+	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	p.WriteFile("keys-of-a.txt", strings.Join(keys[:3], "\n"))
+	keys = keysIn(b.WantOutput(b.Nodes[0], 0, "open a snapshot", "operator", "rekey"))
+	p.WriteFile("keys-of-b.txt", strings.Join(keys[:3], "\n"))
+	p.Follow()
 }
 
 func TestAForcedPromotionThatIsCalledOffPlacesNoClaim(t *testing.T) {
 	t.Parallel()
 	store, a, b := s3test.Start(t), start(t, 1), start(t, 1)
-	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
-	b.wantOutput(b.Nodes[0], 0, "", "operator", "rekey")
+	b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey")
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	a.Await("the claim", func() bool { return strings.Contains(strings.Join(store.Keys(), " "), "/claim/") })
 	store.Down.Store(true)
 	b.Root = b.newRoot()
-	b.wantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
+	b.WantOutput(b.Nodes[0], 0, "NOT STOPPED", "operator", "standby", "promote", "-force")
 	b.Root = a.Root
-	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
+	b.WantOutput(b.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
 	store.Down.Store(false)
 	// The first base of another archive waits for the attempt that was under way.
-	b.wantOutput(b.Nodes[0], 0, "", "operator", "archive", "enable", t.TempDir())
+	b.WantOutput(b.Nodes[0], 0, "", "operator", "archive", "enable", t.TempDir())
 	if got := strings.Join(store.Keys(), " "); strings.Count(got, "/claim/") != 1 {
 		t.Errorf("got the objects %s, want only the claim of the primary", got)
 	}
@@ -261,14 +261,14 @@ func TestSitesWithOneSealSwitchWithoutKeys(t *testing.T) {
 	store, a, b := s3test.Start(t), start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
-	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
-	b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
+	b.WantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
 	b.Root = a.Root
 	created := b.Create(b.Nodes[0], b.Root, nil)
-	b.wantOutput(b.Nodes[0], 0, "", "operator", "standby", "demote")
-	a.wantOutput(a.Nodes[0], 2, "rotate-seal-key", "operator", "standby", "promote")
-	a.wantOutput(a.Nodes[0], 0, "", "operator", "rotate-seal-key")
-	a.wantOutput(a.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+	b.WantOutput(b.Nodes[0], 0, "", "operator", "standby", "demote")
+	a.WantOutput(a.Nodes[0], 2, "rotate-seal-key", "operator", "standby", "promote")
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "rotate-seal-key")
+	a.WantOutput(a.Nodes[0], 0, "nothing", "operator", "standby", "promote")
 	a.wantValid(created)
 }
 
@@ -276,25 +276,25 @@ func TestAStandbyReplacesAdoptedKeysBeforeItsPromotion(t *testing.T) {
 	t.Parallel()
 	store, a, b, other := s3test.Start(t), start(t, 1), start(t, 1), start(t, 1)
 	atB, backup := b.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	adopted := keysIn(other.wantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
-	other.wantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	adopted := keysIn(other.WantOutput(other.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	other.WantOutput(other.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	b.Root = other.Root
-	b.wantOutput(atB, 0, "", "operator", "unseal", adopted[0])
-	keys := keysIn(a.wantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	b.WantOutput(atB, 0, "", "operator", "unseal", adopted[0])
+	keys := keysIn(a.WantOutput(a.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
 	for _, command := range []string{"rekey", "rotate-seal-key"} {
-		b.wantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote")
-		b.wantOutput(atB, 0, "", "operator", command)
+		b.WantOutput(atB, 2, "run `grove operator "+command, "operator", "standby", "promote")
+		b.WantOutput(atB, 0, "", "operator", command)
 	}
-	b.wantOutput(atB, 0, "", "operator", "standby", "promote")
+	b.WantOutput(atB, 0, "", "operator", "standby", "promote")
 }
 
 func TestAPromotionTellsThatADemotedClusterMayHaveServed(t *testing.T) {
 	t.Parallel()
 	store, a, b := startSites(t)
-	a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
 	store.Down.Store(true)
 	generated := a.newRoot()
 	a.Expect(200, a.Nodes[0], "DELETE", archiveRoutes+"config?force=true", generated, nil)
@@ -311,7 +311,7 @@ func TestAClusterDoesNotFollowAnArchiveThatItHasOutgrown(t *testing.T) {
 	store, c := s3test.Start(t), start(t, 1)
 	c.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	store.Down.Store(true)
-	c.wantOutput(c.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
+	c.WantOutput(c.Nodes[0], 0, "", "operator", "archive", "disable", "-force")
 	store.Down.Store(false)
 	if r := c.Expect(400, c.Nodes[0], "POST", standbyRoutes+"follow", c.Root, s3Archive(store, map[string]any{})); !strings.Contains(r.Raw, "would lose") {
 		t.Errorf("got %s, want a refusal that names the loss", r.Raw)
@@ -325,7 +325,7 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{}))
-	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "archive", "disable")
 	b.Root = b.newRoot()
 	b.Write(standbyRoutes+"promote", map[string]any{"force": true})
 	b.Root = a.Root
@@ -339,13 +339,13 @@ func TestAClusterThatHasServedWithoutItsArchiveIsWarnedWhenItFollows(t *testing.
 func TestALostClusterReturnsFromAStoreWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
 	store, lost, heir := s3test.Start(t), start(t, 1), startHeir(t)
-	keys := keysIn(lost.wantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(lost.WantOutput(lost.Nodes[0], 0, "", "operator", "rekey", "-key-shares=1"))
 	lost.Write(archiveRoutes+"config", s3Archive(store, map[string]any{}))
 	lost.Kill()
 	store.Unconditional.Store(true)
 	heir.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keys}))
-	heir.wantOutput(heir.Nodes[0], 2, "If-None-Match", "operator", "standby", "status")
-	heir.wantOutput(heir.Nodes[0], 0, "DAMAGE", "operator", "standby", "promote", "-force")
+	heir.WantOutput(heir.Nodes[0], 2, "If-None-Match", "operator", "standby", "status")
+	heir.WantOutput(heir.Nodes[0], 0, "DAMAGE", "operator", "standby", "promote", "-force")
 	heir.wantValid(lost.Root)
 }
 
@@ -363,17 +363,17 @@ func TestSitesNoticeAStoreThatNoLongerTakesTheirWritesProperly(t *testing.T) {
 			t.Parallel()
 			store, a, b := startSites(t)
 			fault(store, true)
-			a.wantOutput(a.Nodes[0], 2, "archive status", "operator", "seal-status")
-			a.wantOutput(a.Nodes[0], 2, want, "operator", "standby", "demote")
+			a.WantOutput(a.Nodes[0], 2, "archive status", "operator", "seal-status")
+			a.WantOutput(a.Nodes[0], 2, want, "operator", "standby", "demote")
 			a.wantValid(a.Root)
 			a.awaitArchive("error", want)
 			b.Kill()
 			b.Restart(b.Nodes...) // a new leader checks at once
 			b.awaitArchive("error", want)
-			b.wantOutput(b.Nodes[0], 2, want, "operator", "standby", "promote")
+			b.WantOutput(b.Nodes[0], 2, want, "operator", "standby", "promote")
 			fault(store, false)
-			a.wantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
-			b.wantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
+			a.WantOutput(a.Nodes[0], 0, "", "operator", "standby", "demote")
+			b.WantOutput(b.Nodes[0], 0, "nothing", "operator", "standby", "promote")
 		})
 	}
 }
@@ -383,9 +383,9 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	a, b := start(t, 1), startHeir(t)
 	atA, atB := a.Nodes[0], b.Nodes[0]
 	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
-	keys := keysIn(a.wantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
-	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
-	a.wantOutput(atA, 0, "", "operator", "archive", "enable", original)
+	keys := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
+	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	a.WantOutput(atA, 0, "", "operator", "archive", "enable", original)
 	before, moment := a.issueAndAwaitShipped(a.batchToken), time.Now().UTC().Format(time.RFC3339Nano)
 	a.Create(atA, a.Root, nil)
 	last := a.issueAndAwaitShipped(a.batchToken)
@@ -399,10 +399,10 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	b.Root = a.Root
 	b.wantValid(before, last, b.batchToken())
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
-	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
-	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-time="+moment)
-	b.wantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end", "-hold-again")
+	b.WantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-time="+moment)
+	b.WantOutput(atB, 0, "", "operator", "archive", "restore", "-timeline=1", "-end", "-hold-again")
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", after, nil)
 	b.wantValid(before, b.batchToken())
 }
@@ -415,15 +415,15 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	atA, atB := a.Nodes[0], b.Nodes[0]
 	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
 	first := a.batchToken()
-	a.wantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
+	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
 	b.Root = a.Root
 	b.wantValid(first)
 	b.Expect(403, atB, "GET", "auth/token/lookup-self", a.batchToken(), nil)
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
 
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
-	b.wantOutput(atB, 0, "", "operator", "archive", "enable", original)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
+	b.WantOutput(atB, 0, "", "operator", "archive", "enable", original)
 	second := b.issueAndAwaitShipped(b.batchToken)
 	// The standby follows a copy, so its claim never reaches the primary.
 	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
@@ -432,9 +432,9 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	a.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
 	a.Write(standbyRoutes+"promote", nil)
 	late := b.batchToken()
-	b.wantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
+	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", backup)
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", b.batchToken(), nil)
-	a.wantOutput(atA, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
+	a.WantOutput(atA, 0, "", "operator", "archive", "restore", "-timeline=1", "-end")
 	a.Expect(403, atA, "GET", "auth/token/lookup-self", late, nil)
 	a.wantValid(first, second, a.batchToken())
 }
@@ -450,9 +450,9 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	a.Write("sys/policies/acl/jwt", map[string]any{"policy": `path "identity/oidc/token/shop" { capabilities = ["read"] }`})
 	a.Write("sys/auth/userpass", map[string]any{"type": "userpass"})
 	a.Write("auth/userpass/users/app", map[string]any{"password": "pw", "token_type": "batch", "token_policies": "jwt"})
-	batch := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
+	batch := a.WantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
 	a.Write("auth/userpass/users/app", map[string]any{"token_type": "service"})
-	stored := a.wantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
+	stored := a.WantOutput(a.Nodes[0], 0, "", "write", "-field=token", "auth/userpass/login/app", "password=pw")
 	signedAt := func(c *cluster, token string) string {
 		return dataField(c.Expect(200, c.Nodes[0], "GET", "identity/oidc/token/shop", strings.TrimSpace(token), nil), "token")
 	}
@@ -460,7 +460,7 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 		r := b.Expect(200, b.Nodes[0], "POST", "sys/grove/oauth2/introspect", a.Root, map[string]any{"token": jwt})
 		return strings.Contains(r.Raw, `"active":true`)
 	}
-	a.wantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", original)
+	a.WantOutput(a.Nodes[0], 0, "", "operator", "archive", "enable", original)
 	before := map[string]string{}
 	for _, token := range []string{batch, stored} {
 		before[token] = a.issueAndAwaitShipped(func() string { return signedAt(a, token) })

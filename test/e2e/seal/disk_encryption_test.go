@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"crypto/sha256"
@@ -38,7 +38,7 @@ func startMigrated(t *testing.T, n int) (c *cluster, keys []string, names map[st
 	names = c.storeNames()
 	c.awaitSnapshots()
 	first := c.Nodes[0]
-	keys = keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys = keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	c.restartWithShortLog(first, shamirBlock)
 	c.wantKeptSecret()
 	for _, key := range keys[:2] {
@@ -88,7 +88,7 @@ func TestOneMemberEncryptsItsFiles(t *testing.T) {
 		c.awaitLog(nd, "snapshot complete")
 	}
 	c.Kill() // a running leader still sends the compacted entries of its last segment
-	c.wantOutput(sealed, 1, "encrypted for its node", "operator", "raft", "snapshot", "inspect", stateFiles(sealed)[0])
+	c.WantOutput(sealed, 1, "encrypted for its node", "operator", "raft", "snapshot", "inspect", stateFiles(sealed)[0])
 	c.damageSnapshots(sealed)
 	c.Restart(c.Nodes...)
 	c.sendKeys(sealed, keys) // a node without a log counts as sealed until it has rejoined
@@ -116,11 +116,11 @@ func TestOneMemberEncryptsItsFiles(t *testing.T) {
 	}
 	c.Restart(sealed)
 	c.AwaitStatus(503, sealed, "GET", "sys/health", "", nil)
-	c.wantOutput(sealed, 2, "would replace the members", "operator", "unseal", keys[0])
-	c.wantOutput(sealed, 2, "would replace the members", "operator", "unseal", "-confirm-peers=00", keys[0])
+	c.WantOutput(sealed, 2, "would replace the members", "operator", "unseal", keys[0])
+	c.WantOutput(sealed, 2, "would replace the members", "operator", "unseal", "-confirm-peers=00", keys[0])
 	confirm := fmt.Sprintf("-confirm-peers=%x", sha256.Sum256([]byte(peers)))
 	for _, key := range keys[:2] {
-		c.wantOutput(sealed, 0, "Sealed", "operator", "unseal", confirm, key)
+		c.WantOutput(sealed, 0, "Sealed", "operator", "unseal", confirm, key)
 	}
 	c.AwaitStatus(200, sealed, "GET", "kept/a", c.Root, nil)
 	sealed.Kill()
@@ -178,7 +178,7 @@ func TestMigrationRefusesALogThatItCannotReplace(t *testing.T) {
 	c := start(t, 1)
 	nd := c.Nodes[0]
 	c.storeKeptSecret()
-	keys := keysIn(c.wantOutput(nd, 0, "Any 1 of", "operator", "rekey", "-key-shares=1"))
+	keys := keysIn(c.WantOutput(nd, 0, "Any 1 of", "operator", "rekey", "-key-shares=1"))
 	nd.Kill()
 	wal := filepath.Join(nd.Data(), "wal")
 	if err := errors.Join(os.Rename(wal, wal+"2"), os.Symlink("wal2", wal)); err != nil {
@@ -187,7 +187,7 @@ func TestMigrationRefusesALogThatItCannotReplace(t *testing.T) {
 	c.configureSeal(nd, shamirBlock)
 	c.Restart(nd)
 	c.wantKeptSecret()
-	c.wantOutput(nd, 2, "is a symbolic link", "operator", "unseal", "-migrate", keys[0])
+	c.WantOutput(nd, 2, "is a symbolic link", "operator", "unseal", "-migrate", keys[0])
 	nd.Kill()
 	c.Restart(nd)
 	c.wantKeptSecret()

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"encoding/json"
@@ -61,7 +61,7 @@ func (c *cluster) wantSealStatus(nd *grovetest.Node, want map[string]any) {
 func (c *cluster) unseal(nd *grovetest.Node, keys ...string) {
 	c.T.Helper()
 	for _, key := range keys {
-		c.wantOutput(nd, 0, "Sealed", "operator", "unseal", key)
+		c.WantOutput(nd, 0, "Sealed", "operator", "unseal", key)
 	}
 }
 
@@ -73,8 +73,8 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 	for _, nd := range c.Nodes {
 		c.startLikeVault(nd, true, "")
 	}
-	c.wantOutput(first, 2, "secret_threshold is 3: want 1 to 2", "operator", "init", "-key-shares=2", "-key-threshold=3")
-	out := c.wantOutput(first, 0, "They do not\nencrypt the disk", "operator", "init")
+	c.WantOutput(first, 2, "secret_threshold is 3: want 1 to 2", "operator", "init", "-key-shares=2", "-key-threshold=3")
+	out := c.WantOutput(first, 0, "They do not\nencrypt the disk", "operator", "init")
 	keys := keysIn(out)
 	if len(keys) != 5 {
 		t.Fatalf("got %q, want five keys", out)
@@ -85,7 +85,7 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 
 	c.unseal(second, keys[0], keys[0], keys[1])
 	c.wantSealStatus(second, map[string]any{"initialized": true, "sealed": true, "t": 3.0, "n": 5.0, "progress": 2.0})
-	c.wantOutput(second, 0, "0/3", "operator", "unseal", "-reset")
+	c.WantOutput(second, 0, "0/3", "operator", "unseal", "-reset")
 	c.unseal(second, keys[4], keys[2], keys[0])
 	c.wantSealStatus(second, map[string]any{"sealed": false, "progress": 0.0, "nonce": ""})
 
@@ -97,7 +97,7 @@ func TestRunbookWithUnsealKeys(t *testing.T) {
 	}
 	c.AwaitStatus(http.StatusTooManyRequests, third, "PUT", "sys/unseal", "", wrong)
 	c.wantSealStatus(third, map[string]any{"sealed": true, "progress": 2.0})
-	if peers := c.wantOutput(first, 0, second.Name, "operator", "raft", "list-peers"); strings.Contains(peers, third.Name) {
+	if peers := c.WantOutput(first, 0, second.Name, "operator", "raft", "list-peers"); strings.Contains(peers, third.Name) {
 		t.Fatalf("got the members\n%s\nwant %s outside", peers, third.Name)
 	}
 	if _, err := os.Stat(filepath.Join(third.Data(), "credentials.json")); !os.IsNotExist(err) {
@@ -120,35 +120,35 @@ func TestRaftJoinAndRekey(t *testing.T) {
 	first, second := c.Nodes[0], c.Nodes[1]
 	c.startLikeVault(first, false, "")
 	c.startLikeVault(second, false, "")
-	c.wantOutput(second, 2, "has found no cluster", "operator", "unseal", strings.Repeat("02", 33))
-	c.wantOutput(second, 0, "false", "operator", "raft", "join", "-retry", first.URL)
+	c.WantOutput(second, 2, "has found no cluster", "operator", "unseal", strings.Repeat("02", 33))
+	c.WantOutput(second, 0, "false", "operator", "raft", "join", "-retry", first.URL)
 	c.Root = c.Expect(200, first, "PUT", "sys/init", "", map[string]any{}).Text("root_token")
 	c.awaitLog(second, "no credentials to join")
 
 	audit := filepath.Join(t.TempDir(), "audit.log")
-	c.wantOutput(first, 0, "Success", "audit", "enable", "file", "file_path="+audit)
+	c.WantOutput(first, 0, "Success", "audit", "enable", "file", "file_path="+audit)
 	c.Expect(403, first, "PUT", "sys/grove/unseal-keys", "", map[string]any{"secret_shares": 1})
-	old := keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=2"))
+	old := keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=2"))
 	c.awaitLog(second, "waits for the unseal keys")
 	c.Await("raft join is not busy", func() bool {
-		out, code := c.operate(second, "operator", "raft", "join", first.URL)
+		out, code := c.Operate(second, "operator", "raft", "join", first.URL)
 		return code == 0 && strings.Contains(out, "true")
 	})
-	c.wantOutput(second, 2, "already initialized", "operator", "init")
+	c.WantOutput(second, 2, "already initialized", "operator", "init")
 	c.unseal(second, old[0])
 
-	keys := keysIn(c.wantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
+	keys := keysIn(c.WantOutput(first, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2"))
 	if r, err := e2etest.Call(second, "PUT", "sys/unseal", "", map[string]any{"key": old[1]}); err != nil || r.Status < 400 {
 		t.Fatalf("replaced keys: got %v %s, want a refusal", err, r.Raw)
 	}
-	c.wantOutput(first, 0, "", "operator", "rotate-ca")
-	c.wantOutput(first, 0, "Seal Key ID", "operator", "rotate-seal-key")
+	c.WantOutput(first, 0, "", "operator", "rotate-ca")
+	c.WantOutput(first, 0, "Seal Key ID", "operator", "rotate-seal-key")
 	c.unseal(second, keys[2], keys[0])
 	c.AwaitVoters(2)
 	if trail, err := os.ReadFile(audit); err != nil || !strings.Contains(string(trail), "sys/grove/unseal-keys") || strings.Contains(string(trail), keys[0]) {
 		t.Errorf("got the audit trail %s (%v), want the request without the keys", trail, err)
 	}
-	c.wantOutput(second, 0, "no unseal keys", "operator", "rekey", "-remove")
+	c.WantOutput(second, 0, "no unseal keys", "operator", "rekey", "-remove")
 	c.wantSealStatus(second, map[string]any{"t": 1.0, "n": 1.0})
 }
 
@@ -171,7 +171,7 @@ func TestRunbookWithTransitSeal(t *testing.T) {
 		Unseal   []string `json:"unseal_keys_b64"`
 		Recovery []string `json:"recovery_keys_b64"`
 	}
-	out := c.wantOutput(members[0], 0, "do not encrypt the disk", "operator", "init", "-recovery-shares=3", "-recovery-threshold=2", "-format=json")
+	out := c.WantOutput(members[0], 0, "do not encrypt the disk", "operator", "init", "-recovery-shares=3", "-recovery-threshold=2", "-format=json")
 	if err := json.Unmarshal([]byte(out), &answer); err != nil || len(answer.Unseal) != 0 || len(answer.Recovery) != 3 {
 		t.Fatalf("got %s (%v), want three recovery keys", out, err)
 	}

@@ -1,6 +1,6 @@
 //go:build cloud && linux
 
-package e2e
+package seal
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package e2e
+package gateway
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/freeport"
 )
 
@@ -18,7 +19,7 @@ import (
 // and the other options of that listener.
 func TestBehindHAProxy(t *testing.T) {
 	t.Parallel()
-	haproxy, dir := installedProgram(t, "haproxy"), t.TempDir()
+	haproxy, dir := e2etest.InstalledProgram(t, "haproxy"), t.TempDir()
 	port, err := freeport.Get(3)
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package e2e
+package gateway
 
 import (
 	"crypto/tls"
@@ -33,16 +33,16 @@ func TestGatewayEnvoy(t *testing.T) {
 		t.Errorf("got the health %v, %v, want SERVING", rs, err)
 	}
 	p := c.openGatewaysPage()
-	p.copyFiles("docs/gateways")
-	p.env = append(p.env, "PATH="+filepath.Dir(standIn)+":"+p.variable("PATH"))
-	p.run("# Envoy")
+	p.CopyFiles("docs/gateways")
+	p.Env = append(p.Env, "PATH="+filepath.Dir(standIn)+":"+p.Variable("PATH"))
+	p.Run("# Envoy")
 
 	once := c.shopToken("num_uses", 1)
 	for i, tc := range []struct {
 		token, path string
 		denial      int
 	}{
-		{p.variable("token"), "/orders/7", 0},
+		{p.Variable("token"), "/orders/7", 0},
 		{"unknown", "/orders/7", 401},
 		{once, "/orders/../stock", 403},
 		{once, "/orders/7", 0},
@@ -70,7 +70,7 @@ func startWithEnvoyListener(t *testing.T) (*cluster, *grpc.ClientConn) {
 	authority := testservices.NewAuthority(t, "envoy", time.Now())
 	cmdtest.WriteFile(t, filepath.Join(dir, "envoy-ca.pem"), authority.PEM())
 	local := strings.NewReplacer("127.0.0.1:9191", address, "/etc/grove/grove.pem", cert, "/etc/grove/grove-key.pem", key, "/etc/grove", dir)
-	c := start(t, 1, local.Replace(cmdtest.ReadFile(t, "../../docs/gateways/envoy.hcl")))
+	c := start(t, 1, local.Replace(cmdtest.ReadFile(t, "../../../docs/gateways/envoy.hcl")))
 
 	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{*authority.Issue("envoy")}}
 	config.RootCAs.AppendCertsFromPEM([]byte(cmdtest.ReadFile(t, cert)))

@@ -1,8 +1,9 @@
-package e2e
+package seal
 
 import (
 	"bytes"
 	"compress/gzip"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/base64"
@@ -19,6 +20,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/seal"
@@ -41,8 +44,8 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 		c.Initialize()
 		secrets := map[string][]byte{"the token of the seal": []byte(transittest.Token)}
 		c.searchDisks(secrets, openWithService(t, service), func() {
-			c.wantOutput(c.Nodes[0], 1, "-config", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
-			c.wantOutput(c.Nodes[0], 0, "Root token", "operator", "generate-root", "-config="+c.Nodes[0].Config())
+			c.WantOutput(c.Nodes[0], 1, "-config", "operator", "generate-root", "-data-dir="+c.Nodes[0].Data())
+			c.WantOutput(c.Nodes[0], 0, "Root token", "operator", "generate-root", "-config="+c.Nodes[0].Config())
 		})
 	})
 	t.Run("shamir", func(t *testing.T) {
@@ -52,8 +55,8 @@ func TestSealedDiskRevealsNoSecret(t *testing.T) {
 		open := func(e *seal.Envelope) (*seal.Keeper, []byte) { return openWithKeys(t, e, keys, secrets) }
 		c.searchDisks(secrets, open, func() {
 			first := c.Nodes[0]
-			c.wantOutput(first, 1, "only the unseal keys", "operator", "generate-root", "-config="+first.Config())
-			c.wantOutput(first, 1, "only the unseal keys", "operator", "seal-key", "-config="+first.Config())
+			c.WantOutput(first, 1, "only the unseal keys", "operator", "generate-root", "-config="+first.Config())
+			c.WantOutput(first, 1, "only the unseal keys", "operator", "seal-key", "-config="+first.Config())
 			secrets["a generated root token"] = []byte(c.generateRootWithKeys(first, keys[:2]))
 			keys = c.rekey(first, keys[1:], false)
 			c.Expect(204, first, "PUT", "sys/seal", c.Root, nil)
@@ -89,7 +92,7 @@ func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, op
 	names := c.storeNames()
 	c.collectKeys(open, "before the rotations", secrets)
 	c.Write("sys/grove/rotate-seal-key", nil)
-	c.wantOutput(first, 0, "", "operator", "rotate-ca")
+	c.WantOutput(first, 0, "", "operator", "rotate-ca")
 	c.collectKeys(open, "after the rotations", secrets)
 
 	if got := c.Expect(200, c.Nodes[2], "GET", "plain/a", c.Root, nil).Text("data", "value"); got != string(secrets["a value of KV version 1"]) {
@@ -104,7 +107,7 @@ func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, op
 
 	operate()
 
-	c.wantOutput(first, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, "backup.snap"))
+	c.WantOutput(first, 0, "", "operator", "raft", "snapshot", "save", filepath.Join(dir, "backup.snap"))
 	c.awaitSnapshots()
 	c.Kill()
 	// Finding the names shows that the search can read a file. Only unseal keys hide them on a node.
@@ -385,4 +388,28 @@ func anyContains(files map[string][]byte, text string) bool {
 		}
 	}
 	return false
+}
+
+// storeSSHSecrets imports an issuer, and obtains a private key and a one-time password.
+func (c *cluster) storeSSHSecrets(secrets map[string][]byte) {
+	add := func(what, text string) {
+		key, err := ssh.ParseRawPrivateKey([]byte(text))
+		if err != nil {
+			c.T.Fatal(err)
+		}
+		secrets[what] = key.(*ed25519.PrivateKey).Seed()
+		secrets[what+" in PEM"] = []byte(strings.Split(text, "\n")[4])
+	}
+	public, private, _ := ed25519.GenerateKey(nil)
+	block, _ := ssh.MarshalPrivateKey(private, "") // an Ed25519 key is always valid
+	publicKey, _ := ssh.NewPublicKey(public)
+	c.Write("sys/mounts/ssh", map[string]any{"type": "ssh"})
+	c.Write("ssh/config/ca", map[string]any{
+		"private_key": string(pem.EncodeToMemory(block)), "public_key": base64.StdEncoding.EncodeToString(publicKey.Marshal()),
+	})
+	add("the key of an SSH issuer", string(pem.EncodeToMemory(block)))
+	c.Write("ssh/roles/users", map[string]any{"key_type": "ca", "allow_user_certificates": true, "allowed_users": "*"})
+	add("an issued SSH key", c.Write("ssh/issue/users", map[string]any{"key_type": "ed25519", "valid_principals": "app"}).Text("data", "private_key"))
+	c.Write("ssh/roles/jump", map[string]any{"key_type": "otp", "default_user": "app", "cidr_list": "10.0.0.0/8"})
+	secrets["a one-time password"] = []byte(c.Write("ssh/creds/jump", map[string]any{"ip": "10.0.0.7"}).Text("data", "key"))
 }

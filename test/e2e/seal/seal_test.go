@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"fmt"
@@ -31,24 +31,6 @@ func (c *cluster) configureSeal(nd *grovetest.Node, blocks string) {
 	if err := nd.PrependConfig(blocks); err != nil {
 		c.T.Fatal(err)
 	}
-}
-
-// operate runs a command against a node, and returns its output and exit code.
-func (c *cluster) operate(nd *grovetest.Node, args ...string) (output string, code int) {
-	cmd := exec.CommandContext(c.T.Context(), nd.Binary, args...)
-	cmd.Env = append([]string{"VAULT_ADDR=" + nd.URL, "VAULT_TOKEN=" + c.Root, "HOME=" + c.T.TempDir()}, nd.Env...)
-	out, _ := cmd.CombinedOutput() // the exit code tells
-	return string(out), cmd.ProcessState.ExitCode()
-}
-
-// wantOutput runs a command that must end with code and print text.
-func (c *cluster) wantOutput(nd *grovetest.Node, code int, text string, args ...string) string {
-	c.T.Helper()
-	out, got := c.operate(nd, args...)
-	if got != code || !strings.Contains(out, text) {
-		c.T.Fatalf("%v: got exit code %d and\n%s\nwant %d and %q", args, got, out, code, text)
-	}
-	return out
 }
 
 // batchToken returns a token that is valid only on nodes that can decrypt its data key.
@@ -93,7 +75,7 @@ func TestSealedCopyNeedsTheKeyService(t *testing.T) {
 		service.Block(true) + "seal \"static\" {}\n": "current_key is required",
 	} {
 		c.configureSeal(nd, blocks)
-		c.wantOutput(nd, 1, want, "server", "-config="+nd.Config())
+		c.WantOutput(nd, 1, want, "server", "-config="+nd.Config())
 	}
 
 	c.configureSeal(nd, transittest.Start(t).Block(false))
@@ -110,8 +92,8 @@ func TestSealedCopyNeedsTheKeyService(t *testing.T) {
 	c.Expect(200, nd, "GET", "sys/health?sealedcode=200", "", nil)
 	c.Expect(503, nd, "GET", "auth/token/lookup-self", c.Root, nil)
 	c.Expect(503, nd, "PUT", "sys/init", "", map[string]any{})
-	c.wantOutput(nd, 2, "is unreachable", "status")
-	c.wantOutput(nd, 2, "The node is sealed", "status", "-health")
+	c.WantOutput(nd, 2, "is unreachable", "status")
+	c.WantOutput(nd, 2, "The node is sealed", "status", "-health")
 	if r := c.Expect(200, nd, "GET", "sys/metrics?format=prometheus", "", nil); !strings.Contains(r.Raw, "grove_sealed 1") {
 		t.Errorf("got the metrics %s, want grove_sealed 1", r.Raw)
 	}
@@ -232,13 +214,13 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	first, last := c.Nodes[0], c.Nodes[2]
 	older, newer := filepath.Join(t.TempDir(), "older.snap"), filepath.Join(t.TempDir(), "newer.snap")
 	before := c.batchToken()
-	c.wantOutput(first, 0, "", "operator", "raft", "snapshot", "save", older)
-	oldKey := c.wantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config())
-	c.wantOutput(last, 1, "-config", "operator", "seal-key", "-data-dir="+last.Data())
+	c.WantOutput(first, 0, "", "operator", "raft", "snapshot", "save", older)
+	oldKey := c.WantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config())
+	c.WantOutput(last, 1, "-config", "operator", "seal-key", "-data-dir="+last.Data())
 
 	last.Kill()
 	c.Await("the rotation is refused", func() bool {
-		out, _ := c.operate(first, "operator", "rotate-seal-key")
+		out, _ := c.Operate(first, "operator", "rotate-seal-key")
 		return strings.Contains(out, "n3 does not answer")
 	})
 	credentials := filepath.Join(last.Data(), "credentials.json")
@@ -248,7 +230,7 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	}
 	c.Restart(last)
 	c.AwaitVoters(3)
-	c.wantOutput(last, 0, "transit, done", "operator", "rotate-seal-key")
+	c.WantOutput(last, 0, "transit, done", "operator", "rotate-seal-key")
 	after := c.batchToken()
 	c.wantValid(before, after)
 	c.Kill()
@@ -258,28 +240,28 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	c.Restart(c.Nodes...)
 	c.AwaitVoters(3)
 	c.Await("the node that lacks the new key has fetched it", func() bool {
-		return c.wantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config()) != oldKey
+		return c.WantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config()) != oldKey
 	})
 	c.wantValid(before, after)
-	c.wantOutput(first, 0, "", "operator", "raft", "snapshot", "save", newer)
+	c.WantOutput(first, 0, "", "operator", "raft", "snapshot", "save", newer)
 
 	service.Stop() // serving nodes do not need it
-	c.wantOutput(first, 0, "", "operator", "rotate-ca")
+	c.WantOutput(first, 0, "", "operator", "rotate-ca")
 	c.wantValid(before, after, c.batchToken())
 	service.Resume()
 	c.Kill()
 
 	wrongKey := start(t, 1, transittest.Start(t).Block(false))
-	wrongKey.wantOutput(wrongKey.Nodes[0], 2, "cannot unwrap its seal key", "operator", "raft", "snapshot", "restore", "-force", newer)
+	wrongKey.WantOutput(wrongKey.Nodes[0], 2, "cannot unwrap its seal key", "operator", "raft", "snapshot", "restore", "-force", newer)
 	wrongKey.Kill()
 	fresh := start(t, 2, service.Block(false))
-	fresh.wantOutput(fresh.Nodes[1], 0, "", "operator", "raft", "snapshot", "restore", "-force", newer)
+	fresh.WantOutput(fresh.Nodes[1], 0, "", "operator", "raft", "snapshot", "restore", "-force", newer)
 	fresh.Root = c.Root
 	fresh.wantValid(before, after, fresh.batchToken())
-	fresh.wantOutput(fresh.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", older)
+	fresh.WantOutput(fresh.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", older)
 	fresh.wantValid(before, fresh.batchToken())
 
-	fresh.wantOutput(fresh.Nodes[1], 0, "transit, done", "operator", "rotate-seal-key", "-revoke-batch-tokens")
+	fresh.WantOutput(fresh.Nodes[1], 0, "transit, done", "operator", "rotate-seal-key", "-revoke-batch-tokens")
 	fresh.wantValid(fresh.batchToken())
 	for _, nd := range fresh.Nodes {
 		fresh.Expect(403, nd, "GET", "auth/token/lookup-self", before, nil)
@@ -289,5 +271,5 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 // TestSealGuide runs the commands of the guide on a cluster with a seal.
 func TestSealGuide(t *testing.T) {
 	t.Parallel()
-	start(t, 1, staticSeal(false)).openPage("docs/seal.md").follow()
+	start(t, 1, staticSeal(false)).OpenPage("docs/seal.md").Follow()
 }

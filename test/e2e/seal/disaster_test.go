@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"fmt"
@@ -32,10 +32,10 @@ func testBackupAroundARotation(t *testing.T, block string, env ...string) {
 	for _, nd := range c.Nodes {
 		nd.Env = env
 	}
-	unsealKeys := keysIn(c.wantOutput(c.Nodes[1], 0, "open a snapshot", "operator", "rekey"))
-	c.wantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
+	unsealKeys := keysIn(c.WantOutput(c.Nodes[1], 0, "open a snapshot", "operator", "rekey"))
+	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	before := c.takeBackup()
-	c.wantOutput(c.Nodes[0], 0, "Seal Key ID", "operator", "rotate-seal-key")
+	c.WantOutput(c.Nodes[0], 0, "Seal Key ID", "operator", "rotate-seal-key")
 	after := c.takeBackup(before.secrets...)
 	c.Kill()
 	if before.sealKey == after.sealKey {
@@ -47,7 +47,7 @@ func testBackupAroundARotation(t *testing.T, block string, env ...string) {
 		fresh.restoreWithUnsealKeys(b, c.Root, unsealKeys)
 	}
 	// The unseal keys are now those of the new cluster, also after a rotation there.
-	fresh.wantOutput(fresh.Nodes[0], 0, "", "operator", "rotate-seal-key")
+	fresh.WantOutput(fresh.Nodes[0], 0, "", "operator", "rotate-seal-key")
 	again := fresh.takeBackup(before.secrets...)
 	fresh.Kill()
 	start(t, 2).restoreWithUnsealKeys(again, c.Root, unsealKeys)
@@ -75,24 +75,24 @@ func (c *cluster) takeBackup(earlier ...string) savedBackup {
 	c.T.Helper()
 	last, name := c.Nodes[len(c.Nodes)-1], fmt.Sprint("password-", len(earlier))
 	b := savedBackup{file: filepath.Join(c.T.TempDir(), "backup.snap"), secrets: append([]string{name}, earlier...)}
-	b.sealKey = c.wantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config())
-	c.wantOutput(last, 0, "", "kv", "put", "secret/"+name, "value="+name)
-	if out := c.wantOutput(last, 0, "Saved", "operator", "raft", "snapshot", "save", b.file); strings.Contains(out, "seal key") {
+	b.sealKey = c.WantOutput(last, 0, "gsk.", "operator", "seal-key", "-config="+last.Config())
+	c.WantOutput(last, 0, "", "kv", "put", "secret/"+name, "value="+name)
+	if out := c.WantOutput(last, 0, "Saved", "operator", "raft", "snapshot", "save", b.file); strings.Contains(out, "seal key") {
 		c.T.Errorf("got a warning about a snapshot that unseal keys open:\n%s", out)
 	}
-	c.wantOutput(last, 0, "or 3 unseal keys", "operator", "raft", "snapshot", "inspect", b.file)
+	c.WantOutput(last, 0, "or 3 unseal keys", "operator", "raft", "snapshot", "inspect", b.file)
 	return b
 }
 
 func (c *cluster) restoreWithUnsealKeys(b savedBackup, root string, keys []string) {
 	c.T.Helper()
 	nd := c.Nodes[len(c.Nodes)-1]
-	c.wantOutput(nd, 0, "WOULD BE UNREADABLE", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", b.file)
-	c.wantOutput(nd, 0, "give one node 3 unseal keys", "operator", "raft", "snapshot", "restore", "-force", b.file)
+	c.WantOutput(nd, 0, "WOULD BE UNREADABLE", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", b.file)
+	c.WantOutput(nd, 0, "give one node 3 unseal keys", "operator", "raft", "snapshot", "restore", "-force", b.file)
 	c.Root = root
-	c.wantOutput(nd, 2, "not one of the unseal keys", "operator", "unseal", strings.Repeat("02", 33))
+	c.WantOutput(nd, 2, "not one of the unseal keys", "operator", "unseal", strings.Repeat("02", 33))
 	c.unseal(nd, keys[4], keys[0])
-	c.wantOutput(nd, 0, "2/3", "operator", "unseal", keys[0])
+	c.WantOutput(nd, 0, "2/3", "operator", "unseal", keys[0])
 	c.wantSealStatus(nd, map[string]any{"t": 3.0, "n": 5.0, "progress": 2.0})
 	c.Expect(503, nd, "GET", "secret/data/"+b.secrets[0], root, nil)
 	c.unseal(nd, keys[2], keys[1])
@@ -103,7 +103,7 @@ func (c *cluster) restoreWithUnsealKeys(b savedBackup, root string, keys []strin
 func (c *cluster) restoreReadable(b savedBackup, root string) {
 	c.T.Helper()
 	for _, dryRun := range []string{"-dry-run=true", "-dry-run=false"} {
-		c.wantOutput(c.Nodes[0], 0, `"secrets_readable": true`, "operator", "raft", "snapshot", "restore", "-force", "-format=json", dryRun, b.file)
+		c.WantOutput(c.Nodes[0], 0, `"secrets_readable": true`, "operator", "raft", "snapshot", "restore", "-force", "-format=json", dryRun, b.file)
 	}
 	c.Root = root
 	c.wantSecrets(b)
@@ -113,7 +113,7 @@ func (c *cluster) wantSecrets(b savedBackup) {
 	c.T.Helper()
 	for _, nd := range c.Nodes {
 		for _, name := range b.secrets {
-			c.wantOutput(nd, 0, name, "kv", "get", "-field=value", "secret/"+name)
+			c.WantOutput(nd, 0, name, "kv", "get", "-field=value", "secret/"+name)
 		}
 	}
 }
@@ -122,22 +122,22 @@ func TestClusterWithoutUnsealKeysIsWarned(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
 	nd, file := c.Nodes[0], filepath.Join(t.TempDir(), "backup.snap")
-	c.wantOutput(nd, 0, "", "operator", "rekey", "-remove")
-	c.wantOutput(nd, 0, "only with its seal key", "operator", "raft", "snapshot", "save", file)
-	c.wantOutput(nd, 0, "grove operator rekey", "operator", "seal-status")
-	c.wantOutput(nd, 0, "save the output of `grove operator seal-key`", "operator", "rotate-seal-key")
+	c.WantOutput(nd, 0, "", "operator", "rekey", "-remove")
+	c.WantOutput(nd, 0, "only with its seal key", "operator", "raft", "snapshot", "save", file)
+	c.WantOutput(nd, 0, "grove operator rekey", "operator", "seal-status")
+	c.WantOutput(nd, 0, "save the output of `grove operator seal-key`", "operator", "rotate-seal-key")
 	fresh := start(t, 1)
 	nd = fresh.Nodes[0]
-	fresh.wantOutput(nd, 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
+	fresh.WantOutput(nd, 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
 
 	// A rekey after the restore opens none of the restored secrets, so the warning stays.
 	const foreign = "restored secrets need the seal key"
-	fresh.wantOutput(nd, 0, "SEALED DATA CANNOT BE READ", "operator", "raft", "snapshot", "restore", "-force", file)
+	fresh.WantOutput(nd, 0, "SEALED DATA CANNOT BE READ", "operator", "raft", "snapshot", "restore", "-force", file)
 	fresh.Root, file = c.Root, filepath.Join(t.TempDir(), "later.snap")
-	fresh.wantOutput(nd, 0, "", "operator", "rekey")
-	fresh.wantOutput(nd, 0, foreign, "operator", "seal-status")
-	fresh.wantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "save", file)
-	fresh.wantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "inspect", file)
+	fresh.WantOutput(nd, 0, "", "operator", "rekey")
+	fresh.WantOutput(nd, 0, foreign, "operator", "seal-status")
+	fresh.WantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "save", file)
+	fresh.WantOutput(nd, 0, foreign, "operator", "raft", "snapshot", "inspect", file)
 }
 
 func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {
@@ -160,8 +160,8 @@ func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {
 	writeToken("a-dead-token")
 	awaitMetric("grove_seal_failing 1")
 	c.awaitLog(nd, "may stay sealed at its next start")
-	c.wantOutput(nd, 0, "answers with the status 403", "status")
-	c.wantOutput(nd, 0, "transit, failing", "operator", "seal-status")
+	c.WantOutput(nd, 0, "answers with the status 403", "status")
+	c.WantOutput(nd, 0, "transit, failing", "operator", "seal-status")
 	c.wantValid(c.batchToken())
 	writeToken(transittest.Token)
 	awaitMetric("grove_seal_failing 0")
@@ -170,17 +170,17 @@ func TestFailingSealShowsWhileTheNodeServes(t *testing.T) {
 func TestKeysThatAreMadeDuringARestoreStayValid(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
-	oldKeys := keysIn(c.wantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
-	c.wantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
+	oldKeys := keysIn(c.WantOutput(c.Nodes[0], 0, "", "operator", "rekey"))
+	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	first := c.takeBackup()
 
 	next, file := start(t, 1), filepath.Join(t.TempDir(), "early.snap")
 	nd := next.Nodes[0]
-	next.wantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", first.file)
+	next.WantOutput(nd, 0, "", "operator", "raft", "snapshot", "restore", "-force", first.file)
 	next.Root = c.Root
-	newKeys := keysIn(next.wantOutput(nd, 0, "need those keys too", "operator", "rekey"))
-	next.wantOutput(nd, 0, "need those keys too", "operator", "raft", "snapshot", "save", file)
-	next.wantOutput(nd, 0, "restored secrets need 3 unseal keys", "operator", "raft", "snapshot", "inspect", file)
+	newKeys := keysIn(next.WantOutput(nd, 0, "need those keys too", "operator", "rekey"))
+	next.WantOutput(nd, 0, "need those keys too", "operator", "raft", "snapshot", "save", file)
+	next.WantOutput(nd, 0, "restored secrets need 3 unseal keys", "operator", "raft", "snapshot", "inspect", file)
 	next.unseal(nd, oldKeys[:3]...)
 	start(t, 1).restoreWithUnsealKeys(next.takeBackup(first.secrets...), c.Root, newKeys)
 }
@@ -189,7 +189,7 @@ func TestSealedClusterWithoutRecoveryKeysIsWarned(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, staticSeal(false))
 	nd, file := c.Nodes[0], filepath.Join(t.TempDir(), "backup.snap")
-	c.wantOutput(nd, 0, "", "operator", "rekey", "-remove")
-	c.wantOutput(nd, 0, "has changed nothing", "operator", "unseal", strings.Repeat("02", 33))
-	c.wantOutput(nd, 0, "no recovery keys", "operator", "raft", "snapshot", "save", file)
+	c.WantOutput(nd, 0, "", "operator", "rekey", "-remove")
+	c.WantOutput(nd, 0, "has changed nothing", "operator", "unseal", strings.Repeat("02", 33))
+	c.WantOutput(nd, 0, "no recovery keys", "operator", "raft", "snapshot", "save", file)
 }

@@ -1,4 +1,4 @@
-module github.com/tokengrove/grove/test/e2e/testdata/gateways
+module github.com/tokengrove/grove/test/e2e/gateway/testdata/gateways
 
 go 1.26.0
 

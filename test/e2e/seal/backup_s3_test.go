@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"fmt"
@@ -124,11 +124,11 @@ func TestBackupsToS3(t *testing.T) {
 func TestS3Guide(t *testing.T) {
 	t.Parallel()
 	store, c := s3test.Start(t), start(t, 1)
-	p := c.openPage("docs/backups-s3.md", "example-backups", store.Bucket, "aws_s3_region=eu-central-1", "aws_s3_endpoint="+store.URL)
-	p.env = append(p.env, store.Environment()...)
-	p.runScript(p.example("snapshot-auto/config/hourly"))
+	p := c.OpenPage("docs/backups-s3.md", "example-backups", store.Bucket, "aws_s3_region=eu-central-1", "aws_s3_endpoint="+store.URL)
+	p.Env = append(p.Env, store.Environment()...)
+	p.RunScript(p.Example("snapshot-auto/config/hourly"))
 	c.awaitSchedule(c.Nodes[0], "hourly", "a snapshot", func(text func(string) string) bool { return text("last_snapshot_url") != "" })
-	p.follow()
+	p.Follow()
 }
 
 func TestScheduleThatMovesDuringABackupIsDue(t *testing.T) {

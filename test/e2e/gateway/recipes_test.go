@@ -1,4 +1,4 @@
-package e2e
+package gateway
 
 import (
 	"encoding/json"
@@ -15,32 +15,32 @@ import (
 func TestRecipesPage(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
-	nd, p := c.Nodes[0], c.openPage("docs/recipes.md")
-	p.env = append(p.env, "token="+c.openGatewaysPage().variable("token"))
+	nd, p := c.Nodes[0], c.OpenPage("docs/recipes.md")
+	p.Env = append(p.Env, "token="+c.openGatewaysPage().Variable("token"))
 	// run runs an example, after which the tokens in the variables must get the status.
 	run := func(example string, status int, variables ...string) {
 		t.Helper()
-		p.run(example)
+		p.Run(example)
 		for _, name := range variables {
-			c.Expect(status, nd, "GET", "sys/grove/authorize?path=app/shop/orders/7&capability=read", p.variable(name), nil)
+			c.Expect(status, nd, "GET", "sys/grove/authorize?path=app/shop/orders/7&capability=read", p.Variable(name), nil)
 		}
 	}
-	if got := p.run("questions"); strings.Count(got, `"allowed":true`) != 1 || strings.Count(got, `"allowed":false`) != 2 {
+	if got := p.Run("questions"); strings.Count(got, `"allowed":true`) != 1 || strings.Count(got, `"allowed":false`) != 2 {
 		t.Errorf("got %s, want one of two questions allowed", got)
 	}
 
-	p.run("# Prepare")
+	p.Run("# Prepare")
 	run("# Issue", 200, "key")
-	accessor := c.Write("auth/token/lookup", map[string]any{"token": p.variable("key")}).Text("data", "accessor")
-	if got := p.run("# List"); !strings.Contains(got, accessor) {
+	accessor := c.Write("auth/token/lookup", map[string]any{"token": p.Variable("key")}).Text("data", "accessor")
+	if got := p.Run("# List"); !strings.Contains(got, accessor) {
 		t.Errorf("got %s, want the accessor %s", got, accessor)
 	}
 	run("# Suspend", 401, "key")
 	run("# Resume", 200, "key")
 	run("# Rotate", 200, "key", "new_key")
-	c.Expect(403, nd, "POST", "auth/token/renew-self", p.variable("key"), nil)
+	c.Expect(403, nd, "POST", "auth/token/renew-self", p.Variable("key"), nil)
 	for name, want := range map[string]time.Duration{"key": 24 * time.Hour, "new_key": 8760 * time.Hour} {
-		end, err := time.Parse(time.RFC3339, c.Write("auth/token/lookup", map[string]any{"token": p.variable(name)}).Text("data", "expire_time"))
+		end, err := time.Parse(time.RFC3339, c.Write("auth/token/lookup", map[string]any{"token": p.Variable(name)}).Text("data", "expire_time"))
 		if got := time.Until(end).Round(time.Hour); err != nil || got != want {
 			t.Errorf("%s: got a TTL of %s (%v), want %s", name, got, err, want)
 		}
@@ -48,8 +48,8 @@ func TestRecipesPage(t *testing.T) {
 
 	run("# Close the account", 401, "key", "new_key")
 
-	p.run("# Set up the team")
-	members := regexp.MustCompile(`Password: (\S+)[^:]*: \S+\nURL: (\S+)`).FindAllStringSubmatch(p.run("# Add its members"), -1)
+	p.Run("# Set up the team")
+	members := regexp.MustCompile(`Password: (\S+)[^:]*: \S+\nURL: (\S+)`).FindAllStringSubmatch(p.Run("# Add its members"), -1)
 	if len(members) != 2 {
 		t.Fatalf("got the credentials %q, want those of two members", members)
 	}
@@ -63,19 +63,19 @@ func TestRecipesPage(t *testing.T) {
 	}
 	c.Expect(204, nd, "POST", "auth/userpass/users/amy/password", amy, map[string]any{"password": "chosen"})
 
-	p.run("# Factory")
+	p.Run("# Factory")
 	run("# First boot", 200, "device")
-	c.Expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.variable("code")})
+	c.Expect(400, nd, "POST", "auth/devices/login", "", map[string]any{"role_id": "sensor", "secret_id": p.Variable("code")})
 	run("# Daily", 200, "device")
 	run("# Device lost", 401, "device")
 
-	p.run("# Create a token for one agent")
-	p.runChecked(p.example("# Work as the agent"))
+	p.Run("# Create a token for one agent")
+	p.RunChecked(p.Example("# Work as the agent"))
 
-	p.run("# Set up tasks")
+	p.Run("# Set up tasks")
 	run("# Start a task", 200, "task", "agent")
-	c.Expect(403, nd, "POST", "auth/token/create", p.variable("agent"), nil)
-	c.Expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.variable("agent"), nil)
+	c.Expect(403, nd, "POST", "auth/token/create", p.Variable("agent"), nil)
+	c.Expect(403, nd, "GET", "sys/grove/authorize?path=app/shop/orders/8&capability=read", p.Variable("agent"), nil)
 	run("# Supervise", 200, "task", "agent")
 	run("# Find out why", 200, "task", "agent")
 	run("# End all", 401, "task", "agent")

@@ -1,4 +1,4 @@
-package e2e
+package seal
 
 import (
 	"bufio"
@@ -235,23 +235,23 @@ func TestRekeyWithAStoppedFollower(t *testing.T) {
 	stopped := c.Nodes[(slices.Index(c.Nodes, leader)+1)%3]
 	stopped.Kill()
 	command := func(want string, args ...string) (fields map[string]any) {
-		out := c.wantOutput(leader, 0, want, append([]string{"operator", "rekey", "-format=json"}, args...)...)
+		out := c.WantOutput(leader, 0, want, append([]string{"operator", "rekey", "-format=json"}, args...)...)
 		if err := json.NewDecoder(strings.NewReader(out[strings.Index(out, "{"):])).Decode(&fields); err != nil {
 			t.Fatalf("%v: got %q: %v", args, out, err)
 		}
 		return fields
 	}
-	c.wantOutput(leader, 2, "-lost-keys", "operator", "rekey")
+	c.WantOutput(leader, 2, "-lost-keys", "operator", "rekey")
 	nonce := fmt.Sprint("-nonce=", command("", "-init", "-verify", "-key-shares=2")["nonce"])
 	command("", nonce, old[0])
-	c.wantOutput(leader, 2, "already been provided", "operator", "rekey", nonce, old[0])
-	c.wantOutput(leader, 2, "incorrect nonce", "operator", "rekey", "-nonce=other", old[1])
+	c.WantOutput(leader, 2, "already been provided", "operator", "rekey", nonce, old[0])
+	c.WantOutput(leader, 2, "incorrect nonce", "operator", "rekey", "-nonce=other", old[1])
 	result := command("", nonce, old[1])
 	keys := strings.Fields(strings.Trim(fmt.Sprint(result["keys"]), "[]"))
 	nonce = fmt.Sprint("-nonce=", result["verification_nonce"])
-	c.wantOutput(leader, 2, "invalid key", "operator", "rekey", "-verify", nonce, old[0])
+	c.WantOutput(leader, 2, "invalid key", "operator", "rekey", "-verify", nonce, old[0])
 	command("", "-verify", nonce, keys[0])
-	out := c.wantOutput(leader, 0, "keep the old keys: ", "operator", "rekey", "-verify", nonce, keys[1])
+	out := c.WantOutput(leader, 0, "keep the old keys: ", "operator", "rekey", "-verify", nonce, keys[1])
 	if !strings.Contains(out, stopped.Name) { // a slow node is named, too
 		t.Errorf("got %q, want the name %s", out, stopped.Name)
 	}
@@ -272,7 +272,7 @@ func TestRekeyWithAStoppedFollower(t *testing.T) {
 	c.restartSealed(keys, stopped)
 	c.AwaitVoters(3)
 
-	keys = keysIn(c.wantOutput(stopped, 0, "unseal a node after each start", "operator", "rekey", "-lost-keys",
+	keys = keysIn(c.WantOutput(stopped, 0, "unseal a node after each start", "operator", "rekey", "-lost-keys",
 		"-key-shares=2"))
 	c.awaitOnlyKeys(keys)
 	c.restartSealed(keys, c.Nodes...)
@@ -284,12 +284,12 @@ func TestRekeyNeverDiscardsTheSeal(t *testing.T) {
 	t.Parallel()
 	c, keys := startSealed(t, 1)
 	nd := c.Nodes[0]
-	c.wantOutput(nd, 2, "cannot be wrapped", "operator", "rekey", "-lost-keys", "-wrap-ttl=5m")
-	c.wantOutput(nd, 1, "would discard", "operator", "rekey", "-lost-keys", "-field=keys_b64")
-	nonce := "-nonce=" + strings.TrimSpace(c.wantOutput(nd, 0, "", "operator", "rotate-keys", "-init", "-field=nonce"))
-	c.wantOutput(nd, 0, "1/2", "operator", "rotate-keys", nonce, keys[0])
-	c.wantOutput(nd, 2, "cannot be wrapped", "operator", "rotate-keys", "-wrap-ttl=5m", nonce, keys[1])
-	c.wantOutput(nd, 0, "Key 5", "operator", "rotate-keys", nonce, keys[1])
+	c.WantOutput(nd, 2, "cannot be wrapped", "operator", "rekey", "-lost-keys", "-wrap-ttl=5m")
+	c.WantOutput(nd, 1, "would discard", "operator", "rekey", "-lost-keys", "-field=keys_b64")
+	nonce := "-nonce=" + strings.TrimSpace(c.WantOutput(nd, 0, "", "operator", "rotate-keys", "-init", "-field=nonce"))
+	c.WantOutput(nd, 0, "1/2", "operator", "rotate-keys", nonce, keys[0])
+	c.WantOutput(nd, 2, "cannot be wrapped", "operator", "rotate-keys", "-wrap-ttl=5m", nonce, keys[1])
+	c.WantOutput(nd, 0, "Key 5", "operator", "rotate-keys", nonce, keys[1])
 }
 
 // TestRekeyAfterARestore replaces the keys that seal a node before those of the snapshot are adopted.
@@ -297,15 +297,15 @@ func TestRekeyAfterARestore(t *testing.T) {
 	t.Parallel()
 	old, snapshotKeys := startSealed(t, 1)
 	file := filepath.Join(t.TempDir(), "backup.snap")
-	old.wantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
+	old.WantOutput(old.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", file)
 	old.Kill()
 	c, _ := startSealed(t, 1)
 	nd := c.Nodes[0]
-	c.wantOutput(nd, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
+	c.WantOutput(nd, 0, "SEALED DATA", "operator", "raft", "snapshot", "restore", "-force", file)
 	c.Root = old.Root
-	c.wantOutput(nd, 2, "-lost-keys", "operator", "rekey", "-field=n")
+	c.WantOutput(nd, 2, "-lost-keys", "operator", "rekey", "-field=n")
 
-	keys := keysIn(c.wantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-lost-keys", "-key-shares=2"))
+	keys := keysIn(c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-lost-keys", "-key-shares=2"))
 	c.restartSealed(keys, nd)
 	c.awaitOnlyKeys(keys)
 	c.unseal(nd, snapshotKeys[:2]...)
@@ -336,12 +336,12 @@ func TestPlainRekeyWithAnAttemptInProgress(t *testing.T) {
 	t.Parallel()
 	attempt, prompt := map[string]any{"secret_shares": 1}, "New shares: 1\nNew threshold: 1"
 	c := start(t, 1)
-	c.wantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
+	c.WantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
 	c.Expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
-	c.wantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
-	c.wantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-target=recovery", "-non-interactive")
+	c.WantOutput(c.Nodes[0], 0, "Any 3 of", "operator", "rekey")
+	c.WantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-target=recovery", "-non-interactive")
 
 	c, _ = startSealed(t, 1)
 	c.Expect(200, c.Nodes[0], "PUT", "sys/rekey/init", "", attempt)
-	c.wantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-non-interactive")
+	c.WantOutput(c.Nodes[0], 1, prompt, "operator", "rekey", "-non-interactive")
 }
