@@ -64,6 +64,8 @@ func TestArguments(t *testing.T) {
 		"no restores":         {"-restore-interval=-1s"},
 		"no archive":          {"-moments=-1"},
 		"no idle phases":      {"-idle-every=-1"},
+		"no sick spells":      {"-spell=-1s"},
+		"no sickness":         {"-sicknesses=kill"},
 		"no such file":        {"-judge=/nowhere"},
 		"not defined: -what":  {"-what"},
 	} {

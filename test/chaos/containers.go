@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/test/chaos/compose"
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -17,19 +18,32 @@ import (
 
 // composeOptions are the flags for -target=compose.
 type composeOptions struct {
-	nodes  int
-	faults string
+	nodes      int
+	faults     string
+	spell      time.Duration
+	sicknesses string
 }
 
 func (o *composeOptions) flags(f *flag.FlagSet) {
 	f.IntVar(&o.nodes, "nodes", 5, "compose: containers, 3 or 5")
 	f.StringVar(&o.faults, "faults", "",
 		"compose: kinds of fault, with commas; default: all of "+strings.Join(fault.Kinds(), ","))
+	f.DurationVar(&o.spell, "spell", 2*time.Minute, "compose: time for which one node stays sick; 0: no sick spells")
+	f.StringVar(&o.sicknesses, "sicknesses", "",
+		"compose: kinds of sick spell, with commas; default: all of "+strings.Join(fault.Sicknesses(), ","))
 }
 
 func (o *composeOptions) check() error {
 	if o.nodes != 3 && o.nodes != 5 {
 		return fmt.Errorf("-nodes=%d: want 3 or 5", o.nodes)
+	}
+	if o.spell < 0 {
+		return fmt.Errorf("-spell=%s: want 0 (no sick spells) or more", o.spell)
+	}
+	for _, k := range list(o.sicknesses) {
+		if !slices.Contains(fault.Sicknesses(), k) {
+			return fmt.Errorf("-sicknesses: no sickness %q; want some of %s", k, strings.Join(fault.Sicknesses(), ", "))
+		}
 	}
 	for _, k := range list(o.faults) {
 		if !slices.Contains(fault.Kinds(), k) {
@@ -47,12 +61,18 @@ func (o *composeOptions) arguments(target string) string {
 	if target != "compose" {
 		return ""
 	}
-	s := fmt.Sprintf(" -nodes=%d", o.nodes)
+	s := fmt.Sprintf(" -nodes=%d -spell=%s", o.nodes, o.spell)
+	if o.sicknesses != "" {
+		s += " -sicknesses=" + o.sicknesses
+	}
 	if o.faults != "" {
 		s += " -faults=" + o.faults
 	}
 	return s
 }
+
+// hasSpells reports whether the run has sick spells, which need containers.
+func (o *options) hasSpells() bool { return o.target == "compose" && o.compose.spell > 0 }
 
 // newCompose creates a target of containers.
 func newCompose(o options, dir string) (target.Target, error) {
@@ -63,7 +83,8 @@ func newCompose(o options, dir string) (target.Target, error) {
 	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, "chaos: "+format+"\n", args...) }
 	return compose.New(compose.Config{
 		Root: root, Size: o.compose.nodes, Kinds: list(o.compose.faults),
-		Logs: dir, Logf: say,
+		Spells: fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)},
+		Binary: o.binary, Logs: dir, Logf: say,
 	})
 }
 

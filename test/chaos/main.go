@@ -110,7 +110,8 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.IntVar(&o.moments, "moments", 100, "number of random moments to restore from the archive; 0: no archive")
 	f.StringVar(&o.out, "out", "", "folder for the history and the logs; default: a new one, removed after a good run")
 	f.StringVar(&o.binary, "binary", "",
-		"path of the server binary, with -planted of one with the planted bugs; default: built from this module")
+		"path of the server binary: for containers a static one with the tag chaos, with -planted one with the\n"+
+			"planted bugs; default: built from this module")
 	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
 	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bugs with these names, with commas")
 	f.IntVar(&o.planted.parallel, "parallel", 1, "with -planted: number of bugs that are hunted at the same time")

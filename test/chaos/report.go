@@ -60,6 +60,12 @@ func figures(out io.Writer, h *history.History) {
 	fmt.Fprintf(out, "outcomes    %s\n", counts(outcomes))
 	fmt.Fprintf(out, "failures    %s\n", counts(failures))
 	fmt.Fprintf(out, "faults      %d of %d kinds: %s\n", len(h.Events), len(faults), counts(faults))
+	for _, e := range h.Events {
+		if e.Spell {
+			fmt.Fprintf(out, "sick spell  %.0f to %.0f s: %s of %v, leader: %t\n",
+				e.From.Seconds(), e.To.Seconds(), e.Kind, e.Nodes, e.Leader)
+		}
+	}
 }
 
 // coverage prints how much of the history the checkers and the audit have covered.

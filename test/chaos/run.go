@@ -71,7 +71,7 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 	}
 	head := history.Header{
 		Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew),
-		StaleAge: target.StaleAge,
+		StaleAge: target.StaleAge, Spells: o.hasSpells(),
 	}
 	for _, n := range t.Nodes() {
 		head.Nodes = append(head.Nodes, n.Name)
@@ -92,7 +92,7 @@ func disturb(
 ) (*history.Audit, error) {
 	clock := target.NewClock()
 	l, err := load.New(ctx, load.Config{
-		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate,
+		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells(),
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
 	})
 	if err != nil {

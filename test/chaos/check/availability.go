@@ -44,12 +44,12 @@ func FromEvents(events []history.Event, n int) Availability {
 }
 
 // outsideRestores returns the availability of a node 0 that is cut off during each attempt at a
-// restore.
-func outsideRestores(h *history.History) Availability {
+// restore, but at most for the time limit before its end.
+func outsideRestores(h *history.History, limit time.Duration) Availability {
 	var events []history.Event
 	for i := range h.Operations {
 		if o := &h.Operations[i]; o.Kind == history.Restore {
-			events = append(events, history.Event{Cut: []int{0}, From: o.Invoke, To: o.Return})
+			events = append(events, history.Event{Cut: []int{0}, From: max(o.Invoke, o.Return-limit), To: o.Return})
 		}
 	}
 	return FromEvents(events, 1)

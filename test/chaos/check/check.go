@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"sort"
@@ -22,6 +23,9 @@ type Violation struct {
 
 // String describes the violation in one line.
 func (v Violation) String() string {
+	if v.Promise == "P20" { // concerns probes, which have no tokens
+		return v.Promise + ": " + v.Text
+	}
 	return fmt.Sprintf("%s: token %d: %s (operations %d)", v.Promise, v.Token, v.Text, v.Operations)
 }
 
@@ -61,6 +65,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	r.Violations = append(r.Violations, run.rotationViolations()...)
 	r.Violations = append(r.Violations, run.itemViolations()...)
 	r.Violations = append(r.Violations, run.repeatedSerials()...)
+	r.Violations = append(r.Violations, run.probeViolations(s)...)
 	run.linearizeSecrets(r, time.Now().Add(budget))
 	r.Violations = append(r.Violations, run.budgetViolations()...)
 	deadline := time.Now().Add(budget)
@@ -224,7 +229,7 @@ func (w *World) liveAtEnd() map[string]bool {
 // writes for a moment, and fails if the leader changes, so errors are excused meanwhile.
 func unexplainedErrors(h *history.History, s Availability) []Violation {
 	var found []Violation
-	noRestore := outsideRestores(h)
+	noRestore := outsideRestores(h, math.MaxInt64)
 	for i := range h.Operations {
 		o := &h.Operations[i]
 		if o.Request.Sent > 1 && o.Answer.Status >= 400 && o.Answer.Status < 500 {

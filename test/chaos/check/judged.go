@@ -52,6 +52,16 @@ const (
 	caseFaultInIdle        Case = "idle: faults that began in such a phase"
 	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
 	caseRequestAfterIdle   Case = "idle: requests in the first second after such a phase"
+	caseServes             Case = "P20: probes after which a healthy majority had to serve within seconds"
+	caseServesInSpell      Case = "P20:   of them, beside a sick node"
+	caseSpeed              Case = "P20: medians of a healthy node beside a sick one"
+	caseServesSlowly       Case = "P20: probes after which a majority had to serve, however slowly"
+	caseNeedsSickNode      Case = "P20:   of them, with a majority that needed the sick node all that time"
+	caseCutLink            Case = "P20: probes after which one end of a cut link had to serve"
+	caseSaysHealthy        Case = "P20: health checks that had to succeed"
+	caseSaysUnhealthy      Case = "P20: health checks that had to fail"
+	caseTolerance          Case = "P20: reports of the failure tolerance"
+	caseLessTolerance      Case = "P20:   of them, while a node could not serve"
 )
 
 // cases lists the cases in the order of a report. Those of items follow.
@@ -69,6 +79,8 @@ var cases = []Case{
 	caseLeaderRefuses,
 	caseSharedUse, caseSharedSpending,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
+	caseServes, caseServesInSpell, caseSpeed, caseServesSlowly, caseNeedsSickNode, caseCutLink,
+	caseSaysHealthy, caseSaysUnhealthy, caseTolerance, caseLessTolerance,
 }
 
 // CaseCount is the number of answered operations, or of faults or phases, of a case.

@@ -24,6 +24,8 @@ type Config struct {
 	Size int
 	// Kinds are the kinds of fault; empty: all.
 	Kinds []string
+	// Spells are the sick spells. With them, the nodes have an audit device.
+	Spells fault.Spells
 	// Logs is a folder for the logs of the nodes; "" discards them.
 	Logs string
 	// DiskBytes is the size of a node's disk; 0 for 256 MiB.
@@ -47,10 +49,10 @@ type Cluster struct {
 	token     string // the root token
 	unsealKey string
 
-	mu      sync.Mutex // guards delays and syncs
-	delays  map[int]*delayer
-	syncs   map[int]func() // functions that end the delay of syncs
-	stopped sync.Once
+	mu       sync.Mutex // guards delays and releases
+	delays   map[int]*delayer
+	releases map[int]func() // by step; see onRelease
+	stopped  sync.Once
 }
 
 // node is one node and its container.
@@ -61,6 +63,7 @@ type node struct {
 	port      int
 	ip        string
 	dir       string
+	audit     *auditPipe // nil without sick spells
 
 	mu      sync.Mutex // guards lastPID
 	lastPID string     // "" if unknown
@@ -87,7 +90,7 @@ func New(cfg Config) (*Cluster, error) {
 	rand.Read(secret)
 	c := &Cluster{
 		cfg: cfg, project: projectName(), key: hex.EncodeToString(secret), delays: map[int]*delayer{},
-		syncs: map[int]func(){},
+		releases: map[int]func(){},
 	}
 	c.dir = filepath.Join(os.TempDir(), c.project)
 	c.net = &network{cluster: c, rules: map[int][]rule{}}
@@ -118,6 +121,9 @@ func (c *Cluster) Start(ctx context.Context) (string, error) {
 	}
 	c.cfg.Logf("%d containers run, in %s", len(c.nodes), c.dir)
 	err := c.initialize(ctx)
+	if err == nil && c.cfg.Spells.Length > 0 {
+		err = c.enableAudit(ctx)
+	}
 	return c.token, err
 }
 
@@ -150,7 +156,8 @@ func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d", n.port) 
 
 // Disturb implements target.Target.
 func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log, beforeFault func()) error {
-	return fault.Run(ctx, fault.New(seed, len(c.nodes), c.cfg.Kinds...), (*faultTarget)(c), log, beforeFault)
+	schedule := fault.New(seed, len(c.nodes), c.cfg.Kinds...).WithSpells(c.cfg.Spells)
+	return fault.Run(ctx, schedule, (*faultTarget)(c), log, beforeFault)
 }
 
 // Heal implements target.Target.
@@ -181,11 +188,16 @@ func (c *Cluster) Stop() error {
 		for _, d := range c.delays {
 			d.close()
 		}
-		for _, stopDelay := range c.syncs { // order: all are called
-			stopDelay()
+		for _, release := range c.releases { // order: all are called
+			release()
 		}
 		c.mu.Unlock()
 		err = errors.Join(c.keepLogs(ctx), remove(ctx, c.project))
+		for _, n := range c.nodes {
+			if n.audit != nil {
+				n.audit.close()
+			}
+		}
 	})
 	return err
 }

@@ -83,14 +83,18 @@ func (n *node) chown() error {
 	})
 }
 
-// slowDisk delays each sync by 20 to 515 ms, with strace.
+// slowDisk delays each sync by 20 to 515 ms.
 func (v *faultTarget) slowDisk(ctx context.Context, s fault.Step) error {
+	return v.delaySyncs(ctx, s, time.Duration(20+5*s.Level)*time.Millisecond)
+}
+
+// delaySyncs delays each sync of the step's node, with strace.
+func (v *faultTarget) delaySyncs(ctx context.Context, s fault.Step, late time.Duration) error {
 	n := v.nodes[s.Nodes[0]]
 	pid, err := n.pid(ctx)
 	if err != nil {
 		return err
 	}
-	late := time.Duration(20+5*s.Level) * time.Millisecond
 	running, stop := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(running, "strace", "-f", "-qq", "-o", "/dev/null", "-p", pid, "-e",
 		"trace=fsync,fdatasync",
@@ -102,12 +106,10 @@ func (v *faultTarget) slowDisk(ctx context.Context, s fault.Step) error {
 		stop()
 		return fmt.Errorf("delaying the syncs of %s: %w", n.name, err)
 	}
-	v.mu.Lock()
-	v.syncs[s.Number] = func() {
+	v.onRelease(s, func() {
 		stop()
 		cmd.Wait() // the exit status does not matter
-	}
-	v.mu.Unlock()
+	})
 	return await(ctx, "strace has "+n.name, func() error {
 		status, err := os.ReadFile("/proc/" + pid + "/status")
 		if err == nil && strings.Contains(string(status), "TracerPid:\t0\n") {
@@ -115,15 +117,4 @@ func (v *faultTarget) slowDisk(ctx context.Context, s fault.Step) error {
 		}
 		return err
 	})
-}
-
-func (v *faultTarget) stopDiskDelay(_ context.Context, s fault.Step) error {
-	v.mu.Lock()
-	stopDelay := v.syncs[s.Number]
-	delete(v.syncs, s.Number)
-	v.mu.Unlock()
-	if stopDelay != nil {
-		stopDelay()
-	}
-	return nil
 }

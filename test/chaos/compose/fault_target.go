@@ -43,7 +43,17 @@ var faultActions = map[string]faultAction{
 	fault.Transfer:       {(*faultTarget).transfer, nil},
 	fault.Damage:         {(*faultTarget).damage, (*faultTarget).repair},
 	fault.CrashImage:     {(*faultTarget).crashImage, (*faultTarget).bootAll},
-	fault.SlowDisk:       {(*faultTarget).slowDisk, (*faultTarget).stopDiskDelay},
+	fault.SlowDisk:       {(*faultTarget).slowDisk, (*faultTarget).release},
+
+	fault.Sync250ms:    slowSyncs(250 * time.Millisecond),
+	fault.Sync500ms:    slowSyncs(500 * time.Millisecond),
+	fault.Sync2s:       slowSyncs(2 * time.Second),
+	fault.Sync8s:       slowSyncs(8 * time.Second),
+	fault.SyncHangs:    slowSyncs(30 * time.Minute),
+	fault.Starved:      {(*faultTarget).starve, (*faultTarget).release},
+	fault.PacketLoss:   {(*faultTarget).loseFifthOfPackets, (*faultTarget).reconnect},
+	fault.CutLink:      {cut(drop), (*faultTarget).reconnect},
+	fault.BlockedAudit: {(*faultTarget).blockAudit, (*faultTarget).release},
 }
 
 // Inject implements fault.Cluster.
@@ -91,6 +101,24 @@ func (v *faultTarget) Await(ctx context.Context, nodes []int) error {
 	return errors.Join(errs...)
 }
 
+// onRelease registers the function that ends the fault of a step. Either release or Stop calls it.
+func (v *faultTarget) onRelease(s fault.Step, end func()) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.releases[s.Number] = end
+}
+
+func (v *faultTarget) release(_ context.Context, s fault.Step) error {
+	v.mu.Lock()
+	end := v.releases[s.Number]
+	delete(v.releases, s.Number)
+	v.mu.Unlock()
+	if end != nil {
+		end()
+	}
+	return nil
+}
+
 // all calls do for all nodes of a step concurrently.
 func (v *faultTarget) all(s fault.Step, do func(n *node) error) error {
 	errs := make([]error, len(s.Nodes))
@@ -133,9 +161,12 @@ func (v *faultTarget) reconnect(ctx context.Context, s fault.Step) error {
 
 // losePackets drops 3 to 27 % of the packets from and to the node.
 func (v *faultTarget) losePackets(ctx context.Context, s fault.Step) error {
-	p := 0.03 + float64(s.Level)/400
-	return v.net.each(ctx, s.Number, v.nodes[s.Nodes[0]],
-		fmt.Sprintf("-m statistic --mode random --probability %.3f -j DROP", p))
+	return v.net.each(ctx, s.Number, v.nodes[s.Nodes[0]], dropShare(0.03+float64(s.Level)/400))
+}
+
+// dropShare returns the action that drops a random share of the packets.
+func dropShare(share float64) string {
+	return fmt.Sprintf("-m statistic --mode random --probability %.3f -j DROP", share)
 }
 
 // slow delays packets by 10 to 208 ms in each direction, with a jitter of 25 %.
@@ -223,6 +254,9 @@ func (v *faultTarget) storm(ctx context.Context, s fault.Step) error {
 func (v *faultTarget) transfer(ctx context.Context, s fault.Step) error {
 	for range 1 + s.Level%3 {
 		if l := v.Leader(ctx); l >= 0 {
+			if v.nodes[l].audit.isBlocked() { // it would refuse the request
+				l = (l + 1) % len(v.nodes)
+			}
 			err := v.nodes[l].call(ctx, http.MethodPut, "sys/step-down", v.token, nil, nil)
 			if err != nil && !isExpectedTransferError(err) {
 				return err

@@ -37,13 +37,13 @@ log_level     = "info"
 max_stale_age = %q
 `
 
-// makeFolders creates the folders that the containers mount: a small tmpfs for the state, and a
-// folder for the clock offset.
+// makeFolders creates the folders that the containers mount: a small tmpfs for the state, and
+// folders for the clock offset and the audit pipe.
 func (c *Cluster) makeFolders(ctx context.Context) error {
 	var joins strings.Builder
 	for _, n := range c.nodes {
 		fmt.Fprintf(&joins, "  retry_join {\n    leader_api_addr = \"http://%s:8200\"\n  }\n", n.name)
-		for _, d := range []string{n.data(), n.clockDir()} {
+		for _, d := range []string{n.data(), n.clockDir(), n.auditDir()} {
 			if err := os.MkdirAll(d, 0o755); err != nil {
 				return err
 			}
@@ -59,6 +59,7 @@ func (c *Cluster) makeFolders(ctx context.Context) error {
 
 func (n *node) data() string     { return filepath.Join(n.dir, "data") }
 func (n *node) clockDir() string { return filepath.Join(n.dir, "clock") }
+func (n *node) auditDir() string { return filepath.Join(n.dir, "audit") }
 
 // buildImage builds an image with the server from the Dockerfile of the repository.
 func (c *Cluster) buildImage(ctx context.Context) error {
@@ -157,6 +158,10 @@ func (c *Cluster) overrideText(subnet string) string {
 		fmt.Fprintf(&b, "    networks:\n      default:\n        ipv4_address: %s\n", n.ip)
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
 			n.data(), n.clockDir(), filepath.Join(c.dir, "grove.hcl"))
+		fmt.Fprintf(&b, "      - %s:%s\n", n.auditDir(), auditFolder)
+		// Nothing reads the result of Docker's health check, which starts several processes each time.
+		// Version 1 of Compose cannot disable it in an override.
+		b.WriteString("    healthcheck:\n      interval: 24h\n")
 	}
 	return b.String()
 }

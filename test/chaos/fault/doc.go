@@ -7,6 +7,9 @@
 // most two faults overlap. Together they leave a majority intact, except for the kinds that stop a
 // majority on purpose.
 //
+// In a sick spell, one more node is slow or broken for minutes. The other faults spare that node, so
+// they can leave a majority that needs it, or none.
+//
 // No replicated system survives damage to all copies of a write. Therefore files are damaged on one
 // node at a time, after all nodes have caught up. No other fault begins until that node is a voter
 // again, so each acknowledged write stays intact on a majority.

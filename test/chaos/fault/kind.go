@@ -148,6 +148,8 @@ func (s *Step) cuts(from, to, n int) bool {
 	switch s.Kind {
 	case Partition:
 		return slices.Contains(s.Nodes, from) != slices.Contains(s.Nodes, to)
+	case CutLink:
+		return slices.Contains(s.Nodes, from) && slices.Contains(s.Nodes, to)
 	case Deaf, RefuseIn:
 		return s.Nodes[0] == to
 	case Mute, RefuseOut:

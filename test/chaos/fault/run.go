@@ -19,7 +19,7 @@ const stepTimeout = 2 * time.Minute
 
 // Cluster injects faults into a cluster. Up to two goroutines call its methods at the same time.
 type Cluster interface {
-	// Leader returns the index of the leader, or -1.
+	// Leader returns the index of the leader, or -1, within a time limit of its own.
 	Leader(ctx context.Context) int
 	// Inject begins the fault of a step and returns without waiting for its hold time. A fault
 	// without duration, such as a leadership transfer, is complete when Inject returns.
@@ -31,23 +31,55 @@ type Cluster interface {
 }
 
 // Run executes a schedule until ctx ends, and then completes the current slot. It calls beforeFault
-// before each slot. An error means that the test itself failed, or that nodes did not recover.
+// before each slot with faults. An error means that the test itself failed, or that nodes did not
+// recover.
 func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log, beforeFault func()) error {
 	r := &runner{cluster: c, log: log, state: &state{nodes: s.nodes, steps: map[int]Step{}}}
-	for beforeFault(); ctx.Err() == nil; beforeFault() {
-		slot := s.Next()
+	for slot := s.Next(); ctx.Err() == nil; slot = s.Next() {
+		if err := r.changeSpell(ctx, slot.Spell); err != nil {
+			return err
+		}
+		if len(slot.Steps) > 0 {
+			beforeFault()
+		}
+		if ctx.Err() != nil {
+			break
+		}
 		if err := r.slot(ctx, slot); err != nil {
 			return err
 		}
 		task.Sleep(ctx, slot.Rest)
 	}
-	return nil
+	return r.changeSpell(ctx, nil)
 }
 
 type runner struct {
 	cluster Cluster
 	log     *target.Log
 	state   *state
+
+	spell     *Step // as in the schedule; nil between spells
+	healSpell func() error
+}
+
+// changeSpell ends the current spell and begins next, unless they are the same. Either may be nil.
+func (r *runner) changeSpell(ctx context.Context, next *Step) (err error) {
+	if next == r.spell {
+		return nil
+	}
+	if r.spell != nil {
+		err = r.healSpell()
+		r.state.endSpell()
+	}
+	if r.spell = next; next == nil || err != nil {
+		return err
+	}
+	s, leader := *next, r.cluster.Leader(ctx)
+	r.state.beginSpell(&s, leader)
+	r.healSpell, err = r.inject(ctx, s, history.Event{
+		Spell: true, Leader: slices.Contains(s.Nodes, leader), Cut: s.Nodes, Detail: fmt.Sprintf("fault %d", s.Number),
+	})
+	return err
 }
 
 func (r *runner) slot(ctx context.Context, slot Slot) error {
@@ -83,25 +115,46 @@ func (r *runner) steps(ctx context.Context, s Step) error {
 }
 
 func (r *runner) step(ctx context.Context, s Step) error {
-	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Hold+stepTimeout)
-	defer cancel()
-	leader := r.cluster.Leader(bounded)
+	leader := r.cluster.Leader(context.WithoutCancel(ctx))
 	cut := r.state.begin(&s, leader)
-	end := r.log.Begin(history.Event{
-		Kind: s.Kind, Nodes: s.Nodes, Leader: slices.Contains(s.Nodes, leader), Cut: cut,
+	defer r.state.end(s.Number)
+	slow, patience := r.state.slowMajority()
+	heal, err := r.inject(ctx, s, history.Event{
+		Leader: slices.Contains(s.Nodes, leader), Cut: cut, Slow: slow, Patience: patience,
 		Detail: fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold),
 	})
-	defer end()
-	defer r.state.end(s.Number)
-	err := r.cluster.Inject(bounded, s)
-	if err == nil {
-		task.Sleep(ctx, s.Hold)
+	if err != nil {
+		return err
 	}
-	if err = errors.Join(err, r.cluster.Heal(bounded, s)); err != nil {
-		return fmt.Errorf("fault %d (%s of %v): %w", s.Number, s.Kind, s.Nodes, err)
+	task.Sleep(ctx, s.Hold)
+	return heal()
+}
+
+// inject begins a fault and records it as e. heal ends the fault and waits for its nodes. Both go on after
+// the end of ctx.
+func (r *runner) inject(ctx context.Context, s Step, e history.Event) (heal func() error, err error) {
+	ctx = context.WithoutCancel(ctx)
+	e.Kind, e.Nodes = s.Kind, s.Nodes
+	entry := r.log.Open(e)
+	injecting, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	failure := r.cluster.Inject(injecting, s)
+	entry.MarkInjected()
+	heal = func() error {
+		defer entry.End()
+		healing, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+		if err := errors.Join(failure, r.cluster.Heal(healing, s)); err != nil {
+			return fmt.Errorf("fault %d (%s of %v): %w", s.Number, s.Kind, s.Nodes, err)
+		}
+		entry.MarkHealed()
+		if err := r.cluster.Await(healing, s.Nodes); err != nil {
+			return fmt.Errorf("after fault %d (%s of %v) was healed: %w", s.Number, s.Kind, s.Nodes, err)
+		}
+		return nil
 	}
-	if err := r.cluster.Await(bounded, s.Nodes); err != nil {
-		return fmt.Errorf("after fault %d (%s of %v) was healed: %w", s.Number, s.Kind, s.Nodes, err)
+	if failure != nil {
+		return nil, heal()
 	}
-	return nil
+	return heal, nil
 }

@@ -18,11 +18,13 @@ type Step struct {
 	Level int
 }
 
-// Slot is one fault, or two that overlap.
+// Slot is one fault, two that overlap, or only a rest.
 type Slot struct {
 	Steps []Step
 	Lag   time.Duration // between the starts of two faults
 	Rest  time.Duration // pause after the faults
+	// Spell is the sickness that lasts meanwhile, or nil. The slots of one spell share the pointer.
+	Spell *Step
 }
 
 // Schedule is an endless sequence of slots. It draws the kinds from a shuffled bag: first each kind
@@ -33,6 +35,10 @@ type Schedule struct {
 	kinds []kind
 	bag   []kind
 	count int
+
+	spells   Spells
+	spellBag []Step
+	planned  []Slot // up to the next spell
 }
 
 // New returns the schedule of a seed for a cluster of the given size. names selects the kinds;
@@ -50,6 +56,19 @@ func New(seed uint64, nodes int, names ...string) *Schedule {
 
 // Next returns the next slot.
 func (s *Schedule) Next() Slot {
+	if s.spells.Length == 0 {
+		return s.drawSlot()
+	}
+	if len(s.planned) == 0 {
+		s.planned = s.planSpell()
+	}
+	slot := s.planned[0]
+	s.planned = s.planned[1:]
+	return slot
+}
+
+// drawSlot returns a slot with the next one or two kinds of the bag.
+func (s *Schedule) drawSlot() Slot {
 	k := s.draw()
 	first := s.step(k, s.minority(), nil)
 	slot := Slot{Steps: []Step{first}, Rest: s.between(second/10, second/2)}

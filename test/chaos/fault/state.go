@@ -3,13 +3,15 @@ package fault
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // state holds the faults in progress.
 type state struct {
 	nodes int
-	mu    sync.Mutex // guards steps
+	mu    sync.Mutex // guards steps and spell
 	steps map[int]Step
+	spell Step // the zero value between spells
 }
 
 // begin selects the nodes of a step and returns the nodes that may fail requests from now on.
@@ -19,13 +21,50 @@ func (s *state) begin(st *Step, leader int) (cut []int) {
 	defer s.mu.Unlock()
 	s.resolve(st, leader)
 	s.steps[st.Number] = *st
-	serving := s.serving()
+	// Without one end of a cut link, the others are fully connected. Either end may fail, since the other may lead.
+	serving := s.serving(s.spell.Nodes[:min(1, len(s.spell.Nodes))])
 	for n := range s.nodes {
-		if !slices.Contains(serving, n) {
+		if !slices.Contains(serving, n) || slices.Contains(s.spell.Nodes, n) {
 			cut = append(cut, n)
 		}
 	}
 	return cut
+}
+
+// beginSpell selects the nodes of a spell: the leader or a follower, and for a cut link both.
+func (s *state) beginSpell(st *Step, leader int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	leader, follower := max(leader, 0), st.Nodes[0]
+	if follower == leader {
+		follower = (leader + 1) % s.nodes
+	}
+	switch {
+	case st.Kind == CutLink:
+		st.Nodes = []int{follower, leader}
+	case st.Leader:
+		st.Nodes = []int{leader}
+	default:
+		st.Nodes = []int{follower}
+	}
+	s.spell = *st
+}
+
+func (s *state) endSpell() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spell = Step{}
+}
+
+// slowMajority returns the healthy nodes that have a majority only together with the sick one, and the time
+// within which they must serve.
+func (s *state) slowMajority() (nodes []int, patience time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if patience = patienceOf(s.spell.Kind); patience == 0 || s.serving(s.spell.Nodes) != nil {
+		return nil, 0
+	}
+	return slices.DeleteFunc(s.serving(nil), func(n int) bool { return n == s.spell.Nodes[0] }), patience
 }
 
 func (s *state) end(number int) {
@@ -60,18 +99,18 @@ func (s *state) isFaulty(n int) bool {
 			return true
 		}
 	}
-	return false
+	return slices.Contains(s.spell.Nodes, n)
 }
 
 // serving returns the nodes that must serve requests. These are a majority of unaffected nodes that
 // are fully connected among each other and have no connection to another unaffected node. It
 // returns nil for other topologies, because the leadership may change repeatedly there or be out of
-// reach.
-func (s *state) serving() []int {
+// reach. The nodes in sick count as affected.
+func (s *state) serving(sick []int) []int {
 	untouched := make([]bool, s.nodes)
 	cut := map[Cut]bool{}
 	for n := range untouched {
-		untouched[n] = true
+		untouched[n] = !slices.Contains(sick, n)
 	}
 	for _, st := range s.steps {
 		if shape := kindOf(st.Kind).shape; shape == down || shape == degraded {

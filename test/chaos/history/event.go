@@ -16,6 +16,14 @@ type Event struct {
 	From   time.Duration `json:"from"`
 	To     time.Duration `json:"to"`
 	Detail string        `json:"detail,omitempty"`
+	// Injected and Healed are the ends of the injection and of the healing; 0 if they are not recorded.
+	Injected time.Duration `json:"injected,omitempty"`
+	Healed   time.Duration `json:"healed,omitempty"`
+	// Spell is set for a sickness, which lasts while other faults happen.
+	Spell bool `json:"spell,omitempty"`
+	// Slow are the nodes of Cut that have a majority together with a sick node. They must serve within Patience.
+	Slow     []int         `json:"slow,omitempty"`
+	Patience time.Duration `json:"patience,omitempty"`
 }
 
 // IdlePhase is a time in which the clients send no requests.
@@ -59,6 +67,8 @@ type Header struct {
 	Skew time.Duration `json:"skew"`
 	// StaleAge is the max_stale_age of the nodes.
 	StaleAge time.Duration `json:"stale_age"`
+	// Spells is set if the run has sick spells and probes.
+	Spells bool `json:"spells,omitempty"`
 }
 
 // History is the record of a run. Operations are ordered by their return.
@@ -66,6 +76,7 @@ type History struct {
 	Header     Header
 	Operations []Operation
 	Events     []Event
+	Probes     []Probe
 	IdlePhases []IdlePhase
 	Audit      *Audit // nil if the run ended before the audit
 }

@@ -17,6 +17,7 @@ type line struct {
 	Header    *Header    `json:"header,omitempty"`
 	Operation *Operation `json:"op,omitempty"`
 	Event     *Event     `json:"fault,omitempty"`
+	Probe     *Probe     `json:"probe,omitempty"`
 	IdlePhase *IdlePhase `json:"idle,omitempty"`
 	Audit     *Audit     `json:"audit,omitempty"`
 }
@@ -69,6 +70,14 @@ func (w *Writer) Event(e Event) {
 	defer w.mu.Unlock()
 	w.all.Events = append(w.all.Events, e)
 	w.write(line{Event: &e})
+}
+
+// Probe records a completed probe.
+func (w *Writer) Probe(p Probe) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.all.Probes = append(w.all.Probes, p)
+	w.write(line{Probe: &p})
 }
 
 // IdlePhase records an idle phase that has ended.
@@ -125,6 +134,8 @@ func (h *History) take(l line) {
 		h.Operations = append(h.Operations, *l.Operation)
 	case l.Event != nil:
 		h.Events = append(h.Events, *l.Event)
+	case l.Probe != nil:
+		h.Probes = append(h.Probes, *l.Probe)
 	case l.IdlePhase != nil:
 		h.IdlePhases = append(h.IdlePhases, *l.IdlePhase)
 	case l.Audit != nil:

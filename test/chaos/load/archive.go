@@ -45,7 +45,7 @@ type moment struct {
 
 // recordMoments lets the nodes hash their states at random times until ctx ends.
 func (c *client) recordMoments(ctx context.Context) (all []moment) {
-	for ; ctx.Err() == nil; task.Sleep(ctx, time.Duration(c.rand.Int64N(int64(3*itemPause)))) {
+	for ; ctx.Err() == nil; c.rest(ctx, time.Duration(c.rand.Int64N(int64(3*itemPause)))) {
 		it := c.newItem(history.ArchivedMoment)
 		it.Outage = c.services.archive.Down.Load()
 		r := it.administer(history.IssueItem, "POST", "sys/grove/check", nil)

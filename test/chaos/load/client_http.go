@@ -129,6 +129,8 @@ type body struct {
 		StateHash string `json:"state_hash"`
 		Error     string
 
+		FailureTolerance int `json:"failure_tolerance"` // of the autopilot
+
 		// Fields of the transit engine.
 		Ciphertext string
 		Plaintext  []byte
@@ -146,7 +148,8 @@ type body struct {
 			Value uint64 `json:"value,string"`
 		}
 	} `json:"data"`
-	Errors []string `json:"errors"`
+	Errors         []string `json:"errors"`
+	UnhealthyCause string   `json:"unhealthy_cause"`
 }
 
 // send sends a request to a node once.

@@ -46,14 +46,14 @@ type personToken struct{ id, entity string }
 // until ctx ends.
 func (c *client) managePersons(ctx context.Context) {
 	const pause = 50 * time.Millisecond
-	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; c.rest(ctx, pause) {
 		p := &person{id: c.lastID.Add(1)}
 		p.name = fmt.Sprint("person-", p.id)
 		if c.addPerson(p) {
 			c.setDisabled(ctx, p, history.DisableEntity)
 			for n := c.rand.IntN(40); n >= 0 && ctx.Err() == nil; n-- {
 				c.actAs(p)
-				task.Sleep(ctx, pause)
+				c.rest(ctx, pause)
 			}
 			c.setDisabled(ctx, p, history.EnableEntity)
 			c.actAs(p)

@@ -24,6 +24,7 @@ var commitIndexMetric = regexp.MustCompile(`(?m)^grove_raft_commit_index (\S+)$`
 // and lets the clients go on.
 func (l *Load) Idle(ctx context.Context) (resume func()) {
 	l.gate.Lock()
+	l.idle.Store(true)
 	for _, outage := range l.services.s3Outages() {
 		outage.Store(false) // the leader would repeat a failed backup before it quiesces
 	}
@@ -32,6 +33,7 @@ func (l *Load) Idle(ctx context.Context) (resume func()) {
 	return func() {
 		phase.To = l.cfg.Clock.Now()
 		l.cfg.Writer.IdlePhase(phase)
+		l.idle.Store(false)
 		l.gate.Unlock()
 	}
 }

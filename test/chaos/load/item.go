@@ -31,7 +31,7 @@ func (c *client) playRounds(ctx context.Context, rounds ...round) (earlier []fun
 		if len(earlier) > 0 {
 			earlier[c.rand.IntN(len(earlier))]()
 		}
-		task.Sleep(ctx, 2*itemPause)
+		c.rest(ctx, 2*itemPause)
 	}
 	return earlier
 }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -32,7 +31,7 @@ type quotaRound struct {
 // race for its last places, and revocations free some of them.
 func (c *client) fillQuotas(ctx context.Context) {
 	const pause = 50 * time.Millisecond
-	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; c.rest(ctx, pause) {
 		q := &quotaRound{id: c.lastID.Add(1), limit: 2 + c.rand.Int32N(7)}
 		q.name = fmt.Sprint("counted-", q.id)
 		for n, added := 4+c.rand.IntN(12), c.addQuota(q); added && n > 0 && ctx.Err() == nil; n-- {
@@ -42,7 +41,7 @@ func (c *client) fillQuotas(ctx context.Context) {
 			for c.rand.IntN(2) == 0 && len(q.tokens) > 0 {
 				c.revokeCounted(history.QuotaRevoke, q)
 			}
-			task.Sleep(ctx, pause)
+			c.rest(ctx, pause)
 		}
 		c.removeQuota(q)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 )
@@ -26,9 +27,11 @@ type Config struct {
 	RestoreInterval time.Duration
 	// Moments is the number of moments that the audit restores from an archive; 0 for no archive.
 	Moments int
-	Seed    uint64
-	Clock   target.Clock
-	Writer  *history.Writer
+	// Probes adds the probes of service and health.
+	Probes bool
+	Seed   uint64
+	Clock  target.Clock
+	Writer *history.Writer
 }
 
 // Progress counts the operations so far.
@@ -52,6 +55,8 @@ type Load struct {
 	backupEpoch atomic.Uint64
 	// gate is shared by the requests in progress, and held exclusively by an idle phase.
 	gate sync.RWMutex
+	// idle is set once an idle phase has the gate, which a request at a sick node can delay for long.
+	idle atomic.Bool
 
 	services *services
 	mfa      mfaUser
@@ -192,6 +197,9 @@ func (l *Load) Run(ctx context.Context) {
 	for node := range l.cfg.Nodes {
 		start(func(c *client, ctx context.Context) { c.revokeCanaries(ctx, &revoked) })
 		running.Go(func() { l.readCanaries(ctx, node, &revoked) })
+		if l.cfg.Probes {
+			running.Go(func() { l.probeNode(ctx, node) })
+		}
 	}
 	start((*client).holdLocks)
 	start((*client).spendBudgets)
@@ -226,6 +234,17 @@ func (l *Load) Run(ctx context.Context) {
 func (l *Load) Close() {
 	l.transport.close()
 	l.services.close()
+}
+
+// fullRate is the lowest Config.Rate at which the clients that need no permits run at their full speed.
+const fullRate = 200
+
+// rest is the pause of such a client. It grows below fullRate, so that Config.Rate governs the whole load.
+func (l *Load) rest(ctx context.Context, d time.Duration) {
+	if 0 < l.cfg.Rate && l.cfg.Rate < fullRate {
+		d = d * fullRate / time.Duration(l.cfg.Rate)
+	}
+	task.Sleep(ctx, d)
 }
 
 // pace issues permits at the configured rate.

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -109,7 +108,7 @@ func (c *client) createFamily() *poolToken {
 // last through faults, snapshots and idle phases.
 func (c *client) holdLocks(ctx context.Context) {
 	const pause = 50 * time.Millisecond
-	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; c.rest(ctx, pause) {
 		root := c.createFamily()
 		if root == nil {
 			continue
@@ -117,7 +116,7 @@ func (c *client) holdLocks(ctx context.Context) {
 		unlock := c.lock(root)
 		for n := 20 + c.rand.IntN(100); n > 0 && ctx.Err() == nil; n-- {
 			c.useSomehow(c.pool.descendant(root, c.rand))
-			task.Sleep(ctx, pause)
+			c.rest(ctx, pause)
 		}
 		unlock()
 		for range 5 {

@@ -24,7 +24,7 @@ var keySetup = []request{
 // rotateKeys takes one token after the other through some rotations, until ctx ends.
 func (c *client) rotateKeys(ctx context.Context) {
 	const pause, rotations = 100 * time.Millisecond, 8
-	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; c.rest(ctx, pause) {
 		t := &rotatedToken{client: c, id: c.lastID.Add(1)}
 		for _, a := range keySetup {
 			t.manage(a)
@@ -37,7 +37,7 @@ func (c *client) rotateKeys(ctx context.Context) {
 		}
 		t.key = auth.ClientToken
 		for i := 0; i < rotations && t.rotate(ctx, i); i++ {
-			task.Sleep(ctx, pause)
+			c.rest(ctx, pause)
 		}
 		t.manage(request{
 			method: "POST", path: "auth/token/revoke-accessor", body: map[string]any{"accessor": auth.Accessor},

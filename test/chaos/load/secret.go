@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -60,7 +59,7 @@ func (g *secretGroups) countUnknown(group uint32) {
 // changeSecrets sends random requests about secrets to random nodes until ctx ends.
 func (c *client) changeSecrets(ctx context.Context) {
 	var seen [history.GroupFolders][history.FolderSecrets]int32 // versions, for check-and-set
-	for ; ctx.Err() == nil; task.Sleep(ctx, time.Duration(c.rand.Int64N(int64(2*secretPause)))) {
+	for ; ctx.Err() == nil; c.rest(ctx, time.Duration(c.rand.Int64N(int64(2*secretPause)))) {
 		kind, q := c.randomSecretRequest()
 		if q.Conditional {
 			q.CAS = seen[q.Folder][q.Name]

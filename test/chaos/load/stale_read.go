@@ -83,7 +83,7 @@ func (c *client) revokeCanaries(ctx context.Context, revoked *revokedCanaries) {
 			}
 			live = live[1:]
 		}
-		task.Sleep(ctx, canaryInterval)
+		c.rest(ctx, canaryInterval)
 	}
 }
 
@@ -92,7 +92,7 @@ func (l *Load) readCanaries(ctx context.Context, node int, revoked *revokedCanar
 	var running sync.WaitGroup
 	defer running.Wait()
 	waiting := make(task.Semaphore, maxCanaryReads)
-	for ; ctx.Err() == nil; task.Sleep(ctx, canaryReadInterval) {
+	for ; ctx.Err() == nil; l.rest(ctx, canaryReadInterval) {
 		l.awaitActivity()
 		if s := revoked.latestOverdue(); s != nil && waiting.TryAcquire() {
 			running.Go(func() {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -36,7 +35,7 @@ var customerSetup = []request{
 // ends.
 func (c *client) spendBudgets(ctx context.Context) {
 	const pause, maxRounds = 50 * time.Millisecond, 40
-	for ; ctx.Err() == nil; task.Sleep(ctx, pause) {
+	for ; ctx.Err() == nil; c.rest(ctx, pause) {
 		b := &tokenBudget{id: c.lastID.Add(1), limit: 5 + c.rand.Int32N(30)}
 		if !c.openBudget(b) {
 			continue
@@ -46,7 +45,7 @@ func (c *client) spendBudgets(ctx context.Context) {
 			if slices.ContainsFunc(responses, func(r response) bool { return r.outcome == history.Refused }) {
 				refusals++
 			}
-			task.Sleep(ctx, pause)
+			c.rest(ctx, pause)
 		}
 		for _, id := range b.service {
 			a := request{

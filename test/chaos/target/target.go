@@ -40,8 +40,8 @@ type Target interface {
 	// completes the current fault before it returns. Equal seeds give equal schedules. An error
 	// means that the test itself failed, or that a node is in a state that no fault explains.
 	//
-	// Disturb calls beforeFault whenever no fault is in progress and the next one is due. It sends
-	// no request to the cluster during that call.
+	// Disturb calls beforeFault whenever no fault but a sick spell is in progress and the next one is
+	// due. It sends no request to the cluster during that call.
 	Disturb(ctx context.Context, seed uint64, log *Log, beforeFault func()) error
 	// Heal ends all remaining faults. It returns when all nodes answer and know a leader.
 	Heal(ctx context.Context) error
@@ -73,14 +73,32 @@ func NewLog(c Clock, w *history.Writer) *Log {
 
 // Begin records the start of a fault and must be called before the fault is injected. Call end when
 // the affected nodes have recovered. Faults may overlap.
-func (l *Log) Begin(e history.Event) (end func()) {
+func (l *Log) Begin(e history.Event) (end func()) { return l.Open(e).End }
+
+// Entry is the record of a fault in progress.
+type Entry struct {
+	log   *Log
+	event *history.Event
+}
+
+// Open is Begin for a fault whose injection and healing are recorded too.
+func (l *Log) Open(e history.Event) Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.From = l.clock.Now()
 	p := &e
 	l.open[p] = true
-	return func() { l.end(p) }
+	return Entry{l, p}
 }
+
+// MarkInjected records that the fault has its full effect.
+func (e Entry) MarkInjected() { e.event.Injected = e.log.clock.Now() }
+
+// MarkHealed records that the cause of the fault is gone.
+func (e Entry) MarkHealed() { e.event.Healed = e.log.clock.Now() }
+
+// End records that the affected nodes have recovered.
+func (e Entry) End() { e.log.end(e.event) }
 
 func (l *Log) end(e *history.Event) {
 	l.mu.Lock()

@@ -1,0 +1,70 @@
+package check
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+// The bounds that follow from docs/health.md.
+const (
+	// noticeTime is the time in which a node reports a change of its health. The slowest cause is "behind":
+	// five seconds of lag, and five more until the node refuses requests.
+	noticeTime = 10 * time.Second
+	// autopilotTime adds the interval at which the leader asks the members.
+	autopilotTime = noticeTime + 5*time.Second
+)
+
+// steadyProbes is the number of answers in a row that make a claim of health. A single one may fall between a
+// recovery and the next fault.
+const steadyProbes = 3
+
+// checkHealth checks that a node calls itself healthy only if it serves, and always in a healthy majority.
+func (c *probeChecker) checkHealth(node int) {
+	n, healthy := c.nodes[node], 0
+	for _, p := range n.health {
+		from := p.Invoke - noticeTime
+		if healthy++; p.Failure != "" {
+			healthy = 0
+		}
+		if !n.isObserved(from, p.Invoke) {
+			continue
+		}
+		if c.majority.Available(node, from, p.Return) && c.noRestore.Available(0, p.Invoke, p.Return) {
+			if c.count(caseSaysHealthy); healthy == 0 {
+				c.violate(caseSaysHealthy, p, "of a healthy majority did not call itself healthy (%s)", outcomeOf(p))
+			}
+		}
+		if c.cannotServe(n, from, p.Return) {
+			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
+				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
+			}
+		}
+	}
+}
+
+// checkTolerance checks that the failure tolerance counts no node that cannot serve.
+func (c *probeChecker) checkTolerance(p history.Probe) {
+	if p.Failure != "" {
+		return
+	}
+	serving := 0
+	for _, n := range c.nodes {
+		if !c.cannotServe(n, p.Invoke-autopilotTime, p.Return) {
+			serving++
+		}
+	}
+	if c.count(caseTolerance); serving < len(c.nodes) {
+		c.count(caseLessTolerance)
+	}
+	if quorum := len(c.nodes)/2 + 1; p.Tolerance > max(0, serving-quorum) {
+		c.violate(caseTolerance, p, "reported a failure tolerance of %d, and only %d of %d nodes had served within %s",
+			p.Tolerance, serving, len(c.nodes), autopilotTime)
+	}
+}
+
+// cannotServe reports whether a node served nothing in the interval, nor in the time that a request at its end
+// may take. A slow node that the majority needs is healthy.
+func (c *probeChecker) cannotServe(n *nodeProbes, from, to time.Duration) bool {
+	return n.servesNothing(from, to+max(recoveryTime, c.patience(from, to)))
+}

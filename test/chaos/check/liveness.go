@@ -1,0 +1,125 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+// The bounds of P20 in docs/concepts.md.
+const (
+	// recoveryTime is the time after a fault in which a healthy majority is back at its own speed.
+	recoveryTime = 5 * time.Second
+	// A median is at that speed if it is under slowFactor times the normal one, or if it exceeds the normal
+	// one by less than toleratedDelay. A leader that costs less does not count as slow; see docs/cluster.md.
+	slowFactor     = 3
+	toleratedDelay = 40 * time.Millisecond
+)
+
+// medianProbes is the number of probes from which a median is taken.
+const medianProbes = 16
+
+// checkHealthyMajority checks that a node of a healthy majority serves within recoveryTime after p began.
+func (c *probeChecker) checkHealthyMajority(p history.Probe) {
+	n, from, to := c.nodes[p.Node], p.Invoke, p.Invoke+recoveryTime
+	if !c.majority.Available(p.Node, from, to) || !n.isObserved(from, to) || !c.isUndisturbed(from, to) {
+		return
+	}
+	if c.count(caseServes); c.inSpell(from) {
+		c.count(caseServesInSpell)
+	}
+	if n.servesNothing(from, to) {
+		c.violate(caseServes, p, "of a healthy majority served nothing for %s (%s)", recoveryTime, outcomeOf(p))
+	}
+}
+
+// checkSlowMajority checks that a node serves at all if it belongs to a majority that can talk and write.
+// Further faults and restores do not extend the time, and a fault excuses nothing once it is healed.
+func (c *probeChecker) checkSlowMajority(p history.Probe) {
+	n, from := c.nodes[p.Node], p.Invoke
+	patience := c.patience(from, from+fault.SlowFailover)
+	to := from + max(patience, fault.SlowFailover)
+	excuses := func(e *history.Event) bool {
+		return from <= cmp.Or(e.Healed, e.To) && slices.Contains(e.Cut, p.Node) && !slices.Contains(e.Slow, p.Node)
+	}
+	if !n.isObserved(from, to) || c.faultDuring(from, to, excuses) {
+		return
+	}
+	c.count(caseServesSlowly)
+	if c.faultDuring(from, from, func(e *history.Event) bool { return e.Patience > 0 && to <= e.Healed }) {
+		c.count(caseNeedsSickNode)
+	}
+	if n.servesNothing(from, to) {
+		c.violate(caseServesSlowly, p, "of a majority that can talk and write served nothing for %s (%s)",
+			to-from, outcomeOf(p))
+	}
+}
+
+// checkCutLink checks that one end of a cut link serves. The other rules excuse both, because either may lead.
+func (c *probeChecker) checkCutLink(p history.Probe) {
+	from, to := p.Invoke, p.Invoke+recoveryTime
+	i := slices.IndexFunc(c.h.Events, func(e history.Event) bool {
+		return e.Kind == fault.CutLink && e.Nodes[0] == p.Node && e.From <= from && to <= e.To
+	})
+	if i < 0 || !c.isUndisturbed(from, to) ||
+		c.faultDuring(from, to, func(e *history.Event) bool { return len(e.Cut) == len(c.nodes) }) {
+		return
+	}
+	c.count(caseCutLink)
+	if c.nodes[p.Node].servesNothing(from, to) && c.nodes[c.h.Events[i].Nodes[1]].servesNothing(from, to) {
+		c.violate(caseCutLink, p, "and the other end of its cut link served nothing for %s", recoveryTime)
+	}
+}
+
+// normalLatency returns the median of the healthy nodes between the spells, or 0 if there are too few probes.
+func (c *probeChecker) normalLatency() time.Duration {
+	var normal []history.Probe
+	for node, n := range c.nodes {
+		for _, p := range n.service {
+			if p.Failure == "" && !c.inSpell(p.Invoke) && c.majority.Available(node, p.Invoke, p.Return) {
+				normal = append(normal, p)
+			}
+		}
+	}
+	if len(normal) < medianProbes {
+		return 0
+	}
+	return medianLatency(normal)
+}
+
+// checkSpeed checks the medians of a healthy node in the spells, from recoveryTime after each other change.
+func (c *probeChecker) checkSpeed(node int, normal time.Duration) {
+	n := c.nodes[node]
+	settled := slices.DeleteFunc(slices.Clone(n.service), func(p history.Probe) bool {
+		from, to := p.Invoke-recoveryTime, p.Invoke
+		changes := func(e *history.Event) bool { return max(e.From, e.Injected) > from || e.To < to }
+		return !c.inSpell(to) || !c.majority.Available(node, from, to) || !n.isObserved(from, to) ||
+			c.faultDuring(from, to, changes) || !c.noRestore.Available(0, to, to)
+	})
+	for ; normal > 0 && len(settled) >= medianProbes; settled = settled[medianProbes:] {
+		c.count(caseSpeed)
+		if got := medianLatency(settled[:medianProbes]); got >= max(slowFactor*normal, normal+toleratedDelay) {
+			c.violate(caseSpeed, settled[medianProbes/2], "of a healthy majority had a median of %s, and normally has %s",
+				got.Round(time.Millisecond), normal.Round(100*time.Microsecond))
+		}
+	}
+}
+
+// medianLatency counts a failure as at least recoveryTime, so that quick refusals do not look fast.
+func medianLatency(probes []history.Probe) time.Duration {
+	latencies := make([]time.Duration, len(probes))
+	for i, p := range probes {
+		if latencies[i] = p.Return - p.Invoke; p.Failure != "" {
+			latencies[i] = max(latencies[i], recoveryTime)
+		}
+	}
+	slices.Sort(latencies)
+	return latencies[len(latencies)/2]
+}
+
+func outcomeOf(p history.Probe) string {
+	return cmp.Or(p.Failure, "a success") + " after " + (p.Return - p.Invoke).Round(time.Millisecond).String()
+}
