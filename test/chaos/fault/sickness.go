@@ -43,8 +43,8 @@ type sickness struct {
 var sicknesses = []sickness{
 	{Sync250ms, SlowFailover},
 	{Sync500ms, SlowFailover},
-	{Sync2s, requestLimit},
-	{Sync8s, 4 * requestLimit}, // beyond the manual's "few seconds", and longer than any fault
+	{Sync2s, 4 * SlowFailover},  // as many syncs as with 500 ms
+	{Sync8s, 16 * SlowFailover}, // beyond the manual's "few seconds", and longer than any fault
 	{SyncHangs, 0},
 	{Starved, requestLimit},
 	{PacketLoss, requestLimit},

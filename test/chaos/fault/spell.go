@@ -85,7 +85,7 @@ func (s *Schedule) drawSpell() *Step {
 // nodes must serve again, or must report that they cannot.
 func (s *Schedule) longKill(spell *Step) Step {
 	hold := patienceOf(spell.Kind)
-	if hold == 0 || hold > requestLimit {
+	if hold == 0 || hold > time.Minute {
 		hold = SlowFailover
 	}
 	s.count++
