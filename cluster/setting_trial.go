@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/rpc"
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 const (
@@ -40,7 +40,7 @@ func (n *Node) tryArchive(ctx context.Context, arg []byte) error {
 // auditProber tests audit devices for other members.
 type auditProber struct {
 	probe atomic.Pointer[func(d audit.Device, requestID string) error] // nil without a broker
-	calls task.Detacher
+	calls detach.Detacher
 }
 
 // auditTrial is the argument of rpc.CallTryAudit.

@@ -41,6 +41,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // Node is the read and write path of cluster.Node.
@@ -79,7 +80,7 @@ type Service struct {
 	cfg   Config
 	term  atomic.Pointer[term] // nil while this node does not lead
 	fence fence
-	calls task.Detacher // to all stores
+	calls detach.Detacher // to all stores
 
 	unloggedToken chan struct{} // wakes LogAfterUnloggedTokens
 }
@@ -174,7 +175,7 @@ func (s *Service) openStore(ctx context.Context, l fsm.ArchiveLocation) (archive
 	}
 	// Opening a bucket reads the files of AWS in the home directory.
 	place := s.calls.At("the source of the credentials for " + l.PathPrefix)
-	store, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (archive.Store, error) {
+	store, err := detach.Call(ctx, place, detach.CallTimeout, func(context.Context) (archive.Store, error) {
 		return archive.OpenStore(l, string(secret), os.Getenv)
 	})
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 func TestAWriteThatHangsEndsWithItsContext(t *testing.T) {
@@ -22,8 +22,8 @@ func TestAWriteThatHangsEndsWithItsContext(t *testing.T) {
 		reader.Read(make([]byte, 1))
 		cancel()
 	}()
-	f := &detachedFile{ctx: ctx, place: new(task.Detacher).At("pipe"), file: pipe}
-	if _, err := f.Write(make([]byte, 4<<20)); !errors.Is(err, task.ErrHanging) {
-		t.Errorf("got %v, want %v", err, task.ErrHanging)
+	f := &detachedFile{ctx: ctx, place: new(detach.Detacher).At("pipe"), file: pipe}
+	if _, err := f.Write(make([]byte, 4<<20)); !errors.Is(err, detach.ErrHanging) {
+		t.Errorf("got %v, want %v", err, detach.ErrHanging)
 	}
 }

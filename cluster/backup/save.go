@@ -34,6 +34,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/detach"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -84,14 +85,14 @@ type Config struct {
 // Service saves and restores snapshots for operators.
 type Service struct {
 	cfg        Config
-	saveSem    task.Semaphore // concurrent saves
-	uploadSem  task.Semaphore // uploads from clients
-	relaySem   task.Semaphore // uploads from other nodes
-	restoreSem task.Semaphore // restores on the leader
-	previewSem task.Semaphore // previews and replays, each of which holds further states in memory
-	drillSem   task.Semaphore // the scheduled drill
-	scheduleMu sync.Mutex     // held while this node takes automatic snapshots
-	calls      task.Detacher  // to the folders and buckets of schedules
+	saveSem    task.Semaphore  // concurrent saves
+	uploadSem  task.Semaphore  // uploads from clients
+	relaySem   task.Semaphore  // uploads from other nodes
+	restoreSem task.Semaphore  // restores on the leader
+	previewSem task.Semaphore  // previews and replays, each of which holds further states in memory
+	drillSem   task.Semaphore  // the scheduled drill
+	scheduleMu sync.Mutex      // held while this node takes automatic snapshots
+	calls      detach.Detacher // to the folders and buckets of schedules
 
 	interruptDrill atomic.Pointer[context.CancelFunc] // of the last drill; nil before the first
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/detach"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -112,13 +113,13 @@ func isOwnFile(name string, s fsm.Schedule, tag string) bool {
 // the retention.
 func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
 	place := svc.calls.At(s.PathPrefix)
-	folder, err := task.Detach(ctx, place, task.CallTimeout, func(ctx context.Context) (scheduleFolder, error) {
+	folder, err := detach.Call(ctx, place, detach.CallTimeout, func(ctx context.Context) (scheduleFolder, error) {
 		return svc.prepareFolder(ctx, s)
 	})
 	if err != nil {
 		return err
 	}
-	temp, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (*os.File, error) {
+	temp, err := detach.Call(ctx, place, detach.CallTimeout, func(context.Context) (*os.File, error) {
 		return os.CreateTemp(s.PathPrefix, "."+folder.tag+"-*.tmp") // mode 0600
 	})
 	if err != nil {
@@ -132,7 +133,7 @@ func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, 
 	}
 	name := filepath.Join(s.PathPrefix, fileName(s, run, folder.tag))
 	run.File = name
-	return place.Do(ctx, task.TransferTimeout(f.size), func(context.Context) error {
+	return place.Do(ctx, detach.TransferTimeout(f.size), func(context.Context) error {
 		if err := os.Rename(temp.Name(), name); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cluster/s3"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // Keys encrypts data with the keyring of the cluster.
@@ -25,7 +26,7 @@ type Keys interface {
 func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
 	// The credentials may come from a file or a program, for which the bucket has no deadline.
 	place := svc.calls.At("s3://" + s.S3.Bucket)
-	bucket, err := task.Detach(ctx, place, task.CallTimeout, func(context.Context) (*s3.Bucket, error) {
+	bucket, err := detach.Call(ctx, place, detach.CallTimeout, func(context.Context) (*s3.Bucket, error) {
 		return svc.openBucket(s)
 	})
 	if err != nil {
@@ -33,7 +34,7 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 	}
 	defer bucket.Close()
 	folder, tag := strings.TrimLeft(strings.TrimRight(s.PathPrefix, "/")+"/", "/"), svc.scheduleTag(s)
-	objects, err := task.Detach(ctx, place, task.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
+	objects, err := detach.Call(ctx, place, detach.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
 		return bucket.List(ctx, folder+s.FilePrefix+"-")
 	})
 	if err != nil {
@@ -51,7 +52,7 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 	}
 	key := folder + fileName(s, run, tag)
 	upload := func(ctx context.Context) error { return bucket.Upload(ctx, key, f.SectionReader) }
-	if err := place.Do(ctx, 3*task.TransferTimeout(f.Size()), upload); err != nil { // it writes, reads and may delete
+	if err := place.Do(ctx, 3*detach.TransferTimeout(f.Size()), upload); err != nil { // it writes, reads and may delete
 		return err
 	}
 	run.File = bucket.URL(key)
@@ -65,11 +66,11 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 // deleteOldObjects deletes all but the newest keep objects. The next snapshot continues after an
 // error.
 func (svc *Service) deleteOldObjects(
-	ctx context.Context, place task.Place, bucket *s3.Bucket, objects []s3.Object, keep int,
+	ctx context.Context, place detach.Place, bucket *s3.Bucket, objects []s3.Object, keep int,
 ) {
 	slices.SortFunc(objects, func(a, b s3.Object) int { return strings.Compare(a.Key, b.Key) })
 	for _, old := range objects[:max(0, len(objects)-keep)] {
-		err := place.Do(ctx, task.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old.Key) })
+		err := place.Do(ctx, detach.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old.Key) })
 		if err != nil {
 			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "error", err)
 			return

@@ -24,8 +24,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 const (
@@ -131,7 +131,7 @@ type Object struct {
 
 // List returns the objects whose keys start with prefix and have no further slash.
 func (b *Bucket) List(ctx context.Context, prefix string) (all []Object, err error) {
-	ctx, cancel := context.WithTimeout(ctx, task.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, detach.CallTimeout)
 	defer cancel()
 	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if err = o.Err; err == nil && len(all) == maxObjects {
@@ -156,7 +156,7 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 	if _, err := io.Copy(want, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return err
 	}
-	putCtx, cancel := context.WithTimeout(ctx, task.TransferTimeout(file.Size()))
+	putCtx, cancel := context.WithTimeout(ctx, detach.TransferTimeout(file.Size()))
 	defer cancel()
 	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(),
 		b.putOptions()); err != nil {
@@ -180,7 +180,7 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 // taken, which may be the result of an earlier attempt. Create never deletes the object, because others
 // may have read it.
 func (b *Bucket) Create(ctx context.Context, key string, data []byte) error {
-	putCtx, cancel := context.WithTimeout(ctx, task.TransferTimeout(int64(len(data))))
+	putCtx, cancel := context.WithTimeout(ctx, detach.TransferTimeout(int64(len(data))))
 	defer cancel()
 	options := b.putOptions()
 	options.DisableMultipart = true
@@ -221,12 +221,12 @@ func (b *Bucket) Get(ctx context.Context, key string) ([]byte, error) {
 func (b *Bucket) Download(ctx context.Context, key string, read func(r io.Reader, size int64) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timer := time.AfterFunc(task.CallTimeout, func() { cancel(context.DeadlineExceeded) })
+	timer := time.AfterFunc(detach.CallTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timer.Stop()
 	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
 	if err == nil {
 		defer body.Close()
-		timer.Reset(task.TransferTimeout(info.Size))
+		timer.Reset(detach.TransferTimeout(info.Size))
 		err = read(body, info.Size)
 	}
 	if err != nil {
@@ -237,7 +237,7 @@ func (b *Bucket) Download(ctx context.Context, key string, read func(r io.Reader
 
 // Delete deletes an object. A missing one is no error.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, task.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, detach.CallTimeout)
 	defer cancel()
 	if err := b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}); err != nil {
 		return b.failure("deleting", key, err)

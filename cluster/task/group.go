@@ -1,5 +1,5 @@
 // Package task has the concurrency helpers of a node: a group that owns its goroutines, a
-// semaphore, a coalescer for requests, and a detacher for calls that can hang.
+// semaphore, and a coalescer for requests.
 package task
 
 import (

@@ -13,13 +13,14 @@ import (
 // layer "fsm/*", and the areas that need several leaves the layer "fsm/internal/*". A folder
 // without an entry may import nothing of the module.
 var layers = map[string][]string{
-	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
+	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*", "internal"},
 	"httpapi":  {"engine", "fsm", "fsm/*"},
-	"engine":   {"fsm", "fsm/*"},
-	"cluster":  {"snapshot", "fsm", "fsm/*"},
+	"engine":   {"fsm", "fsm/*", "internal"},
+	"cluster":  {"snapshot", "fsm", "fsm/*", "internal"},
 	"snapshot": {"fsm", "fsm/*"},
 	"fsm":      {"fsm/internal/*", "fsm/*"},
 	"fsm/*":    {},
+	"internal": {},
 	"test":     {"cmd", "httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 
 	"fsm/internal/*": {"fsm/*"},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 const (
@@ -38,7 +38,7 @@ func (l *listenerTLS) reloadWhenChanged(done <-chan struct{}, log hclog.Logger) 
 	}
 	ticker := time.NewTicker(cmp.Or(max(l.options.AutoReloadInterval, 0), defaultReloadInterval))
 	defer ticker.Stop()
-	files := new(task.Detacher).At(l.options.CertFile)
+	files := new(detach.Detacher).At(l.options.CertFile)
 	for seen := l.opened; ; {
 		select {
 		case <-done:
@@ -46,7 +46,7 @@ func (l *listenerTLS) reloadWhenChanged(done <-chan struct{}, log hclog.Logger) 
 		case <-ticker.C:
 		}
 		last := seen
-		now, err := task.Detach(context.Background(), files, reloadTimeout, func(context.Context) (fileDigests, error) {
+		now, err := detach.Call(context.Background(), files, reloadTimeout, func(context.Context) (fileDigests, error) {
 			now := l.options.digests()
 			if now != last {
 				l.reload(log)

@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
@@ -18,7 +18,7 @@ func waitAndStop(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var reloads task.Detacher
+	var reloads detach.Detacher
 	failed := make(chan error, len(ins))
 	for _, in := range ins {
 		go func() {
@@ -37,7 +37,7 @@ func waitAndStop(
 			return errors.Join(err, stopAll(ins))
 		case <-hangup:
 			// A file that hangs must not keep the node from stopping.
-			reloads.At("reload").Do(ctx, task.CallTimeout, func(context.Context) error {
+			reloads.At("reload").Do(ctx, detach.CallTimeout, func(context.Context) error {
 				onHangup()
 				return nil
 			})

@@ -1,4 +1,8 @@
-package task
+// Package detach gives deadlines to calls that nothing can interrupt, such as the read of a file.
+//
+// Contract: a caller waits at most a second beyond its deadline. An abandoned call may still take effect
+// at any later time, so it must never delete a name that is used again.
+package detach
 
 import (
 	"context"
@@ -52,15 +56,15 @@ type Place struct {
 // At returns the place with a name, which appears in errors.
 func (d *Detacher) At(name string) Place { return Place{d, name} }
 
-// Do is Detach for a call without a result.
+// Do is Call for a call without a result.
 func (p Place) Do(ctx context.Context, timeout time.Duration, call func(context.Context) error) error {
-	_, err := Detach(ctx, p, timeout, func(ctx context.Context) (struct{}, error) { return struct{}{}, call(ctx) })
+	_, err := Call(ctx, p, timeout, func(ctx context.Context) (struct{}, error) { return struct{}{}, call(ctx) })
 	return err
 }
 
-// Detach returns the result of call, or abandons it shortly after the timeout or the end of ctx. An
+// Call returns the result of call, or abandons it shortly after the timeout or the end of ctx. An
 // abandoned call may still take effect, and must share no variable with its caller.
-func Detach[T any](
+func Call[T any](
 	ctx context.Context, p Place, timeout time.Duration, call func(context.Context) (T, error),
 ) (zero T, err error) {
 	if ctx.Err() != nil {
