@@ -218,7 +218,7 @@ func (n *Node) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.raft.Scale(transferTimeout))
 	defer cancel()
 	if err := n.transfer.transferLeadership(ctx); err != nil {
-		n.cfg.Logger.Warn("failed to transfer leadership before stopping", "error", err)
+		n.cfg.Logger.Warn("failed to transfer leadership", "error", err)
 		return
 	}
 	n.cfg.Logger.Info("transferred leadership")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -29,6 +30,7 @@ type raftRunner struct {
 	recovery *recovery
 	votes    *voteGuard
 	acks     *rafttransport.Acknowledgements
+	yield    func(context.Context) // Node.Yield
 
 	// onStart starts the loops that need a running Raft. notify is Raft's NotifyCh.
 	onStart   func(r *raft.Raft, notify <-chan bool)
@@ -109,6 +111,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 	store.SetHooks(raftlog.Hooks{
 		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied,
 		Closing: rr.tasks.Done(), Candidate: rr.raft,
+		OnOverdue: func() { rr.tasks.Go(func() { rr.yield(rr.tasks.Context()) }) },
 		OnEntriesLost: func() {
 			rr.replica.Stop(errors.New("a write to the log failed, and raft expects its entries: restart the process"))
 		},

@@ -268,6 +268,7 @@ func (n *Node) wireLifecycle() {
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
 		identity: n.identity, recovery: rc, votes: votes, acks: acks,
 		onStart: n.startRaftLoops,
+		yield:   n.Yield,
 	}
 	n.joiner = &joiner{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,

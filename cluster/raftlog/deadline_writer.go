@@ -53,16 +53,22 @@ func (w *deadlineWriter) timed(f func() error) error {
 	return f()
 }
 
-// write runs do and returns ErrDiskStalled at the deadline. If do succeeds later, undo reverts it
-// before the next write. If undo fails, all further writes fail.
-func (w *deadlineWriter) write(do, undo func() error) error {
+// write runs do. Each time that the deadline passes, it returns ErrDiskStalled unless keepWaiting returns
+// true. If do succeeds after that error, undo reverts it before the next write. If undo fails, all further
+// writes fail.
+func (w *deadlineWriter) write(do, undo func() error, keepWaiting func() bool) error {
 	w.busy.start()
-	t := time.NewTimer(w.deadline)
+	t := time.NewTicker(w.deadline)
 	defer t.Stop()
-	select {
-	case w.writeSem <- struct{}{}:
-	case <-t.C:
-		return ErrDiskStalled
+	for acquired := false; !acquired; {
+		select {
+		case w.writeSem <- struct{}{}:
+			acquired = true
+		case <-t.C:
+			if !keepWaiting() {
+				return ErrDiskStalled
+			}
+		}
 	}
 	x := write{do, undo, make(chan error, 1), make(chan bool, 1)}
 	select {
@@ -71,13 +77,17 @@ func (w *deadlineWriter) write(do, undo func() error) error {
 		<-w.writeSem
 		return errClosed
 	}
-	select {
-	case err := <-x.done:
-		x.timedOut <- false
-		return err
-	case <-t.C:
-		x.timedOut <- true
-		return ErrDiskStalled
+	for {
+		select {
+		case err := <-x.done:
+			x.timedOut <- false
+			return err
+		case <-t.C:
+			if !keepWaiting() {
+				x.timedOut <- true
+				return ErrDiskStalled
+			}
+		}
 	}
 }
 

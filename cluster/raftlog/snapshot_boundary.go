@@ -50,6 +50,8 @@ func (s *BoundaryLog) SetBoundary(end Position) error {
 		return fmt.Errorf("reading the last index of the log: %w", err)
 	}
 	if end.Index > last {
+		// The disk has taken the snapshot in place of the entries that failed, and no append may follow.
+		s.failures.set(nil)
 		s.boundary.Store(nil)
 		return nil
 	}

@@ -33,6 +33,9 @@ var (
 // A write that missed its deadline continues in the background, although Raft counts it as failed.
 // The next write waits until it has ended and its entries are deleted again. Otherwise entries of
 // an old term could follow, or overwrite, those of a new one.
+//
+// Raft cannot recover from the failure of an essential write: a deletion, the first append after a
+// truncation, or a configuration. Such a write waits beyond its deadline, so a slow disk never stops a node.
 type Store struct {
 	log         raft.LogStore
 	stable      raft.StableStore
@@ -41,8 +44,9 @@ type Store struct {
 	writer      deadlineWriter
 	hooks       Hooks
 	failures    writeFailures
-	truncated   atomic.Bool // the end of the log was deleted, and nothing was written since
-	entriesLost atomic.Bool // Raft expects entries that are gone: no more writes
+	truncated   atomic.Bool  // the end of the log was deleted, and nothing was written since
+	entriesLost atomic.Bool  // Raft expects entries that are gone: no more writes
+	overdue     atomic.Int32 // the number of essential writes that wait beyond their deadline
 	growth      growth
 	held        heldTerm
 	prober      syncProber
@@ -60,6 +64,9 @@ type Hooks struct {
 	BeforeAppend func([]*raft.Log)
 	// OnEntriesLost is called when Raft expects entries that are gone. The process has to restart.
 	OnEntriesLost func()
+	// OnOverdue is called each time that an essential write passes the deadline. Raft is blocked, so a
+	// leader has to hand over by other means. It must not block.
+	OnOverdue func()
 	// OnDamaged is called with the index of an unreadable entry. It returns true if Raft must stop.
 	OnDamaged func(index uint64) bool
 	// Closing is closed when the node begins to close.
@@ -152,13 +159,17 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	}
 	s.failures.set(err)
 	s.failures.extendBackoff(time.Now())
-	if slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
+	if hasConfiguration(logs) {
 		// The library keeps the new configuration in memory although it is in no log, and would
 		// count votes and acknowledgements with it.
 		s.stopWriting()
 	}
 	s.checkTruncated()
 	return err
+}
+
+func hasConfiguration(logs []*raft.Log) bool {
+	return slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration })
 }
 
 // appendEntries writes entries. The leader adds a checksum to each new entry, and the entries of a
@@ -173,7 +184,11 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 		s.hooks.BeforeAppend(logs)
 	}
 	first, last := logs[0].Index, logs[len(logs)-1].Index
-	return s.write(func() error {
+	write := s.writeInTime
+	if s.truncated.Load() || hasConfiguration(logs) {
+		write = s.writeEssential
+	}
+	return write(func() error {
 		defer s.appends.record(time.Now())
 		return s.log.StoreLogs(logs)
 	}, func() error {
@@ -181,19 +196,49 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 	})
 }
 
-func (s *Store) write(do, undo func() error) error {
+// writeInTime fails at the deadline.
+func (s *Store) writeInTime(do, undo func() error) error {
+	return s.write(do, undo, func() bool { return false })
+}
+
+// writeEssential fails at a deadline only if the node closes.
+func (s *Store) writeEssential(do, undo func() error) error {
+	overdue := false
+	err := s.write(do, undo, func() bool {
+		select {
+		case <-s.hooks.Closing:
+			return false
+		default:
+		}
+		if !overdue {
+			overdue = true
+			s.overdue.Add(1)
+		}
+		s.failures.extendBackoff(time.Now())
+		if s.hooks.OnOverdue != nil {
+			s.hooks.OnOverdue()
+		}
+		return true
+	})
+	if overdue {
+		s.overdue.Add(-1)
+	}
+	return err
+}
+
+func (s *Store) write(do, undo func() error, keepWaiting func() bool) error {
 	return s.writer.write(func() error {
 		if s.entriesLost.Load() {
 			return ErrEntriesLost
 		}
 		return do()
-	}, undo)
+	}, undo, keepWaiting)
 }
 
 // DeleteRange implements raft.LogStore. A late deletion is not undone: Raft repeats it, or has a
 // snapshot of the entries.
 func (s *Store) DeleteRange(first, last uint64) error {
-	return s.write(func() error {
+	return s.writeEssential(func() error {
 		end, err := s.log.LastIndex()
 		if err == nil {
 			err = s.log.DeleteRange(first, last)
@@ -239,6 +284,9 @@ func (s *Store) Failure() error {
 		if err := s.disk.Blocked(); err != nil {
 			return err
 		}
+	}
+	if s.overdue.Load() > 0 {
+		return ErrDiskStalled
 	}
 	return s.failures.last()
 }

@@ -57,9 +57,6 @@ func TestStalledDisk(t *testing.T) {
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 2}); !errors.Is(err, ErrDiskStalled) {
 		t.Errorf("a write during a stalled one: %v, want ErrDiskStalled", err)
 	}
-	if err := s.DeleteRange(1, 1); !errors.Is(err, ErrDiskStalled) {
-		t.Errorf("a deletion during a stalled write: %v, want ErrDiskStalled", err)
-	}
 	// The disk recovers. The write that timed out must be undone before the next one.
 	s.writer.deadline = time.Minute
 	close(slow.stall)
@@ -160,7 +157,7 @@ func TestBoltOptions(t *testing.T) {
 	}
 }
 
-// TestNoWriteAfterLostEntries covers a deletion that succeeds after its deadline, so that Raft
+// TestNoWriteAfterLostEntries covers a deletion that a closing node has given up, so that Raft
 // expects entries that are gone. A waiting write must fail, because it would leave a gap.
 func TestNoWriteAfterLostEntries(t *testing.T) {
 	t.Parallel()
@@ -172,6 +169,9 @@ func TestNoWriteAfterLostEntries(t *testing.T) {
 		if err := s.StoreLogs([]*raft.Log{{Index: 6, Term: 1}, {Index: 7, Term: 1}}); err != nil {
 			t.Fatal(err)
 		}
+		closing := make(chan struct{})
+		close(closing)
+		s.SetHooks(Hooks{Closing: closing})
 		f.stallDelete = make(chan struct{})
 		if err := s.DeleteRange(6, 7); !errors.Is(err, ErrDiskStalled) {
 			t.Fatalf("a deletion that never ends: %v, want ErrDiskStalled", err)
@@ -195,5 +195,60 @@ func TestVoteIsWithheld(t *testing.T) {
 	s.hooks.CheckVote = func() error { return why }
 	if err := s.SetUint64([]byte(keyVoteTerm), 1); !errors.Is(err, why) {
 		t.Errorf("storing a vote: %v, want %v", err, why)
+	}
+}
+
+func TestEssentialWritesOutlastAStalledDisk(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]func(s *Store, disk *slowLog, stall chan struct{}) error{
+		"a truncation": func(s *Store, disk *slowLog, stall chan struct{}) error {
+			disk.stallDelete = stall
+			return s.DeleteRange(2, 2)
+		},
+		"a truncation behind a late append": func(s *Store, disk *slowLog, stall chan struct{}) error {
+			disk.stall = stall
+			_ = s.StoreLog(&raft.Log{Index: 3, Term: 1}) // it misses its deadline
+			return errors.Join(s.DeleteRange(2, 2), s.StoreLog(&raft.Log{Index: 2, Term: 2}))
+		},
+		"the append after a truncation": func(s *Store, disk *slowLog, stall chan struct{}) error {
+			disk.stall = stall
+			return errors.Join(s.DeleteRange(2, 2), s.StoreLog(&raft.Log{Index: 2, Term: 2}))
+		},
+		"a configuration": func(s *Store, disk *slowLog, stall chan struct{}) error {
+			disk.stall = stall
+			return s.StoreLog(&raft.Log{Index: 3, Term: 1, Type: raft.LogConfiguration})
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk, s := newStallingStore(WriteDeadline)
+			defer s.Close()
+			disk.InmemStore.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}})
+			var during error
+			s.SetHooks(Hooks{
+				OnEntriesLost: func() { t.Errorf("%s has stopped the node", name) },
+				OnOverdue:     func() { during = s.Failure() },
+			})
+			stall := make(chan struct{})
+			time.AfterFunc(time.Hour, func() { close(stall) })
+			if err := write(s, disk, stall); err != nil || during != ErrDiskStalled || s.Failure() != nil {
+				t.Errorf("%s: got %v, the failure %v meanwhile and %v afterwards; want only a stall meanwhile",
+					name, err, during, s.Failure())
+			}
+			<-stall
+		})
+	}
+}
+
+func TestASnapshotEndsTheFailureOfAnAppend(t *testing.T) {
+	t.Parallel()
+	disk, s := newStallingStore(time.Minute)
+	defer s.Close()
+	disk.stall, disk.fail = nil, errors.New("no space left on device")
+	if s.StoreLog(&raft.Log{Index: 1, Term: 1}) == nil {
+		t.Fatal("a full disk has taken an entry")
+	}
+	err := NewBoundaryLog(s, hclog.NewNullLogger()).SetBoundary(Position{Term: 1, Index: 9})
+	if err != nil || s.Failure() != nil {
+		t.Errorf("got %v and the failure %v after a snapshot, want neither", err, s.Failure())
 	}
 }

@@ -17,7 +17,6 @@ type faultyLog struct {
 	raft.LogStore
 	store  error
 	delete chan struct{} // deletions wait for it; nil: they do not
-	begun  atomic.Bool   // a deletion has begun
 }
 
 func (f *faultyLog) StoreLogs(ls []*raft.Log) error {
@@ -28,7 +27,6 @@ func (f *faultyLog) StoreLogs(ls []*raft.Log) error {
 }
 
 func (f *faultyLog) DeleteRange(first, last uint64) error {
-	f.begun.Store(true)
 	if f.delete != nil {
 		<-f.delete
 	}
@@ -40,44 +38,47 @@ func (f *faultyLog) DeleteRange(first, last uint64) error {
 // so the node must stop.
 func TestLostEndOfTheLog(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		deadline time.Duration
-		fail     func(*faultyLog)
-	}{
-		"nothing is written":      {time.Minute, func(disk *faultyLog) { disk.store = errors.New("no space") }},
-		"the deletion ends later": {20 * time.Millisecond, func(disk *faultyLog) { disk.delete = make(chan struct{}) }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			lost := make(chan struct{}, 9)
-			f := newTestFollower(t, true, raftlog.Hooks{WriteDeadline: c.deadline, OnEntriesLost: func() { lost <- struct{}{} }})
-			// On a busy machine a write may miss its deadline. The store then deletes its entries.
-			appendUntilStored := func(term, prev uint64, entries []*raft.Log) {
-				for end := time.Now().Add(time.Minute); !f.append(term, prev, entries, 10); {
-					if time.Now().After(end) {
-						t.Fatal("the follower takes no entries")
-					}
-				}
-			}
-			appendUntilStored(1, 0, leaderEntries(1, 10, 0))
-			appendUntilStored(2, 10, leaderEntries(11, 20, 1))
-			f.disk.begun.Store(false)
-			c.fail(f.disk)
-			for !f.disk.begun.Load() {
-				if f.append(3, 10, leaderEntries(11, 25, 0), 25) {
-					t.Fatal("the follower has entries that its disk did not take")
-				}
-			}
-			if f.disk.delete != nil {
-				close(f.disk.delete)
-			}
-			select {
-			case <-lost:
-			case <-time.After(time.Minute):
-				t.Fatal("the node was not told to stop")
-			}
-		})
+	var lost atomic.Bool
+	f := newDivergedFollower(t, raftlog.Hooks{WriteDeadline: time.Minute, OnEntriesLost: func() { lost.Store(true) }})
+	f.disk.store = errors.New("no space")
+	if stored := f.append(3, 10, leaderEntries(11, 25, 0), 25); stored || !lost.Load() {
+		t.Errorf("got stored %t and stopped %t, want a node that stops without the entries", stored, lost.Load())
 	}
+}
+
+func TestALateTruncationStopsNoFollower(t *testing.T) {
+	t.Parallel()
+	resume := make(chan struct{}, 1)
+	f := newDivergedFollower(t, raftlog.Hooks{
+		WriteDeadline: 20 * time.Millisecond,
+		OnEntriesLost: func() { t.Error("the node was told to stop") },
+		OnOverdue: func() {
+			select {
+			case resume <- struct{}{}:
+			default:
+			}
+		},
+	})
+	f.disk.delete = resume
+	if !f.append(3, 10, leaderEntries(11, 25, 0), 25) {
+		t.Error("the follower has refused the entries")
+	}
+}
+
+// newDivergedFollower returns a follower whose entries 11 to 20 are those of a deposed leader.
+func newDivergedFollower(t *testing.T, hooks raftlog.Hooks) *testFollower {
+	f := newTestFollower(t, true, hooks)
+	// On a busy machine a write may miss its deadline. The store then deletes its entries.
+	appendUntilStored := func(term, prev uint64, entries []*raft.Log) {
+		for end := time.Now().Add(time.Minute); !f.append(term, prev, entries, 10); {
+			if time.Now().After(end) {
+				t.Fatal("the follower takes no entries")
+			}
+		}
+	}
+	appendUntilStored(1, 0, leaderEntries(1, 10, 0))
+	appendUntilStored(2, 10, leaderEntries(11, 20, 1))
+	return f
 }
 
 // openFaultyStore opens an empty log on a disk that can fail.
