@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -146,6 +147,35 @@ func TestAMissingKeyFileIsNotTakenForWrongKeys(t *testing.T) {
 	if want := h.store.URL("key/*-unseal-*"); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want an error that names %s", err, want)
 	}
+}
+
+// lateDeletes is a store whose deletions time out, and take effect when the test says so.
+type lateDeletes struct {
+	Store
+	pending []string
+}
+
+func (s *lateDeletes) Delete(_ context.Context, name string) error {
+	s.pending = append(s.pending, name)
+	return context.DeadlineExceeded
+}
+
+func TestNoAbandonedCallDeletesARenewedKeyFile(t *testing.T) {
+	inEachStore(t, func(t *testing.T, store Store) {
+		h, ctx, hanging := startHistory(t, store), t.Context(), &lateDeletes{Store: store}
+		name := h.openers.files()[0].name()
+		h.check(store.Delete(ctx, keyFolder+"/"+name))
+		h.check(store.Create(ctx, keyFolder+"/"+name, []byte("altered")))
+		former := &Writer{archive: &Archive{store: hanging}}
+		_ = former.RenewKeyFiles(ctx, h.openers) // the next writer tries again
+		h.check(h.writer.RenewKeyFiles(ctx, h.openers))
+		for _, late := range hanging.pending {
+			h.check(store.Delete(ctx, late))
+		}
+		if _, err := h.archive.readKeyFile(ctx, name); err != nil {
+			t.Errorf("got %v, want the renewed file", err)
+		}
+	})
 }
 
 func TestAFollowerNoticesTheLossOfTheLastObject(t *testing.T) {

@@ -34,6 +34,12 @@ func (s detachedStore) Create(ctx context.Context, name string, data []byte) err
 	})
 }
 
+func (s detachedStore) Replace(ctx context.Context, name string, data []byte) error {
+	return s.place.Do(ctx, writeTimeout(int64(len(data))), func(ctx context.Context) error {
+		return s.Store.Replace(ctx, name, data)
+	})
+}
+
 func (s detachedStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
 	return s.place.Do(ctx, writeTimeout(content.Size()), func(ctx context.Context) error {
 		return s.Store.Upload(ctx, name, content)

@@ -140,6 +140,15 @@ func (a *Archive) storeKeyFile(ctx context.Context, f keyFile) (existed bool, er
 	return false, err
 }
 
+// replaceKeyFile never deletes the damaged file, because an abandoned deletion could later hit the new one.
+func (a *Archive) replaceKeyFile(ctx context.Context, f keyFile) error {
+	data, err := f.encode()
+	if err != nil {
+		return err
+	}
+	return a.store.Replace(ctx, keyFolder+"/"+f.name(), data)
+}
+
 func (a *Archive) hasKeyFile(f keyFile) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -26,6 +26,9 @@ type Store interface {
 	Init(ctx context.Context) error
 	// Create stores an object durably. The error wraps fs.ErrExist if the name is taken.
 	Create(ctx context.Context, name string, data []byte) error
+	// Replace stores an object in place of another one, in one step. It may take effect long after an error, so
+	// all contents for one name must be equivalent.
+	Replace(ctx context.Context, name string, data []byte) error
 	// Upload stores a large object under a name that no other writer uses.
 	Upload(ctx context.Context, name string, content *io.SectionReader) error
 	// Get returns an object. The error wraps fs.ErrNotExist if there is none.
@@ -34,7 +37,8 @@ type Store interface {
 	List(ctx context.Context, folder string) ([]string, error)
 	// ListVersions is List with the versions of the objects.
 	ListVersions(ctx context.Context, folder string) ([]Listed, error)
-	// Delete deletes an object, or an empty folder. A missing one is no error.
+	// Delete deletes an object, or an empty folder. A missing one is no error. It may take effect long after an
+	// error, so the name must not be used again.
 	Delete(ctx context.Context, name string) error
 	// URL returns the location of an object for an operator.
 	URL(name string) string
@@ -69,6 +73,10 @@ func (bucketStore) Init(context.Context) error { return nil }
 
 func (s bucketStore) Create(ctx context.Context, name string, data []byte) error {
 	return s.bucket.Create(ctx, s.prefix+name, data)
+}
+
+func (s bucketStore) Replace(ctx context.Context, name string, data []byte) error {
+	return s.bucket.Replace(ctx, s.prefix+name, data)
 }
 
 func (s bucketStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
@@ -124,7 +132,11 @@ func (s folderStore) checkMounted() error {
 }
 
 func (s folderStore) Create(ctx context.Context, name string, data []byte) error {
-	return s.write(ctx, name, bytes.NewReader(data))
+	return s.write(ctx, name, bytes.NewReader(data), os.Link)
+}
+
+func (s folderStore) Replace(ctx context.Context, name string, data []byte) error {
+	return s.write(ctx, name, bytes.NewReader(data), os.Rename)
 }
 
 const (
@@ -142,11 +154,11 @@ func (s folderStore) Upload(ctx context.Context, name string, content *io.Sectio
 			os.Remove(filepath.Join(dir, file))
 		}
 	}
-	return s.write(ctx, name, content)
+	return s.write(ctx, name, content, os.Link)
 }
 
-// write fills a temporary file, and links it to its name. Unlike a rename, a link replaces nothing.
-func (s folderStore) write(ctx context.Context, name string, content io.Reader) error {
+// write fills a temporary file, and gives it its name with publish. Unlike os.Rename, os.Link replaces nothing.
+func (s folderStore) write(ctx context.Context, name string, content io.Reader, publish func(from, to string) error) error {
 	dir := filepath.Dir(s.URL(name))
 	if err := cmp.Or(ctx.Err(), s.checkMounted()); err != nil {
 		return err
@@ -164,7 +176,7 @@ func (s folderStore) write(ctx context.Context, name string, content io.Reader) 
 	if err := errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err != nil {
 		return err
 	}
-	if err := os.Link(f.Name(), s.URL(name)); err != nil {
+	if err := publish(f.Name(), s.URL(name)); err != nil {
 		return err
 	}
 	return disk.SyncDir(dir)

@@ -110,9 +110,7 @@ func (w *Writer) RenewKeyFiles(ctx context.Context, o Openers) error {
 	for _, f := range o.files() {
 		_, err := w.archive.readKeyFile(ctx, f.name())
 		if isDamage(err) {
-			if err = w.archive.store.Delete(ctx, keyFolder+"/"+f.name()); err == nil {
-				_, err = w.archive.storeKeyFile(ctx, f)
-			}
+			err = w.archive.replaceKeyFile(ctx, f)
 		}
 		if err != nil {
 			return err

@@ -180,11 +180,20 @@ func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader)
 // taken, which may be the result of an earlier attempt. Create never deletes the object, because others
 // may have read it.
 func (b *Bucket) Create(ctx context.Context, key string, data []byte) error {
+	options := b.putOptions()
+	options.SetMatchETagExcept("*")
+	return b.put(ctx, key, data, options)
+}
+
+// Replace is Create for a key that may be taken.
+func (b *Bucket) Replace(ctx context.Context, key string, data []byte) error {
+	return b.put(ctx, key, data, b.putOptions())
+}
+
+func (b *Bucket) put(ctx context.Context, key string, data []byte, options minio.PutObjectOptions) error {
 	putCtx, cancel := context.WithTimeout(ctx, detach.TransferTimeout(int64(len(data))))
 	defer cancel()
-	options := b.putOptions()
 	options.DisableMultipart = true
-	options.SetMatchETagExcept("*")
 	_, err := b.client.PutObject(putCtx, b.name, key, bytes.NewReader(data), int64(len(data)), options)
 	if response := minio.ToErrorResponse(err); response.StatusCode == http.StatusPreconditionFailed ||
 		response.Code == "ConditionalRequestConflict" {
