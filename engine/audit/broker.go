@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // Config configures a Broker.
@@ -34,6 +36,7 @@ type Broker struct {
 	mu      sync.Mutex // serializes Sync
 	current atomic.Pointer[deviceSet]
 	mask    atomic.Pointer[func(*Auth)] // see MaskStoredTokens
+	checks  detach.Detacher             // of Config.Permissions
 
 	enabling   sync.Mutex  // serializes the proposals of EnableDeclared
 	reconciled atomic.Bool // EnableDeclared has succeeded once
@@ -167,11 +170,15 @@ func (b *Broker) Probe(d table.Device, request string) error {
 	return err
 }
 
+// checkTimeout bounds the check of Config.Permissions, which follows the links of a path.
+const checkTimeout = 5 * time.Second
+
 // probe is Probe. It returns a device that has not written the test record, and the caller closes it.
 func (b *Broker) probe(d table.Device, request string, p *Permissions) (failed *device, err error) {
 	o, err := b.cfg.parse(&d)
 	if err == nil {
-		err = p.check(&o)
+		folder := b.checks.At("the folder of the device " + d.Path)
+		err = folder.Do(context.Background(), checkTimeout, func(context.Context) error { return p.check(&o) })
 	}
 	if err != nil || o.skipTest {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // Replica is the replicated state that holds the audit table.
@@ -30,11 +31,20 @@ func Validate(d table.Device) error {
 func CheckFile(d table.Device) error {
 	o, err := new(Config).parse(&d)
 	if f, ok := o.sink.(*file); ok && err == nil && !o.skipTest {
-		if err = f.open(); err == nil {
-			f.close()
-		}
+		return checkOpens(f.path, f)
 	}
 	return err
+}
+
+// checkOpens opens and closes a sink, and gives up if that hangs.
+func checkOpens(name string, s sink) error {
+	return new(detach.Detacher).At(name).Do(context.Background(), detach.CallTimeout, func(context.Context) error {
+		err := s.open()
+		if err == nil {
+			s.close()
+		}
+		return err
+	})
 }
 
 // Declared returns the device that this node's configuration declares at path. b may be nil.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // sickOutput delays and fails its writes until it is repaired.
@@ -76,6 +78,25 @@ func TestAStuckDeclaredDeviceIsTestedOnce(t *testing.T) {
 		out.repaired.Store(true)
 		if <-time.After(time.Hour); !broker.Works() || broker.probeDeclared(d) != nil {
 			t.Error("the repaired device still fails")
+		}
+	})
+}
+
+// hangingSink opens when a channel is closed.
+type hangingSink struct {
+	stream
+	opens <-chan struct{}
+}
+
+func (s hangingSink) open() error {
+	<-s.opens
+	return nil
+}
+
+func TestTheFirstCheckOfAFileHasADeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if err := checkOpens("audit.log", hangingSink{opens: t.Context().Done()}); !errors.Is(err, detach.ErrHanging) {
+			t.Errorf("got %v, want %v", err, detach.ErrHanging)
 		}
 	})
 }

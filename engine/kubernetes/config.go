@@ -10,12 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // config is the stored configuration of a mount.
@@ -166,7 +167,7 @@ func parseKey(text string) (crypto.PublicKey, error) {
 
 // apiServer returns the Kubernetes API server and the reviewer's bearer token. If the bearer token
 // is empty, the client's token must authorize its own review.
-func (m *method) apiServer(rq *engine.Request, c *config) (*remote.Server, string, error) {
+func (m *method) apiServer(ctx context.Context, rq *engine.Request, c *config) (*remote.Server, string, error) {
 	ca, reviewer := c.CA, ""
 	if len(c.Reviewer) > 0 {
 		plain, err := rq.Open(reviewerLabel, c.Reviewer)
@@ -177,10 +178,10 @@ func (m *method) apiServer(rq *engine.Request, c *config) (*remote.Server, strin
 	}
 	if !c.DisableLocal {
 		var err error
-		if ca, err = m.orPodFile(ca, "ca.crt"); err != nil {
+		if ca, err = m.orPodFile(ctx, ca, "ca.crt"); err != nil {
 			return nil, "", err
 		}
-		if reviewer, err = m.orPodFile(reviewer, "token"); err != nil {
+		if reviewer, err = m.orPodFile(ctx, reviewer, "token"); err != nil {
 			return nil, "", err
 		}
 	}
@@ -195,13 +196,19 @@ func (m *method) apiServer(rq *engine.Request, c *config) (*remote.Server, strin
 	return s, reviewer, nil
 }
 
+// podFileTimeout bounds the read of a file of the service account.
+const podFileTimeout = 5 * time.Second
+
 // orPodFile returns text if it is set, and otherwise the named file of the pod's service account,
 // or "" outside a pod. The file is read on every call, because Kubernetes rotates it.
-func (m *method) orPodFile(text, name string) (string, error) {
+func (m *method) orPodFile(ctx context.Context, text, name string) (string, error) {
 	if text != "" {
 		return text, nil
 	}
-	b, err := os.ReadFile(filepath.Join(m.accountDir, name))
+	file := filepath.Join(m.accountDir, name)
+	b, err := detach.Call(ctx, m.files.At(file), podFileTimeout, func(context.Context) ([]byte, error) {
+		return m.readFile(file)
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

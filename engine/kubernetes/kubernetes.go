@@ -17,14 +17,19 @@
 package kubernetes
 
 import (
+	"os"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 // method implements engine.Method.
 type method struct {
 	servers    *remote.Pool
 	accountDir string // the service account directory of this node's pod
+	readFile   func(name string) ([]byte, error)
+	files      detach.Detacher
 }
 
 // defaultAccountDir is where Kubernetes mounts the service account of a pod.
@@ -32,7 +37,7 @@ const defaultAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // New returns the Kubernetes login method.
 func New() engine.Method {
-	return &method{servers: remote.NewPool("the Kubernetes API"), accountDir: defaultAccountDir}
+	return &method{servers: remote.NewPool("the Kubernetes API"), accountDir: defaultAccountDir, readFile: os.ReadFile}
 }
 
 type ops = map[engine.Operation]engine.Handler

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -333,4 +335,16 @@ func TestRoles(t *testing.T) {
 	w.Must(engine.Delete, "role/web", nil)
 	w.Refused(fsm.NotFound, "", engine.Read, "role/web", nil)
 	w.RenewalFails(fsm.Invalid, `role "web" does not exist`, l)
+}
+
+func TestAServiceAccountThatHangsIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &method{readFile: func(string) ([]byte, error) {
+			<-t.Context().Done()
+			return nil, nil
+		}}
+		if _, _, err := m.apiServer(t.Context(), nil, &config{}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a time-out", err)
+		}
+	})
 }

@@ -74,7 +74,7 @@ func (m *method) loginWithRole(
 func (m *method) authenticate(
 	ctx context.Context, rq *engine.Request, c *config, r *role, text string, tokenClaims *claims,
 ) (*account, error) {
-	s, reviewer, err := m.apiServer(rq, c)
+	s, reviewer, err := m.apiServer(ctx, rq, c)
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (m *method) allowsNamespace(
 	if err != nil {
 		return false, err
 	}
-	s, reviewer, err := m.apiServer(rq, c)
+	s, reviewer, err := m.apiServer(ctx, rq, c)
 	if err != nil {
 		return false, err
 	}

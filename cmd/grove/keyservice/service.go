@@ -1,6 +1,7 @@
 package keyservice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,12 @@ func (s *Service) reload() error {
 // Maintain reads the files of the block again, and renews the token of a transit seal. It returns how
 // soon it must be called again, or 0 if that does not matter.
 func (s *Service) Maintain(ctx context.Context) (due time.Duration, err error) {
-	reloadErr := s.reload()
+	_, reloadErr := s.detached(ctx, func() ([]byte, error) {
+		if err := s.reload(); err != nil {
+			return nil, unusableBlock{err}
+		}
+		return nil, nil
+	})
 	next := make(chan time.Duration, 1) // the call may outlast ctx
 	_, err = s.call(ctx, func(c client) ([]byte, error) {
 		t, renews := c.(*transitClient)
@@ -78,10 +84,7 @@ func (s *Service) Maintain(ctx context.Context) (due time.Duration, err error) {
 	if len(next) > 0 {
 		due = <-next
 	}
-	if reloadErr != nil {
-		err = unusableBlock{reloadErr}
-	}
-	return due, err
+	return due, cmp.Or(reloadErr, err)
 }
 
 // unusableBlock is the error about a block whose files were valid when the node started.
@@ -115,6 +118,11 @@ func (s *Service) Unwrap(ctx context.Context, wrapped []byte) ([]byte, error) {
 
 // call runs f with the client, and returns early if ctx ends.
 func (s *Service) call(ctx context.Context, f func(client) ([]byte, error)) ([]byte, error) {
+	return s.detached(ctx, func() ([]byte, error) { return s.callClient(ctx, f) })
+}
+
+// detached runs f, which may hang in a file or in the service, and returns early if ctx ends.
+func (s *Service) detached(ctx context.Context, f func() ([]byte, error)) ([]byte, error) {
 	select {
 	case s.calls <- struct{}{}:
 	case <-ctx.Done():
@@ -124,7 +132,7 @@ func (s *Service) call(ctx context.Context, f func(client) ([]byte, error)) ([]b
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		out, err = s.callClient(ctx, f)
+		out, err = f()
 		<-s.calls
 		done <- err
 	}()

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/tokengrove/grove/test/transittest"
 )
@@ -151,4 +153,18 @@ func TestVariables(t *testing.T) {
 			t.Errorf("disabled = %t: got %v, %v, want %v", disabled, got, err, want)
 		}
 	}
+}
+
+func TestMaintainGivesUpAValueThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Service{
+			block: Block{Type: "transit", Options: map[string]string{"token": "env://TOKEN"}},
+			calls: make(chan struct{}, maxCalls), getenv: func(string) string { <-t.Context().Done(); return "" },
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := s.Maintain(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a time-out", err)
+		}
+	})
 }

@@ -5,6 +5,7 @@ package kubeapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/detach"
 )
 
 const (
@@ -38,11 +40,13 @@ type Client struct {
 	Address string
 	// Dir holds the files token and ca.crt.
 	Dir string
+
+	calls *detach.Detacher // shared by the copies of a Client; may be nil
 }
 
 // InCluster returns the client that the variables and files of a pod describe.
 func InCluster(getenv func(string) string) Client {
-	c := Client{Dir: serviceAccountDir}
+	c := Client{Dir: serviceAccountDir, calls: new(detach.Detacher)}
 	if host := getenv("KUBERNETES_SERVICE_HOST"); host != "" {
 		c.Address = net.JoinHostPort(host, getenv("KUBERNETES_SERVICE_PORT"))
 	}
@@ -95,7 +99,15 @@ func podsPath(namespace string) string {
 	return "/api/v1/namespaces/" + url.PathEscape(namespace) + "/pods"
 }
 
+// call is send with a deadline that also covers the files of the service account.
 func (c Client) call(ctx context.Context, method, path string, patch []byte) ([]byte, error) {
+	place := cmp.Or(c.calls, new(detach.Detacher)).At(c.Dir)
+	return detach.Call(ctx, place, requestTimeout, func(ctx context.Context) ([]byte, error) {
+		return c.send(ctx, method, path, patch)
+	})
+}
+
+func (c Client) send(ctx context.Context, method, path string, patch []byte) ([]byte, error) {
 	if c.Address == "" {
 		return nil, errors.New("KUBERNETES_SERVICE_HOST is not set: this process does not run in a pod")
 	}
@@ -116,7 +128,6 @@ func (c Client) call(ctx context.Context, method, path string, patch []byte) ([]
 		rq.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	client := http.Client{
-		Timeout:   requestTimeout,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
 	}
 	r, err := client.Do(rq)

@@ -50,11 +50,14 @@ type Writer struct {
 
 // New returns a Writer. The first write opens the file.
 func New(c Config, console io.Writer) *Writer {
-	if st, err := os.Stat(c.Path); strings.HasSuffix(c.Path, "/") || err == nil && st.IsDir() {
-		c.Path = filepath.Join(c.Path, defaultName)
-	}
 	c.MaxAge = cmp.Or(max(c.MaxAge, 0), defaultMaxAge)
-	return &Writer{cfg: c, console: console, now: time.Now}
+	w := &Writer{cfg: c, console: console, now: time.Now}
+	w.fileQueue.run(0, func(int) {
+		if st, err := os.Stat(c.Path); strings.HasSuffix(c.Path, "/") || err == nil && st.IsDir() {
+			w.cfg.Path = filepath.Join(c.Path, defaultName)
+		}
+	})
+	return w
 }
 
 // Write implements io.Writer.

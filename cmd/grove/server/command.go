@@ -35,7 +35,9 @@ func NewCommand(env *process.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "server", Short: "Run a node", Args: cobra.NoArgs,
 		Long: "Run a node of a cluster from configuration files, or, with -dev, a whole cluster in this process.",
-		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), &f, env) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runWithStopDeadline(cmd.Context(), func() error { return serve(cmd.Context(), &f, env) })
+		},
 	}
 	fl := c.Flags()
 	f.devFlags.register(c)

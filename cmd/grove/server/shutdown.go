@@ -11,6 +11,30 @@ import (
 	"github.com/tokengrove/grove/internal/detach"
 )
 
+// stopTimeout exceeds the time-outs of all steps of an orderly stop together.
+const stopTimeout = 2 * time.Minute
+
+var errStopHangs = fmt.Errorf("the node has not stopped within %s, and exits now: "+
+	"check its data directory and the files that its configuration names", stopTimeout)
+
+// runWithStopDeadline returns the result of run, but waits for at most stopTimeout after the end of ctx. A start
+// or a stop can hang in any file. The exit that follows is equivalent to a crash, and loses no write.
+func runWithStopDeadline(ctx context.Context, run func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- run() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(stopTimeout):
+		return errStopHangs
+	}
+}
+
 // waitAndStop waits until ctx ends or a node fails, then stops all nodes. It calls onHangup for
 // each SIGHUP.
 func waitAndStop(

@@ -3,9 +3,13 @@ package server
 import (
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
+
+// notifyTimeout bounds the wait for a socket whose queue is full.
+const notifyTimeout = 5 * time.Second
 
 // notifySystemd sends a state such as "READY=1" to systemd, if systemd started the process.
 func notifySystemd(env *process.Env, state string) error {
@@ -21,6 +25,7 @@ func notifySystemd(env *process.Env, state string) error {
 		return fmt.Errorf("sending %s to systemd: %w", state, err)
 	}
 	defer conn.Close()
+	conn.SetWriteDeadline(time.Now().Add(notifyTimeout))
 	if _, err := conn.Write([]byte(state)); err != nil {
 		return fmt.Errorf("sending %s to systemd: %w", state, err)
 	}
