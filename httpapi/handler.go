@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -52,6 +54,12 @@ func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), e
 		Op: acl.Read, Path: "sys/grove/tokens",
 	}).Sudo
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
+}
+
+// ScheduleBackground waits until the node's scheduler admits costly work that belongs to no request. Unless it
+// fails, the caller must call release.
+func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (release func(), err error) {
+	return h.router.limits.scheduler.AcquireBackground(ctx, work)
 }
 
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler

@@ -60,7 +60,7 @@ func TestEveryEntrancePacesLargeTokens(t *testing.T) {
 	node.LargeLookups = takenSlot(t)
 	wantPaced("the slot for lookups", asCaller)
 
-	node.LargeLookups, node.Turns = free, takenSlot(t)
+	node.LargeLookups, node.Engines.Scheduler.Turns = free, takenSlot(t)
 	wantPaced("the turn", asCaller)
 	wantPaced("the turn", asField)
 	s.Post(small, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
@@ -73,7 +73,7 @@ func TestRequestIsAdmittedAgainAfterItsTurn(t *testing.T) {
 		s.Put(apitest.RootID, policy, apitest.Obj{"policy": `path "*" { capabilities = ["read"] }`})
 		large := s.Token(apitest.Obj{"policies": "reader", "no_default_policy": true, "meta": manyKeys()})
 		turns := limit.NewSharedSlots(1, 1, 4, time.Minute)
-		httpapi.NodeOf(s.Handler).Turns = turns
+		httpapi.NodeOf(s.Handler).Engines.Scheduler.Turns = turns
 		release, err := turns.Acquire(t.Context(), "", limit.Share{})
 		if err != nil {
 			t.Fatal(err)

@@ -63,7 +63,7 @@ func New(cfg Config) (http.Handler, error) {
 		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL, History: cfg.History, Archive: cfg.Archive,
 	}
 	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits), maxStaleAge: cfg.Limits.StaleAge}
-	node.BodyMemory, node.Turns, node.LargeLookups = ro.limits.bodyMemory, request.NewTurns(), request.NewLargeLookups()
+	node.BodyMemory, node.LargeLookups = ro.limits.bodyMemory, request.NewLargeLookups()
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,

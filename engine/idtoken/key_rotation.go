@@ -27,6 +27,8 @@ type Rotator struct {
 	Sealer engine.Sealer
 	Log    func(text string, args ...any)
 	Now    func() time.Time
+	// Schedule admits the generation of a key. If it is nil, there is no limit.
+	Schedule func(context.Context, engine.Work) (leave func(), err error)
 
 	cache KeyCache
 }
@@ -56,8 +58,7 @@ func (r *Rotator) RotateDue(ctx context.Context) {
 		if now.Sub(k.Rotated) < k.RotationPeriod || ctx.Err() != nil {
 			continue
 		}
-		// Generating keys takes time, so each rotation reads the clock again.
-		if err := r.rotate(ctx, settings, KeyPrefix+name, max(now, token.InstantOf(r.Now()))); err != nil {
+		if err := r.rotate(ctx, settings, KeyPrefix+name, now); err != nil {
 			r.Log("failed to rotate a key of identity tokens", "key", name, "error", err)
 		}
 	}
@@ -69,7 +70,7 @@ func (r *Rotator) rotate(ctx context.Context, settings setting.Table, path strin
 	if err != nil {
 		return err
 	}
-	if err := k.Rotate(r.Sealer, now, k.VerificationTTL); err != nil {
+	if err := r.generate(ctx, k, now); err != nil {
 		return err
 	}
 	value, err := json.Marshal(k)
@@ -83,4 +84,17 @@ func (r *Rotator) rotate(ctx context.Context, settings setting.Table, path strin
 		return err
 	}
 	return result.Err()
+}
+
+// generate gives k its next key pair when the scheduler admits that.
+func (r *Rotator) generate(ctx context.Context, k *Key, now token.Instant) error {
+	if r.Schedule != nil {
+		leave, err := r.Schedule(ctx, engine.ShortWork)
+		if err != nil {
+			return err
+		}
+		defer leave()
+	}
+	// The wait and the earlier keys take time, so each rotation reads the clock again.
+	return k.Rotate(r.Sealer, max(now, token.InstantOf(r.Now())), k.VerificationTTL)
 }

@@ -39,6 +39,8 @@ type Config struct {
 	Engines   map[string]engine.LeaseEngine
 	Leaseless map[string]engine.SecretsEngine
 	Sealer    engine.Sealer
+	// Schedule admits the costly work of engines. If it is nil, there is no limit.
+	Schedule func(context.Context, engine.Work) (leave func(), err error)
 	// Log reports engine failures to operators.
 	Log   func(text string, args ...any) // nil: no logging
 	Now   func() time.Time               // nil: time.Now
@@ -56,7 +58,6 @@ const (
 // Worker runs the periodic work of all mounts.
 type Worker struct {
 	cfg Config
-	cpu chan struct{} // holds a value while a mount does costly work
 
 	mu   sync.Mutex
 	busy map[string]bool      // UUIDs of mounts with work in progress
@@ -71,8 +72,11 @@ func New(c Config) *Worker {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	if c.Schedule == nil {
+		c.Schedule = func(context.Context, engine.Work) (func(), error) { return func() {}, nil }
+	}
 	c.Pause = cmp.Or(c.Pause, time.Second)
-	return &Worker{cfg: c, cpu: make(chan struct{}, 1), busy: map[string]bool{}, next: map[string]time.Time{}}
+	return &Worker{cfg: c, busy: map[string]bool{}, next: map[string]time.Time{}}
 }
 
 // Run polls the engines until ctx ends, and then waits for the canceled calls to return.
@@ -103,14 +107,8 @@ func (w *Worker) Run(ctx context.Context, s Store) {
 	}
 }
 
-// waitForCPU gives all mounts one processor, because many keys can be due at once and no caller waits.
 func (w *Worker) waitForCPU(ctx context.Context) (leave func(), err error) {
-	select {
-	case w.cpu <- struct{}{}:
-		return func() { <-w.cpu }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return w.cfg.Schedule(ctx, engine.ShortWork)
 }
 
 // engineOf returns the engine that the API serves a type with, or nil.
@@ -212,7 +210,10 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,
 		},
-		Client: engine.Client{WaitForCPU: w.waitForCPU, Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
+		Client: engine.Client{
+			WaitForCPU: w.waitForCPU, Schedule: w.cfg.Schedule, Header: func(string) string { return "" },
+		},
+		Locked:          func(string) bool { return false },
 		PasswordPolicy:  func(name string) (*password.Policy, error) { return password.Load(s, name) },
 		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },
 	}, epoch

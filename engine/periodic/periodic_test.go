@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -155,5 +156,21 @@ func TestFailure(t *testing.T) {
 				t.Errorf("called again after %s, want some %s", waited, failureBackoff)
 			}
 		})
+	}
+}
+
+func TestCostlyWorkAsksTheScheduler(t *testing.T) {
+	var got []engine.Work
+	w := New(Config{Schedule: func(_ context.Context, work engine.Work) (func(), error) {
+		got = append(got, work)
+		return func() {}, nil
+	}})
+	rq, _ := w.request(newState(t), &mount.Mount{UUID: "u"})
+	want := []engine.Work{engine.ShortWork, engine.LongWork}
+	for _, work := range want {
+		rq.AwaitCPU(t.Context(), work)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the jobs %v, want %v", got, want)
 	}
 }

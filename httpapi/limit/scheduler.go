@@ -17,10 +17,14 @@ import (
 //	common  all processors           class
 //
 // So an owner with many jobs delays another by one job, and logins from any number of addresses get
-// only every second turn. Callers with sudo have stages of their own, and public work has its lanes.
+// only every second turn. Callers with sudo have stages of their own. The leader's background work is a
+// class with one slot. Public work and the turns of long requests have lanes, which rest between jobs.
 type Scheduler struct {
-	holders, sudo, strangers class
-	public                   map[engine.Work]*publicLane
+	// Turns are the slots of TakeTurn.
+	Turns *SharedSlots
+
+	holders, sudo, strangers, background class
+	public                               map[engine.Work]*publicLane
 }
 
 // class holds the stages for one class of callers.
@@ -51,9 +55,11 @@ func NewScheduler(processors, requests int, wait time.Duration) *Scheduler {
 	lane := func(queue int) *publicLane { return &publicLane{slot: NewConcurrency(1, queue, wait)} }
 	long, common := stage(half), stage(processors)
 	return &Scheduler{
-		holders:   class{queueID{1}, NewPlaces(places, places), long, stage(processors), common},
-		strangers: class{queueID{2}, nil, long, stage(processors), common},
-		sudo:      class{queueID{3}, NewPlaces(places, places), stage(half), stage(processors), stage(processors)},
+		holders:    class{queueID{1}, NewPlaces(places, places), long, stage(processors), common},
+		strangers:  class{queueID{2}, nil, long, stage(processors), common},
+		sudo:       class{queueID{3}, NewPlaces(places, places), stage(half), stage(processors), stage(processors)},
+		background: class{queueID{4}, nil, long, stage(1), common},
+		Turns:      NewTurnSlots(half),
 		public: map[engine.Work]*publicLane{
 			engine.PublicList: lane(256), engine.PublicStatus: lane(64), engine.PublicGuess: lane(8),
 		},
@@ -71,6 +77,11 @@ func (s *Scheduler) Acquire(ctx context.Context, job Job) (release func(), err e
 		return s.sudo.acquire(ctx, job)
 	}
 	return s.holders.acquire(ctx, job)
+}
+
+// AcquireBackground is Acquire for work without a request, such as the rotation of a key that is due.
+func (s *Scheduler) AcquireBackground(ctx context.Context, work engine.Work) (release func(), err error) {
+	return s.background.passStages(ctx, work, s.background.id)
 }
 
 // acquire gives the job of a holder a place, and then its slots.

@@ -88,3 +88,20 @@ func TestPublicWorkGetsAThirdOfAProcessor(t *testing.T) {
 		}
 	})
 }
+
+func TestBackgroundWorkTakesOneProcessorAndCountsAsLongWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, ctx := NewScheduler(2, 64, time.Minute), t.Context()
+		if _, err := s.AcquireBackground(ctx, engine.LongWork); err != nil {
+			t.Fatal(err)
+		}
+		_, second := s.AcquireBackground(ctx, engine.ShortWork)
+		_, long := s.Acquire(ctx, jobOf(1, engine.LongWork))
+		_, short := s.Acquire(ctx, jobOf(1, engine.ShortWork))
+		if second == nil || long == nil || short != nil {
+			t.Errorf("got %v for a second rotation, %v for long work and %v for short work; want only the last to run",
+				second, long, short)
+		}
+	})
+}

@@ -1,12 +1,14 @@
 package oauthapi_test
 
 import (
+	"context"
 	"encoding/base64"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
@@ -71,6 +73,8 @@ func TestIdentityKeyRotation(t *testing.T) {
 	s := newIssuer(t)
 	s.Store.Lagging = true
 	rotator := &idtoken.Rotator{Store: s.Store, Sealer: s.Keys, Now: s.Store.Now, Log: func(text string, args ...any) { t.Error(text, args) }}
+	scheduled := false
+	rotator.Schedule = func(context.Context, engine.Work) (func(), error) { return func() { scheduled = true }, nil }
 	wantKeysAfter := func(d time.Duration, want int) {
 		t.Helper()
 		s.Clock = s.Clock.Add(d)
@@ -83,6 +87,9 @@ func TestIdentityKeyRotation(t *testing.T) {
 	wantKeysAfter(24*time.Hour-time.Second, 2)
 	jwt := s.IdentityToken(rootID)
 	wantKeysAfter(time.Second, 3)
+	if !scheduled {
+		t.Error("the rotation has bypassed the scheduler")
+	}
 	introspectJWT(s, jwt).Is("active", true)
 	wantKeysAfter(time.Hour, 2)
 

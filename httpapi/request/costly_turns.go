@@ -2,8 +2,6 @@ package request
 
 import (
 	"net/http"
-	"runtime"
-	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -11,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// Pacer shares the processors and slots of a node among the requests that need much of them.
+// Pacer decides which work of a request is costly, and asks the node's limit.Scheduler for its turns.
 type Pacer struct {
 	rq *Context
 	*paceState
@@ -29,14 +27,6 @@ type paceState struct {
 // Work of a size that the caller chooses runs in turns, which share half of the processors. So such
 // work cannot make the other clients wait for a processor.
 const (
-	// maxWaitingTurns is small, because a waiting request holds a request slot.
-	maxWaitingTurns = 256
-	maxTurnWait     = 10 * time.Second
-	// minTurn is the least for which a turn counts, because the admission before it is costly too.
-	minTurn = time.Millisecond
-	// maxTurn ends the turn of a request that waits for a database or a slow client.
-	maxTurn = 50 * time.Millisecond
-
 	// A request is costly from its start beyond one of these sizes. It decodes, compares and sorts the
 	// metadata keys of its tokens, matches the limits of its caller, and parses its filter.
 	largeTokenKeys = 256
@@ -47,9 +37,6 @@ const (
 	freeSteps = 64
 	// pacedTurn is the time after which Pace passes the turn on.
 	pacedTurn = 2 * time.Millisecond
-	// restFactor is how long a slot stays unused after a turn, as a multiple of that turn. The rest
-	// also spaces the large commands of costly requests, which hold the state's lock on all nodes.
-	restFactor = 3
 	// callerCheck is the interval at which Pace looks up the caller.
 	callerCheck = 100 * time.Millisecond
 	// maxPacedWork is the deadline for the paced work of a request, in all its attempts.
@@ -62,12 +49,6 @@ var (
 	errWorkTooLong = apierror.New(http.StatusServiceUnavailable,
 		"the request needs more than 30s, and nothing was done: ask for less at once")
 )
-
-// NewTurns returns the slots for Node.Turns.
-func NewTurns() *limit.SharedSlots {
-	slots := max(1, runtime.GOMAXPROCS(0)/2)
-	return limit.NewSharedSlots(slots, slots, maxWaitingTurns, maxTurnWait)
-}
 
 // costlyWork is the state of a request that has had a turn.
 type costlyWork struct {
@@ -93,8 +74,8 @@ func (p Pacer) AwaitCostlyTurn(rt *Route) (waited bool, err error) {
 	return p.work != nil, nil
 }
 
-// hasTurn reports whether the last turn of the request began less than maxTurn ago.
-func (p Pacer) hasTurn() bool { return p.work != nil && time.Since(p.work.turnBegan) < maxTurn }
+// hasTurn reports whether the last turn of the request began less than limit.MaxTurn ago.
+func (p Pacer) hasTurn() bool { return p.work != nil && time.Since(p.work.turnBegan) < limit.MaxTurn }
 
 // AwaitTurnFor waits for a turn if policies are large. It precedes their explanation, which compiles
 // and parses them without a cache.
@@ -153,8 +134,7 @@ func (p Pacer) checkCallerExists() error {
 	return nil
 }
 
-// takeTurn waits for a turn, which lasts until EndTurn and at most maxTurn. If rests is true and the
-// caller lacks sudo, the slot then stays unused for a while.
+// takeTurn waits for a turn of the scheduler, which lasts until EndTurn.
 func (p Pacer) takeTurn(rests bool) error {
 	if part := p.rq.Input.Part; part != nil {
 		return part.RefuseToWait()
@@ -163,25 +143,11 @@ func (p Pacer) takeTurn(rests bool) error {
 		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
 	}
 	w, r := p.work, p.rq.Input.HTTP
-	release, err := p.rq.Node.Turns.Acquire(r.Context(), r.RemoteAddr, w.share)
-	if err != nil {
-		return err
+	end, err := p.rq.Node.Engines.Scheduler.TakeTurn(r.Context(), r.RemoteAddr, w.share, rests)
+	if err == nil {
+		w.turnBegan, w.endTurn = time.Now(), end
 	}
-	began := time.Now()
-	w.turnBegan = began
-	end := sync.OnceFunc(func() {
-		if !rests || w.share.Sudo {
-			release()
-			return
-		}
-		time.AfterFunc(restFactor*min(max(time.Since(began), minTurn), maxTurn), release)
-	})
-	timer := time.AfterFunc(maxTurn, end)
-	w.endTurn = func() {
-		timer.Stop()
-		end()
-	}
-	return nil
+	return err
 }
 
 // EndTurn ends the turn of the request, if it has one. The pipeline calls it after the response.

@@ -22,7 +22,9 @@ func (oneShare) ShareOf(*Context) limit.Share { return limit.Share{} }
 var lastUse = token.Record{NumUses: 1}
 
 func newCostlyRequest(turns *limit.SharedSlots, caller token.Record, data map[string]any) *Context {
-	return &Context{Node: &Node{Turns: turns, RateLimits: oneShare{}}, Caller: caller, Input: Input{HTTP: httptest.NewRequest("POST", "/", nil), Data: data}}
+	node := &Node{RateLimits: oneShare{}}
+	node.Engines.Scheduler = &limit.Scheduler{Turns: turns}
+	return &Context{Node: node, Caller: caller, Input: Input{HTTP: httptest.NewRequest("POST", "/", nil), Data: data}}
 }
 
 func TestCostlyRequestsTakeTurns(t *testing.T) {
@@ -84,7 +86,7 @@ func TestPacedWorkRestsAndHasADeadline(t *testing.T) {
 			time.Sleep(time.Millisecond) // a step on the simulated clock
 			worked += time.Millisecond
 		}
-		if want := maxPacedWork / (1 + restFactor); !errors.Is(err, errWorkTooLong) || (worked-want).Abs() > time.Second {
+		if want := maxPacedWork / (1 + limit.RestFactor); !errors.Is(err, errWorkTooLong) || (worked-want).Abs() > time.Second {
 			t.Errorf("got %v after %v of work, want the deadline after %v", err, worked, want)
 		}
 	})

@@ -16,7 +16,7 @@ func isLarge(m *fsm.Machine, t fsm.Target) bool {
 
 // NewLargeLookups returns the slot for Node.LargeLookups.
 func NewLargeLookups() *limit.SharedSlots {
-	return limit.NewSharedSlots(1, 1, maxWaitingTurns, maxTurnWait)
+	return limit.NewTurnSlots(1)
 }
 
 // largeCaller moves the lookup of a large caller into the one slot for that, which then rests. Decoding
@@ -52,7 +52,7 @@ func (l *largeCaller) view(rq *Context, lookUp func(*fsm.Machine)) error {
 	}
 	began := time.Now()
 	rq.Node.Store.View(lookUp)
-	time.AfterFunc(restFactor*min(time.Since(began), maxTurn), release)
+	limit.ReleaseAfterRest(time.Since(began), release)
 	return nil
 }
 

@@ -92,7 +92,6 @@ type Node struct {
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory  // also holds large responses
-	Turns              *limit.SharedSlots // see NewTurns
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts

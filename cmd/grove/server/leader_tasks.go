@@ -7,7 +7,6 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/engine/adoption"
-	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/periodic"
@@ -18,7 +17,7 @@ import (
 
 // leaderTasks returns the work that the leader does outside the cluster: revoking the credentials
 // of ended leases, running periodic tasks and sending expiry notices.
-func leaderTasks(api *httpapi.Config, broker *audit.Broker) func(context.Context, *cluster.Node) {
+func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *cluster.Node) {
 	log := func(string, ...any) {}
 	if api.Logger != nil {
 		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
@@ -28,6 +27,12 @@ func leaderTasks(api *httpapi.Config, broker *audit.Broker) func(context.Context
 	var revocations *revoker.Worker
 	var periodicTasks *periodic.Worker
 	return func(ctx context.Context, n *cluster.Node) {
+		select {
+		case <-in.apiReady: // a node can lead before it has its API, which owns the scheduler
+		case <-ctx.Done():
+			return
+		}
+		schedule := in.api.ScheduleBackground
 		once.Do(func() {
 			sealer := n.Keys() // the same keys that API requests use
 			revocations = revoker.New(revoker.Config{
@@ -35,6 +40,7 @@ func leaderTasks(api *httpapi.Config, broker *audit.Broker) func(context.Context
 			})
 			periodicTasks = periodic.New(periodic.Config{
 				Engines: secrets, Leaseless: leaseless, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
+				Schedule: schedule,
 			})
 		})
 		var tasks sync.WaitGroup
@@ -42,12 +48,12 @@ func leaderTasks(api *httpapi.Config, broker *audit.Broker) func(context.Context
 		tasks.Go(func() {
 			vouched := (&request.Node{Store: n}).Vouched
 			notifier.Run(ctx, notifier.Config{
-				Store: n, Sealer: n.Keys(), Audit: broker, Log: log, Now: n.Now, Vouched: vouched,
+				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: vouched,
 			})
 		})
 		checker := &adoption.Checker{Store: n, Keys: n.Keys(), Log: log, Now: n.Now}
 		tasks.Go(func() { checker.Run(ctx) })
-		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now}
+		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now, Schedule: schedule}
 		tasks.Go(func() { rotator.Run(ctx) })
 		periodicTasks.Run(ctx, n)
 		tasks.Wait()

@@ -24,6 +24,8 @@ import (
 // instance is a running node. Its goroutines end with stop.
 type instance struct {
 	node                      *cluster.Node
+	api                       httpapi.Handler
+	apiReady                  chan struct{} // closed when api is set
 	handler                   http.Handler
 	log                       hclog.Logger
 	auditBroker               *audit.Broker
@@ -44,7 +46,7 @@ type instance struct {
 func startNode(c nodeConfig) (*instance, error) {
 	in := &instance{
 		log: c.api.Logger, transferLeadership: c.transferLeadership, leave: c.leave,
-		failed: make(chan error, len(c.listeners)+2), done: make(chan struct{}),
+		failed: make(chan error, len(c.listeners)+2), done: make(chan struct{}), apiReady: make(chan struct{}),
 	}
 	own := c.listeners
 	if in.gate = c.gate; in.gate != nil {
@@ -74,7 +76,7 @@ func startNode(c nodeConfig) (*instance, error) {
 	c.api.Engines.Methods = registry.Methods()
 	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
 	in.auditBroker = in.newAuditBroker(&c)
-	c.cluster.LeaderTask = leaderTasks(&c.api, in.auditBroker)
+	c.cluster.LeaderTask = in.leaderTasks(&c.api)
 	c.cluster.CanAudit = in.auditBroker.Works
 	if in.node, err = cluster.Open(c.cluster); err != nil {
 		closeAll()
@@ -130,11 +132,13 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.running.Go(func() { in.sampleActivity(api.(httpapi.Handler)) })
+	in.api = api.(httpapi.Handler)
+	close(in.apiReady)
+	in.running.Go(func() { in.sampleActivity(in.api) })
 	if c.disableUI {
 		return ui.Disabled(api), nil
 	}
-	return ui.New(api.(httpapi.Handler), in.log), nil
+	return ui.New(in.api, in.log), nil
 }
 
 // fillAdvertise sets the advertised host name and the default of the advertised API address.
