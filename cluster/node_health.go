@@ -40,6 +40,15 @@ func (n *Node) CheckHealth(ctx context.Context) error {
 // LastPause returns the end and the length of the last time in which this process did not run, or zeros.
 func (n *Node) LastPause() (end time.Time, length time.Duration) { return n.pauses.LastPause() }
 
+// SyncLatency returns the time that a write to the log takes, or 0 before the first one. It never waits.
+func (n *Node) SyncLatency() time.Duration {
+	if n.raft.Get() == nil {
+		return 0
+	}
+	l := n.raft.Store().Latency(time.Now())
+	return max(l.Typical, l.Pending)
+}
+
 // checkStranded returns an error if the requests that wait for the leader cannot succeed.
 func (n *Node) checkStranded() error {
 	if v := n.health.Verdict(); v.Stranded {

@@ -81,6 +81,9 @@ func describeProblem(body map[string]any, p fsm.HealthProblem) {
 	}
 }
 
+// diskReporter is a cluster whose node has a disk.
+type diskReporter interface{ SyncLatency() time.Duration }
+
 // collectHealth yields the gauges of the node's health.
 func collectHealth(p fsm.HealthProblem, yield func(metric.Metric)) {
 	if !p.Exists() {
@@ -121,6 +124,9 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"seal":                st.Seal.Stored, "seal_pending": st.Seal.Pending, "seal_failure": st.Seal.Failure,
 	}
 	describeProblem(body, st.Health(time.Now()))
+	if st.CommonOutage {
+		body["common_outage"] = true
+	}
 	if c := a.Genesis.Candidate; c != nil && !st.Initialized {
 		body["initialize_candidate"], body["initialize_vote"] = c.Ballot()
 	}

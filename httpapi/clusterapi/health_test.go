@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -89,7 +90,21 @@ func TestAllViewsOfHealthNameTheCause(t *testing.T) {
 		}
 	}
 	s.Cluster.State.CommonOutage = true
+	s.Get("", "sys/grove/cluster").Want(200).Is("common_outage", true)
 	s.Get("", "sys/health").Want(474)
 	s.Get("", "sys/health?outagecode=200").Want(200).Is("unhealthy_cause", "audit")
 	s.Get("", "sys/health?haunhealthycode=200").Want(200) // a liveness probe
+}
+
+type slowDisk struct{ *apitest.Cluster }
+
+func (slowDisk) SyncLatency() time.Duration { return 250 * time.Millisecond }
+
+func TestMetricsShowTheSpeedOfTheDisk(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, func(c *httpapi.Config) { c.Cluster = slowDisk{c.Cluster.(*apitest.Cluster)} })
+	const want = "grove_disk_sync_seconds 0.25"
+	if !strings.Contains(s.Get(rootID, "sys/metrics?format=prometheus").Want(200).Raw, want) {
+		t.Errorf("the metrics lack %s", want)
+	}
 }

@@ -58,6 +58,9 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	}
 	st := a.Cluster.Status()
 	collectHealth(st.Health(time.Now()), yield)
+	if disk, ok := a.Cluster.(diskReporter); ok {
+		gauge(metric.DiskSync, disk.SyncLatency().Seconds())
+	}
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
 	a.collectArchive(n, yield)

@@ -62,6 +62,7 @@ const (
 	StateAge
 	Healthy
 	UnhealthyCause
+	DiskSync
 	ClockSkew
 	AuditFailures
 	BuildInfo
@@ -355,6 +356,12 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_unhealthy_cause", Type: Gauge, Labels: []string{"cause"},
 		Help:    "It is 1 for the cause that keeps this node from serving.",
 		Details: "A healthy node does not have it. The label is the `unhealthy_cause` of `sys/health`.",
+	},
+	DiskSync: {
+		Name: "grove_disk_sync_seconds", Type: Gauge,
+		Help: "Time that this node's disk takes to write and sync entries of the log.",
+		Details: "It is the median of the last five writes, or the age of an unfinished write if that is more. " +
+			"An idle node keeps its last value. Alert if it stays above 0.1.",
 	},
 	ClockSkew: {
 		Name: "grove_clock_skew_seconds", Type: Gauge,

@@ -11,6 +11,8 @@ tests:
       - {series: 'grove_healthy{job="g",instance="a"}', values: 1x100}
       - {series: 'grove_raft_leader{job="g",instance="a"}', values: 1x100}
       - {series: 'grove_raft_leader{job="g",instance="b"}', values: 0x100}
+      - {series: 'grove_disk_sync_seconds{job="g",instance="a"}', values: 0.002+0.0001x100}
+      - {series: 'grove_disk_sync_seconds{job="g",instance="idle"}', values: 0.5x100}
       - {series: 'grove_backup_age_seconds{job="g",instance="a"}', values: 60x100}
       - {series: 'grove_memory_used_bytes{job="g",instance="a"}', values: 900x100}
       - {series: 'grove_memory_budget_bytes{job="g",instance="a"}', values: 0x100}
@@ -27,6 +29,7 @@ tests:
       - {series: 'grove_raft_leader{job="g",instance="a"}', values: 0x1500}
       - {series: 'grove_healthy{job="g",instance="a"}', values: 0x1500}
       - {series: 'grove_unhealthy_cause{job="g",instance="a",cause="audit"}', values: 1x1500}
+      - {series: 'grove_disk_sync_seconds{job="g",instance="a"}', values: 0.25+0.0001x1500}
       - {series: 'grove_sealed{job="g",instance="c"}', values: 1x1500}
       - {series: 'grove_seal_failing{job="g",instance="a"}', values: 1x1500}
       - {series: 'grove_state_age_seconds{job="g",instance="a"}', values: 0+60x1500}
@@ -45,7 +48,7 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 19}]
+        exp_samples: [{labels: "{}", value: 20}]
   - name: all targets disappear
     interval: 1m
     input_series:

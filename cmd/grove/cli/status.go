@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -42,12 +43,14 @@ func newStatus(env *process.Env) *cobra.Command {
 			return nil
 		})
 	c.Flags().BoolVar(&health, "health", false,
-		"for health checks: exit code 0 if the node can serve, or is waiting for init or join; 2 if not")
+		"for health checks: exit code 2 if the node is sealed or removed, knows no leader, "+
+			"or cannot serve while others can; otherwise 0")
 	return c
 }
 
 // checkHealth fails for a node that was removed from its cluster, is sealed, knows no leader or
-// names another problem. A node that waits for init or join is healthy.
+// names another problem. A node that waits for init or join passes. So does a problem that all nodes
+// share, because Swarm and ECS replace the containers that fail, and proxies hide them.
 func checkHealth(status map[string]any) error {
 	removed, _ := status["removed_from_cluster"].(bool)
 	sealed, _ := status["sealed"].(bool)
@@ -59,10 +62,10 @@ func checkHealth(status map[string]any) error {
 		return process.Exit(2, errors.New("the node was removed from its cluster"))
 	case isSealedMember(status):
 		return process.Exit(2, errors.New("the node is sealed"))
-	case !sealed && reason != "":
+	case !sealed && reason != "" && status["common_outage"] != true:
 		return process.Exit(2, errors.New(reason))
 	case !sealed && !self && leader == "":
-		return process.Exit(2, errors.New("the node knows no leader"))
+		return process.Exit(2, errors.New(cmp.Or(reason, "the node knows no leader")))
 	}
 	return nil
 }
@@ -125,6 +128,7 @@ func (s *session) groveRows(whole map[string]any) (rows []output.Row) {
 		{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"},
 		{"Max Cluster Version", "max_cluster_version"},
 		{"Unhealthy Cause", "unhealthy_cause"}, {"Unhealthy Reason", "unhealthy_reason"},
+		{"Common Outage", "common_outage"},
 	} {
 		if value, ok := a.Fields[c.key]; ok {
 			whole[c.key] = value

@@ -18,6 +18,8 @@ func TestHealth(t *testing.T) {
 		"waits for init":          {map[string]any{"sealed": true}, 0},
 		"knows no leader":         {map[string]any{"sealed": false, "is_self": false, "leader_address": ""}, 2},
 		"cannot audit":            {map[string]any{"sealed": false, "is_self": true, "unhealthy_reason": "no audit device"}, 2},
+		"no node can audit":       {map[string]any{"is_self": true, "unhealthy_reason": "no audit device", "common_outage": true}, 0},
+		"no node has a leader":    {map[string]any{"unhealthy_reason": "no leader", "common_outage": true}, 2},
 		"taken out":               {map[string]any{"sealed": false, "removed_from_cluster": true, "leader_address": "http://grove1:8200"}, 2},
 		"taken out, and led once": {map[string]any{"sealed": false, "removed_from_cluster": true, "is_self": true}, 2},
 	} {

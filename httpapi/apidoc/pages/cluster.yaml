@@ -328,6 +328,7 @@ objects:
       unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
         serving. A healthy node does not have it.
       unhealthy_reason: (string; optional) An explanation of that cause.
+      common_outage: (boolean; optional) It is true if this node reaches a majority in which no voter can serve.
       stable_since: (time) The time at which it last caught up, fell behind or lost contact.
       last_contact: (string) The time since its last contact with the leader, such as `12ms`.
       last_term: (integer) Its Raft term.

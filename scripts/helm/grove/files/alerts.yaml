@@ -60,6 +60,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot confirm that its state is current."
           description: The node is cut off from the leader, or too slow to apply the log.
+      - alert: GroveSlowDisk
+        # An idle node keeps its last value, which says nothing about its disk now.
+        expr: grove_disk_sync_seconds > 0.1 and changes(grove_disk_sync_seconds[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync."
+          description: Find what else uses the disk, or replace it. It can delay writes and elections.
       - alert: GroveUnstableLeader
         expr: max by (job) (changes(grove_raft_term[15m])) > 5
         labels: {severity: warning}
