@@ -199,6 +199,11 @@ func (n *Node) DemoteAndPromote(id string) error {
 	return n.raft.WaitForFuture(n.raft.Get().AddVoter(s.ID, s.Address, 0, membership.ChangeTimeout))
 }
 
+// RewriteConfiguration logs the present configuration again.
+func (n *Node) RewriteConfiguration() error {
+	return n.raft.WaitForFuture(n.raft.Get().AddVoter(raft.ServerID(n.ID()), raft.ServerAddress(n.Addr()), 0, 0))
+}
+
 // AutopilotAge returns how long the autopilot has been running, or 0.
 func (n *Node) AutopilotAge() time.Duration {
 	p := n.members.Autopilot()

@@ -252,3 +252,16 @@ func TestASnapshotEndsTheFailureOfAnAppend(t *testing.T) {
 		t.Errorf("got %v and the failure %v after a snapshot, want neither", err, s.Failure())
 	}
 }
+
+// TestConfigurationNotStored: Raft must not go on with a configuration that is in no log.
+func TestConfigurationNotStored(t *testing.T) {
+	t.Parallel()
+	disk, s := newStallingStore(time.Minute)
+	defer s.Close()
+	disk.stall, disk.fail = nil, errors.New("no space left on device")
+	stopped := false
+	s.SetHooks(Hooks{OnEntriesLost: func() { stopped = true }})
+	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration}); err == nil || !stopped {
+		t.Errorf("got %v and stopped %t, want an error that stops the node", err, stopped)
+	}
+}
