@@ -37,9 +37,17 @@ func (n *Node) tryArchive(ctx context.Context, arg []byte) error {
 	return n.archiver.CheckAccess(ctx, c)
 }
 
+// AuditProbe tests changes of the audit devices on one node.
+type AuditProbe interface {
+	// Probe returns an error if a new device does not work.
+	Probe(d audit.Device, requestID string) error
+	// CheckDisable returns an error if the node would stop serving without the device at path.
+	CheckDisable(path string) error
+}
+
 // auditProber tests audit devices for other members.
 type auditProber struct {
-	probe atomic.Pointer[func(d audit.Device, requestID string) error] // nil without a broker
+	probe atomic.Pointer[AuditProbe] // nil without a broker
 	calls detach.Detacher
 }
 
@@ -47,30 +55,37 @@ type auditProber struct {
 type auditTrial struct {
 	Device    audit.Device
 	RequestID string
+	Disable   string // the path of a device to disable, in place of the other fields
 }
 
-// SetAuditProbe sets the function with which this node tests a device for TryAuditDevice.
-func (n *Node) SetAuditProbe(probe func(d audit.Device, requestID string) error) {
-	n.audit.probe.Store(&probe)
-}
+// SetAuditProbe sets the tests that this node runs for TryAuditDevice and TryDisableAudit.
+func (n *Node) SetAuditProbe(probe AuditProbe) { n.audit.probe.Store(&probe) }
 
 // TryAuditDevice has the other members test a device that is not stored yet. The results are those of TryArchive.
 func (n *Node) TryAuditDevice(ctx context.Context, d audit.Device, requestID string) (failed, untested []string) {
-	arg, _ := json.Marshal(auditTrial{d, requestID}) // it holds only texts and numbers
+	arg, _ := json.Marshal(auditTrial{Device: d, RequestID: requestID}) // it holds only texts and numbers
+	return n.tryOnMembers(ctx, rpc.CallTryAudit, arg)
+}
+
+// TryDisableAudit asks all members whether they can serve without a device. The results are those of TryArchive.
+func (n *Node) TryDisableAudit(ctx context.Context, path string) (failed, untested []string) {
+	arg, _ := json.Marshal(auditTrial{Disable: path}) // it holds only texts and numbers
 	return n.tryOnMembers(ctx, rpc.CallTryAudit, arg)
 }
 
 func (n *Node) tryAuditDevice(ctx context.Context, arg []byte) error {
 	probe := n.audit.probe.Load()
-	if probe == nil || rpc.CallerOf(ctx) == "" { // the node that asks has tested the device already
+	var trial auditTrial
+	switch err := json.Unmarshal(arg, &trial); {
+	case err != nil || probe == nil:
+		return err
+	case trial.Disable != "":
+		return (*probe).CheckDisable(trial.Disable)
+	case rpc.CallerOf(ctx) == "": // the node that asks has tested the device already
 		return nil
 	}
-	var trial auditTrial
-	if err := json.Unmarshal(arg, &trial); err != nil {
-		return err
-	}
 	return n.audit.calls.At("the device "+trial.Device.Path).Do(ctx, trialTimeout, func(context.Context) error {
-		return (*probe)(trial.Device, trial.RequestID)
+		return (*probe).Probe(trial.Device, trial.RequestID)
 	})
 }
 

@@ -61,8 +61,14 @@ func TestEveryMemberTriesASetting(t *testing.T) {
 	config.Location.PathPrefix = t.TempDir()
 	wantFailures("an empty mount point", 2, tryArchive)
 
-	other.SetAuditProbe(func(audit.Device, string) error { return errors.New("permission denied") })
+	other.SetAuditProbe(failingAudit{})
 	wantFailures("an audit device", 1, func() (failed, untested []string) {
 		return asking.TryAuditDevice(ctx, audit.Device{Path: "file/"}, "id")
 	})
+	wantFailures("the end of a device", 1, func() (failed, untested []string) { return asking.TryDisableAudit(ctx, "file/") })
 }
+
+type failingAudit struct{}
+
+func (failingAudit) Probe(audit.Device, string) error { return errors.New("permission denied") }
+func (failingAudit) CheckDisable(string) error        { return errors.New("the other device fails") }

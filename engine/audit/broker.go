@@ -7,6 +7,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,6 +148,22 @@ func (b *Broker) Works() bool {
 	s := b.current.Load()
 	return len(s.devices)+len(s.broken) == 0 ||
 		slices.ContainsFunc(s.devices, func(d *device) bool { return d.writer.works() })
+}
+
+// CheckDisable returns an error if the device at path works, and would leave only devices that fail.
+func (b *Broker) CheckDisable(path string) error {
+	var working, failing []string
+	for _, d := range b.current.Load().devices {
+		if d.writer.works() {
+			working = append(working, d.Path)
+		} else {
+			failing = append(failing, d.Path)
+		}
+	}
+	if len(failing) > 0 && slices.Equal(working, []string{path}) {
+		return fmt.Errorf("it cannot write to %s", strings.Join(failing, ", "))
+	}
+	return nil
 }
 
 // Reopen reopens all files and connections, as needed after log rotation.

@@ -100,3 +100,20 @@ func TestTheFirstCheckOfAFileHasADeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLastWorkingDeviceIsNeededBesideAFailingOne(t *testing.T) {
+	t.Parallel()
+	good, full := fileAt("good/", "discard", "write_timeout", "30s"), fileAt("full/", "stdout", "write_timeout", "30s")
+	broker := newBroker(t, Config{Stdout: &sickOutput{err: syscall.ENOSPC}}, good, full)
+	if err := broker.Write(sample("request")); err != nil {
+		t.Fatal(err)
+	}
+	for path, refused := range map[string]bool{"good/": true, "full/": false, "missing/": false} {
+		if err := broker.CheckDisable(path); (err != nil) != refused {
+			t.Errorf("disabling %s: got %v, want a refusal: %t", path, err, refused)
+		}
+	}
+	if err := newBroker(t, Config{}, good).CheckDisable("good/"); err != nil {
+		t.Errorf("disabling the only device: %v", err)
+	}
+}

@@ -99,6 +99,7 @@ func enableAudit(rq *request.Context) (*wire.Response, error) {
 // auditTrier is a store with other members.
 type auditTrier interface {
 	TryAuditDevice(ctx context.Context, d table.Device, requestID string) (failed, untested []string)
+	TryDisableAudit(ctx context.Context, path string) (failed, untested []string)
 }
 
 // tryOnOtherNodes refuses a device that fails on another node, because a node that cannot audit serves nobody.
@@ -135,7 +136,23 @@ func disableAudit(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("audit device %q is declared in the configuration: "+
 			"remove its audit block and restart the nodes, then disable it", d.Path)
 	}
+	if err := tryDisable(rq); err != nil {
+		return nil, err
+	}
 	return nil, changeAudit(rq, &fsm.DisableAudit{Caller: rq.CommandCaller(), Path: auditPath(rq)})
+}
+
+// tryDisable refuses to leave a node with only devices that fail. If that hit all nodes, no request could undo it.
+func tryDisable(rq *request.Context) error {
+	members, ok := rq.Node.Store.(auditTrier)
+	if !ok || len(rq.Node.AuditTable().Devices) < 2 {
+		return nil
+	}
+	if failed, _ := members.TryDisableAudit(rq.Ctx, auditPath(rq)); len(failed) > 0 {
+		return apierror.BadRequest("a node would refuse all requests without this device: %s. First repair or "+
+			"disable the devices that fail, or enable another one", strings.Join(failed, "; "))
+	}
+	return nil
 }
 
 // changeAudit proposes a change of the audit table and waits until this node uses it, so that the
