@@ -51,7 +51,9 @@ func (s detachedStore) Get(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return detach.Call(ctx, s.place, timeout, func(ctx context.Context) ([]byte, error) { return s.Store.Get(ctx, name) })
+	return detach.Call(ctx, s.place, timeout, func(ctx context.Context) ([]byte, error) {
+		return s.Store.Get(ctx, name)
+	})
 }
 
 func (s detachedStore) readTimeout(ctx context.Context, name string) (time.Duration, error) {

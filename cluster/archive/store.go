@@ -157,8 +157,8 @@ func (s folderStore) Upload(ctx context.Context, name string, content *io.Sectio
 	return s.write(ctx, name, content, os.Link)
 }
 
-// write fills a temporary file, and gives it its name with publish. Unlike os.Rename, os.Link replaces nothing.
-func (s folderStore) write(ctx context.Context, name string, content io.Reader, publish func(from, to string) error) error {
+// write fills a temporary file, and gives it its name with link. Unlike os.Rename, os.Link replaces nothing.
+func (s folderStore) write(ctx context.Context, name string, content io.Reader, link func(from, to string) error) error {
 	dir := filepath.Dir(s.URL(name))
 	if err := cmp.Or(ctx.Err(), s.checkMounted()); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (s folderStore) write(ctx context.Context, name string, content io.Reader, 
 	if err := errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err != nil {
 		return err
 	}
-	if err := publish(f.Name(), s.URL(name)); err != nil {
+	if err := link(f.Name(), s.URL(name)); err != nil {
 		return err
 	}
 	return disk.SyncDir(dir)
