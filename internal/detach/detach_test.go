@@ -26,7 +26,7 @@ func TestHangingCallsAreAbandonedAndDoNotPileUp(t *testing.T) {
 		}
 		want("one too many", "old", hang, ErrHanging, 0)
 		want("another folder", "new", work, nil, 0)
-		Sleep(t.Context(), abandonPause)
+		<-time.After(abandonPause)
 		want("a folder that was mounted anew", "old", work, nil, 0)
 		want("a further hanging call", "old", hang, ErrHanging, CallTimeout+abandonGrace)
 		close(returns)
