@@ -43,6 +43,8 @@ type Options struct {
 	Server  []string
 	// CertificateFile and KeyFile add a listener with TLS; see Node.TLSURL.
 	CertificateFile, KeyFile string
+	// Hosts places the first nodes. All others run on loopback.
+	Hosts Hosts
 }
 
 // Cluster is a cluster of processes.
@@ -76,7 +78,7 @@ func New(bin, dir string, size int, o Options) (*Cluster, error) {
 
 func (c *Cluster) newNode() (*Node, error) {
 	c.made++
-	n := &Node{Name: fmt.Sprintf("n%d", c.made), Binary: c.bin}
+	n := &Node{Name: fmt.Sprintf("n%d", c.made), Binary: c.bin, host: c.options.Hosts.At(c.made - 1)}
 	n.dir = filepath.Join(c.dir, n.Name)
 	return n, errors.Join(n.takePorts(), os.MkdirAll(n.Data(), 0o700))
 }
@@ -84,12 +86,12 @@ func (c *Cluster) newNode() (*Node, error) {
 // takePorts gives a node ports for its API, for the cluster, for gossip and for its API with TLS.
 func (n *Node) takePorts() (err error) {
 	n.port, err = freeport.Get(4)
-	n.URL = fmt.Sprintf("http://127.0.0.1:%d", n.port)
+	n.URL = fmt.Sprintf("http://%s:%d", n.host.IP, n.port)
 	return err
 }
 
 // TLSURL returns the address of the listener that Options.CertificateFile adds.
-func (n *Node) TLSURL() string { return fmt.Sprintf("https://127.0.0.1:%d", n.port+3) }
+func (n *Node) TLSURL() string { return fmt.Sprintf("https://%s:%d", n.host.IP, n.port+3) }
 
 // Configure writes the configuration file for a node's next start. storage replaces
 // Options.Storage.
@@ -102,8 +104,8 @@ func (c *Cluster) Configure(n *Node, storage ...string) error {
 	}
 	text := fmt.Sprintf(`
 listener "tcp" {
-  address         = "127.0.0.1:%[1]d"
-  cluster_address = "127.0.0.1:%[2]d"
+  address         = "%[8]s:%[1]d"
+  cluster_address = "%[8]s:%[2]d"
   tls_disable     = true
 }
 storage "raft" {
@@ -111,15 +113,16 @@ storage "raft" {
   node_id = %[4]q
 %[5]s
 %[6]s}
-api_addr     = "http://127.0.0.1:%[1]d"
-cluster_addr = "http://127.0.0.1:%[2]d"
+api_addr     = "http://%[8]s:%[1]d"
+cluster_addr = "http://%[8]s:%[2]d"
 cluster_key  = "the cluster key of these processes"
 log_level    = "info"
 %[7]s
-`, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(), strings.Join(c.options.Server, "\n"))
+`, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(),
+		strings.Join(c.options.Server, "\n"), n.host.IP)
 	if o := &c.options; o.CertificateFile != "" {
-		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"127.0.0.1:%d\"\n  tls_cert_file = %q\n  "+
-			"tls_key_file = %q\n}\n", n.port+3, o.CertificateFile, o.KeyFile)
+		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"%s:%d\"\n  tls_cert_file = %q\n  "+
+			"tls_key_file = %q\n}\n", n.host.IP, n.port+3, o.CertificateFile, o.KeyFile)
 	}
 	return os.WriteFile(n.Config(), []byte(text), 0o600)
 }

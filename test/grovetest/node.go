@@ -23,6 +23,7 @@ type Node struct {
 	Binary string
 
 	dir  string
+	host Host
 	port int
 
 	mu     sync.Mutex
@@ -53,7 +54,7 @@ func (n *Node) Start() error {
 		defer log.Close()
 		out = log
 	}
-	cmd, exited := exec.Command(n.Binary, "server", "-config="+n.Config()), make(chan struct{})
+	cmd, exited := n.host.Command(n.Binary, "server", "-config="+n.Config()), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), n.Env...)
 	n.mu.Lock()

@@ -21,10 +21,12 @@ type lab struct {
 	rounds   int
 	duration time.Duration
 	size     int
-	only     []string // loads, as WORKLOAD-CLIENTS; empty: all
+	only     []string // loads as WORKLOAD-CLIENTS, or parts of the names of trials; empty: all
+	parallel int      // trials at a time
 
-	grove, peer, previous string // binaries
-	profiles              string // the folder for CPU profiles; "": none
+	grove, peer, previous, etcd string // binaries
+	profiles                    string // the folder for CPU profiles; "": none
+	logs                        string // the folder for the logs of trials; "": none
 
 	requestRates  map[load][]throughput // of measureRequests, in the order of its columns
 	busyFailovers failovers             // of measureFailover
@@ -93,7 +95,10 @@ func restart(ctx context.Context, c *grovetest.Cluster, n *grovetest.Node) error
 
 // startProcess starts a server that is not a node of Grove, and returns its process ID.
 func (l *lab) startProcess(binary string, args ...string) (int, error) {
-	cmd := exec.Command(binary, args...)
+	return l.startCommand(exec.Command(binary, args...))
+}
+
+func (l *lab) startCommand(cmd *exec.Cmd) (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}

@@ -29,7 +29,10 @@ type experiment struct {
 }
 
 // longExperiments run only if the caller names them.
-var longExperiments = []string{"elections", "size", "identities", "customers", "idle-archive", "costs", "estimates", "model"}
+var longExperiments = []string{
+	"sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
+	"costs", "estimates", "model",
+}
 
 const (
 	performancePage = "docs/performance.md"
@@ -41,6 +44,8 @@ var experiments = []experiment{
 	{"combined", performancePage, measureCombined},
 	{"revocation", performancePage, measureRevocation},
 	{"failover", performancePage, measureFailover},
+	{"sick-node", performancePage, measureSickNode},
+	{"slow-failover", performancePage, measureSlowFailover},
 	{"elections", performancePage, measureElections},
 	{"size", performancePage, measureSize},
 	{"many-tokens", performancePage, measureManyTokens},
@@ -79,6 +84,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) (err error) {
+	if len(args) == 2 && args[0] == trialCommand {
+		return serveTrial(ctx, args[1])
+	}
 	var l lab
 	flags := flag.NewFlagSet("scripts/bench", flag.ExitOnError)
 	flags.IntVar(&l.rounds, "n", 3, "rounds of each measurement; a table shows their median")
@@ -89,15 +97,18 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&l.previous, "previous", "", "binary of another build of Grove to compare with")
 	flags.StringVar(&l.profiles, "profile", "",
 		"existing folder for CPU profiles of the nodes during each round of a load")
-	flags.Func("only",
-		"a `load` of the experiment requests, such as create-32; may be repeated", func(name string) error {
-			l.only = append(l.only, name)
-			return nil
-		})
+	flags.StringVar(&l.etcd, "etcd", "", "binary of etcd, for the experiment sick-node")
+	flags.IntVar(&l.parallel, "parallel", 9, "clusters that sick-node and slow-failover run side by side")
+	flags.StringVar(&l.logs, "logs", "", "folder for the logs and the requests of sick-node and slow-failover")
+	flags.Func("only", "a `load` of the experiment requests, such as create-32, or a part of the name of a trial, "+
+		"such as grove/leader/sync-2s; may be repeated", func(name string) error {
+		l.only = append(l.only, name)
+		return nil
+	})
 	write := flags.Bool("write", false, "replace the tables in the manual")
 	flags.Parse(args)
-	if l.rounds < 1 || l.duration <= 0 || l.size < 1000 {
-		return errors.New("-n must be at least 1, -d positive, and -size at least 1000")
+	if l.rounds < 1 || l.parallel < 1 || l.duration <= 0 || l.size < 1000 {
+		return errors.New("-n and -parallel must be at least 1, -d positive, and -size at least 1000")
 	}
 	selected, err := selectExperiments(flags.Args())
 	if err != nil {

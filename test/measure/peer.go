@@ -29,11 +29,10 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	if len(ours.gaps) == 0 {
 		return nil, errors.New("the table has the write gap of the experiment failover: name that one first")
 	}
-	version, err := output(exec.CommandContext(ctx, l.peer, "version"))
+	name, err := l.peerName(ctx)
 	if err != nil {
 		return nil, err
 	}
-	name, _, _ := strings.Cut(string(version), " (")
 	peer, leaderPID, err := l.startPeer(ctx)
 	if err != nil {
 		return nil, err
@@ -43,7 +42,7 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	targets := []target{targetOf(c), peer}
-	t := &table{header: []string{"", "Grove", strings.TrimSpace(name)}, caption: fmt.Sprintf(
+	t := &table{header: []string{"", "Grove", name}, caption: fmt.Sprintf(
 		"%s Grove's write gap is the median of %d kills, and the other times are single measurements.",
 		l.roundsCaption(), len(ours.gaps))}
 	for _, workload := range workloads {
@@ -69,23 +68,37 @@ func measurePeer(ctx context.Context, l *lab) (*table, error) {
 	return t, nil
 }
 
+// peerName returns the product and the version of the peer.
+func (l *lab) peerName(ctx context.Context) (string, error) {
+	version, err := output(exec.CommandContext(ctx, l.peer, "version"))
+	name, _, _ := strings.Cut(string(version), " (")
+	return strings.TrimSpace(name), err
+}
+
 // startPeer starts three nodes of the peer. The first one leads.
 func (l *lab) startPeer(ctx context.Context) (t target, leaderPID int, err error) {
+	t, pids, err := l.startPeerWith(ctx, grovetest.Options{})
+	if err != nil {
+		return t, 0, err
+	}
+	return t, pids[0], nil
+}
+
+// startPeerWith uses the options Hosts and Server.
+func (l *lab) startPeerWith(ctx context.Context, o grovetest.Options) (t target, pids []int, err error) {
 	var nodes []*grovetest.Node
-	for i := range 3 {
-		n, pid, err := l.startPeerNode(ctx, nodes)
+	for range 3 {
+		n, pid, err := l.startPeerNode(ctx, nodes, o)
 		if err != nil {
-			return t, 0, err
+			return t, nil, err
 		}
-		if i == 0 {
-			leaderPID = pid
-		}
+		pids = append(pids, pid)
 		nodes, t.addresses = append(nodes, n), append(t.addresses, n.URL)
 	}
 	r, err := nodes[0].Call(ctx, "POST", "sys/init", "", map[string]int{"secret_shares": 1, "secret_threshold": 1})
 	keys, _ := r.Body["keys"].([]any)
 	if err != nil || len(keys) != 1 {
-		return t, 0, fmt.Errorf("initializing the peer: %s (%v)", r.Raw, err)
+		return t, nil, fmt.Errorf("initializing the peer: %s (%v)", r.Raw, err)
 	}
 	t.token = r.Text("root_token")
 	for _, n := range nodes {
@@ -93,17 +106,19 @@ func (l *lab) startPeer(ctx context.Context) (t target, leaderPID int, err error
 			r, _ := n.Call(ctx, "POST", "sys/unseal", "", map[string]any{"key": keys[0]})
 			return r.Status == 200
 		}); err != nil {
-			return t, 0, err
+			return t, nil, err
 		}
 	}
-	return t, leaderPID, grovetest.Await(ctx, "all nodes of the peer vote", func() bool {
+	return t, pids, grovetest.Await(ctx, "all nodes of the peer vote", func() bool {
 		r, _ := nodes[0].Call(ctx, "GET", "sys/storage/raft/configuration", t.token, nil)
 		return strings.Count(r.Raw, `"voter":true`) == len(nodes)
 	})
 }
 
 // startPeerNode starts a node that joins the first of the earlier ones.
-func (l *lab) startPeerNode(ctx context.Context, earlier []*grovetest.Node) (*grovetest.Node, int, error) {
+func (l *lab) startPeerNode(
+	ctx context.Context, earlier []*grovetest.Node, o grovetest.Options,
+) (*grovetest.Node, int, error) {
 	dir, err := os.MkdirTemp(l.dir, "peer")
 	if err != nil {
 		return nil, 0, err
@@ -117,23 +132,25 @@ func (l *lab) startPeerNode(ctx context.Context, earlier []*grovetest.Node) (*gr
 		join = fmt.Sprintf("retry_join { leader_api_addr = %q }", earlier[0].URL)
 	}
 	config := filepath.Join(dir, "server.hcl")
-	if err := os.WriteFile(config, fmt.Appendf(nil, peerConfig, port, port+1, dir, join), 0o600); err != nil {
+	host := o.Hosts.At(len(earlier))
+	text := fmt.Appendf(nil, peerConfig, port, port+1, dir, join, host.IP, strings.Join(o.Server, "\n"))
+	if err := os.WriteFile(config, text, 0o600); err != nil {
 		return nil, 0, err
 	}
-	pid, err := l.startProcess(l.peer, "server", "-config="+config)
+	pid, err := l.startCommand(host.Command(l.peer, "server", "-config="+config))
 	if err != nil {
 		return nil, 0, err
 	}
-	n := &grovetest.Node{URL: fmt.Sprintf("http://127.0.0.1:%d", port)}
+	n := &grovetest.Node{URL: fmt.Sprintf("http://%s:%d", host.IP, port)}
 	return n, pid, awaitAnswer(ctx, n)
 }
 
 const peerConfig = `
-api_addr      = "http://127.0.0.1:%[1]d"
-cluster_addr  = "https://127.0.0.1:%[2]d"
+api_addr      = "http://%[5]s:%[1]d"
+cluster_addr  = "https://%[5]s:%[2]d"
 disable_mlock = true
 listener "tcp" {
-  address     = "127.0.0.1:%[1]d"
+  address     = "%[5]s:%[1]d"
   tls_disable = true
 }
 storage "raft" {
@@ -141,4 +158,5 @@ storage "raft" {
   node_id = "n%[1]d"
   %[4]s
 }
+%[6]s
 `

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/target"
 	"github.com/tokengrove/grove/test/freeport"
+	"github.com/tokengrove/grove/test/internal/packetdelay"
 )
 
 // Config configures a cluster of containers.
@@ -50,7 +51,7 @@ type Cluster struct {
 	unsealKey string
 
 	mu       sync.Mutex // guards delays and releases
-	delays   map[int]*delayer
+	delays   map[int]*packetdelay.Queue
 	releases map[int]func() // by step; see onRelease
 	stopped  sync.Once
 }
@@ -89,7 +90,7 @@ func New(cfg Config) (*Cluster, error) {
 	secret := make([]byte, 32)
 	rand.Read(secret)
 	c := &Cluster{
-		cfg: cfg, project: projectName(), key: hex.EncodeToString(secret), delays: map[int]*delayer{},
+		cfg: cfg, project: projectName(), key: hex.EncodeToString(secret), delays: map[int]*packetdelay.Queue{},
 		releases: map[int]func(){},
 	}
 	c.dir = filepath.Join(os.TempDir(), c.project)
@@ -186,7 +187,7 @@ func (c *Cluster) Stop() error {
 		defer cancel()
 		c.mu.Lock()
 		for _, d := range c.delays {
-			d.close()
+			d.Close()
 		}
 		for _, release := range c.releases { // order: all are called
 			release()

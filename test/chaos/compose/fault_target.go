@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/internal/packetdelay"
 )
 
 // faultTarget is a Cluster with the methods that inject faults. It implements fault.Cluster.
@@ -176,7 +177,8 @@ func (v *faultTarget) slow(ctx context.Context, s fault.Step) error {
 	if err != nil {
 		return err
 	}
-	d, err := delay(pid, time.Duration(10+2*s.Level)*time.Millisecond)
+	by := time.Duration(10+2*s.Level) * time.Millisecond
+	d, err := packetdelay.Start(pid, by, by/4)
 	if err != nil {
 		return fmt.Errorf("delaying packets of %s: %w", n.name, err)
 	}
@@ -193,7 +195,7 @@ func (v *faultTarget) stopDelay(ctx context.Context, s fault.Step) error {
 	delete(v.delays, s.Number)
 	v.mu.Unlock()
 	if d != nil {
-		d.close()
+		d.Close()
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package compose
+package packetdelay
 
 import (
 	"encoding/binary"
@@ -14,11 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// delayer receives the packets that iptables sends to NFQUEUE 0 of a network namespace, and
+// Queue receives the packets that iptables sends to NFQUEUE 0 of a network namespace, and
 // releases each after a delay, in order. The packets stay in the kernel; only metadata is copied.
-type delayer struct {
+type Queue struct {
 	socket  int
 	time    time.Duration
+	jitter  time.Duration
 	held    chan packet
 	closing atomic.Bool
 	running sync.WaitGroup
@@ -41,13 +42,13 @@ const (
 	heldPackets = 8192
 )
 
-// delay starts a delayer in the network namespace of a process.
-func delay(pid string, by time.Duration) (*delayer, error) {
+// Start starts a Queue in the network namespace of a process. Each delay varies by up to jitter.
+func Start(pid string, by, jitter time.Duration) (*Queue, error) {
 	socket, err := socketIn("/proc/" + pid + "/ns/net")
 	if err != nil {
 		return nil, err
 	}
-	d := &delayer{socket: socket, time: by, held: make(chan packet, heldPackets)}
+	d := &Queue{socket: socket, time: by, jitter: jitter, held: make(chan packet, heldPackets)}
 	for _, attr := range [][]byte{
 		attribute(configCommand, []byte{bindQueue, 0, 0, 0}),
 		attribute(configParams, []byte{0, 0, 0, 64, copyMeta}),
@@ -62,8 +63,8 @@ func delay(pid string, by time.Duration) (*delayer, error) {
 	return d, nil
 }
 
-// close releases all waiting packets and ends the delayer.
-func (d *delayer) close() {
+// Close releases all waiting packets and ends the Queue.
+func (d *Queue) Close() {
 	d.closing.Store(true)
 	d.running.Wait()
 	unix.Close(d.socket)
@@ -120,7 +121,7 @@ func message(kind, flags uint16, attr []byte) []byte {
 }
 
 // configure sends a request and waits for the acknowledgment of the kernel.
-func (d *delayer) configure(attr []byte) error {
+func (d *Queue) configure(attr []byte) error {
 	kernel := &unix.SockaddrNetlink{Family: unix.AF_NETLINK}
 	if err := unix.Sendto(d.socket, message(queueConfig, unix.NLM_F_REQUEST|unix.NLM_F_ACK, attr), 0,
 		kernel); err != nil {
@@ -140,8 +141,8 @@ func (d *delayer) configure(attr []byte) error {
 	return nil
 }
 
-// receive receives packets until close.
-func (d *delayer) receive() {
+// receive receives packets until Close.
+func (d *Queue) receive() {
 	defer close(d.held)
 	buf := make([]byte, 1<<16)
 	last := time.Now()
@@ -151,7 +152,7 @@ func (d *delayer) receive() {
 			continue // receive timeout
 		}
 		for _, id := range packets(buf[:n]) {
-			due := time.Now().Add(d.time*3/4 + rand.N(d.time/2+1))
+			due := time.Now().Add(d.time - d.jitter + rand.N(2*d.jitter+1))
 			if due.Before(last) {
 				due = last
 			}
@@ -191,8 +192,8 @@ func packetIDs(attrs []byte) []uint32 {
 	return nil
 }
 
-// release releases packets when they are due, or at once after close.
-func (d *delayer) release() {
+// release releases packets when they are due, or at once after Close.
+func (d *Queue) release() {
 	kernel := &unix.SockaddrNetlink{Family: unix.AF_NETLINK}
 	for p := range d.held {
 		for wait := time.Until(p.due); wait > 0 && !d.closing.Load(); wait = time.Until(p.due) {

@@ -1,0 +1,2 @@
+// Package packetdelay delays the packets of a network namespace on kernels without netem. It needs root.
+package packetdelay
