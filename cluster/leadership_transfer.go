@@ -100,16 +100,16 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	resume := lt.proposer.PauseWithin(ctx, time.After(timeout/2+2*to.delay))
 	defer resume()
 	patience := timeout + 4*to.delay
-	deposed := false
+	var last nodeinfo.Info
+	deposed := func(in nodeinfo.Info) bool { last = in; return in.LastTerm > term }
 	if !lt.pollSuccessor(ctx, term, to, patience, func(in nodeinfo.Info) bool {
-		deposed = in.LastTerm > term
-		return deposed || in.IneligibleReason == "" && in.LastIndex >= lt.raft.LastIndex()
+		return deposed(in) || in.IneligibleReason == "" && in.LastIndex >= lt.raft.LastIndex()
 	}) {
 		return notTransferred("%s has not replicated all %d log entries", to.ID, lt.raft.LastIndex())
 	}
 	// A stalled Raft misses elections. The request to campaign has no term, and would depose the winner.
-	if deposed {
-		lt.raft.EndTerm(term)
+	if deposed(last) {
+		lt.endTerm(term, last)
 		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
@@ -117,11 +117,21 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	if lt.askToCampaign(asking, to.Server) != nil {
 		resume() // the request may have arrived nevertheless
 	}
-	if !lt.pollSuccessor(ctx, term, to, 2*patience, func(in nodeinfo.Info) bool { return in.LastTerm > term }) {
+	if !lt.pollSuccessor(ctx, term, to, 2*patience, deposed) {
 		return notTransferred("%s has not won an election in time", to.ID)
 	}
-	lt.raft.EndTerm(term)
+	lt.endTerm(term, last)
 	return nil
+}
+
+// endTerm follows the leader that a voter reports, whose log has an entry of a later term.
+func (lt *leaderTransfer) endTerm(term uint64, in nodeinfo.Info) {
+	s := localraft.Succession{Ended: term, Term: in.LastTerm}
+	voters, _ := lt.raft.OtherVoters()
+	if i := slices.IndexFunc(voters, func(v raft.Server) bool { return string(v.Address) == in.Leader }); i >= 0 {
+		s.Leader = voters[i]
+	}
+	lt.raft.EndTerm(s)
 }
 
 // pollSuccessor reports whether the successor meets a condition within the timeout. It gives up when

@@ -76,11 +76,14 @@ func TestStepDownOfAStalledLeader(t *testing.T) {
 	stalled, others := c.Lineup()
 	_, release := stalled.StallDisk()
 	defer release()
-	written := make(chan error, 1)
-	go func() {
-		_, err := others[0].Propose(ctx, newToken(c, 0))
-		written <- err
-	}()
+	writers, written := []*harness.Node{others[0], stalled}, make(chan error, 2)
+	for _, n := range writers {
+		command := newToken(c, 0)
+		go func() {
+			_, err := n.Propose(ctx, command)
+			written <- err
+		}()
+	}
 	harness.Await(t, "the disk stalls", func() bool { return stalled.DiskLatency().Pending > 0 })
 	harness.Await(t, "the leader steps down", func() bool {
 		return !stalled.Status().IsLeader || stalled.StepDown(ctx) == nil
@@ -88,9 +91,22 @@ func TestStepDownOfAStalledLeader(t *testing.T) {
 	if stalled.Status().IsLeader {
 		t.Error("the node has stepped down, and says that it leads")
 	}
-	if err := <-written; err != nil {
-		t.Errorf("the write in flight: %v", err)
+	for range writers {
+		if err := <-written; err != nil {
+			t.Errorf("a write in flight: %v", err)
+		}
 	}
+}
+
+func TestBusyLeaderHandsOverToTheVoterThatReachesAll(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1})
+	leader, followers := c.Lineup()
+	c.Partition([]*harness.Node{leader}, followers[:1])
+	harness.Await(t, "the third node leads", func() bool {
+		return followers[1].Barrier(ctx) == nil && followers[1].Status().IsLeader
+	})
+	awaitService(c, c.Nodes)
 }
 
 func TestLaggingVoterDoesNotRelieveASlowLeader(t *testing.T) {

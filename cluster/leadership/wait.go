@@ -27,8 +27,7 @@ const (
 // waits up to WaitTimeout, or up to electionWaitTimeout while a quorum is reachable. Both count
 // from WaitStart(start).
 func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Context, error) {
-	r := l.cfg.Raft.Get()
-	if r == nil {
+	if l.cfg.Raft.Get() == nil {
 		return Target{}, nil, localraft.NoClusterError()
 	}
 	if err := ctx.Err(); err != nil { // ends the retry loops of the callers
@@ -42,7 +41,7 @@ func (l *Tracker) Wait(ctx context.Context, start time.Time) (Target, context.Co
 		t, ok, leaderCtx := l.Current()
 		if ok && l.cfg.Replica.Err() == nil { // Raft shuts down shortly after the replica stops
 			if !t.Local {
-				t.Term = r.CurrentTerm()
+				t.Term = l.cfg.Raft.LeaderTerm()
 			}
 			return t, leaderCtx, nil
 		}

@@ -35,12 +35,16 @@ type Handle struct {
 	servedRead     atomic.Bool // since the last call of MayQuiesce
 	readMark       atomic.Bool // see TakeReadMark
 
-	timeouts  timeouts
-	endedTerm atomic.Uint64 // see EndTerm
+	timeouts   timeouts
+	succession atomic.Pointer[Succession] // see EndTerm
 }
 
 // New returns a Handle without a Raft instance.
-func New(cfg Config) *Handle { return &Handle{cfg: cfg} }
+func New(cfg Config) *Handle {
+	h := &Handle{cfg: cfg}
+	h.succession.Store(new(Succession))
+	return h
+}
 
 // Set publishes the started Raft instance and its store. It is called once.
 func (h *Handle) Set(r *raft.Raft, store *raftlog.Store) {
@@ -97,19 +101,29 @@ func (h *Handle) Leading() (*raft.Raft, error) {
 // LeadsInTerm reports whether this node leads in term.
 func (h *Handle) LeadsInTerm(term uint64) bool {
 	r := h.Get()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > h.endedTerm.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > h.succession.Load().Ended
 }
 
-// EndTerm records that another node has succeeded this leader of term. Raft does not notice that while
-// it waits for the disk.
-func (h *Handle) EndTerm(term uint64) { h.endedTerm.Store(term) }
+// Succession describes the end of this node's leadership.
+type Succession struct {
+	Ended  uint64      // the term in which this node has led
+	Leader raft.Server // empty if it is unknown
+	Term   uint64      // of Leader
+}
+
+// EndTerm records that another node has succeeded this leader. Raft does not notice that while it waits
+// for the disk, but the writes that wait at this node can already go to the successor.
+func (h *Handle) EndTerm(s Succession) { h.succession.Store(&s) }
+
+// LeaderTerm returns the term of the node that Leader returns.
+func (h *Handle) LeaderTerm() uint64 { return max(h.CurrentTerm(), h.succession.Load().Term) }
 
 // Leader returns the current leader, or empty values. Raft must be running.
 func (h *Handle) Leader() (raft.ServerAddress, raft.ServerID) {
 	r := h.Get()
 	addr, id := r.LeaderWithID()
-	if r.CurrentTerm() <= h.endedTerm.Load() {
-		return "", ""
+	if s := h.succession.Load(); id != "" && r.CurrentTerm() <= s.Ended {
+		return s.Leader.Address, s.Leader.ID
 	}
 	return addr, id
 }

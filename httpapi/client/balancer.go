@@ -11,7 +11,11 @@ const (
 	// An attempt is late after lateFactor times the median of its kind, and never before minPatience.
 	lateFactor  = 4
 	minPatience = 100 * time.Millisecond
-	// maxKinds bounds balancer.patience. One more kind empties it.
+	// An answer is slow after the same multiple, and never before minSlow. A series of slowSeries such answers
+	// counts like a late one.
+	minSlow    = 10 * time.Millisecond
+	slowSeries = 3
+	// maxKinds bounds balancer.slowAfter. One more kind empties it.
 	maxKinds = 1024
 
 	// A node is avoided for minPenalty, and for twice as long each time that its trouble soon returns.
@@ -25,12 +29,12 @@ type balancer struct {
 	isHealthy func(node int) bool
 	probes    sync.WaitGroup
 
-	mu       sync.Mutex
-	nodes    []nodeState
-	next     int // wins among equal nodes
-	pinned   int // gets the requests for nodePaths, until one of them fails there
-	patience map[requestKind]time.Duration
-	closed   bool
+	mu        sync.Mutex
+	nodes     []nodeState
+	next      int // wins among equal nodes
+	pinned    int // gets the requests for nodePaths, until one of them fails there
+	slowAfter map[requestKind]time.Duration
+	closed    bool
 }
 
 // nodeState is what the attempts have shown about a node.
@@ -38,6 +42,8 @@ type nodeState struct {
 	attempts     int // under way
 	avoidedUntil time.Time
 	penalty      time.Duration
+	slowAnswers  int       // in a row
+	lastSlow     time.Time // the end of the last one that has counted
 	// silent means that the node has answered nothing since an attempt was late or lost. A probe finds out when
 	// it is back, because a write without a key could not be repeated.
 	silent    bool
@@ -65,8 +71,19 @@ func (n *nodeState) avoid(now time.Time) {
 	n.avoidedUntil = now.Add(n.penalty)
 }
 
+// extendsSlowSeries records an answer, and reports whether the node keeps being slow. Attempts that overlap
+// count once, because one short pause delays all of them.
+func (n *nodeState) extendsSlowSeries(slow bool, began, now time.Time) bool {
+	if !slow {
+		n.slowAnswers = 0
+	} else if !began.Before(n.lastSlow) {
+		n.slowAnswers, n.lastSlow = n.slowAnswers+1, now
+	}
+	return n.slowAnswers >= slowSeries
+}
+
 func newBalancer(nodes int, isHealthy func(node int) bool) *balancer {
-	return &balancer{isHealthy: isHealthy, nodes: make([]nodeState, nodes), patience: map[requestKind]time.Duration{}}
+	return &balancer{isHealthy: isHealthy, nodes: make([]nodeState, nodes), slowAfter: map[requestKind]time.Duration{}}
 }
 
 func (b *balancer) close() {
@@ -104,7 +121,7 @@ func (b *balancer) assign(kind requestKind, excluded []int) assignment {
 	b.nodes[a.node].attempts++
 	b.next = a.node + 1
 	if len(b.nodes) > 1 && !kind.waits {
-		a.patience = max(b.patience[kind], minPatience)
+		a.patience = max(b.slowAfter[kind], minPatience)
 	}
 	return a
 }
@@ -146,7 +163,7 @@ func (b *balancer) finish(a assignment, err error, canceled bool) {
 	case isDecided(err):
 		n.silent = false
 		if took := now.Sub(a.began); a.patience > 0 {
-			if b.adjustPatience(a.kind, took); took > a.patience {
+			if slow := b.recordLatency(a.kind, took); n.extendsSlowSeries(slow, a.began, now) || took > a.patience {
 				n.avoid(now)
 			}
 		}
@@ -159,16 +176,17 @@ func (b *balancer) finish(a assignment, err error, canceled bool) {
 	}
 }
 
-// adjustPatience takes one step up or down for each answer, and so follows the median. A slow node gives only a
-// minority of the answers, and cannot raise that. b.mu is held.
-func (b *balancer) adjustPatience(kind requestKind, took time.Duration) {
-	switch patience := max(b.patience[kind], minPatience); {
-	case lateFactor*took > patience:
-		if len(b.patience) >= maxKinds {
-			clear(b.patience)
-		}
-		b.patience[kind] = patience * 5 / 4
-	case patience > minPatience:
-		b.patience[kind] = patience * 4 / 5
+// recordLatency reports whether an answer was slow. The limit takes one step up or down for each answer, and so
+// follows the median. A slow node gives only a minority of the answers, and cannot raise that. b.mu is held.
+func (b *balancer) recordLatency(kind requestKind, took time.Duration) (slow bool) {
+	if len(b.slowAfter) > maxKinds {
+		clear(b.slowAfter)
 	}
+	limit := cmp.Or(b.slowAfter[kind], minPatience)
+	if lateFactor*took > limit {
+		b.slowAfter[kind] = limit * 5 / 4
+	} else if limit > minSlow {
+		b.slowAfter[kind] = max(limit*4/5, minSlow)
+	}
+	return took > limit
 }

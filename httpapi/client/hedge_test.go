@@ -169,6 +169,8 @@ func TestCallsUseAllNodesButASickOne(t *testing.T) {
 			{"back", nil, 95, 100},
 			{"slow", delays{"a": 250 * time.Millisecond}, 1, 4},
 			{"all slow", delays{"a": time.Second, "b": time.Second, "c": time.Second}, 85, 125},
+			{"a little slower", delays{"a": 8 * time.Millisecond, "b": time.Millisecond, "c": time.Millisecond}, 95, 105},
+			{"slow but never late", delays{"a": 50 * time.Millisecond, "b": time.Millisecond, "c": time.Millisecond}, 3, 4},
 		} {
 			nodes.locked(func() { nodes.delays = phase.delays; clear(nodes.received) })
 			for range 300 {

@@ -1,5 +1,5 @@
 // Package slowleader makes a leader hand over if its disk, processor or network is much slower than
-// those of its followers.
+// those of its followers, or if a follower reaches a voter that the leader cannot reach.
 //
 // The leader watches symptoms that cost no message: its own writes, its timers, and the answers to
 // its heartbeats. A symptom starts a survey, in which each voter measures a sync and its round trips
@@ -9,6 +9,7 @@ package slowleader
 
 import (
 	"context"
+	"iter"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -63,25 +64,47 @@ func New(cfg Config) *Monitor {
 
 // Lead watches this leader until it has handed over or ctx ends.
 func (m *Monitor) Lead(ctx context.Context) {
-	survey := func() verdict { return m.survey(ctx) }
-	for m.waitForSymptom(ctx) {
-		v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), survey)
+	var nextSearch time.Time
+	for symptom := range m.symptoms(ctx) {
 		if _, err := m.cfg.Raft.Leading(); err != nil { // a stalled Raft does not end ctx after a step-down
 			return
 		}
-		if !slow {
-			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
-			continue
+		if time.Now().After(nextSearch) {
+			handedOver, pause := m.bypassCutLink(ctx)
+			if handedOver {
+				return
+			}
+			nextSearch = time.Now().Add(pause)
 		}
-		m.cfg.Logger.Warn("this leader is much slower than its followers and hands over: "+
-			"check its disk, processor and network", "to", v.successor, "write_here", v.own, "write_there", v.their)
-		err := m.cfg.HandOver(ctx, v.successor)
-		if err == nil {
-			m.rest.Store(new(m.rest.Load().next(time.Now())))
+		if m.worthASurvey(symptom) && m.handOverIfSlow(ctx) {
 			return
 		}
-		m.cfg.Logger.Warn("failed to hand over", "error", err)
 	}
+}
+
+// handOverIfSlow surveys the voters, and reports whether the leadership has ended.
+func (m *Monitor) handOverIfSlow(ctx context.Context) bool {
+	v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), func() verdict { return m.survey(ctx) })
+	if !slow {
+		task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
+		return false
+	}
+	return m.handOver(ctx, v.successor, "this leader is much slower than its followers and hands over: "+
+		"check its disk, processor and network", "write_here", v.own, "write_there", v.their)
+}
+
+// handOver logs the reason, transfers the leadership, and reports whether that has ended.
+func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string, details ...any) bool {
+	if _, err := m.cfg.Raft.Leading(); err != nil {
+		return true
+	}
+	m.cfg.Logger.Warn(reason, append([]any{"to", to}, details...)...)
+	if err := m.cfg.HandOver(ctx, to); err != nil {
+		m.cfg.Logger.Warn("failed to hand over", "error", err)
+		return false
+	}
+	m.rest.Store(new(m.rest.Load().next(time.Now())))
+	return true
 }
 
 // confirm repeats a survey until one finds the leader fast enough, or until one that began after
@@ -96,28 +119,30 @@ func confirm(period, least time.Duration, survey func() verdict) (v verdict, slo
 	}
 }
 
-// waitForSymptom returns true when this leader has requests and may be slow, and false when ctx ends.
-func (m *Monitor) waitForSymptom(ctx context.Context) bool {
-	active, index := time.Now(), m.cfg.Raft.LastIndex()
-	for requested := false; ; {
-		// A fixed interval could keep step with a processor quota, and never meet its pauses.
-		start, pause := time.Now(), checkInterval/2+rand.N(checkInterval)
-		if time.Since(active) > activeFor {
-			requested, pause = false, task.UntilTick(idleCheckInterval)
-		}
-		if task.Sleep(ctx, pause); ctx.Err() != nil {
-			return false
-		}
-		slept, disk, last := time.Since(start), m.cfg.Raft.Store().Latency(time.Now()), m.cfg.Raft.LastIndex()
-		symptom := max(disk.Pending, 2*(slept-pause)) // on average, a timer meets half of a pause
-		if disk.Age < slept {
-			symptom = max(symptom, disk.Last)
-		}
-		if m.cfg.Raft.TakeReadMark() || last != index || disk.Pending > 0 {
-			requested, active, index = true, time.Now(), last
-		}
-		if requested && m.worthASurvey(symptom) {
-			return true
+// symptoms yields the longest delay of the disk or of a timer at each check, while this leader has requests.
+func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
+	return func(yield func(time.Duration) bool) {
+		active, index := time.Now(), m.cfg.Raft.LastIndex()
+		for requested := false; ; {
+			// A fixed interval could keep step with a processor quota, and never meet its pauses.
+			start, pause := time.Now(), checkInterval/2+rand.N(checkInterval)
+			if time.Since(active) > activeFor {
+				requested, pause = false, task.UntilTick(idleCheckInterval)
+			}
+			if task.Sleep(ctx, pause); ctx.Err() != nil {
+				return
+			}
+			slept, disk, last := time.Since(start), m.cfg.Raft.Store().Latency(time.Now()), m.cfg.Raft.LastIndex()
+			symptom := max(disk.Pending, 2*(slept-pause)) // on average, a timer meets half of a pause
+			if disk.Age < slept {
+				symptom = max(symptom, disk.Last)
+			}
+			if m.cfg.Raft.TakeReadMark() || last != index || disk.Pending > 0 {
+				requested, active, index = true, time.Now(), last
+			}
+			if requested && !yield(symptom) {
+				return
+			}
 		}
 	}
 }

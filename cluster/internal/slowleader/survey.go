@@ -44,11 +44,7 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	reports, answered := make([]report, len(others)), make(chan int, len(others))
 	for i, server := range others {
 		asking.Go(func() {
-			// Earlier releases refuse the call. An empty report counts for nothing.
-			out, err := m.cfg.RPC.Call(ctx, string(server.Address), rpc.CallSurvey, nil)
-			if err != nil || json.Unmarshal(out, &reports[i]) != nil {
-				reports[i] = report{}
-			}
+			reports[i] = m.fetchReport(ctx, server)
 			answered <- i
 		})
 	}
@@ -65,6 +61,20 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	return s.judge()
 }
 
+// fetchReport returns an empty report, which counts for nothing, if the call fails. Earlier releases refuse it.
+func (m *Monitor) fetchReport(ctx context.Context, s raft.Server) (r report) {
+	out, err := m.cfg.RPC.Call(ctx, string(s.Address), rpc.CallSurvey, nil)
+	if err != nil || json.Unmarshal(out, &r) != nil {
+		return report{}
+	}
+	return r
+}
+
+func (m *Monitor) ping(ctx context.Context, s raft.Server) error {
+	_, err := m.cfg.RPC.Call(ctx, string(s.Address), rpc.CallTerm, nil)
+	return err
+}
+
 // ServeSurvey answers rpc.CallSurvey.
 func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 	if m.cfg.Raft.Get() == nil {
@@ -79,8 +89,7 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 	for _, s := range others {
 		pinging.Go(func() {
 			trip, err := measureRoundTrip(ctx, m.cfg.Raft.Scale(window), func(ctx context.Context) error {
-				_, err := m.cfg.RPC.Call(ctx, string(s.Address), rpc.CallTerm, nil)
-				return err
+				return m.ping(ctx, s)
 			})
 			if err == nil {
 				mu.Lock()

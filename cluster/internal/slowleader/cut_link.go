@@ -1,0 +1,99 @@
+package slowleader
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// maxLinkPause is the longest time between two searches for a voter that reaches a silent one.
+const maxLinkPause = 10 * time.Second
+
+// silentVoters returns the voters that have answered no heartbeat for a while, and the shortest silence.
+func (m *Monitor) silentVoters() (silent []raft.Server, shortest time.Duration) {
+	others, _ := m.cfg.Raft.OtherVoters()
+	for _, s := range others {
+		if d := m.cfg.HeartbeatDelay(s.ID); d >= m.cfg.Raft.Scale(persistence) {
+			if silent = append(silent, s); len(silent) == 1 || d < shortest {
+				shortest = d
+			}
+		}
+	}
+	return silent, shortest
+}
+
+// bypassCutLink hands over if another voter reaches more voters than this leader. Otherwise it returns the
+// time until the next search. That time grows, because most silent voters are simply down.
+func (m *Monitor) bypassCutLink(ctx context.Context) (handedOver bool, pause time.Duration) {
+	silent, silence := m.silentVoters()
+	if len(silent) == 0 {
+		return false, 0
+	}
+	to := m.surveyLinks(ctx, silent).betterConnected(m.cfg.Raft.Scale(minCost))
+	if still, _ := m.silentVoters(); to != "" && slices.Equal(still, silent) {
+		handedOver = m.handOver(ctx, to, "this leader cannot reach a voter that another one reaches, and hands over: "+
+			"check the network", "silent", silent)
+	}
+	return handedOver, min(silence-m.cfg.Raft.Scale(persistence), maxLinkPause)
+}
+
+// linkSurvey says which voters the leader reaches, and which ones its followers reach.
+type linkSurvey struct {
+	reached   []raft.ServerID // including the leader
+	unreached []raft.ServerID
+	committed uint64 // when the survey began
+	reports   map[raft.ServerID]report
+}
+
+// surveyLinks asks the voters that answer for their reports. It pings the silent ones, because a stalled disk
+// fails heartbeats too.
+func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSurvey {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Raft.Scale(2*window))
+	defer cancel()
+	pinging, stop := context.WithTimeout(ctx, m.cfg.Raft.Scale(window))
+	defer stop()
+	s := linkSurvey{
+		reached: []raft.ServerID{raft.ServerID(m.cfg.Raft.ID())}, committed: m.cfg.Raft.CommitIndex(),
+		reports: map[raft.ServerID]report{},
+	}
+	others, _ := m.cfg.Raft.OtherVoters()
+	reports, failures := make([]report, len(others)), make([]error, len(others))
+	var asking sync.WaitGroup
+	for i, server := range others {
+		if slices.Contains(silent, server) {
+			asking.Go(func() { failures[i] = m.ping(pinging, server) })
+		} else {
+			asking.Go(func() { reports[i] = m.fetchReport(ctx, server) })
+		}
+	}
+	asking.Wait()
+	for i, server := range others {
+		if failures[i] != nil {
+			s.unreached = append(s.unreached, server.ID)
+		} else {
+			s.reached, s.reports[server.ID] = append(s.reached, server.ID), reports[i]
+		}
+	}
+	return s
+}
+
+// betterConnected returns a voter that reaches all that the leader reaches and at least one more, or "". Its
+// disk and its links must be faster than limit, so that it does not count as a slow leader next.
+func (s linkSurvey) betterConnected(limit time.Duration) raft.ServerID {
+	for _, id := range s.reached {
+		r := s.reports[id]
+		reaches := func(other raft.ServerID) bool {
+			trip, ok := r.RoundTrips[other]
+			return other == id || ok && trip < limit
+		}
+		misses := func(other raft.ServerID) bool { return !reaches(other) }
+		if r.Eligible && !r.Resting && r.LastIndex >= s.committed && r.Sync < limit &&
+			slices.ContainsFunc(s.unreached, reaches) && !slices.ContainsFunc(s.reached, misses) {
+			return id
+		}
+	}
+	return ""
+}
