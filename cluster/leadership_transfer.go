@@ -74,9 +74,7 @@ func (lt *leaderTransfer) transferTo(ctx context.Context, id raft.ServerID) erro
 		return notTransferred("a restore is in progress")
 	}
 	defer lt.mu.Unlock()
-	voters, _ := lt.raft.OtherVoters()
-	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return id != "" && s.ID != id })
-	to, err := lt.selectSuccessor(ctx, voters)
+	to, err := lt.selectSuccessor(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -164,8 +162,11 @@ func compareSuccessors(a, b successor) int {
 	return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep), cmp.Compare(b.info.LastIndex, a.info.LastIndex))
 }
 
-// selectSuccessor returns the best eligible voter.
-func (lt *leaderTransfer) selectSuccessor(ctx context.Context, voters []raft.Server) (successor, error) {
+// selectSuccessor returns the best eligible voter, or only considers id if that is not empty. A named voter has
+// just answered a survey, so a late answer is put down to this leader's own link. handOver asks it again.
+func (lt *leaderTransfer) selectSuccessor(ctx context.Context, id raft.ServerID) (successor, error) {
+	voters, _ := lt.raft.OtherVoters()
+	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return id != "" && s.ID != id })
 	if len(voters) == 0 {
 		return successor{}, notTransferred("this node is the only voter")
 	}
@@ -179,6 +180,9 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context, voters []raft.Ser
 		slices.SortFunc(probed, compareSuccessors)
 		if i := slices.IndexFunc(probed, func(s successor) bool { return s.info.IneligibleReason == "" }); i >= 0 {
 			return probed[i], nil
+		}
+		if id != "" && probed[0].late {
+			return probed[0], nil
 		}
 		if !slices.ContainsFunc(probed, func(s successor) bool { return s.late }) {
 			break

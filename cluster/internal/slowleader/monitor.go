@@ -84,9 +84,12 @@ func (m *Monitor) Lead(ctx context.Context) {
 
 // handOverIfSlow surveys the voters, and reports whether the leadership has ended.
 func (m *Monitor) handOverIfSlow(ctx context.Context) bool {
+	start := time.Now()
 	v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), func() verdict { return m.survey(ctx) })
 	if !slow {
-		task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
+		if time.Since(start) < m.cfg.Raft.Scale(surveyTimeout) { // the wait for a lost report is pause enough
+			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
+		}
 		return false
 	}
 	return m.handOver(ctx, v.successor, "this leader is much slower than its followers and hands over: "+
