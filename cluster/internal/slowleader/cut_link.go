@@ -32,7 +32,7 @@ func (m *Monitor) bypassCutLink(ctx context.Context) (handedOver bool, pause tim
 	if len(silent) == 0 {
 		return false, 0
 	}
-	to := m.surveyLinks(ctx, silent).betterConnected(m.cfg.Raft.Scale(minCost))
+	to := m.surveyLinks(ctx, silent).betterConnected(m.cfg.Raft.Scale)
 	if still, _ := m.silentVoters(); to != "" && slices.Equal(still, silent) {
 		handedOver = m.handOver(ctx, to, "this leader cannot reach a voter that another one reaches, and hands over: "+
 			"check the network", "silent", silent)
@@ -42,7 +42,8 @@ func (m *Monitor) bypassCutLink(ctx context.Context) (handedOver bool, pause tim
 
 // linkSurvey says which voters the leader reaches, and which ones its followers reach.
 type linkSurvey struct {
-	reached   []raft.ServerID // including the leader
+	reached   []raft.ServerID // the leader is the first
+	sync      time.Duration   // of the leader
 	unreached []raft.ServerID
 	committed uint64 // when the survey began
 	reports   map[raft.ServerID]report
@@ -57,7 +58,7 @@ func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSur
 	defer stop()
 	s := linkSurvey{
 		reached: []raft.ServerID{raft.ServerID(m.cfg.Raft.ID())}, committed: m.cfg.Raft.CommitIndex(),
-		reports: map[raft.ServerID]report{},
+		sync: m.cfg.Raft.Store().Latency(time.Now()).Typical, reports: map[raft.ServerID]report{},
 	}
 	others, _ := m.cfg.Raft.OtherVoters()
 	reports, failures := make([]report, len(others)), make([]error, len(others))
@@ -81,16 +82,19 @@ func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSur
 }
 
 // betterConnected returns a voter that reaches all that the leader reaches and at least one more, or "". Its
-// disk and its links must be faster than limit, so that it does not count as a slow leader next.
-func (s linkSurvey) betterConnected(limit time.Duration) raft.ServerID {
+// disk and its links must not be much slower than the leader's disk and its link to the leader. A voter that
+// loses packets on all its links thus moves nothing.
+func (s linkSurvey) betterConnected(scale func(time.Duration) time.Duration) raft.ServerID {
 	for _, id := range s.reached {
 		r := s.reports[id]
+		// A ping without an answer counts as a whole window.
+		limit := min(max(scale(minCost), slowFactor*r.RoundTrips[s.reached[0]]), scale(window/2))
 		reaches := func(other raft.ServerID) bool {
 			trip, ok := r.RoundTrips[other]
 			return other == id || ok && trip < limit
 		}
 		misses := func(other raft.ServerID) bool { return !reaches(other) }
-		if r.Eligible && !r.Resting && r.LastIndex >= s.committed && r.Sync < limit &&
+		if r.Eligible && !r.Resting && r.LastIndex >= s.committed && r.Sync < max(scale(minCost), slowFactor*s.sync) &&
 			slices.ContainsFunc(s.unreached, reaches) && !slices.ContainsFunc(s.reached, misses) {
 			return id
 		}

@@ -2,17 +2,21 @@ package slowleader
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
 // The leader a cannot reach c.
 func TestSuccessorAfterACutLink(t *testing.T) {
+	slow := node{sync: 250 * ms, delay: 30 * ms}
 	for name, c := range map[string]struct {
 		a, b, c node
 		want    raft.ServerID
 	}{
 		"b reaches all":        {want: "b"},
+		"all are slow":         {slow, slow, slow, "b"},
+		"c loses packets":      {c: node{delay: 120 * ms}},
 		"c is down":            {c: node{down: true}},
 		"c is frozen":          {c: node{delay: window}},
 		"b would lose a":       {a: node{down: true}},
@@ -24,9 +28,10 @@ func TestSuccessorAfterACutLink(t *testing.T) {
 	} {
 		all := surveyOf([]node{c.a, c.b, c.c})
 		s := linkSurvey{
-			reached: []raft.ServerID{"a", "b"}, unreached: []raft.ServerID{"c"}, committed: all.committed, reports: all.reports,
+			reached: []raft.ServerID{"a", "b"}, unreached: []raft.ServerID{"c"},
+			sync: all.sync, committed: all.committed, reports: all.reports,
 		}
-		if got := s.betterConnected(minCost); got != c.want {
+		if got := s.betterConnected(func(d time.Duration) time.Duration { return d }); got != c.want {
 			t.Errorf("%s: got the successor %q, want %q", name, got, c.want)
 		}
 	}
