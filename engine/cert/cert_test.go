@@ -240,7 +240,7 @@ func TestEntries(t *testing.T) {
 		"should have TLS client authentication":       {"certificate": leaf(x509.ExtKeyUsageServerAuth)},
 		"certificate 2 is not a CA":                   {"certificate": w.ca.PEM() + leaf(x509.ExtKeyUsageClientAuth)},
 		"ocsp_servers_override: \"x\" is not an http": {"ocsp_servers_override": []string{"x"}},
-		"ocsp_ca_certificates: want one or more":      {"ocsp_ca_certificates": "x"},
+		"ocsp_ca_certificates: want a PEM block":      {"ocsp_ca_certificates": "x"},
 		"ocsp_max_retries: 11 is not between 0":       {"ocsp_max_retries": int64(11)},
 		"'token_ttl' cannot be greater than 'token_":  {"token_ttl": 72 * time.Hour},
 	} {
@@ -344,4 +344,11 @@ func TestConfig(t *testing.T) {
 	w.Write("config", values{"enable_identity_alias_metadata": true})
 	w.Is(w.Must(engine.Read, "config", nil), "enable_identity_alias_metadata", true)
 	w.Warns("config", values{"enable_identity_alias_metadata": false, "ocsp_cache_size": int64(100)}, "ocsp_cache_size")
+}
+
+func TestSavedFilesAreStoredAsRegularPEM(t *testing.T) {
+	w := newTestMount(t, nil)
+	w.Write("certs/saved", values{"certificate": "\ufeff  " + w.ca.PEM()})
+	w.Is(w.Must(engine.Read, "certs/saved", nil), "certificate", w.ca.PEM())
+	w.Write("crls/saved", values{"crl": "\ufeff" + w.ca.PEM() + w.ca.Revoke()})
 }

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // entry is the stored form of certs/NAME: trusted certificates, constraints and token parameters.
 type entry struct {
 	engine.TokenParams
 	Deprecated  engine.DeprecatedParams `json:"old,omitzero"`
-	Certificate string                  `json:"certificate"` // PEM, as it was written
+	Certificate string                  `json:"certificate"` // regular PEM
 	DisplayName string                  `json:"display_name"`
 	// Allowed holds the glob patterns of each field in nameConstraints.
 	Allowed map[string][]string `json:"allowed,omitempty"`
@@ -100,7 +101,9 @@ func writeEntry(_ context.Context, rq *engine.Request) (*engine.Response, error)
 
 // applyFields validates and applies the certificates and constraints that are present in v.
 func (e *entry) applyFields(v engine.Values) error {
-	engine.Set(v, "certificate", &e.Certificate)
+	if v.Has("certificate") {
+		e.Certificate = string(pemfile.Normalize(v.Text("certificate")))
+	}
 	engine.Set(v, "display_name", &e.DisplayName)
 	engine.Set(v, "required_extensions", &e.Required)
 	engine.Set(v, "allowed_metadata_extensions", &e.Metadata)

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
-	"encoding/pem"
+	"fmt"
 	"math/big"
 	"slices"
 	"sort"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const (
@@ -24,6 +25,20 @@ func listCRLs(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	return &engine.Response{Keys: rq.Storage.List("crl/")}, nil
 }
 
+// parseCRL returns the first CRL of a file.
+func parseCRL(text string) (*x509.RevocationList, error) {
+	blocks, err := pemfile.Decode(text)
+	for _, b := range blocks {
+		if b.Type == pemfile.CRL {
+			return x509.ParseRevocationList(b.Bytes)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, fmt.Errorf("the file holds a %s", blocks[0].Type)
+}
+
 // writeCRL stores the serial numbers of a CRL. Like Vault, it checks neither the signature nor the
 // validity period: a client with write access to the path is trusted.
 func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -35,11 +50,7 @@ func writeCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	case text == "":
 		return nil, engine.Invalid("one of 'crl' or 'url' must be provided")
 	}
-	der := []byte(text)
-	if block, _ := pem.Decode(der); block != nil {
-		der = block.Bytes
-	}
-	list, err := x509.ParseRevocationList(der)
+	list, err := parseCRL(text)
 	if err != nil {
 		return nil, engine.Invalid("failed to parse CRL: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const (
@@ -68,6 +69,7 @@ func (s *ocspConfig) applyFields(v engine.Values) error {
 		if b, err := base64.StdEncoding.DecodeString(text); err == nil { // Vault expects base64
 			text = string(b)
 		}
+		text = string(pemfile.Normalize(text))
 		if _, err := parseCertificates(text); err != nil && text != "" {
 			return engine.Invalid("ocsp_ca_certificates: %v", err)
 		}

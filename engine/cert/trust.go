@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // trustedEntry is an entry with its parsed certificates.
@@ -59,7 +61,8 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("want one or more PEM certificates")
+		_, cause := pemfile.Decode(text)
+		return nil, cmp.Or(cause, errors.New("want one or more PEM certificates"))
 	}
 	return all, nil
 }

@@ -13,6 +13,8 @@ import (
 	"fmt"
 
 	jose "github.com/go-jose/go-jose/v4"
+
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // maxToken is the maximum length of a token in bytes.
@@ -68,7 +70,7 @@ func (s staticKeys) verify(_ context.Context, jws *jose.JSONWebSignature) ([]byt
 
 // parsePublicKey returns the key of a PEM public key or certificate.
 func parsePublicKey(text string) (crypto.PublicKey, error) {
-	block, _ := pem.Decode([]byte(text))
+	block, _ := pem.Decode(pemfile.Normalize(text))
 	if block == nil {
 		return nil, errors.New("error parsing public key: data does not contain any valid public keys in PEM")
 	}

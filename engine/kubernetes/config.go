@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/detach"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // config is the stored configuration of a mount.
@@ -98,7 +99,7 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 // checkCA warns of a CA that does not parse. Set-up scripts write a placeholder before the cluster
 // exists, and Vault accepts it. It is refused only if it would replace a valid certificate.
 func checkCA(rq *engine.Request, c *config) (*engine.Response, error) {
-	parses := func(c *config) bool { return x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) }
+	parses := func(c *config) bool { return x509.NewCertPool().AppendCertsFromPEM(pemfile.Normalize(c.CA)) }
 	if c.CA == "" || parses(c) {
 		return nil, nil
 	}
@@ -146,7 +147,7 @@ func (c *config) publicKeys() ([]crypto.PublicKey, error) {
 // parseKey returns the key of a PEM public key or certificate.
 func parseKey(text string) (crypto.PublicKey, error) {
 	errNoKey := errors.New("data does not contain any valid RSA or ECDSA public keys")
-	block, _ := pem.Decode([]byte(text))
+	block, _ := pem.Decode(pemfile.Normalize(text))
 	if block == nil {
 		return nil, errNoKey
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // directory is a configuration with its secrets unsealed.
@@ -45,7 +46,7 @@ func (c *config) open(rq *engine.Request) (*directory, error) {
 	}
 	if c.Server.CA != "" {
 		d.tls.RootCAs = x509.NewCertPool()
-		if !d.tls.RootCAs.AppendCertsFromPEM([]byte(c.Server.CA)) {
+		if !d.tls.RootCAs.AppendCertsFromPEM(pemfile.Normalize(c.Server.CA)) {
 			return nil, engine.Invalid("certificate: no certificate in PEM format was found")
 		}
 	}
@@ -61,7 +62,7 @@ func (d *directory) loadClientCert(rq *engine.Request) error {
 	if err != nil {
 		return err
 	}
-	pair, err := tls.X509KeyPair([]byte(d.Server.ClientCert), key)
+	pair, err := tls.X509KeyPair(pemfile.Normalize(d.Server.ClientCert), pemfile.Normalize(string(key)))
 	if err != nil {
 		return engine.Invalid("failed to parse client X509 key pair: %v", err)
 	}

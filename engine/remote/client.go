@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // Bounds holds the limits and the trust settings of an HTTP client.
@@ -32,7 +33,7 @@ func NewClient(ca string, b Bounds) (*http.Client, error) {
 				conf.RootCAs = all
 			}
 		}
-		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
+		if !conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 			return nil, errors.New("no certificate in PEM format was found")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const (
@@ -172,7 +173,7 @@ func (c *config) check() error {
 				"with a port unless it is 443", h)
 		}
 	}
-	if c.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) {
+	if c.CA != "" && !x509.NewCertPool().AppendCertsFromPEM(pemfile.Normalize(c.CA)) {
 		return engine.Invalid("ca_pem has no certificate: want PEM format")
 	}
 	if c.Timeout > maxTimeout {

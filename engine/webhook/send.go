@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // maxClients limits the cache of HTTP clients, which is cleared when it is full.
@@ -161,7 +162,7 @@ func newClient(k clientKey) *http.Client {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if k.ca != "" {
 		conf.RootCAs = x509.NewCertPool()
-		conf.RootCAs.AppendCertsFromPEM([]byte(k.ca))
+		conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(k.ca))
 	}
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -51,6 +51,7 @@ func TestPKIParameterRules(t *testing.T) {
 				{"common_name": "a", "uri_sans": "spiffe://EXAMPLE/%61dmin"},
 				{"common_name": "a", "not_after": time.Now().Add(time.Hour).Format(time.RFC3339)},
 				{"csr": csr("Admin.example"), "common_name": "a"}, {"csr": csr("a", "admin.example")},
+				{"common_name": "*.example."}, {"csr": csr("a", "*.example.")}, {"common_name": "a", "alt_names": "admin.example."},
 				{"common_name": "*.example"}, {"common_name": "a", "alt_names": "b, ad*.Example"}, {"csr": csr("a", "*.example")},
 			},
 		},

@@ -162,6 +162,10 @@ func (s *session) fieldValue(n int, k, v string) (string, error) {
 		expand = s.expandExactly
 	}
 	text, err := expand(v)
+	if converted, ok := textfile.AsPEM(err); ok {
+		s.warn("The value of %s is in DER, and is sent as PEM.", k)
+		return converted, nil
+	}
 	if _, unreadable := errors.AsType[*fs.PathError](err); err != nil && strings.HasPrefix(v, "@") &&
 		(unreadable || !s.exactValues) {
 		return "", fmt.Errorf(`key=value argument %d: %s=@… names a file: %w. `+

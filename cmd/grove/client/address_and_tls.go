@@ -19,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // DefaultAddress is the default server address, the same as Vault's.
@@ -99,7 +100,7 @@ func (f *ConnectionFlags) rootCAs(env *process.Env) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	switch {
 	case text != "" && f.caPath == "":
-		if !pool.AppendCertsFromPEM([]byte(text)) {
+		if !pool.AppendCertsFromPEM(pemfile.Normalize(text)) {
 			return nil, errors.New("no certificate in CACERT_BYTES")
 		}
 		return pool, nil
@@ -112,7 +113,7 @@ func (f *ConnectionFlags) rootCAs(env *process.Env) (*x509.CertPool, error) {
 			continue
 		}
 		file := filepath.Join(dir, e.Name())
-		pem, err := textfile.Read(file)
+		pem, err := textfile.ReadPEM(file)
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"unicode/utf8"
@@ -13,6 +14,8 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // Read reads a file and decodes it with Decode.
@@ -32,6 +35,13 @@ func Read(file string) (string, error) {
 // editors write it. Other encodings are errors; otherwise a policy for "café/*" would silently
 // never match.
 func Decode(b []byte) (string, error) {
+	if !utf8.Valid(b) && pemfile.IsDER(b) {
+		blocks, err := pemfile.Decode(string(b))
+		if err != nil {
+			return "", fmt.Errorf("1:1: %w", err)
+		}
+		return "", derError{pemfile.Encode(blocks)}
+	}
 	out, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), b)
 	if err != nil {
 		return "", err
@@ -48,13 +58,33 @@ func Decode(b []byte) (string, error) {
 	return string(out), nil
 }
 
+// derError is the error of Decode for a binary certificate, request, list or key.
+type derError struct{ pem string }
+
+func (derError) Error() string { return "1:1: this is DER, not text: convert the file to PEM" }
+
+// AsPEM returns the file in PEM if err is the refusal of Read or Decode to take DER for text.
+func AsPEM(err error) (text string, ok bool) {
+	der, ok := errors.AsType[derError](err)
+	return der.pem, ok
+}
+
+// ReadPEM reads a file of certificates or keys in any usual form, and returns regular PEM.
+func ReadPEM(file string) (string, error) {
+	text, err := Read(file)
+	if converted, ok := AsPEM(err); ok {
+		return converted, nil
+	}
+	return string(pemfile.Normalize(text)), err
+}
+
 // ReadKeyPair reads the PEM files of a certificate and its key.
 func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := Read(certFile)
+	cert, err := ReadPEM(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := Read(keyFile)
+	key, err := ReadPEM(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -63,7 +93,7 @@ func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // ReadCertPool reads a PEM file of certificates.
 func ReadCertPool(file string) (*x509.CertPool, error) {
-	pem, err := Read(file)
+	pem, err := ReadPEM(file)
 	if err != nil {
 		return nil, err
 	}

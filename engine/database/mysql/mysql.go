@@ -22,6 +22,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const (
@@ -127,11 +128,12 @@ func configureTLS(v engine.Values) (*tls.Config, error) {
 	}
 	if ca := v.Text("tls_ca"); ca != "" {
 		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
+		if !conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 			return nil, engine.Invalid("tls_ca has no certificate: want PEM format")
 		}
 	}
 	if both := []byte(v.Text("tls_certificate_key")); len(both) > 0 {
+		both = pemfile.Normalize(string(both))
 		cert, err := tls.X509KeyPair(both, both)
 		if err != nil {
 			return nil, engine.Invalid("tls_certificate_key is invalid: " +

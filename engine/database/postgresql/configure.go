@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // These values replace the placeholders while the URL is parsed, so that the real credentials need
@@ -73,12 +74,12 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 		return nil
 	}
 	pool := x509.NewCertPool()
-	if ca != "" && !pool.AppendCertsFromPEM([]byte(ca)) {
+	if ca != "" && !pool.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 		return engine.Invalid("tls_ca has no certificate: want PEM format")
 	}
 	var clientCerts []tls.Certificate
 	if cert != "" || key != "" {
-		pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+		pair, err := tls.X509KeyPair(pemfile.Normalize(cert), pemfile.Normalize(key))
 		if err != nil {
 			return engine.Invalid("tls_certificate and private_key: %v", err)
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const (
@@ -89,7 +90,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: c.Boolean("insecure_tls")}
 	if ca := c.Text("ca_cert"); ca != "" {
 		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM([]byte(ca)) {
+		if !conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 			return nil, engine.Invalid("ca_cert has no certificate: want PEM format")
 		}
 	}

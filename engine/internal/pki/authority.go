@@ -33,6 +33,9 @@ type authority struct {
 	CRL           crlConfig     `json:"crl"`
 	// Changes counts the writes. Each makes all nodes drop their opened keys and signed CRLs.
 	Changes uint64 `json:"changes"`
+
+	// loaded is when this node has read the authority, and so is not before its last change.
+	loaded token.Instant
 }
 
 type (
@@ -58,7 +61,7 @@ type issuer struct {
 	pem    string
 	signer signerID
 	key    *key // nil if the mount does not have it
-	crl    atomic.Pointer[signedCRL]
+	crls   [crlKinds]atomic.Pointer[signedCRL]
 }
 
 // key is a private key of a CA.

@@ -47,9 +47,6 @@ func requestedCANames(rq *engine.Request, csr *x509.CertificateRequest) (n *name
 	if n, err = requestedNames(rq, csr, nameSources{CSRCommonName: rq.Text("common_name") == ""}); err != nil {
 		return nil, s, err
 	}
-	if n.common == "" {
-		return nil, s, engine.Invalid("the common_name field is required")
-	}
 	list := func(field string) []string { return withoutEmpty(rq.Strings(field)) }
 	return n, subjectFields{
 		Organization: list("organization"), Unit: list("ou"), Country: list("country"), Province: list("province"),
@@ -72,6 +69,7 @@ func (d *draft) makeCA(rq *engine.Request) error {
 		KeyUsage: withoutEmpty(rq.Strings("key_usage")), ExtKeyUsage: withoutEmpty(rq.Strings("ext_key_usage")),
 		ExtKeyUsageOIDs: withoutEmpty(rq.Strings("ext_key_usage_oids")),
 	}
+	d.warnings = append(d.warnings, p.warnings(true)...)
 	length := int64(-1)
 	engine.Set(rq.Values, "max_path_length", &length)
 	return cmp.Or(p.apply(&d.Certificate, ""), d.setPathLength(length), d.setNameConstraints(rq),
@@ -107,9 +105,12 @@ func (d *draft) setNameConstraints(rq *engine.Request) error {
 		for _, text := range withoutEmpty(rq.Strings(field)) {
 			// A constraint has no wildcards, so an excluded *.example.com would exclude nothing.
 			h, ok := parseHost(strings.TrimPrefix(text, "."))
-			if !ok || !isGraphicASCII(text) || strings.Contains(text, "*") ||
+			if !ok || !isGraphicASCII(text) || strings.Contains(text, "*") || h.isAbsolute() ||
 				h.mailbox != "" && !strings.HasSuffix(field, "addresses") {
-				return engine.Invalid("%s needs names such as example.com or .example.com, got %.100q", field, text)
+				if field != "permitted_dns_domains" {
+					return engine.Invalid("%s needs names such as example.com or .example.com, got %.100q", field, text)
+				}
+				d.warn("%.100q in %s permits no host: write example.com or .example.com.", text, field)
 			}
 			*to = append(*to, text)
 		}
@@ -135,8 +136,11 @@ func (e *Engine) generateRoot(fallbackName string) changeHandler {
 		d := &draft{authority: a, signature: requestedSignature(rq)}
 		var err error
 		d.format, err = requestedFormat(rq)
-		if err := cmp.Or(err, d.signature.check(), d.setCANames(rq, nil), d.makeCA(rq)); err != nil {
+		if err := cmp.Or(err, d.makeCA(rq), d.setCANames(rq, nil)); err != nil {
 			return nil, err
+		}
+		if a.addURLs(&d.Certificate, &issuer{}) != nil {
+			d.warn("The root has no URLs, because those in config/urls need its ID or a value of config/cluster.")
 		}
 		k, private, err := e.obtainKey(ctx, a, rq)
 		if err != nil {
@@ -195,8 +199,7 @@ var caBasicConstraints = pkix.Extension{Id: oidBasicConstraints, Critical: true,
 func (e *Engine) generateIntermediate(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
 	format, formatErr := requestedFormat(rq)
 	n, fields, err := requestedCANames(rq, nil)
-	signature := requestedSignature(rq)
-	if err := cmp.Or(formatErr, err, signature.check()); err != nil {
+	if err := cmp.Or(formatErr, err); err != nil {
 		return nil, err
 	}
 	var template x509.CertificateRequest
@@ -210,7 +213,7 @@ func (e *Engine) generateIntermediate(ctx context.Context, a *authority, rq *eng
 	if err != nil {
 		return nil, err
 	}
-	template.SignatureAlgorithm = signature.algorithm(k)
+	template.SignatureAlgorithm = requestedSignature(rq).algorithm(k)
 	der, err := x509.CreateCertificateRequest(rq.Rand, &template, private)
 	if err != nil {
 		return nil, engine.Invalid("cannot encode the CSR: %.200s", err)
@@ -219,7 +222,7 @@ func (e *Engine) generateIntermediate(ctx context.Context, a *authority, rq *eng
 	if isExported(rq) {
 		err = format.addPrivateKey(data, "csr", private)
 	}
-	return &engine.Response{Data: data}, err
+	return &engine.Response{Data: data, Warnings: n.warnings()}, err
 }
 
 func (e *Engine) newCADraft(rq *engine.Request) (*draft, error) {
@@ -249,13 +252,23 @@ func (e *Engine) signIntermediate(ctx context.Context, rq *engine.Request) (*eng
 	}
 	if rq.Boolean("use_csr_values") {
 		d.copyCSR(csr)
-	} else if err := d.setCANames(rq, csr); err != nil {
+		err = d.addOtherNames(rq)
+	} else {
+		err = d.setCANames(rq, csr)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := d.sign(ctx, rq, csr.PublicKey); err != nil {
 		return nil, err
 	}
-	return d.finishCA(rq)
+	rs, err := d.finishCA(rq)
+	if err != nil {
+		return nil, err
+	}
+	ancestors, _ := rs.Data["ca_chain"].([]string)
+	rs.Data["ca_chain"] = slices.Insert(ancestors, 0, d.format.encode(pemCertificate, d.Raw))
+	return rs, nil
 }
 
 // copyCSR takes the subject and the extensions of a CA from its CSR. The CSR cannot replace the key
@@ -273,12 +286,15 @@ func (d *draft) copyCSR(csr *x509.CertificateRequest) {
 
 // signSelfIssued cross-signs a root, whose subject, key, dates and extensions stay.
 func (e *Engine) signSelfIssued(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	block, err := firstBlock(rq, "certificate")
+	block, err := firstBlock(rq, "certificate", pemCertificate)
 	if err != nil {
 		return nil, err
 	}
 	c, err := parseCACertificate(block)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := specOf(c.PublicKey); err != nil {
 		return nil, err
 	}
 	d, err := e.newCADraft(rq)

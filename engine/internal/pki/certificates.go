@@ -1,12 +1,14 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"maps"
 	"math"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -97,19 +99,55 @@ func certificateAsPEM(c engine.StoredCertificate) *engine.Response {
 	return rawResponse(mediaPEMChain, []byte(toPEM(pemCertificate, c.Bytes)))
 }
 
+type serialList func(table engine.CertificateTable, after engine.Serial, limit int) []engine.Serial
+
+// page returns the serial numbers that engine.PageFields select, but no more than most.
+func (list serialList) page(rq *engine.Request, most int64) (_ []engine.Serial, err error) {
+	var after engine.Serial
+	if text := rq.Text("after"); text != "" {
+		if after, err = engine.ParseSerial(text); err != nil {
+			return nil, err
+		}
+	}
+	if limit := rq.Integer("limit"); limit > 0 {
+		most = min(most, limit)
+	}
+	return list(rq.Certificates, after, int(most)), nil
+}
+
 // listSerials returns the handler for a list of the table.
-func listSerials(list func(engine.CertificateTable, engine.Serial, int) []engine.Serial) engine.Handler {
-	return func(_ context.Context, rq *engine.Request) (rs *engine.Response, err error) {
-		var after engine.Serial
-		if text := rq.Text("after"); text != "" {
-			if after, err = engine.ParseSerial(text); err != nil {
-				return nil, err
+func listSerials(list serialList) engine.Handler {
+	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+		serials, err := list.page(rq, math.MaxInt32)
+		return &engine.Response{Keys: textsOf(serials)}, err
+	}
+}
+
+// maxDetails bounds the certificates that one request parses.
+const maxDetails = 10_000
+
+func listDetails(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	serials, err := serialList(engine.CertificateTable.Serials).page(rq, maxDetails+1)
+	if err != nil || len(serials) == 0 {
+		return &engine.Response{}, err
+	}
+	if len(serials) > maxDetails {
+		return nil, engine.Invalid("a detailed list may have %d certificates: use limit and after", maxDetails)
+	}
+	keys, info := textsOf(serials), map[string]map[string]any{}
+	for _, serial := range serials {
+		stored, _ := rq.Certificates.Find(serial)
+		if c, err := x509.ParseCertificate(stored.Bytes); err == nil { // or else it has just expired
+			spec, _ := specOf(c.PublicKey)
+			if spec.Type == keyEd25519 {
+				spec.Bits = 256
+			}
+			info[serial.String()] = map[string]any{
+				"common_name": c.Subject.CommonName, "dns_names": c.DNSNames[:min(5, len(c.DNSNames))],
+				"issuer": c.Issuer.String(), "key_type": cmp.Or(spec.Type, "unknown"), "key_bits": spec.Bits,
+				"not_before": c.NotBefore.Format(time.RFC3339), "not_after": c.NotAfter.Format(time.RFC3339),
 			}
 		}
-		rs = &engine.Response{}
-		for _, serial := range list(rq.Certificates, after, int(min(rq.Integer("limit"), math.MaxInt32))) {
-			rs.Keys = append(rs.Keys, serial.String())
-		}
-		return rs, nil
 	}
+	return &engine.Response{Keys: keys, Data: map[string]any{"keys": keys, "key_info": info}}, nil
 }

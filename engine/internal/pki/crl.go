@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"fmt"
 	"math/big"
 	"time"
@@ -21,7 +23,7 @@ var crlSchema = &engine.Schema{
 	Help:   "How long CRLs and OCSP responses are valid.",
 	Echoes: true,
 	Groups: []engine.Group{{Title: "CRL and OCSP", Fields: []engine.Field{
-		{Name: "expiry", Kind: engine.Text, Default: "72h", Help: "How long a CRL is valid, at least 1m."},
+		{Name: "expiry", Kind: engine.Text, Default: "72h", Help: "How long a CRL is valid."},
 		{Name: "ocsp_expiry", Kind: engine.Text, Default: "12h",
 			Help: "How long an OCSP response is valid. With 0, it names no end, so clients ask each time."},
 		{Name: "disable", Kind: engine.Boolean, Help: "Makes the CRLs empty. OCSP still reports revocations."},
@@ -31,6 +33,8 @@ var crlSchema = &engine.Schema{
 		{Name: "auto_rebuild_grace_period", Kind: engine.Text, Default: "12h", Help: noEffect},
 		{Name: "enable_delta", Kind: engine.Boolean, Help: noEffect},
 		{Name: "delta_rebuild_interval", Kind: engine.Text, Default: "15m", Help: noEffect},
+		{Name: "allow_expired_cert_revocation", Kind: engine.Boolean,
+			Help: "Has no effect, because a CRL lists no expired certificate."},
 		{Name: "cross_cluster_revocation", Kind: engine.Boolean, Help: noEffect},
 		{Name: "unified_crl", Kind: engine.Boolean, Help: noEffect},
 		{Name: "unified_crl_on_existing_paths", Kind: engine.Boolean, Help: noEffect},
@@ -48,6 +52,7 @@ type crlConfig struct {
 	GracePeriod       string `json:"auto_rebuild_grace_period"`
 	Delta             bool   `json:"enable_delta"`
 	DeltaInterval     string `json:"delta_rebuild_interval"`
+	RevokeExpired     bool   `json:"allow_expired_cert_revocation"`
 	CrossCluster      bool   `json:"cross_cluster_revocation"`
 	Unified           bool   `json:"unified_crl"`
 	UnifiedOnExisting bool   `json:"unified_crl_on_existing_paths"`
@@ -58,8 +63,8 @@ func (c *crlConfig) lifetimes() (crl, ocsp time.Duration, err error) {
 	crl, crlErr := parseutil.ParseDurationSecond(c.Expiry)
 	ocsp, ocspErr := parseutil.ParseDurationSecond(c.OCSPExpiry)
 	switch {
-	case crlErr != nil || crl < time.Minute:
-		err = engine.Invalid("expiry must be a duration of at least 1m, such as 72h, got %.100q", c.Expiry)
+	case crlErr != nil || crl < time.Second:
+		err = engine.Invalid("expiry must be a duration of at least 1s, such as 72h, got %.100q", c.Expiry)
 	case ocspErr != nil || ocsp < 0:
 		err = engine.Invalid("ocsp_expiry must be 0 or a duration such as 12h, got %.100q", c.OCSPExpiry)
 	}
@@ -89,6 +94,48 @@ func rotateCRLs(context.Context, *authority, *engine.Request) (*engine.Response,
 	return &engine.Response{Data: map[string]any{"success": true}}, nil
 }
 
+// crlWarnings tells why the revocations of a signer reach no CRL, if that is so.
+func (a *authority) crlWarnings(signer signerID) []string {
+	i := find(a.Issuers, func(i *issuer) bool { return i.signer == signer && i.key != nil })
+	var reason string
+	switch {
+	case find(a.Issuers, func(i *issuer) bool { return i.signer == signer && i.can(usageCRL) }) != nil:
+		return nil
+	case i == nil:
+		reason = "the mount lacks the issuer or its private key"
+	case !i.allows(x509.KeyUsageCRLSign):
+		reason = "its certificate lacks the key usage CRLSign"
+	default:
+		reason = "its usage does not include " + usageCRL
+	}
+	return []string{fmt.Sprintf("No CRL of this mount shows the revocations of issuer %s, because %s.", signer, reason)}
+}
+
+// statusBackdating makes a new CRL or OCSP response valid at a client whose clock is slow.
+const statusBackdating = time.Minute
+
+// statusPeriod returns the dates of a CRL or an OCSP response. They are lifetime apart, unless the
+// backdating would use up a noticeable part of it.
+func statusPeriod(now token.Instant, lifetime time.Duration) (thisUpdate, nextUpdate time.Time) {
+	thisUpdate = now.Time().Add(-statusBackdating)
+	if lifetime < time.Hour {
+		return thisUpdate, now.Time().Add(lifetime)
+	}
+	return thisUpdate, thisUpdate.Add(lifetime)
+}
+
+type crlKind int
+
+const (
+	completeCRL crlKind = iota
+	// deltaCRL has all entries too, so it completes any earlier CRL, also one of another server.
+	deltaCRL
+	crlKinds
+)
+
+// deltaIndicator names the base CRL number 1.
+var deltaIndicator = pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}
+
 // maxCRLAge is the longest time for which a node serves a CRL whose entries have not changed.
 const maxCRLAge = time.Hour
 
@@ -105,12 +152,14 @@ func (c *signedCRL) serves(version, now token.Instant) bool {
 }
 
 // currentCRL returns a CRL with all revocations before the request. It signs one only if it must.
-func (e *Engine) currentCRL(ctx context.Context, a *authority, i *issuer, rq *engine.Request) (*signedCRL, error) {
+func (e *Engine) currentCRL(
+	ctx context.Context, a *authority, i *issuer, kind crlKind, rq *engine.Request,
+) (*signedCRL, error) {
 	if !i.can(usageCRL) {
 		return nil, engine.Missing("issuer %s has no CRL: that needs its key and the usage %s", i.ID, usageCRL)
 	}
 	version := rq.Certificates.Revocations(string(i.signer)).Version
-	if c := i.crl.Load(); c.serves(version, rq.Now) {
+	if c := i.crls[kind].Load(); c.serves(version, rq.Now) {
 		return c, nil
 	}
 	leave, err := rq.AwaitCPU(ctx, engine.PublicList)
@@ -120,28 +169,30 @@ func (e *Engine) currentCRL(ctx context.Context, a *authority, i *issuer, rq *en
 	defer leave()
 	e.crlMu.Lock()
 	defer e.crlMu.Unlock()
-	if c := i.crl.Load(); c.serves(version, rq.Now) { // an earlier request has signed it meanwhile
+	if c := i.crls[kind].Load(); c.serves(version, rq.Now) { // an earlier request has signed it meanwhile
 		return c, nil
 	}
-	c, err := a.signCRL(i, rq)
+	c, err := a.signCRL(i, kind, rq)
 	if err == nil {
-		i.crl.Store(c)
+		i.crls[kind].Store(c)
 	}
 	return c, err
 }
 
-func (a *authority) signCRL(i *issuer, rq *engine.Request) (*signedCRL, error) {
+func (a *authority) signCRL(i *issuer, kind crlKind, rq *engine.Request) (*signedCRL, error) {
 	lifetime, _, lifetimeErr := a.CRL.lifetimes()
 	algorithm, algorithmErr := i.crlAlgorithm()
 	private, keyErr := i.key.open(rq)
-	if err := cmp.Or(lifetimeErr, algorithmErr, keyErr); err != nil {
+	signer, signerErr := i.crlSigner()
+	if err := cmp.Or(lifetimeErr, algorithmErr, keyErr, signerErr); err != nil {
 		return nil, err
 	}
 	list := rq.Certificates.Revocations(string(i.signer))
-	now := max(rq.Now, list.Version) // no entry may be younger than the CRL
-	template := &x509.RevocationList{
-		SignatureAlgorithm: algorithm, Number: crlNumber(list.Version, now),
-		ThisUpdate: now.Time(), NextUpdate: now.Time().Add(lifetime),
+	now := max(rq.Now, list.Version)
+	template := &x509.RevocationList{SignatureAlgorithm: algorithm, Number: crlNumber(list.Version, now)}
+	template.ThisUpdate, template.NextUpdate = statusPeriod(now, lifetime)
+	if kind == deltaCRL {
+		template.ExtraExtensions = []pkix.Extension{deltaIndicator}
 	}
 	if !a.CRL.Disabled {
 		template.RevokedCertificateEntries = make([]x509.RevocationListEntry, 0, list.Len)
@@ -150,7 +201,7 @@ func (a *authority) signCRL(i *issuer, rq *engine.Request) (*signedCRL, error) {
 				x509.RevocationListEntry{SerialNumber: r.Serial.Int(), RevocationTime: r.RevokedAt.Time()})
 		}
 	}
-	der, err := x509.CreateRevocationList(rq.Rand, template, i.cert, private)
+	der, err := x509.CreateRevocationList(rq.Rand, template, signer, private)
 	if err != nil {
 		return nil, fmt.Errorf("signing the CRL of issuer %s: %w", i.ID, err)
 	}
@@ -160,6 +211,17 @@ func (a *authority) signCRL(i *issuer, rq *engine.Request) (*signedCRL, error) {
 	}, nil
 }
 
+// crlSigner returns the certificate with the two extensions that package x509 demands, and that CAs
+// from OpenSSL often lack.
+func (i *issuer) crlSigner() (_ *x509.Certificate, err error) {
+	c := *i.cert
+	c.KeyUsage |= x509.KeyUsageCRLSign
+	if len(c.SubjectKeyId) == 0 {
+		c.SubjectKeyId, err = subjectKeyID(c.RawSubjectPublicKeyInfo)
+	}
+	return &c, err
+}
+
 // crlNumber orders the CRLs of all nodes without a write: by their entries, and then by their age.
 func crlNumber(version, signed token.Instant) *big.Int {
 	n := big.NewInt(int64(version))
@@ -167,7 +229,7 @@ func crlNumber(version, signed token.Instant) *big.Int {
 }
 
 // readCRL returns the handler for the CRL of the issuer in the path, or else of the default one.
-func (e *Engine) readCRL(view func(*signedCRL) *engine.Response) engine.Handler {
+func (e *Engine) readCRL(kind crlKind, view func(*signedCRL) *engine.Response) engine.Handler {
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		a, err := e.authority(rq)
 		if err != nil {
@@ -177,11 +239,11 @@ func (e *Engine) readCRL(view func(*signedCRL) *engine.Response) engine.Handler 
 		if err != nil {
 			return nil, err
 		}
-		c, err := e.currentCRL(ctx, a, i, rq)
+		c, err := e.currentCRL(ctx, a, i, kind, rq)
 		if err != nil {
 			return nil, err
 		}
-		return view(c), nil
+		return ifModified(rq, max(c.signed, c.version), view(c)), nil
 	}
 }
 

@@ -9,13 +9,15 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // The types of PEM blocks.
 const (
-	pemCertificate = "CERTIFICATE"
-	pemCSR         = "CERTIFICATE REQUEST"
-	pemCRL         = "X509 CRL"
+	pemCertificate = pemfile.Certificate
+	pemCSR         = pemfile.Request
+	pemCRL         = pemfile.CRL
+	pemPrivateKey  = pemfile.PrivateKey
 )
 
 // maxDERBytes bounds a certificate or a CSR, whether a caller sends it or Grove creates it.
@@ -27,10 +29,9 @@ type outputFormat struct{ der, bundle, pkcs8 bool }
 var formatFields = engine.Fields{"format": engine.Text, "private_key_format": engine.Text}
 
 func requestedFormat(rq *engine.Request) (outputFormat, error) {
-	format, keyFormat := cmp.Or(rq.Text("format"), "pem"), cmp.Or(rq.Text("private_key_format"), "der")
-	return outputFormat{der: format == "der", bundle: format == "pem_bundle", pkcs8: keyFormat == "pkcs8"},
-		cmp.Or(checkChoice("format", format, "pem", "der", "pem_bundle"),
-			checkChoice("private_key_format", keyFormat, "der", "pem", "pkcs8"))
+	format, pkcs8 := cmp.Or(rq.Text("format"), "pem"), rq.Text("private_key_format") == "pkcs8"
+	return outputFormat{der: format == "der", bundle: format == "pem_bundle", pkcs8: pkcs8},
+		checkChoice("format", format, "pem", "der", "pem_bundle")
 }
 
 // encode returns base64, or PEM without the final line break.
@@ -60,17 +61,31 @@ func toPEM(blockType string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}))
 }
 
-// firstBlock returns the first PEM block of a field. It skips the parameters that OpenSSL writes
-// before an EC key.
-func firstBlock(rq *engine.Request, field string) (*pem.Block, error) {
-	b, rest := pem.Decode([]byte(strings.TrimSpace(rq.Text(field))))
-	if b != nil && b.Type == "EC PARAMETERS" {
-		b, _ = pem.Decode(rest)
+// maxFileBytes bounds a field that holds a file.
+const maxFileBytes = 1 << 20
+
+// blocksOf is pemfile.Decode for a field.
+func blocksOf(rq *engine.Request, field string) ([]*pem.Block, error) {
+	if n := len(rq.Text(field)); n > maxFileBytes {
+		return nil, engine.Invalid("the field %s may have %d bytes, got %d", field, maxFileBytes, n)
 	}
-	if b == nil {
-		return nil, engine.Invalid("the field %s must hold a PEM block", field)
+	blocks, err := pemfile.Decode(rq.Text(field))
+	if err != nil {
+		return blocks, engine.Invalid("cannot read the field %s: %v", field, err)
 	}
-	return b, nil
+	return blocks, nil
+}
+
+// firstBlock returns the first block of a type in a field, which may hold a whole bundle.
+func firstBlock(rq *engine.Request, field, blockType string) (*pem.Block, error) {
+	blocks, err := blocksOf(rq, field)
+	if b := find(blocks, func(b *pem.Block) bool { return strings.HasSuffix(b.Type, blockType) }); b != nil {
+		return b, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, engine.Invalid("the field %s must hold a %s, got a %s", field, blockType, blocks[0].Type)
 }
 
 func parseCertificate(b *pem.Block) (*x509.Certificate, error) {
@@ -86,7 +101,7 @@ func parseCertificate(b *pem.Block) (*x509.Certificate, error) {
 
 // requestedCertificate returns the field certificate.
 func requestedCertificate(rq *engine.Request) (*x509.Certificate, error) {
-	b, err := firstBlock(rq, "certificate")
+	b, err := firstBlock(rq, "certificate", pemCertificate)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +120,7 @@ func requestedCSR(rq *engine.Request) (csr *x509.CertificateRequest, spec keySpe
 }
 
 func parseCSR(rq *engine.Request) (csr *x509.CertificateRequest, spec keySpec, err error) {
-	b, err := firstBlock(rq, "csr")
+	b, err := firstBlock(rq, "csr", pemCSR)
 	if err != nil {
 		return nil, spec, err
 	}

@@ -3,8 +3,10 @@ package pki
 import (
 	"context"
 	"crypto"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -16,24 +18,25 @@ type bundle struct {
 	keys         []crypto.Signer
 }
 
-func parseBundle(text string) (b bundle, err error) {
-	rest := []byte(strings.TrimSpace(text))
-	blocks := strings.Count(text, "-----BEGIN")
-	if blocks == 0 || blocks > maxIssuers {
-		return b, engine.Invalid("the bundle must hold 1 to %d PEM blocks, got %d", maxIssuers, blocks)
+func parseBundle(rq *engine.Request, field string) (b bundle, err error) {
+	blocks, err := blocksOf(rq, field)
+	if err != nil {
+		return b, err
 	}
-	for range blocks {
-		var block *pem.Block
-		switch block, rest = pem.Decode(rest); {
-		case block == nil:
-			return b, engine.Invalid("a PEM block of the bundle is damaged: check its line breaks")
-		case block.Type == "EC PARAMETERS", block.Type == pemCRL:
-		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
+	if len(blocks) > maxIssuers {
+		return b, engine.Invalid("a bundle may have %d PEM blocks, got %d", maxIssuers, len(blocks))
+	}
+	for _, block := range blocks {
+		switch {
+		case strings.HasPrefix(block.Type, "EC PARAM"), block.Type == pemCRL:
+		case strings.HasSuffix(block.Type, pemPrivateKey):
 			private, err := parsePrivateKey(block)
 			if err != nil {
 				return b, err
 			}
 			b.keys = append(b.keys, private)
+		case block.Type != pemCertificate:
+			return b, engine.Invalid("the field %s must hold certificates or private keys, got a %s", field, block.Type)
 		default:
 			c, err := parseCACertificate(block)
 			if err != nil {
@@ -53,7 +56,10 @@ func parseCACertificate(block *pem.Block) (*x509.Certificate, error) {
 	if !c.IsCA {
 		return nil, engine.Invalid("the certificate of %.200q is not that of a CA", c.Subject)
 	}
-	_, err = specOf(c.PublicKey)
+	// An old ancestor may have a key with which Grove would not sign. Only the cost is bounded.
+	if k, ok := c.PublicKey.(*rsa.PublicKey); ok && k.N.BitLen() > maxRSABits {
+		_, err = specOf(k)
+	}
 	return c, err
 }
 
@@ -65,7 +71,7 @@ func importBundle(field string, withKeys bool) changeHandler {
 			return nil, err
 		}
 		defer leave()
-		b, err := parseBundle(rq.Text(field))
+		b, err := parseBundle(rq, field)
 		if err != nil {
 			return nil, err
 		}
@@ -101,6 +107,11 @@ func (a *authority) addBundle(rq *engine.Request, b bundle) (*engine.Response, e
 	if a.DefaultIssuer == "" {
 		rs.Warnings = []string{"The mount has no default issuer, because it has the private key of none of them."}
 	}
+	for _, i := range a.Issuers {
+		if mapping[i.ID] != "" || slices.Contains(keys[true], i.keyID()) {
+			rs.Warnings = append(rs.Warnings, a.crlWarnings(i.signer)...)
+		}
+	}
 	return rs, nil
 }
 
@@ -110,7 +121,7 @@ func importKey(ctx context.Context, a *authority, rq *engine.Request) (*engine.R
 		return nil, err
 	}
 	defer leave()
-	b, err := parseBundle(rq.Text("pem_bundle"))
+	b, err := parseBundle(rq, "pem_bundle")
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +138,26 @@ func importKey(ctx context.Context, a *authority, rq *engine.Request) (*engine.R
 	rs := &engine.Response{Data: k.describe()}
 	if !added {
 		rs.Warnings = []string{"The mount has this key already, and keeps its name."}
+	}
+	return rs, nil
+}
+
+// importCertificate stores a certificate that an issuer of the mount has signed at another server, so
+// that its serial number is enough to revoke it.
+func importCertificate(a *authority, rq *engine.Request) (*engine.Response, error) {
+	c, signer, err := a.signedCertificate(rq)
+	if err != nil {
+		return nil, err
+	}
+	record := recordOf(c, signer, namesOf(c))
+	rs := &engine.Response{Data: map[string]any{"serial_number": record.Serial.String()}}
+	switch stored, found := rq.Certificates.Find(record.Serial); {
+	case isExpired(rq, c):
+		rs.Warnings = []string{"The certificate has expired, so it is not stored."}
+	case !found:
+		rq.Certificates.Add(record)
+	case stored.Issuer != record.Issuer:
+		return nil, engine.Invalid("a certificate of another issuer has the serial number %s in this mount", record.Serial)
 	}
 	return rs, nil
 }

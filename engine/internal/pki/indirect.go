@@ -76,7 +76,8 @@ func (e *Engine) indirectParameters(rq *engine.Request) []map[string]any {
 // request has it with that value.
 func (n *names) asParameters(rq *engine.Request) map[string]any {
 	common, _ := parseHost(n.common)
-	hosts := slices.DeleteFunc(slices.Concat(n.dns, n.emails), func(name string) bool { return name == common.String() })
+	isCommon := func(name string) bool { return withoutFinalDot(name) == withoutFinalDot(common.String()) }
+	hosts := slices.DeleteFunc(slices.Concat(n.dns, n.emails), isCommon)
 	fields := map[string]any{}
 	for field, text := range map[string]string{"common_name": n.common, "serial_number": n.serial} {
 		if fields[field] = nil; text != "" && text != rq.Text(field) {

@@ -16,7 +16,7 @@ var (
 	issueFields  = leafFields.With(engine.Fields{"key_type": engine.Text, "key_bits": engine.Integer})
 	signFields   = leafFields.With(engine.Fields{"csr": engine.Text})
 
-	// verbatimFields has the fields for names only so that policies can judge the CSR by them.
+	// verbatimFields has most fields for names only so that policies can judge the CSR by them.
 	verbatimFields = leafFields.With(signatureFields, engine.Fields{
 		"csr": engine.Text, "role": engine.Text, "key_usage": engine.Strings, "ext_key_usage": engine.Strings,
 		"ext_key_usage_oids": engine.Strings, "basic_constraints_valid_for_non_ca": engine.Boolean,
@@ -105,6 +105,9 @@ func (r *role) keyToGenerate(rq *engine.Request) (keySpec, error) {
 		return keySpec{}, engine.Invalid("the key_type of the role is any, so the request needs a key_type")
 	}
 	spec, err := requestedKeySpec(rq)
+	if sized, sizeErr := (keySpec{spec.Type, r.Bits}).complete(); sizeErr == nil && rq.Integer("key_bits") == 0 {
+		spec.Bits = max(spec.Bits, sized.Bits)
+	}
 	return spec, cmp.Or(err, r.checkKey(spec))
 }
 
@@ -138,9 +141,9 @@ func (l *leaf) warnOfUnusedNames(rq *engine.Request) {
 	}
 	has := l.names.alternatives()
 	isMissing := func(name string) bool {
-		return !slices.Contains(has, name) && !slices.Contains(has, engine.FoldDomain(name))
+		return !slices.Contains(has, name) && !slices.Contains(has, withoutFinalDot(engine.FoldDomain(name)))
 	}
-	sent := slices.Concat(rq.Strings("alt_names"), rq.Strings("ip_sans"), rq.Strings("uri_sans"), rq.Strings("other_sans"))
+	sent := slices.Concat(rq.Strings("alt_names"), rq.Strings("ip_sans"), rq.Strings("uri_sans"))
 	if l.role.CSRSANs && slices.ContainsFunc(withoutEmpty(sent), isMissing) {
 		l.warn("The alternative names are those of the CSR, because use_csr_sans of the role is true.")
 	}
@@ -187,13 +190,17 @@ func (e *Engine) signVerbatim(ctx context.Context, rq *engine.Request) (*engine.
 		return nil, err
 	}
 	for field := range nameFields.With(engine.Fields{"user_ids": engine.Strings}) { // order: one warning for all
-		if rq.Text(field) != "" || len(withoutEmpty(rq.Strings(field))) > 0 {
-			l.warn("sign-verbatim takes all names from the CSR, and ignores those of the request.")
+		if field != "other_sans" && (rq.Text(field) != "" || len(withoutEmpty(rq.Strings(field))) > 0) {
+			l.warn("sign-verbatim takes the names from the CSR, and only other_sans from the request.")
 			break
 		}
 	}
 	l.RawSubject = csr.RawSubject
 	l.copyExtensions(csr.Extensions)
+	l.warnings = append(l.warnings, r.profile.warnings(false)...)
+	if err := l.addOtherNames(rq); err != nil {
+		return nil, err
+	}
 	if err := l.sign(ctx, rq, csr.PublicKey); err != nil {
 		return nil, err
 	}

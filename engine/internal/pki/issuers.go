@@ -68,11 +68,15 @@ func (i *issuer) checkUsage(usage string) error {
 	switch {
 	case usage == usageIssuing && i.RevokedAt != 0:
 		return engine.Invalid("the issuer is revoked, so its usage cannot include %s", usage)
-	case usage == usageIssuing && i.cert.KeyUsage != 0 && i.cert.KeyUsage&x509.KeyUsageCertSign == 0,
-		usage == usageCRL && (i.cert.KeyUsage&x509.KeyUsageCRLSign == 0 || len(i.cert.SubjectKeyId) == 0):
+	case usage == usageIssuing && !i.allows(x509.KeyUsageCertSign), usage == usageCRL && !i.allows(x509.KeyUsageCRLSign):
 		return engine.Invalid("the certificate of the issuer does not allow the usage %s", usage)
 	}
 	return checkChoice("usage", usage, usages...)
+}
+
+// allows reports whether the certificate has a key usage. One without that extension has all.
+func (i *issuer) allows(usage x509.KeyUsage) bool {
+	return i.cert.KeyUsage == 0 || i.cert.KeyUsage&usage != 0
 }
 
 func (i *issuer) dropImpossibleUsages() {
@@ -300,7 +304,15 @@ func (view issuerView) serve(a *authority, rq *engine.Request) (*engine.Response
 	if err != nil {
 		return nil, err
 	}
-	return view(a, i), nil
+	return ifModified(rq, a.loaded, view(a, i)), nil
+}
+
+// readIssuerPEM answers a missing ID with the 500 at which Terraform's provider creates its root again.
+func readIssuerPEM(a *authority, rq *engine.Request) (*engine.Response, error) {
+	if ref := rq.Text("issuer_ref"); a.findIssuer(ref) == nil && idPattern.MatchString(ref) {
+		return nil, &engine.ServerError{Text: fmt.Sprintf(missingIssuer, ref)}
+	}
+	return issuerView(issuerAsPEM).serve(a, rq)
 }
 
 func (a *authority) issuerInPath(rq *engine.Request) (*issuer, error) {

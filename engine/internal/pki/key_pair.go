@@ -12,6 +12,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -105,6 +106,9 @@ func newPrivateKey(ctx context.Context, rq *engine.Request, s keySpec) (crypto.S
 func parsePrivateKey(b *pem.Block) (crypto.Signer, error) {
 	if len(b.Bytes) > maxPrivateKeyBytes {
 		return nil, engine.Invalid("the private key is too large: RSA keys may have %d bits", maxRSABits)
+	}
+	if strings.HasPrefix(b.Type, "ENCRYPTED") {
+		return nil, engine.Invalid("the private key is encrypted: openssl pkey -in FILE prints it unencrypted")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(b.Bytes)
 	if err != nil {

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"slices"
@@ -96,7 +97,7 @@ func (e *Engine) obtainKey(ctx context.Context, a *authority, rq *engine.Request
 		return nil, nil, checkChoice("the type in the path", source, "internal", "exported", "existing")
 	}
 	spec, err := requestedKeySpec(rq)
-	if err != nil {
+	if err := cmp.Or(err, requestedSignature(rq).check(spec.Type)); err != nil {
 		return nil, nil, err
 	}
 	private, err := newPrivateKey(ctx, rq, spec)

@@ -2,9 +2,11 @@ package pki
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -38,18 +40,16 @@ type nameRules struct {
 	Serials         []string `json:"allowed_serial_numbers"`
 	UserIDs         []string `json:"allowed_user_ids"`
 
-	// These two are always false.
+	// These two have no effect.
 	DisplayName   bool `json:"allow_token_displayname"`
 	TemplateGlobs bool `json:"allow_globs_in_identity_templates"`
 }
 
 func (r *nameRules) check() error {
-	switch {
-	case r.DisplayName:
-		return engine.Invalid("allow_token_displayname is not supported: use allowed_domains_template")
-	case r.TemplateGlobs:
-		return engine.Invalid("allow_globs_in_identity_templates is not supported: write the * into the template")
-	case len(r.CNValidations) > 1 && slices.Contains(r.CNValidations, "disabled"):
+	for n, v := range r.CNValidations {
+		r.CNValidations[n] = strings.ToLower(v)
+	}
+	if len(r.CNValidations) > 1 && slices.Contains(r.CNValidations, "disabled") {
 		return engine.Invalid("cn_validations cannot combine disabled with another value")
 	}
 	var errs []error
@@ -69,8 +69,39 @@ func (r *nameRules) check() error {
 			errs = append(errs, err)
 		}
 	}
-	errs = append(errs, checkTemplates(r.Domains, r.DomainTemplates), checkTemplates(r.URIs, r.URITemplates))
 	return cmp.Or(errs...)
+}
+
+// warnings names the rules that do not have their evident effect.
+func (r *nameRules) warnings() (warnings []string) {
+	if r.DisplayName {
+		warnings = append(warnings, "allow_token_displayname allows no name: use allowed_domains_template.")
+	}
+	if r.TemplateGlobs {
+		warnings = append(warnings, "allow_globs_in_identity_templates has no effect: write the * into the template.")
+	}
+	if err := cmp.Or(checkTemplates(r.Domains, r.DomainTemplates), checkTemplates(r.URIs, r.URITemplates)); err != nil {
+		warnings = append(warnings, fmt.Sprintf("A template allows nothing: %v.", err))
+	}
+	if len(r.Domains) > 0 && !r.BareDomains && !r.Subdomains && !r.GlobDomains && !r.AnyName {
+		warnings = append(warnings,
+			"allowed_domains allows nothing without allow_bare_domains, allow_subdomains or allow_glob_domains.")
+	}
+	isTemplate := func(s string) bool { return strings.Contains(s, "{{") }
+	if !r.DomainTemplates && slices.ContainsFunc(r.Domains, isTemplate) ||
+		!r.URITemplates && slices.ContainsFunc(r.URIs, isTemplate) {
+		warnings = append(warnings,
+			"A template has no effect without allowed_domains_template or allowed_uri_sans_template.")
+	}
+	if r.domainList().hasStarBesideValue() || r.uriList().hasStarBesideValue() {
+		warnings = append(warnings, "A * directly beside a template also matches the names of longer values, "+
+			"such as those of bobby for bob: put a separator between them.")
+	}
+	if r.domainList().mayShareNames() || r.uriList().mayShareNames() {
+		warnings = append(warnings, "These templates may give two callers the same name, such as bob-x to bob "+
+			"and bob-x: let each value fill a whole level, with a * on at most one side.")
+	}
+	return warnings
 }
 
 func checkTemplates(list []string, enabled bool) error {
@@ -82,7 +113,7 @@ func checkTemplates(list []string, enabled bool) error {
 	return nil
 }
 
-// allow refuses the first name that the rules do not allow to the caller.
+// allow refuses the first name that the rules do not allow to the caller, or omits it if it is optional.
 func (r *nameRules) allow(c *engine.Client, n *names) error {
 	switch {
 	case n.common == "" && r.RequireCN:
@@ -96,7 +127,7 @@ func (r *nameRules) allow(c *engine.Client, n *names) error {
 		return refuseName("common name", n.common, nested)
 	}
 	for _, text := range slices.Concat(n.dns, n.emails) {
-		if h, _ := parseHost(text); !r.allowsHost(domains, h) {
+		if !r.allowsAltName(domains, text) && !n.omit(text) {
 			return refuseName("subject alternate name", text, nested)
 		}
 	}
@@ -164,6 +195,8 @@ func (r *nameRules) allowsCommonName(domains []allowedDomain, name string) bool 
 		return false
 	case !isHost:
 		return r.allowsText(domains, name)
+	case h.isAbsolute() && r.allowsText(domains, name): // such as "Inc."
+		return true
 	case !strings.ContainsAny(name, ".@"):
 		// Servers take such a name for a user, and may tell "ann" from "Ann".
 		domains = slices.DeleteFunc(slices.Clone(domains), func(d allowedDomain) bool {
@@ -173,13 +206,36 @@ func (r *nameRules) allowsCommonName(domains []allowedDomain, name string) bool 
 	return r.allowsHost(domains, h)
 }
 
-// allowsText judges a common name that is no host name, such as "system:node:a", exactly as it is
-// written.
+func (r *nameRules) allowsAltName(domains []allowedDomain, name string) bool {
+	if h, isHost := parseHost(name); isHost {
+		return r.allowsHost(domains, h)
+	}
+	return r.allowsText(domains, name)
+}
+
+// isInternational reports whether a name has the form of a host name, if every character outside ASCII
+// counts as a letter. Vault's enforce_hostnames admits such names, among them those of many people.
+func isInternational(name string) bool {
+	h, ok := parseHost(strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII {
+			return 'a'
+		}
+		return r
+	}, name))
+	return ok && h.strict
+}
+
+// allowsText judges a name that is no host name, such as "system:node:a", exactly as it is written.
 func (r *nameRules) allowsText(domains []allowedDomain, name string) bool {
-	if r.Hostnames || !r.Wildcards && strings.Contains(name, "*") {
+	switch {
+	case !r.Wildcards && strings.Contains(name, "*"):
+		return false
+	case r.AnyName:
+		return !r.Hostnames || isInternational(name)
+	case r.Hostnames, name != strings.TrimSpace(name): // readers take "ann " for "ann"
 		return false
 	}
-	return r.AnyName || slices.ContainsFunc(domains, func(d allowedDomain) bool {
+	return slices.ContainsFunc(domains, func(d allowedDomain) bool {
 		if d.templated && strings.Contains(name, "@") { // an address has only the rules of allowsHost
 			return r.BareDomains && name == d.text
 		}
@@ -193,11 +249,15 @@ func (r *nameRules) allowsHost(domains []allowedDomain, h host) bool {
 		return false
 	}
 	isLocal := func(local string) bool { return h.domain == local || r.Subdomains && isBelow(h.domain, local) }
-	if r.AnyName || r.Localhost && (isLocal("localhost") || isLocal("localdomain")) {
+	if r.AnyName || r.Localhost && (isLocal("localhost") || isLocal("localdomain") || h.domain == "*.localhost") {
 		return true
 	}
 	return slices.ContainsFunc(domains, func(d allowedDomain) bool {
 		glob := r.GlobDomains && strings.Contains(d.text, "*")
+		// The certificate omits a final dot, so "bob." must not stand for "bob", nor "web." pass as "web.*".
+		if h.isAbsolute() && (d.templated || glob && !engine.Glob(withoutFinalDot(d.domain), withoutFinalDot(h.domain))) {
+			return false
+		}
 		if d.isEmail { // a star never reaches over the @
 			return h.mailbox != "" && (r.BareDomains && h.mailbox == d.mailbox && h.domain == d.domain ||
 				glob && engine.Glob(d.mailbox, h.mailbox) && engine.Glob(d.domain, h.domain))
@@ -206,7 +266,7 @@ func (r *nameRules) allowsHost(domains []allowedDomain, h host) bool {
 			return false
 		}
 		return r.BareDomains && h.domain == d.domain || r.Subdomains && isBelow(h.domain, d.domain) ||
-			glob && engine.Glob(d.domain, h.domain)
+			glob && engine.Glob(d.domain, h.domain) && engine.Glob(d.domain, h.String())
 	})
 }
 
@@ -234,6 +294,9 @@ func (r *nameRules) allowsOtherName(o otherName) bool {
 func matchesURI(glob, uri string) bool {
 	globHost, hasHost := hostOfURI(glob)
 	host, _ := hostOfURI(uri)
+	if strings.Contains(host, "@") && glob != "*" && globHost != "*" && !strings.Contains(globHost, "@") {
+		return false // the user could pass for the host
+	}
 	return engine.Glob(glob, uri) && (!hasHost || engine.Glob(globHost, host))
 }
 

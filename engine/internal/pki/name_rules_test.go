@@ -56,7 +56,20 @@ func TestCommonNames(t *testing.T) {
 			allowed: list{"system:node:a", "a_b.example.com"},
 			refused: list{"System:node:a", "system:node:a\n", "a.example.com."},
 		},
-		{role: domains("allow_localhost"), allowed: list{"localhost"}, refused: list{"*.localhost", "a.localhost", ""}},
+		{role: domains("allow_localhost"), allowed: list{"localhost", "*.localhost"}, refused: list{"*.localdomain", "a.localhost", ""}},
+		{
+			role:    domains("allow_glob_domains", "web-*", "db.*", "*.example.com"),
+			allowed: list{"web-x.com", "web-x.com.", "x@a.example.com"}, refused: list{"ceo@web-x.com", "db."},
+		},
+		{role: domains("allow_subdomains", "example.com."), allowed: list{"a.example.com."}, refused: list{"a.example.com.."}},
+		{role: domains("allow_any_name"), allowed: list{"*.ingress.consul.", "Émile", "見本\u3000太郎"}, refused: list{".", "a b"}},
+		{
+			role:    domains("allow_any_name !enforce_hostnames"),
+			allowed: list{"Ann\u00a0B. Smith ", "علی\u200cرضا"}, refused: list{"a\u202eb", "a\nb"},
+		},
+		{role: domains(template, "{{identity.entity.name}}"), entity: "bob.", refused: list{"bob.", "bob"}},
+		{role: domains(template+"!enforce_hostnames", "{{identity.entity.name}}"), entity: "bob ", refused: list{"bob "}},
+		{role: domains(template, "{{identity.entity.name"), entity: "bob", refused: list{"bob"}},
 		{role: domains("allow_any_name !allow_wildcard_certificates !enforce_hostnames"), refused: list{"*", "*.com", "*.example.com."}},
 		{role: with(domains("allow_any_name"), values{"cn_validations": list{"email"}}), allowed: list{"a@b"}, refused: list{"b"}},
 		{role: with(domains(""), values{"cn_validations": list{"disabled"}}), allowed: list{"Ann Smith"}, refused: list{"example.com"}},
@@ -119,7 +132,7 @@ func TestAlternativeNames(t *testing.T) {
 		return extensions
 	}
 	for _, request := range []values{
-		{}, {"alt_names": list{"a.example.com", "example.org"}}, {"alt_names": list{"a b.example.com"}},
+		{"alt_names": list{"a.example.com", "example.org"}}, {"alt_names": list{"a b@a.example.com"}}, {"uri_sans": list{"https://a.example.com#"}},
 		{"ip_sans": list{"::ffff:11.0.0.1"}}, {"ip_sans": list{"010.0.0.1"}},
 		{"uri_sans": list{"spiffe://example.com/bob/job"}}, {"uri_sans": list{"spiffe://example.com/ann/../bob/job"}},
 		{"uri_sans": list{"spiffe://example.com/ann/%2e%2e/bob"}}, {"uri_sans": list{"https://example.org/.example.com"}},

@@ -7,7 +7,6 @@ import (
 	"encoding/asn1"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode"
@@ -18,7 +17,7 @@ import (
 
 // The limits of the names in one certificate.
 const (
-	maxNames     = 256
+	maxNames     = 1024
 	maxNameBytes = 1024
 )
 
@@ -32,10 +31,32 @@ var nameFields = engine.Fields{
 type names struct {
 	common, serial string // of the subject
 	userIDs        []string
-	dns, emails    []string // in ASCII
+	dns, emails    []string // in ASCII, and with the final dot that the role judges
 	ips            []netip.Addr
 	uris           []string
 	others         []otherName
+
+	// optional are the names in dns and emails that fail no request. omitted are left out with a warning.
+	optional, omitted []string
+}
+
+// omit leaves out a name, if it is optional.
+func (n *names) omit(name string) bool {
+	if !slices.Contains(n.optional, name) {
+		return false
+	}
+	matches := func(other string) bool { return other == name }
+	n.dns, n.emails = slices.DeleteFunc(n.dns, matches), slices.DeleteFunc(n.emails, matches)
+	n.omitted = append(n.omitted, name)
+	return true
+}
+
+func (n *names) warnings() []string {
+	if len(n.omitted) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("These alternative names are left out, because they are no regular host names: %.500q.",
+		strings.Join(n.omitted, ", "))}
 }
 
 type otherName struct {
@@ -57,21 +78,44 @@ func requestedNames(rq *engine.Request, csr *x509.CertificateRequest, from nameS
 	if csr != nil {
 		n.takeSubject(csr.Subject, from)
 	}
-	err := checkTexts(append([]string{n.common, n.serial}, n.userIDs...))
+	// The role decides about spaces at the ends of the common name.
+	err := cmp.Or(checkText(n.common), checkTexts(append([]string{n.serial}, n.userIDs...)))
 	if err != nil {
 		return nil, err
 	}
 	if n.common != "" && !rq.Boolean("exclude_cn_from_sans") {
 		if h, ok := parseHost(n.common); ok && h.strict {
 			n.addHost(h)
+			if h.isAbsolute() { // it may be a word, such as "Inc."
+				n.optional = append(n.optional, h.String())
+			}
 		}
 	}
 	if csr != nil && from.CSRSANs {
-		err = n.addSANsOf(csr)
-	} else {
-		err = n.addSANs(rq.Strings("alt_names"), rq.Strings("ip_sans"), rq.Strings("uri_sans"), rq.Strings("other_sans"))
+		return n, n.addSANsOf(csr, rq.Strings("other_sans"))
 	}
-	return n, err
+	hosts := withoutEmpty(rq.Strings("alt_names"))
+	if err := checkTexts(hosts); err != nil {
+		return nil, err
+	}
+	return n, n.addSANs(n.screenAltNames(hosts), rq.Strings("ip_sans"), rq.Strings("uri_sans"), rq.Strings("other_sans"))
+}
+
+// screenAltNames returns the elements of alt_names that can enter a certificate. Vault drops irregular
+// DNS names, so its clients send them, and they must not fail the request.
+func (n *names) screenAltNames(texts []string) (hosts []string) {
+	for _, text := range texts {
+		switch h, ok := parseHost(text); {
+		case strings.Contains(text, "@"):
+		case !ok:
+			n.omitted = append(n.omitted, text)
+			continue
+		case !h.strict, strings.Contains(strings.TrimPrefix(text, "*."), "*"):
+			n.optional = append(n.optional, h.String())
+		}
+		hosts = append(hosts, text)
+	}
+	return hosts
 }
 
 func (n *names) takeSubject(subject pkix.Name, from nameSources) {
@@ -97,21 +141,33 @@ func checkTexts(texts []string) error {
 		return engine.Invalid("a certificate may have %d names, got %d", maxNames, len(texts))
 	}
 	for _, text := range texts {
-		if len(text) > maxNameBytes || !utf8.ValidString(text) || text != strings.TrimSpace(text) ||
-			strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return engine.Invalid("a name must have up to %d bytes of printable characters, without spaces at "+
-				"its ends, got %.100q", maxNameBytes, text)
+		if text != strings.TrimSpace(text) {
+			return engine.Invalid("a name must not have spaces at its ends, got %.100q", text)
+		}
+		if err := checkText(text); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (n *names) addSANsOf(csr *x509.CertificateRequest) error {
+func checkText(text string) error {
+	isHidden := func(r rune) bool { // Persian and Indic names need the joiners
+		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) && !unicode.Is(unicode.Join_Control, r)
+	}
+	if len(text) > maxNameBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, isHidden) {
+		return engine.Invalid("a name must have up to %d bytes of printable characters, got %.100q", maxNameBytes, text)
+	}
+	return nil
+}
+
+func (n *names) addSANsOf(csr *x509.CertificateRequest, moreOthers []string) error {
 	others, err := otherNamesOf(csr)
 	if err != nil {
 		return err
 	}
-	return n.addSANs(slices.Concat(csr.DNSNames, csr.EmailAddresses), textsOf(csr.IPAddresses), textsOf(csr.URIs), others)
+	return n.addSANs(slices.Concat(csr.DNSNames, csr.EmailAddresses), textsOf(csr.IPAddresses), textsOf(csr.URIs),
+		slices.Concat(moreOthers, others))
 }
 
 func (n *names) addSANs(hosts, ips, uris, others []string) error {
@@ -119,11 +175,15 @@ func (n *names) addSANs(hosts, ips, uris, others []string) error {
 		return err
 	}
 	for _, text := range withoutEmpty(hosts) {
-		h, ok := parseHost(text)
-		if !ok {
+		switch h, ok := parseHost(text); {
+		case ok:
+			n.addHost(h)
+		case isPrintableASCII(text) && !strings.ContainsAny(text, "@*") && !strings.HasPrefix(text, ".") &&
+			!strings.HasSuffix(text, "."):
+			n.dns = appendNew(n.dns, text) // for a role without enforce_hostnames
+		default:
 			return engine.Invalid("the alternative name %q is neither a DNS name nor an e-mail address", text)
 		}
-		n.addHost(h)
 	}
 	for _, text := range withoutEmpty(ips) {
 		ip, err := netip.ParseAddr(text)
@@ -133,17 +193,20 @@ func (n *names) addSANs(hosts, ips, uris, others []string) error {
 		n.ips = appendNew(n.ips, ip.Unmap())
 	}
 	for _, text := range withoutEmpty(uris) {
-		if !isPlainURI(text) {
-			return engine.Invalid(`the value %q is not an absolute URI in ASCII without a user, "." and ".."`, text)
+		uri, ok := parseURI(text)
+		if !ok {
+			return engine.Invalid(`the value %q is not a URI without backslashes and the segments "." and ".."`, text)
 		}
-		n.uris = appendNew(n.uris, text)
+		n.uris = appendNew(n.uris, uri)
 	}
 	for _, text := range withoutEmpty(others) {
 		o, err := parseOtherName("other_sans", text)
 		if err != nil {
 			return err
 		}
-		n.others = append(n.others, o)
+		if !slices.ContainsFunc(n.others, func(p otherName) bool { return p.value == o.value && p.oid.Equal(o.oid) }) {
+			n.others = append(n.others, o)
+		}
 	}
 	return nil
 }
@@ -154,79 +217,6 @@ func (n *names) addHost(h host) {
 	} else {
 		n.dns = appendNew(n.dns, h.domain)
 	}
-}
-
-// host is a DNS name or an e-mail address.
-type host struct {
-	mailbox string // the part before the @
-	domain  string // in lower-case ASCII, perhaps with one * in its first label
-	strict  bool   // the domain is a valid host name: it has no underscore
-}
-
-func (h host) String() string {
-	if h.mailbox == "" {
-		return h.domain
-	}
-	return h.mailbox + "@" + h.domain
-}
-
-// parseHost accepts one spelling of each name, apart from the letter case of ASCII and the two forms
-// of an international label. In particular, it refuses a final dot.
-func parseHost(text string) (h host, ok bool) {
-	if mailbox, domain, isEmail := strings.Cut(text, "@"); isEmail {
-		if !isGraphicASCII(mailbox) || strings.ContainsAny(mailbox, `"(),:;<>[\]`) || strings.Contains(domain, "*") {
-			return h, false
-		}
-		h.mailbox, text = mailbox, domain
-	}
-	h.domain = engine.FoldDomain(text)
-	h.strict = !strings.Contains(h.domain, "_")
-	first := true
-	for label := range strings.SplitSeq(h.domain, ".") {
-		if first && !strings.HasPrefix(label, "xn--") {
-			label = strings.Replace(label, "*", "a", 1)
-		}
-		if first = false; !isLabel(label) {
-			return h, false
-		}
-	}
-	return h, len(h.domain) <= 253
-}
-
-func isLabel(label string) bool {
-	return label != "" && len(label) <= 63 && label[0] != '-' && label[len(label)-1] != '-' &&
-		!strings.ContainsFunc(label, func(r rune) bool {
-			return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_'
-		})
-}
-
-func isGraphicASCII(text string) bool {
-	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
-}
-
-// isPlainURI refuses the URIs whose text could match a pattern while they stand for something else.
-func isPlainURI(text string) bool {
-	u, err := url.Parse(text)
-	if err != nil || !isGraphicASCII(text) || strings.Contains(text, `\`) || u.String() != text || u.Scheme == "" ||
-		u.User != nil || u.Opaque == "" && u.Host == "" && u.Path == "" {
-		return false
-	}
-	if u.Host != "" && slices.Contains(strings.Split(u.Host, "."), "") {
-		return false
-	}
-	return !slices.ContainsFunc(strings.Split(u.Path, "/"), func(s string) bool { return s == "." || s == ".." })
-}
-
-// parseOtherName reads OID;UTF8:VALUE.
-func parseOtherName(field, text string) (o otherName, err error) {
-	oid, rest, _ := strings.Cut(text, ";")
-	encoding, value, _ := strings.Cut(rest, ":")
-	if !strings.EqualFold(encoding, "UTF8") && !strings.EqualFold(encoding, "UTF-8") || value == "" {
-		return o, engine.Invalid("%s needs the form OID;UTF8:VALUE, got %.100q", field, text)
-	}
-	o.value = value
-	o.oid, err = parseOID(field, oid)
-	return o, err
 }
 
 // The tags of GeneralName in RFC 5280.
@@ -244,7 +234,7 @@ type encodedOtherName struct {
 }
 
 // otherNamesOf returns the other names of a CSR, which package x509 does not parse. With the error for
-// a name of an unknown type, it still returns the rest.
+// a name that is no text, it still returns the rest.
 func otherNamesOf(csr *x509.CertificateRequest) (texts []string, err error) {
 	for _, extension := range csr.Extensions {
 		if !extension.Id.Equal(oidAltNames) {
@@ -255,13 +245,12 @@ func otherNamesOf(csr *x509.CertificateRequest) (texts []string, err error) {
 			return nil, engine.Invalid("cannot parse the alternative names of the CSR")
 		}
 		for _, name := range all {
-			if slices.Contains([]int{tagEmail, tagDNS, tagURI, tagIP}, name.Tag) {
+			if name.Tag != tagOther {
 				continue
 			}
 			var o encodedOtherName
 			if _, parseErr := asn1.UnmarshalWithParams(name.FullBytes, &o, "tag:0"); parseErr != nil {
-				err = engine.Invalid("the alternative names of a CSR must be DNS names, e-mail addresses, " +
-					"IP addresses, URIs or other names in UTF-8")
+				err = engine.Invalid("the other names (otherName) of a CSR must be texts in UTF-8")
 				continue
 			}
 			texts = append(texts, otherName{o.OID, o.Value}.String())
@@ -284,15 +273,27 @@ type subjectFields struct {
 // encode returns the subject, and the extension with the alternative names if there are any.
 func (n *names) encode(s subjectFields) (subject pkix.Name, extensions []pkix.Extension, err error) {
 	subject = pkix.Name{
-		CommonName: n.common, SerialNumber: n.serial, Organization: s.Organization, OrganizationalUnit: s.Unit,
-		Country: s.Country, Province: s.Province, Locality: s.Locality, StreetAddress: s.StreetAddress,
-		PostalCode: s.PostalCode,
+		CommonName: n.common, SerialNumber: n.serial, Organization: distinct(s.Organization),
+		OrganizationalUnit: distinct(s.Unit), Country: distinct(s.Country), Province: distinct(s.Province),
+		Locality: distinct(s.Locality), StreetAddress: distinct(s.StreetAddress), PostalCode: distinct(s.PostalCode),
 	}
 	for _, id := range n.userIDs {
 		subject.ExtraNames = append(subject.ExtraNames, pkix.AttributeTypeAndValue{Type: oidUserID, Value: id})
 	}
+	all, err := n.generalNames()
+	if len(all) == 0 {
+		return subject, nil, err
+	}
+	value, err := asn1.Marshal(all)
+	return subject, []pkix.Extension{{Id: oidAltNames, Critical: len(subject.ToRDNSequence()) == 0, Value: value}}, err
+}
+
+// distinct sorts the values of an attribute, as DER does anyway, and removes repetitions.
+func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
+
+func (n *names) generalNames() ([]asn1.RawValue, error) {
 	var all []asn1.RawValue
-	for tag, texts := range [][]string{tagEmail: n.emails, tagDNS: n.dns, tagURI: n.uris} {
+	for tag, texts := range [][]string{tagEmail: certifiedHosts(n.emails), tagDNS: certifiedHosts(n.dns), tagURI: n.uris} {
 		for _, text := range texts {
 			all = append(all, asn1.RawValue{Class: asn1.ClassContextSpecific, Tag: tag, Bytes: []byte(text)})
 		}
@@ -303,20 +304,16 @@ func (n *names) encode(s subjectFields) (subject pkix.Name, extensions []pkix.Ex
 	for _, o := range n.others {
 		der, err := asn1.MarshalWithParams(encodedOtherName{o.oid, o.value}, "tag:0")
 		if err != nil {
-			return subject, nil, err
+			return nil, err
 		}
 		all = append(all, asn1.RawValue{FullBytes: der})
 	}
-	if len(all) == 0 {
-		return subject, nil, nil
-	}
-	value, err := asn1.Marshal(all)
-	return subject, []pkix.Extension{{Id: oidAltNames, Critical: len(subject.ToRDNSequence()) == 0, Value: value}}, err
+	return all, nil
 }
 
 // alternatives returns the alternative names as texts.
 func (n *names) alternatives() []string {
-	return slices.Concat(n.dns, n.emails, n.uris, textsOf(n.ips), textsOf(n.others))
+	return slices.Concat(certifiedHosts(n.dns), certifiedHosts(n.emails), n.uris, textsOf(n.ips), textsOf(n.others))
 }
 
 func textsOf[T fmt.Stringer](values []T) (texts []string) {

@@ -151,12 +151,13 @@ func (i *issuer) signOCSP(rq *engine.Request, s ocspStatement, lifetime time.Dur
 	if err != nil {
 		return nil, err
 	}
+	thisUpdate, nextUpdate := statusPeriod(rq.Now, lifetime)
 	template := ocsp.Response{
-		Status: s.status, SerialNumber: s.serial.Int(), IssuerHash: s.hash, ThisUpdate: rq.Now.Time(),
+		Status: s.status, SerialNumber: s.serial.Int(), IssuerHash: s.hash, ThisUpdate: thisUpdate,
 		RevokedAt: time.Unix(s.revokedAt, 0),
 	}
 	if lifetime > 0 {
-		template.NextUpdate = template.ThisUpdate.Add(lifetime)
+		template.NextUpdate = nextUpdate
 	}
 	der, err := ocsp.CreateResponse(i.cert, i.cert, template, private)
 	if err != nil {

@@ -115,6 +115,8 @@ func (e *Engine) certificatePaths() []engine.Path {
 			Ops: ops{engine.Write: e.revoke(true)},
 		},
 		listPath("certs", listSerials(engine.CertificateTable.Serials)),
+		listPath("certs/detailed", listDetails),
+		writePath("certs/import", engine.Fields{"certificate": engine.Text}, e.reading(importCertificate)),
 		listPath("certs/revoked", listSerials(engine.CertificateTable.RevokedSerials)),
 	}
 }
@@ -123,6 +125,7 @@ func (e *Engine) publicPaths() []engine.Path {
 	read := func(pattern string, h engine.Handler) engine.Path {
 		return engine.Path{Pattern: pattern, Public: true, Ops: ops{engine.Read: h}}
 	}
+	download := func(pattern string, h engine.Handler) engine.Path { return read(pattern, emptyIfMissing(h)) }
 	show := func(view issuerView) engine.Handler { return e.reading(view.serve) }
 	return []engine.Path{
 		{
@@ -130,24 +133,32 @@ func (e *Engine) publicPaths() []engine.Path {
 			Fields: engine.Fields{engine.BodyField: engine.Text}, Ops: ops{engine.Write: e.answerOCSP},
 		},
 		read("ocsp/{request...}", e.answerOCSP),
-		read("crl", e.readCRL(crlAsDER)),
-		read("crl/pem", e.readCRL(crlAsPEM)),
-		read("ca", show(issuerAsDER)),
-		read("ca/pem", show(issuerAsPEM)),
-		read("ca_chain", show(chainAsPEM)),
+		download("crl", e.readCRL(completeCRL, crlAsDER)),
+		download("crl/pem", e.readCRL(completeCRL, crlAsPEM)),
+		download("crl/delta", e.readCRL(deltaCRL, crlAsDER)),
+		download("crl/delta/pem", e.readCRL(deltaCRL, crlAsPEM)),
+		download("ca", show(issuerAsDER)),
+		download("ca/pem", show(issuerAsPEM)),
+		download("ca_chain", show(chainAsPEM)),
 		read("cert/ca", show(issuerAsCertificate)),
 		read("cert/ca_chain", show(chainAsCertificate)),
-		read("cert/crl", e.readCRL(crlAsCertificate)),
-		read("cert/{serial...}/raw/pem", certificateView(certificateAsPEM).serve),
-		read("cert/{serial...}/raw", certificateView(certificateAsDER).serve),
+		read("cert/crl", e.readCRL(completeCRL, crlAsCertificate)),
+		read("cert/delta-crl", e.readCRL(deltaCRL, crlAsCertificate)),
+		download("cert/ca/raw", show(issuerAsDER)),
+		download("cert/ca/raw/pem", show(issuerAsPEM)),
+		download("cert/{serial...}/raw/pem", certificateView(certificateAsPEM).serve),
+		download("cert/{serial...}/raw", certificateView(certificateAsDER).serve),
 		read("cert/{serial...}", certificateView(certificateAsJSON).serve),
 		{Pattern: "issuers", Public: true, Fields: engine.PageFields, Ops: ops{engine.List: e.reading(listIssuers)}},
 		read("issuer/{issuer_ref}/json", show(issuerAsJSON)),
 		read("issuer/{issuer_ref}/der", show(issuerAsDER)),
-		read("issuer/{issuer_ref}/pem", show(issuerAsPEM)),
-		read("issuer/{issuer_ref}/crl", e.readCRL(crlAsJSON)),
-		read("issuer/{issuer_ref}/crl/der", e.readCRL(crlAsDER)),
-		read("issuer/{issuer_ref}/crl/pem", e.readCRL(crlAsPEM)),
+		read("issuer/{issuer_ref}/pem", e.reading(readIssuerPEM)),
+		read("issuer/{issuer_ref}/crl", e.readCRL(completeCRL, crlAsJSON)),
+		read("issuer/{issuer_ref}/crl/der", e.readCRL(completeCRL, crlAsDER)),
+		read("issuer/{issuer_ref}/crl/pem", e.readCRL(completeCRL, crlAsPEM)),
+		read("issuer/{issuer_ref}/crl/delta", e.readCRL(deltaCRL, crlAsJSON)),
+		read("issuer/{issuer_ref}/crl/delta/der", e.readCRL(deltaCRL, crlAsDER)),
+		read("issuer/{issuer_ref}/crl/delta/pem", e.readCRL(deltaCRL, crlAsPEM)),
 	}
 }
 
@@ -205,6 +216,7 @@ func (e *Engine) configPaths() []engine.Path {
 		{Pattern: "config/issuers", Fields: issuersConfigFields, Ops: config(readIssuersConfig, setDefaultIssuer(""))},
 		{Pattern: "config/keys", Fields: engine.Fields{"default": engine.Text}, Ops: config(readKeysConfig, writeKeysConfig)},
 		{Pattern: "crl/rotate", Computes: true, Ops: ops{engine.Read: changing(rotateCRLs)}},
+		{Pattern: "crl/rotate-delta", Computes: true, Ops: ops{engine.Read: changing(rotateCRLs)}},
 		writePath("tidy", tidyFields, tidy),
 		writePath("tidy-cancel", nil, readTidyStatus),
 		{Pattern: "tidy-status", Ops: ops{engine.Read: readTidyStatus}},

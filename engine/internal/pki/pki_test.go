@@ -14,7 +14,6 @@ import (
 	"encoding/pem"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -141,15 +140,11 @@ func TestRoleReadsBack(t *testing.T) {
 func TestRolesThatCannotBeEnforcedAreRefused(t *testing.T) {
 	m := newMount(t)
 	for text, fields := range map[string]values{
-		"key_usage must be one of":     {"key_usage": list{"DigitalSignatur"}},
-		"ext_key_usage must be one of": {"ext_key_usage": list{"ServerAuthentication"}},
-		"only a CA":                    {"key_usage": list{"CertSign"}},
+		"ext_key_usage must be one of": {"ext_key_usage": list{"ServerAuthentication"}, "server_flag": false, "client_flag": false},
 		"needs an OID":                 {"ext_key_usage_oids": list{"1.2.x"}},
 		"policy_identifiers":           {"policy_identifiers": list{"any"}},
 		"no_store must be false":       {"no_store": true, "revoke_with_token": true},
 		"key_bits of an RSA key":       {"key_bits": int64(1024)},
-		"allow_token_displayname":      {"allow_token_displayname": true},
-		"unbalanced":                   {"allowed_domains": list{"{{identity.entity.name"}, "allowed_domains_template": true},
 		"10.0.0.0/8":                   {"allowed_ip_sans_cidr": list{"10.0.0"}},
 		"OID;UTF8:VALUE":               {"allowed_other_sans": list{"1.2.3:x"}},
 		"cn_validations":               {"cn_validations": list{"disabled", "email"}},
@@ -172,7 +167,8 @@ func TestLifetimes(t *testing.T) {
 		{role: values{"max_ttl": time.Minute}, want: time.Minute},
 		{role: values{"max_ttl": 2 * time.Hour}, request: values{"ttl": 3 * time.Hour}, want: 2 * time.Hour},
 		{role: values{"max_ttl": 2 * time.Hour}, request: values{"not_after": in(2 * time.Hour)}, want: 2 * time.Hour},
-		{role: values{"max_ttl": 2 * time.Hour}, request: values{"not_after": in(3 * time.Hour)}, refusal: "at most 2h"},
+		{role: values{"max_ttl": 2 * time.Hour}, request: values{"not_after": in(3 * time.Hour)}, want: 2 * time.Hour},
+		{role: values{"not_after_bound": "ttl-limited"}, request: values{"not_after": in(3 * time.Hour)}, refusal: "at most 1h"},
 		{role: values{"not_after": in(5 * time.Hour)}, request: values{"not_after": in(9 * time.Hour)}, want: 5 * time.Hour},
 		{role: values{"not_after_bound": "forbid"}, request: values{"not_after": in(time.Minute)}, refusal: "use ttl"},
 		{role: values{"not_after_bound": in(time.Minute)}, refusal: "not_after_bound"},
@@ -267,8 +263,8 @@ func TestImportRefusesWhatItCannotUse(t *testing.T) {
 	m.setRole(nil)
 	key := string(pem.EncodeToMemory(must(marshalPrivateKey(crypto.Signer(testKey), false))))
 	for text, bundle := range map[string]string{
-		"PEM blocks":        "",
-		"damaged":           pemOf(m.root) + strings.ReplaceAll(pemOf(m.root), "\n", ""),
+		"PEM block":         "",
+		"damaged":           pemOf(m.root) + pemOf(m.root)[:100],
 		"not that of a CA":  pemOf(m.certify("issue/r", values{"common_name": "localhost"})),
 		"only certificates": key,
 		"unencrypted":       toPEM("ENCRYPTED PRIVATE KEY", []byte("x")),

@@ -1,10 +1,12 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -57,20 +59,34 @@ var extKeyUsages = map[string]x509.ExtKeyUsage{
 }
 
 // parseUsages looks up names in any letter case.
-func parseUsages[T comparable](field string, names []string, known map[string]T) (all []T, err error) {
+func parseUsages[T comparable](names []string, known map[string]T) (all []T, unknown []string) {
 	for _, name := range names {
 		usage, found := known[name]
 		for candidate := range known {
-			if !found && strings.EqualFold(candidate, name) {
+			if !found && strings.EqualFold(candidate, strings.TrimSpace(name)) {
 				usage, found = known[candidate], true
 			}
 		}
-		if !found {
-			return nil, checkChoice(field, name, slices.Sorted(maps.Keys(known))...)
+		if found {
+			all = appendNew(all, usage)
+		} else {
+			unknown = append(unknown, name)
 		}
-		all = appendNew(all, usage)
 	}
-	return all, nil
+	return all, unknown
+}
+
+// warnings names the usages that no certificate gets.
+func (p *profile) warnings(isCA bool) (warnings []string) {
+	named, unknown := parseUsages(p.KeyUsage, keyUsages)
+	_, unknownExtended := parseUsages(p.ExtKeyUsage, extKeyUsages)
+	if all := strings.Join(slices.Concat(unknown, unknownExtended), ", "); all != "" {
+		warnings = append(warnings, fmt.Sprintf("Unknown names in key_usage or ext_key_usage have no effect: %.200q.", all))
+	}
+	if !isCA && slices.ContainsFunc(named, func(u x509.KeyUsage) bool { return u&caUsages != 0 }) {
+		warnings = append(warnings, "Only a CA gets the key usages CertSign and CRLSign: use sign-intermediate.")
+	}
+	return warnings
 }
 
 func appendNew[T comparable](list []T, v T) []T {
@@ -101,18 +117,12 @@ func (p *profile) check() error {
 
 // apply writes the profile into the certificate for a type of key.
 func (p *profile) apply(c *x509.Certificate, keyType string) error {
-	named, err := parseUsages("key_usage", p.KeyUsage, keyUsages)
-	if err != nil {
-		return err
-	}
+	named, _ := parseUsages(p.KeyUsage, keyUsages)
 	for _, usage := range named {
-		c.KeyUsage |= usage &^ impossibleUsages[keyType]
+		c.KeyUsage |= usage &^ caUsages // a CA has them already
 	}
-	switch {
-	case c.KeyUsage == 0 && len(named) > 0: // without the extension, the key could do everything
-		return engine.Invalid("a key of type %s can have none of the usages %s", keyType, strings.Join(p.KeyUsage, ", "))
-	case !c.IsCA && c.KeyUsage&caUsages != 0:
-		return engine.Invalid("only a CA can have the key usages CertSign and CRLSign: use sign-intermediate")
+	if len(named) > 0 { // one must remain: without the extension, the key could do everything
+		c.KeyUsage = cmp.Or(c.KeyUsage&^impossibleUsages[keyType], c.KeyUsage, x509.KeyUsageDigitalSignature)
 	}
 	c.BasicConstraintsValid = c.IsCA || p.BasicConstraints
 	if err := p.applyExtKeyUsages(c); err != nil {
@@ -121,10 +131,9 @@ func (p *profile) apply(c *x509.Certificate, keyType string) error {
 	return addPolicies(c, p.Policies)
 }
 
-func (p *profile) applyExtKeyUsages(c *x509.Certificate) (err error) {
-	if c.ExtKeyUsage, err = parseUsages("ext_key_usage", p.ExtKeyUsage, extKeyUsages); err != nil {
-		return err
-	}
+func (p *profile) applyExtKeyUsages(c *x509.Certificate) error {
+	var unknown []string
+	c.ExtKeyUsage, unknown = parseUsages(p.ExtKeyUsage, extKeyUsages)
 	for usage, on := range []bool{
 		x509.ExtKeyUsageServerAuth: p.Server, x509.ExtKeyUsageClientAuth: p.Client,
 		x509.ExtKeyUsageCodeSigning: p.CodeSigning, x509.ExtKeyUsageEmailProtection: p.EmailProtection,
@@ -140,6 +149,9 @@ func (p *profile) applyExtKeyUsages(c *x509.Certificate) (err error) {
 		}
 		c.UnknownExtKeyUsage = append(c.UnknownExtKeyUsage, oid)
 	}
+	if len(unknown) > 0 && len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 { // it would be valid for every purpose
+		return checkChoice("ext_key_usage", unknown[0], slices.Sorted(maps.Keys(extKeyUsages))...)
+	}
 	return nil
 }
 
@@ -148,7 +160,7 @@ const maxOIDBytes = 200
 func parseOID(field, text string) (oid asn1.ObjectIdentifier, err error) {
 	if len(text) <= maxOIDBytes {
 		for part := range strings.SplitSeq(text, ".") {
-			n, _ := strconv.ParseUint(part, 10, 30) // a failure shows in the comparison below
+			n, _ := strconv.ParseUint(part, 10, 31) // a failure shows in the comparison below
 			oid = append(oid, int(n))
 		}
 	}
@@ -201,8 +213,8 @@ func parsePolicy(text string) (p policyInformation, err error) {
 		fields.OID = text
 	}
 	if fields.CPS != "" {
-		if err := checkURL(fields.CPS); err != nil {
-			return p, err
+		if !isPrintableASCII(fields.CPS) {
+			return p, engine.Invalid("the cps of a policy must be a URL in ASCII, got %.100q", fields.CPS)
 		}
 		p.Qualifiers = append(p.Qualifiers, policyQualifier{ID: oidCPS, CPS: fields.CPS})
 	}

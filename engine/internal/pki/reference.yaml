@@ -6,7 +6,10 @@ intro: |
 
   `issuer_ref` and `key_ref` are an ID, a name, or `default`. A serial number is hexadecimal, with
   colons, hyphens or no separators. A certificate or a CSR may have 32 KiB, and a mount may have 100
-  issuers and 100 keys.
+  issuers and 100 keys. Fields for PEM also take [other forms of files](../pki.md#files).
+
+  Downloads of issuers and CRLs answer `If-Modified-Since` with 304. Outside `issuer/`, a download in
+  DER or PEM answers 204 if there is nothing to return.
 parameters:
   exported: (example internal) With `internal`, Grove generates a key that never leaves it. With
     `exported`, this response also has the key. With `existing`, Grove uses the key in `key_ref`.
@@ -37,7 +40,7 @@ parameters:
   csr: (required) The certificate signing request in PEM.
   pem_bundle: (required) CA certificates and unencrypted private keys in PEM.
   ttl: The lifetime. The role, or else the mount, supplies the default and the maximum.
-  not_after: The end in RFC 3339, in place of `ttl`. Only for a CA may it exceed the maximum lifetime.
+  not_after: The end in RFC 3339, in place of `ttl`. The maximum lifetime caps it, except for a CA.
   not_before: The start in RFC 3339.
   not_before_duration: (default 30s) How long before its creation the certificate is valid.
   format: (default pem) One of `pem`, `der` (in base64) and `pem_bundle`, which puts the private key,
@@ -80,6 +83,14 @@ parameters:
   interval_duration: (compat) It has no effect.
   maintain_stored_certificate_counts: (compat) It has no effect.
   publish_stored_certificate_count_metrics: (compat) It has no effect.
+  page_size: (compat) It has no effect.
+  tidy_revocation_queue: (compat) It has no effect.
+  tidy_cross_cluster_revoked_certs: (compat) It has no effect.
+  tidy_cert_metadata: (compat) It has no effect.
+  tidy_cmpv2_nonce_store: (compat) It has no effect.
+  revocation_queue_safety_buffer: (compat) It has no effect.
+  min_startup_backoff_duration: (compat) It has no effect.
+  max_startup_backoff_duration: (compat) It has no effect.
   no_store_metadata: (compat) It has no effect.
 objects:
   - name: signed_certificate
@@ -90,7 +101,8 @@ objects:
       not_before: (integer) Its start in Unix seconds.
       expiration: (integer) Its end in Unix seconds.
       issuing_ca: (string) The certificate of the issuer.
-      ca_chain: (list of string; optional) The issuer and its ancestors. A root has none.
+      ca_chain: (list of string; optional) The issuer and its ancestors. A root has none. That of
+        `sign-intermediate` starts with the new certificate.
       private_key: (string; optional) A key that Grove has generated. No later request returns it.
       private_key_type: (string; optional) The type of that key.
   - name: pki_issuer
@@ -422,7 +434,7 @@ routes:
     summary: Signs a certificate with the subject and the extensions of a CSR, and checks no name.
     description: Grant it only to callers that may have a certificate for every name. The certificate
       is never a CA or an OCSP signer, and has the URLs and key IDs of the mount. The fields for
-      names, such as `common_name`, have no effect, but the rules of policies for them judge the CSR.
+      names, except `other_sans`, have no effect, but the rules of policies for them judge the CSR.
     parameters:
       role: (example web) A role that supplies the issuer, the lifetime and the way of revocation.
         Its rules for names and keys do not apply.
@@ -450,7 +462,8 @@ routes:
     parameters:
       serial_number: The serial number of a stored certificate.
       certificate: The certificate in PEM, in place of `serial_number`. It need not be stored.
-    response: For an expired certificate, the response has only a warning.
+    response: For an expired certificate, the response has only a warning. The same holds for an unknown
+      serial number of 17 to 20 bytes, which may be that of an expired one.
     data:
       state: (string) Always `revoked`.
       revocation_time: (integer) The time of the first revocation in Unix seconds.
@@ -468,6 +481,23 @@ routes:
 
   - route: LIST certs
     summary: Lists the serial numbers of the stored certificates that have not expired.
+
+  - route: LIST certs/detailed
+    summary: Describes up to 10,000 stored certificates that have not expired.
+    data:
+      keys: (list of string) The serial numbers.
+      key_info: (map of object) For each one, `common_name`, the first five `dns_names`, `issuer`,
+        `key_type`, `key_bits`, `not_before` and `not_after`.
+
+  - route: POST certs/import
+    summary: Stores a certificate that an issuer of the mount has signed at another server.
+    description: Its serial number is then enough to revoke it. A certificate that has expired or is
+      stored already is skipped.
+    parameters:
+      certificate: (required) The certificate in PEM.
+    data:
+      serial_number: (string) Its serial number.
+    example: {certificate: <CA certificate>}
 
   - route: LIST certs/revoked
     summary: Lists the serial numbers of the revoked certificates that have not expired.
@@ -502,6 +532,14 @@ routes:
     summary: Returns the default issuer in JSON.
     data:
       +: stored_certificate
+
+  - route: GET cert/ca/raw
+    summary: Returns the default issuer in DER, as `ca` does.
+    content: [application/pkix-cert]
+
+  - route: GET cert/ca/raw/pem
+    summary: Returns the default issuer in PEM, as `ca/pem` does.
+    content: [application/pem-certificate-chain]
 
   - route: GET cert/ca_chain
     summary: Returns the default issuer and its ancestors in JSON.
@@ -556,6 +594,37 @@ routes:
     data:
       success: (boolean) Always true.
 
+  - route: GET crl/delta
+    summary: Returns the delta CRL of the default issuer in DER. It has all entries of the CRL.
+    content: [application/pkix-crl]
+
+  - route: GET crl/delta/pem
+    summary: Returns the delta CRL of the default issuer in PEM.
+    content: [application/x-pem-file]
+
+  - route: GET cert/delta-crl
+    summary: Returns the delta CRL of the default issuer in JSON.
+    data:
+      +: stored_certificate
+
+  - route: GET issuer/{issuer_ref}/crl/delta/der
+    summary: Returns the delta CRL of an issuer in DER.
+    content: [application/pkix-crl]
+
+  - route: GET issuer/{issuer_ref}/crl/delta/pem
+    summary: Returns the delta CRL of an issuer in PEM.
+    content: [application/x-pem-file]
+
+  - route: GET issuer/{issuer_ref}/crl/delta
+    summary: Returns the delta CRL of an issuer in JSON.
+    data:
+      crl: (string) The delta CRL in PEM.
+
+  - route: GET crl/rotate-delta
+    summary: Does the same as `crl/rotate`.
+    data:
+      success: (boolean) Always true.
+
   - route: POST ocsp
     summary: Answers an OCSP request for one certificate.
     description: The status is `unknown` for a serial number that the mount has not stored, except for
@@ -584,7 +653,7 @@ routes:
     summary: Reports that no tidy runs.
     data:
       state: (string) Always `Finished`.
-      "*": (any) Counts, which are 0, and `error`, which is null.
+      "*": (any) Vault's other fields, for a run that has just found nothing.
 
   - route: POST tidy-cancel
     summary: Does nothing, and answers as `tidy-status` does.

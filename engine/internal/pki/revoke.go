@@ -3,6 +3,7 @@ package pki
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -21,6 +22,10 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 			return nil, err
 		}
 		c, signer, err := a.certificateToRevoke(rq)
+		if errors.Is(err, errForgotten) {
+			return &engine.Response{Warnings: []string{"Nothing was revoked: the certificate has expired, or this mount has " +
+				"never stored it. If it is still valid, check the mount, or send it in the field certificate."}}, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -38,11 +43,29 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 		at, err := rq.Certificates.RevokeCertificate(recordOf(c, signer, namesOf(c)))
 		data := map[string]any{"state": "revoked"}
 		addRevocationTime(data, at.Time())
-		return &engine.Response{Data: data}, err
+		return &engine.Response{Data: data, Warnings: a.crlWarnings(signer)}, err
 	}
 }
 
 func isExpired(rq *engine.Request, c *x509.Certificate) bool { return !c.NotAfter.After(rq.Now.Time()) }
+
+// errForgotten stands for an unknown serial number with the length of those that Grove and Vault store.
+// Expired certificates leave no trace, and clients that revoke the previous certificate at each renewal
+// start over after an error.
+var errForgotten = errors.New("the certificate may have expired")
+
+// signedCertificate returns the field certificate, which an issuer of the mount must have signed.
+func (a *authority) signedCertificate(rq *engine.Request) (*x509.Certificate, signerID, error) {
+	c, err := requestedCertificate(rq)
+	if err != nil {
+		return nil, "", err
+	}
+	i := a.issuerOf(c)
+	if i == nil {
+		return nil, "", engine.Invalid("no issuer of this mount has signed the certificate")
+	}
+	return c, i.signer, nil
+}
 
 // certificateToRevoke returns a stored certificate, or one that an issuer of the mount has signed.
 func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, signerID, error) {
@@ -50,31 +73,26 @@ func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, 
 		return nil, "", engine.Invalid("the request needs either serial_number or certificate")
 	}
 	if rq.Text("certificate") != "" {
-		c, err := requestedCertificate(rq)
-		if err != nil {
-			return nil, "", err
-		}
-		i := a.issuerOf(c)
-		if i == nil {
-			return nil, "", engine.Invalid("no issuer of this mount has signed the certificate")
-		}
-		return c, i.signer, nil
+		return a.signedCertificate(rq)
 	}
 	serial, err := engine.ParseSerial(rq.Text("serial_number"))
 	if err != nil {
 		return nil, "", err
 	}
 	stored, found := rq.Certificates.Find(serial)
-	if !found {
-		return nil, "", engine.Invalid("certificate with serial %s not found: it has expired, "+
-			"or it is not stored and the request needs the field certificate", serial)
+	switch {
+	case !found && len(serial) > unstoredSerialBytes && len(serial) <= storedSerialBytes:
+		return nil, "", errForgotten
+	case !found:
+		return nil, "", engine.Invalid("certificate with serial %s not found: "+
+			"if its role has no_store, send it in the field certificate", serial)
 	}
 	c, err := x509.ParseCertificate(stored.Bytes)
 	return c, signerID(stored.Issuer), err
 }
 
 func checkPossession(ctx context.Context, rq *engine.Request, c *x509.Certificate) error {
-	block, err := firstBlock(rq, "private_key")
+	block, err := firstBlock(rq, "private_key", pemPrivateKey)
 	if err != nil {
 		return err
 	}

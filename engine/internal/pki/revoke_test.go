@@ -67,8 +67,8 @@ func TestCachesNeverHideARevocation(t *testing.T) {
 	m.Now = m.Now.Add(maxCRLAge)
 	fourth := m.wantCRL("crl", m.root)
 	numbers := []*big.Int{first.Number, second.Number, third.Number, fourth.Number}
-	if !slices.IsSortedFunc(numbers, (*big.Int).Cmp) || !fourth.ThisUpdate.Equal(m.Now.Time()) {
-		t.Errorf("got the numbers %v and the last date %v, want rising numbers and %v", numbers, fourth.ThisUpdate, m.Now.Time())
+	if !slices.IsSortedFunc(numbers, (*big.Int).Cmp) || !fourth.ThisUpdate.Add(statusBackdating).Equal(m.Now.Time()) {
+		t.Errorf("got the numbers %v and the last date %v, want rising numbers and a minute before %v", numbers, fourth.ThisUpdate, m.Now.Time())
 	}
 }
 

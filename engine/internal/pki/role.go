@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -114,25 +113,8 @@ func (r *role) check() (warnings []string, err error) {
 		r.GenerateLease = false
 		warnings = append(warnings, "The certificates of this role get no lease, because no_store is true.")
 	}
-	if len(r.Domains) > 0 && !r.BareDomains && !r.Subdomains && !r.GlobDomains && !r.AnyName {
-		warnings = append(warnings,
-			"allowed_domains allows nothing without allow_bare_domains, allow_subdomains or allow_glob_domains.")
-	}
-	isTemplate := func(s string) bool { return strings.Contains(s, "{{") }
-	if !r.DomainTemplates && slices.ContainsFunc(r.Domains, isTemplate) ||
-		!r.URITemplates && slices.ContainsFunc(r.URIs, isTemplate) {
-		warnings = append(warnings,
-			"A template has no effect without allowed_domains_template or allowed_uri_sans_template.")
-	}
-	if r.domainList().hasStarBesideValue() || r.uriList().hasStarBesideValue() {
-		warnings = append(warnings, "A * directly beside a template also matches the names of longer values, "+
-			"such as those of bobby for bob: put a separator between them.")
-	}
-	if r.domainList().mayShareNames() || r.uriList().mayShareNames() {
-		warnings = append(warnings, "These templates may give two callers the same name, such as bob-x to bob "+
-			"and bob-x: let each value fill a whole level, with a * on at most one side.")
-	}
-	return warnings, cmp.Or(r.nameRules.check(), r.profile.check(), r.signatureOptions.check(), r.validityRules.check())
+	return slices.Concat(warnings, r.nameRules.warnings(), r.profile.warnings(false)),
+		cmp.Or(r.nameRules.check(), r.profile.check(), r.signatureOptions.check(r.Type), r.validityRules.check())
 }
 
 // checkKey refuses the key of a CSR that has another type than the role's, or is shorter.

@@ -49,8 +49,9 @@ func requestedSignature(rq *engine.Request) signatureOptions {
 	return signatureOptions{rq.Integer("signature_bits"), rq.Boolean("use_pss")}
 }
 
-func (o signatureOptions) check() error {
-	if rsaAlgorithms[o] == 0 {
+// check ignores the options for the types of keys that do not use them.
+func (o signatureOptions) check(keyType string) error {
+	if keyType == keyRSA && rsaAlgorithms[o] == 0 {
 		return engine.Invalid("signature_bits must be 256, 384 or 512, got %d", o.HashBits)
 	}
 	return nil
@@ -61,7 +62,7 @@ func (o signatureOptions) algorithm(k *key) x509.SignatureAlgorithm {
 	if k.Spec.Type != keyRSA {
 		return 0
 	}
-	return rsaAlgorithms[o]
+	return cmp.Or(rsaAlgorithms[o], rsaAlgorithms[signatureOptions{PSS: o.PSS}])
 }
 
 // draft is a certificate that a handler prepares, and then signs.
@@ -92,9 +93,10 @@ func newDraft(a *authority, rq *engine.Request, issuerRef string) (d *draft, err
 // setNames sets the subject and the alternative names.
 func (d *draft) setNames(n *names, s subjectFields) error {
 	subject, extensions, err := n.encode(s)
-	if err == nil && len(extensions) == 0 && len(subject.ToRDNSequence()) == 0 {
-		return engine.Invalid("a certificate needs a common name or an alternative name")
+	if len(subject.ToRDNSequence()) == 0 && (d.IsCA || len(extensions) == 0) {
+		d.warn("The certificate has an empty subject, so many clients will refuse it: set common_name.")
 	}
+	d.warnings = append(d.warnings, n.warnings()...)
 	d.Subject, d.ExtraExtensions = subject, append(d.ExtraExtensions, extensions...)
 	return err
 }
@@ -107,7 +109,7 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, public crypto.Publ
 func (d *draft) signWith(
 	ctx context.Context, rq *engine.Request, public crypto.PublicKey, parent *x509.Certificate, k *key,
 ) error {
-	if err := cmp.Or(d.signature.check(), d.setSerial(rq.Rand, rq.Now.Time()), d.setKeyID(public)); err != nil {
+	if err := cmp.Or(d.setSerial(rq.Rand, rq.Now.Time()), d.setKeyID(public)); err != nil {
 		return err
 	}
 	private, err := k.open(rq)
@@ -253,6 +255,7 @@ var (
 	oidSubjectKeyID     = asn1.ObjectIdentifier{2, 5, 29, 14}
 	oidBasicConstraints = asn1.ObjectIdentifier{2, 5, 29, 19}
 	oidCRLPoints        = asn1.ObjectIdentifier{2, 5, 29, 31}
+	oidFreshestCRL      = asn1.ObjectIdentifier{2, 5, 29, 46}
 	oidAuthorityKeyID   = asn1.ObjectIdentifier{2, 5, 29, 35}
 	oidAuthorityInfo    = asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 1}
 )
@@ -271,4 +274,26 @@ func (d *draft) copyExtensions(from []pkix.Extension) {
 			d.ExtraExtensions = append(d.ExtraExtensions, e)
 		}
 	}
+}
+
+// addOtherNames adds the field other_sans to the alternative names that were copied from a CSR.
+func (d *draft) addOtherNames(rq *engine.Request) error {
+	var n names
+	if err := n.addSANs(nil, nil, nil, rq.Strings("other_sans")); err != nil || len(n.others) == 0 {
+		return err
+	}
+	added, err := n.generalNames()
+	if err != nil {
+		return err
+	}
+	var copied []asn1.RawValue
+	at := slices.IndexFunc(d.ExtraExtensions, func(e pkix.Extension) bool { return e.Id.Equal(oidAltNames) })
+	if at < 0 {
+		at = len(d.ExtraExtensions)
+		d.ExtraExtensions = append(d.ExtraExtensions, pkix.Extension{Id: oidAltNames})
+	} else if _, err := asn1.Unmarshal(d.ExtraExtensions[at].Value, &copied); err != nil {
+		return engine.Invalid("cannot parse the alternative names of the CSR")
+	}
+	d.ExtraExtensions[at].Value, err = asn1.Marshal(append(copied, added...))
+	return err
 }

@@ -47,7 +47,13 @@ func (k *key) entry() string { return keyPrefix + string(k.ID) }
 
 // authority returns the authority of a mount for reading.
 func (e *Engine) authority(rq *engine.Request) (*authority, error) {
-	return e.authorities.load(rq, authorityEntry, func([]byte) (*authority, error) { return loadAuthority(rq.Storage) })
+	return e.authorities.load(rq, authorityEntry, func([]byte) (*authority, error) {
+		a, err := loadAuthority(rq.Storage)
+		if err == nil {
+			a.loaded = rq.Now
+		}
+		return a, err
+	})
 }
 
 // changeAuthority runs change on a private copy of the authority, and stores the result.

@@ -3,6 +3,8 @@ package pki
 import (
 	"context"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,14 +12,14 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-const maxURLs = 16
+const maxURLs = 64
 
 // urls are the addresses that new certificates name.
 type urls struct {
 	Issuing  []string `json:"issuing_certificates"`
 	CRL      []string `json:"crl_distribution_points"`
 	OCSP     []string `json:"ocsp_servers"`
-	DeltaCRL []string `json:"delta_crl_distribution_points"` // always empty
+	DeltaCRL []string `json:"delta_crl_distribution_points"`
 }
 
 type urlConfig struct {
@@ -32,8 +34,7 @@ func urlGroup(templatingField string) engine.Group {
 		{Name: "ocsp_servers", Kind: engine.Strings, Help: "URLs of the OCSP responder."},
 		{Name: templatingField, Kind: engine.Boolean,
 			Help: "Replaces {{issuer_id}}, {{cluster_path}} and {{cluster_aia_path}} in the URLs."},
-		{Name: "delta_crl_distribution_points", Kind: engine.Strings,
-			Help: "Must be empty: the complete CRL is always current, so there is no delta CRL."},
+		{Name: "delta_crl_distribution_points", Kind: engine.Strings, Help: "URLs of the delta CRL."},
 	}}
 }
 
@@ -62,7 +63,7 @@ var clusterSchema = &engine.Schema{
 
 func checkURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme == "" || u.Host == "" && u.Scheme != "ldap" || !isGraphicASCII(text) ||
+	if err != nil || u.Scheme == "" || u.Host == "" && u.Scheme != "ldap" || !isPrintableASCII(text) ||
 		len(text) > maxNameBytes || strings.Contains(text, "{{") {
 		return engine.Invalid("%.200q is not a URL such as http://grove.example.com/v1/pki/crl; "+
 			"a template needs templating to be enabled, and its value in config/cluster", text)
@@ -70,15 +71,14 @@ func checkURL(text string) error {
 	return nil
 }
 
+func (u urls) all() []string { return slices.Concat(u.Issuing, u.CRL, u.OCSP, u.DeltaCRL) }
+
 func (u urls) check(templating bool) error {
-	if len(u.DeltaCRL) > 0 {
-		return engine.Invalid("delta_crl_distribution_points must be empty: Grove has no delta CRL")
-	}
-	if max(len(u.Issuing), len(u.CRL), len(u.OCSP)) > maxURLs {
+	if max(len(u.Issuing), len(u.CRL), len(u.OCSP), len(u.DeltaCRL)) > maxURLs {
 		return engine.Invalid("a list may have %d URLs", maxURLs)
 	}
 	const sample = "http://example.com"
-	_, err := expandURLs(slices.Concat(u.Issuing, u.CRL, u.OCSP), templating, clusterConfig{sample, sample}, "id")
+	_, err := expandURLs(u.all(), templating, clusterConfig{sample, sample}, "id")
 	return err
 }
 
@@ -99,19 +99,39 @@ func expandURLs(list []string, templating bool, c clusterConfig, id issuerID) ([
 	return list, nil
 }
 
-// addURLs writes the URLs of an issuer, or else those of the mount, into a certificate.
+// addURLs writes the URLs of an issuer, or else those of the mount, into a certificate. After an error,
+// the certificate has none.
 func (a *authority) addURLs(c *x509.Certificate, i *issuer) (err error) {
 	u, templating := i.urls, i.Templating
-	if len(u.Issuing)+len(u.CRL)+len(u.OCSP) == 0 {
+	if len(u.all()) == 0 {
 		u, templating = a.URLs.urls, a.URLs.Templating
 	}
-	if c.IssuingCertificateURL, err = expandURLs(u.Issuing, templating, a.Cluster, i.ID); err != nil {
-		return err
+	for _, list := range []*[]string{&u.Issuing, &u.CRL, &u.OCSP, &u.DeltaCRL} {
+		if *list, err = expandURLs(*list, templating, a.Cluster, i.ID); err != nil {
+			return err
+		}
 	}
-	if c.CRLDistributionPoints, err = expandURLs(u.CRL, templating, a.Cluster, i.ID); err != nil {
-		return err
+	c.IssuingCertificateURL, c.CRLDistributionPoints, c.OCSPServer = u.Issuing, u.CRL, u.OCSP
+	return addDeltaURLs(c, u.DeltaCRL)
+}
+
+// distributionPoint is the structure of RFC 5280, 4.2.1.13.
+type distributionPoint struct {
+	Name struct {
+		Full []asn1.RawValue `asn1:"tag:0"`
+	} `asn1:"tag:0"`
+}
+
+func addDeltaURLs(c *x509.Certificate, list []string) error {
+	if len(list) == 0 {
+		return nil
 	}
-	c.OCSPServer, err = expandURLs(u.OCSP, templating, a.Cluster, i.ID)
+	points := make([]distributionPoint, len(list))
+	for n, text := range list {
+		points[n].Name.Full = []asn1.RawValue{{Class: asn1.ClassContextSpecific, Tag: tagURI, Bytes: []byte(text)}}
+	}
+	value, err := asn1.Marshal(points)
+	c.ExtraExtensions = append(c.ExtraExtensions, pkix.Extension{Id: oidFreshestCRL, Value: value})
 	return err
 }
 

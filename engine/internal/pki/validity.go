@@ -103,11 +103,11 @@ func (d *draft) end(rq *engine.Request, v *validityRules, now time.Time) (time.T
 		return t, nil
 	case v.NotAfterBound == "forbid":
 		return t, engine.Invalid("the role does not allow not_after: use ttl")
-	case v.NotAfterBound == "ttl-limited":
-		longest = min(longest, ttl)
-	}
-	if t.After(now.Add(longest)) {
-		return t, engine.Invalid("not_after may be at most %s from now", longest)
+	case v.NotAfterBound == "ttl-limited" && t.After(now.Add(min(longest, ttl))):
+		return t, engine.Invalid("not_after may be at most %s from now", min(longest, ttl))
+	case t.After(now.Add(longest)):
+		d.warn("not_after is beyond the permitted maximum TTL %q, which is used instead.", longest)
+		return now.Add(longest), nil
 	}
 	return t, nil
 }

@@ -47,8 +47,7 @@ var unserved = []unservedPaths{
 	{[]string{"transit"}, []string{"cache-config"}, "the cache of keys needs no configuration"},
 	{[]string{"transit"}, []string{"derive-key"}, "see docs/api-differences.md"},
 	{[]string{"pki"}, []string{"acme", "eab", "config/acme", "config/est", "config/scep", "cel"}, "use issue or sign"},
-	{[]string{"pki"}, []string{"crl/delta", "crl/rotate-delta", "unified-crl"}, "the complete CRL is always current"},
-	{[]string{"pki"}, []string{"certs/detailed"}, "search sys/grove/certificates instead"},
+	{[]string{"pki"}, []string{"unified-crl"}, "the CRL covers the whole cluster"},
 	{[]string{"ldap"}, []string{"config/rotate-root"}, "write a new bindpass instead"},
 }
 

@@ -171,6 +171,7 @@ func (t *task) showResult(c *page.Context, m mount, rs *page.Response) error {
 	if err := rs.Decode(&data); err != nil {
 		return err
 	}
+	data.Chain = slices.DeleteFunc(data.Chain, func(text string) bool { return text == data.Certificate })
 	s := page.Secret{Title: "New certificate", Warnings: rs.Warnings, Next: m.URL(""), Repeatable: data.PrivateKey == ""}
 	s.Values = slices.DeleteFunc([]page.SecretValue{
 		{Label: "Private key", Value: data.PrivateKey}, {Label: "Certificate", Value: data.Certificate},
