@@ -39,6 +39,8 @@ const (
 	delayStep = 25 * time.Millisecond
 	// maxSuccessorDelay limits how much longer a transfer waits for a slow successor.
 	maxSuccessorDelay = time.Second
+	// retransmissionTime is about what TCP needs to repeat a packet three times.
+	retransmissionTime = 1500 * time.Millisecond
 )
 
 // successor is a voter that may take over.
@@ -47,6 +49,7 @@ type successor struct {
 	info  nodeinfo.Info
 	delay time.Duration // of a round trip and a sync
 	late  bool          // it has not answered in time
+	named bool          // by a slow leader, whose own link may lose packets
 }
 
 func notTransferred(format string, args ...any) error {
@@ -78,6 +81,7 @@ func (lt *leaderTransfer) transferTo(ctx context.Context, id raft.ServerID) erro
 	if err != nil {
 		return err
 	}
+	to.named = id != ""
 	begin := time.Now()
 	if err := lt.handOver(ctx, term, to); err != nil && lt.raft.LeadsInTerm(term) {
 		return err
@@ -98,6 +102,9 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	resume := lt.proposer.PauseWithin(ctx, time.After(timeout/2+2*to.delay))
 	defer resume()
 	patience := timeout + 4*to.delay
+	if to.named {
+		patience += lt.raft.Scale(retransmissionTime)
+	}
 	var last nodeinfo.Info
 	deposed := func(in nodeinfo.Info) bool { last = in; return in.LastTerm > term }
 	if !lt.pollSuccessor(ctx, term, to, patience, func(in nodeinfo.Info) bool {

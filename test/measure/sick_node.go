@@ -68,8 +68,8 @@ func measureSickNode(ctx context.Context, l *lab) (*table, error) {
 			t.add(append([]string{string(row.Victim), faults[row.Fault].title}, cells...)...)
 		}
 	}
-	t.caption = fmt.Sprintf("Each cell is one run of %v. Up to %d clusters ran side by side.%s",
-		sickLength*l.duration, min(l.parallel, len(trials)), normalCaption(products, trials, results))
+	t.caption = fmt.Sprintf("Each cell is one run of %v. Up to %d clusters of Grove ran side by side, or %d others.%s",
+		sickLength*l.duration, l.parallel, 2*l.parallel, normalCaption(products, trials, results))
 	return t, nil
 }
 

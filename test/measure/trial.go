@@ -67,6 +67,20 @@ func (l *lab) selectTrials(trials []trial) []trial {
 	})
 }
 
+// firstGroup returns the trials that run side by side next. Other products than Grove get only one of the two
+// loads, so twice as many of them fit.
+func (l *lab) firstGroup(trials []trial) []trial {
+	isOther := func(t trial) bool { return t.Product != groveProduct }
+	if isOther(trials[0]) {
+		return trials[:min(2*l.parallel, len(trials))]
+	}
+	group := trials[:min(l.parallel, len(trials))]
+	if i := slices.IndexFunc(group, isOther); i >= 0 {
+		return group[:i]
+	}
+	return group
+}
+
 // runTrials runs trials in groups. The loads of a group begin together, so that the start of one cluster does not
 // disturb another. A trial that fails has a nil result, and its error is printed.
 func (l *lab) runTrials(ctx context.Context, trials []trial) ([]*trialResult, error) {
@@ -74,8 +88,8 @@ func (l *lab) runTrials(ctx context.Context, trials []trial) ([]*trialResult, er
 		return nil, errors.New("the experiment needs root, to make network namespaces")
 	}
 	results := make([]*trialResult, len(trials))
-	for first := 0; first < len(trials) && ctx.Err() == nil; first += l.parallel {
-		group := trials[first:min(first+l.parallel, len(trials))]
+	for first := 0; first < len(trials) && ctx.Err() == nil; {
+		group := l.firstGroup(trials[first:])
 		var starting, running sync.WaitGroup
 		starting.Add(len(group))
 		for i, t := range group {
@@ -92,6 +106,7 @@ func (l *lab) runTrials(ctx context.Context, trials []trial) ([]*trialResult, er
 			})
 		}
 		running.Wait()
+		first += len(group)
 	}
 	if !slices.ContainsFunc(results, func(r *trialResult) bool { return r != nil }) {
 		return nil, errors.New("no trial has a result: see the errors above, and check -only")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/task"
 )
 
 // maxLinkPause is the longest time between two searches for a voter that reaches a silent one.
@@ -25,19 +27,19 @@ func (m *Monitor) silentVoters() (silent []raft.Server, shortest time.Duration) 
 	return silent, shortest
 }
 
-// bypassCutLink hands over if another voter reaches more voters than this leader. Otherwise it returns the
-// time until the next search. That time grows, because most silent voters are simply down.
-func (m *Monitor) bypassCutLink(ctx context.Context) (handedOver bool, pause time.Duration) {
+// bypassCutLink hands over if another voter reaches more voters than this leader. Then it pauses.
+// The pause grows with the silence, because most silent voters are simply down.
+func (m *Monitor) bypassCutLink(ctx context.Context) {
 	silent, silence := m.silentVoters()
 	if len(silent) == 0 {
-		return false, 0
+		return
 	}
 	to := m.surveyLinks(ctx, silent).betterConnected(m.cfg.Raft.Scale)
 	if still, _ := m.silentVoters(); to != "" && slices.Equal(still, silent) {
-		handedOver = m.handOver(ctx, to, "this leader cannot reach a voter that another one reaches, and hands over: "+
+		m.handOver(ctx, to, "this leader cannot reach a voter that another one reaches, and hands over: "+
 			"check the network", "silent", silent)
 	}
-	return handedOver, min(silence-m.cfg.Raft.Scale(persistence), maxLinkPause)
+	task.Sleep(ctx, min(silence-m.cfg.Raft.Scale(persistence), maxLinkPause))
 }
 
 // linkSurvey says which voters the leader reaches, and which ones its followers reach.

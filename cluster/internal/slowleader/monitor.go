@@ -11,6 +11,7 @@ import (
 	"context"
 	"iter"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,50 +65,55 @@ func New(cfg Config) *Monitor {
 
 // Lead watches this leader until it has handed over or ctx ends.
 func (m *Monitor) Lead(ctx context.Context) {
-	var nextSearch time.Time
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var searching, surveying atomic.Bool
+	startOnce := func(running *atomic.Bool, check func(context.Context)) {
+		if !running.Swap(true) {
+			checks.Go(func() { check(ctx); running.Store(false) })
+		}
+	}
 	for symptom := range m.symptoms(ctx) {
 		if _, err := m.cfg.Raft.Leading(); err != nil { // a stalled Raft does not end ctx after a step-down
 			return
 		}
-		if time.Now().After(nextSearch) {
-			handedOver, pause := m.bypassCutLink(ctx)
-			if handedOver {
-				return
-			}
-			nextSearch = time.Now().Add(pause)
+		// A survey can wait seconds for a voter behind a cut link, so neither check waits for the other.
+		if silent, _ := m.silentVoters(); len(silent) > 0 {
+			startOnce(&searching, m.bypassCutLink)
 		}
-		if m.worthASurvey(symptom) && m.handOverIfSlow(ctx) {
-			return
+		if m.worthASurvey(symptom) {
+			startOnce(&surveying, m.handOverIfSlow)
 		}
 	}
 }
 
-// handOverIfSlow surveys the voters, and reports whether the leadership has ended.
-func (m *Monitor) handOverIfSlow(ctx context.Context) bool {
+// handOverIfSlow surveys the voters. It pauses if this leader is fast enough.
+func (m *Monitor) handOverIfSlow(ctx context.Context) {
 	start := time.Now()
 	v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), func() verdict { return m.survey(ctx) })
 	if !slow {
 		if time.Since(start) < m.cfg.Raft.Scale(surveyTimeout) { // the wait for a lost report is pause enough
 			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
 		}
-		return false
+		return
 	}
-	return m.handOver(ctx, v.successor, "this leader is much slower than its followers and hands over: "+
+	m.handOver(ctx, v.successor, "this leader is much slower than its followers and hands over: "+
 		"check its disk, processor and network", "write_here", v.own, "write_there", v.their)
 }
 
-// handOver logs the reason, transfers the leadership, and reports whether that has ended.
-func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string, details ...any) bool {
-	if _, err := m.cfg.Raft.Leading(); err != nil {
-		return true
+// handOver logs the reason and transfers the leadership.
+func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string, details ...any) {
+	if _, err := m.cfg.Raft.Leading(); err != nil || ctx.Err() != nil {
+		return
 	}
 	m.cfg.Logger.Warn(reason, append([]any{"to", to}, details...)...)
 	if err := m.cfg.HandOver(ctx, to); err != nil {
 		m.cfg.Logger.Warn("failed to hand over", "error", err)
-		return false
+		return
 	}
 	m.rest.Store(new(m.rest.Load().next(time.Now())))
-	return true
 }
 
 // confirm repeats a survey until one finds the leader fast enough, or until one that began after
