@@ -99,7 +99,7 @@ func run(ctx context.Context, args []string) (err error) {
 		"existing folder for CPU profiles of the nodes during each round of a load")
 	flags.StringVar(&l.etcd, "etcd", "", "binary of etcd, for the experiment sick-node")
 	flags.IntVar(&l.parallel, "parallel", 6,
-		"clusters of Grove that sick-node and slow-failover run side by side; other products run twice as many")
+		"clusters of Grove that sick-node and slow-failover run side by side; other products run 1.5 times as many")
 	flags.StringVar(&l.logs, "logs", "", "folder for the logs and the requests of sick-node and slow-failover")
 	flags.Func("only", "a `load` of the experiment requests, such as create-32, or a part of the name of a trial, "+
 		"such as grove/leader/sync-2s; may be repeated", func(name string) error {

@@ -69,7 +69,7 @@ func measureSickNode(ctx context.Context, l *lab) (*table, error) {
 		}
 	}
 	t.caption = fmt.Sprintf("Each cell is one run of %v. Up to %d clusters of Grove ran side by side, or %d others.%s",
-		sickLength*l.duration, l.parallel, 2*l.parallel, normalCaption(products, trials, results))
+		sickLength*l.duration, l.parallel, l.groupSize(peerProduct), normalCaption(products, trials, results))
 	return t, nil
 }
 
@@ -118,6 +118,9 @@ func normalCaption(products []product, trials []trial, results []*trialResult) s
 				h = append(h, r.Direct...)
 			}
 		}
+		if len(h) == 0 {
+			continue
+		}
 		parts = append(parts, fmt.Sprintf("%s and %s", millis(h.normalMedian(writeRequest).Seconds()*1000),
 			millis(h.normalMedian(readRequest).Seconds()*1000)))
 	}
@@ -131,7 +134,7 @@ func playSickNode(ctx context.Context, t trial, c *trialCluster) (r trialResult,
 		return r, err
 	}
 	sick := t.Victim.nodes(leader)[0]
-	direct := startPacedLoad(ctx, c.send, nodesBut(sick)...)
+	direct := startPacedLoad(ctx, t.Product.interval(), c.send, nodesBut(sick)...)
 	balanced := &pacedLoad{stop: func() {}}
 	if t.Product == groveProduct {
 		grove, err := client.New(client.Config{Addresses: c.addresses, Token: c.token, Transport: grovetest.Client.Transport})
@@ -139,7 +142,7 @@ func playSickNode(ctx context.Context, t trial, c *trialCluster) (r trialResult,
 			return r, err
 		}
 		defer grove.Close()
-		balanced = startPacedLoad(ctx, senderOf(grove), anyNode)
+		balanced = startPacedLoad(ctx, t.Product.interval(), senderOf(grove), anyNode)
 	}
 	if sleep(ctx, normalTime); !c.leads(ctx, leader) {
 		return r, errors.New("the leader has changed before the fault")

@@ -53,7 +53,7 @@ func playSlowFailover(ctx context.Context, t trial, c *trialCluster) (r trialRes
 	if err != nil {
 		return r, err
 	}
-	load := startPacedLoad(ctx, c.send, allNodes.nodes(leader)...)
+	load := startPacedLoad(ctx, t.Product.interval(), c.send, allNodes.nodes(leader)...)
 	var checks []func() error
 	for _, node := range t.Victim.nodes(leader) {
 		check, err := faults[t.Fault].inject(ctx, c, node)

@@ -67,15 +67,19 @@ func (l *lab) selectTrials(trials []trial) []trial {
 	})
 }
 
-// firstGroup returns the trials that run side by side next. Other products than Grove get only one of the two
-// loads, so twice as many of them fit.
-func (l *lab) firstGroup(trials []trial) []trial {
-	isOther := func(t trial) bool { return t.Product != groveProduct }
-	if isOther(trials[0]) {
-		return trials[:min(2*l.parallel, len(trials))]
+// groupSize returns how many clusters of a product run side by side. Only those of Grove get two loads.
+func (l *lab) groupSize(p product) int {
+	if p == groveProduct {
+		return l.parallel
 	}
-	group := trials[:min(l.parallel, len(trials))]
-	if i := slices.IndexFunc(group, isOther); i >= 0 {
+	return l.parallel * 3 / 2
+}
+
+// firstGroup returns the trials that run next. They have the same product.
+func (l *lab) firstGroup(trials []trial) []trial {
+	p := trials[0].Product
+	group := trials[:min(l.groupSize(p), len(trials))]
+	if i := slices.IndexFunc(group, func(t trial) bool { return t.Product != p }); i >= 0 {
 		return group[:i]
 	}
 	return group

@@ -45,7 +45,7 @@ func (h history) normalMedian(kind requestKind) time.Duration {
 const (
 	// A request is slow if it fails, or takes slowFactor times the normal median of its kind.
 	slowFactor = 3
-	// medianSpan is the number of consecutive requests of a kind whose median is compared: those of two seconds.
+	// medianSpan is the number of consecutive requests of a kind whose median is compared.
 	medianSpan = 20
 	// recoveryGoal is the time after which a fault should no longer show.
 	recoveryGoal = 5 * time.Second

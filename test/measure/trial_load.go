@@ -13,6 +13,14 @@ const (
 	requestTimeout  = 10 * time.Second
 )
 
+// interval gives the peer a quarter of the load. Its clusters would otherwise use up the processors.
+func (p product) interval() time.Duration {
+	if p == peerProduct {
+		return 4 * requestInterval
+	}
+	return requestInterval
+}
+
 type requestKind string
 
 const (
@@ -37,13 +45,13 @@ type pacedLoad struct {
 }
 
 // startPacedLoad spreads its requests evenly over the nodes.
-func startPacedLoad(ctx context.Context, send sender, nodes ...int) *pacedLoad {
+func startPacedLoad(ctx context.Context, interval time.Duration, send sender, nodes ...int) *pacedLoad {
 	pacing, stop := context.WithCancel(ctx)
 	p := &pacedLoad{began: time.Now(), stop: stop}
 	p.running.Go(func() {
 		for i := 0; ; i++ {
 			// The random part keeps the load out of step with periodic faults and with other trials.
-			due := time.Duration(i)*requestInterval + rand.N(requestInterval)
+			due := time.Duration(i)*interval + rand.N(interval)
 			if sleep(pacing, due-time.Since(p.began)) != nil {
 				return
 			}
