@@ -151,6 +151,9 @@ func TestSysAudit(t *testing.T) {
 	r.Put(rootID, "sys/audit/c", obj{"type": "tape"}).Refused(400, `unknown backend type: "tape"`)
 	r.Put(rootID, "sys/audit/c", obj{"type": "socket", "options": obj{"address": enginetest.ClosedPort(t)}}).Refused(400, "unable to reach")
 	r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", "format": "jsonx"}}).Refused(400, "jsonx")
+	r.Put(rootID, "sys/audit/odd", obj{"type": "file", "options": obj{"file_path": "discard", "rotate": "1"}}).Want(204).Advises(`"rotate"`)
+	r.Get(rootID, "sys/audit").Is("data.odd/.options", obj{"file_path": "discard"})
+	r.Delete(rootID, "sys/audit/odd").Want(204)
 	for _, name := range []string{"filter", "exclude"} {
 		r.Put(rootID, "sys/audit/c", obj{"type": "file", "options": obj{"file_path": "discard", name: "operation == read"}}).Refused(400, `option "`+name+`" is not supported: every device gets every record`)
 	}

@@ -40,6 +40,7 @@
 //	metric        the metrics registry; package history keeps recent figures for the charts
 //	mountview     the route of a path below a mount, and the mounts that a caller may see
 //	enginecall    the call of an engine, and the renewals that ask one
+//	authority     what depends on a certificate authority, across mounts
 //	policycheck   the question of an authorization check
 //	moment        the fields that name a moment of the archive
 //	paging        the field "limit", and the rows of one page

@@ -46,7 +46,6 @@ func TestLeaseCountManagement(t *testing.T) {
 		{obj{"max_leases": 1, "path": "none"}, "invalid mount path"},
 		{obj{"max_leases": 1, "path": "app/shop"}, "invalid mount path"},
 		{obj{"max_leases": 1, "path": "auth/up", "role": "r"}, "role-based"},
-		{obj{"max_leases": 1, "path": "auth/m", "inheritable": true}, "inheritable"},
 	} {
 		s.Post(rootID, countPath, c.fields).Refused(400, c.want)
 	}

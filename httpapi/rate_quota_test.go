@@ -85,14 +85,12 @@ func TestRateQuotaRefusesBadFields(t *testing.T) {
 		`{"rate": 1, "path": "none"}`:        `invalid mount path "none/"`,
 		`{"rate": 1, "path": "kv/a/"}`:       `exists under the name "first"`,
 		`{"rate": 1, "role": "r"}`:           "not a valid auth method",
-		`{"rate": 1, "inheritable": false}`:  "must be inheritable",
 		`{"rate": 1, "group_by": "color"}`:   "token_then_ip",
 		`{"rate": 1, "secondary_rate": 2}`:   "must be 0",
 		`{"rate": 1, "secondary_rate": "x"}`: "'secondary_rate' is invalid",
 		`{"rate": 1, "meta_key": "k"}`:       "meta_key",
 
 		`{"rate": 1, "group_by": "meta_then_ip"}`:          "meta_key",
-		`{"rate": 1, "path": "kv", "inheritable": true}`:   "only namespace quotas",
 		`{"rate": 1, "path": "auth/users", "role": "r"}`:   "does not support",
 		`{"rate": 1, "path": "auth/users/x", "role": "r"}`: "both a path suffix and a role",
 	} {
@@ -333,4 +331,11 @@ func TestOAuthClientHasOneRateForAllItsRequests(t *testing.T) {
 	for _, status := range []int{200, 200, 429} {
 		s.Call("POST", "", "sys/grove/oauth2/introspect", "token=unknown", "Authorization", basic, "Content-Type", "application/x-www-form-urlencoded").Want(status)
 	}
+}
+
+func TestInheritableHasNoEffect(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/quotas/rate-limit/q", obj{"rate": 1000, "inheritable": false}).Want(204).Advises("no namespaces")
 }

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -29,8 +30,7 @@ type options struct {
 	sink     sink
 }
 
-// parse decodes the options of d. It rejects unknown options, because a typo would otherwise go
-// unnoticed until the log is needed.
+// parse decodes the options of d.
 func (c *Config) parse(d *table.Device) (options, error) {
 	o := options{format: format{hasher: newHasher(d.Salt)}, timeout: defaultWriteTimeout}
 	p := optionParser{options: d.Options}
@@ -67,7 +67,6 @@ func (c *Config) parse(d *table.Device) (options, error) {
 	default:
 		return o, fmt.Errorf("unknown backend type: %q: invalid configuration", d.Type)
 	}
-	p.rejectUnknown(optionNames(d.Type))
 	if p.err != nil {
 		return o, fmt.Errorf("%w: invalid configuration", p.err)
 	}
@@ -131,16 +130,16 @@ func (p *optionParser) mode(name string) os.FileMode {
 	return os.FileMode(n)
 }
 
-// rejectUnknown fails if any option is not allowed.
-func (p *optionParser) rejectUnknown(allowed []string) {
-	var names []string
-	for name := range p.options { // order: sorted below
-		if !slices.Contains(allowed, name) {
+// DropUnknownOptions removes the options that the type of d does not have, and returns their sorted
+// names. A node of an earlier release could not open a device that has them.
+func DropUnknownOptions(d *table.Device) (names []string) {
+	known := optionNames(d.Type)
+	d.Options = maps.Clone(d.Options)
+	for _, name := range slices.Sorted(maps.Keys(d.Options)) {
+		if !slices.Contains(known, name) {
 			names = append(names, name)
+			delete(d.Options, name)
 		}
 	}
-	if len(names) > 0 {
-		slices.Sort(names)
-		p.fail("unknown options %q: %q are allowed", names, allowed)
-	}
+	return names
 }

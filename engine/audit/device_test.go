@@ -357,11 +357,10 @@ func TestProbe(t *testing.T) {
 		t.Errorf("got %v", e)
 	}
 	for name, d := range map[string]table.Device{
-		"a folder":          fileAt("f/", dir),
-		"below a file":      fileAt("f/", filepath.Join(file, "x")),
-		"a full disk":       fileAt("f/", "/dev/full"),
-		"no listener":       socketAt("s/", "tcp", enginetest.ClosedPort(t)),
-		"an unknown option": fileAt("f/", "discard", "a", "b"),
+		"a folder":     fileAt("f/", dir),
+		"below a file": fileAt("f/", filepath.Join(file, "x")),
+		"a full disk":  fileAt("f/", "/dev/full"),
+		"no listener":  socketAt("s/", "tcp", enginetest.ClosedPort(t)),
 	} {
 		if err := broker.Probe(d, "id"); err == nil {
 			t.Errorf("%s: accepted", name)

@@ -152,7 +152,6 @@ func TestOptions(t *testing.T) {
 		{"file", "file_path=discard log_raw=maybe", "neither true nor false"},
 		{"file", "file_path=discard write_timeout=0", "must be a positive duration"},
 		{"file", "file_path=discard write_timeout=1h", "must be a positive duration"},
-		{"file", "file_path=discard fil_path=x", `unknown options ["fil_path"]`},
 		{"syslog", "", ""},
 		{"syslog", "facility=local3 tag=x", ""},
 		{"syslog", "facility=NOBODY", "is unknown"},

@@ -157,3 +157,15 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 	}
 	return e.RenewalTTLs(), nil
 }
+
+// StoredTTLs returns the TTLs that a renewal would have, without asking another system.
+func (method) StoredTTLs(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
+	e, err := loadEntry(rq.Storage, rec.Login.Role())
+	if err == nil && e == nil {
+		err = engine.ErrNotFound
+	}
+	if err != nil {
+		return engine.RenewalTTLs{}, err
+	}
+	return e.RenewalTTLs(), nil
+}

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"crypto/x509"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -14,6 +15,7 @@ type Certificate struct {
 	Serial     string   `json:"serial_number"`
 	Issuer     string   `json:"issuer"`
 	IsIssuer   bool     `json:"is_issuer"`
+	IsCA       bool     `json:"is_ca"`
 	Role       string   `json:"role"`
 	CommonName string   `json:"common_name"`
 	Names      []string `json:"names"`
@@ -37,6 +39,10 @@ func NewCertificate(m *fsm.Machine, c *fsm.ListedCertificate) *Certificate {
 		Mount: c.MountPath, MountType: c.MountType, Serial: fsm.SerialText(string(c.Serial)), Issuer: c.Issuer,
 		IsIssuer: c.IsIssuer, Role: c.Role, CommonName: c.CommonName, Names: append([]string{}, c.Names...),
 		Stored: c.Stored.Time(), Expires: c.NotAfter.Time(), Tied: c.Holder != 0, Lease: c.Lease, Accessor: c.Accessor,
+	}
+	if d.IsCA = c.IsIssuer; !d.IsCA && c.Role == "" { // no role issues a CA
+		parsed, err := x509.ParseCertificate(c.Bytes)
+		d.IsCA = err == nil && parsed.IsCA
 	}
 	if c.RevokedAt != 0 {
 		d.Revoked = new(c.RevokedAt.Time())

@@ -93,13 +93,15 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 	if err := c.validate(rq.Text("oidc_client_secret") != ""); err != nil {
 		return nil, err
 	}
-	if err := rejectUnsupported(rq.Values); err != nil {
+	ignored, err := checkUnsupported(rq.Values)
+	if err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{}
 	if rs.Advice, err = m.probeKeys(ctx, c); err != nil {
 		return nil, err
 	}
+	rs.Advice = append(rs.Advice, ignored...)
 	if secret := rq.Text("oidc_client_secret"); secret != "" {
 		if c.Client.Secret, err = rq.Seal(secretLabel, []byte(secret)); err != nil {
 			return nil, err
@@ -168,19 +170,24 @@ func (c *config) validate(hasSecret bool) error {
 	return nil
 }
 
-// rejectUnsupported rejects the Vault parameters that Grove does not implement.
-func rejectUnsupported(v engine.Values) error {
-	switch {
-	case len(v.Object("provider_config")) > 0:
-		return engine.Invalid("invalid provider_config: no provider-specific handling is supported: " +
-			"claims and groups come from the token, and from the provider's userinfo endpoint")
+// checkUnsupported judges the Vault parameters that Grove does not implement. It refuses those without
+// which logins would fail or get the wrong groups.
+func checkUnsupported(v engine.Values) (warnings []string, err error) {
+	switch provider := v.Object("provider_config"); {
 	case len(v.Strings("jwks_pairs")) > 0:
-		return engine.Invalid("jwks_pairs is not supported: use jwks_url, and a mount for each issuer")
-	case len(v.Strings("unsupported_critical_cert_extensions")) > 0:
-		return engine.Invalid("unsupported_critical_cert_extensions is not supported: " +
+		return nil, engine.Invalid("jwks_pairs is not supported: use jwks_url, and a mount for each issuer")
+	case len(provider) == 1 && provider["provider"] == "azure":
+		warnings = append(warnings, "provider_config has no effect: a role with a groups_claim refuses the users "+
+			"whose groups do not fit into their token")
+	case len(provider) > 0:
+		return nil, engine.Invalid("invalid provider_config: no provider-specific handling is supported: " +
+			"claims and groups come from the token, and from the provider's userinfo endpoint")
+	}
+	if len(v.Strings("unsupported_critical_cert_extensions")) > 0 {
+		warnings = append(warnings, "unsupported_critical_cert_extensions has no effect: "+
 			"certificates with unknown critical extensions are refused")
 	}
-	return nil
+	return warnings, nil
 }
 
 // probeKeys verifies that keys can be fetched from the configured URL, if there is one.

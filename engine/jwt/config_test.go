@@ -59,9 +59,8 @@ func TestRefusedConfigs(t *testing.T) {
 		{[]values{found, client, {"oidc_response_types": []string{"token"}}}, "invalid response_types [token]. 'code' and 'id_token' are allowed"},
 		{[]values{found, client, {"oidc_response_types": []string{"id_token"}}}, "query response_mode may not be used with an id_token"},
 		{[]values{found, client, {"oidc_response_mode": "fragment"}}, `invalid response_mode: "fragment"`},
-		{[]values{found, client, {"provider_config": map[string]any{"provider": "azure"}}}, "invalid provider_config: no provider-specific handling"},
+		{[]values{found, client, {"provider_config": map[string]any{"provider": "gsuite"}}}, "invalid provider_config: no provider-specific handling"},
 		{[]values{{"jwks_url": "https://x"}, {"jwks_pairs": []string{"x"}}}, "jwks_pairs is not supported"},
-		{[]values{keys, {"unsupported_critical_cert_extensions": []string{"1.2"}}}, "is not supported"},
 		{[]values{{"jwks_url": "x"}}, "jwks_url is not a URL of the form https://host/path"},
 		{[]values{{"jwks_url": "file:///etc/passwd"}}, "jwks_url is not a URL"},
 		{[]values{{"jwks_url": "https://u:p@host/"}}, "jwks_url is not a URL"},
@@ -176,4 +175,11 @@ func TestRefusedRoles(t *testing.T) {
 	if w.Keys("") != 0 {
 		t.Error("a rejected write changed the storage")
 	}
+}
+
+func TestHarmlessOptionsOfVaultHaveAWarning(t *testing.T) {
+	newTestMount(t).Advises("config", values{
+		"jwt_validation_pubkeys": []string{publicPEM(ecKey())}, "provider_config": map[string]any{"provider": "azure"},
+		"unsupported_critical_cert_extensions": []string{"1.2"},
+	}, "provider_config has no effect", "extensions has no effect")
 }

@@ -102,7 +102,7 @@ func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.
 		tidy(rq)
 		code = noCode
 	}
-	return continuePage(rq, code)
+	return continuePage(rq, f.attempt, code)
 }
 
 var errNoCodeOrToken = engine.Invalid(loginFailed + " No code or id_token received.")

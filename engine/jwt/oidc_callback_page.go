@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"net/url"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -32,7 +33,7 @@ const next = {{.}};
 if (window.opener) {
   window.opener.postMessage({source: "oidc-callback", path: next.path, code: next.code, state: next.state}, window.origin);
 } else {
-  location.replace("?" + new URLSearchParams({state: next.state, code: next.code}));
+  location.replace({{$.Callback}} + "?" + new URLSearchParams({state: next.state, code: next.code}));
 }
 </script>{{end}}
 </body>
@@ -43,6 +44,7 @@ if (window.opener) {
 type page struct {
 	Title, Text, Nonce string
 	Next               map[string]string
+	Callback           string // the path to continue at, or "" for that of the page
 }
 
 func (p *page) response(status int) (*engine.Response, error) {
@@ -63,7 +65,7 @@ func (p *page) response(status int) (*engine.Response, error) {
 }
 
 // continuePage returns the page that passes code on to the callback.
-func continuePage(rq *engine.Request, code string) (*engine.Response, error) {
+func continuePage(rq *engine.Request, a *attempt, code string) (*engine.Response, error) {
 	b := make([]byte, 16)
 	if _, err := io.ReadFull(rq.Rand, b); err != nil {
 		return nil, fmt.Errorf("reading random bytes: %w", err)
@@ -72,6 +74,9 @@ func continuePage(rq *engine.Request, code string) (*engine.Response, error) {
 		Title: "Completing the sign-in process…", Text: "This window continues automatically.",
 		Nonce: base64.RawURLEncoding.EncodeToString(b),
 		Next:  map[string]string{"path": mountName(rq), "code": code, "state": rq.Text("state")},
+	}
+	if len(a.Client) > 0 { // only the web interface can add the client_nonce
+		p.Callback = (&url.URL{Path: "/ui/vault/" + rq.Mount.Path + "oidc/callback"}).EscapedPath()
 	}
 	return p.response(200)
 }

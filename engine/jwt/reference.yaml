@@ -16,9 +16,9 @@ routes:
     description: Set exactly one of `oidc_discovery_url`, `jwks_url` and `jwt_validation_pubkeys`.
       Grove fetches the keys again every ten minutes, and when a JWT names an unknown one.
     parameters:
-      provider_config: Any content is refused.
+      provider_config: The provider `azure` without options has a warning and no effect. Any other content is refused.
       jwks_pairs: Any content is refused.
-      unsupported_critical_cert_extensions: Any content is refused.
+      unsupported_critical_cert_extensions: Any content has a warning and no effect.
     example: {jwt_validation_pubkeys: [<public key>], bound_issuer: "https://gitlab.example.com"}
 
   - route: GET config

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -75,10 +76,6 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	if rq.Boolean("use_annotations_as_alias_metadata") {
-		return nil, engine.Invalid("use_annotations_as_alias_metadata must be false: " +
-			"Grove does not read the annotations of service accounts")
-	}
 	if reviewer := strings.TrimSpace(rq.Text("token_reviewer_jwt")); reviewer != "" {
 		if len(reviewer) > maxToken || !isHeaderSafe(reviewer) {
 			return nil, engine.Invalid("token_reviewer_jwt is not a bearer token: "+
@@ -92,6 +89,11 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 	rs, err := checkCA(rq, c)
 	if err != nil {
 		return nil, err
+	}
+	if rq.Boolean("use_annotations_as_alias_metadata") {
+		rs = cmp.Or(rs, &engine.Response{})
+		rs.Advice = []string{"use_annotations_as_alias_metadata has no effect, so policy templates " +
+			"that name an annotation grant nothing"}
 	}
 	return rs, rq.Storage.Save(configKey, c)
 }

@@ -281,10 +281,10 @@ func TestConfig(t *testing.T) {
 		"pem_keys: key 1: data does not":     {"kubernetes_host": "x", "pem_keys": []string{"x"}},
 		"pem_keys has at most 16 keys":       {"kubernetes_host": "x", "pem_keys": make([]string, 17)},
 		"token_reviewer_jwt is not a bearer": {"kubernetes_host": "x", "token_reviewer_jwt": "a b"},
-		"use_annotations_as_alias_metadat":   {"kubernetes_host": "x", "use_annotations_as_alias_metadata": true},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "config", v)
 	}
+	w.Advises("config", values{"kubernetes_host": "x", "use_annotations_as_alias_metadata": true}, "no effect")
 	w.Write("config", values{"kubernetes_host": "10.0.0.1:6443"})
 	w.Is(w.Must(engine.Read, "config", nil), "token_reviewer_jwt_set", false) // omitted, so cleared
 	w.Sealer = nil

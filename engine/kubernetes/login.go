@@ -122,3 +122,8 @@ func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record)
 	}
 	return r.RenewalTTLs(), nil
 }
+
+// StoredTTLs returns the TTLs that a renewal would have, without asking another system.
+func (m *method) StoredTTLs(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
+	return m.Renew(ctx, rq, rec)
+}

@@ -10,7 +10,7 @@ routes:
     summary: Chooses the API server, and replaces the whole configuration.
     description: The account that reviews tokens needs the cluster role `system:auth-delegator`.
     parameters:
-      use_annotations_as_alias_metadata: The value `true` is refused.
+      use_annotations_as_alias_metadata: The value `true` has a warning and no effect.
     example: {kubernetes_host: "https://kubernetes.example.com", kubernetes_ca_cert: <CA of the cluster>, token_reviewer_jwt: <token of the reviewer>}
 
   - route: GET config

@@ -104,13 +104,12 @@ var fixedFields = map[string]struct {
 	value bool
 	why   string
 }{
-	"deny_null_bind": {true, "a bind without a password does not authenticate the user"},
 	"use_token_groups": {
 		false,
 		"groups are found with groupfilter; " +
 			"(member:1.2.840.113556.1.4.1941:={{.UserDN}}) finds nested ones in Active Directory",
 	},
-	"use_pre111_group_cn_behavior": {false, "the legacy behavior is not supported"},
+	"use_pre111_group_cn_behavior": {false, "Grove would give groups other names, and with them other policies"},
 }
 
 // loadConfig returns the configuration, or nil if it has not been written.
@@ -132,7 +131,7 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	data := map[string]any{"max_page_size": c.Groups.PageSize}
+	data := map[string]any{"max_page_size": c.Groups.PageSize, "deny_null_bind": true}
 	for name, v := range c.stringFields() {
 		data[name] = *v
 	}
@@ -183,7 +182,11 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if err := c.Update(rq.Values); err != nil {
 		return nil, err
 	}
-	return &engine.Response{Advice: c.warnings()}, rq.Storage.Save(configKey, c)
+	advice := c.warnings()
+	if rq.Has("deny_null_bind") && !rq.Boolean("deny_null_bind") { // Terraform's provider before 5.5 sends it unasked
+		advice = append(advice, "deny_null_bind=false has no effect: a login with an empty password is always refused")
+	}
+	return &engine.Response{Advice: advice}, rq.Storage.Save(configKey, c)
 }
 
 // applySecrets applies the bind password and the client key pair. It seals the password and the

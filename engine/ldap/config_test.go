@@ -47,7 +47,6 @@ func TestConfigRefuses(t *testing.T) {
 		{values{"url": "ldap://x,"}, "want ldap://"},
 		{values{"url": "ldap://x/dc=y"}, "want ldap://"},
 		{values{"url": strings.Repeat("ldap://x,", maxURLs) + "ldap://x"}, "at most 16"},
-		{values{"deny_null_bind": false}, "deny_null_bind must be true"},
 		{values{"use_token_groups": true}, "use_token_groups must be false"},
 		{values{"tls_min_version": "tls9"}, "invalid 'tls_min_version'"},
 		{values{"tls_min_version": "tls13"}, "greater than or equal"},
@@ -72,6 +71,7 @@ func TestConfigWarns(t *testing.T) {
 	w := enginetest.New(t, New())
 	w.Advises("config", nil, "in clear text")
 	w.Advises("config", values{"starttls": true})
+	w.Advises("config", values{"deny_null_bind": false}, "always refused")
 	w.Advises("config", values{"insecure_tls": true}, "insecure_tls")
 	w.Advises("config", values{"insecure_tls": false, "userfilter": "(mail={{.Username}})"}, "does not consider userattr")
 }

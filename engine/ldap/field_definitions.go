@@ -94,6 +94,7 @@ var configSchema = &engine.Schema{
 
 func compatFields() engine.Fields {
 	fields := engine.TokenCompat()
+	fields["deny_null_bind"] = engine.Boolean
 	for name := range fixedFields {
 		fields[name] = engine.Boolean
 	}

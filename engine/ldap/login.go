@@ -243,3 +243,15 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	ttls.User = &engine.DirectoryUser{Alias: d.aliasOf(name, user), Groups: groups}
 	return ttls, nil
 }
+
+// StoredTTLs returns the TTLs that a renewal would have, without asking another system.
+func (*method) StoredTTLs(_ context.Context, rq *engine.Request, _ *token.Record) (engine.RenewalTTLs, error) {
+	c, err := loadConfig(rq.Storage)
+	if err == nil && c == nil {
+		err = engine.ErrNotFound
+	}
+	if err != nil {
+		return engine.RenewalTTLs{}, err
+	}
+	return c.RenewalTTLs(), nil
+}

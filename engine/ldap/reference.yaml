@@ -11,7 +11,7 @@ routes:
       contain `{{.UserAttr}}`, `{{.Username}}` and `{{.UserDN}}`. If a server does not answer, Grove
       asks the next one.
     parameters:
-      deny_null_bind: The value `false` is refused.
+      deny_null_bind: The value `false` has a warning and no effect. An empty password is always refused.
       use_token_groups: The value `true` is refused.
       use_pre111_group_cn_behavior: The value `true` is refused.
     example:

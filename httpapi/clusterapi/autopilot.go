@@ -46,23 +46,38 @@ func writeAutopilot(rq *request.Context) (*wire.Response, error) {
 			return nil, apierror.BadRequest("%s cannot be negative", name)
 		}
 	}
-	if d := rq.Fields.Seconds("dead_server_last_contact_threshold"); rq.Fields.Has(
-		"dead_server_last_contact_threshold") && d < minDeadServerThreshold {
-		return nil, apierror.BadRequest(
-			"dead_server_last_contact_threshold should not be set to less than 1m; received: %s", d)
+	threshold, err := deadServerThreshold(rq)
+	if err != nil {
+		return nil, err
 	}
 	count := func(name string) uint64 { return uint64(rq.Fields.Integer(name)) }
-	_, err := rq.Propose(&fsm.PutAutopilot{
-		Caller:               rq.CommandCaller(),
-		CleanupDeadServers:   field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
-		LastContactThreshold: field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
-		DeadServerLastContactThreshold: field.IfSent(rq.Fields, "dead_server_last_contact_threshold",
-			rq.Fields.Seconds),
-		MaxTrailingLogs:         field.IfSent(rq.Fields, "max_trailing_logs", count),
-		MinQuorum:               field.IfSent(rq.Fields, "min_quorum", count),
-		ServerStabilizationTime: field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
+	_, err = rq.Propose(&fsm.PutAutopilot{
+		Caller:                         rq.CommandCaller(),
+		CleanupDeadServers:             field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
+		LastContactThreshold:           field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
+		DeadServerLastContactThreshold: threshold,
+		MaxTrailingLogs:                field.IfSent(rq.Fields, "max_trailing_logs", count),
+		MinQuorum:                      field.IfSent(rq.Fields, "min_quorum", count),
+		ServerStabilizationTime:        field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
 	})
 	return nil, err
+}
+
+// deadServerThreshold returns the requested threshold, or nil. Without the clean-up, one that is too
+// short is raised, so that turning the clean-up on later removes no node that only restarts.
+func deadServerThreshold(rq *request.Context) (*time.Duration, error) {
+	const name = "dead_server_last_contact_threshold"
+	d := field.IfSent(rq.Fields, name, rq.Fields.Seconds)
+	if d == nil || *d >= minDeadServerThreshold {
+		return d, nil
+	}
+	var cleansUp bool
+	rq.Node.Store.View(func(m *fsm.Machine) { cleansUp = m.Membership().Autopilot().CleanupDeadServers })
+	if engine.Set(rq.Fields, "cleanup_dead_servers", &cleansUp); cleansUp {
+		return nil, apierror.BadRequest("%s should not be set to less than 1m; received: %s", name, *d)
+	}
+	rq.Advise("%s is raised to its minimum of 1m", name)
+	return new(minDeadServerThreshold), nil
 }
 
 // autopilotState returns the leader's view of the members' health.

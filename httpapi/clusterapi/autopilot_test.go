@@ -15,6 +15,7 @@ func TestAutopilotConfiguration(t *testing.T) {
 	s.Get(rootID, path).Want(200).Is("data.cleanup_dead_servers", false).Is("data.last_contact_threshold", "10s").
 		Is("data.dead_server_last_contact_threshold", "24h0m0s").Is("data.max_trailing_logs", 1000).Is("data.min_quorum", 0).
 		Is("data.server_stabilization_time", "10s")
+	s.Post(rootID, path, obj{"dead_server_last_contact_threshold": "10s"}).Want(204).Advises("minimum of 1m")
 	s.Post(rootID, path, obj{"cleanup_dead_servers": true}).Refused(400, "min_quorum must be set when cleanup_dead_servers is set and it should at least be 3; cleanup_dead_servers: true, min_quorum: 0")
 	s.Post(rootID, path, obj{"cleanup_dead_servers": true, "min_quorum": 3, "dead_server_last_contact_threshold": "5m"}).Want(204)
 	s.Put(rootID, path, obj{"server_stabilization_time": 30, "max_trailing_logs": "250"}).Want(204)

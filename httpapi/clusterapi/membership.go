@@ -54,7 +54,7 @@ var errNotJoined = apierror.New(http.StatusServiceUnavailable,
 	"this node has not joined: there is no cluster at leader_api_addr, or no member accepted its credentials. "+
 		"See the log of this node")
 
-// joinRaft joins this node to a cluster. It fails if the node is already a member of one.
+// joinRaft joins this node to a cluster.
 func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 	addr := rq.Fields.Text("leader_api_addr")
 	if addr == "" {
@@ -74,6 +74,8 @@ func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 		return &wire.Response{PlainBody: map[string]any{
 			"joined": true, "warnings": []string{fsm.ErrAwaitsUnsealKeys.Message},
 		}}, nil
+	case errors.As(err, &e) && e.Code == fsm.Invalid && a.hasPeers(rq): // set-up scripts join at every start
+		return &wire.Response{PlainBody: map[string]any{"joined": true, "warnings": []string{e.Message}}}, nil
 	case errors.As(err, &e) && e.Code == fsm.Invalid:
 		return nil, err
 	case rq.Fields.Boolean("retry") && a.Admission != nil:
@@ -82,6 +84,14 @@ func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 	}
 	rq.Node.Log.Warn("failed to join a cluster", "leader_api_addr", addr, "error", err)
 	return nil, errNotJoined
+}
+
+// hasPeers reports whether this node is one of several members. A single member that is told to join
+// was usually initialized by mistake.
+func (a *API) hasPeers(rq *request.Context) (has bool) {
+	rq.Node.Store.View(func(m *fsm.Machine) { has = len(m.Membership().All()) > 1 })
+	st := a.Cluster.Status()
+	return has && !st.IsRemoved()
 }
 
 var removePeerFields = engine.Fields{"server_id": engine.Text, "dr_operation_token": engine.Text}

@@ -2,6 +2,7 @@ package keyimport
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -152,7 +153,9 @@ func (c *csvRows) row(line int, cells []string) Row {
 			len(cells), len(fields), c.header.separator)
 	}
 	for i, cell := range cells[:min(len(cells), len(fields))] {
-		row.set(fields[i], cell, c.order)
+		text, err := unguard(fields[i], cell)
+		row.Err = cmp.Or(row.Err, err)
+		row.set(fields[i], text, c.order)
 	}
 	return row
 }

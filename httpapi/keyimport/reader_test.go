@@ -61,6 +61,7 @@ var exports = map[string]string{
 	"title rows":       "Export of \"January\",,,\nAPI key\n\n" + clean,
 	"empty rows":       replaced("\n", "\n\n,,,\n \n"),
 	"spaces, quotes":   replaced(",gold", `, "gold"`, ",Zoë", ", Zoë\u00a0"),
+	"guarded cells":    replaced("sk_live_4eC39HqLyjWD", `"=""sk_live_4eC39HqLyjWD"""`, "gold", `"=""gold"""`, "2030", "'2030"),
 	"short row":        replaced("b,,", "b"),
 	"repeated header":  replaced("gold\n", "gold\n\ufeffkey,name,expires,meta.plan\n"),
 	"further columns":  replaced("plan\n", "plan,id,enabled\n", "gold\n", "gold,1,TRUE\n", "b,,", `b,NULL,\N,2,t`),
@@ -195,6 +196,14 @@ func TestRoundedNumbersAreInvalid(t *testing.T) {
 	for _, text := range []string{replaced("sk_live_4eC39HqLyjWD", "1.23456789012346E+19"), replaced("gold", "1.23457E+11"), replaced("2030-01-31", "1.9E+12")} {
 		if got, err := read(text); err != nil || !strings.Contains(got[0], "a spreadsheet has rounded") {
 			t.Errorf("got %q, %v; want the first row refused", got, err)
+		}
+	}
+}
+
+func TestKeyWithAnAmbiguousGuardIsRefused(t *testing.T) {
+	for _, cell := range []string{`'0123`, `"=T(""0123"")"`, `="0123"`} {
+		if rows, err := read("key\n" + cell); err != nil || len(rows) != 1 || !strings.HasPrefix(rows[0], "line 2: ") {
+			t.Errorf("%s: got %q, %v, want a refused row", cell, rows, err)
 		}
 	}
 }

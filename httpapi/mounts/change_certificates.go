@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
@@ -26,6 +27,7 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 	if err != nil {
 		return nil, err
 	}
+	warnOfRevokedAuthorities(rq)
 	out, err := engineResponse(rq, rs)
 	if err != nil {
 		return nil, err
@@ -52,4 +54,17 @@ func certificateLease(rq *request.Context) (wire.Lease, error) {
 		}
 	}
 	return wire.Lease{}, nil
+}
+
+func warnOfRevokedAuthorities(rq *request.Context) {
+	table := rq.Mount.Request.Certificates
+	if len(table.Changes.RemovedIssuers) > 0 {
+		return // the engine has named the dependents of its own issuer
+	}
+	for _, c := range table.Changes.Revoked {
+		if c.Bytes == nil {
+			c, _ = table.Find(c.Serial)
+		}
+		authority.WarnOfRevocation(rq, c.Bytes)
+	}
 }

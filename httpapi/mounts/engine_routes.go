@@ -49,6 +49,7 @@ func AddLeaseless(e *request.Engines, engines map[string]engine.SecretsEngine, r
 func compileType(e interface{ Paths() []engine.Path }, timer *metric.RouteTimer) *request.EngineType {
 	return &request.EngineType{
 		MountType: engine.MountTypeOf(e), Description: engine.Describe(e), Paths: compilePaths(e.Paths()), Timer: timer,
+		Engine: e,
 	}
 }
 

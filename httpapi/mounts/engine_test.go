@@ -140,7 +140,7 @@ func TestLockOutOfAUser(t *testing.T) {
 	}
 	s.Clock = s.Clock.Add(5 * time.Minute)
 	s.Login("ci", "pw").Want(200)
-	s.Post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"treshold": 3}}).Refused(400, "unknown keys in user_lockout_config: treshold")
+	s.Post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"treshold": 3}}).Want(204).Advises("treshold")
 	s.Post(rootID, "sys/auth/ci/tune", obj{"user_lockout_config": obj{"lockout_threshold": -1}}).Refused(400, "must be between")
 }
 
@@ -165,7 +165,7 @@ func TestAuthMounts(t *testing.T) {
 	for path, text := range map[string]string{"a": "already in use at a/", "a/b": "already in use at a/", "token": "already in use at token/"} {
 		s.Post(rootID, "sys/auth/"+path, obj{"type": "userpass"}).Refused(400, text)
 	}
-	s.Post(rootID, "sys/auth/x", obj{"type": "userpass", "config": obj{"nonsense": 1}}).Refused(400, "unknown keys in config: nonsense")
+	s.Post(rootID, "sys/auth/odd", obj{"type": "userpass", "config": obj{"nonsense": 1}}).Want(204).Advises("nonsense")
 	s.Post(rootID, "sys/auth/x", obj{"type": "userpass", "local": true}).Refused(400, "local mount")
 	s.Post(rootID, "sys/auth/x", obj{"type": "userpass", "config": obj{"default_lease_ttl": "2h", "max_lease_ttl": "1h"}}).Refused(400, "given default lease TTL greater than given max lease TTL")
 	s.Post(rootID, "sys/auth/a/tune", obj{"token_type": "nonsense"}).Refused(400, "default-batch are allowed")

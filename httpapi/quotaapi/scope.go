@@ -60,11 +60,8 @@ func readScope(rq *request.Context, old quota.Scope, hasRoles func(*mount.Mount)
 			return s, err
 		}
 	}
-	switch inheritable := rq.Fields.Boolean("inheritable"); {
-	case inheritable && !s.Global():
-		return s, apierror.BadRequest("only namespace quotas can be configured as inheritable")
-	case !inheritable && s.Global() && rq.Fields.Has("inheritable"):
-		return s, apierror.BadRequest("all global quotas must be inheritable")
+	if rq.Fields.Has("inheritable") && rq.Fields.Boolean("inheritable") != s.Global() {
+		rq.Advise("inheritable has no effect, because Grove has no namespaces")
 	}
 	return s, nil
 }

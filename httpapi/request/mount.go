@@ -83,6 +83,7 @@ func (e *Engines) TypeName(mt *mount.Mount) string {
 
 // EngineType is an auth method or a secrets engine with its compiled routes.
 type EngineType struct {
+	Engine      any                // for its optional interfaces; nil for KV
 	Method      engine.Method      // nil for a secrets engine
 	Secrets     engine.LeaseEngine // nil for an auth method, and for an engine without leases
 	MountType   engine.MountType

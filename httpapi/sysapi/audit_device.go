@@ -64,6 +64,7 @@ func auditDevice(rq *request.Context) (table.Device, error) {
 		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all",
 			maxAuditOptions, maxAuditBytes)
 	}
+	adviseOfUnknownKeys(rq, "options", audit.DropUnknownOptions(&d))
 	if _, err := io.ReadFull(rq.Node.Rand, d.Salt[:]); err != nil {
 		return d, fmt.Errorf("generating a salt: %w", err)
 	}

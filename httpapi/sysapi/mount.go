@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -242,9 +243,7 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 	if err != nil {
 		return err
 	}
-	if len(ignored) > 0 {
-		return apierror.BadRequest("unknown keys in config: %s", strings.Join(ignored, ", "))
-	}
+	adviseOfUnknownKeys(rq, "config", ignored)
 	if err := checkVersion(rq, mt, cmp.Or(rq.Fields.Text("plugin_version"), tuned.Text("plugin_version"))); err != nil {
 		return err
 	}
@@ -280,6 +279,17 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 			return nil, apierror.BadRequest("cannot unmount %q", path)
 		}
 	}
+	authority.AdviseOfDisabling(rq, path)
 	_, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 	return nil, err
+}
+
+func adviseOfUnknownKeys(rq *request.Context, object string, keys []string) {
+	var quoted []string
+	for _, key := range keys {
+		quoted = append(quoted, request.QuoteName(key))
+	}
+	if len(quoted) > 0 {
+		rq.Advise("unknown keys in %s are ignored: %s", object, request.ListNames(quoted))
+	}
 }

@@ -177,7 +177,7 @@ func tune(rq *request.Context, mt *mount.Mount, v engine.Values) error {
 	if err := tuneListedType(rq, mt, v.Text(listedTypeField)); err != nil {
 		return err
 	}
-	return tuneOtherFields(mt, v)
+	return tuneOtherFields(rq, mt, v)
 }
 
 // tuneTTL sets a TTL. "system" restores the system default. "" changes nothing, because clients
@@ -224,7 +224,7 @@ func tuneOptions(t *mount.Tuning, sent map[string]string) {
 	t.Options = options
 }
 
-func tuneOtherFields(mt *mount.Mount, v engine.Values) error {
+func tuneOtherFields(rq *request.Context, mt *mount.Mount, v engine.Values) error {
 	t := &mt.Tuning
 	engine.Set(v, "audit_non_hmac_request_keys", &t.AuditRequestKeys)
 	engine.Set(v, "audit_non_hmac_response_keys", &t.AuditResponseKeys)
@@ -241,17 +241,15 @@ func tuneOtherFields(mt *mount.Mount, v engine.Values) error {
 	case !mt.Auth() || mt.Path == request.TokenMount:
 		return apierror.BadRequest("tuning of user lockout configuration for auth type %q not allowed", mt.Type)
 	}
-	return tuneLockout(&t.Lockout, config)
+	return tuneLockout(rq, &t.Lockout, config)
 }
 
-func tuneLockout(l *mount.Lockout, config map[string]any) error {
+func tuneLockout(rq *request.Context, l *mount.Lockout, config map[string]any) error {
 	v, ignored, _, err := field.Decode(lockoutGroup.Kinds(), config, nil)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(ignored) > 0:
-		return apierror.BadRequest("unknown keys in user_lockout_config: %s", strings.Join(ignored, ", "))
 	}
+	adviseOfUnknownKeys(rq, "user_lockout_config", ignored)
 	if v.Has("lockout_threshold") {
 		n := v.Integer("lockout_threshold")
 		if n < 0 || n > request.MaxNumUses {

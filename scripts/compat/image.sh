@@ -4,9 +4,10 @@
 # The programs of the image, and the packages that it needs. Debian's BusyBox lacks much of what health
 # checks use on Alpine: "nc -z", pgrep, and a TLS of today, for which its wget calls openssl. Its shell
 # would prefer its own commands to these, so bash is the shell.
-compat_programs=(busybox tini bash openssl nc.openbsd pgrep nohup timeout getent printenv install comm split setpriv)
+compat_programs=(busybox tini bash openssl nc.openbsd pgrep nohup timeout getent printenv install comm split setpriv
+	curl jq ssh-keygen)
 compat_packages=(busybox-static tini bash openssl netcat-openbsd procps coreutils libc-bin util-linux tzdata
-	ca-certificates)
+	ca-certificates curl jq openssh-client)
 
 # need_compat_packages ends the script unless the packages are installed.
 need_compat_packages() {
@@ -94,7 +95,9 @@ compat_image() {
 	install -D scripts/compat/docker-entrypoint.sh "$root/usr/local/bin/docker-entrypoint.sh"
 	install -D -m 0644 LICENSE "$root/usr/share/doc/grove/copyright"
 	install -D -m 0644 "$(authorities)" "$root/etc/ssl/certs/ca-certificates.crt"
+	install -m 0644 scripts/compat/openssl.cnf "$root/etc/ssl"
 
+	ln -s /etc/ssl/{openssl.cnf,certs} "$root/usr/lib/ssl"
 	ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
 	for name in bin:usr/bin sbin:usr/bin lib:usr/lib lib64:usr/lib usr/sbin:bin \
 		usr/bin/{nc:nc.openbsd,pkill:pgrep}; do

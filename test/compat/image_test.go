@@ -50,6 +50,19 @@ func TestUsualHealthChecksWork(t *testing.T) {
 	c.sh("nc -z localhost 8200; pgrep vault; nohup getent passwd vault")
 }
 
+func TestUsualToolsOfSetUpScriptsWork(t *testing.T) {
+	c := start(t, nil, "server", "-dev-tls")
+	const url = " https://localhost:8200/v1/sys/health"
+	c.await("curl -fsk" + url)
+	c.want("curl -fsk"+url+` | jq '.version | test("grove")'`, "true")
+	c.want("curl -s"+url+" || echo $?", "60") // not trusted
+	c.sh(`cd /tmp; su-exec vault ssh-keygen -q -t ed25519 -N '' -f id; ssh-keygen -l -f id.pub
+		openssl req -x509 -newkey ed25519 -nodes -keyout ca.key -subj /CN=CA -out ca.pem
+		openssl req -new -newkey ed25519 -nodes -keyout web.key -subj /CN=web -config /etc/ssl/openssl.cnf -out web.csr
+		openssl x509 -req -in web.csr -CA ca.pem -CAkey ca.key | openssl verify -CAfile ca.pem
+		openssl x509 -in ca.pem -text | grep CA:TRUE`)
+}
+
 // Entry points of set-ups call the programs that the original entry point calls.
 func TestOwnEntryPointDropsRoot(t *testing.T) {
 	scripts := folder(t, map[string]string{"start": `#!/usr/bin/dumb-init /bin/sh
@@ -197,7 +210,7 @@ func TestEntryPointTellsCommandsApart(t *testing.T) {
 		command    []string
 		want, code string
 	}{
-		"a flag":     {[]string{"-version"}, "grove version", "0"},
+		"a flag":     {[]string{"-version"}, "Grove v", "0"},
 		"a command":  {[]string{"login", "-help"}, "grove login", "0"},
 		"a program":  {[]string{"echo", "two  words"}, "two  words", "0"},
 		"the server": {[]string{"server", "-log-level=two  words", "-dev"}, `"two  words"`, "1"},

@@ -5,10 +5,12 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"golang.org/x/crypto/ocsp"
 	"golang.org/x/crypto/ssh"
@@ -16,7 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
-// certificateTTL outlasts every script.
+// certificateTTL outlasts every script. Only the maximum of its token ends a tied certificate earlier.
 const certificateTTL = "160h"
 
 // issuerRotations give each mount a new key with which it works from then on.
@@ -78,6 +80,7 @@ func (f *fixture) setUpAuthorities(s *apitest.Server) {
 type certificate struct {
 	name, mount, serial string
 	holder              *token // nil unless it is tied
+	end                 time.Time
 	// revokedFor is the first reason for which it must be revoked.
 	revokedFor reason
 	// mayBeRevoked is set once the server has lacked the holder, which can be earlier than in the model,
@@ -113,6 +116,7 @@ func (w *world) addCertificate(mount string, holder *token) {
 		return
 	}
 	c := &certificate{name: fmt.Sprint("c", w.stepNumber), mount: mount, serial: serials[0], holder: holder}
+	c.end = w.endOfCertificate(c.serial)
 	if mount == "pki" {
 		question, err := ocsp.CreateRequest(w.readX509(c.serial), w.readX509("ca"), nil)
 		w.node.check(err)
@@ -120,6 +124,18 @@ func (w *world) addCertificate(mount string, holder *token) {
 	}
 	w.serials[c.serial], w.certificates = true, append(w.certificates, c)
 	w.outcome += " " + c.name
+}
+
+func (w *world) endOfCertificate(serial string) time.Time {
+	var found struct {
+		Data struct {
+			Certificates [1]struct {
+				End time.Time `json:"expire_time"`
+			}
+		}
+	}
+	w.node.check(json.Unmarshal(w.mustAdminister(get("sys/grove/certificates?serial_number="+serial)).body, &found))
+	return found.Data.Certificates[0].End
 }
 
 func (w *world) readX509(name string) *x509.Certificate {
@@ -163,6 +179,7 @@ func issuerRotationStep(g *generator) step {
 // checkCertificates asks for the status of each certificate. One that nothing has ended must be good,
 // also while its token is locked or its holder is disabled.
 func (w *world) checkCertificates() {
+	w.certificates = slices.DeleteFunc(w.certificates, func(c *certificate) bool { return c.holder != nil && !w.now.Before(c.end) })
 	for _, c := range w.certificates {
 		if c.holder != nil && c.revokedFor == admitted {
 			owner := c.holder.owner

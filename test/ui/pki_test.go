@@ -4,6 +4,7 @@ import (
 	"html"
 	"net/url"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -24,6 +25,11 @@ func TestPKIPages(t *testing.T) {
 	signed := firstValue(admin.submit(open("/intermediate"), entries{"csr": csr}))
 	admin.submit(open("/import"), entries{"pem_bundle": typedSecret}).want(400, "PEM blocks").wantNo(typedSecret)
 	admin.submit(open("/import"), entries{"pem_bundle": signed}).want(200, "CN=Services", "Make default")
+	intermediate := admin.get(admin.get("/ui/certificates?status=valid").want(200, "Intermediate CA").linkTo("Services"))
+	admin.get(strings.Replace(intermediate.Path, "/certificate?", "/revoke?", 1)).want(200, "Revoke certificate authority", "0 in the mount")
+	admin.get("/ui/lease-engines/delete"+query+"&tab=issuer&name=root").want(200, "1 in the mount")
+	admin.get("/ui/lease-engines/delete?name=team/pki").want(200, "1 in the mount")
+	admin.get(home+"/default"+query+"&issuer=root").want(200, "Replace the default issuer?", "1 in the mount")
 	admin.post(home+"/default"+query, url.Values{"issuer": {"root"}}).want(200, "The default issuer is changed")
 
 	// The generated forms write one field, and keep the others.

@@ -210,6 +210,29 @@ func TestSignInWithOIDC(t *testing.T) {
 	b.waitFor(`document.getElementById("username")`)
 }
 
+func TestSignInWithTheRedirectURIOfVault(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	const callback = "/auth/staff/sso/oidc/callback"
+	s.enablePublicMethod("staff/sso", "oidc", "")
+	s.api("POST", "auth/staff/sso/role/web", obj{"user_claim": "email", "oidc_scopes": "email", "allowed_redirect_uris": s.URL + "/ui/vault" + callback})
+	b := s.browse("")
+	b.open("/")
+	for mode, prefix := range map[string]string{"query": "/ui/vault", "form_post": "/v1"} {
+		provider := oidctest.New(t, "grove", "secret", s.URL+prefix+callback)
+		s.api("POST", "auth/staff/sso/config", obj{
+			"oidc_discovery_url": provider.URL, "oidc_discovery_ca_pem": provider.CA, "oidc_client_id": "grove",
+			"oidc_client_secret": "secret", "default_role": "web", "oidc_response_mode": mode,
+		})
+		b.click("main button")
+		b.fill("#username", oidctest.Username)
+		b.fill("#password", oidctest.Password)
+		b.click("button[type=submit]")
+		b.waitText("sso-" + oidctest.Username)
+		b.follow("#sign-out")
+	}
+}
+
 // cancelForwarding keeps the browser on a page that opens another site by itself.
 const cancelForwarding = `navigation.addEventListener("navigate", (event) => {
 	if (new URL(event.destination.url).origin === location.origin) return;

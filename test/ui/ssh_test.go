@@ -20,6 +20,7 @@ func TestSSHPages(t *testing.T) {
 	admin.submit(add, entries{"private_key": typedSecret, "public_key": sshPublicKey}).want(400, "private_key").wantNo(typedSecret)
 	admin.submit(add, entries{"issuer_name": "first"}).want(200, "The issuer is added", "ssh-ed25519 ").wantNo("Make default", "U+000A")
 	admin.submit(add, entries{"issuer_name": "next", "key_type": "ec"}).want(200, "2 issuers", "Make default")
+	admin.get(home+"/default"+query+"&issuer=next").want(200, "Replace the default issuer?", "0 in the mount")
 	admin.post(home+"/default"+query, url.Values{"issuer": {"next"}}).want(200, "The default issuer is changed")
 	admin.submit(admin.get("/ui/lease-engines/delete"+query+"&tab=issuer&name=first").want(200, "private key is lost"), nil).
 		want(200, "Deleted", "1 issuer").wantNo("ssh-ed25519 ")

@@ -72,8 +72,14 @@ func listCertificates(s *session, query url.Values, all bool) error {
 }
 
 func newCertificateRevoke(env *process.Env) *cobra.Command {
-	return clientCommand(env, "revoke MOUNT SERIAL", "Revoke a certificate", cobra.ExactArgs(2),
+	var yes bool
+	c := clientCommand(env, "revoke MOUNT SERIAL", "Revoke a certificate", cobra.ExactArgs(2),
 		func(s *session, args []string) error {
+			if !yes {
+				if err := s.confirmCARevocation(trimPath(args[0]), args[1], ""); err != nil {
+					return err
+				}
+			}
 			a, err := s.put("revoking certificate "+args[1], certificatesPath+"/revoke",
 				map[string]any{"mount": args[0], "serial_number": args[1]})
 			switch {
@@ -84,6 +90,8 @@ func newCertificateRevoke(env *process.Env) *cobra.Command {
 			}
 			return s.printLine("Success! Revoked certificate: %s", args[1])
 		})
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask before revoking a certificate authority")
+	return c
 }
 
 // leasesAndCertificates completes the number of tokens in the report of a revocation.

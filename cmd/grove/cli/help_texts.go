@@ -148,7 +148,8 @@ var descriptions = map[string]string{
 	"certificate list": "List the unexpired certificates and issuers of all secrets engines that match all given " +
 		"flags. Those that expire first are at the top.",
 	"certificate revoke": "Revoke a certificate by the path of its secrets engine and its serial number. " +
-		"It enters the revocation list of its issuer on every node. This cannot be undone.",
+		"It enters the revocation list of its issuer on every node. This cannot be undone. " +
+		"For a certificate authority, the command says what depends on it, and asks on a terminal.",
 
 	"customer delete":      "Delete a customer that has no keys. To keep its usage, revoke its keys and leave it in place.",
 	"customer plan delete": "Delete a plan. Move its customers to another plan first, and change the roles that have it.",

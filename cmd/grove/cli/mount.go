@@ -101,6 +101,9 @@ func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
 	return clientCommand(env, "disable PATH", "Disable a "+m.helpName+" and revoke all its "+m.issues,
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			at := s.mountPath(args[0])
+			if err := s.confirmAuthorityRequest(http.MethodDelete, m.route+"/"+at, nil); err != nil {
+				return err
+			}
 			if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at +
 				"/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
 				return err

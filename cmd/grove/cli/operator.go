@@ -65,7 +65,7 @@ func (f *initFlags) run(s *session, _ []string) error {
 	}
 	// Scripts find the values by their line, or by words such as "root token" in any case. Those for
 	// Vault expect the keys first, and those for earlier releases of Grove expect the token first.
-	if s.env.Program == "vault" || s.env.Program == "bao" {
+	if isDropIn(s.env) {
 		return s.printLine("%s%s\n\n%sThe cluster is initialized. Keep this output in a safe place.",
 			lists, token, notes)
 	}

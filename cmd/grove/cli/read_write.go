@@ -92,6 +92,9 @@ func writeCommand(env *process.Env, method, name, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := s.confirmAuthorityRequest(method, path, body); err != nil {
+				return err
+			}
 			a, err := s.write(method, path, body)
 			if err != nil {
 				return err
@@ -170,6 +173,9 @@ func newDelete(env *process.Env) *cobra.Command {
 			path := exactPath(args[0])
 			query, err := s.parseQuery(args[1:])
 			if err != nil {
+				return err
+			}
+			if err := s.confirmAuthorityRequest(http.MethodDelete, path, nil); err != nil {
 				return err
 			}
 			a, err := s.do(request{action: "deleting " + path, method: http.MethodDelete, path: path, query: query})

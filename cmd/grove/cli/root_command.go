@@ -81,6 +81,9 @@ func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 		Use: "grove", Short: "Clustered token store", Version: env.Version,
 		SilenceUsage: true, SilenceErrors: true,
 	}
+	if isDropIn(env) { // scripts for earlier releases of Grove know the form "grove version N"
+		root.SetVersionTemplate(versionLine(env))
+	}
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
 	root.SetIn(env.Stdin)
@@ -92,6 +95,9 @@ func newRootWith(env *process.Env, commands commandTable) *cobra.Command {
 	wrapIntegerFlags(root)
 	return root
 }
+
+// isDropIn reports whether the binary runs under the name of Vault's or OpenBao's.
+func isDropIn(env *process.Env) bool { return env.Program == "vault" || env.Program == "bao" }
 
 // commandTable holds the constructors of top-level commands by name.
 type commandTable map[string]func(*process.Env) *cobra.Command

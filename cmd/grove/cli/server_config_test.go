@@ -100,6 +100,9 @@ func TestConfiguredCluster(t *testing.T) {
 		t.Errorf("join: %+v", r)
 	}
 	eventually(t, "the third node joined when it was told to", voters(3))
+	if r := runWithRetry(t, onC, "operator", "raft", "join", addr); r.code != 0 || !strings.Contains(r.errOut, "already in a cluster") {
+		t.Errorf("repeated join: got %+v, want success with a warning", r)
+	}
 	vars["VAULT_ADDR"] = "https://" + b.addrs[0]
 	if r := runWithRetry(t, vars, "token", "lookup", "-field=display_name"); r.out != "root" {
 		t.Errorf("the root token on the second node: %+v", r)

@@ -61,6 +61,18 @@ func TestCreateManyTokens(t *testing.T) {
 		t.Errorf("got %+v after an interruption, want the token of the request that was under way", r)
 	}
 
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sys/grove/requests" {
+			http.NotFound(w, r)
+		} else {
+			s.Handler.ServeHTTP(w, r)
+		}
+	}))
+	defer older.Close()
+	if r = create("-address="+older.URL, "-count=3", "-field=token"); r.code != 0 || len(strings.Fields(r.out)) != 3 {
+		t.Errorf("got %+v from a server without combined requests, want 3 tokens", r)
+	}
+
 	written := len(s.Store.Log)
 	for _, flags := range []string{
 		"-count=0", "-count=2 -id=x", "-count=2 -field=token_accessor", "-count=2 -field=token -wrap-ttl=1m", "-count=2 -output-curl-string",

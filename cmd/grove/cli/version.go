@@ -14,14 +14,18 @@ func newVersion(env *process.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			commit := ""
-			if info, ok := debug.ReadBuildInfo(); ok {
-				commit = commitOf(info)
-			}
-			_, err := fmt.Fprintf(env.Stdout, "Grove v%s%s\n", env.Version, commit)
+			_, err := fmt.Fprint(env.Stdout, versionLine(env))
 			return err
 		},
 	}
+}
+
+func versionLine(env *process.Env) string {
+	commit := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
+		commit = commitOf(info)
+	}
+	return "Grove v" + env.Version + commit + "\n"
 }
 
 // commitOf returns " (COMMIT)" for a binary built in a checkout or by `go install`, or "" if the

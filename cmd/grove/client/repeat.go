@@ -19,7 +19,7 @@ import (
 const maxCombinedBytes = 63 << 10
 
 // errSendAlone means that only a single request can serve a part, which has had no effect.
-var errSendAlone = errors.New("the request is too large to be combined")
+var errSendAlone = errors.New("the request cannot be combined")
 
 // Repeat posts the same body up to n times, as far as one combined request takes it. It returns the
 // successful responses, also with an error. Without an error, there is at least one. The client must have
@@ -49,7 +49,7 @@ func (c *Client) repeatCombined(ctx context.Context, n int, path string, body ma
 	parts := map[string][]json.RawMessage{"requests": slices.Repeat([]json.RawMessage{part}, n)}
 	whole, err := c.Call(ctx, http.MethodPost, "sys/grove/requests", nil, parts)
 	if whole != nil && (whole.status == http.StatusNotFound || whole.status == http.StatusForbidden) {
-		return nil, fmt.Errorf("the server takes no combined requests, which need Grove 0.6.0: %w", err)
+		return nil, errSendAlone // the server lacks the route, or a proxy blocks it
 	}
 	if err != nil {
 		return nil, err

@@ -254,8 +254,9 @@ func (c *config) parse(text string) ([]string, error) {
 	if c.tolerant {
 		items = item{value: items}.tolerant().value.([]item)
 	}
-	var warnings []string
-	return warnings, c.topLevelDecoder(&warnings).decode(items)
+	items, warnings := withoutOverriddenBackend(items)
+	err = c.topLevelDecoder(&warnings).decode(items)
+	return warnings, err
 }
 
 // applyEnvironment overrides options with environment variables, as Vault does.

@@ -31,6 +31,9 @@ func (a *auditOptions) decodeAudit(it item, warnings *[]string) error {
 		return err
 	}
 	device.Path = strings.Trim(device.Path, "/") + "/"
+	if names := audit.DropUnknownOptions(&device); len(names) > 0 {
+		*warnings = append(*warnings, it.errorf("audit %q: the unknown options %q are ignored", device.Path, names).Error())
+	}
 	others, _ := (&table.Table{Devices: a.Devices}).Without(device.Path)
 	switch err := audit.Validate(device); {
 	case device.Path == "/":

@@ -45,6 +45,7 @@ func (e *unsupportedStorageError) replacement() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	items, _ = withoutOverriddenBackend(items)
 	var b strings.Builder
 	for _, it := range items {
 		switch key := it.keys[0]; {

@@ -167,3 +167,16 @@ func samePort(a, b string) bool {
 	_, portB, _ := net.SplitHostPort(b)
 	return portA == portB && portA != "0"
 }
+
+// withoutOverriddenBackend drops the blocks with the older name "backend" from a file that has a storage block.
+func withoutOverriddenBackend(items []item) (kept []item, warnings []string) {
+	hasStorage := slices.ContainsFunc(items, func(it item) bool { return it.keys[0] == "storage" && it.value != nil })
+	for _, it := range items {
+		if hasStorage && it.keys[0] == "backend" {
+			warnings = append(warnings, it.errorf(`"backend" has no effect, because the file has a storage block`).Error())
+		} else {
+			kept = append(kept, it)
+		}
+	}
+	return kept, warnings
+}

@@ -151,3 +151,13 @@ func TestValidatePrintsTheReplacementOfOtherStorage(t *testing.T) {
 		}
 	}
 }
+
+func TestStorageOverridesBackend(t *testing.T) {
+	const backend, storage = "backend \"consul\" {}\n", "storage \"inmem\" {}\n"
+	for _, text := range []string{backend + storage, storage + backend} {
+		c, warnings, err := loadText(t, cmdtest.PlainListener+text, nil)
+		if err != nil || c.Storage.Type != inmemStorage || !strings.Contains(fmt.Sprint(warnings), `"backend" has no effect`) {
+			t.Errorf("%s: got %q, %v, want inmem with a warning", text, warnings, err)
+		}
+	}
+}

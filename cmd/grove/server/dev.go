@@ -84,7 +84,12 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 		cancel()
 	}
 	defer context.AfterFunc(ctx, end)()
-	return waitAndStop(until, env, hangup, end, ins...) // SIGHUP means that the terminal was closed
+	return waitAndStop(until, env, hangup, func() {
+		logFile.Reopen()
+		for _, in := range ins {
+			in.reload()
+		}
+	}, ins...)
 }
 
 // devCluster holds the state for starting a development cluster.

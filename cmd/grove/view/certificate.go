@@ -17,15 +17,20 @@ type Certificate struct {
 	Expires      time.Time  `json:"expire_time"`
 	Revoked      *time.Time `json:"revocation_time"`
 	IsIssuer     bool       `json:"is_issuer"`
+	IsCA         bool       `json:"is_ca"`
 	Tied         bool
 }
 
 func (c *Certificate) status() string {
 	switch {
+	case c.Revoked != nil && c.IsCA:
+		return "revoked-CA"
 	case c.Revoked != nil:
 		return "revoked"
 	case c.IsIssuer:
 		return "issuer"
+	case c.IsCA:
+		return "CA"
 	case c.Tied:
 		return "tied"
 	}

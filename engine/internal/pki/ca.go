@@ -230,7 +230,7 @@ func (e *Engine) newCADraft(rq *engine.Request) (*draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newDraft(a, rq, rq.Text("issuer_ref"))
+	return e.newDraft(a, rq, rq.Text("issuer_ref"))
 }
 
 func (e *Engine) signIntermediate(ctx context.Context, rq *engine.Request) (*engine.Response, error) {

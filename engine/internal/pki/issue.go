@@ -37,12 +37,12 @@ func (e *Engine) newLeaf(rq *engine.Request, r *role) (*leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := newDraft(a, rq, cmp.Or(rq.Text("issuer_ref"), r.IssuerRef))
+	d, err := e.newDraft(a, rq, cmp.Or(rq.Text("issuer_ref"), r.IssuerRef))
 	if err != nil {
 		return nil, err
 	}
 	d.signature, d.unstored = r.signatureOptions, r.NoStore
-	return &leaf{draft: d, role: r}, d.setValidity(rq, &r.validityRules)
+	return &leaf{draft: d, role: r}, cmp.Or(d.setValidity(rq, &r.validityRules), d.fitIntoToken(rq, r))
 }
 
 // checkedLeaf prepares a certificate whose names the role allows. csr may be nil.

@@ -69,6 +69,7 @@ func (e *Engine) reading(h readHandler) engine.Handler {
 }
 
 func changing(h changeHandler) engine.Handler {
+	h = warningOfDependents(h)
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		return changeAuthority(rq, func(a *authority) (*engine.Response, error) { return h(ctx, a, rq) })
 	}

@@ -79,7 +79,7 @@ type draft struct {
 }
 
 // newDraft starts a certificate of the referenced issuer.
-func newDraft(a *authority, rq *engine.Request, issuerRef string) (d *draft, err error) {
+func (e *Engine) newDraft(a *authority, rq *engine.Request, issuerRef string) (d *draft, err error) {
 	d = &draft{authority: a, signature: requestedSignature(rq)}
 	if d.format, err = requestedFormat(rq); err != nil {
 		return nil, err
@@ -87,6 +87,7 @@ func newDraft(a *authority, rq *engine.Request, issuerRef string) (d *draft, err
 	if d.issuer, err = a.signingIssuer(rq, issuerRef); err != nil {
 		return nil, err
 	}
+	e.warnOfRevokedChain(rq, d)
 	return d, a.addURLs(&d.Certificate, d.issuer)
 }
 

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -74,9 +75,10 @@ func issueKey(ctx context.Context, rq *engine.Request) (*engine.Response, error)
 
 // draft is a certificate that its role allows, without the key and the signature.
 type draft struct {
-	cert   ssh.Certificate
-	role   *role
-	issuer *issuer
+	cert     ssh.Certificate
+	role     *role
+	issuer   *issuer
+	warnings []string
 }
 
 func newDraft(rq *engine.Request, r *role, spec keySpec) (*draft, error) {
@@ -102,7 +104,13 @@ func newDraft(rq *engine.Request, r *role, spec keySpec) (*draft, error) {
 		return nil, err
 	}
 	now := rq.Now.Time()
-	d.cert.ValidAfter, d.cert.ValidBefore = uint64(max(0, now.Add(-r.NotBefore).Unix())), uint64(now.Add(ttl).Unix())
+	end := now.Add(ttl)
+	if r.RevokeWithToken {
+		if end, d.warnings, err = certlife.FitIntoToken(rq, now, end); err != nil {
+			return nil, err
+		}
+	}
+	d.cert.ValidAfter, d.cert.ValidBefore = uint64(max(0, now.Add(-r.NotBefore).Unix())), uint64(end.Unix())
 	_, d.issuer, err = resolveIssuer(rq, r.IssuerRef)
 	return d, err
 }
@@ -177,7 +185,7 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, key ssh.PublicKey)
 	record := describe(cert, rq.Now)
 	record.Role, record.Tied = rq.Text("role"), d.role.RevokeWithToken
 	rq.Certificates.Add(record)
-	return &engine.Response{Data: map[string]any{
+	return &engine.Response{Warnings: d.warnings, Data: map[string]any{
 		"serial_number": formatSerial(record.Serial), "signed_key": string(ssh.MarshalAuthorizedKey(cert)),
 		"issuer_id": d.issuer.ID,
 	}}, nil

@@ -41,16 +41,16 @@ func (e *Engine) Paths() []engine.Path {
 	importFields := issuerKeyFields.With(engine.Fields{"issuer_name": engine.Text, "set_default": engine.Boolean})
 	return []engine.Path{
 		{Pattern: "config/ca", Fields: issuerKeyFields, Ops: ops{
-			engine.Write: writeCA, engine.Read: readIssuer, engine.Delete: deleteAllIssuers,
+			engine.Write: changing(writeCA), engine.Read: readIssuer, engine.Delete: changing(deleteAllIssuers),
 		}},
 		{Pattern: "config/issuers", Fields: engine.Fields{defaultRef: engine.Text}, Ops: ops{
-			engine.Write: writeDefaultIssuer, engine.Read: readDefaultIssuer,
+			engine.Write: changing(writeDefaultIssuer), engine.Read: readDefaultIssuer,
 		}},
 		{Pattern: "issuers", Fields: engine.PageFields, Ops: ops{engine.List: listIssuers}},
-		{Pattern: "issuers/import", Fields: importFields, Ops: ops{engine.Write: importIssuer}},
-		{Pattern: "issuers/import/{issuer_name}", Fields: importFields, Ops: ops{engine.Write: importIssuer}},
+		{Pattern: "issuers/import", Fields: importFields, Ops: ops{engine.Write: changing(importIssuer)}},
+		{Pattern: "issuers/import/{issuer_name}", Fields: importFields, Ops: ops{engine.Write: changing(importIssuer)}},
 		{Pattern: "issuer/{issuer_ref}", Schema: issuerSchema, Ops: ops{
-			engine.Write: renameIssuer, engine.Read: readIssuer, engine.Delete: deleteIssuer,
+			engine.Write: renameIssuer, engine.Read: readIssuer, engine.Delete: changing(deleteIssuer),
 		}},
 		{Pattern: "issuer/{issuer_ref}/public_key", Public: true, Ops: ops{engine.Read: readPublicKey}},
 		{Pattern: "public_key", Public: true, Ops: ops{engine.Read: readPublicKey}},

@@ -20,10 +20,14 @@ routes:
       revoked: Selects only the revoked certificates, or with `false` only the others. By default, both
         are listed.
       tied: Selects only the certificates that end with their token, or with `false` only the others.
-      is_issuer: Selects only the issuers, or with `false` only the certificates.
+      is_issuer: Selects only the issuers, or with `false` only what they have signed, which
+        includes intermediates.
       limit: (default 100) The size of the page, at most 1,000. With 0, the matches are only counted.
       after: The `next` of the previous page.
+      dependents_of: With `mount`, asks what depends on an authority. It takes the name or ID of an issuer,
+        `default`, `*` for all issuers, or the serial number of a CA that the mount has signed.
     data:
+      dependents: (certificate_dependents; optional) The answer to `dependents_of`, if that names an authority.
       certificates: (list of listed_certificate) The certificates and issuers.
       count: (integer) The number of matches on all pages.
       next: (string) The value of `after` for the next page, or an empty text on the last one.
@@ -32,6 +36,7 @@ routes:
 
   - route: POST sys/grove/certificates/revoke
     summary: Revokes a stored certificate. Revoking it again changes nothing.
+    description: For the certificate of a CA, a warning says what depends on it.
     parameters:
       mount: (required) The path of the secrets engine.
       serial_number: (required) The serial number in hexadecimal digits.
@@ -49,7 +54,8 @@ objects:
       mount_type: (string) The type of that engine.
       serial_number: (string) The serial number in hexadecimal digits.
       issuer: (string) Names the issuer within the mount. An issuer has its own name here.
-      is_issuer: (boolean) Whether this is the certificate of an issuer.
+      is_issuer: (boolean) Whether this is the certificate of an issuer of this mount.
+      is_ca: (boolean) Whether it is an authority, which is an issuer or a CA that the mount has signed.
       role: (string) The role that has issued it, or an empty text.
       common_name: (string) The common name, or the key ID of an SSH certificate.
       names: (list of string) The alternative names, or the principals of an SSH certificate.
@@ -63,3 +69,8 @@ objects:
       entity_id: (string; optional) The ID of that token's entity.
       owner: (string; optional) The present name of that entity.
       certificate: (string; optional) In a search by `serial_number`, its bytes in base64.
+  - name: certificate_dependents
+    summary: The valid stored certificates below an authority, at any depth and in all mounts.
+    fields:
+      certificates: (integer) Their number.
+      summary: (string) A sentence with their number in each mount.

@@ -124,9 +124,10 @@ routes:
     plain:
       joined: (boolean) It is true if the node is a member or waits for unseal keys, and false if it
         keeps trying because of `retry`.
-      warnings: (list of string; optional) It is present if the node waits for unseal keys.
+      warnings: (list of string; optional) It is present if the node waits for unseal keys, or was in a
+        cluster already.
     errors:
-      400: The node is already a member of a cluster.
+      400: The node is the only member of its own cluster, or was removed from one.
       503: No cluster was found at the address, or it did not admit the node. Only the node's log
         has the reason, because the caller is not authenticated.
     example: {leader_api_addr: "https://grove1.example.com:8200", leader_ca_cert: <CA of the listener>, join_token: <join token>}

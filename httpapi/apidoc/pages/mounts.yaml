@@ -9,7 +9,7 @@ intro: |
 parameters:
   config: The initial settings. It takes the parameters of `tune`, and refuses unknown ones.
   user_lockout_config: The rules by which failed logins lock a user out, for `userpass`, `approle`
-    and `ldap`. Unknown keys are refused.
+    and `ldap`. Unknown keys are ignored with a warning.
   user_lockout_config.lockout_threshold: (default 5) The number of failed logins that lock a user
     out.
   user_lockout_config.lockout_duration: (default 15m) The duration of a lockout. Further failures do

@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -23,6 +24,7 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 	case c.Listed != 0 && !rq.State.BarrierPassed:
 		return nil, apierror.ErrStale // no command will check the caller
 	}
+	authority.WarnOfRevocation(rq, c.Bytes)
 	at := cmp.Or(c.RevokedAt, rq.State.Now)
 	rs, err := rq.Prerender(&wire.Response{Data: map[string]any{"revocation_time": at.Time()}, MountType: "system"})
 	if err != nil || c.Listed != 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -26,7 +27,7 @@ var searchFields = engine.Fields{
 	"mount": engine.Text, "serial_number": engine.Text, "name": engine.Text, "issuer": engine.Text,
 	"role": engine.Text, "accessor": engine.Text, "owner": engine.Text, "expires_within": engine.Text,
 	"revoked": engine.Boolean, "tied": engine.Boolean, "is_issuer": engine.Boolean,
-	"limit": engine.Integer, "after": engine.Text,
+	"limit": engine.Integer, "after": engine.Text, "dependents_of": engine.Text,
 }
 
 func search(rq *request.Context) (*wire.Response, error) {
@@ -47,16 +48,27 @@ func search(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	page := s.Certificates(q, string(after), limit)
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	data := map[string]any{
 		"certificates": describe(rq, page.Certificates, q.Serial != ""), "count": page.Count, "index": s.Index(),
 		"next": base64.RawURLEncoding.EncodeToString([]byte(page.Next)),
-	}}, nil
+	}
+	if ref := rq.Fields.Text("dependents_of"); ref != "" {
+		if d, err := dependentsOf(rq, ref); err != nil {
+			return nil, err
+		} else if d != nil {
+			data["dependents"] = d
+		}
+	}
+	return &wire.Response{MountType: "system", Data: data}, nil
 }
 
 func describe(rq *request.Context, listed []fsm.ListedCertificate, withBytes bool) []*event.Certificate {
 	rows := make([]*event.Certificate, len(listed))
 	for i := range listed {
 		rq.Node.Store.View(func(m *fsm.Machine) { rows[i] = event.NewCertificate(m, &listed[i]) })
+		if listed[i].IsIssuer {
+			rows[i].Revoked = authority.RevokedAt(rq, &listed[i])
+		}
 		if withBytes {
 			rows[i].Bytes = listed[i].Bytes
 		}

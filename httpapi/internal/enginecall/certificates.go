@@ -7,23 +7,28 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // AddCertificates gives the result of Request access to the certificates of the mount, without changes.
 func AddCertificates(rq *request.Context) {
-	rq.Mount.Request.Certificates = engine.NewCertificates(certificateTable{rq}, rq.State.Now)
+	rq.Mount.Request.Certificates = engine.NewCertificates(certificateTable{rq, &rq.Mount.Entry}, rq.State.Now)
 }
 
-// certificateTable implements engine.CertificateTable. It holds the machine's lock only for constant work.
-type certificateTable struct{ rq *request.Context }
+// certificateTable implements engine.CertificateTable, and what engine/internal/certlife asks of it.
+// It reads lists without the machine's lock.
+type certificateTable struct {
+	rq    *request.Context
+	mount *mount.Mount
+}
 
 func (t certificateTable) Find(serial engine.Serial) (engine.StoredCertificate, bool) {
 	var c fsm.Certificate
 	var found bool
 	t.rq.Node.Store.View(func(m *fsm.Machine) {
-		c, found = m.Certificates().Find(t.rq.Mount.Entry.UUID, string(serial), t.rq.State.Now)
+		c, found = m.Certificates().Find(t.mount.UUID, string(serial), t.rq.State.Now)
 	})
 	return engine.StoredCertificate{RevokedAt: c.RevokedAt, Listed: c.Listed != 0, Certificate: engine.Certificate{
 		Serial: engine.Serial(c.Serial), Issuer: c.Issuer, Role: c.Role, CommonName: c.CommonName, Names: c.Names,
@@ -38,11 +43,11 @@ func (t certificateTable) view() *fsm.CertificateView {
 }
 
 func (t certificateTable) Serials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().Serials(t.rq.Mount.Entry.UUID, string(after), pageSize(limit), t.rq.State.Now))
+	return serials(t.view().Serials(t.mount.UUID, string(after), pageSize(limit), t.rq.State.Now))
 }
 
 func (t certificateTable) RevokedSerials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().ListedSerials(t.rq.Mount.Entry.UUID, string(after), pageSize(limit), t.rq.State.Now))
+	return serials(t.view().ListedSerials(t.mount.UUID, string(after), pageSize(limit), t.rq.State.Now))
 }
 
 func pageSize(limit int) int {
@@ -62,7 +67,7 @@ func serials(texts []string) []engine.Serial {
 
 func (t certificateTable) Revocations(issuer string) engine.RevocationList {
 	var l fsm.RevocationList
-	t.rq.Node.Store.View(func(m *fsm.Machine) { l = m.RevocationList(t.rq.Mount.Entry.UUID, issuer) })
+	t.rq.Node.Store.View(func(m *fsm.Machine) { l = m.RevocationList(t.mount.UUID, issuer) })
 	return engine.RevocationList{Version: l.Version, Len: l.Len(), All: func(yield func(engine.RevokedCertificate) bool) {
 		for serial, e := range l.All {
 			if !yield(engine.RevokedCertificate{Serial: engine.Serial(serial), RevokedAt: e.RevokedAt, NotAfter: e.NotAfter}) {

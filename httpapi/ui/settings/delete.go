@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -38,6 +39,9 @@ func renderDeletion(c *page.Context, col *collection, failure error) error {
 			return err
 		}
 	}
+	if col.Mount != nil && col.Tab == "issuer" {
+		v.addDependents(c, col.Mount.Name, name)
+	}
 	title := col.DeleteVerb() + " " + col.describe(name) + "?"
 	return col.render(c, page.View{Template: "confirm", Title: title, Data: v, Status: page.Status(failure)})
 }
@@ -57,11 +61,20 @@ func (v *confirmation) addTableEffects(c *page.Context, col *collection, name st
 		return page.Errorf(http.StatusNotFound, "There is no %s.", col.describe(name))
 	case col.holdsMounts():
 		v.Retype = name
+		if kind := entries[name]["type"]; kind == "pki" || kind == "ssh" {
+			v.addDependents(c, name, "*")
+		}
 		return v.addDryRun(c, col.Area.prefix+name)
 	case len(entries) == 1:
 		v.Warnings = []string{"This is the last audit device. Without it, no request is recorded."}
 	}
 	return nil
+}
+
+func (v *confirmation) addDependents(c *page.Context, mountPath, issuer string) {
+	if text := dependents.Of(c, mountPath, issuer); text != "" {
+		v.Warnings = append(v.Warnings, "This deletes a certificate authority. "+text)
+	}
 }
 
 // addDryRun counts the tokens and leases that end with a mount.
@@ -71,10 +84,10 @@ func (v *confirmation) addDryRun(c *page.Context, mountPath string) error {
 		Body: map[string]any{"dry_run": true}, Header: http.Header{"X-Grove-Consistency": {"dry-run"}},
 	})
 	if err != nil {
-		v.Warnings = []string{"The tokens and leases could not be counted. " + err.Error()}
+		v.Warnings = append(v.Warnings, "The tokens and leases could not be counted. "+err.Error())
 		return nil
 	}
-	v.Warnings = rs.Warnings
+	v.Warnings = append(v.Warnings, rs.Warnings...)
 	return rs.Decode(&v.Effect)
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -16,6 +17,10 @@ const (
 	attemptCookie   = "grove_oidc"
 	attemptLifetime = 10 * time.Minute
 )
+
+// Roles and providers that were set up for Vault's web interface allow only its redirect URI, which has the
+// name of the mount between these parts.
+const vaultCallbackPrefix, vaultCallbackSuffix = "/ui/vault/auth/", "/oidc/callback"
 
 // attempt binds a login at a provider to the browser that began it. The state keeps a link from
 // signing the user in as someone else. The nonce makes a leaked callback address useless.
@@ -35,9 +40,15 @@ func beginOIDC(c *page.Context, f *form) error {
 	var begun struct {
 		URL string `json:"auth_url"`
 	}
-	body := map[string]string{"role": c.Form("role"), "redirect_uri": callback, "client_nonce": a.Nonce}
-	if err := c.Write(f.Method.path("oidc", "auth_url"), body, &begun); err != nil {
-		return err
+	vaultCallback := url.URL{Path: vaultCallbackPrefix + f.Method.Mount + vaultCallbackSuffix}
+	for _, uri := range []string{callback, c.Origin() + vaultCallback.EscapedPath()} {
+		body := map[string]string{"role": c.Form("role"), "redirect_uri": uri, "client_nonce": a.Nonce}
+		if err := c.Write(f.Method.path("oidc", "auth_url"), body, &begun); err != nil {
+			return err
+		}
+		if begun.URL != "" {
+			break
+		}
 	}
 	provider, err := url.Parse(begun.URL)
 	if err != nil || provider.Scheme != "https" && provider.Scheme != "http" {
@@ -64,6 +75,15 @@ func finishOIDC(c *page.Context, f *form) error {
 	answer := providerAnswer(c.Query)
 	answer.Set("client_nonce", a.Nonce)
 	return login(c, f, page.Call{Method: http.MethodGet, Path: f.Method.path("oidc", "callback"), Query: answer})
+}
+
+func finishAtVaultCallback(c *page.Context) error {
+	mount, ok := strings.CutSuffix(c.Request.PathValue("mount"), vaultCallbackSuffix)
+	if !ok {
+		return c.Redirect(page.SignIn)
+	}
+	c.Request.SetPathValue("mount", mount)
+	return withForm(finishOIDC)(c)
 }
 
 // receiveOIDCForm handles response_mode=form_post. A form from another site arrives without

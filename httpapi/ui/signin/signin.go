@@ -26,6 +26,7 @@ func Family() page.Family {
 		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true, OnStandby: true},
 		{Pattern: "POST " + passcodePath, Handle: withForm(checkPasscodes), Public: true},
 		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
+		{Pattern: "GET " + vaultCallbackPrefix + "{mount...}", Handle: finishAtVaultCallback, Public: true},
 		{
 			Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm),
 			Public: true, CrossSite: true,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -24,10 +25,12 @@ type certificate struct {
 	Expires                              time.Time  `json:"expire_time"`
 	Revoked                              *time.Time `json:"revocation_time"`
 	IsIssuer                             bool       `json:"is_issuer"`
+	IsCA                                 bool       `json:"is_ca"`
 	Tied                                 bool
 	Lease                                string `json:"lease_id"`
 	EntityID                             string `json:"entity_id"`
 	Bytes                                []byte `json:"certificate"`
+	Dependents                           string `json:"-"` // of a CA
 }
 
 // Name returns the name under which the pages show the certificate.
@@ -80,7 +83,11 @@ func find(c *page.Context) (*certificate, error) {
 	case len(l.Certificates) == 0:
 		return nil, page.Errorf(http.StatusNotFound, "No unexpired certificate has this mount and serial number.")
 	}
-	return l.Certificates[0], nil
+	cert := l.Certificates[0]
+	if cert.IsCA {
+		cert.Dependents = dependents.Of(c, cert.Mount, cmp.Or(issuer, cert.Serial))
+	}
+	return cert, nil
 }
 
 var listCrumb = page.Crumb{Label: "Certificates", URL: listURL}

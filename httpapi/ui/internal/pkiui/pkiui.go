@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -27,7 +28,10 @@ const (
 
 // Family returns the pages of this package.
 func Family() page.Family {
-	routes := []page.Route{route("GET", "", showIssuers), route("POST", "/default", setDefaultIssuer)}
+	routes := []page.Route{
+		route("GET", "", showIssuers),
+		route("GET", "/default", confirmDefaultIssuer), route("POST", "/default", setDefaultIssuer),
+	}
 	for _, t := range tasks {
 		routes = append(routes, route("GET", t.Verb, t.serve), route("POST", t.Verb, t.serve))
 	}
@@ -143,6 +147,13 @@ func listIssuers(c *page.Context, m mount) (issuers []issuer, err error) {
 		return cmp.Or(rank[a.IsDefault]-rank[b.IsDefault], b.NotAfter.Compare(a.NotAfter))
 	})
 	return issuers, err
+}
+
+func confirmDefaultIssuer(c *page.Context, m mount) error {
+	return m.render(c, page.View{Template: "default", Title: "Replace the default issuer?", Data: struct {
+		Mount              mount
+		Issuer, Dependents string
+	}{m, c.Query("issuer"), dependents.Of(c, string(m), "default")}})
 }
 
 func setDefaultIssuer(c *page.Context, m mount) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/form"
+	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -90,6 +91,13 @@ func readDefaultIssuer(c *page.Context, m mount) ([]issuer, error) {
 		return nil, err
 	}
 	return []issuer{{ID: "default", PublicKey: string(rs.Body), IsDefault: true}}, nil
+}
+
+func confirmDefaultIssuer(c *page.Context, m mount) error {
+	return m.render(c, page.View{Template: "default", Title: "Replace the default issuer?", Data: struct {
+		Mount              mount
+		Issuer, Dependents string
+	}{m, c.Query("issuer"), dependents.Of(c, string(m), "default")}})
 }
 
 func setDefaultIssuer(c *page.Context, m mount) error {

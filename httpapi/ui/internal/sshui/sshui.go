@@ -26,7 +26,7 @@ const (
 func Family() page.Family {
 	return page.Family{Name: "sshui", Files: files, Routes: []page.Route{
 		route("GET", "", showIssuers),
-		route("POST", "/default", setDefaultIssuer),
+		route("GET", "/default", confirmDefaultIssuer), route("POST", "/default", setDefaultIssuer),
 		route("GET", "/issuer", addIssuer), route("POST", "/issuer", addIssuer),
 		route("GET", "/sign", signKey), route("POST", "/sign", signKey),
 	}}

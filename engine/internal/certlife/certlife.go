@@ -1,0 +1,80 @@
+// Package certlife tells the PKI and SSH engines what ends a certificate before its date: the end of its
+// token, or that of an authority.
+//
+// Contract: the answers come from the local replica and cause no conflict. They only shorten
+// certificates and add warnings, so an engine also works on a table that cannot give them.
+package certlife
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// cluster is what the server's engine.CertificateTable knows beyond its mount.
+type cluster interface {
+	CallerEnd() token.Instant
+	Dependents(issuers []string) string
+	MountsWith(engine.Serial) []*engine.Request
+}
+
+// FitIntoToken returns the end of a tied certificate, which is no later than the latest possible end
+// of the caller's token. A shortened certificate has a warning.
+func FitIntoToken(rq *engine.Request, start, end time.Time) (_ time.Time, warnings []string, _ error) {
+	c, ok := rq.Certificates.CertificateTable.(cluster)
+	if !ok {
+		return end, nil, nil
+	}
+	latest := c.CallerEnd()
+	if latest == 0 || !end.After(latest.Time()) {
+		return end, nil, nil
+	}
+	end = latest.Time().Truncate(time.Second)
+	if !end.After(start) || !end.After(rq.Now.Time()) {
+		return end, nil, engine.Invalid("the certificate would never be valid, because it is tied to a token "+
+			"that ends by %s: use a token that lives longer", end.Format(time.RFC3339))
+	}
+	return end, []string{fmt.Sprintf("The certificate is shortened to end at %s, because it is tied to a token "+
+		"that cannot live longer.", end.Format(time.RFC3339))}, nil
+}
+
+// MountsWith returns a request for reading each mount of the same type that stores a serial number.
+func MountsWith(rq *engine.Request, serial engine.Serial) []*engine.Request {
+	if c, ok := rq.Certificates.CertificateTable.(cluster); ok {
+		return c.MountsWith(serial)
+	}
+	return nil
+}
+
+// Issuers names the unrevoked issuers of a mount as engine.Certificate.Issuer does.
+type Issuers struct {
+	All     []string
+	Default string
+}
+
+// WarnOfDependents adds to rs what depends on the issuers that a request has ended or replaced. A
+// response without a body stays one.
+func WarnOfDependents(rq *engine.Request, before, after Issuers, rs *engine.Response) *engine.Response {
+	what := "A certificate authority has ended. "
+	affected := slices.DeleteFunc(slices.Clone(before.All), func(i string) bool { return slices.Contains(after.All, i) })
+	if len(affected) == 0 && before.Default != "" && before.Default != after.Default {
+		what, affected = "Clients must keep trusting the previous default issuer. ", []string{before.Default}
+	}
+	c, ok := rq.Certificates.CertificateTable.(cluster)
+	if !ok || len(affected) == 0 {
+		return rs
+	}
+	switch dependents := c.Dependents(affected); {
+	case dependents == "":
+	case rs == nil:
+		return &engine.Response{Advice: []string{what + dependents}}
+	case rs.Data == nil && len(rs.Warnings) == 0:
+		rs.Advice = append(rs.Advice, what+dependents)
+	default:
+		rs.Warnings = append(rs.Warnings, what+dependents)
+	}
+	return rs
+}

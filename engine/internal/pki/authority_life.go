@@ -1,0 +1,100 @@
+package pki
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
+)
+
+// ResolveIssuers returns the engine.Certificate.Issuer of the issuer with a name or an ID, or those of
+// all issuers for "*".
+func (e *Engine) ResolveIssuers(rq *engine.Request, ref string) (signers []string, err error) {
+	a, err := e.authority(rq)
+	if err != nil {
+		return nil, err
+	}
+	named := a.findIssuer(ref)
+	for _, i := range a.Issuers {
+		if i == named || ref == "*" {
+			signers = append(signers, string(i.signer))
+		}
+	}
+	return signers, nil
+}
+
+func (a *authority) workingIssuers() (working certlife.Issuers) {
+	for _, i := range a.Issuers {
+		if i.RevokedAt != 0 {
+			continue
+		}
+		if working.All = append(working.All, string(i.signer)); i.ID == a.DefaultIssuer {
+			working.Default = string(i.signer)
+		}
+	}
+	return working
+}
+
+// warningOfDependents makes h say what depends on the issuers that it ends or replaces.
+func warningOfDependents(h changeHandler) changeHandler {
+	return func(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
+		before := a.workingIssuers()
+		rs, err := h(ctx, a, rq)
+		if err != nil {
+			return nil, err
+		}
+		return certlife.WarnOfDependents(rq, before, a.workingIssuers(), rs), nil
+	}
+}
+
+// warnOfRevokedChain warns if any mount has revoked the issuer of a draft or a CA above it. A refusal
+// would also stop the clients that check no revocations, before the mount has a new issuer.
+func (e *Engine) warnOfRevokedChain(rq *engine.Request, d *draft) {
+	if i := e.revokedAncestor(rq, d.authority, d.issuer, nil); i != nil {
+		d.warn("The CA %.100q in the chain of this certificate is revoked, so clients that check revocations "+
+			"refuse the certificate. The mount needs a new issuer.", i.cert.Subject)
+	}
+}
+
+// maxChain bounds the search among CAs that have signed each other.
+const maxChain = 8
+
+// revokedAncestor returns the issuer i of a, or a CA above it, if that is revoked. below are the
+// signers that have led to i.
+func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, below []signerID) *issuer {
+	if i == nil || i.RevokedAt != 0 {
+		return i
+	}
+	if i.isRoot() || len(below) == maxChain || slices.Contains(below, i.signer) {
+		return nil
+	}
+	serial, parent := engine.SerialOf(i.cert.SerialNumber), a.issuerFor(i.SignedBy)
+	for _, other := range certlife.MountsWith(rq, serial) {
+		stored, _ := other.Certificates.Find(serial)
+		if !bytes.Equal(stored.Bytes, i.DER) {
+			continue
+		}
+		if stored.RevokedAt != 0 {
+			return i
+		}
+		// The mount that has signed the certificate knows more about the parent than a copy of its chain.
+		if signing, err := e.authority(other); err == nil {
+			if p := signing.issuerFor(signerID(stored.Issuer)); p != nil && p.key != nil {
+				a, parent = signing, p
+			}
+		}
+	}
+	return e.revokedAncestor(rq, a, parent, append(below, i.signer))
+}
+
+// issuerFor returns the newest issuer of a signer, preferring those that are not revoked, or nil.
+func (a *authority) issuerFor(signer signerID) (best *issuer) {
+	for _, i := range a.Issuers {
+		if i.signer == signer && (best == nil || i.RevokedAt == 0) {
+			best = i
+		}
+	}
+	return best
+}
