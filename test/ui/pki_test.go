@@ -23,7 +23,7 @@ func TestPKIPages(t *testing.T) {
 	admin.submit(open("/generate"), entries{"common_name": "<b>Root", "issuer_name": "root"}).want(200, "The root is created", `\<b\>Root`)
 	csr := firstValue(admin.submit(open("/request"), entries{"common_name": "Services"}))
 	signed := firstValue(admin.submit(open("/intermediate"), entries{"csr": csr}))
-	admin.submit(open("/import"), entries{"pem_bundle": typedSecret}).want(400, "PEM blocks").wantNo(typedSecret)
+	admin.submit(open("/import"), entries{"pem_bundle": typedSecret}).want(400, "PEM block").wantNo(typedSecret)
 	admin.submit(open("/import"), entries{"pem_bundle": signed}).want(200, "CN=Services", "Make default")
 	intermediate := admin.get(admin.get("/ui/certificates?status=valid").want(200, "Intermediate CA").linkTo("Services"))
 	admin.get(strings.Replace(intermediate.Path, "/certificate?", "/revoke?", 1)).want(200, "Revoke certificate authority", "0 in the mount")

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"net/http"
@@ -51,6 +52,13 @@ func TestDoubtsAreWarnings(t *testing.T) {
 		t.Errorf("got %q, want only localhost", got)
 	}
 	m.wantWarning("permits no host", "root/generate/existing", values{"permitted_dns_domains": list{"*.example.com"}})
+}
+
+func TestEmptyCNValidationsReadBackAsTheDefault(t *testing.T) {
+	data := newMount(t).Write("roles/r", values{"cn_validations": list{}})
+	if got, want := string(must(json.Marshal(data["cn_validations"]))), `["email","hostname"]`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 func TestUnusualNames(t *testing.T) {

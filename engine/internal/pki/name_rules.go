@@ -46,6 +46,9 @@ type nameRules struct {
 }
 
 func (r *nameRules) check() error {
+	if len(r.CNValidations) == 0 {
+		r.CNValidations = []string{"email", "hostname"}
+	}
 	for n, v := range r.CNValidations {
 		r.CNValidations[n] = strings.ToLower(v)
 	}
