@@ -255,7 +255,8 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 	ls, submitted := make([]line, len(s.devices)), make([]bool, len(s.devices))
 	for i, d := range s.devices {
 		var err error
-		if ls[i], err = d.encodeRecord(&stamped, s.table.Headers); err != nil {
+		ls[i], err = d.encodeRecord(&stamped, s.table.Headers)
+		if ls[i].queued = begin; err != nil {
 			ls[i].done <- err
 			submitted[i] = true
 			continue
@@ -265,7 +266,7 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 	var all error
 	done := false
 	for i, d := range s.devices {
-		if err := d.writer.await(ls[i], submitted[i], begin); err != nil {
+		if err := d.writer.await(ls[i], submitted[i]); err != nil {
 			d.failures.Add(1)
 			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {

@@ -65,8 +65,8 @@ func (d *device) writeAll(rs []*Record, now string, hs []table.Header) error {
 		if batch = append(batch, l.b...); len(batch) < batchBytes && i < len(rs)-1 && !d.writer.sink.oneLinePerWrite() {
 			continue
 		}
-		l.b = batch
-		if err := d.writer.await(l, d.writer.submit(l), time.Now()); err != nil {
+		l.b, l.queued = batch, time.Now()
+		if err := d.writer.await(l, d.writer.submit(l)); err != nil {
 			return err
 		}
 		batch = nil

@@ -38,6 +38,8 @@ type line struct {
 	b     []byte
 	short []byte // optional replacement if b is too long for one message
 	done  chan error
+	// queued is when the write timeout began. It is zero for the writer's own test records.
+	queued time.Time
 }
 
 // writer queues lines and writes them to a sink on its own goroutine, so that callers can time out
@@ -53,7 +55,7 @@ type writer struct {
 	quit      chan struct{}
 	stopped   chan struct{} // closed when run has returned
 	busySince atomic.Int64  // start of the current sink call in Unix nanoseconds; 0 if idle
-	overran   atomic.Bool   // the last sink call has exceeded the timeout
+	overran   atomic.Bool   // the last sink call has ended too late
 	broken    atomic.Bool   // the last sink call has failed or overrun, and not because of its record
 
 	// Only the writer's goroutine uses these fields.
@@ -112,7 +114,7 @@ func (w *writer) run() {
 			w.markBusy()
 			w.closeSink()
 			if err := w.openSink(); err != nil || !w.broken.Load() { // only a write proves a recovery
-				w.endCall(err)
+				w.endCall(err, time.Time{})
 			}
 			w.busySince.Store(0)
 		case first := <-w.lines:
@@ -131,6 +133,8 @@ func (w *writer) run() {
 // nextTest returns a channel that yields when a test record is due, or nil for a working sink.
 func (w *writer) nextTest() <-chan time.Time {
 	switch {
+	case len(w.lines) > 0: // late lines would undo the result of the test
+		return nil
 	case w.overran.Load(): // the first test is due at once, because the device may be back already
 		return time.After(time.Until(w.testedAt.Add(retryInterval)))
 	case w.broken.Load():
@@ -171,6 +175,7 @@ func (w *writer) collectLines(first line) []line {
 // open, the connection may be stale, so flush reopens the sink and retries once.
 func (w *writer) flush(ls []line) {
 	var err error
+	queued := ls[0].queued
 	for fresh := false; len(ls) > 0 && !fresh; {
 		fresh = !w.isOpen
 		if err = w.openSink(); err != nil {
@@ -188,7 +193,7 @@ func (w *writer) flush(ls []line) {
 		}
 		w.closeSink()
 	}
-	w.endCall(err)
+	w.endCall(err, queued)
 	for _, l := range ls {
 		l.done <- err
 	}
@@ -237,8 +242,15 @@ func (w *writer) closeSink() {
 }
 
 // endCall records the outcome of a sink call, and calls report when the sink starts to fail or recovers.
-func (w *writer) endCall(err error) {
-	overran := time.Now().UnixNano()-w.busySince.Load() >= int64(w.timeout)
+//
+// The time that the oldest line was queued counts, as it does for its request. A line can wait for one write
+// before its own, so only a write within half the timeout proves a recovery.
+func (w *writer) endCall(err error, queued time.Time) {
+	limit := w.timeout
+	if w.overran.Load() {
+		limit /= 2
+	}
+	overran := time.Since(cmp.Or(queued, time.Unix(0, w.busySince.Load()))) >= limit
 	if overran {
 		err = cmp.Or(err, errStuck)
 	}
@@ -275,10 +287,10 @@ func (w *writer) submit(l line) (ok bool) {
 	}
 }
 
-// await waits for the result of l until the write timeout, counted from begin. If submit found the
-// queue full, await queues l first.
-func (w *writer) await(l line, submitted bool, begin time.Time) error {
-	t := time.NewTimer(w.timeout - time.Since(begin))
+// await waits for the result of l until the write timeout. If submit found the queue full, await
+// queues l first.
+func (w *writer) await(l line, submitted bool) error {
+	t := time.NewTimer(w.timeout - time.Since(l.queued))
 	defer t.Stop()
 	if !submitted {
 		select {

@@ -117,3 +117,29 @@ func TestTheLastWorkingDeviceIsNeededBesideAFailingOne(t *testing.T) {
 		t.Errorf("disabling the only device: %v", err)
 	}
 }
+
+func TestADeviceWhoseQueueLetsRecordsTimeOutDoesNotWork(t *testing.T) {
+	for delay, wantWorks := range map[time.Duration]bool{
+		900 * time.Millisecond: true, 1200 * time.Millisecond: false, 1900 * time.Millisecond: false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			out := &sickOutput{delay: delay}
+			broker := newBroker(t, Config{Stdout: out}, fileAt("f/", "stdout", "write_timeout", "2s"))
+			for i := range 200 {
+				go func() {
+					if err := broker.Write(sample("request")); wantWorks && err != nil {
+						t.Errorf("writes of %s: got %v, want no error", delay, err)
+					}
+				}()
+				if <-time.After(110 * time.Millisecond); i > 40 && broker.Works() != wantWorks {
+					t.Errorf("writes of %s: got Works %t at record %d, want %t", delay, !wantWorks, i, wantWorks)
+					break
+				}
+			}
+			out.repaired.Store(true)
+			if <-time.After(5 * time.Second); !broker.Works() {
+				t.Errorf("writes of %s: the broker has not noticed the repair", delay)
+			}
+		})
+	}
+}
