@@ -3,6 +3,7 @@
 //   - checks incoming requests against rules that the library lacks (receiver.go);
 //   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
 //   - resumes the replication as soon as a follower returns (reconnect.go);
+//   - sends larger appends to a follower that is behind (catch_up.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
@@ -69,6 +70,7 @@ type Transport struct {
 	acks           *Acknowledgements
 	heartbeats     *heartbeatSender // nil waits for every heartbeat
 	election       *election        // nil if heartbeats is
+	catchUp        *catchUp         // nil leaves appends as they are
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 }
@@ -102,6 +104,7 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
 		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
 		heartbeats: &heartbeatSender{wait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 3)}, election: in.election,
+		catchUp: &catchUp{getLog: cfg.GetLog, replicating: replicating},
 	}
 }
 
@@ -154,6 +157,7 @@ func (t Transport) Consumer() <-chan raft.RPC {
 func (t Transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	t.catchUp.extend(id, args)
 	limitCommitIndex(args)
 	if isHeartbeat(args) && t.pacer != nil {
 		t.pacer.delayHeartbeat(id)

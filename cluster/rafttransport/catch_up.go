@@ -1,0 +1,34 @@
+package rafttransport
+
+import "github.com/hashicorp/raft"
+
+// catchUpEntries and catchUpBytes limit how far catchUp extends an append.
+const (
+	catchUpEntries = 4096
+	catchUpBytes   = 1 << 20
+)
+
+// catchUp makes the appends to a follower that is behind larger. Each append costs the follower a sync, and
+// the library limits it by a number of entries, which must be small because an entry can have a megabyte. A
+// follower with a slow disk would fall ever further behind, and a majority that needs it would wait as long.
+type catchUp struct {
+	getLog      func(index uint64, l *raft.Log) error
+	replicating func(id raft.ServerID, term uint64) bool
+}
+
+// extend adds the following entries to args, as far as they are committed and thus cannot change. The library
+// reads the follower's progress from the same request. A removed member gets nothing more.
+func (c *catchUp) extend(id raft.ServerID, args *raft.AppendEntriesRequest) {
+	if c == nil || len(args.Entries) == 0 || endOf(args) >= args.LeaderCommitIndex || !c.replicating(id, args.Term) {
+		return
+	}
+	size := entriesSize(args.Entries)
+	for endOf(args) < args.LeaderCommitIndex && len(args.Entries) < catchUpEntries && size < catchUpBytes {
+		next := new(raft.Log)
+		if c.getLog(endOf(args)+1, next) != nil {
+			return // the library meets the error at its next append
+		}
+		args.Entries = append(args.Entries, next)
+		size += len(next.Data)
+	}
+}
