@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -39,6 +41,7 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
 	st.Committed = max(r.CommitIndex(), st.Applied)
 	st.Leader, st.Fault = n.leaderMember(id, addr), n.localFault()
+	st.Lagging = st.Lagging || health.WasBehind(&st, time.Now())
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
 	skews := n.clocks.SkewByNode(f.Configuration().Servers)
