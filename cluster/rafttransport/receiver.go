@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -68,6 +69,15 @@ type raftReceiver struct {
 	disk       Disk          // nil leaves votes and heartbeats to Raft
 	diskWait   time.Duration // how long a heartbeat waits for the disk
 	heartbeats chan raft.RPC // from receiveHeartbeat
+
+	installing atomic.Bool  // set during installSnapshot
+	installed  sentSnapshot // the last one that succeeded
+}
+
+// sentSnapshot identifies a snapshot and the leader that has sent it.
+type sentSnapshot struct {
+	term uint64
+	end  raftlog.Position
 }
 
 // errBaseMismatch tells a leader that its log contradicts the follower's base. Nodes compare the
@@ -200,8 +210,20 @@ func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
 // A snapshot can block Raft's main loop for seconds, so heartbeats are answered here meanwhile.
 // After an operator's restore all followers install at the same time, and the leader would
 // otherwise lose its lease before the restore is committed.
+//
+// An installation takes about a dozen syncs. On a slow disk the leader gives up before its end and sends
+// the snapshot again. That copy is only acknowledged, or the two would repeat this for ever.
 func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raft.InstallSnapshotRequest) {
 	end := raftlog.Position{Index: q.LastLogIndex, Term: q.LastLogTerm}
+	sent := sentSnapshot{q.Term, end}
+	if sent == r.installed && q.Term == r.currentTerm() && end.Index == r.lastIndex() {
+		io.Copy(io.Discard, rpc.Reader)
+		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: rpcHeader(), Term: q.Term, Success: true}, nil)
+		return
+	}
+	r.installed = sentSnapshot{}
+	r.installing.Store(true)
+	defer r.installing.Store(false)
 	if err := r.replica.MarkUncommitted(end.Index); err != nil {
 		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
 		rpc.Respond(nil, err)
@@ -214,16 +236,24 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	select {
 	case a := <-answered:
 		r.transport.SetHeartbeatHandler(r.heartbeatHandler(ctx))
-		rpc.RespChan <- r.checkInstalled(end, before, a) // buffered
+		if a = r.checkInstalled(end, before, a); isInstalled(a) {
+			r.installed = sent
+		}
+		rpc.RespChan <- a // buffered
 	case <-ctx.Done():
 	}
+}
+
+func isInstalled(a raft.RPCResponse) bool {
+	s, ok := a.Response.(*raft.InstallSnapshotResponse)
+	return a.Error == nil && ok && s.Success
 }
 
 // checkInstalled verifies Raft's response to a snapshot before the leader receives it. Raft reports
 // success even if it could not truncate the log. After a restart the node would discard that
 // snapshot as interrupted (DiscardInterrupted), although the leader relies on it.
 func (r *raftReceiver) checkInstalled(end raftlog.Position, before []string, a raft.RPCResponse) raft.RPCResponse {
-	if s, ok := a.Response.(*raft.InstallSnapshotResponse); a.Error != nil || !ok || !s.Success {
+	if !isInstalled(a) {
 		r.replica.OnRestoreRefused(end, before)
 		return a
 	}

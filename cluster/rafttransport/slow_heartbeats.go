@@ -132,7 +132,7 @@ func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 			case busy >= raftlog.WriteDeadline:
 				rpc.Respond(nil, raftlog.ErrDiskStalled)
 				return
-			case busy > 0 && term >= r.currentTerm():
+			case (busy > 0 || r.installing.Load()) && term >= r.currentTerm():
 				rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: term, Success: true}, nil)
 				return
 			}
