@@ -13,8 +13,8 @@ const (
 	backupPath = "sys/storage/raft/snapshot"
 	// restorePath lets restores meet the outages of the archive.
 	restorePath = backupPath + "?ignore_archive=true"
-	// restoreTimeout is the time during which a restore is repeated. It outlasts any fault.
-	restoreTimeout = 2 * time.Minute
+	// restoreTimeout is the time during which a restore is repeated. It outlasts a sick spell.
+	restoreTimeout = 5 * time.Minute
 	// restoreSamples is the number of tokens from before the backup, and of those from after it, that
 	// are read after a restore.
 	restoreSamples = 100
