@@ -23,7 +23,11 @@ const (
 // restoreBackups saves a backup and restores it some seconds later, again and again until ctx ends.
 // The other clients and the faults go on meanwhile.
 func (c *client) restoreBackups(ctx context.Context) {
-	for task.Sleep(ctx, c.cfg.RestoreInterval/4); ctx.Err() == nil; task.Sleep(ctx, c.cfg.RestoreInterval) {
+	first := c.cfg.RestoreInterval / 4
+	if c.cfg.Probes { // a restore could excuse all the calm seconds of a short run's only spell
+		first = c.cfg.RestoreInterval
+	}
+	for task.Sleep(ctx, first); ctx.Err() == nil; task.Sleep(ctx, c.cfg.RestoreInterval) {
 		if !c.saveAndRestore(ctx) {
 			return
 		}
