@@ -4,7 +4,6 @@ import (
 	"html"
 	"net/url"
 	"regexp"
-	"strings"
 	"testing"
 )
 
@@ -25,8 +24,9 @@ func TestPKIPages(t *testing.T) {
 	signed := firstValue(admin.submit(open("/intermediate"), entries{"csr": csr}))
 	admin.submit(open("/import"), entries{"pem_bundle": typedSecret}).want(400, "PEM block").wantNo(typedSecret)
 	admin.submit(open("/import"), entries{"pem_bundle": signed}).want(200, "CN=Services", "Make default")
-	intermediate := admin.get(admin.get("/ui/certificates?status=valid").want(200, "Intermediate CA").linkTo("Services"))
-	admin.get(strings.Replace(intermediate.Path, "/certificate?", "/revoke?", 1)).want(200, "Revoke certificate authority", "0 in the mount")
+	list := admin.get("/ui/certificates?status=valid").want(200, "Intermediate CA")
+	serial := regexp.MustCompile(`serial_number=[%\w]+`).FindString(list.Body)
+	admin.get("/ui/certificates/revoke"+query+"&"+serial).want(200, "Revoke certificate authority", "0 in the mount")
 	admin.get("/ui/lease-engines/delete"+query+"&tab=issuer&name=root").want(200, "1 in the mount")
 	admin.get("/ui/lease-engines/delete?name=team/pki").want(200, "1 in the mount")
 	admin.get(home+"/default"+query+"&issuer=root").want(200, "Replace the default issuer?", "1 in the mount")
