@@ -9,7 +9,8 @@ const BatchField = "batch_input"
 // request, and policies judge them in each item. The exception is InheritedField.
 var ItemFields = Fields{
 	"plaintext": Text, "ciphertext": Text, "input": Text, "signature": Text, "hmac": Text, "context": Text,
-	"associated_data": Text, InheritedField: Integer,
+	"associated_data": Text, "nonce": Text, "padding_scheme": Text, "decrypt_padding_scheme": Text,
+	InheritedField: Integer,
 }
 
 const (

@@ -81,6 +81,10 @@ type Path struct {
 	// BodyType is the media type of a Write whose body is not JSON, such as an OCSP request. Such a
 	// body arrives base64-encoded in the field BodyField, which Fields must declare as Text.
 	BodyType string
+	// LongTexts names the fields whose texts are limited only by the size of a request, and not to 1 MiB.
+	LongTexts []string
+	// NamesWithAt also allows "@" inside the variables of Pattern.
+	NamesWithAt bool
 	// Lends is true if a Read may return a Secret, and so issue a lease.
 	Lends bool
 	// Credentials tells which operations of a login method's path give a way to log in.

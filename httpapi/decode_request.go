@@ -128,7 +128,22 @@ func (p *pipeline) readBody(rt *request.Route) (err error) {
 		}
 	}
 	rq.Input.Data, err = field.ReadBody(w, r, maxBytes, single...)
+	if err != nil && rq.Input.Data != nil {
+		return p.checkSizesForRoute()
+	}
 	return err
+}
+
+// checkSizesForRoute judges a body that exceeds the usual limits. Other bodies need no route yet.
+func (p *pipeline) checkSizesForRoute() error {
+	rt, err := p.routeOfBody()
+	switch {
+	case err != nil:
+		return err
+	case rt == nil:
+		return field.CheckSizes(p.rq.Input.Data)
+	}
+	return field.CheckSizes(p.rq.Input.Data, rt.LongTexts...)
 }
 
 // adviseOfUnreadInput warns of parameters that stand where the method has none. Vault ignores them

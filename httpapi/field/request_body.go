@@ -27,6 +27,7 @@ const formType = "application/x-www-form-urlencoded"
 
 // ReadBody decodes the body of a write: a JSON object, a form, null or nothing. Numbers are
 // returned as json.Number. All strings are valid UTF-8. A form must not repeat the single fields.
+// An error of CheckSizes comes with the data.
 func ReadBody(w http.ResponseWriter, r *http.Request, maxBytes int64, single ...string) (map[string]any, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
@@ -125,7 +126,7 @@ func readForm(b []byte, single []string) (map[string]any, error) {
 	for k, v := range vs {
 		out[k] = strings.Join(v, ",")
 	}
-	return out, checkSizes(out)
+	return out, CheckSizes(out)
 }
 
 // repairValues encodes semicolons and replaces invalid UTF-8 in the named fields of a form. Gateways
@@ -188,7 +189,7 @@ func ReadJSON(b []byte) (map[string]any, error) {
 		return nil, apierror.BadRequest("error parsing JSON: failed to parse JSON input: %v", err)
 	}
 	if len(b) > maxElements {
-		return out, checkSizes(out)
+		return out, CheckSizes(out)
 	}
 	return out, nil
 }
@@ -199,8 +200,9 @@ const (
 	maxElements = 10_000  // of a list or an object
 )
 
-// checkSizes refuses a body with a part that is too large, and names the field.
-func checkSizes(body map[string]any) error {
+// CheckSizes refuses a body with a part that is too large, and names the field. The texts in the
+// fields longTexts may have any length.
+func CheckSizes(body map[string]any, longTexts ...string) error {
 	if len(body) > maxElements {
 		return apierror.BadRequest("JSON object exceeds allowed entry count: at most %d fields are allowed",
 			maxElements)
@@ -209,7 +211,11 @@ func checkSizes(body map[string]any) error {
 		if len(name) > maxString {
 			return apierror.BadRequest("a field's name exceeds allowed length: at most %d bytes are allowed", maxString)
 		}
-		if err := checkSize(body[name]); err != nil {
+		maxText := maxString
+		if slices.Contains(longTexts, name) {
+			maxText = MaxBody
+		}
+		if err := checkSize(body[name], maxText); err != nil {
 			return apierror.BadRequest("field %q: %v", name, err)
 		}
 	}
@@ -217,19 +223,19 @@ func checkSizes(body map[string]any) error {
 }
 
 // checkSize checks one value recursively. The JSON decoder has already limited the depth.
-func checkSize(v any) error {
+func checkSize(v any, maxText int) error {
 	switch v := v.(type) {
 	case string:
-		if len(v) > maxString {
+		if len(v) > maxText {
 			return apierror.BadRequest("JSON string value exceeds allowed length: at most %d bytes are allowed",
-				maxString)
+				maxText)
 		}
 	case []any:
 		if len(v) > maxElements {
 			return apierror.BadRequest("JSON array exceeds allowed element count: at most %d are allowed", maxElements)
 		}
 		for _, e := range v {
-			if err := checkSize(e); err != nil {
+			if err := checkSize(e, maxText); err != nil {
 				return err
 			}
 		}
@@ -238,7 +244,7 @@ func checkSize(v any) error {
 			return apierror.BadRequest("JSON object exceeds allowed entry count: at most %d are allowed", maxElements)
 		}
 		for k, e := range v {
-			if err := errors.Join(checkSize(k), checkSize(e)); err != nil {
+			if err := errors.Join(checkSize(k, maxString), checkSize(e, maxText)); err != nil {
 				return err
 			}
 		}

@@ -90,6 +90,9 @@ func compilePattern(p *engine.Path) (*regexp.Regexp, []string) {
 		if m[2] != "" {
 			return `(.+)`
 		}
+		if p.NamesWithAt {
+			return `(\w(?:[\w.@-]*\w)?)`
+		}
 		return `(\w(?:[\w.-]*\w)?)`
 	})
 	if _, ok := p.Ops[engine.List]; ok {
@@ -100,7 +103,7 @@ func compilePattern(p *engine.Path) (*regexp.Regexp, []string) {
 
 // routeOf converts an engine's path declaration to a route.
 func routeOf(p *engine.Path) *request.Route {
-	rt := &request.Route{Path: p.Pattern, Ops: request.Ops{}, BodyType: p.BodyType}
+	rt := &request.Route{Path: p.Pattern, Ops: request.Ops{}, BodyType: p.BodyType, LongTexts: p.LongTexts}
 	switch {
 	case p.Login:
 		rt.Entrance = request.Login

@@ -44,3 +44,12 @@ func TestSSHParameterRules(t *testing.T) {
 		}
 	}
 }
+
+func TestSSHRoleNameMayHaveAnAtSign(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/mounts/ssh", obj{"type": "ssh"}).Want(204)
+	s.Post(rootID, "ssh/roles/ann@web", obj{"key_type": "otp", "default_user": "ann", "cidr_list": "10.0.0.0/8"}).Want(204)
+	s.Post(rootID, "ssh/creds/ann@web", obj{"ip": "10.0.0.1"}).Want(200)
+}

@@ -101,3 +101,15 @@ func TestPoliciesJudgeTheNameInABackup(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDataOfTransitMayBeLong(t *testing.T) {
+	t.Parallel()
+	s := serverWithTransit(t)
+	long := strings.Repeat("A", 1<<20+4)
+	c := s.Post(rootID, "transit/encrypt/plain", obj{"plaintext": long}).Want(200).Text("data.ciphertext")
+	if a := s.Post(rootID, "transit/decrypt/plain", obj{"batch_input": []obj{{"ciphertext": c}}}); !strings.Contains(a.Raw, long) {
+		t.Errorf("got %d %.200s, want the plaintext", a.Status, a.Raw)
+	}
+	s.Post(rootID, "transit/encrypt/plain", obj{"plaintext": "", "type": long}).Want(400)
+	s.Post(rootID, "transit/keys/plain", obj{"context": long}).Want(400)
+}

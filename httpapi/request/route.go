@@ -22,9 +22,10 @@ type Route struct {
 	// InAnyRole marks the routes that operate the cluster itself. A standby serves no others.
 	InAnyRole bool
 
-	// EndsCredentials and BodyType are those of an engine.Path.
+	// EndsCredentials, BodyType and LongTexts are those of an engine.Path.
 	EndsCredentials bool
 	BodyType        string
+	LongTexts       []string
 
 	// SingleFields are the fields that a form must not repeat. They may contain any bytes.
 	SingleFields []string

@@ -52,8 +52,8 @@ var samples = map[apidoc.ParameterType]struct {
 
 var pathVariable = regexp.MustCompile(`\{\w+\}`)
 
-// TestWrittenValuesReadBack writes each documented parameter. The server must refuse the value, or
-// show it in the next read.
+// TestWrittenValuesReadBack writes each documented parameter. The server must refuse the value, warn
+// that it has no effect, or show it in the next read.
 func TestWrittenValuesReadBack(t *testing.T) {
 	n := startNode(t, "grove1")
 	root := n.call(t, "", "POST sys/init", nil).at("root_token")
@@ -94,7 +94,8 @@ func checkReadBack(t *testing.T, n *node, root, route string, base object, p api
 	body, _ := json.Marshal(fields)
 	path := pathVariable.ReplaceAllString(route, strings.ReplaceAll(p.Name, "_", "-"))
 	written := n.send(t, "POST", path, http.Header{"X-Vault-Token": {root}}, body)
-	if written.status == http.StatusBadRequest {
+	if written.status == http.StatusBadRequest ||
+		strings.HasPrefix(written.warning, p.Name+" has no effect") {
 		return
 	}
 	var read struct{ Data map[string]json.RawMessage }

@@ -93,6 +93,7 @@ type response struct {
 	request     *http.Request
 	status      int
 	contentType string
+	warning     string
 	body        []byte
 }
 
@@ -111,6 +112,7 @@ func (n *node) send(t *testing.T, method, path string, header http.Header, body 
 			t.Fatalf("%s %s: %v", method, path, err)
 		}
 		r := response{request: rq, status: rs.StatusCode, contentType: rs.Header.Get("Content-Type")}
+		r.warning = rs.Header.Get("X-Grove-Warning")
 		r.body, err = io.ReadAll(rs.Body)
 		rs.Body.Close()
 		if err != nil {

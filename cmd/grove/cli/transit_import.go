@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
@@ -9,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,8 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 const keyMaterialHelp = "PATH has the form MOUNT/keys/NAME. MATERIAL, or the content of @FILE or of standard input " +
@@ -75,15 +79,32 @@ func transitImportCommand(env *process.Env, name, route, short string) *cobra.Co
 // readKeyMaterial decodes a key from an argument. Its errors do not quote the argument.
 func (s *session) readKeyMaterial(arg string) ([]byte, error) {
 	text, err := s.expand(arg)
-	if err != nil {
+	if converted, isDER := textfile.AsPEM(err); isDER {
+		text = converted
+	} else if err != nil {
 		return nil, fmt.Errorf("reading the key: %w", withoutPath(err))
 	}
-	if block, _ := pem.Decode([]byte(text)); block != nil && block.Type == "PRIVATE KEY" {
-		return block.Bytes, nil
-	} else if block != nil {
-		return nil, errors.New("the PEM block is not an unencrypted PRIVATE KEY: convert it with openssl pkey")
+	return decodeKeyMaterial(text)
+}
+
+// hexKey matches 16 bytes or more. Most such texts are valid base64 too, but of another key.
+var hexKey = regexp.MustCompile(`^(?i)((0x|\\x)?[0-9a-f]{2}[:,]?){16,}$`)
+
+func decodeKeyMaterial(text string) ([]byte, error) {
+	if strings.Contains(text, "-----BEGIN") {
+		blocks, err := pemfile.Decode(text)
+		for _, b := range blocks {
+			if b.Type == pemfile.PrivateKey {
+				return b.Bytes, nil
+			}
+		}
+		return nil, cmp.Or(err, errors.New("the PEM block is not an unencrypted PRIVATE KEY: convert it with openssl pkey"))
 	}
-	material, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
+	if text = strings.Join(strings.Fields(text), ""); hexKey.MatchString(text) {
+		return nil, errors.New("the key is in hex, and must be in base64: convert it with xxd -r -p FILE | base64. " +
+			`If your application uses the digits themselves as its key, use tr -d '\r\n' <FILE | base64`)
+	}
+	material, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
 		return nil, errors.New("the key is neither base64 nor PEM")
 	}

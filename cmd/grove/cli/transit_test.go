@@ -65,3 +65,15 @@ func TestOnlyAForeignRestoreWarnsOfLostTransitKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyInHexIsNotTakenForBase64(t *testing.T) {
+	digits := strings.Repeat("0a1B", 8)
+	for _, text := range []string{digits + digits + "\n", digits + "\r\n" + digits, "0x" + digits + "ff", strings.Repeat("0a:", 32)} {
+		if _, err := decodeKeyMaterial(text); err == nil || !strings.Contains(err.Error(), "in hex") {
+			t.Errorf("%q: got %v, want an error that names hex", text, err)
+		}
+	}
+	if key, err := decodeKeyMaterial(strings.Repeat("A", 43) + "=\n"); len(key) != 32 {
+		t.Errorf("got %x, %v, want 32 bytes", key, err)
+	}
+}

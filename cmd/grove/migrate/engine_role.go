@@ -10,11 +10,13 @@ import (
 type issuerIDs map[string]string
 
 // copyEngineRoles copies the roles of a PKI or SSH mount.
-func (m *migration) copyEngineRoles(mountPath string, ids issuerIDs) error {
-	return m.copyFolder(mountPath+"roles/", func(path string) (outcome, error) { return m.copyEngineRole(path, ids) })
+func (m *migration) copyEngineRoles(mountPath string, ids issuerIDs, refusals roleRefusals) error {
+	return m.copyFolder(mountPath+"roles/", func(path string) (outcome, error) {
+		return m.copyEngineRole(path, ids, refusals)
+	})
 }
 
-func (m *migration) copyEngineRole(path string, ids issuerIDs) (outcome, error) {
+func (m *migration) copyEngineRole(path string, ids issuerIDs, refusals roleRefusals) (outcome, error) {
 	old, present, err := m.readListed(path)
 	if err != nil {
 		return 0, err
@@ -30,6 +32,7 @@ func (m *migration) copyEngineRole(path string, ids issuerIDs) (outcome, error) 
 	if err != nil {
 		return 0, err
 	}
+	m.reportRefusals(path, refusals(old))
 	if present == nil && m.withholdsNewObjects() { // only the original of the policy may deny its name
 		return 0, m.refuseNewIssuer()
 	}

@@ -157,7 +157,7 @@ func TestLeasedCertificatesAreADifference(t *testing.T) {
 	p.writeOld("pki/roles/web", obj{"key_type": "ec", "ttl": "1h", "generate_lease": true})
 	p.copyExactly()
 	p.writeOld("pki/issue/web", obj{"common_name": "localhost"})
-	p.wantDifferences(p.verify(), "live-certificates pki/certs/")
+	p.wantDifferences(p.copy(), "live-certificates pki/certs/")
 }
 
 func TestPKIIssuersByID(t *testing.T) {
@@ -309,4 +309,42 @@ func TestSSHRoles(t *testing.T) {
 
 	p.old.Delete(root, "ssh/config/zeroaddress").Want(204)
 	p.wantDifferences(p.verify(), "deleted ssh/config/zeroaddress")
+}
+
+func TestOldCertificatesCanBeRevokedBySerial(t *testing.T) {
+	p := newPair(t)
+	p.writeOld("sys/mounts/pki", obj{"type": "pki"})
+	p.writeOld("pki/root/generate/internal", obj{"common_name": "Root", "key_type": "ec"})
+	p.writeOld("pki/roles/web", obj{"key_type": "ec", "ttl": "1h"})
+	issue := func() string {
+		return p.writeOld("pki/issue/web", obj{"common_name": "localhost"}).Text("data.serial_number")
+	}
+	here, there := issue(), issue()
+	wantMention(t, p.copyExactly().Advice, "pki/certs/", "at the old server too")
+	p.Post(root, "pki/revoke", obj{"serial_number": here}).Want(200).Is("data.state", "revoked")
+	p.writeOld("pki/revoke", obj{"serial_number": there})
+	p.copyExactly()
+	wantMention(t, p.Get(root, "pki/certs/revoked?list=true").Raw, here, there)
+}
+
+func TestRolesThatRefuseMoreAreNamed(t *testing.T) {
+	p := newPair(t)
+	p.writeOld("sys/mounts/ssh", obj{"type": "ssh"})
+	p.writeOld("sys/mounts/pki", obj{"type": "pki"})
+	for name, role := range map[string]obj{
+		"empty":   {"allow_empty_principals": true},
+		"pattern": {"allowed_domains": "*.example.com", "allow_bare_domains": true},
+		"all":     {"allowed_domains": "*"},
+		"forced":  {"default_critical_options": obj{"force-command": "backup"}},
+		"plain":   {"allowed_domains": "example.com", "allow_bare_domains": true},
+	} {
+		p.writeOld("ssh/roles/"+name, apitest.Merged(role, obj{"key_type": "ca", "allow_host_certificates": true}))
+	}
+	p.writeOld("pki/roles/glob", obj{"allowed_domains": "web-*", "allow_glob_domains": true})
+	r := p.plan()
+	p.wantDifferences(r, "warning ssh/roles/empty", "warning ssh/roles/pattern")
+	wantMention(t, r.Manual, "ssh/roles/all", "ssh/roles/forced", "pki/roles/glob")
+	if notes := fmt.Sprint(r.Manual); strings.Contains(notes, "roles/plain") {
+		t.Errorf("got %s, want no note for a role that works as before", notes)
+	}
 }

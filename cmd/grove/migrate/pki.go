@@ -50,7 +50,8 @@ func (m *migration) copyPKI(path string) error {
 	}
 	for _, step := range []func() error{
 		func() error { return m.copyEngineConfig(path+"config/issuers", "default") },
-		p.copyIssuers, p.copyRoles, p.copyRevocations, p.listLiveCertificates, p.listKeys, p.listRemainder,
+		p.copyIssuers, p.copyRoles, p.copyRevocations, p.copyCertificates,
+		p.listLiveCertificates, p.listKeys, p.listRemainder,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -129,7 +130,7 @@ func (p *pkiMount) copyRoles() error {
 		return err
 	}
 	p.compareDefaultIssuers(path, oldConfig.text("default"), config.text("default"), ids)
-	return p.copyEngineRoles(p.path, ids)
+	return p.copyEngineRoles(p.path, ids, pkiRefusals)
 }
 
 // issuerDescription are the fields of an issuer that no write sets, and manual_chain, which has IDs.
@@ -243,7 +244,7 @@ func (p *pkiMount) copyRevocation(path string) (outcome, error) {
 		return unchanged, nil
 	case findIssuer(p.old, c).flag("revoked"):
 		return unchanged, nil // see revokeIssuer
-	case !slices.ContainsFunc(p.old, func(i pkiIssuer) bool { return i.hasSigned(c) && p.exists(i.path) }):
+	case !p.hasIssuerOf(c):
 		p.note(path, "Grove lacks the issuers of these revoked certificates. If you add one, revoke them again.")
 		return unchanged, nil
 	}

@@ -4,17 +4,69 @@ import (
 	"cmp"
 	"crypto/x509"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
 
 const (
 	sharedKeyAdvice = "Grove has the key of an issuer that may have valid certificates at the old server. Grove's " +
-		"CRL lacks their later revocations, its OCSP does not know them, and the old server's CRL lacks Grove's " +
+		"CRL lacks their later revocations, its OCSP does not know of them, and the old server's CRL lacks Grove's " +
 		"revocations. Keep CRL and OCSP of this issuer at the old server, and issue in Grove with a new issuer."
 	leasedAdvice = "The old server may have certificates that it revokes when their tokens end, which only its own " +
 		"CRL and OCSP show. Keep both at the old server until these certificates have expired."
+	copiedCertificatesAdvice = "Grove stores the old server's valid certificates, so that clients such as the Secrets " +
+		"Operator can revoke them by serial number. The old server's CRL and OCSP do not show these revocations, " +
+		"and Grove's need the issuer's key. Revoke a stolen certificate at the old server too."
 )
+
+// copyCertificates stores the old server's valid certificates, so that Grove can revoke them by serial number.
+func (p *pkiMount) copyCertificates() error {
+	folder := p.path + "certs/"
+	old, err := p.list(p.Old, folder)
+	if err != nil {
+		return p.ignoreRefusal(folder, err)
+	}
+	present, err := p.list(p.New, folder)
+	if err != nil {
+		return err
+	}
+	separators := strings.NewReplacer(":", "", "-", "")
+	stored := map[string]bool{}
+	for _, path := range present {
+		stored[separators.Replace(path)] = true
+	}
+	var missing []string
+	for _, path := range old {
+		if !stored[separators.Replace(path)] {
+			missing = append(missing, p.path+"cert/"+path[len(folder):])
+		}
+	}
+	p.copyEach(EngineEntries, missing, p.copyCertificate)
+	return nil
+}
+
+func (p *pkiMount) copyCertificate(path string) (outcome, error) {
+	old, err := p.read(p.Old, path, nil)
+	c := parseCertificate(old.text("certificate"))
+	switch {
+	case old == nil:
+		return unchanged, err
+	case old.integer("revocation_time") != 0, findIssuer(p.old, c).cert != nil: // other steps copy them
+		return unchanged, nil
+	case c != nil && time.Until(c.NotAfter) < time.Minute: // it could expire before it arrives
+		return unchanged, nil
+	case c == nil || !p.hasIssuerOf(c):
+		p.note(path, "Grove cannot read these certificates or lacks their issuers, so only the old server can revoke them.")
+		return unchanged, nil
+	}
+	p.add(p.advice, p.path+"certs/", copiedCertificatesAdvice)
+	return created, p.write(path, p.path+"certs/import", old.pick("certificate"))
+}
+
+func (p *pkiMount) hasIssuerOf(c *x509.Certificate) bool {
+	return slices.ContainsFunc(p.old, func(i pkiIssuer) bool { return i.hasSigned(c) && p.exists(i.path) })
+}
 
 // listLiveCertificates reports that Grove must not answer for the old server's certificates yet.
 func (p *pkiMount) listLiveCertificates() error {

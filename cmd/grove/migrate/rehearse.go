@@ -47,7 +47,7 @@ var (
 		`^the text has the control`,                                    // policies
 		`is greater than (the|system)`, `does not specify an audience`, // roles
 		`sent in clear text`, `^insecure_tls`, `^userfilter`, `^ocsp_cache_size`, // configurations of login methods
-		`^allowed_domains allows nothing`, `^A template has no effect`, `^The CRLs are empty`, // PKI
+		`^allowed_domains allows nothing`, `^A template has no effect`, `^The CRLs are empty`, `^No CRL of`, // PKI
 		`^The quota is stored`, `^only a final \*`, // quotas
 	}, "|"))
 	// groveTexts match those warnings of a policy's rules that are about Grove.

@@ -12,14 +12,15 @@ import (
 
 const sshKeyAdvice = "The private keys of SSH authorities cannot be read. If you have a copy, write it to config/ca " +
 	"or issuers/import/NAME in Grove. Otherwise generate a key there, and add its public key to every host before " +
-	"clients use Grove. A role with an issuer_ref needs an issuer of that name."
+	"clients use Grove. A role with an issuer_ref needs an issuer of that name. If a tool writes config/ca on " +
+	"each run, as bank-vaults does, set disable_replacement in config/issuers."
 
 func (m *migration) copySSH(mountPath string) error {
 	ids, err := m.compareSSHIssuers(mountPath)
 	if err != nil {
 		return err
 	}
-	if err := m.copyEngineRoles(mountPath, ids); err != nil {
+	if err := m.copyEngineRoles(mountPath, ids, sshRefusals); err != nil {
 		return err
 	}
 	return m.copyZeroAddress(mountPath + "config/zeroaddress")
@@ -38,6 +39,9 @@ func (m *migration) copyZeroAddress(path string) error {
 	case isUnset(old["roles"]) && !isUnset(present["roles"]):
 		m.noteNames(nil, []string{path})
 	case !isUnset(old["roles"]):
+		if err := m.reportExcludedHosts(strings.TrimSuffix(path, "config/zeroaddress"), old.texts("roles")); err != nil {
+			return err
+		}
 		m.notePart(path, present != nil)
 		m.copyEach(EngineEntries, []string{path}, func(string) (outcome, error) {
 			if m.withholds() && !isSubset(old.texts("roles"), present.texts("roles")) {
@@ -55,6 +59,22 @@ func (m *migration) copyZeroAddress(path string) error {
 			}
 			return m.writeIfDifferent(path, path, want, present)
 		})
+	}
+	return nil
+}
+
+// reportExcludedHosts names the roles for any address whose exceptions only Grove applies.
+func (m *migration) reportExcludedHosts(mountPath string, names []string) error {
+	for _, name := range names {
+		path := mountPath + "roles/" + name
+		role, err := m.readOptional(m.Old, path)
+		if err != nil {
+			return err
+		}
+		m.reportRefusals(path, []roleRefusal{{
+			applies:  role.text("exclude_cidr_list") != "",
+			requests: "the hosts in exclude_cidr_list, also with config/zeroaddress. Clear that list if clients need them.",
+		}})
 	}
 	return nil
 }

@@ -120,11 +120,8 @@ func (k *transitKey) rehearseKind() error {
 	if err != nil {
 		return err
 	}
-	if k.old["kdf"] != shown["kdf"] {
-		return conflict("Grove derives keys only with hkdf_sha256: decrypt the data at the old server, " +
-			"and encrypt it with a new key in Grove")
-	}
-	k.checkFields(k.path, k.old, slices.Collect(maps.Keys(shown)), keyHistory, []string{"imported_key_allow_rotation"})
+	k.checkFields(k.path, k.old, slices.Collect(maps.Keys(shown)), keyHistory,
+		[]string{"imported_key_allow_rotation", "kdf_mode"})
 	return nil
 }
 

@@ -118,9 +118,12 @@ func parseCertificate(text string) (*ssh.Certificate, error) {
 	if len(text) > maxCertificateText {
 		return nil, engine.Invalid("signed_key may have at most %d bytes: send serial_number instead", maxCertificateText)
 	}
-	key, err := parseKeyLine(text)
+	key, hasMore, err := parseKeyFile(text)
 	if err != nil {
 		return nil, engine.Invalid("failed to parse signed_key as SSH certificate: %v", err)
+	}
+	if hasMore {
+		return nil, engine.Invalid("signed_key has further lines: revoke one certificate at a time")
 	}
 	cert, ok := key.(*ssh.Certificate)
 	if !ok {

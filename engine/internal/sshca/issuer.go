@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -23,8 +24,10 @@ const (
 	// deletedPrefix marks deleted issuers, whose entries a restore brings back. An import empties the
 	// mark, because a restore would bring back a deleted mark too. Every change also writes authorityKey.
 	deletedPrefix = fsm.EndedIssuerPrefix
-	defaultRef    = "default"
-	maxIssuers    = 32
+	// noReplacementKey holds disable_replacement. It is kept, so that no restore lifts it.
+	noReplacementKey = storage.KeptPrefix + "disable-replacement"
+	defaultRef       = "default"
+	maxIssuers       = 32
 )
 
 // issuer is the public part of a key that signs certificates.
@@ -76,7 +79,7 @@ func isDeleted(rq *engine.Request, id string) bool {
 
 // find returns the issuer with an ID or a name, or nil. "" stands for the default issuer.
 func (a *authority) find(ref string) *issuer {
-	if ref == "" || ref == defaultRef {
+	if ref == "" || strings.EqualFold(ref, defaultRef) {
 		ref = a.Default
 	}
 	for _, is := range a.Issuers {
@@ -187,11 +190,28 @@ func obtainIssuerKey(ctx context.Context, rq *engine.Request) (*issuer, []byte, 
 	if spec.family == familyRSA && spec.bits < 2048 {
 		return nil, nil, engine.Invalid("the RSA key of an issuer needs at least 2048 bits, got %d", spec.bits)
 	}
-	return &issuer{ID: issuerID(key), PublicKey: public}, []byte(private), checkKeyPair(ctx, rq, private, key)
+	if private, err = asPrivatePEM(private); err != nil {
+		return nil, nil, engine.Invalid("could not parse private_key: %v", err)
+	}
+	is := &issuer{ID: issuerID(key), PublicKey: asKeyLine(public, key)}
+	return is, []byte(private), checkKeyPair(ctx, rq, private, key)
 }
 
 func writeCA(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	a, err := loadAuthority(rq)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(a.Issuers) > 0 && refusesReplacement(rq): // bank-vaults recognizes the first words
+		return nil, engine.Invalid("keys are already configured; delete them before reconfiguring, or use " +
+			"issuers/import: config/issuers has disable_replacement")
+	}
 	return addIssuer(ctx, rq, "", true)
+}
+
+func refusesReplacement(rq *engine.Request) bool {
+	stored, _ := rq.Storage.Find(noReplacementKey)
+	return string(stored) == "true"
 }
 
 func importIssuer(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -231,7 +251,8 @@ func addIssuer(
 	}
 	if asDefault && a.Default != "" && a.Default != is.ID {
 		warnings = append(warnings, fmt.Sprintf("This issuer replaces %s as the default. Hosts refuse its certificates "+
-			"until they trust its key; config/issuers switches back.", a.Default))
+			"until they trust its key; config/issuers switches back, and its disable_replacement keeps config/ca from "+
+			"doing this.", a.Default))
 	}
 	if asDefault || len(a.Issuers) == 1 {
 		a.Default = is.ID
@@ -326,16 +347,33 @@ func listWithInfo(keys []string, info map[string]any) *engine.Response {
 	return &engine.Response{Keys: keys, Data: map[string]any{"keys": keys, "key_info": info}}
 }
 
+var issuerConfigFields = engine.Fields{defaultRef: engine.Text, "disable_replacement": engine.Boolean}
+
+func (a *authority) describeConfig(rq *engine.Request) *engine.Response {
+	data := map[string]any{defaultRef: a.Default}
+	if refusesReplacement(rq) {
+		data["disable_replacement"] = true
+	}
+	return &engine.Response{Data: data}
+}
+
 func readDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	a, _, err := resolveIssuer(rq, defaultRef)
 	if err != nil {
 		return nil, err
 	}
-	return &engine.Response{Data: map[string]any{defaultRef: a.Default}}, nil
+	return a.describeConfig(rq), nil
 }
 
 func writeDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	ref := rq.Text(defaultRef)
+	ref := strings.TrimSpace(rq.Text(defaultRef))
+	if rq.Has("disable_replacement") {
+		rq.Storage.Put(noReplacementKey, strconv.AppendBool(nil, rq.Boolean("disable_replacement")))
+		if ref == "" {
+			a, err := loadAuthority(rq)
+			return a.describeConfig(rq), err
+		}
+	}
 	if ref == "" || ref == defaultRef {
 		return nil, engine.Invalid("the field default must be the name or the ID of an issuer")
 	}
@@ -344,7 +382,7 @@ func writeDefaultIssuer(_ context.Context, rq *engine.Request) (*engine.Response
 		return nil, err
 	}
 	a.Default = is.ID
-	return &engine.Response{Data: map[string]any{defaultRef: a.Default}}, rq.Storage.Save(authorityKey, a)
+	return a.describeConfig(rq), rq.Storage.Save(authorityKey, a)
 }
 
 func readPublicKey(_ context.Context, rq *engine.Request) (*engine.Response, error) {

@@ -100,3 +100,17 @@ func TestRestoreBringsNoDeletedIssuerBack(t *testing.T) {
 	m.Restore(afterDeletion)
 	m.Is(m.Must(engine.Read, "issuer/again", nil), "public_key", pair["public_key"])
 }
+
+func TestMountRefusesReplacement(t *testing.T) {
+	m := newMount(t, nil)
+	key, backup := values{"key_type": "ecdsa-sha2-nistp256", "key_bits": int64(4096)}, m.Store
+	m.Write("config/issuers", values{"disable_replacement": true})
+	m.Restore(backup)
+	m.Write("issuers/import/next", with(key, values{}))
+	m.Is(m.Write("config/issuers", values{"default": "next"}), "disable_replacement", true)
+	m.Refused(fsm.Invalid, "delete them before reconfiguring", engine.Write, "config/ca", key)
+	m.Must(engine.Delete, "config/ca", nil)
+	m.Write("config/ca", key)
+	m.Write("config/issuers", values{"disable_replacement": false})
+	m.Write("config/ca", key)
+}

@@ -7,11 +7,9 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rsa"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -78,48 +76,29 @@ var keySpecFields = engine.Fields{"key_type": engine.Text, "key_bits": engine.In
 func requestedSpec(v engine.Values) (keySpec, error) {
 	name, bits := cmp.Or(v.Text("key_type"), "rsa"), v.Integer("key_bits")
 	spec := keyTypes[name]
-	var sizes []int64 // the first one is the default
 	switch {
-	case spec.bits != 0:
-		sizes = []int64{int64(spec.bits)}
+	case spec.bits != 0, spec.family == familyEd25519: // the name implies the size
 	case spec.family == familyRSA:
-		sizes = []int64{4096, 3072, 2048}
+		if spec.bits = int(cmp.Or(bits, 4096)); spec.bits < 2048 || spec.bits > 4096 {
+			return spec, engine.Invalid("key_bits must be from 2048 to 4096 for an RSA key, got %d: "+
+				"generate a larger key with ssh-keygen", bits)
+		}
 	case spec.family == familyECDSA:
-		sizes = []int64{256, 384, 521}
-	case spec.family == familyEd25519:
-		return spec, nil // like ssh-keygen, ignore the bits
+		if spec.bits = int(cmp.Or(bits, 256)); curves[spec.bits] == nil {
+			return spec, engine.Invalid("key_bits must be 256, 384 or 521 for an EC key, got %d", bits)
+		}
 	default:
 		return spec, engine.Invalid("key_type %.64q is unknown: use ed25519, ec, rsa, or their names in OpenSSH", name)
 	}
-	if bits = cmp.Or(bits, sizes[0]); !slices.Contains(sizes, bits) {
-		return spec, engine.Invalid("key_bits must be one of %v for the key_type %s, got %d", sizes, name, bits)
-	}
-	return keySpec{spec.family, int(bits)}, nil
+	return spec, nil
 }
 
-// parseKeyLine parses a public key or a certificate: one line of an authorized_keys file, or only its
-// base64 part. It refuses options such as from="…", because a certificate would not keep them.
-func parseKeyLine(text string) (ssh.PublicKey, error) {
-	line := strings.TrimSpace(text)
-	words := strings.Fields(line)
-	switch {
-	case strings.Contains(line, "PRIVATE KEY"):
-		return nil, errors.New("it is a private key; send the content of the file that ends in .pub")
-	case len(words) == 0 || strings.ContainsAny(line, "\r\n"):
-		return nil, errors.New("it must be one line, such as the content of id_ed25519.pub")
+// warnOfFurtherKeys tells a client that has sent a whole authorized_keys file.
+func warnOfFurtherKeys(v engine.Values) []string {
+	if _, hasMore, _ := parseKeyFile(v.Text("public_key")); hasMore {
+		return []string{"public_key has further lines, and only its first key counts."}
 	}
-	wire, err := base64.StdEncoding.DecodeString(words[min(1, len(words)-1)])
-	if err != nil {
-		return nil, errors.New("it must start with the type of the key, followed by the key in base64")
-	}
-	key, err := ssh.ParsePublicKey(wire)
-	if err != nil {
-		return nil, fmt.Errorf("%.200v", err)
-	}
-	if len(words) > 1 && words[0] != key.Type() {
-		return nil, fmt.Errorf("it must start with the type of the key, which is %s", key.Type())
-	}
-	return key, nil
+	return nil
 }
 
 // parsePublicKey parses the field public_key.
@@ -130,7 +109,7 @@ func parsePublicKey(text string) (ssh.PublicKey, keySpec, error) {
 	case len(text) > maxKeyText:
 		return nil, keySpec{}, engine.Invalid("public_key may have at most %d bytes", maxKeyText)
 	}
-	key, err := parseKeyLine(text)
+	key, _, err := parseKeyFile(text)
 	if err != nil {
 		return nil, keySpec{}, engine.Invalid("failed to parse public_key as SSH key: %v", err)
 	}

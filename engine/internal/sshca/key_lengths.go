@@ -16,10 +16,6 @@ type keyLengths map[string][]int
 func parseKeyLengths(sent map[string]any) (keyLengths, error) {
 	lengths := keyLengths{}
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
-		if _, known := keyTypes[name]; !known {
-			return nil, engine.Invalid("allowed_user_key_lengths has the unknown type %.64q: use one of %v",
-				name, slices.Sorted(maps.Keys(keyTypes)))
-		}
 		values, isList := sent[name].([]any)
 		if !isList {
 			values = []any{sent[name]}

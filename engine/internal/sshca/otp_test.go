@@ -34,7 +34,7 @@ func TestUsersAndHostsOfOTP(t *testing.T) {
 	m.Refused(fsm.Invalid, "neither default_user", engine.Write, "creds/jump", values{"ip": "10.0.0.1", "username": "root"})
 	m.Refused(fsm.Invalid, "ip must be", engine.Write, "creds/jump", values{"ip": "db.example"})
 
-	m.Refused(fsm.Invalid, "needs otp", engine.Write, "config/zeroaddress", values{"roles": []string{"r"}})
+	m.Refused(fsm.Invalid, "unknown role", engine.Write, "config/zeroaddress", values{"roles": []string{"other"}})
 	m.Write("config/zeroaddress", values{"roles": []string{"jump"}})
 	covers("192.0.2.1", true)
 	covers("10.9.0.1", false)

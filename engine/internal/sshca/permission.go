@@ -1,7 +1,9 @@
 package sshca
 
 import (
+	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -94,4 +96,61 @@ func (r *role) defaultExtension(rq *engine.Request, name string) (string, error)
 		return "", engine.Invalid("the template %s in default_extensions has no value for this token", value)
 	}
 	return e.String(), nil
+}
+
+// flagExtensions are those that OpenSSH knows. With a value in one, it calls the certificate corrupt.
+var flagExtensions = []string{
+	"no-touch-required", "permit-X11-forwarding", "permit-agent-forwarding", "permit-port-forwarding", "permit-pty",
+	"permit-user-rc",
+}
+
+// flagValues are the values that people write for a flag, in lower case and without quotes.
+var flagValues = map[string]bool{
+	"": true, "1": true, "true": true, "yes": true, "on": true, "0": false, "false": false, "no": false, "off": false,
+}
+
+// repairPermissions removes the values of flags, and warns of them and of options that OpenSSH cannot
+// read. An unclear value grants no privilege and lifts no restriction.
+func repairPermissions(options, extensions map[string]string) (warnings []string) {
+	repair := func(flags map[string]string, name string, ifUnclear bool) {
+		value, effect := flags[name], "sets it"
+		if value == "" {
+			return
+		}
+		flags[name] = ""
+		if isSet, known := flagValues[strings.ToLower(strings.Trim(value, ` "'`))]; known && !isSet || !known && !ifUnclear {
+			effect = "leaves it out"
+			delete(flags, name)
+		}
+		warnings = append(warnings, fmt.Sprintf("%s is a flag and takes an empty value: %.64q %s.", name, value, effect))
+	}
+	for _, name := range flagExtensions {
+		repair(extensions, name, false)
+	}
+	repair(options, "verify-required", true)
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if flaw := flawOfOption(name, options[name]); flaw != "" {
+			warnings = append(warnings, fmt.Sprintf("OpenSSH refuses the critical option %.64s, %s.", name, flaw))
+		}
+	}
+	return warnings
+}
+
+func flawOfOption(name, value string) string {
+	switch {
+	case name == "verify-required":
+	case name != "force-command" && name != "source-address":
+		return "which it does not know"
+	case value == "":
+		return "which needs a value"
+	case name == "source-address" && slices.ContainsFunc(strings.Split(value, ","), isNoAddressBlock):
+		return "which needs addresses or CIDR blocks with commas, without blanks or host bits"
+	}
+	return ""
+}
+
+func isNoAddressBlock(text string) bool {
+	_, addressErr := netip.ParseAddr(text)
+	block, err := netip.ParsePrefix(text)
+	return addressErr != nil && (err != nil || block != block.Masked())
 }

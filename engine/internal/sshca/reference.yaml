@@ -9,7 +9,7 @@ parameters:
   limit: The largest number of keys. By default, the list is complete.
   key_type: (default rsa) The type of the generated key, which is `ed25519`, `ec` or `rsa`. The names of
     OpenSSH, such as `ssh-ed25519`, work too.
-  key_bits: The size of the generated key. An RSA key has 2048, 3072 or by default 4096 bits, and an
+  key_bits: The size of the generated key. An RSA key has from 2048 to by default 4096 bits, and an
     EC key 384, 521 or by default 256.
   private_key: The private key to import, in PEM and without a passphrase. No request returns it.
   public_key: The public key of `private_key`.
@@ -81,15 +81,19 @@ routes:
   - route: POST config/issuers
     summary: Chooses the default issuer.
     parameters:
-      default: (required) The name or ID of the issuer.
+      default: The name or ID of the issuer. It is required without `disable_replacement`.
+      disable_replacement: A write of `config/ca` is refused while the mount has an issuer, as in Vault.
+        A write that omits this field keeps its value.
     data:
       default: (string) The ID of the default issuer.
+      disable_replacement: (boolean; optional) It is true if `config/ca` replaces no issuer.
     example: {default: next}
 
   - route: GET config/issuers
     summary: Returns the ID of the default issuer.
     data:
       default: (string) The ID.
+      disable_replacement: (boolean; optional) It is true if `config/ca` replaces no issuer.
 
   - route: GET public_key
     summary: Returns the public key of the default issuer.
@@ -111,14 +115,14 @@ routes:
   - route: POST roles/{role}
     summary: Creates or replaces a role.
     description: Omitted fields get their defaults. A field that has no effect with the role's
-      `key_type` is refused, unless it has its default.
+      `key_type` is ignored, with a warning in the header `X-Grove-Warning`.
     parameters:
       key_type: (required) `ca` for certificates, or `otp` for one-time passwords.
       allow_empty_principals: (compat) It has no effect, because every certificate needs a principal.
-      key: (compat) It must be empty.
-      admin_user: (compat) It must be empty.
-      install_script: (compat) It must be empty.
-      key_option_specs: (compat) It must be empty.
+      key: (compat) It has no effect.
+      admin_user: (compat) It has no effect.
+      install_script: (compat) It has no effect.
+      key_option_specs: (compat) It has no effect.
       key_bits: (compat) It has no effect.
     example: {key_type: ca, allow_user_certificates: true, allowed_users: deploy, default_user: deploy,
       default_extensions: {permit-pty: ""}, ttl: 1h, max_ttl: 8h, revoke_with_token: true}
@@ -142,7 +146,8 @@ routes:
   - route: POST sign/{role}
     summary: Signs a public key.
     parameters:
-      public_key: (required) The Ed25519, ECDSA or RSA key, as in the file that ends in `.pub`.
+      public_key: (required) The Ed25519, ECDSA or RSA key, as in the file that ends in `.pub`, or in
+        the format of RFC 4716 or PEM.
     data:
       +: ssh_signature
     errors:

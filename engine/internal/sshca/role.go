@@ -30,6 +30,8 @@ const (
 	defaultNotBefore = 30 * time.Second
 	// maxRoleText bounds each list of a role, because every request parses them.
 	maxRoleText = 32 << 10
+	// maxFlaws bounds the advice about options and extensions, which travels in headers.
+	maxFlaws = 8
 )
 
 // role decides what callers get. Its lists are texts with commas, and are stored as they were written.
@@ -108,9 +110,6 @@ func parseRole(v engine.Values) (*role, error) {
 	case r.MaxTTL != 0 && r.TTL > r.MaxTTL:
 		return nil, engine.Invalid("ttl must not be greater than max_ttl")
 	}
-	if err := refuseUnusedFields(v, r.KeyType); err != nil {
-		return nil, err
-	}
 	for name, text := range r.texts() { // order: any of the errors will do
 		if *text = v.Text(name); len(*text) > maxRoleText {
 			return nil, engine.Invalid("%s may have at most %d bytes", name, maxRoleText)
@@ -123,9 +122,9 @@ func parseRole(v engine.Values) (*role, error) {
 	return r, r.setCASettings(v)
 }
 
-// refuseUnusedFields refuses a setting that would have no effect in a role of the type. Clients send
-// all fields that they know, so a field with its default is accepted.
-func refuseUnusedFields(v engine.Values, keyType string) error {
+// adviseOfUnusedFields names the settings that have no effect in a role of the type. Clients send
+// all fields that they know, so a field with its default is left out.
+func adviseOfUnusedFields(v engine.Values, keyType string) (advice []string) {
 	used := (&engine.Schema{Groups: roleSchema.GroupsOf(keyType)}).Kinds()
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		value := reflect.ValueOf(v[name])
@@ -134,10 +133,10 @@ func refuseUnusedFields(v engine.Values, keyType string) error {
 		case used[name] != 0, isEmpty, slices.Contains(harmlessFields, name):
 		case v[name] == unusedDefaults[name]:
 		default:
-			return engine.Invalid("%s has no effect in a role with the key_type %s: leave it out", name, keyType)
+			advice = append(advice, fmt.Sprintf("%s has no effect in a role with the key_type %s.", name, keyType))
 		}
 	}
-	return nil
+	return advice
 }
 
 // harmlessFields belong to no group of roleSchema, and restrict nothing.
@@ -215,7 +214,13 @@ func (r *role) advice() (advice []string) {
 	if r.Algorithm == ssh.KeyAlgoRSA {
 		advice = append(advice, "algorithm_signer ssh-rsa uses SHA-1, which OpenSSH refuses since release 8.2.")
 	}
-	return advice
+	isUnknown := func(name string) bool { return keyTypes[name].family == "" }
+	if slices.ContainsFunc(slices.Collect(maps.Keys(r.KeyLengths)), isUnknown) {
+		advice = append(advice, fmt.Sprintf("allowed_user_key_lengths has an unknown type, which allows no key: use %v.",
+			slices.Sorted(maps.Keys(keyTypes))))
+	}
+	flaws := repairPermissions(maps.Clone(r.DefaultOptions), maps.Clone(r.DefaultExtensions))
+	return append(advice, flaws[:min(len(flaws), maxFlaws)]...)
 }
 
 // splitList returns the entries of a list with commas, without white space at their ends.
@@ -245,7 +250,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 			return nil, err
 		}
 	}
-	return &engine.Response{Advice: r.advice()}, rq.Storage.Save(rolePrefix+rq.Text("role"), r)
+	advice := append(adviseOfUnusedFields(rq.Values, r.KeyType), r.advice()...)
+	return &engine.Response{Advice: advice}, rq.Storage.Save(rolePrefix+rq.Text("role"), r)
 }
 
 func loadRole(rq *engine.Request, name string) (*role, error) {

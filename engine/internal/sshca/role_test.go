@@ -41,10 +41,7 @@ func TestRefusedRoles(t *testing.T) {
 		"invalid key type":                     {"key_type": "dynamic"},
 		"allow_host_certificates must be true": {"allow_user_certificates": false},
 		"greater than max_ttl":                 {"ttl": time.Hour, "max_ttl": time.Minute},
-		"cidr_list has no effect":              {"cidr_list": "10.0.0.0/8"},
-		"key_option_specs has no effect":       {"key_option_specs": "no-pty"},
 		"algorithm_signer must be":             {"algorithm_signer": "sha256"},
-		"unknown type":                         {"allowed_user_key_lengths": map[string]any{"rsa2": 2048}},
 		"numbers of bits":                      {"allowed_user_key_lengths": map[string]any{"rsa": "long"}},
 		"allowed_users: template":              {"allowed_users": "{{identity.name}}", "allowed_users_template": true},
 		"default_extensions: template":         {"default_extensions": pairs{"a": "{{"}, "default_extensions_template": true},
@@ -52,11 +49,17 @@ func TestRefusedRoles(t *testing.T) {
 		"missing default user":                 otp(values{"default_user": ""}),
 		"exclude_cidr_list: ":                  otp(values{"exclude_cidr_list": "10.0.0.0/33"}),
 		"port must be":                         otp(values{"port": int64(70000)}),
-		"default_critical_options has no":      otp(values{"default_critical_options": pairs{"force-command": "x"}}),
 	} {
 		m.Refused(fsm.Invalid, refusal, engine.Write, "roles/x",
 			with(settings, values{"key_type": "ca", "allow_user_certificates": true}))
 	}
+	m.Advises("roles/x", values{
+		"key_type": "ca", "allow_user_certificates": true, "cidr_list": "10.0.0.0/8",
+		"allowed_user_key_lengths": map[string]any{"rsa2": 2048}, "default_extensions": pairs{"permit-pty": "true"},
+		"default_critical_options": pairs{"force-command": "", "source-address": "10.0.0.1, 10.0.0.2"},
+	}, "cidr_list has no effect", "unknown type", "is a flag", "needs a value", "without blanks")
+	m.Advises("config/zeroaddress", values{"roles": []string{"x"}}, "no effect")
+	m.Advises("roles/x", otp(values{"default_extensions": pairs{"permit-pty": ""}}), "default_extensions has no effect")
 	// Clients send the defaults of all fields.
 	m.Advises("roles/x", otp(values{"key_bits": int64(1024), "key": "", "default_extensions": pairs{}, "issuer_ref": "default"}))
 	m.Advises("roles/x", values{

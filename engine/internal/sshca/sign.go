@@ -44,6 +44,7 @@ func signKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) 
 	if err != nil {
 		return nil, err
 	}
+	d.warnings = append(d.warnings, warnOfFurtherKeys(rq.Values)...)
 	return d.sign(ctx, rq, key)
 }
 
@@ -175,6 +176,7 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, key ssh.PublicKey)
 		return nil, err
 	}
 	cert := &d.cert
+	d.warnings = append(d.warnings, repairPermissions(cert.CriticalOptions, cert.Extensions)...)
 	cert.Key, cert.KeyId = key, cmp.Or(cert.KeyId, d.role.keyID(rq, key))
 	if cert.Serial, err = newSerial(rq.Rand); err != nil {
 		return nil, err

@@ -122,6 +122,15 @@ func TestCriticalOptionsAndExtensions(t *testing.T) {
 			name: "a listed option is changed", field: options, allowed: "x, force-command",
 			asked: pairs{"force-command": "sh"}, want: pairs{"force-command": "sh"},
 		},
+		{
+			name: "an unclear value lifts no restriction", field: options, asked: pairs{"verify-required": "always"},
+			want: pairs{"force-command": "backup", "verify-required": ""},
+		},
+		{
+			name: "flags lose their values", field: extensions, allowed: "*",
+			asked: pairs{"permit-pty": "True", "permit-user-rc": "0", "no-touch-required": "never"},
+			want:  pairs{"permit-pty": "", "login@ex.com": "amy"},
+		},
 		{name: "an unlisted option", field: options, allowed: "x", asked: pairs{"y": ""}, refusal: "allowed list"},
 		{name: "a huge option", field: options, asked: pairs{"y": strings.Repeat("y", 9000)}, refusal: "at most"},
 
@@ -198,9 +207,7 @@ func TestRefusedRequests(t *testing.T) {
 		"setting key_id is not allowed":    {"key_id": "root"},
 		"missing public_key":               {"public_key": ""},
 		"it is a private key":              {"public_key": "BEGIN OPENSSH PRIVATE KEY"},
-		"must be one line":                 {"public_key": userKey + userKey},
 		"followed by the key in base64":    {"public_key": `from="10.0.0.1" ` + userKey},
-		"which is ssh-ed25519":             {"public_key": strings.Replace(userKey, "ssh-ed25519", "ssh-rsa", 1)},
 		"use a plain":                      {"public_key": line(m.mustSign(nil))},
 	} {
 		_, err := m.sign(request)
@@ -270,17 +277,4 @@ func TestRSAIssuerWaitsForCPU(t *testing.T) {
 			t.Errorf("algorithm_signer %q signs with %s, want %s", algorithm, got, want)
 		}
 	}
-}
-
-func FuzzParseKeyLine(f *testing.F) {
-	for _, seed := range []string{userKey, strings.Fields(userKey)[1], "ssh-rsa AAAA x", "a b c\n", ""} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		if key, err := parseKeyLine(text); err == nil {
-			if again, err := parseKeyLine(line(key)); err != nil || line(again) != line(key) {
-				t.Errorf("%q does not survive its encoding: %v", text, err)
-			}
-		}
-	})
 }

@@ -43,7 +43,7 @@ func (e *Engine) Paths() []engine.Path {
 		{Pattern: "config/ca", Fields: issuerKeyFields, Ops: ops{
 			engine.Write: changing(writeCA), engine.Read: readIssuer, engine.Delete: changing(deleteAllIssuers),
 		}},
-		{Pattern: "config/issuers", Fields: engine.Fields{defaultRef: engine.Text}, Ops: ops{
+		{Pattern: "config/issuers", Fields: issuerConfigFields, Ops: ops{
 			engine.Write: changing(writeDefaultIssuer), engine.Read: readDefaultIssuer,
 		}},
 		{Pattern: "issuers", Fields: engine.PageFields, Ops: ops{engine.List: listIssuers}},
@@ -57,17 +57,17 @@ func (e *Engine) Paths() []engine.Path {
 		{Pattern: "public_keys", Public: true, Ops: ops{engine.Read: readPublicKeys}},
 
 		{Pattern: "roles", Fields: engine.PageFields, Ops: ops{engine.List: listRoles}},
-		{Pattern: "roles/{role}", Schema: roleSchema, Ops: ops{
+		{Pattern: "roles/{role}", Schema: roleSchema, NamesWithAt: true, Ops: ops{
 			engine.Write: writeRole, engine.Read: readRole, engine.Delete: deleteRole,
 		}},
 
 		{
 			Pattern: "sign/{role}", Fields: certificateFields.With(engine.Fields{"public_key": engine.Text}),
-			Indirect: defaultPrincipals, Ops: ops{engine.Write: signKey},
+			NamesWithAt: true, Indirect: defaultPrincipals, Ops: ops{engine.Write: signKey},
 		},
 		{
 			Pattern: "issue/{role}", Fields: certificateFields.With(keySpecFields),
-			Indirect: defaultPrincipals, Ops: ops{engine.Write: issueKey},
+			NamesWithAt: true, Indirect: defaultPrincipals, Ops: ops{engine.Write: issueKey},
 		},
 		{Pattern: "certs", Fields: engine.PageFields, Ops: ops{engine.List: listCertificates}},
 		{Pattern: "cert/{serial_number}", Ops: ops{engine.Read: readCertificate}},
@@ -83,7 +83,7 @@ func (e *Engine) Paths() []engine.Path {
 		{Pattern: "lookup", Computes: true, Fields: engine.Fields{"ip": engine.Text}, Ops: ops{engine.Write: lookUpRoles}},
 		{
 			Pattern: "creds/{role}", Fields: engine.Fields{"username": engine.Text, "ip": engine.Text},
-			Indirect: defaultUsername, Ops: ops{engine.Write: issueOTP},
+			NamesWithAt: true, Indirect: defaultUsername, Ops: ops{engine.Write: issueOTP},
 		},
 		// A host presents the password instead of a token, so the path has the limits of a login.
 		{Pattern: "verify", Login: true, Fields: engine.Fields{"otp": engine.Text}, Ops: ops{engine.Write: verifyOTP}},

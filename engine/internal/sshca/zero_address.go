@@ -29,12 +29,18 @@ func writeZeroAddress(_ context.Context, rq *engine.Request) (*engine.Response, 
 	if len(roles) == 0 {
 		return nil, engine.Invalid("missing roles: delete config/zeroaddress to remove all of them")
 	}
+	rs := &engine.Response{}
 	for _, name := range roles {
-		if _, err := requireRole(rq, name, otpRole); err != nil {
+		switch r, err := loadRole(rq, name); {
+		case err != nil:
 			return nil, err
+		case r == nil:
+			return nil, engine.Invalid("unknown role: %.128s", name)
+		case r.KeyType != otpRole:
+			rs.Advice = []string{"The list has no effect on a role with the key_type ca."}
 		}
 	}
-	return nil, rq.Storage.Save(zeroAddressKey, roles)
+	return rs, rq.Storage.Save(zeroAddressKey, roles)
 }
 
 func deleteZeroAddress(_ context.Context, rq *engine.Request) (*engine.Response, error) {

@@ -1,6 +1,7 @@
 package transit
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -12,6 +13,9 @@ import (
 )
 
 var restoreFields = engine.Fields{"backup": engine.Text, "name": engine.Text, "force": engine.Boolean}
+
+// safeBackupText is the size of a transaction, in which a restore must store all versions.
+const safeBackupText = 8 << 20
 
 func (b *backend) backUp(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	k, err := b.existingKey(rq)
@@ -29,8 +33,8 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request) (*engine.Respo
 	}
 	text, err := k.encodeBackup(ctx)
 	rs := &engine.Response{Data: result{"backup": text}}
-	if len(text) > maxText {
-		rs.Warnings = []string{"the backup is longer than the 1 MiB that a restore accepts: trim the key, or use a snapshot"}
+	if len(text) > safeBackupText {
+		rs.Warnings = []string{"the backup may be too large for a restore: trim the key, or use a snapshot"}
 	}
 	return rs, err
 }
@@ -63,12 +67,14 @@ func (k *key) encodeBackup(ctx context.Context) (string, error) {
 type backup struct {
 	name string
 	settings
-	versions        map[int]*version
-	hasCertificates bool
+	versions map[int]*version
 	// statedMinimum is the min_decryption_version of the file. That of the settings also excludes the
 	// trimmed versions, which an existing key may still have.
 	statedMinimum int
 }
+
+// maxBackupValues bounds the memory for decoding a backup, in which an empty version takes three bytes.
+const maxBackupValues = 64 * maxVersions
 
 func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 	if rq.Text("backup") == "" {
@@ -77,6 +83,9 @@ func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 	text, err := rq.Base64("backup")
 	if err != nil {
 		return nil, err
+	}
+	if bytes.Count(text, []byte(",")) > maxBackupValues {
+		return nil, engine.Invalid("the backup has too many versions: trim the key first")
 	}
 	var f backupFile
 	if json.Unmarshal(text, &f) != nil { // its error could quote a key
@@ -96,7 +105,7 @@ func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 			if c.versions[n], err = e.version(&f.Policy, c.typ, rq.Now); err != nil {
 				return nil, engine.Invalid("version %d of the backup cannot be restored: %v", n, err)
 			}
-			c.hasCertificates = c.hasCertificates || len(e.Certificates) > 0
+			c.versions[n].chain = e.Certificates
 		}
 	}
 	if c.versions[c.Latest] == nil {
@@ -144,9 +153,6 @@ func (b *backend) restore(ctx context.Context, rq *engine.Request) (*engine.Resp
 			}
 		}
 	}
-	if c.hasCertificates {
-		rs.Warnings = append(rs.Warnings, "the certificate chains of the backup were not restored")
-	}
 	k.Restored, k.RestoredVersion = rq.Now, c.Latest
 	return rs, k.save()
 }
@@ -181,7 +187,7 @@ func (b *backend) restoreTarget(ctx context.Context, rq *engine.Request, c *back
 // compare reports whether a backup is of this key: they share a version, and differ in none. lacking is
 // the number of versions that only the key has.
 func (k *key) compare(ctx context.Context, c *backup) (same bool, lacking int, err error) {
-	if c.typ != k.typ || c.Derived != k.Derived || c.Convergent != k.Convergent {
+	if c.typ != k.typ || c.Derived != k.Derived || c.Convergent != k.Convergent || c.legacy != k.legacy {
 		return false, 0, nil
 	}
 	turns := turnsOf(k.rq)

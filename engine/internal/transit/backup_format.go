@@ -49,15 +49,20 @@ type backupPolicy struct {
 	ArchiveVersion    int                 `json:"archive_version"`
 	ArchiveMinVersion int                 `json:"archive_min_version"`
 	RotationPeriod    time.Duration       `json:"auto_rotate_period"`
-	VersionTemplate   string              `json:"version_template,omitempty"`
+	VersionTemplate   template            `json:"version_template,omitempty"`
 }
 
 // Values of a backup.
 const (
-	kdfHKDF = 1
+	kdfCounter = 0
+	kdfHKDF    = 1
 	// convergentPerVersion, in a policy, leaves the scheme of convergent nonces to each version.
 	convergentPerVersion = -1
 	convergentScheme     = 3
+	// clientNonceScheme takes the nonce from each request, and leaves it out of the ciphertext.
+	clientNonceScheme = 1
+	// vaultHMACNumber is the type hmac in Vault, and XChaCha20 in OpenBao. Only the first has a key_size.
+	vaultHMACNumber = 11
 )
 
 // backupEntry is one version. Key is a symmetric key, or the 64 bytes of a private Ed25519 key.
@@ -118,13 +123,13 @@ func (k *key) backupPolicy() backupPolicy {
 		Convergent: k.Convergent, Exportable: k.Exportable, BackupAllowed: k.BackupAllowed,
 		DeletionAllowed: k.DeletionAllowed, Imported: k.Imported, RotationAllowed: k.RotationAllowed, Latest: k.Latest,
 		MinDecryption: k.MinDecryption, MinEncryption: k.MinEncryption, MinAvailable: first, ArchiveVersion: k.Latest,
-		ArchiveMinVersion: first, RotationPeriod: k.RotationPeriod,
+		ArchiveMinVersion: first, RotationPeriod: k.RotationPeriod, VersionTemplate: k.Template,
 	}
-	if k.Derived {
+	if k.Derived && !k.CounterKDF {
 		p.KDF = kdfHKDF
 	}
 	if k.Convergent {
-		p.ConvergentVersion = convergentPerVersion
+		p.ConvergentVersion = cmp.Or(k.FirstScheme, convergentPerVersion)
 	}
 	return p
 }
@@ -132,12 +137,15 @@ func (k *key) backupPolicy() backupPolicy {
 // settings checks the policy of a backup, and returns it as settings.
 func (p *backupPolicy) settings() (settings, error) {
 	i := slices.IndexFunc(keyTypes, func(t *keyType) bool { return t.number == p.Type })
+	if p.Type == vaultHMACNumber && p.Size != 0 {
+		i = slices.Index(keyTypes, hmacType)
+	}
+	l, err := p.legacy()
 	switch {
 	case i < 0:
 		return settings{}, engine.Invalid("the backup has the key type %d, which Grove does not support", p.Type)
-	case p.Derived && p.KDF != kdfHKDF, p.VersionTemplate != "":
-		return settings{}, engine.Invalid("the backup has a kdf other than hkdf_sha256 or a version_template, " +
-			"which Grove does not support")
+	case err != nil:
+		return settings{}, err
 	case p.Latest < 1 || p.Latest > maxVersionNumber || min(p.MinAvailable, p.MinDecryption, p.MinEncryption) < 0 ||
 		max(p.MinAvailable, p.MinDecryption, p.MinEncryption) > p.Latest:
 		return settings{}, engine.Invalid("the backup has no latest version, or a minimum version beyond it")
@@ -149,7 +157,7 @@ func (p *backupPolicy) settings() (settings, error) {
 		BackupAllowed: p.BackupAllowed, DeletionAllowed: p.DeletionAllowed, SoftDeleted: p.SoftDeleted,
 		Imported: p.Imported, RotationAllowed: p.RotationAllowed, Latest: p.Latest,
 		MinDecryption: max(1, p.MinDecryption, p.MinAvailable), MinEncryption: p.MinEncryption,
-		MinAvailable: p.MinAvailable, RotationPeriod: p.RotationPeriod,
+		MinAvailable: p.MinAvailable, RotationPeriod: p.RotationPeriod, legacy: l,
 	}, nil
 }
 
@@ -159,7 +167,7 @@ func (f *backupFile) entry(n int) *backupEntry {
 		return &e
 	}
 	if i := n - f.Policy.MinAvailable; i < len(f.Archive.Keys) {
-		if e := &f.Archive.Keys[i]; len(e.Key)+len(e.HMAC) > 0 {
+		if e := &f.Archive.Keys[i]; len(e.Key)+len(e.HMAC)+len(e.Public) > 0 {
 			return e
 		}
 	}
@@ -167,11 +175,11 @@ func (f *backupFile) entry(n int) *backupEntry {
 }
 
 func (k *key) backupEntry(v *version) (e backupEntry, err error) {
-	e = backupEntry{HMAC: v.HMAC, Time: v.created.Time().UTC(), UnixTime: v.created.Time().Unix()}
+	e = backupEntry{HMAC: v.HMAC, Time: v.created.Time().UTC(), UnixTime: v.created.Time().Unix(), Certificates: v.chain}
 	switch public := v.public.(type) {
 	case nil:
 		if e.Key = v.Key; k.Convergent {
-			e.ConvergentVersion = convergentScheme
+			e.ConvergentVersion = cmp.Or(v.OldScheme, convergentScheme)
 		}
 	case ed25519.PublicKey:
 		private, _ := v.private.(ed25519.PrivateKey)
@@ -205,14 +213,18 @@ func (k *key) backupEntry(v *version) (e backupEntry, err error) {
 
 // version checks an entry of a backup with the policy p, and returns it as a version.
 func (e *backupEntry) version(p *backupPolicy, t *keyType, now token.Instant) (*version, error) {
-	if p.Convergent && cmp.Or(e.ConvergentVersion, p.ConvergentVersion) != convergentScheme {
-		return nil, engine.Invalid("its convergent scheme is not version %d", convergentScheme)
+	s := secrets{Key: e.Key, HMAC: e.HMAC}
+	switch scheme := cmp.Or(e.ConvergentVersion, p.ConvergentVersion, clientNonceScheme); {
+	case !p.Convergent, scheme == convergentScheme:
+	case scheme < clientNonceScheme || scheme > convergentScheme:
+		return nil, engine.Invalid("its convergent scheme %d is unknown", scheme)
+	default:
+		s.OldScheme = scheme
 	}
 	created := now
 	if unix := cmp.Or(e.UnixTime, e.Time.Unix()); unix > 0 && unix < now.Time().Unix() {
 		created = token.InstantOf(time.Unix(unix, 0))
 	}
-	s := secrets{Key: e.Key, HMAC: e.HMAC}
 	if !t.signs() {
 		return newVersion(t, created, s, nil)
 	}

@@ -21,6 +21,8 @@ type operation struct {
 	failed result
 	// refusesPartly is true if a refused item changes the status of the batch, as in Vault.
 	refusesPartly bool
+	// warnings concern the whole request.
+	warnings []string
 }
 
 const partialStatusField = "partial_failure_response_code"
@@ -28,16 +30,30 @@ const partialStatusField = "partial_failure_response_code"
 // cheapBatch is the number of items that need no turn on a CPU slot, unless the key is an RSA key.
 const cheapBatch = 8
 
+// cheapText is the length of the longest text that needs no such turn.
+const cheapText = 1 << 20
+
+// dataFields hold the data of clients, which may be as long as a request.
+var dataFields = []string{"plaintext", "ciphertext", "input", "context", "associated_data", "backup", engine.BatchField}
+
+func hasLongText(item engine.Values) bool {
+	return slices.ContainsFunc(dataFields, func(name string) bool {
+		text, _ := item[name].(string)
+		return len(text) > cheapText
+	})
+}
+
 // serve runs an operation for the request, or for each item of its batch.
 func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error) {
 	items, isBatch := k.rq.Items()
 	if len(items) == 0 {
 		return nil, engine.Invalid("missing batch input to process")
 	}
+	warnings := append(k.warnOfContext(items...), op.warnings...)
 	turns, results, refused := turnsOf(k.rq), make([]result, len(items)), 0
 	defer turns.stop()
 	for i, item := range items {
-		if k.typ.isRSA() || len(items) > cheapBatch {
+		if k.typ.isRSA() || len(items) > cheapBatch || hasLongText(item) {
 			if err := turns.wait(ctx); err != nil {
 				return nil, err
 			}
@@ -45,7 +61,7 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 		r, err := op.run(item)
 		switch refusal, _ := errors.AsType[*fsm.Error](err); {
 		case err == nil && !isBatch:
-			return &engine.Response{Data: r}, nil
+			return &engine.Response{Data: r, Warnings: warnings}, nil
 		case err != nil && isBatch && refusal != nil && refusal.Code == fsm.Invalid:
 			r = result{"error": refusal.Message}
 			maps.Copy(r, op.failed)
@@ -55,11 +71,21 @@ func (k *key) serve(ctx context.Context, op operation) (*engine.Response, error)
 		}
 		r[engine.ReferenceField], results[i] = item.Text(engine.ReferenceField), r
 	}
-	rs := &engine.Response{Data: result{"batch_results": results}, Warnings: ignoredBesideBatch(k.rq)}
+	rs := &engine.Response{Data: result{"batch_results": results}, Warnings: append(warnings, ignoredBesideBatch(k.rq)...)}
 	if refused > 0 && op.refusesPartly {
 		setPartialStatus(k.rq, rs, refused < len(items))
 	}
 	return rs, nil
+}
+
+func hasContext(item engine.Values) bool { return item.Text("context") != "" }
+
+// warnOfContext tells a client that relies on a separation which does not exist.
+func (k *key) warnOfContext(items ...engine.Values) []string {
+	if k.Derived || !slices.ContainsFunc(items, hasContext) {
+		return nil
+	}
+	return []string{"context has no effect and separates nothing, because the key is not derived"}
 }
 
 // ignoredBesideBatch warns of fields that the client may believe to protect all items.

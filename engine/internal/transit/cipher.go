@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"io"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -20,8 +21,7 @@ type binding struct {
 	associated []byte
 }
 
-// contextOf returns the context of an item. A context for a key that is not derived is an error: the
-// client relies on a separation that would not exist.
+// contextOf returns the context of an item, which only a derived key uses.
 func (k *key) contextOf(item engine.Values) ([]byte, error) {
 	context, err := item.Base64("context")
 	switch {
@@ -29,9 +29,6 @@ func (k *key) contextOf(item engine.Values) ([]byte, error) {
 		return nil, err
 	case k.Derived && len(context) == 0:
 		return nil, engine.Invalid("missing 'context' for key derivation: the key %s is derived", k.name)
-	case !k.Derived && len(context) > 0:
-		return nil, engine.Invalid("the key %s is not derived, so a context would separate nothing: "+
-			"omit it, or use a key with derived=true", k.name)
 	}
 	return context, nil
 }
@@ -50,10 +47,13 @@ func (k *key) bindingOf(item engine.Values) (b binding, err error) {
 }
 
 // derive returns n bytes for a context. A longer result starts with the shorter one.
-func (v *version) derive(context []byte, n int) ([]byte, error) {
+func (s *settings) derive(v *version, context []byte, n int) ([]byte, error) {
 	secret := v.Key
 	if private, ok := v.private.(ed25519.PrivateKey); ok {
 		secret = private
+	}
+	if s.CounterKDF {
+		return deriveByCounter(secret, context, n), nil
 	}
 	return hkdf.Key(sha256.New, secret, nil, string(context), n)
 }
@@ -69,7 +69,7 @@ func (k *key) aeadFor(v *version, context []byte) (aead cipher.AEAD, nonceKeys [
 	if k.Convergent {
 		n += 2 * sha256.Size
 	}
-	derived, err := v.derive(context, n)
+	derived, err := k.derive(v, context, n)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -98,6 +98,10 @@ func (k *key) encrypt(requested int64, plain []byte, b binding) (result, error) 
 	if err != nil {
 		return nil, err
 	}
+	if v.OldScheme != 0 {
+		return nil, engine.Invalid("version %d has the convergent scheme %d, whose nonces can reveal plaintexts, "+
+			"and only decrypts: write keys/%s/rotate", n, v.OldScheme, k.name)
+	}
 	var body []byte
 	if public, ok := v.public.(*rsa.PublicKey); ok {
 		if body, err = rsa.EncryptOAEP(sha256.New(), k.rq.Rand, public, plain, nil); err != nil {
@@ -107,9 +111,9 @@ func (k *key) encrypt(requested int64, plain []byte, b binding) (result, error) 
 	} else if body, err = k.seal(v, plain, b); err != nil {
 		return nil, err
 	}
-	text := formatVersioned(n, body, base64.StdEncoding)
-	if len(text) > maxText {
-		return nil, engine.Invalid("the ciphertext would be longer than the 1 MiB that a decryption accepts: " +
+	text := k.template().format(n, body, base64.StdEncoding)
+	if len(text)+base64.StdEncoding.EncodedLen(len(b.context)+len(b.associated)) > maxText {
+		return nil, engine.Invalid("the ciphertext would be longer than the 32 MiB that a decryption accepts: " +
 			"encrypt large data with a key from datakey")
 	}
 	return result{"ciphertext": text, "key_version": n}, nil
@@ -132,9 +136,9 @@ func (k *key) seal(v *version, plain []byte, b binding) ([]byte, error) {
 var errNotAuthentic = engine.Invalid("cipher: message authentication failed: " +
 	"the ciphertext was changed, or belongs to another key, context or associated_data")
 
-// decrypt returns the plaintext of an item's ciphertext.
-func (k *key) decrypt(item engine.Values, b binding) ([]byte, error) {
-	n, body, err := parseVersioned(item, "ciphertext", base64.StdEncoding)
+// decrypt returns the plaintext of an item's ciphertext. Only an RSA key has a padding.
+func (k *key) decrypt(item engine.Values, b binding, padding string) ([]byte, error) {
+	n, body, err := k.template().parse(item, "ciphertext", base64.StdEncoding)
 	if err != nil {
 		return nil, err
 	}
@@ -142,22 +146,54 @@ func (k *key) decrypt(item engine.Values, b binding) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var plain []byte
 	if k.typ.isRSA() {
 		private, ok := v.private.(*rsa.PrivateKey)
 		if !ok {
 			return nil, errOnlyPublic(n)
 		}
-		plain, err = rsa.DecryptOAEP(sha256.New(), nil, private, body, nil)
-	} else {
-		aead, _, derivationErr := k.aeadFor(v, b.context)
-		if derivationErr != nil {
-			return nil, derivationErr
+		return k.decryptRSA(private, body, padding)
+	}
+	if v.OldScheme == clientNonceScheme {
+		nonce, err := requiredBytes(item, "nonce")
+		if err != nil {
+			return nil, err
 		}
-		if len(body) < aead.NonceSize() {
-			return nil, engine.Invalid("invalid ciphertext: too short")
+		body = append(nonce, body...)
+	}
+	plain, err := k.unseal(v, body, b)
+	if err != nil && k.Derived && k.wasImported() && !k.CounterKDF {
+		asInVault := *k // the old server may have imported the same material
+		asInVault.CounterKDF = true
+		return asInVault.unseal(v, body, b)
+	}
+	return plain, err
+}
+
+func (k *key) unseal(v *version, body []byte, b binding) ([]byte, error) {
+	aead, _, err := k.aeadFor(v, b.context)
+	if err != nil {
+		return nil, err
+	}
+	if len(body) < aead.NonceSize() {
+		return nil, engine.Invalid("invalid ciphertext: too short")
+	}
+	plain, err := aead.Open(nil, body[:aead.NonceSize()], body[aead.NonceSize():], b.associated)
+	if err != nil {
+		return nil, errNotAuthentic
+	}
+	return plain, nil
+}
+
+// decryptRSA always tries OAEP, with which Grove and OpenBao encrypt whatever the request says. The errors
+// of PKCS #1 v1.5 let a caller forge signatures, so only a key that Vault can have used accepts it.
+func (k *key) decryptRSA(private *rsa.PrivateKey, body []byte, padding string) ([]byte, error) {
+	plain, err := rsa.DecryptOAEP(sha256.New(), nil, private, body, nil)
+	if err != nil && strings.EqualFold(padding, "pkcs1v15") {
+		if !k.Exportable && !k.wasImported() {
+			return nil, engine.Invalid("only an imported or exportable key decrypts the padding pkcs1v15: encrypt with OAEP")
 		}
-		plain, err = aead.Open(nil, body[:aead.NonceSize()], body[aead.NonceSize():], b.associated)
+		//lint:ignore SA1019 the ciphertexts of Vault must stay readable
+		plain, err = rsa.DecryptPKCS1v15(nil, private, body)
 	}
 	if err != nil {
 		return nil, errNotAuthentic

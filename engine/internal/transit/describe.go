@@ -1,6 +1,7 @@
 package transit
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -17,7 +18,7 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 		return nil, err
 	}
 	data := result{
-		"name": k.name, "type": k.Type, "derived": k.Derived, "keys": versions, "latest_version": k.Latest,
+		"name": k.name, "type": k.typ.name, "derived": k.Derived, "keys": versions, "latest_version": k.Latest,
 		"min_available_version": min(k.MinAvailable, k.oldest()), "min_decryption_version": k.MinDecryption,
 		"min_encryption_version": k.MinEncryption, "keep_versions": k.KeepVersions,
 		"deletion_allowed": k.DeletionAllowed, "exportable": k.Exportable, "allow_plaintext_backup": k.BackupAllowed,
@@ -38,8 +39,11 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 	if k.Derived {
 		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", k.Convergent
 	}
+	if k.CounterKDF {
+		data["kdf"], data["kdf_mode"] = "hmac-sha256-counter", "hmac-sha256-counter"
+	}
 	if k.Convergent {
-		data["convergent_encryption_version"] = convergentPerVersion
+		data["convergent_encryption_version"] = cmp.Or(k.FirstScheme, convergentPerVersion)
 	}
 	rs := &engine.Response{Data: data}
 	if k.checkRoom() != nil {
@@ -72,12 +76,13 @@ func (k *key) describeVersions(ctx context.Context) (result, error) {
 		if err != nil {
 			return nil, err
 		}
-		name := k.Type
+		name := k.typ.name
 		if k.typ.curve != nil {
 			name = k.typ.curve.Params().Name
 		}
 		versions[strconv.Itoa(n)] = result{
-			"name": name, "public_key": public, "creation_time": formatTime(v.Created.Time()), "certificate_chain": "",
+			"name": name, "public_key": public, "creation_time": formatTime(v.Created.Time()),
+			"certificate_chain": formatChain(v.Chain),
 		}
 	}
 	return versions, nil
@@ -88,7 +93,7 @@ func (k *key) shownPublicKey(n int, stored *storedVersion) (string, error) {
 	switch {
 	case k.typ != ed25519Type:
 		return encodePEM("PUBLIC KEY", stored.Public), nil
-	case !k.Derived && k.rq.Text("context") == "":
+	case !k.Derived:
 		return base64.StdEncoding.EncodeToString(stored.Public[len(stored.Public)-ed25519.PublicKeySize:]), nil
 	case k.rq.Text("context") == "":
 		return "", nil

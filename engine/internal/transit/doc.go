@@ -8,6 +8,7 @@
 //	kept/version/NAME/ID/NUMBER  one version: the time, the public key and the sealed secrets
 //	kept/deleted/NAME/ID         the highest version number of a deleted key, unless that is 1
 //	kept/config                  the settings of the mount
+//	cache-size                   a setting without effect
 //	wrapping-key                 the key of the mount for imports
 //
 // # Invariants

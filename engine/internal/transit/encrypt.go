@@ -16,9 +16,12 @@ var (
 		"plaintext": engine.Text, "key_version": engine.Integer, "type": engine.Text,
 		"convergent_encryption": engine.Boolean, partialStatusField: engine.Integer,
 	}.With(bindingFields, batchFields)
-	decryptFields = engine.Fields{"ciphertext": engine.Text, partialStatusField: engine.Integer}.
-			With(bindingFields, batchFields)
-	rewrapFields  = engine.Fields{"ciphertext": engine.Text, "key_version": engine.Integer}.With(bindingFields, batchFields)
+	decryptFields = engine.Fields{
+		"ciphertext": engine.Text, "nonce": engine.Text, "padding_scheme": engine.Text, partialStatusField: engine.Integer,
+	}.With(bindingFields, batchFields)
+	rewrapFields = engine.Fields{
+		"ciphertext": engine.Text, "nonce": engine.Text, "decrypt_padding_scheme": engine.Text, "key_version": engine.Integer,
+	}.With(bindingFields, batchFields)
 	dataKeyFields = engine.Fields{"bits": engine.Integer, "key_version": engine.Integer}.With(bindingFields)
 )
 
@@ -61,7 +64,7 @@ func (b *backend) keyForEncryption(ctx context.Context, rq *engine.Request) (*ke
 		return nil, engine.Invalid("an encryption cannot create a key of the type %s: write keys/NAME first", t.name)
 	}
 	items, _ := rq.Items()
-	derived := slices.ContainsFunc(items, func(item engine.Values) bool { return item.Text("context") != "" })
+	derived := slices.ContainsFunc(items, hasContext)
 	return b.generateKey(ctx, rq, settings{typ: t, Derived: derived, Convergent: rq.Boolean("convergent_encryption")})
 }
 
@@ -75,7 +78,7 @@ func (b *backend) decrypt(ctx context.Context, rq *engine.Request) (*engine.Resp
 		if err != nil {
 			return nil, err
 		}
-		plain, err := k.decrypt(item, bound)
+		plain, err := k.decrypt(item, bound, item.Text("padding_scheme"))
 		return result{"plaintext": base64.StdEncoding.EncodeToString(plain)}, err
 	}
 	return k.serve(ctx, operation{run: run, failed: result{"plaintext": ""}, refusesPartly: true})
@@ -91,7 +94,7 @@ func (b *backend) rewrap(ctx context.Context, rq *engine.Request) (*engine.Respo
 		if err != nil {
 			return nil, err
 		}
-		plain, err := k.decrypt(item, bound)
+		plain, err := k.decrypt(item, bound, item.Text("decrypt_padding_scheme"))
 		if err != nil {
 			return nil, err
 		}
@@ -123,5 +126,5 @@ func (b *backend) generateDataKey(_ context.Context, rq *engine.Request) (*engin
 	if err == nil && form == "plaintext" {
 		r["plaintext"] = base64.StdEncoding.EncodeToString(dataKey)
 	}
-	return &engine.Response{Data: r}, err
+	return &engine.Response{Data: r, Warnings: k.warnOfContext(rq.Values)}, err
 }

@@ -30,16 +30,18 @@ func (b *backend) export(ctx context.Context, rq *engine.Request) (*engine.Respo
 	part, format := rq.Text("type"), rq.Text("format")
 	supported, known := map[string]bool{
 		"encryption-key": k.typ.encrypts(), "signing-key": k.typ.signs(), "hmac-key": true, "public-key": k.typ.signs(),
+		"certificate-chain": k.typ.signs(),
 	}[part]
 	isRaw := part == "hmac-key" || !k.typ.signs()
 	switch {
 	case !known:
-		return nil, engine.Invalid("invalid export type %.64q; allowed: encryption-key, signing-key, hmac-key, public-key",
-			part)
-	case !k.Exportable && part != "public-key":
+		return nil, engine.Invalid("invalid export type %.64q; allowed: encryption-key, signing-key, hmac-key, "+
+			"public-key, certificate-chain", part)
+	case !k.Exportable && part != "public-key" && part != "certificate-chain":
 		return nil, errNotExportable
 	case !supported:
-		return nil, engine.Invalid("a key of the type %s has no %s", k.Type, part)
+		return nil, engine.Invalid("a key of the type %s has no %s", k.typ.name, part)
+	case part == "certificate-chain": // always PEM
 	case format == "", format == "raw" && (isRaw || k.typ == ed25519Type), (format == "der" || format == "pem") && !isRaw:
 	default:
 		return nil, engine.Invalid("invalid format %.64q: symmetric keys have raw, RSA and ECDSA keys der and pem, "+
@@ -49,6 +51,8 @@ func (b *backend) export(ctx context.Context, rq *engine.Request) (*engine.Respo
 		switch part {
 		case "hmac-key":
 			text = base64.StdEncoding.EncodeToString(v.HMAC)
+		case "certificate-chain":
+			text = formatChain(v.chain)
 		case "public-key":
 			text = v.formatPublic(format)
 		default:
@@ -116,7 +120,7 @@ func (k *key) exportVersions(ctx context.Context, format func(*version) (string,
 			return nil, err
 		}
 	}
-	return &engine.Response{Data: result{"name": k.name, "type": k.Type, "keys": keys}}, nil
+	return &engine.Response{Data: result{"name": k.name, "type": k.typ.name, "keys": keys}}, nil
 }
 
 func encodePEM(kind string, der []byte) string {

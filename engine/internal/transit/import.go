@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/pem"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -15,7 +15,7 @@ var (
 	importFields = engine.Fields{
 		"type": engine.Text, "derived": engine.Boolean, "convergent_encryption": engine.Boolean,
 		"exportable": engine.Boolean, "allow_plaintext_backup": engine.Boolean, "allow_rotation": engine.Boolean,
-		"auto_rotate_period": engine.Seconds,
+		"auto_rotate_period": engine.Seconds, "context": engine.Text,
 	}.With(materialFields)
 	importVersionFields = engine.Fields{"version": engine.Integer}.With(materialFields)
 )
@@ -24,7 +24,7 @@ func (b *backend) importKey(ctx context.Context, rq *engine.Request) (*engine.Re
 	if keyExists(rq) {
 		return nil, engine.Invalid("the import path cannot be used with an existing key: use import_version")
 	}
-	s, err := requestedSettings(rq)
+	s, err := requestedSettings(rq, strings.ToLower(rq.Text("type")))
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (b *backend) importVersion(ctx context.Context, rq *engine.Request) (*engin
 	case err != nil:
 		return nil, err
 	case old.private == nil && v.private != nil && bytes.Equal(old.publicDER, v.publicDER):
-		v.created, v.HMAC = old.created, old.HMAC
+		v.created, v.HMAC, v.chain = old.created, old.HMAC, old.chain
 		err = saveVersion(rq, k.versionEntry(n), v)
 	case rq.Integer("version") != 0:
 		return nil, engine.Invalid("version %d cannot be changed: it can only get the private key that it lacks", n)
@@ -73,20 +73,23 @@ func (b *backend) importVersion(ctx context.Context, rq *engine.Request) (*engin
 func (k *key) importedVersion(ctx context.Context) (*version, error) {
 	rq := k.rq
 	switch isWrapped := rq.Text("ciphertext") != ""; {
-	case isWrapped == (rq.Text("public_key") != ""):
+	case !isWrapped && rq.Text("public_key") == "":
 		return nil, engine.Invalid("provide one of 'ciphertext' or 'public_key'")
 	case isWrapped:
 		material, err := k.backend.unwrap(ctx, rq)
 		if err != nil {
 			return nil, err
 		}
+		if k.typ.signs() {
+			material = standardPKCS8(material)
+		}
 		return versionFrom(rq, k.typ, material, nil)
 	case !k.typ.signs() || k.Derived:
 		return nil, engine.Invalid("public_key needs an asymmetric key that is not derived")
 	}
-	block, _ := pem.Decode([]byte(rq.Text("public_key")))
-	if block == nil {
-		return nil, engine.Invalid("public_key is not in the format PEM")
+	public, err := requestedPublicKey(rq)
+	if err != nil {
+		return nil, err
 	}
-	return versionFrom(rq, k.typ, nil, block.Bytes)
+	return versionFrom(rq, k.typ, nil, public)
 }

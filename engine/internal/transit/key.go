@@ -59,8 +59,12 @@ type settings struct {
 	Restored        token.Instant `json:"restored,omitempty"`
 	RestoredVersion int           `json:"restored_version,omitempty"`
 
+	legacy
 	typ *keyType
 }
+
+// wasImported stays true after a rotation, which clears Imported.
+func (s *settings) wasImported() bool { return s.Imported || s.RotationAllowed }
 
 // key is a named key as one request sees it. Changes of its settings last once it is saved.
 type key struct {
@@ -89,7 +93,7 @@ func (b *backend) findKey(rq *engine.Request, name string) (*key, error) {
 		if err := json.Unmarshal(raw, s); err != nil {
 			return nil, fmt.Errorf("decoding %s: %w", entry, err)
 		}
-		s.typ, err = parseType(s.Type)
+		s.typ, err = parseType(strings.TrimSuffix(s.Type, legacySuffix))
 		return s, err
 	})
 	if err != nil {
@@ -135,6 +139,9 @@ func (b *backend) newKey(rq *engine.Request, name string, s settings) (*key, err
 		return nil, err
 	}
 	s.Type, s.MinDecryption = s.typ.name, max(1, s.MinDecryption)
+	if s.legacy != (legacy{}) {
+		s.Type += legacySuffix
+	}
 	k := &key{settings: s, name: name, folder: name + "/" + hex.EncodeToString(id), backend: b, rq: rq}
 	rq.Storage.Put(namePrefix+name, []byte(k.folder))
 	return k, nil

@@ -94,7 +94,7 @@ func (t *keyType) fits(public crypto.PublicKey) bool {
 	case *ecdsa.PublicKey:
 		return public.Curve == t.curve
 	case *rsa.PublicKey:
-		return t.isRSA() && public.N.BitLen() == t.rsaBits
+		return t.isRSA() && 8*public.Size() == t.rsaBits
 	}
 	return false
 }

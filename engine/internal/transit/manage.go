@@ -54,8 +54,8 @@ func (b *backend) readKey(ctx context.Context, rq *engine.Request) (*engine.Resp
 }
 
 // requestedSettings returns the settings of a key that is created or imported.
-func requestedSettings(rq *engine.Request) (settings, error) {
-	t, err := parseType(rq.Text("type"))
+func requestedSettings(rq *engine.Request, typeName string) (settings, error) {
+	t, err := parseType(typeName)
 	return settings{
 		typ: t, Derived: rq.Boolean("derived"), Convergent: rq.Boolean("convergent_encryption"),
 		Exportable: rq.Boolean("exportable"), BackupAllowed: rq.Boolean("allow_plaintext_backup"),
@@ -65,7 +65,7 @@ func requestedSettings(rq *engine.Request) (settings, error) {
 
 // createKey leaves an existing key as it is, because set-up scripts run more than once.
 func (b *backend) createKey(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	s, err := requestedSettings(rq)
+	s, err := requestedSettings(rq, rq.Text("type"))
 	if err != nil {
 		return nil, err
 	}
@@ -153,10 +153,17 @@ func (b *backend) rotate(ctx context.Context, k *key) error {
 	return k.addVersion(v)
 }
 
-func setSoftDeleted(deleted bool) func(context.Context, *key) error {
-	return func(_ context.Context, k *key) error {
+// setSoftDeleted returns a handler that, as in OpenBao, does nothing for a missing key.
+func (b *backend) setSoftDeleted(deleted bool) engine.Handler {
+	change := b.changeKey(func(_ context.Context, k *key) error {
 		k.SoftDeleted = deleted
 		return nil
+	})
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		if !keyExists(rq) {
+			return &engine.Response{Advice: []string{"There is no such key, so nothing has changed."}}, nil
+		}
+		return change(ctx, rq)
 	}
 }
 

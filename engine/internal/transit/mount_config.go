@@ -37,3 +37,20 @@ func writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, err
 	}
 	return readConfig(ctx, rq)
 }
+
+// cacheSizeEntry has no effect. It is stored because Terraform reads back what it has written.
+const cacheSizeEntry = "cache-size"
+
+func readCacheSize(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	var size int64
+	_, err := rq.Storage.Load(cacheSizeEntry, &size)
+	return &engine.Response{Data: result{"size": size}}, err
+}
+
+func writeCacheSize(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	size := rq.Integer("size")
+	if size != 0 && size < 10 {
+		return nil, engine.Invalid("size must be 0, or at least 10")
+	}
+	return &engine.Response{Data: result{"size": size}}, rq.Storage.Save(cacheSizeEntry, size)
+}

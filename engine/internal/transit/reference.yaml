@@ -2,11 +2,14 @@ title: Transit engine
 intro: |
   The engine encrypts, signs and computes HMACs with keys that clients use but never hold. It stores
   none of their data. The [guide](../transit.md) explains keys, rotation and backups. Binary values
-  are base64, and a text has at most 1 MiB.
+  are base64, and a request has at most 32 MiB.
 parameters:
   name: (example orders) The name of the key.
   key_version: The version of the key to use. By default, it is the latest.
-  context: The context in base64, which a derived key requires and any other key refuses.
+  context: The context in base64, which a derived key requires and any other key ignores with a warning.
+  nonce: (compat) The nonce of a restored key with Vault's first convergent scheme.
+  padding_scheme: (compat) With `pkcs1v15`, an imported or exportable RSA key also decrypts that padding.
+  decrypt_padding_scheme: (compat) As `padding_scheme` of a decryption.
   associated_data: Data in base64 that the ciphertext is bound to. A decryption needs the same data.
   batch_input: Up to 10,000 items, each of which is served like a request. An item holds the fields
     with the data, `context`, `associated_data` and `key_version`, and may have a `reference` for its
@@ -42,7 +45,8 @@ objects:
       name: (string) The name of the key.
       type: (string) The algorithm and the size.
       keys: (map of any) The versions from `min_decryption_version` on. A symmetric one is the Unix
-        time of its creation. Any other is an object with `name`, `public_key` and `creation_time`.
+        time of its creation. Any other is an object with `name`, `public_key`, `certificate_chain`
+        and `creation_time`.
       latest_version: (integer) The version that requests use by default.
       min_decryption_version: (integer) Earlier versions are out of use.
       min_encryption_version: (integer) Earlier versions only decrypt and verify.
@@ -50,9 +54,10 @@ objects:
       keep_versions: (integer) The number of versions that stay in use, or 0 for all.
       auto_rotate_period: (seconds) The age at which Grove rotates the key, or 0.
       derived: (boolean) Whether requests need a context.
-      kdf: (string; optional) For a derived key, `hkdf_sha256`.
+      kdf: (string; optional) For a derived key, `hkdf_sha256`. A restored one may have `hmac-sha256-counter`.
+      kdf_mode: (string; optional) The `kdf`, if that is `hmac-sha256-counter`.
       convergent_encryption: (boolean; optional) Whether equal plaintexts get equal ciphertexts.
-      convergent_encryption_version: (integer; optional) For a convergent key, -1.
+      convergent_encryption_version: (integer; optional) For a convergent key, -1. A restored one may have 1 or 2.
       key_size: (integer; optional) The bytes of a key of the type `hmac`.
       exportable: (boolean) Whether the secret key can be exported.
       allow_plaintext_backup: (boolean) Whether the key can be backed up.
@@ -187,7 +192,7 @@ routes:
   - route: POST hmac/{name}
     summary: Computes an HMAC. Each version of each key has a separate secret for that.
     parameters:
-      context: (compat) It is refused, because the key of an HMAC is never derived.
+      context: (compat) It has no effect, because the key of an HMAC is never derived.
     data:
       hmac: (string; optional) The HMAC, which starts with the version.
       batch_results: (list of object; optional) For a batch, the `hmac` or an `error` for each item,
@@ -197,6 +202,17 @@ routes:
   - route: POST hmac/{name}/{algorithm}
     like: POST hmac/{name}
     summary: Computes an HMAC with the hash that the path names.
+
+  - route: POST keys/{name}/csr
+    summary: Signs a certificate request for an asymmetric key.
+    parameters:
+      version: The version of the key. By default, it is the latest.
+      csr: A request in PEM, whose subject and extensions the new one gets.
+    data:
+      name: (string) The name of the key.
+      type: (string) The type of the key.
+      csr: (string) The request in PEM.
+    example: {version: 2}
 
   - route: POST keys/{name}/config
     summary: Changes the settings of a key.
@@ -232,9 +248,10 @@ routes:
 
   - route: GET export/{type}/{name}
     summary: Exports the versions that are in use.
-    description: All types but `public-key` need an exportable key.
+    description: All types but `public-key` and `certificate-chain` need an exportable key.
     parameters:
-      type: (example public-key) One of `encryption-key`, `signing-key`, `hmac-key` and `public-key`.
+      type: (example public-key) One of `encryption-key`, `signing-key`, `hmac-key`, `public-key` and
+        `certificate-chain`.
       format: With `der` or `pem`, an asymmetric key has the format PKCS 8 or PKIX. By default, RSA
         and ECDSA keys are PEM in their traditional formats, and others are `raw` bytes in base64.
     data:
@@ -299,6 +316,7 @@ routes:
         key in PKCS 8 and DER.
       type: (default aes256-gcm96) The type of the key, as for a new one.
       derived: Each request must name a context.
+      context: (compat) It has no effect.
       convergent_encryption: Equal plaintexts in one context get equal ciphertexts.
       allow_rotation: Grove may rotate the key. After that, no further version can be imported.
     example:
@@ -312,6 +330,32 @@ routes:
       version: An existing version that has only its public key, and gets its private key.
     example:
       public_key: "-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=\n-----END PUBLIC KEY-----\n"
+
+  - route: POST keys/{name}/set-certificate
+    summary: Stores the certificates of a version, which reads and backups of the key then include.
+    parameters:
+      name: (example partner) The name of the key.
+      version: The version of the key. By default, it is the latest.
+      certificate_chain: (required) The certificate and then its authorities, in at most 64 KiB of PEM.
+    data:
+      name: (string) The name of the key.
+      type: (string) The type of the key.
+      certificate_chain: (string) The stored certificates.
+    example:
+      certificate_chain: "-----BEGIN CERTIFICATE-----\nMIHKMH4CAQEwBQYDK2VwMBIxEDAOBgNVBAMMB3BhcnRuZXIwHhcNMjYxMjMxMTk0\nMDU5WhcNMjcwMTMwMTk0MDU5WjASMRAwDgYDVQQDDAdwYXJ0bmVyMCowBQYDK2Vw\nAyEA11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURowBQYDK2VwA0EA88dH\nhPG7tD6TSvMe8Z+IO36Kif46AgLEyY0XQ0tFCo/5kfP6MnVGJkgkl6V7+NfJdGer\n3N//W3f62FK/SjnaCQ==\n-----END CERTIFICATE-----\n"
+
+  - route: POST cache-config
+    summary: Stores a cache size for Vault's clients. It has no effect.
+    parameters:
+      size: It is 0, or at least 10.
+    data:
+      size: (integer) The stored size.
+    example: {size: 500}
+
+  - route: GET cache-config
+    summary: Reads that size.
+    data:
+      size: (integer) The stored size.
 
   - route: POST config/keys
     summary: Changes the settings of the mount.

@@ -7,6 +7,7 @@ import (
 	"crypto/ed25519"
 	"crypto/hmac"
 	"encoding/base64"
+	"slices"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -28,15 +29,45 @@ func (b *backend) sign(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseScheme(rq.Values)
+	s, err := parseScheme(rq.Values, k.typ)
 	if err := cmp.Or(k.checkSigns(), err); err != nil {
 		return nil, err
 	}
-	rs, err := k.serve(ctx, operation{run: func(item engine.Values) (result, error) { return k.sign(&s, item) }})
-	if name := rq.Text("algorithm"); err == nil && name != "" && name != cmp.Or(rq.Text("hash_algorithm"), "sha2-256") {
-		rs.Warnings = append(rs.Warnings, "algorithm has no effect on a signature: use hash_algorithm")
+	return k.serve(ctx, operation{
+		failed: result{"key_version": 0}, warnings: warnOfSignFields(rq.Values),
+		run: func(item engine.Values) (result, error) { return k.sign(&s, item) },
+	})
+}
+
+func warnOfSignFields(v engine.Values) (warnings []string) {
+	if name := v.Text("algorithm"); name != "" && name != cmp.Or(v.Text("hash_algorithm"), "sha2-256") {
+		warnings = append(warnings, "algorithm has no effect on a signature: use hash_algorithm")
 	}
-	return rs, err
+	if !slices.Contains([]string{"", "pss", "pkcs1v15"}, v.Text("signature_algorithm")) {
+		warnings = append(warnings, "signature_algorithm has no effect, because the key is no RSA key")
+	}
+	if !v.Has("input") && !isBatch(v) {
+		warnings = append(warnings, "input is missing, so the signature is that of empty data")
+	}
+	return warnings
+}
+
+func isBatch(v engine.Values) bool {
+	items, _ := v[engine.BatchField].([]engine.Values)
+	return items != nil
+}
+
+// inputOf returns the data to sign or verify. As in Vault, only the item of a batch must have the field.
+// It refuses an empty hash, for which anyone can make an ECDSA signature.
+func (k *key) inputOf(item engine.Values, prehashed bool) ([]byte, error) {
+	input, err := requiredBytes(item, "input")
+	if !item.Has("input") && !isBatch(k.rq.Values) {
+		err = nil
+	}
+	if err == nil && prehashed && k.typ != ed25519Type && len(input) == 0 {
+		return nil, engine.Invalid("the input is empty: with prehashed, it must be a hash")
+	}
+	return input, err
 }
 
 func (k *key) checkSigns() error {
@@ -47,7 +78,7 @@ func (k *key) checkSigns() error {
 }
 
 func (k *key) sign(s *scheme, item engine.Values) (result, error) {
-	input, err := s.inputOf(item)
+	input, err := k.inputOf(item, s.prehashed)
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +97,12 @@ func (k *key) sign(s *scheme, item engine.Values) (result, error) {
 	if err != nil {
 		return nil, engine.Invalid("the input, hash_algorithm or salt_length does not fit the key: %v", err)
 	}
-	r := result{"signature": formatVersioned(n, signature, s.encoding()), "key_version": n}
+	r := result{"signature": k.template().format(n, signature, s.encoding()), "key_version": n}
 	if k.Derived {
 		r["public_key"] = base64.StdEncoding.EncodeToString(public.(ed25519.PublicKey))
+		if isBatch(k.rq.Values) {
+			r["publickey"] = r["public_key"] // Vault's name in a batch
+		}
 	}
 	return r, nil
 }
@@ -79,7 +113,7 @@ func (k *key) pairFor(v *version, item engine.Values) (crypto.Signer, crypto.Pub
 	if err != nil || !k.Derived {
 		return v.private, v.public, err
 	}
-	seed, err := v.derive(context, ed25519.SeedSize)
+	seed, err := k.derive(v, context, ed25519.SeedSize)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,31 +126,41 @@ func (b *backend) verify(ctx context.Context, rq *engine.Request) (*engine.Respo
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseScheme(rq.Values)
-	if err != nil {
+	items, _ := rq.Items()
+	s, err := parseScheme(rq.Values, k.typ)
+	op := operation{failed: result{"valid": false}}
+	switch {
+	case !slices.ContainsFunc(items, hasSignature):
+		op.warnings = k.warnOfHMACContext()
+	case err != nil:
 		return nil, err
+	case slices.ContainsFunc(items, func(item engine.Values) bool { return hasSignature(item) && item.Text("hmac") != "" }):
+		op.warnings = []string{"hmac is not verified beside a signature"}
 	}
-	return k.serve(ctx, operation{failed: result{"valid": false}, run: func(item engine.Values) (result, error) {
+	op.run = func(item engine.Values) (result, error) {
 		var valid bool
 		var err error
-		switch hasSignature := item.Text("signature") != ""; {
-		case hasSignature == (item.Text("hmac") != ""):
-			err = engine.Invalid("provide one of 'signature' or 'hmac'")
-		case hasSignature:
+		switch {
+		case hasSignature(item):
 			valid, err = k.verifySignature(&s, item)
+		case item.Text("hmac") == "":
+			err = engine.Invalid("provide one of 'signature' or 'hmac'")
 		default:
 			valid, err = k.verifyHMAC(cmp.Or(rq.Text("hash_algorithm"), rq.Text("algorithm")), item)
 		}
 		return result{"valid": valid}, err
-	}})
+	}
+	return k.serve(ctx, op)
 }
 
+func hasSignature(item engine.Values) bool { return item.Text("signature") != "" }
+
 func (k *key) verifySignature(s *scheme, item engine.Values) (bool, error) {
-	input, err := s.inputOf(item)
+	input, err := k.inputOf(item, s.prehashed)
 	if err := cmp.Or(k.checkSigns(), err); err != nil {
 		return false, err
 	}
-	n, signature, err := parseVersioned(item, "signature", s.encoding())
+	n, signature, err := k.template().parse(item, "signature", s.encoding())
 	if err != nil {
 		return false, err
 	}
@@ -125,7 +169,16 @@ func (k *key) verifySignature(s *scheme, item engine.Values) (bool, error) {
 		return false, err
 	}
 	_, public, err := k.pairFor(v, item)
-	return err == nil && s.verify(public, input, signature), err
+	if err != nil || s.verify(public, input, signature) {
+		return err == nil, err
+	}
+	// Vault signs with algorithm if hash_algorithm is present but empty.
+	if !k.rq.Has("hash_algorithm") || k.rq.Text("hash_algorithm") != "" {
+		return false, nil
+	}
+	asInVault := *s
+	asInVault.hash, err = engine.ParseHash(k.rq.Text("algorithm"))
+	return err == nil && asInVault.verify(public, input, signature), nil
 }
 
 func (b *backend) hmac(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -136,18 +189,22 @@ func (b *backend) hmac(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if _, err := engine.ParseHash(rq.Text("algorithm")); err != nil {
 		return nil, err
 	}
-	return k.serve(ctx, operation{run: func(item engine.Values) (result, error) {
+	return k.serve(ctx, operation{warnings: k.warnOfHMACContext(), run: func(item engine.Values) (result, error) {
+		input, err := requiredBytes(item, "input")
+		if err != nil {
+			return nil, err
+		}
 		n, v, err := k.versionForUse(item.Integer("key_version"))
 		if err != nil {
 			return nil, err
 		}
-		sum, err := v.hmac(rq.Text("algorithm"), item)
-		return result{"hmac": formatVersioned(n, sum, base64.StdEncoding)}, err
+		sum, err := v.hmac(rq.Text("algorithm"), input)
+		return result{"hmac": defaultTemplate.format(n, sum, base64.StdEncoding)}, err
 	}})
 }
 
 func (k *key) verifyHMAC(algorithm string, item engine.Values) (bool, error) {
-	n, claimed, err := parseVersioned(item, "hmac", base64.StdEncoding)
+	n, claimed, err := defaultTemplate.parse(item, "hmac", base64.StdEncoding)
 	if err != nil {
 		return false, err
 	}
@@ -155,19 +212,25 @@ func (k *key) verifyHMAC(algorithm string, item engine.Values) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	sum, err := v.hmac(algorithm, item)
+	input, err := k.inputOf(item, false)
+	if err != nil {
+		return false, err
+	}
+	sum, err := v.hmac(algorithm, input)
 	return err == nil && hmac.Equal(sum, claimed), err
 }
 
-// hmac returns the HMAC of an item's input.
-func (v *version) hmac(algorithm string, item engine.Values) ([]byte, error) {
-	if item.Text("context") != "" {
-		return nil, engine.Invalid("the key of an HMAC is never derived, so a context would separate nothing: " +
-			"omit it, or make it a part of the input")
+// warnOfHMACContext covers the keys that warnOfContext does not.
+func (k *key) warnOfHMACContext() []string {
+	if items, _ := k.rq.Items(); !k.Derived || !slices.ContainsFunc(items, hasContext) {
+		return nil
 	}
-	input, err := requiredBytes(item, "input")
-	if err != nil {
-		return nil, err
+	return []string{"context has no effect and separates nothing, because the key of an HMAC is never derived"}
+}
+
+func (v *version) hmac(algorithm string, input []byte) ([]byte, error) {
+	if len(v.HMAC) == 0 {
+		return nil, engine.Invalid("the version has no HMAC key: use a later one")
 	}
 	h, err := engine.ParseHash(algorithm)
 	if err != nil {

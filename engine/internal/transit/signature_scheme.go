@@ -23,13 +23,15 @@ type scheme struct {
 	jws        bool // r | s instead of ASN.1, and base64url
 }
 
-func parseScheme(v engine.Values) (s scheme, err error) {
+func parseScheme(v engine.Values, t *keyType) (s scheme, err error) {
 	s.prehashed = v.Boolean("prehashed")
 	switch name := v.Text("signature_algorithm"); name {
 	case "", "pss", "pkcs1v15":
 		s.pkcs1v15 = name == "pkcs1v15"
 	default:
-		return s, engine.Invalid("unsupported signature_algorithm %.64q; allowed: pss, pkcs1v15", name)
+		if t.isRSA() {
+			return s, engine.Invalid("unsupported signature_algorithm %.64q; allowed: pss, pkcs1v15", name)
+		}
 	}
 	switch name := v.Text("marshaling_algorithm"); name {
 	case "", "asn1", "jws":
@@ -42,7 +44,7 @@ func parseScheme(v engine.Values) (s scheme, err error) {
 	case "hash":
 		s.saltLength = rsa.PSSSaltLengthEqualsHash
 	default:
-		n, err := strconv.ParseInt(text, 10, 16)
+		n, err := strconv.ParseInt(text, 10, 32)
 		if s.saltLength = int(n); err != nil || n < rsa.PSSSaltLengthEqualsHash {
 			return s, engine.Invalid("invalid salt_length %.64q; allowed: auto, hash or a number of bytes", text)
 		}
@@ -60,15 +62,6 @@ func (s *scheme) encoding() *base64.Encoding {
 		return base64.RawURLEncoding
 	}
 	return base64.StdEncoding
-}
-
-// inputOf refuses an empty hash, for which anyone can make an ECDSA signature.
-func (s *scheme) inputOf(item engine.Values) ([]byte, error) {
-	input, err := requiredBytes(item, "input")
-	if err == nil && s.prehashed && len(input) == 0 {
-		return nil, engine.Invalid("the input is empty: with prehashed, it must be a hash")
-	}
-	return input, err
 }
 
 func (s *scheme) digest(input []byte) []byte {

@@ -45,7 +45,7 @@ type ops = map[engine.Operation]engine.Handler
 // router tries them in order.
 func (b *backend) Paths() []engine.Path {
 	computes := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
-		return engine.Path{Pattern: pattern, Fields: fields, Computes: true, Ops: ops{engine.Write: h}}
+		return engine.Path{Pattern: pattern, Fields: fields, Computes: true, LongTexts: dataFields, Ops: ops{engine.Write: h}}
 	}
 	writes := func(pattern string, fields engine.Fields, h engine.Handler) engine.Path {
 		return engine.Path{Pattern: pattern, Fields: fields, Ops: ops{engine.Write: h}}
@@ -77,9 +77,15 @@ func (b *backend) Paths() []engine.Path {
 		writes("keys/{name}/config", keyConfigFields, b.changeKey(configure)),
 		writes("keys/{name}/rotate", nil, b.changeKey(b.rotate)),
 		writes("keys/{name}/trim", trimFields, b.changeKey(trim)),
-		{Pattern: "keys/{name}/soft-delete", Ops: ops{engine.Delete: b.changeKey(setSoftDeleted(true))}},
-		writes("keys/{name}/soft-delete-restore", nil, b.changeKey(setSoftDeleted(false))),
+		{Pattern: "keys/{name}/soft-delete", Ops: ops{engine.Delete: b.setSoftDeleted(true)}},
+		writes("keys/{name}/soft-delete-restore", nil, b.setSoftDeleted(false)),
+		computes("keys/{name}/csr", csrFields, b.createCSR),
+		writes("keys/{name}/set-certificate", chainFields, b.setChain),
 		{Pattern: "config/keys", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
+		{
+			Pattern: "cache-config", Fields: engine.Fields{"size": engine.Integer},
+			Ops: ops{engine.Read: readCacheSize, engine.Write: writeCacheSize},
+		},
 
 		{Pattern: "wrapping_key", Computes: true, Ops: ops{engine.Read: b.readWrappingKey}},
 		writes("keys/{name}/import", importFields, b.importKey),

@@ -185,17 +185,10 @@ func TestRefusals(t *testing.T) {
 		path, want string
 		fields     values
 	}{
-		{"encrypt/k", "not derived", values{"context": hello}},
-		{"decrypt/k", "not derived", values{"context": hello}},
-		{"rewrap/k", "not derived", values{"context": hello}},
-		{"datakey/wrapped/k", "not derived", values{"context": hello}},
-		{"sign/signer", "not derived", values{"context": hello}},
-		{"hmac/derived", "never derived", values{"context": hello}},
 		{"encrypt/derived", "missing 'context'", nil},
 		{"encrypt/other", "key not found", nil},
 		{"encrypt/k", "must be base64", values{"plaintext": "a secret"}},
 		{"encrypt/k", "does not exist", values{"key_version": int64(1 << 32)}},
-		{"encrypt/k", "longer than the 1 MiB", values{"plaintext": strings.Repeat("A", maxText)}},
 		{"encrypt/k", "missing batch input", values{"batch_input": []values{}}},
 		{"decrypt/k", "too short", values{"ciphertext": "vault:v1:AAAA"}},
 		{"decrypt/k", "too new", values{"ciphertext": "vault:v2:AAAA"}},

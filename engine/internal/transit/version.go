@@ -24,12 +24,15 @@ type version struct {
 	publicDER []byte           // PKIX
 	private   crypto.Signer    // nil for a symmetric key, and if only the public key was imported
 	aead      cipher.AEAD      // of the key itself, without derivation
+	chain     [][]byte         // the certificates of the public key in DER, from the leaf on
 }
 
 // secrets is the sealed part of a version.
 type secrets struct {
-	Key  []byte `json:"key"` // a symmetric key, or a private key in PKCS #8
-	HMAC []byte `json:"hmac"`
+	Key  []byte `json:"key"`  // a symmetric key, or a private key in PKCS #8
+	HMAC []byte `json:"hmac"` // empty in the oldest versions of Vault
+	// OldScheme is the convergent scheme 1 or 2 of a restored version, which only decrypts.
+	OldScheme int `json:"old_scheme,omitempty"`
 }
 
 // storedVersion is the storage entry of a version.
@@ -37,6 +40,7 @@ type storedVersion struct {
 	Created token.Instant `json:"created"`
 	Public  []byte        `json:"public,omitempty"` // PKIX
 	Sealed  []byte        `json:"sealed"`
+	Chain   [][]byte      `json:"chain,omitempty"`
 }
 
 // newVersion checks that the material is a key of the type. publicDER counts only without s.Key.
@@ -48,7 +52,7 @@ func newVersion(t *keyType, created token.Instant, s secrets, publicDER []byte) 
 			return nil, engine.Invalid("an HMAC key has %d to %d bytes, not %d", minHMACSize, maxHMACSize, len(s.Key))
 		}
 		return v, nil
-	case len(s.HMAC) < minHMACSize || len(s.HMAC) > maxHMACSize:
+	case len(s.HMAC) > 0 && len(s.HMAC) < minHMACSize, len(s.HMAC) > maxHMACSize:
 		return nil, engine.Invalid("the version has no HMAC key of %d to %d bytes", minHMACSize, maxHMACSize)
 	case t.isAEAD():
 		if len(s.Key) != t.size {
@@ -135,7 +139,7 @@ func saveVersion(rq *engine.Request, entry string, v *version) error {
 	if err != nil {
 		return err
 	}
-	return rq.Storage.Save(entry, storedVersion{Created: v.created, Public: v.publicDER, Sealed: sealed})
+	return rq.Storage.Save(entry, storedVersion{Created: v.created, Public: v.publicDER, Sealed: sealed, Chain: v.chain})
 }
 
 // openVersion returns the version at an entry, or nil. The read causes no conflict.
@@ -157,6 +161,10 @@ func (b *backend) openVersion(rq *engine.Request, entry string, t *keyType) (*ve
 		if json.Unmarshal(plain, &s) != nil {
 			return nil, fmt.Errorf("the secrets of %s are not JSON", entry)
 		}
-		return newVersion(t, stored.Created, s, stored.Public)
+		v, err := newVersion(t, stored.Created, s, stored.Public)
+		if err == nil {
+			v.chain = stored.Chain
+		}
+		return v, err
 	})
 }

@@ -44,7 +44,6 @@ var unserved = []unservedPaths{
 	}, "Grove signs identity tokens, but is no OIDC provider"},
 	{[]string{"jwt", "oidc"}, []string{"cel"}, "use a role with bound_claims"},
 	{[]string{"jwt", "oidc"}, []string{"oidc/poll"}, "use a login with a callback to the client"},
-	{[]string{"transit"}, []string{"cache-config"}, "the cache of keys needs no configuration"},
 	{[]string{"transit"}, []string{"derive-key"}, "see docs/api-differences.md"},
 	{[]string{"pki"}, []string{"acme", "eab", "config/acme", "config/est", "config/scep", "cel"}, "use issue or sign"},
 	{[]string{"pki"}, []string{"unified-crl"}, "the CRL covers the whole cluster"},
