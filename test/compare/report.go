@@ -18,12 +18,14 @@ type difference struct {
 	inputs      inputs
 }
 
+func (d difference) engine() string { return strings.Fields(d.step)[0] }
+
 // variableText matches the parts of an error that repeat the request.
 var variableText = regexp.MustCompile(`"[^"]*"|\S*[\d.@*]\S*`)
 
 // group names the kind of an unknown difference by its engine and field, and by the reason of a refusal.
 func (d difference) group() string {
-	engine, _, _ := strings.Cut(d.step, " ")
+	engine := d.engine()
 	switch {
 	case d.field == "status":
 		reason := variableText.ReplaceAllString(cmp.Or(d.grove[3:], d.peer[3:]), "…")
@@ -43,9 +45,9 @@ type kind struct {
 }
 
 func kindOf(d difference) kind {
-	for _, k := range knownKinds {
+	for _, k := range knownKinds[d.engine()] {
 		if k.matches(d) {
-			return kind{fmt.Sprintf("%s (%s: %s)", k.name, k.section, k.row), true}
+			return kind{fmt.Sprintf("%s: %s: %s", d.engine(), k.row, k.name), true}
 		}
 	}
 	return kind{d.group(), false}

@@ -62,7 +62,8 @@ func (f facts) addCertificate(c *x509.Certificate, r response) {
 	f["certificate.subject"], f["certificate.issuer"] = nameText(c.RawSubject), nameText(c.RawIssuer)
 	f["certificate.not_before"], f["certificate.not_after"] = c.NotBefore, c.NotAfter
 	f["certificate.key"], f["certificate.algorithm"] = keyText(c.PublicKey), c.SignatureAlgorithm.String()
-	f["certificate.key_usage"], f["certificate.key_id_size"] = int(c.KeyUsage), len(c.SubjectKeyId)
+	f["certificate.key_usage"] = fmt.Sprintf("%#x for %s", int(c.KeyUsage), c.PublicKeyAlgorithm)
+	f["certificate.key_id_size"] = len(c.SubjectKeyId)
 	f["certificate.serial_matches"] = serialText(c.SerialNumber) == r.text("serial_number")
 	_, der := decodeFile(r.text("issuing_ca"), "CERTIFICATE")
 	if issuer, err := x509.ParseCertificate(der); err == nil {
