@@ -61,6 +61,17 @@ func TestEmptyCNValidationsReadBackAsTheDefault(t *testing.T) {
 	}
 }
 
+func TestUncheckedCommonNameMayHaveIrregularWildcard(t *testing.T) {
+	m := newMount(t)
+	m.setRole(values{"cn_validations": list{"disabled"}})
+	for _, name := range []string{"*", "w*.example.net"} {
+		m.wantWarning("left out", "issue/r", values{"common_name": name})
+		if c := m.certify("issue/r", values{"common_name": name}); c.Subject.CommonName != name || len(c.DNSNames) > 0 {
+			t.Errorf("got %s with the DNS names %q, want %s without any", c.Subject, c.DNSNames, name)
+		}
+	}
+}
+
 func TestUnusualNames(t *testing.T) {
 	m := newMount(t)
 	m.setRole(values{"allow_any_name": true, "enforce_hostnames": false, "require_cn": false, "allowed_uri_sans": list{"*"}})

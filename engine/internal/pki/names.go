@@ -86,7 +86,7 @@ func requestedNames(rq *engine.Request, csr *x509.CertificateRequest, from nameS
 	if n.common != "" && !rq.Boolean("exclude_cn_from_sans") {
 		if h, ok := parseHost(n.common); ok && h.strict {
 			n.addHost(h)
-			if h.isAbsolute() { // it may be a word, such as "Inc."
+			if h.isAbsolute() || hasIrregularWildcard(n.common) { // it may be a word, such as "Inc." or "*"
 				n.optional = append(n.optional, h.String())
 			}
 		}
@@ -110,12 +110,17 @@ func (n *names) screenAltNames(texts []string) (hosts []string) {
 		case !ok:
 			n.omitted = append(n.omitted, text)
 			continue
-		case !h.strict, strings.Contains(strings.TrimPrefix(text, "*."), "*"):
+		case !h.strict, hasIrregularWildcard(text):
 			n.optional = append(n.optional, h.String())
 		}
 		hosts = append(hosts, text)
 	}
 	return hosts
+}
+
+// hasIrregularWildcard reports whether a name has a * that is not a whole label before a domain.
+func hasIrregularWildcard(name string) bool {
+	return strings.Contains(strings.TrimPrefix(name, "*."), "*")
 }
 
 func (n *names) takeSubject(subject pkix.Name, from nameSources) {
