@@ -14,7 +14,8 @@ import (
 // differing returns the fields in which two answers differ.
 func differing(a, b object) string {
 	random := []string{"serial_number", "ciphertext"}
-	return strings.Join(differingFields(describe(response{Data: a}, random), describe(response{Data: b}, random), time.Second), " ")
+	return strings.Join(differingFields(describe(response{Data: a}, random), describe(response{Data: b}, random),
+		time.Second), " ")
 }
 
 func TestFieldsAreCompared(t *testing.T) {

@@ -76,18 +76,20 @@ func newAuthority(name string, key crypto.Signer, life time.Duration, parent *au
 }
 
 func (a authority) sign(template *x509.Certificate, key crypto.Signer) *x509.Certificate {
-	return must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, a.certificate, key.Public(), a.key))))
+	return must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, a.certificate,
+		key.Public(), a.key))))
 }
 
 // csrExtensions are the values of the input csr.extension.
 var csrExtensions = map[string]pkix.Extension{
-	"ca":          {Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 3, 1, 1, 0xff}},
-	"leaf":        {Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 0}},
-	"signature":   {Id: []int{2, 5, 29, 15}, Critical: true, Value: []byte{3, 2, 7, 0x80}},
-	"cert-sign":   {Id: []int{2, 5, 29, 15}, Critical: true, Value: []byte{3, 2, 1, 6}},
-	"key-id":      {Id: []int{2, 5, 29, 14}, Value: []byte{4, 2, 1, 2}},
-	"client-auth": {Id: []int{2, 5, 29, 37}, Value: must(asn1.Marshal([]asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 2}}))},
-	"private":     {Id: []int{1, 3, 6, 1, 4, 1, 32473, 1}, Value: []byte{5, 0}},
+	"ca":        {Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 3, 1, 1, 0xff}},
+	"leaf":      {Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 0}},
+	"signature": {Id: []int{2, 5, 29, 15}, Critical: true, Value: []byte{3, 2, 7, 0x80}},
+	"cert-sign": {Id: []int{2, 5, 29, 15}, Critical: true, Value: []byte{3, 2, 1, 6}},
+	"key-id":    {Id: []int{2, 5, 29, 14}, Value: []byte{4, 2, 1, 2}},
+	"client-auth": {Id: []int{2, 5, 29, 37},
+		Value: must(asn1.Marshal([]asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 2}}))},
+	"private": {Id: []int{1, 3, 6, 1, 4, 1, 32473, 1}, Value: []byte{5, 0}},
 }
 
 // csr returns the signing request that the inputs of the part "csr" describe.

@@ -15,60 +15,87 @@ const (
 	namesField      = `(certificate|csr)\.names`
 	endField        = `certificate\.not_after|expiration`
 	caSteps         = "root|intermediate|sign-intermediate"
-	looseNames      = "`alt_names` with an underscore or a partial wildcard"
+	irregularName   = `dns:(\*|(w\*|a_b)\.example\.com)`
+	wideSpaceName   = "dns:xn--p6j425j4fc9u1bcu4a"
 	caOptionsRow    = "options of signatures and CAs"
 )
 
 var knownInPKI = []knownKind{
 	known("spelling of names", "lower case, no final dot", inField(namesField, ".*", ".*"), sameNamesExcept("", "")),
 	known("spelling of names", "a common name with a wide space is no DNS name",
-		inField(namesField, ".*", ".*"), withInput(commonNameInput, ".*\u3000.*"), sameNamesExcept(`dns:.*_.*`, `dns:xn--\w+`)),
+		inField(namesField, ".*", ".*"), withInput(commonNameInput, ".*\u3000.*"),
+		sameNamesExcept(irregularName, wideSpaceName)),
 	known("spelling of names", "a role allows other letter case",
 		anyOf(onlyPeerRefuses(`name WWW\.Example\.COM not allowed`),
 			allOf(withInput(`role\.allowed_domains`, "EXAMPLE.com"), onlyPeerRefuses(`example\.com not allowed`)))),
-	known(looseNames, "the name is written",
-		inField(namesField, ".*", ".*"), sameNamesExcept(`dns:(w\*|a_b)\.example\.com`, "")),
-	known("malformed names", "a space at the start", withInput(commonNameInput, " .*"), onlyGroveRefuses("common name .* not allowed")),
-	known("malformed names", "a bare wildcard", withInput(commonNameInput, `\*`), onlyGroveRefuses(`name "?\*"? not allowed`)),
+	known("irregular DNS names", "a wildcard or an underscore", inField(namesField, ".*", ".*"),
+		sameNamesExcept(irregularName, "")),
+	known("irregular DNS names", "a blank after a comma", withInput(`request\.alt_names`, ".*, a.*"),
+		inField(namesField, ".*", ".*"), sameNamesExcept(irregularName+`|dns:a\.example\.com`, wideSpaceName)),
+	known("an empty subject", "critical names",
+		anyOf(withInput(commonNameInput, ""), withInput(`role\.use_csr_common_name`, "false")),
+		anyOf(inStep("intermediate"), withInput(`request\.other_sans`, ".+")),
+		inField(namesField, ".* critical", ".*"), sameNamesExcept(irregularName+"|critical", "")),
+	known("malformed names", "a space at the start", withInput(commonNameInput, " .*"),
+		onlyGroveRefuses("common name .* not allowed")),
 	known("globs", "a URI on another host",
-		withInput(`request\.uri_sans`, `https://example\.net/.*`), withInput(`role\.allowed_uri_sans`, `https://\*.*`), onlyGroveRefuses("URI")),
+		withInput(`request\.uri_sans`, `https://example\.net/.*`),
+		withInput(`role\.allowed_uri_sans`, `https://\*.*`), onlyGroveRefuses("URI")),
 
-	known("`not_after` in a request", "capped by max_ttl", inStep("issue|sign|sign-verbatim"), inField(endField, ".*", ".*"), groveIsEarlier,
-		anyOf(withInput(`request\.not_after`, `\+9000h`), allOf(withInput(`request\.not_after`, ".+"), withInput(`role\.max_ttl`, "30m|100h")))),
-	known("`not_after` in a request", "in the past", withInput(`request\.not_after`, "-.*"), onlyGroveRefuses("past or before its start")),
+	known("`not_after` in a request", "capped by max_ttl", inStep("issue|sign|sign-verbatim"),
+		inField(endField, ".*", ".*"), groveIsEarlier,
+		anyOf(withInput(`request\.not_after`, `\+9000h`),
+			allOf(withInput(`request\.not_after`, ".+"), withInput(`role\.max_ttl`, "30m|100h")))),
+	known("`not_after` in a request", "in the past", withInput(`request\.not_after`, "-.*"),
+		onlyGroveRefuses("past or before its start")),
 	known("`not_before`", "applies to CSRs and roots",
-		inStep("root|sign.*"), withInput(`(request|role)\.not_before`, ".+"), inField(`(certificate\.)?not_before`, "2.*", "2.*")),
+		inStep("root|sign.*"), withInput(`(request|role)\.not_before`, ".+"),
+		inField(`(certificate\.)?not_before`, "2.*", "2.*")),
+	known("`not_before`", "a start at or after the end", inStep("root|sign.*"),
+		withInput(`(request|role)\.not_before`, `\+.*`), onlyGroveRefuses("past or before its start")),
 
-	known("key usages", "a leaf omits some", inStep("issue|sign|sign-verbatim"), inField(`certificate\.key_usage`, ".*", ".*"), omitsForbiddenUsages),
-	known("`ext_key_usage`", "no usage remains", withInput(`.*\.ext_key_usage`, "Unknown"), onlyGroveRefuses("ext_key_usage must be one of")),
-	known("`ext_key_usage`", "a malformed OID", withInput(`.*\.ext_key_usage_oids`, "x"), onlyGroveRefuses("ext_key_usage_oids needs an OID")),
+	known("key usages", "a leaf omits some", inStep("issue|sign|sign-verbatim"),
+		inField(`certificate\.key_usage`, ".*", ".*"), omitsForbiddenUsages),
+	known("`ext_key_usage`", "no usage remains", withInput(`.*\.ext_key_usage`, "Unknown"),
+		onlyGroveRefuses("ext_key_usage must be one of")),
+	known("`ext_key_usage`", "a malformed OID", withInput(`.*\.ext_key_usage_oids`, "x"),
+		onlyGroveRefuses("ext_key_usage_oids needs an OID")),
 
 	known("`sign-verbatim`", "usages of a CA", inStep("sign-verbatim"), onlyGroveRefuses("does not grant the usages"),
 		anyOf(withInput(`csr\.extension`, "cert-sign"), withInput(`request\.ext_key_usage`, "OCSPSigning"))),
 	known("`sign-verbatim`", "the key ID of a CSR", inStep("sign-verbatim"), ownKeyID),
 	known("`sign-verbatim`", "the role's end", inStep("sign-verbatim"), anyOf(
-		allOf(withInput(`role\.not_after`, ".+"), anyOf(inField(endField, "2.*", "2.*"), onlyGroveRefuses("not_after|beyond the expiration"))),
+		allOf(withInput(`role\.not_after`, ".+"),
+			anyOf(inField(endField, "2.*", "2.*"), onlyGroveRefuses("not_after|beyond the expiration"))),
 		allOf(withInput(`role\.not_(after|before)_bound`, ".+"), onlyGroveRefuses("not_after|not_before")))),
 	known("`sign-intermediate`", "the key ID of a CSR", inStep("sign-intermediate"), ownKeyID),
+	known("`sign-intermediate`", "the key usages of a CSR", inStep("sign-intermediate"),
+		withInput(`request\.use_csr_values`, "true"),
+		withInput(`csr\.extension`, "signature"), inField(`certificate\.key_usage`, "0x[67]. .*", "0x1 .*")),
 	known("`sign-intermediate`", "a path length below the issuer's", inStep("sign-intermediate"),
-		withInput(`path\.issuer`, "intermediate"), inField(`certificate\.basic_constraints`, "30060101ff020100 critical", ".*")),
+		withInput(`path\.issuer`, "intermediate"),
+		inField(`certificate\.basic_constraints`, "30060101ff020100 critical", ".*")),
 	known("`sign-intermediate`", "an end with the issuer", inStep("sign-intermediate"),
 		withInput(`path\.issuer`, "short"), inField(endField, ".*", ".*"), groveIsEarlier),
 
-	known(caOptionsRow, "PSS of an RSA issuer", withInput(`.*\.use_pss`, "true"), inField(`certificate\.algorithm`, ".*-RSAPSS", ".*-RSA")),
+	known(caOptionsRow, "PSS of an RSA issuer", withInput(`.*\.use_pss`, "true"),
+		inField(`certificate\.algorithm`, ".*-RSAPSS", ".*-RSA")),
 	known(caOptionsRow, "the hash of an RSA issuer",
 		withInput(`.*\.signature_bits`, "384|512"), inField(`certificate\.algorithm`, "SHA(384|512)-RSA", "SHA256-RSA")),
 	known(caOptionsRow, "usages of a CA", inStep(caSteps), anyOf(
 		allOf(withInput(`request\.key_usage`, ".+"), inField(`certificate\.key_usage`, "0x[67]. .*", "0x6[01] .*")),
 		allOf(withInput(`request\.ext_key_usage(_oids)?`, ".+"), inField(`certificate\.ext_key_usage`, ".*", absent)))),
-	known("`signature_bits` with an EC issuer", "the hash of the curve", inField(`certificate\.algorithm`, "ECDSA-.*", "ECDSA-.*"),
+	known("`signature_bits` with an EC issuer", "the hash of the curve",
+		inField(`certificate\.algorithm`, "ECDSA-.*", "ECDSA-.*"),
 		anyOf(withInput(`.*\.signature_bits`, "256|384|512"), withInput(`csr\.key`, "rsa"))),
 
 	known("expired certificates", "an unknown serial number", inStep("revoke"),
-		withInput(`revoke\.origin`, "unstored|imported|expired|foreign"), onlyPeerRefuses("certificate with serial .* not found")),
+		withInput(`revoke\.origin`, "unstored|imported|expired|foreign"),
+		onlyPeerRefuses("certificate with serial .* not found")),
 	known("mistakes of a client", "400 for 500", peerSays500),
 
-	known(additions, "fields of a role", inStep("role"), inField("revoke_with_token|serial_number_source", "false|json-csr", absent)),
+	known(additions, "fields of a role", inStep("role"),
+		inField("revoke_with_token|serial_number_source", "false|json-csr", absent)),
 	known(additions, "a role reads back as written", inStep("role"), anyOf(
 		allOf(inField("allow_token_displayname|signature_bits", ".*", `false|\d+`), readsBackAsWritten),
 		allOf(inField("policy_identifiers", ".*", ".*"), samePolicies))),
@@ -78,17 +105,26 @@ var knownInPKI = []knownKind{
 		func(d difference) bool {
 			return d.field == "certificate" && d.grove == strings.Replace(d.peer, "CERTIFICATE, ", "", 1)
 		})),
+	known(additions, "PKCS #8 in a bundle", withInput(`request\.private_key_format`, "pkcs8"),
+		inField("certificate|csr", ".*", "EC .*"),
+		func(d difference) bool { return d.grove == strings.Replace(d.peer, "EC ", "", 1) }),
 	known(additions, "an empty text", anyOf(
 		allOf(withInput(`request\.format`, ""), onlyPeerRefuses(`"format" path parameter`)),
-		allOf(withInput(`request\.not_(after|before)`, ""), onlyPeerRefuses(`parsing time ""|not_(after|before)_bound is set to`)),
+		allOf(withInput(`request\.not_(after|before)`, ""),
+			onlyPeerRefuses(`parsing time ""|not_(after|before)_bound is set to`)),
 		allOf(withInput(`request\.(key|issuer)_name`, ""), onlyPeerRefuses("(key|issuer) name")))),
 	known(additions, "an invalid field without effect", anyOf(
 		allOf(inStep("intermediate"), onlyPeerRefuses(`field "ttl"|parsing time`)),
 		allOf(withInput(`request\.use_csr_values`, "true"), onlyPeerRefuses("not a valid IP address|other SAN")),
 		allOf(withInput(`.*\.signature_bits`, "100"), onlyPeerRefuses("unsupported hash signature algorithm")))),
+	known(additions, "a serial number without colons", withInput(`revoke\.by`, "plain hex"),
+		onlyPeerRefuses("serial .* not found")),
 	known(additions, "a list for a text", withInput(`request\.alt_names`, `\[.*`), onlyPeerRefuses(`field "alt_names"`)),
 	known(additions, "a name that is no valid DNS name", anyOf(
 		allOf(withInput(nameInput, `a\.\..*|a{64}\..*|.*\.`), onlyPeerRefuses("idna: invalid label")),
+		allOf(withInput(`role\.cn_validations`, "disabled"),
+			onlyPeerRefuses(`alternate name www\.example\.com\. not allowed`)),
+		allOf(withInput(`role\.enforce_hostnames`, "false"), onlyPeerRefuses(`common name a\.\*\.example\.com not allowed`)),
 		allOf(anyOf(inStep(caSteps+"|sign-verbatim"), withInput(`role\.(allow_any_name|cn_validations)`, "true|disabled")),
 			onlyPeerRefuses(`(a@b@|a\.\*\.)example\.com not allowed`)))),
 }
@@ -112,7 +148,8 @@ func sameNamesExcept(grove, peer string) condition {
 				peers[i] = strings.ToLower(strings.TrimSuffix(name, "."))
 			}
 		}
-		return !slices.ContainsFunc(groves, func(name string) bool { return !slices.Contains(peers, name) && !onlyGrove(name) }) &&
+		return !slices.ContainsFunc(groves,
+			func(name string) bool { return !slices.Contains(peers, name) && !onlyGrove(name) }) &&
 			!slices.ContainsFunc(peers, func(name string) bool { return !slices.Contains(groves, name) && !onlyPeer(name) })
 	}
 }

@@ -82,7 +82,8 @@ func (o options) cases() ([]testCase, error) {
 		c, err := parseCase(o.single)
 		return []testCase{c}, err
 	}
-	selected := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !strings.HasPrefix(s.name, o.only) })
+	selected := slices.DeleteFunc(slices.Clone(scenarios),
+		func(s scenario) bool { return !strings.HasPrefix(s.name, o.only) })
 	if len(selected) == 0 || o.count < 1 {
 		return nil, fmt.Errorf("-only=%q and -n=%d select no case", o.only, o.count)
 	}

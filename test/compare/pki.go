@@ -12,7 +12,8 @@ const day = 24 * time.Hour
 
 var pkiScenarios = []scenario{
 	{"pki/issue-names", []draw{
-		{"role", 0, 4, roleNameRules}, {"role", 0, 2, openRole}, {"request", 0, 1, commonNames}, {"request", 0, 2, requestNames},
+		{"role", 0, 4, roleNameRules}, {"role", 0, 2, openRole}, {"request", 0, 1, commonNames},
+		{"request", 0, 2, requestNames},
 	}, playIssue},
 	{"pki/issue-options", []draw{
 		{"role", 0, 3, roleProfile}, {"role", 0, 1, usages}, {"role", 0, 2, subjectFields},
@@ -23,7 +24,8 @@ var pkiScenarios = []scenario{
 		{"request", 0, 2, requestNames}, {"request", 0, 1, choices{"common_name": {"api.example.com"}}},
 	}, playSign},
 	{"pki/sign-options", []draw{
-		{"role", 0, 3, roleProfile}, {"role", 0, 1, usages}, {"role", 0, 1, choices{"key_type": {"any", "any", "any", "rsa"}}},
+		{"role", 0, 3, roleProfile}, {"role", 0, 1, usages},
+		{"role", 0, 1, choices{"key_type": {"any", "any", "any", "rsa"}}},
 		{"csr", 0, 2, csrFields}, {"request", 0, 2, requestOptions}, {"path", 0, 1, issuers},
 	}, playSign},
 	{"pki/sign-verbatim", []draw{
@@ -32,7 +34,8 @@ var pkiScenarios = []scenario{
 	}, playSignVerbatim},
 	{"pki/root", caDraws(draw{"request", 0, 1, caKeys}, draw{"path", 0, 2, caMounts}), playRoot},
 	{"pki/intermediate", caDraws(
-		draw{"request", 0, 1, caKeys}, draw{"path", 0, 2, caMounts}, draw{"request", 0, 1, choices{"add_basic_constraints": {true}}},
+		draw{"request", 0, 1, caKeys}, draw{"path", 0, 2, caMounts},
+		draw{"request", 0, 1, choices{"add_basic_constraints": {true}}},
 	), playIntermediate},
 	{"pki/sign-intermediate", caDraws(
 		draw{"csr", 0, 2, csrFields}, draw{"path", 0, 1, issuers},
@@ -206,7 +209,8 @@ func (t *trial) certificateToRevoke() pair {
 	}
 	template.Subject.CommonName = usualName
 	certificate := issuer.sign(template, t.keys.get(""))
-	answer := response{Data: object{"certificate": encodePEM("CERTIFICATE", certificate.Raw), "serial_number": serialText(certificate.SerialNumber)}}
+	answer := response{Data: object{"certificate": encodePEM("CERTIFICATE", certificate.Raw),
+		"serial_number": serialText(certificate.SerialNumber)}}
 	return pair{answer, answer}
 }
 
@@ -249,5 +253,6 @@ func (t *trial) crlFacts(from server, issued response) facts {
 	for _, entry := range crl.RevokedCertificateEntries {
 		listed = listed || serialText(entry.SerialNumber) == issued.text("serial_number")
 	}
-	return facts{"crl.lists_certificate": listed, "crl.verifies": crl.CheckSignatureFrom(t.rootAuthority().certificate) == nil}
+	return facts{"crl.lists_certificate": listed,
+		"crl.verifies": crl.CheckSignatureFrom(t.rootAuthority().certificate) == nil}
 }

@@ -32,8 +32,9 @@ var (
 		"not_after_bound": {"permit", "forbid", "ttl-limited", "+48h"}, "not_before_bound": {"permit", "forbid", "duration"},
 		"key_bits": {0, 224, 256, "384", 521, 2048}, "key_type": {"ed25519", "ec"},
 		"server_flag": {false}, "client_flag": {false}, "code_signing_flag": {true}, "email_protection_flag": {true},
-		"policy_identifiers": {"1.2.3.4", []string{"1.2.3", "2.23.140.1.2.1"}, "", `[{"oid":"1.2.3","notice":"n","cps":"https://example.com"}]`},
-		"no_store":           {true}, "generate_lease": {true}, "basic_constraints_valid_for_non_ca": {true},
+		"policy_identifiers": {"1.2.3.4", []string{"1.2.3", "2.23.140.1.2.1"}, "",
+			`[{"oid":"1.2.3","notice":"n","cps":"https://example.com"}]`},
+		"no_store": {true}, "generate_lease": {true}, "basic_constraints_valid_for_non_ca": {true},
 		"issuer_ref":              {"ed25519", "rsa", "intermediate", "short", "default", "", "missing"},
 		"allow_token_displayname": {false, true}, "unknown": {1},
 	}
@@ -56,7 +57,8 @@ var (
 		"WWW.Example.COM", "www.example.com.", "_srv.example.com", "-a.example.com", "a..example.com", " a.example.com",
 		"bücher.example.com", "xn--bcher-kva.example.com", "localhost", "*.localhost", "a.localhost", "web-1",
 		"alice@example.com", "Alice@mail.example.com", "ceo@web-x.com", "a@b@example.com", "192.0.2.1", "example.net",
-		"notexample.com", "Alice Smith", "山田\u3000太郎", "system:node:a", "*", "", nil, strings.Repeat("a", 60) + ".example.com",
+		"notexample.com", "Alice Smith", "山田\u3000太郎", "system:node:a", "*", "", nil,
+		strings.Repeat("a", 60) + ".example.com",
 		strings.Repeat("a", 64) + ".example.com",
 	}}
 	requestNames = choices{
@@ -65,20 +67,24 @@ var (
 			"*.example.com", "localhost", "bob@mail.example.com", "example.net", "a.example.com.", "a b.example.com",
 			"a_b.example.com", "192.0.2.1", "bücher.example.com", "", []string{"a.example.com"},
 		},
-		"ip_sans":       {"192.0.2.1", "198.51.100.1, 2001:db8::1", []string{"192.0.2.1", "192.0.2.1"}, "::ffff:192.0.2.1", "", "x"},
-		"uri_sans":      {"spiffe://example.com/a/b", "https://a.example.com/x?y=1", "urn:example:a", "relative", "", "https://example.net/.example.com/"},
+		"ip_sans": {"192.0.2.1", "198.51.100.1, 2001:db8::1", []string{"192.0.2.1", "192.0.2.1"},
+			"::ffff:192.0.2.1", "", "x"},
+		"uri_sans": {"spiffe://example.com/a/b", "https://a.example.com/x?y=1", "urn:example:a", "relative", "",
+			"https://example.net/.example.com/"},
 		"other_sans":    {upn + ";UTF8:alice@example.com", upn + ";utf-8:bob", "1.2.3;UTF8:", "1.2.3;IA5:a", ""},
 		"serial_number": {"A1", "b 2", ""}, "user_ids": {"alice", "bob,alice", ""}, "exclude_cn_from_sans": {true, "false"},
 	}
 	requestOptions = choices{
 		"ttl":       {"10m", 3600, "3600", "1d", "1.5h", "200h", "20000h", 0, "", "-1h", "soon"},
 		"not_after": {"+2h", "+200h", "+9000h", "-1h", "", "tomorrow"}, "not_before": {"-2h", "+5m", ""},
-		"format": {"pem", "der", "pem_bundle", "pem_bundle", "PEM", ""}, "private_key_format": {"pkcs8", "pkcs8", "der", "pem", "", "x"},
+		"format":                  {"pem", "der", "pem_bundle", "pem_bundle", "PEM", ""},
+		"private_key_format":      {"pkcs8", "pkcs8", "der", "pem", "", "x"},
 		"remove_roots_from_chain": {true}, "unknown": {"x"},
 	}
 	csrFields = choices{
 		"key": {"p384", "p224", "ed25519", "rsa", "rsa1024"}, "organization": {"Requester"}, "serial_number": {"A7"},
-		"dns":   {"a.example.com", usualName + ",b.example.com", "A.example.com", "*.example.com", "example.net", "a_b.example.com"},
+		"dns": {"a.example.com", usualName + ",b.example.com", "A.example.com", "*.example.com", "example.net",
+			"a_b.example.com"},
 		"email": {"bob@mail.example.com"}, "ip": {"192.0.2.9", "2001:db8::9"}, "uri": {"spiffe://example.com/csr"},
 		"extension": {"ca", "leaf", "signature", "cert-sign", "key-id", "client-auth", "private"},
 		"file":      {"crlf", "keytool", "comment", "wrong signature"},

@@ -15,13 +15,16 @@ var (
 		"allowed_users_template": {true}, "default_user_template": {true}, "default_extensions_template": {true},
 		"allowed_extensions":       {"", "permit-pty", "permit-pty, permit-user-rc"},
 		"allowed_critical_options": {"force-command", "force-command, source-address", "*"},
-		"default_extensions":       {object{"permit-pty": ""}, object{"login@example.com": "alice"}, object{"permit-pty": "true"}, object{}},
+		"default_extensions": {object{"permit-pty": ""}, object{"login@example.com": "alice"},
+			object{"permit-pty": "true"}, object{}},
 		"default_critical_options": {object{"force-command": "/bin/date"}, object{"source-address": "192.0.2.0/24"}},
 		"key_id_format":            {"{{role_name}}-{{public_key_hash}}", "{{token_display_name}}", "fixed", "{{unknown}}"},
-		"allowed_user_key_lengths": {object{"ec": 256}, object{"rsa": []int{2048, 4096}, "ed25519": 0}, object{"ecdsa-sha2-nistp256": 0}, object{"x": 1}},
-		"algorithm_signer":         {"default", "", "rsa-sha2-256", "rsa-sha2-512", "ssh-rsa", "x"},
-		"ttl":                      {"1h", 600, "2d", 0, "20000h"}, "max_ttl": {"30m", "100h", "20000h"}, "not_before_duration": {"10m", 0},
-		"cidr_list": {"192.0.2.0/24"}, "port": {22, 2222}, "unknown": {1},
+		"allowed_user_key_lengths": {object{"ec": 256}, object{"rsa": []int{2048, 4096}, "ed25519": 0},
+			object{"ecdsa-sha2-nistp256": 0}, object{"x": 1}},
+		"algorithm_signer": {"default", "", "rsa-sha2-256", "rsa-sha2-512", "ssh-rsa", "x"},
+		"ttl":              {"1h", 600, "2d", 0, "20000h"}, "max_ttl": {"30m", "100h", "20000h"},
+		"not_before_duration": {"10m", 0},
+		"cidr_list":           {"192.0.2.0/24"}, "port": {22, 2222}, "unknown": {1},
 	}
 	sshRequests = choices{
 		"ttl": {"10m", 60, "1d", "200h", "20000h", 0, "", "-1h"}, "key_id": {"laptop", "", "a b"}, "unknown": {1},
@@ -35,8 +38,9 @@ var (
 		},
 	}
 	sshUsers = choices{
-		"valid_principals": {"alice", "bob,alice", "alice, bob", "alice,alice,", "Alice", "root", "*", "", "a b", []string{"alice"}},
-		"cert_type":        {"user", "user", "user", "USER", ""},
+		"valid_principals": {"alice", "bob,alice", "alice, bob", "alice,alice,", "Alice", "root", "*", "", "a b",
+			[]string{"alice"}},
+		"cert_type": {"user", "user", "user", "USER", ""},
 	}
 	sshHostRoles = choices{
 		"allowed_domains": {"*", "example.org, example.com", "*.example.com", ""}, "allow_bare_domains": {true},
@@ -59,7 +63,8 @@ var (
 )
 
 var sshScenarios = []scenario{
-	{"ssh/user", []draw{{"role", 0, 4, sshRoles}, {"request", 0, 2, sshRequests}, {"request", 0, 1, sshUsers}, {"key", 0, 2, sshKeys}}, playSSHSign},
+	{"ssh/user", []draw{{"role", 0, 4, sshRoles}, {"request", 0, 2, sshRequests}, {"request", 0, 1, sshUsers},
+		{"key", 0, 2, sshKeys}}, playSSHSign},
 	{"ssh/host", []draw{
 		{"role", 0, 2, sshRoles}, {"role", 0, 2, sshHostRoles}, {"request", 0, 1, sshRequests}, {"request", 2, 2, sshHosts},
 	}, playSSHSign},
@@ -92,7 +97,8 @@ func (t *trial) useSSHRole(role object, route string, body object) pair {
 		return pair{}
 	}
 	t.step("ssh role", get(mount+"/roles/"+name))
-	return t.step("ssh "+route, post(mount+"/"+route+"/"+name, t.inputs.part("request", body)), "serial_number", "issuer_id", "key")
+	return t.step("ssh "+route, post(mount+"/"+route+"/"+name, t.inputs.part("request", body)), "serial_number",
+		"issuer_id", "key")
 }
 
 var usualSSHRole = object{

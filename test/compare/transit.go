@@ -12,14 +12,17 @@ import (
 // A value such as "32 bytes" stands for that many bytes in base64; see transitBody.
 var (
 	cipherKeys  = choices{"type": {"aes128-gcm96", "aes256-gcm96", "chacha20-poly1305", "xchacha20-poly1305", "rsa-2048"}}
-	signingKeys = choices{"type": {"ed25519", "ed25519", "ecdsa-p256", "ecdsa-p256", "ecdsa-p384", "ecdsa-p521", "rsa-2048", "rsa-2048"}}
+	signingKeys = choices{"type": {"ed25519", "ed25519", "ecdsa-p256", "ecdsa-p256", "ecdsa-p384", "ecdsa-p521",
+		"rsa-2048", "rsa-2048"}}
 	derivations = choices{"mode": {"derived", "convergent"}}
 	keyConfigs  = choices{"min_decryption_version": {0, 1, 2}, "min_encryption_version": {0, 1, 2}}
 	keyUses     = choices{
-		"context": {"4 bytes", "100 bytes", "4 bytes", "", "not base64"}, "key_version": {0, 1, "1", 2, 3, -1}, "unknown": {1},
+		"context": {"4 bytes", "100 bytes", "4 bytes", "", "not base64"}, "key_version": {0, 1, "1", 2, 3, -1},
+		"unknown": {1},
 	}
 	encryptions = choices{
-		"plaintext":       {"", "1 bytes", "190 bytes", "191 bytes", "5000 bytes", "1000000 bytes", "YQ", "YWJj\n", "not base64", nil},
+		"plaintext": {"", "1 bytes", "190 bytes", "191 bytes", "5000 bytes", "1000000 bytes", "YQ", "YWJj\n",
+			"not base64", nil},
 		"associated_data": {"8 bytes", "8 bytes", "", "not base64"}, "nonce": {"12 bytes", ""}, "type": {"aes256-gcm96"},
 		"partial_failure_response_code": {200, 207},
 	}
@@ -33,7 +36,8 @@ var (
 		"marshaling_algorithm": {"asn1", "jws", "jws", ""}, "salt_length": {"auto", "hash", 20, "0", -1, 1000, "x"},
 	}
 	callForms = choices{
-		"batch": {"one", "two", "one faulty"}, "altered": {"context", "associated_data", "input"}, "hash": {"sha2-512", "sha3-384"},
+		"batch": {"one", "two", "one faulty"}, "altered": {"context", "associated_data", "input"},
+		"hash": {"sha2-512", "sha3-384"},
 	}
 	newKeys = choices{
 		"type": {"aes128-gcm96", "chacha20-poly1305", "ed25519", "ecdsa-p256", "hmac", "", "x"}, "derived": {true},
@@ -47,7 +51,8 @@ var (
 )
 
 var transitScenarios = []scenario{
-	{"transit/encrypt", transitDraws(cipherKeys, draw{"request", 0, 2, encryptions}, draw{"call", 0, 2, callForms}), playEncrypt},
+	{"transit/encrypt", transitDraws(cipherKeys, draw{"request", 0, 2, encryptions},
+		draw{"call", 0, 2, callForms}), playEncrypt},
 	{"transit/datakey", transitDraws(cipherKeys,
 		draw{"request", 0, 2, choices{"bits": {128, 256, 512, "512", 64}, "associated_data": {"8 bytes"}}},
 		draw{"call", 0, 1, choices{"wrapped": {true}}},
@@ -62,7 +67,8 @@ var transitScenarios = []scenario{
 }
 
 func transitDraws(keys choices, more ...draw) []draw {
-	return append([]draw{{"key", 1, 1, keys}, {"key", 0, 1, derivations}, {"config", 0, 1, keyConfigs}, {"request", 0, 1, keyUses}}, more...)
+	return append([]draw{{"key", 1, 1, keys}, {"key", 0, 1, derivations}, {"config", 0, 1, keyConfigs},
+		{"request", 0, 1, keyUses}}, more...)
 }
 
 // keySettings returns the request that creates the case's key. A mode that the type lacks is left out.
@@ -71,7 +77,8 @@ func keySettings(in inputs) object {
 	symmetric := strings.HasPrefix(keyType, "aes") || strings.Contains(keyType, "chacha")
 	settings := object{
 		"type": keyType, "exportable": true, "allow_plaintext_backup": true,
-		"derived": mode != "" && (symmetric || keyType == "ed25519"), "convergent_encryption": mode == "convergent" && symmetric,
+		"derived":               mode != "" && (symmetric || keyType == "ed25519"),
+		"convergent_encryption": mode == "convergent" && symmetric,
 	}
 	if keyType == "hmac" {
 		settings["key_size"] = 32
@@ -206,7 +213,8 @@ func playDataKey(t *trial) {
 	}
 	made := t.step("transit datakey", post(path+key, body), "ciphertext", "plaintext")
 	if made.accepted() {
-		t.compare("transit datakey", facts{"size": len(made.grove.text("ciphertext"))}, facts{"size": len(made.peer.text("ciphertext"))})
+		t.compare("transit datakey", facts{"size": len(made.grove.text("ciphertext"))},
+			facts{"size": len(made.peer.text("ciphertext"))})
 	}
 	t.crossCheck("decrypt", key, body, "ciphertext", made)
 }
