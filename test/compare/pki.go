@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"fmt"
+	"path"
 	"strings"
 	"time"
 )
@@ -132,15 +133,15 @@ func playSign(t *trial) {
 }
 
 func playSignVerbatim(t *trial) {
-	path := t.issuerPath("pki") + "/sign-verbatim"
+	route := t.issuerPath("pki") + "/sign-verbatim"
 	if len(t.inputs.part("role", nil)) > 0 {
 		role, ok := t.writePKIRole()
 		if !ok {
 			return
 		}
-		path += "/" + role
+		route += "/" + role
 	}
-	t.step("pki sign-verbatim", post(path, t.withDates("request", object{"csr": t.keys.csr(t.inputs)})), pkiIDs...)
+	t.step("pki sign-verbatim", post(route, t.withDates("request", object{"csr": t.keys.csr(t.inputs)})), pkiIDs...)
 }
 
 func playSignIntermediate(t *trial) {
@@ -154,10 +155,10 @@ func (t *trial) generateCA(kind string) (string, pair) {
 	if t.inputs["path.urls"] == true {
 		mount = "ca-urls"
 	}
-	t.prepare(remove(mount + "/root"))
-	path := mount + "/" + kind + "/generate/" + cmp.Or(t.inputs.text("path.type"), "internal")
+	t.prepare(remove(path.Join(mount, "root")))
+	route := path.Join(mount, kind, "generate", cmp.Or(t.inputs.text("path.type"), "internal"))
 	body := t.withDates("request", object{"common_name": "Example CA", "key_type": "ec"})
-	return mount, t.step("pki "+kind, post(path, body), pkiIDs...)
+	return mount, t.step("pki "+kind, post(route, body), pkiIDs...)
 }
 
 func playRoot(t *trial) { t.generateCA("root") }
