@@ -144,7 +144,7 @@ func (f *parameter) deniedBy(list []any) bool {
 	if len(list) == 0 {
 		return f.inData
 	}
-	values := slices.Clone(f.values)
+	values := slices.Concat(f.values, f.foldedNames())
 	for _, v := range []*field.Value{f.fallback, f.implied} {
 		if v != nil {
 			values = append(values, *v)

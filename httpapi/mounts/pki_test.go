@@ -37,6 +37,14 @@ func TestPKIParameterRules(t *testing.T) {
 		allowed, refused []obj
 	}{
 		{
+			rule:    `denied_parameters = { common_name = ["admin", "Ann Lee", "a.example"], uri_sans = ["spiffe://example/admin*"] }`,
+			allowed: []obj{{"common_name": "Bob\u00a0Lee", "uri_sans": "spiffe://x@example/web"}},
+			refused: []obj{
+				{"common_name": "ad\u200dmin"}, {"common_name": "\uff41dmin"}, {"common_name": "a\u3002example"},
+				{"csr": csr("Ann\u00a0Lee")}, {"common_name": "web", "uri_sans": "spiffe://x@example/admin"},
+			},
+		},
+		{
 			rule: `denied_parameters = {
 				common_name = ["admin.example", "*.bücher.example"], alt_names = ["admin.example"], ttl = []
 				ip_sans = ["10.0.0.1"], uri_sans = ["spiffe://example/admin"]

@@ -6,7 +6,6 @@
 package pemfile
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
@@ -27,9 +26,15 @@ const (
 const begin, dashes = "-----BEGIN", "-----"
 
 var (
-	errNoBlock = errors.New("want a PEM block, or DER in base64: send the content of the file, not its name")
-	errBinary  = errors.New("a binary file, such as DER or UTF-16, was sent as text: send PEM in UTF-8, or DER in base64")
+	errNoBlock  = errors.New("want a PEM block, or DER in base64: send the content of the file, not its name")
+	errBinary   = errors.New("a binary file, such as DER or UTF-16, was sent as text: send PEM in UTF-8, or DER in base64")
+	errDisabled = errors.New("every PEM block is disabled, by text before its BEGIN or by an unknown label")
 
+	// usualLabel matches the labels that programs write. People disable a block with any other.
+	usualLabel = regexp.MustCompile(`(?i)^((X\.?509 |TRUSTED )?CERTIFICATE|(NEW )?CERTIFICATE REQUEST|(X509 )?CRL|` +
+		`((RSA|DSA|EC|ECDSA|ED25519|ENCRYPTED) )?(PRIVATE|PUBLIC) KEY|PKCS ?#?7( SIGNED DATA)?|CMS|PKCS12)$`)
+	// marginPattern matches what may stand before a block on its line. Other text comments it out.
+	marginPattern = regexp.MustCompile(`^[\s\p{Zs}\x{feff}\x{200b}"',\[]*$`)
 	labelPattern  = regexp.MustCompile(`^[\w #.]{0,40}$`)
 	headerPattern = regexp.MustCompile(`(?m)^.*:.*$`)
 	// escapedBreaks undoes the escapes that remain when a value is copied out of JSON.
@@ -56,10 +61,17 @@ func Decode(text string) ([]*pem.Block, error) {
 
 func decodePEM(text string) (blocks []*pem.Block, err error) {
 	parts := strings.Split(text, begin)
+	commented := false
 	for n, part := range parts[1:] {
-		indentation := parts[n][strings.LastIndexByte(parts[n], '\n')+1:]
-		if strings.ContainsAny(indentation, "#;") && !strings.Contains(indentation, dashes) {
-			continue // the block is commented out
+		lineStart := strings.LastIndexByte(parts[n], '\n') + 1
+		margin := parts[n][lineStart:]
+		if _, end, sharesLine := strings.Cut(margin, "-----END"); sharesLine {
+			_, margin, _ = strings.Cut(end, dashes)
+		} else if lineStart > 0 {
+			commented = false
+		}
+		if commented = commented || !marginPattern.MatchString(margin); commented {
+			continue
 		}
 		found, err := decodeBlock(part)
 		if err != nil {
@@ -68,17 +80,17 @@ func decodePEM(text string) (blocks []*pem.Block, err error) {
 		blocks = append(blocks, found...)
 	}
 	if len(blocks) == 0 {
-		return nil, errNoBlock
+		return nil, errDisabled
 	}
 	return blocks, nil
 }
 
-// decodeBlock reads the text that follows begin.
+// decodeBlock reads the text that follows begin. It returns nothing for a relabeled block.
 func decodeBlock(text string) ([]*pem.Block, error) {
 	label, rest, _ := strings.Cut(text, dashes)
 	label = strings.Join(strings.Fields(label), " ")
-	body, _, complete := strings.Cut(rest, "-----END")
-	if !complete || !labelPattern.MatchString(label) {
+	body, end, complete := strings.Cut(rest, "-----END")
+	if !complete || !labelPattern.MatchString(label) || !strings.HasPrefix(strings.Join(strings.Fields(end), " "), label+"-") {
 		return nil, errors.New("its BEGIN or END line is missing or damaged")
 	}
 	if strings.Contains(body, "Proc-Type:") {
@@ -93,9 +105,12 @@ func decodeBlock(text string) ([]*pem.Block, error) {
 		return nil, errors.New("its base64 is damaged")
 	case label == "TRUSTED CERTIFICATE" && len(elements(der)) > 1:
 		return nil, errors.New("it has trust settings of OpenSSL: remove them with openssl x509 -in FILE")
+	case strings.HasSuffix(label, "PARAMETERS"), strings.HasSuffix(label, "PARAMS"):
+	case kind != "" && !usualLabel.MatchString(label):
+		return nil, nil
 	case kind == pkcs7, label == pkcs7: // Windows also labels PKCS #7 as a certificate
 		return decodePKCS7(der)
-	case kind != "" && !strings.HasSuffix(label, "PARAMETERS") && !strings.HasSuffix(label, "PARAMS"):
+	case kind != "":
 		label = kind // programs have several labels for each type
 	}
 	return []*pem.Block{{Type: label, Bytes: der}}, nil
@@ -119,19 +134,18 @@ func Encode(blocks []*pem.Block) string {
 	return string(text)
 }
 
-// Normalize returns a file in a form that package pem reads. It changes neither a file that has such a
-// form, nor one that Decode refuses.
+// Normalize returns a file in a form that package pem reads. It repairs only a file that is useless
+// without that: beside a regular block, an irregular one may be a CA that someone has disabled.
 func Normalize(text string) []byte {
 	blocks, err := Decode(text)
 	if err != nil {
 		return []byte(text)
 	}
-	rest := []byte(text)
-	for _, want := range blocks {
-		var got *pem.Block
-		if got, rest = pem.Decode(rest); got == nil || got.Type != want.Type || !bytes.Equal(got.Bytes, want.Bytes) {
-			return []byte(Encode(blocks))
+	for b, rest := pem.Decode([]byte(text)); b != nil; b, rest = pem.Decode(rest) {
+		kind := typeOf(b.Bytes)
+		if strings.HasSuffix(kind, "PUBLIC KEY") || b.Type == kind && (kind == Certificate || kind == blocks[0].Type) {
+			return []byte(text)
 		}
 	}
-	return []byte(text)
+	return []byte(Encode(blocks))
 }

@@ -42,7 +42,7 @@ func savedChains() map[string]string {
 		"carriage returns":    strings.ReplaceAll(chain, "\n", "\r"),
 		"one line":            strings.ReplaceAll(chain, "\n", ""),
 		"copied out of JSON":  `"` + strings.ReplaceAll(chain, "\n", `\n`) + `"`,
-		"a commented block":   " " + chain + "# " + armor(Certificate, ca),
+		"a commented block":   strings.ReplaceAll(chain, begin, " "+begin) + "# " + armor(Certificate, ca),
 		"PEM in base64":       base64.StdEncoding.EncodeToString([]byte(chain)),
 		"DER":                 string(leaf) + string(ca),
 		"DER in base64":       base64.StdEncoding.EncodeToString(slices.Concat(leaf, ca)) + "\n",
@@ -60,6 +60,26 @@ func TestSavedFormsReadTheSame(t *testing.T) {
 	}
 	if text := "subject=a\n" + chain; string(Normalize(text)) != text {
 		t.Error("a regular file has changed")
+	}
+}
+
+func TestDisabledBlocksStayDisabled(t *testing.T) {
+	active, other := armor(Certificate, leaf), armor(Certificate, ca)
+	disabled := []string{
+		"// " + other, "DISABLED " + other, "-" + other, "# ----- " + other, armor("DISABLED CERTIFICATE", ca),
+		strings.Replace(other, "END ", "END OLD ", 1), "# " + strings.ReplaceAll(chain, "\n", "") + "\n",
+	}
+	for _, text := range disabled {
+		if blocks, _ := Decode(" " + active + text); len(blocks) != 1 {
+			t.Errorf("%q: got %d blocks, want only the active one", text, len(blocks))
+		}
+	}
+	for _, text := range append(disabled, "  "+other, "\ufeff"+other, armor("TRUSTED CERTIFICATE", ca)) {
+		for _, bundle := range []string{active + text, text + active} {
+			if got := string(Normalize(bundle)); got != bundle {
+				t.Errorf("got %q, want %q", got, bundle)
+			}
+		}
 	}
 }
 

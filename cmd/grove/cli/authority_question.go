@@ -5,10 +5,15 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/pemfile"
 )
 
 // authorityChange is a request that ends or replaces a certificate authority, if the mount has one.
@@ -21,6 +26,7 @@ type authorityChange struct {
 // authorityRoute matches the method and the path of the requests that may be an authorityChange.
 var authorityRoute = regexp.MustCompile(
 	`^(PUT|DELETE) (.+?)/(?:issuer/([^/]+)(/revoke)?|(root|root/replace|config/ca|config/issuers|` +
+		`(?:root/generate|root/rotate|issuers/generate/root)/[^/]+|intermediate/set-signed|` +
 		`issuers/import(?:/[^/]+)?|revoke|revoke-with-key))$`)
 
 // asksAboutAuthorities is false under the names of other programs, whose scripts expect no question.
@@ -42,6 +48,7 @@ func (s *session) confirmAuthorityRequest(method, path string, body map[string]a
 		return nil
 	}
 	mount, issuer, revokesIssuer, route := match[2], match[3], match[4] != "", match[5]
+	setsDefault, _ := strconv.ParseBool(fmt.Sprint(body["set_default"]))
 	switch deletes := method == http.MethodDelete; {
 	case deletes && (issuer != "" || route == "root" || route == "config/ca"):
 		return s.confirmIssuerChange(authorityChange{"Delete", mount, cmp.Or(issuer, "*")})
@@ -51,10 +58,19 @@ func (s *session) confirmAuthorityRequest(method, path string, body map[string]a
 	case strings.HasPrefix(route, "revoke"):
 		return s.confirmCARevocation(mount, text("serial_number"), text("certificate"))
 	case route == "root/replace", route == "config/issuers" && text("default") != "",
-		route == "config/ca" && body["pem_bundle"] == nil, text("set_default") == "true", body["set_default"] == true:
+		route == "config/ca" && body["pem_bundle"] == nil, setsDefault,
+		issuer == "" && route != "config/issuers" && s.defaultFollowsLatest(mount): // the other routes add an issuer
 		return s.confirmIssuerChange(authorityChange{"Replace", mount, "default"})
 	}
 	return nil
+}
+
+// defaultFollowsLatest reports whether a new issuer becomes the default of a mount.
+func (s *session) defaultFollowsLatest(mount string) bool {
+	var config struct {
+		Follows bool `json:"default_follows_latest_issuer"`
+	}
+	return s.peek(mount+"/config/issuers", nil, &config) && config.Follows
 }
 
 // confirmIssuerChange asks unless the mount is known to have no such issuer.
@@ -70,17 +86,18 @@ func (s *session) confirmIssuerChange(change authorityChange) error {
 	return nil
 }
 
-// confirmCARevocation asks if a certificate, given by its serial number or in PEM, is that of a CA.
+// confirmCARevocation asks if a certificate, given by its serial number or as a file, is that of a CA.
 func (s *session) confirmCARevocation(mount, serial, text string) error {
 	stored := struct{ Certificate string }{text}
 	if !s.asksAboutAuthorities() || text == "" && !s.peek(mount+"/cert/"+serial, nil, &stored) {
 		return nil
 	}
-	block, _ := pem.Decode([]byte(stored.Certificate))
-	if block == nil {
+	blocks, _ := pemfile.Decode(stored.Certificate) // the server also ignores a fault after the certificate
+	first := slices.IndexFunc(blocks, func(b *pem.Block) bool { return b.Type == pemfile.Certificate })
+	if first < 0 {
 		return nil
 	}
-	c, err := x509.ParseCertificate(block.Bytes)
+	c, err := x509.ParseCertificate(blocks[first].Bytes)
 	if err != nil || !c.IsCA {
 		return nil
 	}

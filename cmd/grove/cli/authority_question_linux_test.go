@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/base64"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -20,7 +21,9 @@ func TestChangeOfAnAuthorityAsksOnATerminal(t *testing.T) {
 	}
 	post("pki/root/generate/internal", apitest.Obj{"common_name": "Root", "key_type": "ec"}).Want(200)
 	csr := post("pki/intermediate/generate/internal", apitest.Obj{"common_name": "Services", "key_type": "ec"}).Text("data.csr")
-	ca := post("pki/root/sign-intermediate", apitest.Obj{"csr": csr, "common_name": "Services"}).Text("data.serial_number")
+	signed := post("pki/root/sign-intermediate", apitest.Obj{"csr": csr, "common_name": "Services"})
+	ca := signed.Text("data.serial_number")
+	bundle := base64.StdEncoding.EncodeToString([]byte(csr + "\n  " + signed.Text("data.certificate")))
 	leaf := post("pki/sign-verbatim", apitest.Obj{"csr": csr}).Text("data.serial_number")
 	server := httptest.NewServer(s.Handler)
 	defer server.Close()
@@ -33,6 +36,11 @@ func TestChangeOfAnAuthorityAsksOnATerminal(t *testing.T) {
 		{"grove write pki/revoke serial_number=" + ca, "n"},
 		{"grove write -f pki/issuer/default/revoke", "n"},
 		{"grove write -f pki/root/replace", "n"},
+		{"grove write pki/revoke certificate=" + bundle, "n"},
+		{"grove write pki/root/rotate/internal common_name=Second key_type=ec", ""},
+		{"grove write pki/config/issuers default_follows_latest_issuer=true", ""},
+		{"grove write pki/root/rotate/internal common_name=Third key_type=ec", "n"},
+		{"grove write pki/issuers/generate/root/internal common_name=Third key_type=ec", "n"},
 		{"grove delete pki/issuer/default", "n"},
 		{"grove delete pki/root", "n"},
 		{"grove secrets disable pki", "n"},
@@ -41,6 +49,7 @@ func TestChangeOfAnAuthorityAsksOnATerminal(t *testing.T) {
 		{"grove certificate revoke -yes pki " + ca, ""},
 		{"grove write ssh/config/ca key_type=ed25519", ""},
 		{"grove write ssh/config/ca key_type=ed25519", "y"},
+		{"grove write ssh/issuers/import key_type=ed25519 set_default=1", "n"},
 		{"vault write ssh/config/ca key_type=ed25519", ""},
 		{"grove delete -non-interactive pki/root", ""},
 	} {
@@ -55,6 +64,29 @@ func TestChangeOfAnAuthorityAsksOnATerminal(t *testing.T) {
 		asked := strings.Contains(shown.String(), "[y/N]") && !strings.Contains(shown.String(), uncountedDependents)
 		if stopped := code != 0 && len(s.Store.Log) == before; asked != (tc.answer != "") || stopped != (tc.answer == "n") {
 			t.Errorf("%s: got exit code %d and %q, want it to follow the answer %q", tc.command, code, &shown, tc.answer)
+		}
+	}
+}
+
+func TestRevocationWithoutEffectFails(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	var serial string
+	for _, mount := range []string{"pki", "other"} {
+		s.Post(apitest.RootID, "sys/mounts/"+mount, apitest.Obj{"type": "pki"}).Want(204)
+		root := apitest.Obj{"common_name": mount, "key_type": "ec"}
+		serial = s.Post(apitest.RootID, mount+"/root/generate/internal", root).Text("data.serial_number")
+	}
+	server := httptest.NewServer(s.Handler)
+	defer server.Close()
+	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
+	for serial, status := range map[string]int{serial: 400, strings.Repeat("12", 20): 200} {
+		s.Post(apitest.RootID, "pki/revoke", apitest.Obj{"serial_number": serial}).Want(status)
+		for _, format := range []string{"-format=table", "-format=json"} {
+			if r := runCLI(t.Context(), vars, "", "write", format, "pki/revoke", "serial_number="+serial); r.code != 2 || r.out != "" {
+				t.Errorf("got %+v, want exit code 2 and no output", r)
+			}
 		}
 	}
 }

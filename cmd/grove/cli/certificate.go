@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -92,6 +93,11 @@ func newCertificateRevoke(env *process.Env) *cobra.Command {
 		})
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask before revoking a certificate authority")
 	return c
+}
+
+// warnsOfUnknownSerial recognizes the warnings with which PKI answers 200 for an unknown serial number.
+func warnsOfUnknownSerial(warnings any) bool {
+	return strings.Contains(fmt.Sprint(warnings), "Nothing was revoked:")
 }
 
 // leasesAndCertificates completes the number of tokens in the report of a revocation.

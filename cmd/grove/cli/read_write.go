@@ -99,6 +99,9 @@ func writeCommand(env *process.Env, method, name, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if a.IsEmpty() && warnsOfUnknownSerial(a.Fields["warnings"]) {
+				return process.Exit(2, errors.New("nothing was revoked: the mount has no valid certificate with this serial number"))
+			}
 			if a.IsEmpty() && s.print.Field == "" {
 				if !s.print.IsTable() {
 					return s.print.IndentedJSON(a.Body)

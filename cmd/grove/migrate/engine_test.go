@@ -147,7 +147,11 @@ func TestPKIAuthority(t *testing.T) {
 	p.writeOld("pki/revoke", obj{"serial_number": serial})
 	p.copyExactly()
 	p.writeOld("pki/roles/unstored", obj{"no_store": true})
-	p.wantDifferences(p.copy(), "live-certificates pki/certs/")
+	last := p.copy()
+	p.wantDifferences(last, "live-certificates pki/certs/")
+	if got := fmt.Sprint(last); !strings.Contains(got, "roles with no_store") {
+		t.Errorf("got %s, want advice for no_store", got)
+	}
 }
 
 func TestLeasedCertificatesAreADifference(t *testing.T) {

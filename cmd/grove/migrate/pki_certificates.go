@@ -18,6 +18,8 @@ const (
 	copiedCertificatesAdvice = "Grove stores the old server's valid certificates, so that clients such as the Secrets " +
 		"Operator can revoke them by serial number. The old server's CRL and OCSP do not show these revocations, " +
 		"and Grove's need the issuer's key. Revoke a stolen certificate at the old server too."
+	unstoredAdvice = "The old server has roles with no_store, whose certificates Grove cannot know. Revoke those with " +
+		"the field certificate: a request with serial_number revokes nothing, although it can get status 200."
 )
 
 // copyCertificates stores the old server's valid certificates, so that Grove can revoke them by serial number.
@@ -73,6 +75,9 @@ func (p *pkiMount) listLiveCertificates() error {
 	leasing, unstored, err := p.inspectOldRoles()
 	if err != nil {
 		return err
+	}
+	if unstored {
+		p.add(p.advice, p.path+"roles/", unstoredAdvice)
 	}
 	leases, err := p.list(p.Old, "sys/leases/lookup/"+p.path) // they outlast a change of their role
 	if err != nil && !isRefusal(err) {

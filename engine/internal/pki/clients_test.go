@@ -75,9 +75,13 @@ func TestUncheckedCommonNameMayHaveIrregularWildcard(t *testing.T) {
 func TestUnusualNames(t *testing.T) {
 	m := newMount(t)
 	m.setRole(values{"allow_any_name": true, "enforce_hostnames": false, "require_cn": false, "allowed_uri_sans": list{"*"}})
-	csr := csrOf(x509.CertificateRequest{DNSNames: list{"*.consul.", "*.consul", "my host"}})
-	if got, want := m.certify("sign/r", values{"csr": csr}).DNSNames, (list{"*.consul", "my host"}); !slices.Equal(got, want) {
+	csr := csrOf(x509.CertificateRequest{DNSNames: list{"*.consul.", "*.consul", "host:1"}})
+	if got, want := m.certify("sign/r", values{"csr": csr}).DNSNames, (list{"*.consul", "host:1"}); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, separator := range `,;=/"\ ` {
+		joined := csrOf(x509.CertificateRequest{DNSNames: list{"a" + string(separator) + "b.example"}})
+		m.Refused(fsm.Invalid, "neither a DNS name", engine.Write, "sign/r", values{"csr": joined})
 	}
 	c := m.certify("issue/r", values{"uri_sans": list{"job", "ssh://git@host", "HTTP://host/a b"}})
 	if got, want := textsOf(c.URIs), (list{"job", "ssh://git@host", "http://host/a%20b"}); !slices.Equal(got, want) {
@@ -147,6 +151,28 @@ func TestRevokingAnExpiredSerialSucceeds(t *testing.T) {
 	m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": "01:02"})
 }
 
+func TestRevokingAMistakenSerialFails(t *testing.T) {
+	m := newMount(t)
+	m.setRole(nil)
+	serial := serialOf(m.certify("issue/r", values{"common_name": "localhost"}))
+	for end := 1; end < len(serial); end++ {
+		m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial[:end]})
+	}
+	enginetest.New(t, New()).Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial})
+}
+
+func TestUnknownKeyUsagesStillRestrict(t *testing.T) {
+	m := newMount(t)
+	typo := values{"key_usage": list{"digital_signature"}}
+	m.setRole(typo)
+	csr := csrOf(x509.CertificateRequest{Subject: pkix.Name{CommonName: "localhost"}})
+	for path, v := range map[string]values{"sign/r": {"csr": csr}, "sign-verbatim": with(typo, values{"csr": csr})} {
+		if got := m.certify(path, v).KeyUsage; got != x509.KeyUsageDigitalSignature {
+			t.Errorf("%s: got the usage %b, want only DigitalSignature", path, got)
+		}
+	}
+}
+
 func TestImportedCertificateIsRevokedByItsSerial(t *testing.T) {
 	m := newMount(t)
 	m.setRole(values{"no_store": true})
@@ -212,6 +238,8 @@ func TestIfModifiedSinceHidesNoRevocation(t *testing.T) {
 	m.Now = m.Now.Add(time.Second)
 	poll(0)
 	poll(http.StatusNotModified)
+	last = m.Now.Add(time.Hour).Time().UTC().Format(http.TimeFormat)
+	poll(0)
 	for range 2 { // in the same second
 		m.Write("revoke", values{"serial_number": serialOf(m.certify("issue/r", values{"common_name": "localhost"}))})
 		poll(0)

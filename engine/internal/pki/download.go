@@ -29,7 +29,8 @@ func withoutBody(status int) *engine.Response {
 
 // ifModified answers If-Modified-Since for content that has not changed since modified.
 func ifModified(rq *engine.Request, modified token.Instant, rs *engine.Response) *engine.Response {
-	if modified.Time().Before(modifiedSince(rq)) {
+	// A date in the future would hide all revocations until then.
+	if since := modifiedSince(rq); modified.Time().Before(since) && !since.After(rq.Now.Time()) {
 		rs = withoutBody(http.StatusNotModified)
 	}
 	if rs.Raw != nil {

@@ -21,6 +21,9 @@ const (
 	maxNameBytes = 1024
 )
 
+// nameSeparators would let one DNS name pass for several where a proxy joins the names into a text.
+const nameSeparators = `,;=/"\`
+
 var nameFields = engine.Fields{
 	"common_name": engine.Text, "alt_names": engine.Strings, "ip_sans": engine.Strings, "uri_sans": engine.Strings,
 	"other_sans": engine.Strings, "exclude_cn_from_sans": engine.Boolean, "serial_number": engine.Text,
@@ -183,7 +186,7 @@ func (n *names) addSANs(hosts, ips, uris, others []string) error {
 		switch h, ok := parseHost(text); {
 		case ok:
 			n.addHost(h)
-		case isPrintableASCII(text) && !strings.ContainsAny(text, "@*") && !strings.HasPrefix(text, ".") &&
+		case isGraphicASCII(text) && !strings.ContainsAny(text, "@*"+nameSeparators) && !strings.HasPrefix(text, ".") &&
 			!strings.HasSuffix(text, "."):
 			n.dns = appendNew(n.dns, text) // for a role without enforce_hostnames
 		default:

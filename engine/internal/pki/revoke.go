@@ -4,8 +4,11 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"math/big"
+	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
 )
 
 var (
@@ -22,7 +25,7 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 			return nil, err
 		}
 		c, signer, err := a.certificateToRevoke(rq)
-		if errors.Is(err, errForgotten) {
+		if errors.Is(err, errForgotten) { // the command line knows the start of this warning
 			return &engine.Response{Warnings: []string{"Nothing was revoked: the certificate has expired, or this mount has " +
 				"never stored it. If it is still valid, check the mount, or send it in the field certificate."}}, nil
 		}
@@ -49,7 +52,7 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 
 func isExpired(rq *engine.Request, c *x509.Certificate) bool { return !c.NotAfter.After(rq.Now.Time()) }
 
-// errForgotten stands for an unknown serial number with the length of those that Grove and Vault store.
+// errForgotten stands for an unknown serial number that may be that of an expired certificate.
 // Expired certificates leave no trace, and clients that revoke the previous certificate at each renewal
 // start over after an error.
 var errForgotten = errors.New("the certificate may have expired")
@@ -81,14 +84,36 @@ func (a *authority) certificateToRevoke(rq *engine.Request) (*x509.Certificate, 
 	}
 	stored, found := rq.Certificates.Find(serial)
 	switch {
-	case !found && len(serial) > unstoredSerialBytes && len(serial) <= storedSerialBytes:
+	case !found && a.mayHaveExpired(rq, serial):
 		return nil, "", errForgotten
 	case !found:
 		return nil, "", engine.Invalid("certificate with serial %s not found: "+
-			"if its role has no_store, send it in the field certificate", serial)
+			"check the number and the mount; if its role has no_store, send it in the field certificate", serial)
 	}
 	c, err := x509.ParseCertificate(stored.Bytes)
 	return c, signerID(stored.Issuer), err
+}
+
+// mayHaveExpired reports whether an unknown serial number can be that of an expired certificate of the
+// mount. Vault's numbers are random, so some are shorter than storedSerialBytes.
+func (a *authority) mayHaveExpired(rq *engine.Request, serial engine.Serial) bool {
+	hasSerial := func(i *issuer) bool { return engine.SerialOf(i.cert.SerialNumber) == serial && !isExpired(rq, i.cert) }
+	return len(serial) > unstoredSerialBytes && len(serial) <= storedSerialBytes &&
+		len(a.Issuers) > 0 && !slices.ContainsFunc(a.Issuers, hasSerial) &&
+		!isTruncated(rq, serial) && len(certlife.MountsWith(rq, serial)) == 0
+}
+
+// isTruncated reports whether a stored serial number starts with the hexadecimal digits of serial.
+func isTruncated(rq *engine.Request, serial engine.Serial) bool {
+	start := serial.Int()
+	for lost := uint(4); start.BitLen()+int(lost) <= 8*storedSerialBytes; lost += 4 {
+		before := new(big.Int).Sub(new(big.Int).Lsh(start, lost), big.NewInt(1))
+		next := rq.Certificates.Serials(engine.SerialOf(before), 1)
+		if len(next) > 0 && new(big.Int).Rsh(next[0].Int(), lost).Cmp(start) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func checkPossession(ctx context.Context, rq *engine.Request, c *x509.Certificate) error {

@@ -185,12 +185,13 @@ func (k *key) unseal(v *version, body []byte, b binding) ([]byte, error) {
 }
 
 // decryptRSA always tries OAEP, with which Grove and OpenBao encrypt whatever the request says. The errors
-// of PKCS #1 v1.5 let a caller forge signatures, so only a key that Vault can have used accepts it.
+// of PKCS #1 v1.5 let a caller forge signatures, so the key must allow that padding.
 func (k *key) decryptRSA(private *rsa.PrivateKey, body []byte, padding string) ([]byte, error) {
 	plain, err := rsa.DecryptOAEP(sha256.New(), nil, private, body, nil)
 	if err != nil && strings.EqualFold(padding, "pkcs1v15") {
-		if !k.Exportable && !k.wasImported() {
-			return nil, engine.Invalid("only an imported or exportable key decrypts the padding pkcs1v15: encrypt with OAEP")
+		if !k.PKCS1v15Allowed {
+			return nil, engine.Invalid("the padding pkcs1v15 lets callers forge signatures: set allow_pkcs1v15_decryption "+
+				"in keys/%s/config only while you rewrap old ciphertexts", k.name)
 		}
 		//lint:ignore SA1019 the ciphertexts of Vault must stay readable
 		plain, err = rsa.DecryptPKCS1v15(nil, private, body)

@@ -97,18 +97,23 @@ func TestEmptyHashAlgorithmVerifiesWithAlgorithm(t *testing.T) {
 	m.Is(m.Write("verify/k", with(in, m.Write("sign/k/sha2-512", values{"input": hello}))), "valid", true)
 }
 
-func TestPKCS1v15NeedsAKeyThatCanBeShared(t *testing.T) {
+func TestPKCS1v15NeedsASetting(t *testing.T) {
 	m := newMount(t)
 	m.Write("keys/k", values{"type": "rsa-4096"})
 	private, _ := m.backend.newRSAKey(nil, 0)
 	//lint:ignore SA1019 Vault encrypts with it
 	body, _ := rsa.EncryptPKCS1v15(rand.Reader, &private.PublicKey, []byte("hello"))
 	old, padding := values{"ciphertext": "vault:v1:" + b64(string(body))}, values{"padding_scheme": "pkcs1v15"}
-	m.refuses("imported or exportable", "decrypt/k", with(old, padding))
 	m.Write("keys/k/config", movable)
+	const setting = "allow_pkcs1v15_decryption"
+	m.refuses(setting, "decrypt/k", with(old, padding))
+	m.refuses(setting, "rewrap/k", with(old, values{"decrypt_padding_scheme": "pkcs1v15"}))
+	m.Is(m.Write("keys/k/config", values{setting: true}), setting, true)
 	m.refuses("authentication failed", "decrypt/k", old)
 	m.Is(m.Write("decrypt/k", with(old, padding)), "plaintext", hello)
 	rewrapped := m.Write("rewrap/k", with(old, values{"decrypt_padding_scheme": "pkcs1v15"}))
+	m.Write("keys/k/config", values{setting: false})
+	m.refuses(setting, "decrypt/k", with(old, padding))
 	m.Is(m.Write("decrypt/k", with(rewrapped, padding)), "plaintext", hello)
 }
 

@@ -33,6 +33,9 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 	if k.Imported {
 		data["imported_key_allow_rotation"] = k.RotationAllowed
 	}
+	if k.PKCS1v15Allowed {
+		data["allow_pkcs1v15_decryption"] = true
+	}
 	if k.Restored != 0 {
 		data["restore_info"] = result{"time": formatTime(k.Restored.Time()), "version": k.RestoredVersion}
 	}

@@ -44,6 +44,7 @@ type settings struct {
 	SoftDeleted     bool `json:"soft_deleted,omitempty"`
 	Imported        bool `json:"imported,omitempty"`
 	RotationAllowed bool `json:"rotation_allowed,omitempty"` // of an imported key
+	PKCS1v15Allowed bool `json:"pkcs1v15_allowed,omitempty"` // for decryption
 
 	Latest        int `json:"latest"`
 	MinDecryption int `json:"min_decryption"`

@@ -38,7 +38,7 @@ var keySchema = &engine.Schema{
 var keyConfigFields = engine.Fields{
 	"min_decryption_version": engine.Integer, "min_encryption_version": engine.Integer,
 	"deletion_allowed": engine.Boolean, "exportable": engine.Boolean, "allow_plaintext_backup": engine.Boolean,
-	"auto_rotate_period": engine.Seconds,
+	"auto_rotate_period": engine.Seconds, "allow_pkcs1v15_decryption": engine.Boolean,
 }
 
 func listKeys(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -175,6 +175,7 @@ func configure(_ context.Context, k *key) error {
 		return err
 	}
 	engine.Set(v, "deletion_allowed", &k.DeletionAllowed)
+	engine.Set(v, "allow_pkcs1v15_decryption", &k.PKCS1v15Allowed)
 	engine.Set(v, "auto_rotate_period", &k.RotationPeriod)
 	k.Exportable = k.Exportable || v.Boolean("exportable")
 	k.BackupAllowed = k.BackupAllowed || v.Boolean("allow_plaintext_backup")

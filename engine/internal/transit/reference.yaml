@@ -8,7 +8,7 @@ parameters:
   key_version: The version of the key to use. By default, it is the latest.
   context: The context in base64, which a derived key requires and any other key ignores with a warning.
   nonce: (compat) The nonce of a restored key with Vault's first convergent scheme.
-  padding_scheme: (compat) With `pkcs1v15`, an imported or exportable RSA key also decrypts that padding.
+  padding_scheme: (compat) With `pkcs1v15`, an RSA key with `allow_pkcs1v15_decryption` also decrypts that padding.
   decrypt_padding_scheme: (compat) As `padding_scheme` of a decryption.
   associated_data: Data in base64 that the ciphertext is bound to. A decryption needs the same data.
   batch_input: Up to 10,000 items, each of which is served like a request. An item holds the fields
@@ -221,6 +221,8 @@ routes:
       min_encryption_version: Earlier versions only decrypt and verify. It is 0, or at least
         `min_decryption_version`.
       deletion_allowed: The key can be deleted.
+      allow_pkcs1v15_decryption: An RSA key decrypts and rewraps the padding `pkcs1v15`, whose errors let a
+        caller forge signatures. It is off by default, and the key shows it only while it is on.
     data:
       +: transit_key
     example: {min_decryption_version: 2, min_encryption_version: 2, deletion_allowed: true}
