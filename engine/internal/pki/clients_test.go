@@ -158,7 +158,8 @@ func TestRevokingAMistakenSerialFails(t *testing.T) {
 	for end := 1; end < len(serial); end++ {
 		m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial[:end]})
 	}
-	enginetest.New(t, New()).Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": serial})
+	m.Must(engine.Delete, "root", nil)
+	m.Refused(fsm.Invalid, "not found", engine.Write, "revoke", values{"serial_number": strings.Repeat("12", 20)})
 }
 
 func TestUnknownKeyUsagesStillRestrict(t *testing.T) {

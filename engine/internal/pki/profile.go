@@ -121,7 +121,7 @@ func (p *profile) apply(c *x509.Certificate, keyType string) error {
 	for _, usage := range named {
 		c.KeyUsage |= usage &^ caUsages // a CA has them already
 	}
-	if len(withoutEmpty(slices.Clone(p.KeyUsage))) > 0 { // one must remain: without the extension, the key could do everything
+	if len(withoutEmpty(p.KeyUsage)) > 0 { // one must remain: without the extension, the key could do everything
 		c.KeyUsage = cmp.Or(c.KeyUsage&^impossibleUsages[keyType], c.KeyUsage, x509.KeyUsageDigitalSignature)
 	}
 	c.BasicConstraintsValid = c.IsCA || p.BasicConstraints
