@@ -37,14 +37,6 @@ func TestPKIParameterRules(t *testing.T) {
 		allowed, refused []obj
 	}{
 		{
-			rule:    `denied_parameters = { common_name = ["admin", "Ann Lee", "a.example"], uri_sans = ["spiffe://example/admin*"] }`,
-			allowed: []obj{{"common_name": "Bob\u00a0Lee", "uri_sans": "spiffe://x@example/web"}},
-			refused: []obj{
-				{"common_name": "ad\u200dmin"}, {"common_name": "\uff41dmin"}, {"common_name": "a\u3002example"},
-				{"csr": csr("Ann\u00a0Lee")}, {"common_name": "web", "uri_sans": "spiffe://x@example/admin"},
-			},
-		},
-		{
 			rule: `denied_parameters = {
 				common_name = ["admin.example", "*.bücher.example"], alt_names = ["admin.example"], ttl = []
 				ip_sans = ["10.0.0.1"], uri_sans = ["spiffe://example/admin"]
@@ -73,6 +65,14 @@ func TestPKIParameterRules(t *testing.T) {
 			allowed: []obj{{"common_name": "*.a.example"}}, refused: []obj{{"common_name": "*.example"}},
 		},
 		{rule: `allowed_parameters = {csr = []}`, allowed: []obj{{"csr": csr("a.example", "b.example")}}},
+		{
+			rule:    `denied_parameters = { common_name = ["admin", "Ann Lee", "a.example"], uri_sans = ["spiffe://example/admin*"] }`,
+			allowed: []obj{{"common_name": "Bob\u00a0Lee", "uri_sans": "spiffe://x@example/web"}},
+			refused: []obj{
+				{"common_name": "ad\u200dmin"}, {"common_name": "\uff41dmin"}, {"common_name": "a\u3002example"},
+				{"csr": csr("Ann\u00a0Lee")}, {"common_name": "web", "uri_sans": "spiffe://x@example/admin"},
+			},
+		},
 	} {
 		name := fmt.Sprint("p", i)
 		s.Put(rootID, "sys/policies/acl/"+name, obj{"policy": "path \"pki/*\" {\ncapabilities = [\"update\"]\n" + tc.rule + "\n}"})

@@ -73,10 +73,10 @@ func TestRevocationWithoutEffectFails(t *testing.T) {
 	s := apitest.NewServer(t, apitest.AllEngines)
 	s.RaiseClusterVersion()
 	var serial string
-	for _, mount := range []string{"pki", "other"} {
-		s.Post(apitest.RootID, "sys/mounts/"+mount, apitest.Obj{"type": "pki"}).Want(204)
-		root := apitest.Obj{"common_name": mount, "key_type": "ec"}
-		serial = s.Post(apitest.RootID, mount+"/root/generate/internal", root).Text("data.serial_number")
+	for _, mount := range []string{"pki/", "other/"} {
+		s.Post(apitest.RootID, "sys/mounts/"+trimPath(mount), apitest.Obj{"type": "pki"}).Want(204)
+		root := apitest.Obj{"common_name": "Root", "key_type": "ec"}
+		serial = s.Post(apitest.RootID, mount+"root/generate/internal", root).Text("data.serial_number")
 	}
 	server := httptest.NewServer(s.Handler)
 	defer server.Close()
