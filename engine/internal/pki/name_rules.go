@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode"
@@ -209,11 +210,13 @@ func (r *nameRules) allowsCommonName(domains []allowedDomain, name string) bool 
 	return r.allowsHost(domains, h)
 }
 
+// allowsAltName lets no pattern match a name that is no host name, because readers disagree about its parts.
 func (r *nameRules) allowsAltName(domains []allowedDomain, name string) bool {
 	if h, isHost := parseHost(name); isHost {
 		return r.allowsHost(domains, h)
 	}
-	return r.allowsText(domains, name)
+	others := func(d allowedDomain) bool { return d.text != name && d.text != "*" }
+	return r.allowsText(slices.DeleteFunc(slices.Clone(domains), others), name)
 }
 
 // isInternational reports whether a name has the form of a host name, if every character outside ASCII
@@ -294,7 +297,12 @@ func (r *nameRules) allowsOtherName(o otherName) bool {
 
 // matchesURI is engine.Glob, except that the host must match by itself. Otherwise
 // https://*.example.com would allow https://example.org/.example.com.
+//
+// Readers disagree about the parts of a URI without a scheme or with a space, so no pattern matches one.
 func matchesURI(glob, uri string) bool {
+	if u, err := url.Parse(uri); err != nil || u.Scheme == "" || !isGraphicASCII(uri) {
+		return glob == "*" || glob == uri
+	}
 	globHost, hasHost := hostOfURI(glob)
 	host, _ := hostOfURI(uri)
 	if strings.Contains(host, "@") && glob != "*" && globHost != "*" && !strings.Contains(globHost, "@") {

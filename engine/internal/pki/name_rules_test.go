@@ -109,6 +109,29 @@ func TestCommonNames(t *testing.T) {
 	}
 }
 
+func TestNoPatternMatchesAnIrregularName(t *testing.T) {
+	for uri, glob := range map[string]string{
+		"//example.org/.example.com":     "*.example.com",
+		"example.org/.example.com":       "*.example.com",
+		"//example.org/://example.com/":  "*://example.com/*",
+		"spiffe://a/?x, URI:spiffe://b/": "spiffe://a/*",
+	} {
+		for entry, want := range map[string]bool{glob: false, "*": true, uri: true} {
+			if got := matchesURI(entry, uri); got != want {
+				t.Errorf("%q for %q: got %t, want %t", entry, uri, got, want)
+			}
+		}
+	}
+	rules := nameRules{BareDomains: true, Subdomains: true, GlobDomains: true}
+	for _, name := range []string{"example.org#.example.com", "example.org:.example.com", "a..example.com"} {
+		for entry, want := range map[string]bool{"example.com": false, "*.example.com": false, "*": true, name: true} {
+			if got := rules.allowsAltName([]allowedDomain{{pattern: pattern{text: entry}}}, name); got != want {
+				t.Errorf("%q for %q: got %t, want %t", entry, name, got, want)
+			}
+		}
+	}
+}
+
 func TestAlternativeNames(t *testing.T) {
 	m := newMount(t)
 	m.Identity = enginetest.Identity{"identity.entity.name": "ann"}

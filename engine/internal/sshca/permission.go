@@ -104,21 +104,19 @@ var flagExtensions = []string{
 	"permit-user-rc",
 }
 
-// flagValues are the values that people write for a flag, in lower case and without quotes.
-var flagValues = map[string]bool{
-	"": true, "1": true, "true": true, "yes": true, "on": true, "0": false, "false": false, "no": false, "off": false,
-}
+// trueValues are the values that people write to set a flag, in lower case and without quotes.
+var trueValues = []string{"", "true", "yes", "on", "1"}
 
 // repairPermissions removes the values of flags, and warns of them and of options that OpenSSH cannot
-// read. An unclear value grants no privilege and lifts no restriction.
+// read. An unclear value grants no privilege, and no value lifts a restriction.
 func repairPermissions(options, extensions map[string]string) (warnings []string) {
-	repair := func(flags map[string]string, name string, ifUnclear bool) {
+	repair := func(flags map[string]string, name string, restricts bool) {
 		value, effect := flags[name], "sets it"
 		if value == "" {
 			return
 		}
 		flags[name] = ""
-		if isSet, known := flagValues[strings.ToLower(strings.Trim(value, ` "'`))]; known && !isSet || !known && !ifUnclear {
+		if !restricts && !slices.Contains(trueValues, strings.ToLower(strings.Trim(value, ` "'`))) {
 			effect = "leaves it out"
 			delete(flags, name)
 		}

@@ -123,7 +123,7 @@ func TestCriticalOptionsAndExtensions(t *testing.T) {
 			asked: pairs{"force-command": "sh"}, want: pairs{"force-command": "sh"},
 		},
 		{
-			name: "an unclear value lifts no restriction", field: options, asked: pairs{"verify-required": "always"},
+			name: "no value lifts a restriction", field: options, asked: pairs{"verify-required": "no"},
 			want: pairs{"force-command": "backup", "verify-required": ""},
 		},
 		{
