@@ -21,13 +21,14 @@ func (t Transport) RequestVote(
 	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}
+	send := func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) }
 	sent := time.Now()
-	err := t.NetworkTransport.RequestVote(id, to, args, resp)
+	err := repeatIfStale(send)
 	if t.election == nil {
 		return err
 	}
 	for n := 1; n < voteAttempts && isTimeout(err, sent) && t.election.raft.Campaigning(); n++ {
-		err = t.NetworkTransport.RequestVote(id, to, args, resp)
+		err = repeatIfStale(send)
 	}
 	if took := time.Since(sent); err == nil && resp.Granted {
 		t.heartbeats.link(id).onAnswer(took)
@@ -47,11 +48,12 @@ func (t Transport) RequestPreVote(
 	if err := t.checkCandidacy(raftlog.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
 		return err
 	}
+	send := func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) }
 	if t.election == nil {
-		return t.NetworkTransport.RequestPreVote(id, to, args, resp)
+		return repeatIfStale(send)
 	}
 	sent := t.election.onPreVoteSent(args)
-	err := t.NetworkTransport.RequestPreVote(id, to, args, resp)
+	err := repeatIfStale(send)
 	if err == nil && resp.Granted {
 		resp.Granted = t.election.acceptPreVote(sent)
 	}

@@ -7,6 +7,7 @@
 //   - records which committed entries the other members have stored (acknowledgements.go);
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
+//   - repeats a request that has met a closed connection (stale_connections.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -78,7 +79,7 @@ type Transport struct {
 // New returns a Transport on stream. Raft receives no requests until Run is called.
 func New(stream raft.StreamLayer, cfg Config) Transport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: maxHeartbeatsInFlight, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout,
+		Stream: staleMarker{stream}, MaxPool: maxPooled, MaxRPCsInFlight: maxRequestsInFlight, Timeout: raftTimeout,
 		Logger: cfg.Logger.Named("raft-net"),
 	})
 	t.TimeoutScale = snapshotTimeoutScale
@@ -193,7 +194,7 @@ func (t Transport) sendAppend(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	call := func(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-		err := t.NetworkTransport.AppendEntries(id, to, args, resp)
+		err := repeatIfStale(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
 		if err == nil && isHeartbeat(args) {
 			t.reconnect.onHeartbeatAnswered(id)
 		}
@@ -265,7 +266,8 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 func (t Transport) AskToCampaign(ctx context.Context, s raft.Server) error {
 	done := make(chan error, 1)
 	go func() {
-		done <- t.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}, new(raft.TimeoutNowResponse))
+		args := &raft.TimeoutNowRequest{RPCHeader: rpcHeader()}
+		done <- repeatIfStale(func() error { return t.TimeoutNow(s.ID, s.Address, args, new(raft.TimeoutNowResponse)) })
 	}()
 	select {
 	case err := <-done:
