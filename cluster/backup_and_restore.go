@@ -5,7 +5,11 @@ import (
 	"io"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
 )
+
+// SetLayouts tells the node what restores keep of the storage of engines. httpapi.New calls it.
+func (n *Node) SetLayouts(l storage.Layouts) { n.backup.SetLayouts(l) }
 
 // SaveSnapshot exports a state that contains every write acknowledged before the call. See
 // backup.Service.Save.

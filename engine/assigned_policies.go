@@ -13,12 +13,17 @@ type PolicyAssigner interface {
 	PolicyEntries() []string
 }
 
-// PolicyEntries returns the prefixes of a PolicyAssigner, and nil for any other method.
-func PolicyEntries(m Method) []string {
+// PolicyEntries returns the prefixes of a PolicyAssigner, or else those that the layout of m marks.
+func PolicyEntries(m Method) (prefixes []string) {
 	if a, ok := m.(PolicyAssigner); ok {
 		return a.PolicyEntries()
 	}
-	return nil
+	for _, o := range LayoutOf(m).Objects {
+		if o.Policies {
+			prefixes = append(prefixes, o.Prefix)
+		}
+	}
+	return prefixes
 }
 
 // AssignedPolicies returns the policies of a stored entry, normalized by ParsePolicies. The entry

@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/tokengrove/grove/fsm/storage"
+
 // MountType describes a login method or secrets engine to the server.
 type MountType struct {
 	// Name is the type that operators enable, such as "webhook".
@@ -12,6 +14,8 @@ type MountType struct {
 	Reference string
 	// Certificates reports that the type stores certificates, of whose expiry a notice can warn.
 	Certificates bool
+	// Layout declares the storage. Without one, every deletion holds after a restore to a moment.
+	Layout *storage.Layout
 }
 
 // Typed is implemented by every built-in login method and secrets engine.
@@ -25,4 +29,12 @@ func MountTypeOf(e interface{ Paths() []Path }) MountType {
 		return t.MountType()
 	}
 	return MountType{}
+}
+
+// LayoutOf returns the layout of an engine, which is empty if it declares none.
+func LayoutOf(e interface{ Paths() []Path }) storage.Layout {
+	if l := MountTypeOf(e).Layout; l != nil {
+		return *l
+	}
+	return storage.Layout{}
 }

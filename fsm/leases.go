@@ -263,7 +263,7 @@ func (ls *Leases) revokeIssuedSince(now *Leases) {
 	for _, mt := range append(ordered.Values(ls.mounts.byPath), ordered.Values(ls.mounts.disabled)...) {
 		if now.meta.supports(KeptStorageVersion) && ls.table.OfMount(mt.UUID) > 0 {
 			restored, present := ordered.At(ls.mounts.stores, mt.UUID), ordered.At(now.mounts.stores, mt.UUID)
-			ls.mounts.setStorage(mt.UUID, keepMeansOfRevocation(mt.Type, restored, present, ls.meta.at))
+			ls.mounts.setStorage(mt.UUID, keepMeansOfRevocation(layoutOf(ls.mounts.layouts, &mt), restored, present, ls.meta.at))
 		}
 	}
 }

@@ -27,6 +27,8 @@ type MountTable struct {
 
 	meta  *metadata
 	rules *Rules
+
+	layouts storage.Layouts // not part of the state; see Machine.SetLayouts
 }
 
 func (t *MountTable) init(m *Machine) {
@@ -309,7 +311,7 @@ func (f frozenMounts) compare(c *restoreComparison) {
 		if enabled[mt.UUID] {
 			restoredStore, presentStore := ordered.At(f.stores, mt.UUID), ordered.At(present.stores, mt.UUID)
 			restoredStore.Differences(presentStore, func(key string, inRestored, inPresent bool) {
-				if !strings.HasPrefix(key, formerSettings) { // no operator manages those
+				if layoutOf(c.layouts, &mt).Find(key).Class != storage.Retired { // no operator manages those
 					c.changes.addEntry(&mt, key, effectOf(inRestored, inPresent))
 				}
 			})

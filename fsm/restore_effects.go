@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -136,6 +137,7 @@ type restoreComparison struct {
 	restored, present *Frozen
 	now, snapshotAt   token.Instant
 	changes           restoreChanges
+	layouts           storage.Layouts
 }
 
 func (c *restoreComparison) compareAreas() {
@@ -153,6 +155,7 @@ func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now to
 	now = m.meta.now(now)
 	c := restoreComparison{
 		restored: m.Freeze(), present: present, now: now, snapshotAt: report.At, changes: report.Effects.Changes,
+		layouts: m.mounts.layouts,
 	}
 	revived := c.restored.Identities().Revived(present.Identities())
 	m.tokens.describeRestore(report, present.forest().LiveView(now), revived, now, limit)

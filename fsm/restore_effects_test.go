@@ -19,6 +19,8 @@ func (b *fixture) restore(past *Machine, limit int) RestoreReport {
 	b.Helper()
 	present := b.m.Freeze()
 	previewed := restoreFrozen(b.T, past.Freeze())
+	previewed.SetLayouts(sampleLayouts())
+	past.SetLayouts(sampleLayouts())
 	preview := previewed.MergeConfiguration(b.m)
 	previewed.DescribeRestore(&preview, present, b.at, limit)
 	report := past.MergeClusterState(b.m)

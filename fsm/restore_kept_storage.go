@@ -14,6 +14,17 @@ import (
 // storage.KeptPrefix.
 const KeptStorageVersion = 7
 
+// SetLayouts gives m the layouts of the engines, before m is merged as a restored state or observed by a
+// Rewind. Apply never reads them.
+func (m *Machine) SetLayouts(l storage.Layouts) { m.mounts.layouts = l }
+
+func layoutOf(l storage.Layouts, mt *mount.Mount) storage.Layout {
+	if mt.Auth() {
+		return l.Methods[mt.Type]
+	}
+	return l.Secrets[mt.Type]
+}
+
 // keepStorage carries the present entries below storage.KeptPrefix over into the restored state. A
 // mount with such entries stays even if the snapshot lacks it. The data keys of another cluster could
 // not decrypt the entries, so its snapshot removes them, and the report names them.

@@ -1,13 +1,16 @@
 package fsm
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 func newKeepingFixture(t *testing.T) *fixture {
@@ -81,7 +84,6 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	}) {
 		t.Errorf("got %+v, want the end of the leases %q", report.Effects.Changes, later)
 	}
-	until := fmt.Sprintf(`{"until":%d,`, b.m.Now(0))
 	wantKept := func(mt mount.Mount, prefix, want string) {
 		t.Helper()
 		found := false
@@ -93,14 +95,42 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 			t.Errorf("%s%s lacks %s", mt.Path, prefix, want)
 		}
 	}
-	wantKept(hook, "former/0-", until+`"a":3}`)
+	wantKept(hook, "former-", `{"a":3}`)
 	wantKept(db, "config/rotated", `{"a":1}`)
 	wantKept(db, "former/gone/0", "{}")
-	wantKept(db, "former/moved/1", until+`"place":1}`)
-	wantKept(db, "former/new/0", until+`"a":2}`)
+	wantKept(db, "former/moved-", `{"place":1}`)
+	wantKept(db, "former/new-", `{"a":2}`)
 
 	past = b.clone()
 	b.mustApply(b.transaction(db, put("config/rotated", `{"a":5}`)))
 	b.restore(past, 10)
-	wantKept(db, "former/rotated/0-", until+`"a":4}`)
+	wantKept(db, "former/rotated-", `{"a":4}`)
+}
+
+// sampleLayouts resemble those of the engines, which test/contract checks.
+func sampleLayouts() storage.Layouts {
+	retire := func(s storage.Store, name string, e storage.Entry, _ token.Instant) storage.Store {
+		return s.Put(fmt.Sprint("former", name, "-", e.Version), e)
+	}
+	withLeases := storage.Layout{Objects: []storage.Object{
+		{Prefix: "config", Class: storage.Credential, Retire: retire}, {Prefix: "former", Class: storage.Retired},
+	}}
+	return storage.Layouts{
+		Secrets: map[string]storage.Layout{"database": withLeases, "webhook": withLeases},
+		Methods: map[string]storage.Layout{
+			"userpass": {
+				Objects:     []storage.Object{{Prefix: "crl/", Class: storage.Revocation}},
+				StoredNames: map[string]string{"password_hash": "hash", "bind_secret_id": "unbound", "crl": storage.WholeEntry},
+			},
+			"approle": {Objects: []storage.Object{
+				{Prefix: "role/", IndexKey: func(_ string, e []byte) string {
+					return fmt.Sprintf("role_id/%x", sha256.Sum256([]byte(storage.Field[string](e, "role_id"))))
+				}},
+				{Prefix: "secret_id/", Issued: true, IndexKey: func(name string, e []byte) string {
+					return path.Join("accessor", path.Dir(name), storage.Field[string](e, "accessor"))
+				}},
+				{Prefix: "accessor/", Issued: true},
+			}},
+		},
+	}
 }

@@ -114,7 +114,7 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 func (rw *Rewind) copyState() {
 	if rw.past, rw.err = rw.history.Freeze().Thaw(); rw.err == nil {
 		rw.moment, rw.restore = rw.past.meta, rw.past.maintenance.lastRestore
-		rw.momentStorage = rw.past.mounts.stores
+		rw.momentStorage, rw.past.mounts.layouts = rw.past.mounts.stores, rw.history.mounts.layouts
 	}
 }
 

@@ -19,24 +19,9 @@ type fieldMerge struct {
 	repeated []string
 }
 
-// wholeEntry is the name under which fieldMerge knows an entry itself.
-const wholeEntry = "entry"
-
-// storedNames has the request fields that engines store under another name. See also storedFields.
-var storedNames = map[string]string{
-	"password_hash": "hash", "bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs",
-	"role_id": "padded_role_id", "organization": "organization_id", "disable_iss_validation": "check_issuer",
-	"crl": wholeEntry, "roles": wholeEntry, "lease": "token_ttl",
-	"ocsp_enabled": "enabled", "ocsp_ca_certificates": "signers", "ocsp_servers_override": "servers",
-	"ocsp_fail_open": "fail_open", "ocsp_query_all_servers": "all", "ocsp_this_update_max_age": "max_age",
-	"ocsp_max_retries": "retries",
-	"plugin_name":      "plugin", "verify_connection": "unverified", "rotation_period": "period",
-	"rotation_statements": "rotation", "root_rotation_statements": "rotation",
-}
-
 // storedFields returns the stored fields for Transact.Sets. A setting of tokens is stored under its name with
 // "token_", and also under its deprecated name without that.
-func storedFields(sets []string) (names []string) {
+func storedFields(sets []string, storedNames map[string]string) (names []string) {
 	for _, name := range sets {
 		names = append(names, strings.TrimPrefix(name, "token_"), "token_"+strings.TrimPrefix(name, "token_"))
 		if stored, differs := storedNames[name]; differs {
@@ -143,13 +128,4 @@ func mergeLists(name string, own, before, after []string, isSet bool) []string {
 		slices.Sort(merged)
 	}
 	return merged
-}
-
-// textField returns a string field of an entry, "" if it has none.
-func textField(entry []byte, name string) (text string) {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(entry, &fields) == nil {
-		_ = json.Unmarshal(fields[name], &text)
-	}
-	return text
 }

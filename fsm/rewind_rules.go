@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -12,11 +14,9 @@ import (
 var (
 	restrictingEdits = []string{
 		"policy", "token_role", "setting", "mount", "rate_quota", "lease_count_quota", "mfa_method",
-		changeOfEnforcement, changeOfEntity, changeOfGroup, "database/role", "pki/role", "ssh/role",
+		changeOfEnforcement, changeOfEntity, changeOfGroup,
 	}
-	restrictingCreations = []string{
-		"policy", "setting", "rate_quota", "lease_count_quota", changeOfGroup, "ldap/user", "ldap/group", "github/map",
-	}
+	restrictingCreations = []string{"policy", "setting", "rate_quota", "lease_count_quota", changeOfGroup}
 )
 
 // revertedRules lists the edits that m, a restored moment, undoes although they may have taken access
@@ -24,7 +24,7 @@ var (
 func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []RestoreChange {
 	c := restoreComparison{restored: m.Freeze(), present: present, now: m.meta.at, snapshotAt: moment}
 	c.compareAreas()
-	c.changes = slices.DeleteFunc(c.changes, func(change RestoreChange) bool { return !change.revertsRule() })
+	c.changes = slices.DeleteFunc(c.changes, func(change RestoreChange) bool { return !change.revertsRule(m.mounts.layouts) })
 	for _, mt := range ordered.All(frozenOf[frozenMounts](present).mounts) { // policies name a mount by its path
 		if path := m.mounts.mountByUUID(mt.UUID).Path; path != "" && path != mt.Path {
 			c.changes.add("path_of_mount", RestoreReverts, path)
@@ -46,7 +46,14 @@ func (m *Machine) revertedRules(present *Frozen, moment token.Instant) []Restore
 	return c.changes
 }
 
-func (c RestoreChange) revertsRule() bool {
+func (c RestoreChange) revertsRule(l storage.Layouts) bool {
+	if mountType, segment, isEntry := strings.Cut(c.Kind, "/"); isEntry {
+		objects := slices.Concat(l.Methods[mountType].Objects, l.Secrets[mountType].Objects)
+		return slices.ContainsFunc(objects, func(o storage.Object) bool {
+			return strings.HasPrefix(o.Prefix+"/", segment+"/") &&
+				(c.Effect == RestoreReverts && o.Class == storage.Definition || c.Effect == RestoreRemoves && o.Restricts)
+		})
+	}
 	if c.Effect == RestoreReverts {
 		return slices.Contains(restrictingEdits, c.Kind)
 	}

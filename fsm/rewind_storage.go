@@ -2,8 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"path"
 	"slices"
 	"strings"
@@ -49,31 +47,7 @@ const (
 	// recreatesEntry follows the deletion of an entry of the moment. Without it, the restore would remove
 	// an object that both the moment and the present have.
 	recreatesEntry storageEffect = 1 << 3
-
-	anyEffectOnEntry = changesEntry | deletesEntry | recreatesEntry // that the moment has
 )
-
-// keptWrites lists the writes of engines that hold after a restore to a moment. "auth" stands for all
-// login methods: one entry has both the password and the policies of a user, so all their changes hold.
-var keptWrites = []struct {
-	mountType, prefix string
-	effects           storageEffect
-	kind              LaterChangeKind // "": by the effect
-}{
-	{"jwt", "done/", createsEntry, LaterUse}, // a completed login in a browser
-	{"oidc", "done/", createsEntry, LaterUse},
-	{"cert", "crl/", createsEntry, LaterRevocation},
-	{"auth", "", anyEffectOnEntry, ""},
-	{"database", "config/", anyEffectOnEntry, ""}, // the database accepts only the newest password
-	{"database", "static/", anyEffectOnEntry, ""},
-	{"database", "role/", deletesEntry | recreatesEntry, ""},
-	{"pki", "role/", deletesEntry | recreatesEntry, ""},
-	{"ssh", "role/", deletesEntry | recreatesEntry, ""},
-	{"ssh", "zero-address", anyEffectOnEntry, ""},
-	{"webhook", "config", anyEffectOnEntry, ""},
-	{"ssh", "otp/", deletesEntry, LaterUse},
-	{"", storage.KeptPrefix, deletesEntry, ""},
-}
 
 // keepWrites repeats a transaction if one of its writes must hold. It repeats all of them, so that the
 // indexes of the engine agree with its entries.
@@ -85,11 +59,15 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	if mt.Path == "" {
 		return
 	}
-	s, writes, f := ordered.At(mounts.stores, mt.UUID), t.Writes, fieldMerge{sets: storedFields(t.Sets)}
-	if mt.UUID != t.UUID {
-		writes = slices.DeleteFunc(slices.Clone(writes), func(w Write) bool { return !w.deletesByName() })
+	s, writes, layout := ordered.At(mounts.stores, mt.UUID), t.Writes, layoutOf(mounts.layouts, &mt)
+	if mt.UUID != t.UUID { // an earlier mount at the same path shares only the names that operators choose
+		writes = slices.DeleteFunc(slices.Clone(writes), func(w Write) bool {
+			class := layout.Find(w.Key).Class
+			return w.Kind == WritePut || class != storage.Definition && class != storage.Credential
+		})
 	}
-	writes = rw.writesForCopy(&mt, s, writes, &f)
+	f := fieldMerge{sets: storedFields(t.Sets, layout.StoredNames)}
+	writes = rw.writesForCopy(layout, s, writes, &f)
 	var kind LaterChangeKind
 	var key string
 	for _, w := range writes { // engines write the entry of an object after its indexes
@@ -98,7 +76,7 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 			ordered.At(rw.momentStorage, mt.UUID).Find(w.Key).Version != 0 {
 			effect |= recreatesEntry
 		}
-		if k := classifyWrite(&mt, w.Key, effect); k != "" {
+		if k := classifyWrite(&mt, layout.Find(w.Key).Class, effect); k != "" {
 			kind, key = k, w.Key
 		}
 	}
@@ -126,98 +104,53 @@ func (rw *Rewind) keepWrites(t *Transact, isLogin bool) {
 	}
 }
 
-// namedObjects has the prefixes of the keys that operators choose, and whose entries give access.
-var namedObjects = []string{"user/", "group/", "role/", "cert/", "map/", "secret_id/", "accessor/", "config", "static/"}
-
-// deletesByName reports whether w has a meaning in an earlier mount at the same path.
-func (w *Write) deletesByName() bool {
-	return w.Kind != WritePut &&
-		slices.ContainsFunc(namedObjects, func(prefix string) bool { return strings.HasPrefix(w.Key, prefix) })
-}
-
 // writesForCopy returns the writes that have the same effect on s as those of the step have on the history.
-func (rw *Rewind) writesForCopy(mt *mount.Mount, s storage.Store, all []Write, f *fieldMerge) (writes []Write) {
+func (rw *Rewind) writesForCopy(l storage.Layout, s storage.Store, all []Write, f *fieldMerge) (writes []Write) {
 	for i, w := range all {
-		own, before := s.Find(w.Key), rw.step.storage.Find(w.Key)
-		if w.Kind == WritePut && own.Version != 0 && !strings.HasPrefix(w.Key, storage.KeptPrefix) {
+		o, own, before := l.Find(w.Key), s.Find(w.Key), rw.step.storage.Find(w.Key)
+		if w.Kind == WritePut && own.Version != 0 && o.Class != storage.Kept {
 			if before.Version != 0 {
-				w.Value = f.merge(wholeEntry, own.Value, before.Value, w.Value, false)
+				w.Value = f.merge(storage.WholeEntry, own.Value, before.Value, w.Value, false)
 			} else if !bytes.Equal(own.Value, w.Value) {
 				f.overridden = append(f.overridden, "deletion")
 			}
 		}
-		if mt.Type == "approle" {
-			isNew := own.Version == 0 || slices.ContainsFunc(all[:i], func(e Write) bool {
-				return e.Kind == WriteDelete && e.Key == w.Key
-			})
-			if w.Kind == WritePut && isNew && isSecretIDKey(w.Key) {
-				continue // a new secret ID comes with the deletion of expired ones, and must not hold with that
-			}
-			writes = append(writes, appRoleIndexWrites(&w, s)...)
+		deletesOwn := func(e Write) bool { return e.Kind == WriteDelete && e.Key == w.Key }
+		if o.Issued && w.Kind == WritePut && (own.Version == 0 || slices.ContainsFunc(all[:i], deletesOwn)) {
+			continue
 		}
-		if mt.Type == "pki" && w.Kind == WriteDelete && before.Version == 0 {
-			writes = append(writes, deletionsByName(w.Key, s)...)
+		// The engine has changed only the index entry that it found in the history.
+		if from, to := o.IndexOf(w.Key, own.Value), o.IndexOf(w.Key, w.Value); from != "" && from != to {
+			if writes = append(writes, Write{Kind: WriteDelete, Key: from}); to != "" {
+				writes = append(writes, Write{Kind: WritePut, Key: to, Value: []byte(path.Base(w.Key))})
+			}
+		}
+		if o.NameField != "" && w.Kind == WriteDelete && before.Version == 0 {
+			s.Walk(o.Prefix, func(key string, e storage.Entry) bool {
+				if name := storage.Field[string](e.Value, o.NameField); name != "" && o.Prefix+name == w.Key {
+					writes = append(writes, Write{Kind: WriteDelete, Key: key})
+				}
+				return true
+			})
 		}
 		writes = append(writes, w)
 	}
 	return writes
 }
 
-func isSecretIDKey(key string) bool {
-	return strings.HasPrefix(key, "secret_id/") || strings.HasPrefix(key, "accessor/")
-}
-
-// appRoleIndexWrites returns the writes with which the indexes of the copy follow w. The engine has changed
-// only those of the role ID or the accessor that it found in the history.
-func appRoleIndexWrites(w *Write, s storage.Store) (writes []Write) {
-	old := s.Find(w.Key).Value
-	roleIDKey := func(id string) string {
-		sum := sha256.Sum256([]byte(id))
-		return "role_id/" + hex.EncodeToString(sum[:])
-	}
-	switch kind, rest, _ := strings.Cut(w.Key, "/"); kind {
-	case "role":
-		if from, to := textField(old, "role_id"), textField(w.Value, "role_id"); from != "" && from != to {
-			if writes = append(writes, Write{Kind: WriteDelete, Key: roleIDKey(from)}); to != "" {
-				writes = append(writes, Write{Kind: WritePut, Key: roleIDKey(to), Value: []byte(rest)})
-			}
-		}
-	case "secret_id":
-		if accessor := textField(old, "accessor"); accessor != "" && w.Kind == WriteDelete {
-			role, _, _ := strings.Cut(rest, "/")
-			writes = append(writes, Write{Kind: WriteDelete, Key: "accessor/" + role + "/" + accessor})
-		}
-	}
-	return writes
-}
-
-// deletionsByName resolves the deletion of an issuer or a key that the history lacks. The last segment of
-// key is the reference of the request, which may be a name instead of an ID.
-func deletionsByName(key string, s storage.Store) (writes []Write) {
-	if folder, name := path.Split(key); strings.HasPrefix(folder, storage.KeptPrefix) && name != "" {
-		s.Walk(folder, func(key string, e storage.Entry) bool {
-			if textField(e.Value, "name") == name || textField(e.Value, "issuer_name") == name {
-				writes = append(writes, Write{Kind: WriteDelete, Key: key})
-			}
-			return true
-		})
-	}
-	return writes
-}
-
 // classifyWrite returns the kind of a write that must hold, and "" for any other.
-func classifyWrite(mt *mount.Mount, key string, effect storageEffect) LaterChangeKind {
-	for _, k := range keptWrites {
-		switch {
-		case k.effects&effect == 0 || !strings.HasPrefix(key, k.prefix):
-		case k.mountType != "" && k.mountType != mt.Type && (k.mountType != "auth" || !mt.Auth()):
-		case k.kind != "":
-			return k.kind
-		case effect == deletesEntry:
-			return LaterDeletion
-		default:
-			return LaterOverwrite
-		}
+func classifyWrite(mt *mount.Mount, class storage.Class, effect storageEffect) LaterChangeKind {
+	editsHold := class == storage.Credential || mt.Auth()
+	deletionsHold := class == storage.Definition || editsHold
+	switch {
+	case effect&createsEntry != 0 && class == storage.UseMark, effect == deletesEntry && class == storage.OneTime:
+		return LaterUse
+	case effect&createsEntry != 0 && class == storage.Revocation:
+		return LaterRevocation
+	case effect == deletesEntry && (deletionsHold || class == storage.Kept):
+		return LaterDeletion
+	case effect == changesEntry && editsHold, effect&recreatesEntry != 0 && deletionsHold:
+		return LaterOverwrite
 	}
 	return ""
 }

@@ -24,6 +24,7 @@ func newCurrentFixture(t *testing.T) *fixture {
 // markMoment makes the present state, or that before cfg.Before, the moment of a later rewind.
 func (b *fixture) markMoment(cfg RewindConfig) *Rewind {
 	b.Helper()
+	b.m.SetLayouts(sampleLayouts())
 	rw, err := NewRewind(b.m, cfg)
 	if err != nil {
 		b.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -111,6 +113,25 @@ type Engines struct {
 	// SampleMount is the path of the KV mount that a development server provides, or "". While that
 	// mount is empty, an engine of another type may take its place.
 	SampleMount string
+}
+
+// shareLayouts passes the layouts of the engines to those parts of the node that restore states.
+func (c *Config) shareLayouts() {
+	l := storage.Layouts{Methods: layoutsOf(c.Engines.Methods), Secrets: layoutsOf(c.Engines.Secrets)}
+	maps.Copy(l.Secrets, layoutsOf(c.Engines.Leaseless))
+	for _, part := range []any{c.Store, c.Cluster, c.Snapshots, c.History} {
+		if restorer, ok := part.(interface{ SetLayouts(storage.Layouts) }); ok {
+			restorer.SetLayouts(l)
+		}
+	}
+}
+
+func layoutsOf[E engine.SecretsEngine](engines map[string]E) map[string]storage.Layout {
+	layouts := map[string]storage.Layout{}
+	for name, e := range engines {
+		layouts[name] = engine.LayoutOf(e)
+	}
+	return layouts
 }
 
 // Validate checks c and fills in zero values.

@@ -251,6 +251,7 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 	if err != nil {
 		return c, nil, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
+	m.SetLayouts(svc.layouts())
 	if how.Merge == nil {
 		how.Merge = (*fsm.Machine).MergeClusterState
 	}

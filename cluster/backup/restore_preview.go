@@ -34,6 +34,7 @@ func (svc *Service) preview(ctx context.Context, m *fsm.Machine, how Installatio
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return report, err
 	}
+	m.SetLayouts(svc.layouts())
 	keys := m.SnapshotKeys()
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)

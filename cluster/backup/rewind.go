@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -81,14 +82,14 @@ func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind) (r *
 	}
 	var own fsm.ClusterIdentity
 	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.ClusterIdentity() })
-	if err := r.start(ctx, own); err != nil {
+	if err := r.start(ctx, own, svc.layouts()); err != nil {
 		r.archive.Close()
 		return nil, archiveError(err)
 	}
 	return r, nil
 }
 
-func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity) (err error) {
+func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity, layouts storage.Layouts) (err error) {
 	p := r.ask.Point
 	target := archive.Target{Timeline: p.Timeline, Index: p.Index, At: p.At}
 	if p.Before != "" {
@@ -103,6 +104,7 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity) (err error)
 	if p == (fsm.RestorePoint{}) && len(r.ask.Undo) == 0 && r.history.ClusterIdentity() != own {
 		return nil
 	}
+	r.history.SetLayouts(layouts)
 	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{
 		Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode, Time: p.At, AtEnd: p == fsm.RestorePoint{Timeline: p.Timeline},
 		ListFrom: r.ask.ListFrom,

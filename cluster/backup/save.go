@@ -33,6 +33,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/internal/detach"
 	"github.com/tokengrove/grove/snapshot"
@@ -95,6 +96,7 @@ type Service struct {
 	calls      detach.Detacher // to the folders and buckets of schedules
 
 	interruptDrill atomic.Pointer[context.CancelFunc] // of the last drill; nil before the first
+	engineLayouts  atomic.Value                       // storage.Layouts
 }
 
 // New returns a Service.
@@ -186,3 +188,11 @@ func (svc *Service) freezeBetweenEntries(ctx context.Context) (*fsm.Frozen, erro
 
 // snapshotID names a snapshot: equal states of a cluster have equal names.
 func snapshotID(h fsm.HeaderRow) string { return fmt.Sprintf("%s-%d", h.ClusterID, h.Index) }
+
+// SetLayouts sets the layouts of the engines for all later restores.
+func (svc *Service) SetLayouts(l storage.Layouts) { svc.engineLayouts.Store(l) }
+
+func (svc *Service) layouts() storage.Layouts {
+	l, _ := svc.engineLayouts.Load().(storage.Layouts)
+	return l
+}

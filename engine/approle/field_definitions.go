@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (method) MountType() engine.MountType {
-	return engine.MountType{Name: "approle", Reference: reference}
+	return engine.MountType{Name: "approle", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (method) Description() string {
 	return "Machines log in with a role ID and a secret ID."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (method) PolicyEntries() []string { return []string{"role/"} }
 
 var roleSchema = &engine.Schema{
 	Noun: "role",

@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (method) MountType() engine.MountType {
-	return engine.MountType{Name: "cert", Reference: reference}
+	return engine.MountType{Name: "cert", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (method) Description() string {
 	return "Clients log in with a TLS certificate."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (method) PolicyEntries() []string { return []string{"cert/"} }
 
 var configSchema = &engine.Schema{
 	Noun: "configuration",

@@ -13,7 +13,7 @@ import (
 
 // retiredConfig is the previous version of a connection that was deleted or pointed to another
 // database. It is kept while its leases may exist, because users must be dropped in the database in
-// which they were created. A restore writes this form too; see keepMeansOfRevocation in package fsm.
+// which they were created. A restore writes this form too; see retireReplaced.
 type retiredConfig struct {
 	config
 	RetiredAt token.Instant `json:"until"`

@@ -11,17 +11,12 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "github", Reference: reference}
+	return engine.MountType{Name: "github", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (*method) Description() string {
 	return "Members of a GitHub organization log in with a personal access token."
-}
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (*method) PolicyEntries() []string {
-	return []string{configKey, string(teams) + "/", string(users) + "/"}
 }
 
 var configSchema = &engine.Schema{

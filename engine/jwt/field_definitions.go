@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "jwt", Reference: reference}
+	return engine.MountType{Name: "jwt", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (*method) Description() string {
 	return "People log in at an OpenID provider, and workloads with a signed JWT."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (*method) PolicyEntries() []string { return []string{"role/"} }
 
 var configSchema = &engine.Schema{
 	Noun:     "configuration",

@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "kubernetes", Reference: reference}
+	return engine.MountType{Name: "kubernetes", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (*method) Description() string {
 	return "Pods log in with the token of their service account."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (*method) PolicyEntries() []string { return []string{"role/"} }
 
 var configSchema = &engine.Schema{
 	Noun:     "configuration",

@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "ldap", Reference: reference}
+	return engine.MountType{Name: "ldap", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (*method) Description() string {
 	return "People log in with their password in OpenLDAP or Active Directory."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (*method) PolicyEntries() []string { return []string{configKey, string(groups), string(users)} }
 
 var configSchema = &engine.Schema{
 	Noun: "configuration",

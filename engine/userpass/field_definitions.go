@@ -11,16 +11,13 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "userpass", Reference: reference}
+	return engine.MountType{Name: "userpass", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.
 func (*method) Description() string {
 	return "People log in with a name and a password that Grove checks."
 }
-
-// PolicyEntries implements engine.PolicyAssigner.
-func (*method) PolicyEntries() []string { return []string{"user/"} }
 
 var userSchema = &engine.Schema{
 	Noun:     "user",

@@ -70,7 +70,7 @@ func loadConfig(rq *engine.Request) (*config, error) {
 }
 
 // replacedConfigs returns the configurations that restores have replaced while a lease existed. The restored one
-// may lack its receiver or its secret. See keepMeansOfRevocation in package fsm.
+// may lack its receiver or its secret.
 func replacedConfigs(rq *engine.Request, l *engine.Lease) (found []*config) {
 	for _, name := range rq.Storage.List(replacedPrefix) {
 		var c struct {

@@ -45,7 +45,7 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*backend) MountType() engine.MountType {
-	return engine.MountType{Name: "webhook", Reference: reference}
+	return engine.MountType{Name: "webhook", Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.

@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/storage"
 	fsmtoken "github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -31,6 +32,7 @@ type node struct {
 	t           *testing.T
 	http, envoy http.Handler
 	events      *event.Buffer
+	layouts     storage.Layouts
 	scripts     int // that it has served
 
 	mu      sync.Mutex
@@ -152,9 +154,13 @@ func (n *node) install(m *fsm.Machine) {
 	n.events.Reset(m.Index())
 }
 
+// SetLayouts receives the layouts of the engines from httpapi.New.
+func (n *node) SetLayouts(l storage.Layouts) { n.layouts = l }
+
 // restore does what the leader does with a snapshot that an operator restores.
 func (n *node) restore(s state) {
 	m := n.load(s)
+	m.SetLayouts(n.layouts)
 	m.MergeClusterState(n.machine)
 	n.install(m)
 }
@@ -175,6 +181,7 @@ func (n *node) switchSites(standby state) state {
 	r, err = n.Propose(n.t.Context(), &fsm.PutArchive{Config: config})
 	n.check(errors.Join(err, r.Err()))
 	m := n.load(demoted)
+	m.SetLayouts(n.layouts)
 	m.MergePromoted(n.machine, fsm.Succession{Claimed: true, Complete: true})
 	n.install(m)
 	return demoted
@@ -194,6 +201,7 @@ func (n *node) markMoment() {
 func (n *node) replay(cfg fsm.RewindConfig) *fsm.Rewind {
 	history, err := n.base.Thaw()
 	n.check(err)
+	history.SetLayouts(n.layouts)
 	rewind, err := fsm.NewRewind(history, cfg)
 	n.check(err)
 	for _, entry := range n.log {

@@ -43,7 +43,7 @@ func New() *Engine {
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference, Certificates: true}
+	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout}
 }
 
 // Description implements engine.Described.

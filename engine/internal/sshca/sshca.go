@@ -27,7 +27,7 @@ func New() *Engine { return &Engine{} }
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "ssh", ClusterVersion: 7, Reference: reference, Certificates: true}
+	return engine.MountType{Name: "ssh", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout}
 }
 
 // Description implements engine.Described.

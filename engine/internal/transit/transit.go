@@ -31,7 +31,7 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*backend) MountType() engine.MountType {
-	return engine.MountType{Name: "transit", ClusterVersion: 7, Reference: reference}
+	return engine.MountType{Name: "transit", ClusterVersion: 7, Reference: reference, Layout: layout}
 }
 
 // Description implements engine.Described.

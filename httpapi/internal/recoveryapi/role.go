@@ -15,32 +15,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// roleLayout tells where a type of mount has its roles.
-type roleLayout struct {
-	folder string // in the API
-	prefix string // in the storage
-	// index starts the keys of the entries whose value is the name of a role, if there are any.
-	index   string
-	anyCase bool // names are stored in lower case
-}
-
-var roleLayouts = map[string]roleLayout{
-	"token":      {folder: "roles/"},
-	"approle":    {folder: "role/", prefix: "role/", index: "role_id/", anyCase: true},
-	"jwt":        {folder: "role/", prefix: "role/", anyCase: true},
-	"oidc":       {folder: "role/", prefix: "role/", anyCase: true},
-	"kubernetes": {folder: "role/", prefix: "role/", anyCase: true},
-	"cert":       {folder: "certs/", prefix: "cert/", anyCase: true},
-	"database":   {folder: "roles/", prefix: "role/"},
-	"pki":        {folder: "roles/", prefix: "role/"},
-	"ssh":        {folder: "roles/", prefix: "role/"},
-}
-
 // roleRecovery is a request for one role of an enabled mount.
 type roleRecovery struct {
 	rq     *request.Context
 	mount  mount.Mount
-	layout roleLayout
+	object storage.Object
 	name   string
 	data   recovered
 }
@@ -83,14 +62,21 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 func findRole(rq *request.Context) (*roleRecovery, error) {
 	r, path := &roleRecovery{rq: rq}, strings.TrimPrefix(rq.Fields.Text("path"), "/")
 	rq.Node.Store.View(func(m *fsm.Machine) { r.mount, _ = m.MountTable().Containing(path) })
-	layout, known := roleLayouts[r.mount.Type]
-	name, inFolder := strings.CutPrefix(path, r.mount.Path+layout.folder)
-	if layout.anyCase {
-		name = strings.ToLower(name)
+	var objects []storage.Object
+	if r.mount.Path == request.TokenMount {
+		objects = []storage.Object{{RolePath: "roles/"}}
+	} else if t := rq.Node.Engines.Of(&r.mount); t != nil && t.MountType.Layout != nil {
+		objects = t.MountType.Layout.Objects
 	}
-	if known && inFolder && name != "" && !strings.Contains(name, "/") {
-		r.layout, r.name, r.data.Path = layout, name, r.mount.Path+layout.folder+name
-		return r, nil
+	for _, o := range objects {
+		name, inFolder := strings.CutPrefix(path, r.mount.Path+o.RolePath)
+		if o.LowerCase {
+			name = strings.ToLower(name)
+		}
+		if o.RolePath != "" && inFolder && name != "" && !strings.Contains(name, "/") {
+			r.object, r.name, r.data.Path = o, name, r.mount.Path+o.RolePath+name
+			return r, nil
+		}
 	}
 	return nil, apierror.BadRequest("path %.200q: want the path of a role in an enabled mount, "+
 		"such as auth/token/roles/ci, auth/approle/role/web or database/roles/reader", path)
@@ -113,7 +99,7 @@ func (r *roleRecovery) compareTokenRole(past *fsm.Machine) (fsm.Command, error) 
 func (r *roleRecovery) compareEntries(past *fsm.Machine) (fsm.Command, error) {
 	var present storage.Store
 	r.rq.Node.Store.View(func(m *fsm.Machine) { present = m.MountTable().Storage(r.mount.UUID) })
-	old, key := past.MountTable().Storage(r.mount.UUID), r.layout.prefix+r.name
+	old, key := past.MountTable().Storage(r.mount.UUID), r.object.Prefix+r.name
 	if old.Find(key).Version == 0 {
 		return nil, nil
 	}
@@ -135,14 +121,9 @@ func (r *roleRecovery) compareEntries(past *fsm.Machine) (fsm.Command, error) {
 
 // indexKeys returns the keys of the index entries that lead to the role.
 func (r *roleRecovery) indexKeys(s storage.Store) (keys []string) {
-	if r.layout.index == "" {
-		return nil
+	key := r.object.Prefix + r.name
+	if index := r.object.IndexOf(key, s.Find(key).Value); string(s.Find(index).Value) == r.name {
+		keys = append(keys, index)
 	}
-	s.Walk(r.layout.index, func(key string, e storage.Entry) bool {
-		if string(e.Value) == r.name {
-			keys = append(keys, key)
-		}
-		return true
-	})
 	return keys
 }

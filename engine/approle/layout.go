@@ -1,0 +1,28 @@
+package approle
+
+import (
+	"path"
+
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+var layout = &storage.Layout{Objects: []storage.Object{
+	{Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex},
+	{Prefix: "role_id/", Class: storage.Auxiliary},
+	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
+	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex},
+	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
+	{Prefix: "barred/", Class: storage.Auxiliary},
+	{Prefix: "barred_key/", Class: storage.Auxiliary},
+	{Prefix: "deleted/", Class: storage.Auxiliary},
+}, StoredNames: map[string]string{
+	"bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs", "role_id": "padded_role_id",
+}}
+
+func roleIndex(_ string, role []byte) string {
+	return roleIDKey(storage.Field[string](role, "role_id"))
+}
+
+func secretIndex(name string, secret []byte) string {
+	return new(role{name: path.Dir(name)}).accessorKey(storage.Field[string](secret, "accessor"))
+}

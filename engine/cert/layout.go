@@ -1,0 +1,13 @@
+package cert
+
+import "github.com/tokengrove/grove/fsm/storage"
+
+var layout = &storage.Layout{Objects: []storage.Object{
+	{Prefix: configKey, Class: storage.Credential},
+	{Prefix: "cert/", Class: storage.Credential, Policies: true, RolePath: "certs/", LowerCase: true},
+	{Prefix: "crl/", Class: storage.Revocation},
+}, StoredNames: map[string]string{
+	"crl": storage.WholeEntry, "lease": "token_ttl", "ocsp_enabled": "enabled", "ocsp_ca_certificates": "signers",
+	"ocsp_servers_override": "servers", "ocsp_fail_open": "fail_open", "ocsp_query_all_servers": "all",
+	"ocsp_this_update_max_age": "max_age", "ocsp_max_retries": "retries",
+}}

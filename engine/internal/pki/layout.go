@@ -1,0 +1,12 @@
+package pki
+
+import "github.com/tokengrove/grove/fsm/storage"
+
+var layout = &storage.Layout{Objects: []storage.Object{
+	{Prefix: rolePrefix, Class: storage.Definition, RolePath: "roles/"},
+	{Prefix: issuerPrefix, Class: storage.Kept, NameField: "issuer_name"},
+	{Prefix: keyPrefix, Class: storage.Kept, NameField: "name"},
+	{Prefix: revokedPrefix, Class: storage.Kept},
+	{Prefix: authorityEntry, Class: storage.Auxiliary},
+	{Prefix: autoTidyEntry, Class: storage.Auxiliary},
+}}

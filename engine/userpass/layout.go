@@ -1,0 +1,8 @@
+package userpass
+
+import "github.com/tokengrove/grove/fsm/storage"
+
+var layout = &storage.Layout{Objects: []storage.Object{
+	{Prefix: "user/", Class: storage.Credential, Policies: true},
+	{Prefix: "deleted/", Class: storage.Auxiliary},
+}, StoredNames: map[string]string{"password_hash": "hash"}}

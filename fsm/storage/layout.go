@@ -1,0 +1,88 @@
+package storage
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Layout declares what an engine stores, and what survives a restore. A key that it omits is that of
+// a Definition, so its deletion holds.
+type Layout struct {
+	Objects []Object // no prefix starts another one
+	// StoredNames has the request fields that the engine stores under another name, or as WholeEntry.
+	StoredNames map[string]string
+}
+
+// WholeEntry stands for all of an entry, instead of one of its JSON fields.
+const WholeEntry = "entry"
+
+// Layouts has the layouts of the login methods and of the secrets engines, by the type of their mounts.
+type Layouts struct{ Methods, Secrets map[string]Layout }
+
+// Class tells which later writes hold when a cluster is restored to a moment. The other writes of
+// their transaction hold with them. In a login method, all edits and deletions hold, because one
+// entry has both the password and the policies of a user.
+type Class uint8
+
+// The classes. The restore of a snapshot reverts all but Kept and Retired.
+const (
+	Definition Class = 0 // such as a role: a deletion holds, and a reverted edit is reported
+	Credential Class = 1 // an edit holds too, because others rely on the newest value
+	Auxiliary  Class = 2 // such as an index: no write holds by itself
+	OneTime    Class = 3 // a deletion holds, as a use
+	UseMark    Class = 4 // a creation holds, as a use
+	Revocation Class = 5 // a creation holds
+	Kept       Class = 6 // the class of all keys below KeptPrefix: every write holds
+	Retired    Class = 7 // settings that only revoke leases: they stay while the mount has leases
+)
+
+// Object describes the entries whose keys start with Prefix. The rest of a key is the object's name.
+type Object struct {
+	Prefix string
+	Class  Class
+	// RolePath is the folder of the API for objects that are recovered one by one, such as "roles/".
+	RolePath  string
+	LowerCase bool // the names below RolePath are stored in lower case
+	Policies  bool // the entries name policies; see engine.AssignedPolicies
+	Restricts bool // a new entry can take access away, so a restore to a moment reports its removal
+	Issued    bool // a new entry never holds, not even with another write
+	// NameField is a JSON field with a second name, by which the engine deletes a missing entry.
+	NameField string
+	// IndexKey returns the key that leads to an entry, "" for none. The value at that key is the last
+	// segment of the entry's key.
+	IndexKey func(name string, entry []byte) string
+	// Retire adds a Retired copy of a present entry that a restore replaces while the mount has leases.
+	Retire func(restored Store, name string, e Entry, now token.Instant) Store
+}
+
+// Find returns the object that a key belongs to. Its Prefix is empty if the layout omits the key.
+func (l Layout) Find(key string) (found Object) {
+	for _, o := range l.Objects {
+		if strings.HasPrefix(key, o.Prefix) {
+			found = o
+		}
+	}
+	if strings.HasPrefix(key, KeptPrefix) {
+		found.Class = Kept
+	}
+	return found
+}
+
+// IndexOf returns the key of the index entry for the entry at key, "" if there is none.
+func (o Object) IndexOf(key string, entry []byte) string {
+	if o.IndexKey == nil || entry == nil {
+		return ""
+	}
+	return o.IndexKey(key[len(o.Prefix):], entry)
+}
+
+// Field returns a field of an entry in JSON, and the zero value if it has none of that type.
+func Field[T any](entry []byte, name string) (value T) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(entry, &fields) == nil {
+		_ = json.Unmarshal(fields[name], &value) // the engine reports a malformed entry
+	}
+	return value
+}
