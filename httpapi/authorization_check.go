@@ -51,10 +51,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 // serveCheck runs the stages of an authorization check. The request of a gateway is not decoded,
 // because its method, query, body and most of its headers come from the gateway's client.
 func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
-	if err := p.checkHealth(false); err != nil {
-		return nil, err
-	}
-	if err := p.checkServing(); err != nil {
+	if err := p.admitAtNode(false); err != nil {
 		return nil, err
 	}
 	if !check.FromGateway() {

@@ -76,6 +76,7 @@
 // The entrance of a route selects its way through the pipeline; see pipeline.serve. Every way passes
 // the one table of gates in package request. A request with a caller then has these stages:
 //
+//	node      its health, and the role of its cluster; features add their checks in stages.go
 //	decode    method, path, headers, body; a large body passes the gates first
 //	slot      the only thing that a request holds before the gates
 //	repeat    a stored response for its Idempotency-Key ends the request

@@ -62,10 +62,7 @@ func (p *pipeline) recycle() {
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
 	defer p.releaseSlot()
-	if err := p.checkHealth(asksForStaleRead(p.rq)); err != nil {
-		return nil, err
-	}
-	if err := p.checkServing(); err != nil {
+	if err := p.admitAtNode(asksForStaleRead(p.rq)); err != nil {
 		return nil, err
 	}
 	if err := p.decode(); err != nil {
@@ -77,7 +74,7 @@ func (p *pipeline) serve() (*wire.Response, error) {
 		}
 		return nil, err
 	}
-	if err := p.checkDecoded(); err != nil {
+	if err := p.admitDecoded(); err != nil {
 		return nil, err
 	}
 	switch rt := p.route; {
@@ -119,7 +116,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 		rs, err := p.admitAndHandle()
 		switch {
 		case err == errReadmit:
-			if err := p.checkServing(); err != nil {
+			if err := p.readmitAtNode(); err != nil {
 				return p.audit.recordResponse(nil, err)
 			}
 			continue
@@ -180,13 +177,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 			return rs, err
 		}
 	}
-	if err := rq.Gatekeeper().AdmitCaller(rt, p); err != nil {
-		if rq.Tokens().RevokesUnadoptedCaller(rt) {
-			return nil, p.barCaller(err)
-		}
-		return nil, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err)) // a denial costs, too
-	}
-	if err := checkStandbyOperator(rq, rt); err != nil {
+	if done, err := p.admitCaller(rt); done {
 		return nil, err
 	}
 	if rq.Idempotency != nil && !rq.Idempotency.HasKeysFor(rq.State.Cluster.Salt) {
@@ -219,15 +210,6 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 		return nil, err
 	}
 	return rq.Wrapper().WrapIfRequested(chargeAndRun(rq, op))
-}
-
-// barCaller serves revoke-self for a token whose adoption has failed with cause. A revocation never
-// needs the old server.
-func (p *pipeline) barCaller(cause error) error {
-	if err := p.audit.recordRequest(nil); err != nil {
-		return err
-	}
-	return p.rq.Node.Adopter.BarCaller(p.rq, cause)
 }
 
 // serveWithoutToken refuses the request, unless its path turns out to need none after a read barrier.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -36,22 +35,6 @@ func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response,
 	default:
 		return nil, err
 	}
-}
-
-// checkDecoded repeats checkHealth and checkServing for a request that asks for a stale read, and has
-// turned out to be a write.
-func (p *pipeline) checkDecoded() error {
-	rq, rt := p.rq, p.route
-	if !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
-		return nil
-	} else if rt == nil {
-		rt = mountview.FindRoute(rq)
-	}
-	stale := mayBeStale(rq, rt)
-	if err := p.checkHealth(stale); err != nil {
-		return err
-	}
-	return checkPrimary(rq, stale)
 }
 
 // mayBeStale reports whether a decoded request is a read that the client accepts from an old replica. rt may be nil.

@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/sysapi"
+)
+
+// admitAtNode is the first stage at every entrance. It refuses a request that belongs at another node or site.
+func (p *pipeline) admitAtNode(staleRead bool) error {
+	if err := p.checkHealth(staleRead); err != nil {
+		return err
+	}
+	return p.checkServing()
+}
+
+// admitDecoded repeats admitAtNode for a request that asks for a stale read, and may be a write after all.
+func (p *pipeline) admitDecoded() error {
+	rq, rt := p.rq, p.route
+	if !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
+		return nil
+	} else if rt == nil {
+		rt = mountview.FindRoute(rq)
+	}
+	stale := mayBeStale(rq, rt)
+	if err := p.checkHealth(stale); err != nil {
+		return err
+	}
+	return checkPrimary(rq, stale)
+}
+
+// readmitAtNode follows a wait, in which the cluster may have stopped serving.
+func (p *pipeline) readmitAtNode() error { return p.checkServing() }
+
+// admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
+func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
+	rq := p.rq
+	switch err = rq.Gatekeeper().AdmitCaller(rt, p); {
+	case err == nil:
+		err = checkStandbyOperator(rq, rt)
+		return err != nil, err
+	case rq.Tokens().RevokesUnadoptedCaller(rt): // a revocation never needs the old server
+		if err := p.audit.recordRequest(nil); err != nil {
+			return true, err
+		}
+		return true, rq.Node.Adopter.BarCaller(rq, err)
+	}
+	return true, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err)) // a denial costs, too
+}
