@@ -7,7 +7,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -100,19 +99,12 @@ func newEntityData(m *fsm.Machine, e *identity.Entity) *entityData {
 		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
 		Merged:      e.Merged.Strings(),
 		NamespaceID: rootNamespace, Created: e.Created.Time(), Updated: e.Updated.Time(),
-		LastLogin: timeOrNull(e.LastLogin), Implicit: e.Implicit,
+		LastLogin: wire.TimeOrNull(e.LastLogin), Implicit: e.Implicit,
 	}
 	for a := range e.Aliases.All {
 		d.Aliases = append(d.Aliases, newAliasData(m, e.ID, &a))
 	}
 	return d
-}
-
-func timeOrNull(at token.Instant) *time.Time {
-	if at == 0 {
-		return nil
-	}
-	return new(at.Time())
 }
 
 // optionalAlias is the alias of a group. Without one, it is an empty object, as in Vault.

@@ -196,17 +196,10 @@ func (a *API) readAdoption(rq *request.Context) (*wire.Response, error) {
 	var version uint32
 	rq.Node.Store.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	return &wire.Response{MountType: "system", Data: &statusData{
-		Active: s.Active(now), Address: s.Config.Address, Until: timeOrNull(s.Config.Until),
+		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(s.Config.Until),
 		CheckInterval: wire.Seconds(s.Config.CheckInterval),
-		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: timeOrNull(s.Checked), CheckError: s.LastError,
-		IssuedAfter: timeOrNull(s.Floor), Hold: isHeld(s, now),
+		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(s.Checked), CheckError: s.LastError,
+		IssuedAfter: wire.TimeOrNull(s.Floor), Hold: isHeld(s, now),
 		ClusterVersion: version, nodeStatus: a.nodeStatus(),
 	}}, nil
-}
-
-func timeOrNull(i token.Instant) *time.Time {
-	if i == 0 {
-		return nil
-	}
-	return new(i.Time())
 }

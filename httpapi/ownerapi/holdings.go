@@ -88,7 +88,7 @@ func newHoldingsData(h *fsm.Holdings) *holdingsData {
 	}
 	for _, b := range h.Trees.Branches {
 		d.LargestTrees = append(d.LargestTrees, treeRow{
-			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, optionalTime(b.End), b.Tokens,
+			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, wire.TimeOrNull(b.End), b.Tokens,
 		})
 	}
 	for _, l := range h.FirstLeases {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -54,7 +53,7 @@ func readMountPaths(m *fsm.Machine) mountPaths {
 func (p mountPaths) entityRow(e *identity.Entity) entityRow {
 	row := entityRow{
 		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
-		LastLogin: optionalTime(e.LastLogin),
+		LastLogin: wire.TimeOrNull(e.LastLogin),
 		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
 	}
 	for a := range e.Aliases.All {
@@ -75,11 +74,4 @@ func (p mountPaths) groupRow(s *identity.Store, g *identity.Group) groupRow {
 		row.Alias = &aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]}
 	}
 	return row
-}
-
-func optionalTime(t token.Instant) *time.Time {
-	if t == 0 {
-		return nil
-	}
-	return new(t.Time())
 }

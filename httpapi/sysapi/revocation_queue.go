@@ -4,7 +4,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -81,21 +80,13 @@ func showRevocation(r *fsm.LeaseRevocation) map[string]any {
 	data := map[string]any{
 		"lease_id": r.ID, "state": revocationState(&r.Lease), "mount": r.Mount.Path,
 		"mount_accessor": r.Mount.Accessor, "type": r.Mount.Type, "resource": r.Resource,
-		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": nullableTime(v.Since),
+		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": wire.TimeOrNull(v.Since),
 		"next_attempt": nil,
 	}
 	if !v.Parked {
-		data["next_attempt"] = nullableTime(v.Next)
+		data["next_attempt"] = wire.TimeOrNull(v.Next)
 	}
 	return data
-}
-
-// nullableTime renders the zero instant as null.
-func nullableTime(t token.Instant) any {
-	if t == 0 {
-		return nil
-	}
-	return t.Time()
 }
 
 // retryRevocation schedules an immediate attempt, even for a parked revocation.

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/identityui"
 	"github.com/tokengrove/grove/httpapi/ui/importui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/archiveui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
@@ -49,6 +50,7 @@ func families() []page.Family {
 		identityui.Family(),
 		policies.Family(),
 		settings.Family(),
+		camount.Family(),
 		pkiui.Family(),
 		transitui.Family(),
 		mfaui.Family(),

@@ -127,3 +127,11 @@ func OrEmpty(s []string) []string {
 	}
 	return s
 }
+
+// TimeOrNull renders the zero instant as null.
+func TimeOrNull(at token.Instant) *time.Time {
+	if at == 0 {
+		return nil
+	}
+	return new(at.Time())
+}

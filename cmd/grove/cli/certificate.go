@@ -60,16 +60,9 @@ func listCertificates(s *session, query url.Values, all bool) error {
 	if err := a.DecodeData(&page); err != nil {
 		return err
 	}
-	summary := pluralize(page.Count, "certificate")
-	if len(page.Certificates) == 0 {
-		return s.printLine("%s", summary)
-	}
-	if page.Next != "" {
-		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%q", len(page.Certificates), summary, page.Next)
-	}
-	err = s.print.Lines(view.Certificates(page.Certificates, s.print.Width)...)
-	fmt.Fprintf(s.env.Stderr, "\n%s\n", summary)
-	return err
+	return s.printPage(len(page.Certificates), pluralize(page.Count, "certificate"), page.Next, func() error {
+		return s.print.Lines(view.Certificates(page.Certificates, s.print.Width)...)
+	})
 }
 
 func newCertificateRevoke(env *process.Env) *cobra.Command {

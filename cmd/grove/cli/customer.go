@@ -82,19 +82,12 @@ func listCustomers(s *session, query url.Values, all bool) error {
 		return err
 	}
 	rows, _ := a.Data()["customers"].([]any)
-	summary := pluralize(page.Count, "customer")
-	if len(rows) == 0 {
-		return s.printLine("%s", summary)
-	}
-	if page.Next != "" {
-		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%q", len(rows), summary, page.Next)
-	}
-	err = s.printColumns(rows, []column{
-		{"Name", "name"}, {"Plan", "plan"}, {"Used", "used"}, {"Limit", "requests"}, {"Percent", "used_percent"},
-		{"Keys", "keys"},
+	return s.printPage(len(rows), pluralize(page.Count, "customer"), page.Next, func() error {
+		return s.printColumns(rows, []column{
+			{"Name", "name"}, {"Plan", "plan"}, {"Used", "used"}, {"Limit", "requests"}, {"Percent", "used_percent"},
+			{"Keys", "keys"},
+		})
 	})
-	fmt.Fprintf(s.env.Stderr, "\n%s\n", summary)
-	return err
 }
 
 func newCustomerRead(env *process.Env) *cobra.Command {

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
-	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/view"
 )
@@ -66,15 +65,7 @@ func (f *identityListFlags) run(s *session, _ []string) error {
 		table, summary = view.Groups(page.Groups, s.print.Width), pluralize(page.Count, "group")
 	}
 	shown := len(page.Entities) + len(page.Groups)
-	if shown == 0 {
-		return s.printLine("%s", summary)
-	}
-	if page.Next != "" {
-		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%q", shown, summary, page.Next)
-	}
-	err = s.print.Lines(table...)
-	fmt.Fprintf(s.env.Stderr, "\n%s\n", output.SingleLine(summary))
-	return err
+	return s.printPage(shown, summary, page.Next, func() error { return s.print.Lines(table...) })
 }
 
 func countEntities(n int64) string {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -47,4 +48,17 @@ func queryOfFlags(flags *pflag.FlagSet) url.Values {
 		}
 	})
 	return query
+}
+
+// printPage prints the shown rows of a list, and then its total with the cursor of the next page.
+func (s *session) printPage(shown int, total, next string, printRows func() error) error {
+	if shown == 0 {
+		return s.printLine("%s", total)
+	}
+	if next != "" {
+		total = fmt.Sprintf("%d of %s. For more, add -all or -after=%q", shown, total, next)
+	}
+	err := printRows()
+	fmt.Fprintf(s.env.Stderr, "\n%s\n", total)
+	return err
 }

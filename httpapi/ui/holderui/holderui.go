@@ -66,15 +66,5 @@ func seconds(n int64) string { return page.Duration(time.Duration(n) * time.Seco
 // link returns the address of a page with parameters, given as names and values in turn. It omits
 // empty values.
 func link(path string, pairs ...string) string {
-	return (&url.URL{Path: path, RawQuery: parameters(pairs...).Encode()}).String()
-}
-
-func parameters(pairs ...string) url.Values {
-	query := url.Values{}
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			query.Set(pairs[i], pairs[i+1])
-		}
-	}
-	return query
+	return (&url.URL{Path: path, RawQuery: page.Parameters(pairs...).Encode()}).String()
 }

@@ -56,7 +56,7 @@ func showHome(c *page.Context) (err error) {
 
 // searchQuery selects the tokens whose name or accessor contains a text, newest first.
 func searchQuery(text string, pairs ...string) url.Values {
-	query := parameters(append(pairs, "sort", "-created")...)
+	query := page.Parameters(append(pairs, "sort", "-created")...)
 	switch {
 	case strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
 		query.Set("search", `"`+text+`"`) // no filter reads the full name

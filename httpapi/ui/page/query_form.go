@@ -44,3 +44,14 @@ func (c *Context) redirectToQuery() error {
 	address := url.URL{Path: c.Request.URL.Path, RawQuery: c.typed.Encode()}
 	return c.Redirect(address.String())
 }
+
+// Parameters builds a query from names and values in turn. It omits empty values.
+func Parameters(pairs ...string) url.Values {
+	query := url.Values{}
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return query
+}

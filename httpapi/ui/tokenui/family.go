@@ -106,18 +106,7 @@ func subtreeFilter(accessor string) string {
 	return condition("ancestor", "==", accessor) + " or " + condition("accessor", "==", accessor)
 }
 
-// parameters builds a query from names and values in turn. It omits empty values.
-func parameters(pairs ...string) url.Values {
-	query := url.Values{}
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			query.Set(pairs[i], pairs[i+1])
-		}
-	}
-	return query
-}
-
 // link returns the address of a page with parameters.
 func link(path string, pairs ...string) string {
-	return (&url.URL{Path: path, RawQuery: parameters(pairs...).Encode()}).String()
+	return (&url.URL{Path: path, RawQuery: page.Parameters(pairs...).Encode()}).String()
 }

@@ -101,7 +101,7 @@ func requireNoToken(c *page.Context, text string) error {
 
 // countForURL runs a search that the API refuses if its criteria contain a live token.
 func countForURL(c *page.Context, cr criteria) error {
-	return c.Read(page.Path(tokensPath).Sudo(), parameters(cr.pairs("for_url", "true", "limit", "0")...), nil)
+	return c.Read(page.Path(tokensPath).Sudo(), page.Parameters(cr.pairs("for_url", "true", "limit", "0")...), nil)
 }
 
 func isSecretText(err error) bool {

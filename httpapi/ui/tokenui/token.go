@@ -115,7 +115,7 @@ func listTokens(c *page.Context, q listQuery) (list tokenList, err error) {
 			"trees", "true", "offset", strconv.Itoa(q.offset), "depth", strconv.Itoa(q.depth), "group_by", q.groupBy,
 		}
 	}
-	query := parameters(q.pairs(append(pairs, "limit", strconv.Itoa(q.limit))...)...)
+	query := page.Parameters(q.pairs(append(pairs, "limit", strconv.Itoa(q.limit))...)...)
 	err = c.Read(page.Path(tokensPath).Sudo(), query, &list)
 	return list, err
 }

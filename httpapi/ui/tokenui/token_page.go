@@ -68,7 +68,7 @@ func (p *tokenPage) readRelations(c *page.Context) error {
 	}
 	p.Holder = holderOffersFor(c, t, p.Offers)
 	p.Subtree, p.SubtreeDenied = readOutline(c, t)
-	query := parameters("limit", leasesPerPage, "after", c.Query("leases"))
+	query := page.Parameters("limit", leasesPerPage, "after", c.Query("leases"))
 	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)
 	p.CanSearchCertificates = p.LeasesDenied == nil && c.Can(page.Need("sys/grove/certificates", "read", "sudo"))
 	for _, err := range []error{p.SubtreeDenied, p.LeasesDenied} {

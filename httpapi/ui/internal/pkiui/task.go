@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/form"
+	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -91,12 +92,12 @@ var inputTitles = map[string]string{
 // taskPage is the dot of task.html.
 type taskPage struct {
 	*task
-	Mount mount
+	Mount camount.Mount
 	Form  *form.Form
 	Err   error
 }
 
-func (t *task) serve(c *page.Context, m mount) error {
+func (t *task) serve(c *page.Context, m camount.Mount) error {
 	p := taskPage{task: t, Mount: m, Form: form.New(&engine.Schema{Groups: []engine.Group{{Fields: t.fields}}}, "", nil)}
 	p.Form.SetTitles(inputTitles)
 	if c.Request.Method == http.MethodPost {
@@ -112,14 +113,14 @@ func (t *task) serve(c *page.Context, m mount) error {
 			p.Form.Prefill(map[string]any{"role": roles[0]})
 		}
 	}
-	return m.render(c, page.View{Template: "task", Title: t.Title, Data: p, Status: page.Status(p.Err)})
+	return m.Render(c, page.View{Template: "task", Title: t.Title, Data: p, Status: page.Status(p.Err)})
 }
 
 // usableRoles returns the roles that the user's rules name for issuing or signing. The empty name stands
 // for a pattern.
-func usableRoles(c *page.Context, m mount) (roles []string) {
+func usableRoles(c *page.Context, m camount.Mount) (roles []string) {
 	for _, verb := range []string{"/issue/", "/sign/"} {
-		for _, r := range c.Access().RulesBelow(string(m) + verb) {
+		for _, r := range c.Access().RulesBelow(m.Name + verb) {
 			if r.Prefix {
 				r.Path = ""
 			}
@@ -131,7 +132,7 @@ func usableRoles(c *page.Context, m mount) (roles []string) {
 	return roles
 }
 
-func (t *task) send(c *page.Context, m mount, f *form.Form) (*page.Response, error) {
+func (t *task) send(c *page.Context, m camount.Mount, f *form.Form) (*page.Response, error) {
 	body, err := catalog.Submit(c, f)
 	if strings.Contains(c.Form("csr"), "PRIVATE KEY") && f.Input("csr") != nil { // the next page must not repeat it
 		f.Input("csr").Texts = nil
@@ -143,13 +144,13 @@ func (t *task) send(c *page.Context, m mount, f *form.Form) (*page.Response, err
 	if f.Input("key_type") != nil {
 		body["key_type"] = cmp.Or(c.Form("key_type"), keyTypeField.Default) // the API's default is RSA
 	}
-	path := m.path(t.path)
+	path := m.Path(t.path)
 	if t == issueTask {
 		verb := "issue"
 		if delete(body, "role"); body["csr"] != nil {
 			verb = "sign"
 		}
-		path = m.path(verb).Join(strings.TrimSpace(c.Form("role")))
+		path = m.Path(verb).Join(strings.TrimSpace(c.Form("role")))
 	}
 	call := page.Call{Method: http.MethodPost, Path: path, Body: body}
 	if t.done != "" {
@@ -158,7 +159,7 @@ func (t *task) send(c *page.Context, m mount, f *form.Form) (*page.Response, err
 	return c.Call(call)
 }
 
-func (t *task) showResult(c *page.Context, m mount, rs *page.Response) error {
+func (t *task) showResult(c *page.Context, m camount.Mount, rs *page.Response) error {
 	if t.done != "" {
 		return c.RedirectWithFlash(m.URL(""), t.done)
 	}

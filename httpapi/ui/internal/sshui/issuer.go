@@ -10,7 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/form"
-	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
+	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -27,7 +27,7 @@ func (is issuer) Line() string { return strings.TrimSpace(is.PublicKey) }
 
 // issuersPage is the dot of issuers.html.
 type issuersPage struct {
-	Mount   mount
+	Mount   camount.Mount
 	Issuers []issuer
 	// Incomplete names the permission that the user lacks to see more than the default issuer.
 	Incomplete                        string
@@ -35,45 +35,36 @@ type issuersPage struct {
 	CanAdd, CanSetDefault, CanDisable bool
 }
 
-func showIssuers(c *page.Context, m mount) (err error) {
-	p := issuersPage{Mount: m, API: c.Origin() + "/v1/" + string(m)}
+func showIssuers(c *page.Context, m camount.Mount) (err error) {
+	p := issuersPage{Mount: m, API: c.Origin() + "/v1/" + m.Name}
 	if p.Issuers, err = listIssuers(c, m); page.Status(err) == http.StatusForbidden {
-		p.Incomplete = page.Need(m.path("issuers").String()+"/", "list").Explain()
+		p.Incomplete = page.Need(m.Path("issuers").String()+"/", "list").Explain()
 		p.Issuers, err = readDefaultIssuer(c, m)
 	}
 	if err != nil {
 		return err
 	}
 	needs := []page.Permission{
-		page.Need(m.path("issuers", "import").String(), "update"),
-		page.Need(m.path("config", "issuers").String(), "update"),
-		page.Need("sys/mounts/"+string(m), "delete"),
+		page.Need(m.Path("issuers/import").String(), "update"),
+		page.Need(m.Path("config/issuers").String(), "update"),
+		page.Need("sys/mounts/"+m.Name, "delete"),
 	}
 	for _, is := range p.Issuers {
-		needs = append(needs, page.Need(m.path("issuer", is.ID).String(), "delete"))
+		needs = append(needs, page.Need(m.Path("issuer").Join(is.ID).String(), "delete"))
 	}
 	can := c.CanEach(needs...)
 	p.CanAdd, p.CanSetDefault, p.CanDisable = can[0], can[1], can[2]
 	for i := range p.Issuers {
 		p.Issuers[i].CanDelete = can[3+i] && p.Incomplete == ""
 	}
-	return m.render(c, page.View{Template: "issuers", Data: p})
+	return m.Render(c, page.View{Template: "issuers", Data: p})
 }
 
 // listIssuers returns the issuers, with the default one first.
-func listIssuers(c *page.Context, m mount) (issuers []issuer, err error) {
-	rs, err := c.Call(page.Call{Method: "LIST", Path: m.path("issuers")})
-	if page.Status(err) == http.StatusNotFound {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	var data struct {
-		Info map[string]issuer `json:"key_info"`
-	}
-	err = rs.Decode(&data)
-	for _, id := range slices.Sorted(maps.Keys(data.Info)) {
-		is, at := data.Info[id], len(issuers)
+func listIssuers(c *page.Context, m camount.Mount) (issuers []issuer, err error) {
+	byID, err := camount.Issuers[issuer](c, m)
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		is, at := byID[id], len(issuers)
 		if is.ID = id; is.IsDefault {
 			at = 0
 		}
@@ -83,28 +74,14 @@ func listIssuers(c *page.Context, m mount) (issuers []issuer, err error) {
 }
 
 // readDefaultIssuer needs no permission.
-func readDefaultIssuer(c *page.Context, m mount) ([]issuer, error) {
-	rs, err := c.Call(page.Call{Method: http.MethodGet, Path: m.path("public_key")})
+func readDefaultIssuer(c *page.Context, m camount.Mount) ([]issuer, error) {
+	rs, err := c.Call(page.Call{Method: http.MethodGet, Path: m.Path("public_key")})
 	if page.Status(err) == http.StatusBadRequest {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	return []issuer{{ID: "default", PublicKey: string(rs.Body), IsDefault: true}}, nil
-}
-
-func confirmDefaultIssuer(c *page.Context, m mount) error {
-	return m.render(c, page.View{Template: "default", Title: "Replace the default issuer?", Data: struct {
-		Mount              mount
-		Issuer, Dependents string
-	}{m, c.Query("issuer"), dependents.Of(c, string(m), "default")}})
-}
-
-func setDefaultIssuer(c *page.Context, m mount) error {
-	if err := c.Write(m.path("config", "issuers"), map[string]string{"default": c.Form("issuer")}, nil); err != nil {
-		return err
-	}
-	return c.RedirectWithFlash(m.URL(""), "The default issuer is changed.")
 }
 
 var issuerSchema = &engine.Schema{Groups: []engine.Group{
@@ -129,13 +106,13 @@ var issuerSchema = &engine.Schema{Groups: []engine.Group{
 
 // formPage is the dot of form.html.
 type formPage struct {
-	Mount        mount
+	Mount        camount.Mount
 	Lead, Button string
 	Form         *form.Form
 	Err          error
 }
 
-func addIssuer(c *page.Context, m mount) error {
+func addIssuer(c *page.Context, m camount.Mount) error {
 	p := formPage{
 		Mount: m, Form: form.New(issuerSchema, "", nil), Button: "Add issuer",
 		Lead: "The first issuer becomes the default. A further one signs nothing until you or a role choose it.",
@@ -145,16 +122,16 @@ func addIssuer(c *page.Context, m mount) error {
 			return p.Err
 		}
 	}
-	return m.render(c, page.View{Template: "form", Title: "Add issuer", Data: p, Status: page.Status(p.Err)})
+	return m.Render(c, page.View{Template: "form", Title: "Add issuer", Data: p, Status: page.Status(p.Err)})
 }
 
-func saveIssuer(c *page.Context, m mount, f *form.Form) error {
+func saveIssuer(c *page.Context, m camount.Mount, f *form.Form) error {
 	body, err := catalog.Submit(c, f)
 	if err != nil {
 		return err
 	}
 	body["key_type"] = cmp.Or(strings.TrimSpace(c.Form("key_type")), "ed25519") // the API's default is RSA
-	if err := c.Write(m.path("issuers", "import"), body, nil); err != nil {
+	if err := c.Write(m.Path("issuers/import"), body, nil); err != nil {
 		return err
 	}
 	return c.RedirectWithFlash(m.URL(""), "The issuer is added.")

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/form"
+	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -32,12 +33,12 @@ var signSchema = &engine.Schema{Groups: []engine.Group{
 
 // signature is the dot of signed.html.
 type signature struct {
-	Mount     mount  `json:"-"`
-	SignedKey string `json:"signed_key"`
-	Serial    string `json:"serial_number"`
+	Mount     camount.Mount `json:"-"`
+	SignedKey string        `json:"signed_key"`
+	Serial    string        `json:"serial_number"`
 }
 
-func signKey(c *page.Context, m mount) error {
+func signKey(c *page.Context, m camount.Mount) error {
 	p := formPage{
 		Mount: m, Form: form.New(signSchema, "", nil), Button: "Sign key",
 		Lead: "If the role revokes certificates with their token, this one ends with the token of your session.",
@@ -45,16 +46,16 @@ func signKey(c *page.Context, m mount) error {
 	if c.Request.Method != http.MethodPost {
 		p.Form.Prefill(map[string]any{"role": onlyRole(c, m)})
 	} else if s, err := requestSignature(c, m, p.Form); err == nil {
-		return m.render(c, page.View{Template: "signed", Title: "Signed key", Data: s})
+		return m.Render(c, page.View{Template: "signed", Title: "Signed key", Data: s})
 	} else if p.Err = err; !isRefusal(err) {
 		return err
 	}
-	return m.render(c, page.View{Template: "form", Title: "Sign a key", Data: p, Status: page.Status(p.Err)})
+	return m.Render(c, page.View{Template: "form", Title: "Sign a key", Data: p, Status: page.Status(p.Err)})
 }
 
 // onlyRole returns the role with which the user may sign, if the user's rules name exactly one.
-func onlyRole(c *page.Context, m mount) string {
-	rules := slices.DeleteFunc(c.Access().RulesBelow(string(m)+"/sign/"),
+func onlyRole(c *page.Context, m camount.Mount) string {
+	rules := slices.DeleteFunc(c.Access().RulesBelow(m.Name+"/sign/"),
 		func(r page.Rule) bool { return !r.Allows("update") })
 	if len(rules) != 1 || rules[0].Prefix {
 		return ""
@@ -62,7 +63,7 @@ func onlyRole(c *page.Context, m mount) string {
 	return rules[0].Path
 }
 
-func requestSignature(c *page.Context, m mount, f *form.Form) (s signature, err error) {
+func requestSignature(c *page.Context, m camount.Mount, f *form.Form) (s signature, err error) {
 	body, err := catalog.Submit(c, f)
 	if err != nil {
 		return s, err
@@ -74,6 +75,6 @@ func requestSignature(c *page.Context, m mount, f *form.Form) (s signature, err 
 	}
 	delete(body, "role")
 	s.Mount = m
-	err = c.Write(m.path("sign", strings.TrimSpace(c.Form("role"))), body, &s)
+	err = c.Write(m.Path("sign").Join(strings.TrimSpace(c.Form("role"))), body, &s)
 	return s, err
 }
