@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
@@ -331,4 +332,13 @@ func (n *Node) FallBehind() { n.replica.NoteCommitted(1 << 40) }
 // AnswerSurvey returns the node's report to a leader that may be slow.
 func (n *Node) AnswerSurvey(ctx context.Context) ([]byte, error) {
 	return n.slowLeader.ServeSurvey(ctx, nil)
+}
+
+// StallSnapshots blocks the first write of a restore until release is called.
+func (n *Node) StallSnapshots() (release func()) {
+	field := reflect.ValueOf(n.replica).Elem().FieldByName("restore").FieldByName("uncommitted")
+	u, released := (*snapshotstore.Uncommitted)(field.UnsafePointer()), make(chan struct{})
+	watch := u.Watch
+	u.Watch = func(write func() error) error { return watch(func() error { <-released; return write() }) }
+	return sync.OnceFunc(func() { close(released) })
 }

@@ -29,7 +29,7 @@ type leaderTransfer struct {
 	askToCampaign func(context.Context, raft.Server) error
 
 	turn sync.Mutex // orders concurrent transfers
-	mu   sync.Mutex // held during a transfer or a restore
+	mu   sync.Mutex // held during a transfer, and by a restore that is not overdue
 }
 
 const (

@@ -134,6 +134,7 @@ func (rr *raftRunner) newRaft(
 	if err != nil {
 		return nil, err
 	}
+	snaps.Watch, uncommitted.Watch = store.WatchWrite, store.WatchWrite
 	log := raftlog.NewBoundaryLog(store, rr.cfg.Logger.Named("log"))
 	rr.replica.SetRestoreHooks(log.SetBoundary, uncommitted)
 	if kept, err := snaps.List(); err != nil {

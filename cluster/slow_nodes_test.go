@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -118,5 +120,42 @@ func TestLaggingVoterDoesNotRelieveASlowLeader(t *testing.T) {
 			return strings.Contains(string(report), want)
 		})
 		n.FallBehind()
+	}
+}
+
+// TestStalledLeaderHandsOverInARestore: the disk stalls before the followers can have the snapshot, or after that.
+func TestStalledLeaderHandsOverInARestore(t *testing.T) {
+	t.Parallel()
+	for name, stall := range map[string]func(*harness.Node) func(){
+		"snapshot": func(n *harness.Node) func() { return n.StallSnapshots() },
+		"log":      func(n *harness.Node) func() { _, release := n.StallDisk(); return release },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var release func()
+			stalled, done := make(chan *harness.Node, 1), make(chan error, 1)
+			c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1, Logged: func(n *harness.Node, message string) {
+				if message == restoreBegins {
+					release = stall(n)
+					stalled <- n
+				}
+			}})
+			file := saveSnapshot(t, c.Nodes[0])
+			go func() {
+				_, err := c.Nodes[0].RestoreSnapshot(ctx, bytes.NewReader(file), false)
+				done <- err
+			}()
+			select {
+			case old := <-stalled:
+				defer release()
+				awaitService(c, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == old }))
+			case err := <-done:
+				t.Skipf("an election came before the stall: %v", err)
+			}
+			release()
+			<-done
+			awaitService(c, c.Nodes)
+			awaitEqualStates(t, c.Nodes)
+		})
 	}
 }

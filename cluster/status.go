@@ -17,7 +17,7 @@ import (
 // node is in a cluster.
 func (n *Node) Status() fsm.ClusterStatus {
 	st, v := n.localStatus(), n.health.Verdict()
-	st.Fault, st.CommonOutage = cmp.Or(st.Fault, v.Fault), v.CommonOutage
+	st.Fault, st.CommonOutage = cmp.Or(st.Fault, v.Fault, v.Unproven), v.CommonOutage
 	return st
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,14 @@ import (
 // restoreListLimit is the number of tokens that the report of a restore lists. The report has to
 // fit into one message between nodes.
 const restoreListLimit = 1000
+
+// A transfer of the leadership would end a restore, and a large restore makes a healthy leader look slow. So a
+// restore excludes transfers, but only for minRestoreTime and a second for each minRestoreRate bytes. A leader
+// that needs longer must be able to hand over, because no node serves meanwhile.
+const (
+	minRestoreTime = time.Second
+	minRestoreRate = 1 << 20
+)
 
 // Installation says how a state replaces that of the cluster.
 type Installation struct {
@@ -75,6 +84,7 @@ func (svc *Service) install(
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
+	term := r.CurrentTerm()
 	if _, err := svc.cfg.ConfirmLeadership(ctx); err != nil {
 		return fsm.RestoreReport{}, rpc.ErrNotLeader
 	}
@@ -85,21 +95,25 @@ func (svc *Service) install(
 	if err := svc.advanceTime(ctx); err != nil {
 		return fsm.RestoreReport{}, err
 	}
-	if !svc.cfg.TransferLock.TryLock() {
-		return fsm.RestoreReport{}, rpc.ErrBusy
-	}
-	defer svc.cfg.TransferLock.Unlock()
 	// From here on the restore continues even if the client disconnects.
 	ctx = context.WithoutCancel(ctx)
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
 	svc.cfg.FlushArchive(ctx)
+	if !svc.cfg.TransferLock.TryLock() { // only now, because the pause waits for the disk
+		return fsm.RestoreReport{}, rpc.ErrBusy
+	}
+	allowTransfers := sync.OnceFunc(svc.cfg.TransferLock.Unlock)
+	defer allowTransfers()
+	if !svc.cfg.Raft.LeadsInTerm(term) {
+		return fsm.RestoreReport{}, rpc.ErrNotLeader
+	}
 	if how.Paused != nil {
 		if err := how.Paused(ctx); err != nil {
 			return fsm.RestoreReport{}, err
 		}
 	}
-	report, err := svc.replaceState(ctx, r, m, how, resume)
+	report, err := svc.replaceState(ctx, r, m, how, resume, allowTransfers)
 	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
 	return report, err
 }
@@ -157,7 +171,7 @@ func decodeSnapshot(r io.Reader) (*fsm.Machine, error) {
 // replaceState makes m the state of the cluster. The caller has paused the proposer and blocked
 // configuration changes.
 func (svc *Service) replaceState(
-	ctx context.Context, r *raft.Raft, m *fsm.Machine, how Installation, resume context.CancelFunc,
+	ctx context.Context, r *raft.Raft, m *fsm.Machine, how Installation, resume, allowTransfers func(),
 ) (fsm.RestoreReport, error) {
 	leader, _, _ := svc.cfg.Leader.Current() // all entries of earlier terms are applied
 	c, image, err := svc.mergeRestored(m, how)
@@ -174,7 +188,8 @@ func (svc *Service) replaceState(
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
 		"store_epoch", c.StoreEpoch)
 	svc.cfg.NoteRestore(image, r.LastIndex()+2) // the snapshot itself takes an index
-	begin := time.Now()
+	begin, expected := time.Now(), minRestoreTime+time.Duration(file.Size()/minRestoreRate)*time.Second
+	defer time.AfterFunc(svc.cfg.Raft.Scale(expected), allowTransfers).Stop()
 	if err := svc.restoreInRaft(r, file, file.Size(), leader.Term); err != nil {
 		svc.cfg.NoteRestore(nil, 0)
 		return c, err
@@ -199,6 +214,10 @@ func (svc *Service) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term
 	if err := svc.cfg.Replica.MarkUncommitted(end.Index); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
+	if !svc.cfg.Raft.LeadsInTerm(term) { // a follower's view belongs to the snapshots of its leader
+		svc.cfg.Replica.OnRestoreRefused(end, nil)
+		return rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", errInterrupted))
+	}
 	svc.cfg.Replica.PinView()
 	err := svc.cfg.Raft.WaitForFuture(futureFunc(func() error {
 		// No timeout: Raft's timer starts before the restore. Once it has expired, Raft can report
@@ -222,6 +241,8 @@ func (svc *Service) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term
 	return nil
 }
 
+var errInterrupted = errors.New("an election interrupted the restore: try again")
+
 // TermGuardReader fails unless the snapshot becomes the entry at End, in the term in which it was
 // merged. Another leader could have written in between. Raft reads on its main loop, so neither the
 // term nor the log changes during the check.
@@ -234,7 +255,7 @@ type TermGuardReader struct {
 // Read implements io.Reader.
 func (f TermGuardReader) Read(b []byte) (int, error) {
 	if !f.Raft.LeadsInTerm(f.End.Term) || f.Raft.LastIndex()+1 != f.End.Index {
-		return 0, errors.New("an election interrupted the restore: try again")
+		return 0, errInterrupted
 	}
 	return f.Reader.Read(b)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 )
 
 // TempPattern is appended to the name of a file to form the pattern of its temporary files. A crash
@@ -96,6 +97,18 @@ func SyncDir(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// SyncTogether runs syncs whose order does not matter at the same time, so that the caller waits for the
+// disk only once.
+func SyncTogether(syncs ...func() error) error {
+	errs := make([]error, len(syncs))
+	var running sync.WaitGroup
+	for i, f := range syncs {
+		running.Go(func() { errs[i] = f() })
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 // RemoveLeftovers deletes the files and folders in dir that match one of the patterns. It is used

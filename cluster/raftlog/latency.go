@@ -23,8 +23,16 @@ type Latency struct {
 // Latency returns the speed of the disk. It never waits for the disk.
 func (s *Store) Latency(now time.Time) Latency {
 	l := s.appends.latency(now)
-	l.Pending = max(s.writer.busy.elapsed(now), s.voting.elapsed(now))
+	l.Pending = max(s.writer.busy.elapsed(now), s.voting.elapsed(now), s.watched.elapsed(now))
 	return l
+}
+
+// WatchWrite runs a small write to another file on the same disk, and counts it in Latency.Pending. Raft
+// appends nothing while it stores a snapshot, so a slow disk would go unnoticed.
+func (s *Store) WatchWrite(write func() error) error {
+	s.watched.start()
+	defer s.watched.stop()
+	return write()
 }
 
 // latencySamples is the number of appends from which Latency.Typical is computed.

@@ -139,9 +139,10 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 	return &segmentFile{File: f, dir: dir, isNew: true}, nil
 }
 
-// Delete implements types.VFS.
+// Delete implements types.VFS. It needs no sync: the list of segments no longer has the file, so raft-wal
+// deletes it again if it returns after a power failure.
 func (s *segmentFiles) Delete(dir, name string) error {
-	err := s.FS.Delete(dir, name)
+	err := os.Remove(filepath.Join(dir, name))
 	s.retrier.log.Trace("deleted a segment", "file", filepath.Join(dir, name), "error", err)
 	return err
 }
@@ -224,15 +225,10 @@ type segmentFile struct {
 
 // Sync implements types.WritableFile. raft-wal never calls it concurrently.
 func (f *segmentFile) Sync() error {
-	if err := disk.SyncData(f.File); err != nil {
-		return err
-	}
 	if !f.isNew {
-		return nil
+		return disk.SyncData(f.File)
 	}
-	if err := disk.SyncDir(f.dir); err != nil {
-		return err
-	}
-	f.isNew = false
-	return nil
+	err := disk.SyncTogether(func() error { return disk.SyncData(f.File) }, func() error { return disk.SyncDir(f.dir) })
+	f.isNew = err != nil
+	return err
 }

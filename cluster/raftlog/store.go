@@ -52,6 +52,7 @@ type Store struct {
 	prober      syncProber
 	appends     appendTimes
 	voting      stopwatch // runs during a write of the term or the vote
+	watched     stopwatch // runs during WatchWrite
 }
 
 // Hooks connects a Store to its node. Each field may be zero.

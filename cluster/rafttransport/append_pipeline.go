@@ -28,7 +28,9 @@ type appendPipeline struct {
 	raft.AppendPipeline
 	sender     *parallelSender // nil disables parallel sends
 	pacer      *idlePacer
-	onAccepted func(term, index uint64) // receives the follower's match index; may be nil
+	onAccepted func(term, index uint64)         // receives the follower's match index; may be nil
+	extend     func(*raft.AppendEntriesRequest) // adds the entries that are committed by now; may be nil
+	answered   chan struct{}                    // signals a response of the follower
 	responses  chan raft.AppendFuture
 	closed     chan struct{}
 
@@ -52,6 +54,7 @@ type inflightAppends struct {
 	requests   []appendRequest // in the order of sending
 	bytes      int             // total size of requests
 	matchIndex uint64          // the last entry that the follower has
+	lastAppend time.Duration   // from the last answered request with entries to its response
 	rejection  *raft.AppendEntriesResponse
 	pending    []*pendingAppend // Raft's appends that wait for the response to a parallel send
 }
@@ -66,13 +69,15 @@ func (in *inflightAppends) rejected() bool {
 func (in *inflightAppends) hasRoom(size int) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.rejection == nil && len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes
+	return in.rejection == nil && len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes &&
+		(size == 0 || !in.followerIsBusy())
 }
 
 // appendRequest is a request in flight.
 type appendRequest struct {
 	parallel bool
 	size     int
+	sent     time.Time
 }
 
 // pendingAppend is the raft.AppendFuture for entries that were already sent in parallel.
@@ -98,7 +103,7 @@ func (a *pendingAppend) Response() *raft.AppendEntriesResponse { return a.resp }
 func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline {
 	w := &appendPipeline{
 		AppendPipeline: p, sender: a, responses: make(chan raft.AppendFuture, maxQueuedResponses),
-		closed: make(chan struct{}),
+		answered: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	if a != nil {
 		a.add(w)
@@ -118,6 +123,7 @@ func (p *appendPipeline) AppendEntries(
 		p.pacer.waitForActivity()
 		return &pendingAppend{time.Now(), args, resp}, nil // Raft does not wait for a response
 	}
+	p.holdBack(args)
 	f, err := p.appendEntries(args, resp)
 	if err == nil {
 		return f, nil
@@ -151,7 +157,7 @@ func (p *appendPipeline) appendEntries(
 		p.sent.last = end
 	}
 	p.sent.header, p.sent.term = args.RPCHeader, args.Term
-	return p.sendRequest(args, resp, appendRequest{false, entriesSize(args.Entries)})
+	return p.sendRequest(args, resp, appendRequest{size: entriesSize(args.Entries)})
 }
 
 // isRedundant reports whether an idle leader can skip an append, because it only repeats the commit
@@ -177,7 +183,7 @@ func (p *appendPipeline) sendParallel(logs []*raft.Log, size int, committed uint
 		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index, PrevLogTerm: p.sent.last.Term,
 		Entries: logs, LeaderCommitIndex: committed,
 	}
-	if _, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{true, size}); err == nil {
+	if _, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{parallel: true, size: size}); err == nil {
 		last := logs[len(logs)-1]
 		p.sent.last = raftlog.Position{Index: last.Index, Term: last.Term}
 	}
@@ -201,7 +207,7 @@ func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index,
 		PrevLogTerm: p.sent.last.Term, LeaderCommitIndex: committed,
 	}
-	_, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{true, 0})
+	_, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{parallel: true})
 	return err != nil || p.sent.lastCommitIndex >= committed
 }
 
@@ -210,6 +216,7 @@ func (p *appendPipeline) sendRequest(
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, f appendRequest,
 ) (raft.AppendFuture, error) {
 	limitCommitIndex(args)
+	f.sent = time.Now()
 	p.sent.lastCommitIndex = max(p.sent.lastCommitIndex, args.LeaderCommitIndex)
 	p.inflight.mu.Lock()
 	p.inflight.requests = append(p.inflight.requests, f)
@@ -286,12 +293,16 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 	case !resp.Success || resp.Term > f.Request().Term:
 		p.inflight.rejection = resp
 	case len(entries) > 0:
-		p.inflight.matchIndex = entries[len(entries)-1].Index
+		p.inflight.matchIndex, p.inflight.lastAppend = entries[len(entries)-1].Index, time.Since(flight.sent)
 		if p.onAccepted != nil {
 			p.onAccepted(f.Request().Term, p.inflight.matchIndex)
 		}
 	}
 	p.deliverReady() // the next AppendEntries reports a failure
+	select {
+	case p.answered <- struct{}{}:
+	default:
+	}
 	return flight.parallel
 }
 

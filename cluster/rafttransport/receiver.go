@@ -211,7 +211,7 @@ func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
 // After an operator's restore all followers install at the same time, and the leader would
 // otherwise lose its lease before the restore is committed.
 //
-// An installation takes about a dozen syncs. On a slow disk the leader gives up before its end and sends
+// An installation takes six syncs. On a slow disk the leader gives up before its end and sends
 // the snapshot again. That copy is only acknowledged, or the two would repeat this for ever.
 func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raft.InstallSnapshotRequest) {
 	end := raftlog.Position{Index: q.LastLogIndex, Term: q.LastLogTerm}
@@ -275,6 +275,10 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || q.Term != r.currentTerm() {
 		rpc.Respond(nil, errInstalling)
+		return
+	}
+	if r.disk != nil && r.disk.Latency(time.Now()).Pending >= raftlog.WriteDeadline {
+		rpc.Respond(nil, raftlog.ErrDiskStalled)
 		return
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{

@@ -3,7 +3,8 @@
 //   - checks incoming requests against rules that the library lacks (receiver.go);
 //   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
 //   - resumes the replication as soon as a follower returns (reconnect.go);
-//   - sends larger appends to a follower that is behind (catch_up.go);
+//   - sends larger appends to a follower that is behind (catch_up.go), and fewer to a slow one
+//     (slow_follower.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
@@ -258,6 +259,16 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 	pipeline := newAppendPipeline(p, t.sender)
 	pipeline.pacer = t.pacer
 	pipeline.onAccepted = func(term, index uint64) { t.acks.onAccepted(id, term, index) }
+	if t.catchUp != nil {
+		pipeline.inflight.lastAppend = raftTimeout // a follower counts as slow until it has shown its speed
+		pipeline.extend = func(args *raft.AppendEntriesRequest) {
+			// The commit index is of the request's term only if this node still leads afterwards.
+			if committed := t.sender.commitIndex(); t.catchUp.replicating(id, args.Term) {
+				args.LeaderCommitIndex = committed
+				t.catchUp.extend(id, args)
+			}
+		}
+	}
 	return pipeline, nil
 }
 

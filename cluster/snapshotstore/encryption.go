@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc64"
 	"io"
 	"os"
 	"path/filepath"
@@ -24,28 +23,6 @@ func streamContext(meta raft.SnapshotMeta) string {
 	meta.Size = 0
 	b, _ := json.Marshal(meta) // the type has only numbers and texts
 	return "snapshot " + string(b)
-}
-
-// encryptingSink encrypts the state on its way to a sink of the library.
-type encryptingSink struct {
-	raft.SnapshotSink
-	stream io.WriteCloser
-	closed bool // Raft closes a sink again after the state machine has closed it
-}
-
-// Write implements io.Writer.
-func (s *encryptingSink) Write(b []byte) (int, error) { return s.stream.Write(b) }
-
-// Close implements raft.SnapshotSink.
-func (s *encryptingSink) Close() error {
-	if s.closed {
-		return nil
-	}
-	s.closed = true
-	if err := s.stream.Close(); err != nil {
-		return errors.Join(err, s.Cancel())
-	}
-	return s.SnapshotSink.Close()
 }
 
 // stateFile is an open state.bin. It reads the state in clear.
@@ -103,28 +80,12 @@ func (s *Inspection) Rewrite(from, to seal.DiskKey) error {
 
 // writeSnapshot writes the files of a snapshot to dir, in the format of the library.
 func writeSnapshot(dir string, meta raft.SnapshotMeta, state io.Reader, key seal.DiskKey) error {
-	f, err := os.OpenFile(filepath.Join(dir, "state.bin"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	d, err := newDraft(dir, meta, key)
 	if err != nil {
 		return err
 	}
-	crc := crc64.New(crc64.MakeTable(crc64.ECMA))
-	w := key.NewWriter(io.MultiWriter(f, crc), streamContext(meta))
-	if _, err = io.Copy(w, state); err == nil {
-		err = w.Close()
+	if _, err = io.Copy(d, state); err == nil {
+		err = d.finish(nil)
 	}
-	if err == nil {
-		meta.Size, err = f.Seek(0, io.SeekCurrent)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	b, err := json.Marshal(libraryMeta{meta, crc.Sum(nil)})
-	if err != nil {
-		return err
-	}
-	if err := disk.WriteFile(filepath.Join(dir, "meta.json"), append(b, '\n')); err != nil {
-		return err
-	}
-	_, err = addChecksum(dir)
-	return err
+	return errors.Join(err, d.state.Close())
 }

@@ -99,9 +99,10 @@ func TestAlteredMetadataIsRefused(t *testing.T) {
 		file := filepath.Join(store.dir, sink.ID(), "meta.json")
 		err = sink.Close()
 		meta, readErr := os.ReadFile(file)
-		err = errors.Join(err, readErr, os.WriteFile(file, bytes.Replace(meta, []byte(old), []byte(altered), 1), 0o600))
-		if _, sumErr := addChecksum(filepath.Dir(file)); err != nil || sumErr != nil {
-			t.Fatal(err, sumErr)
+		meta = bytes.Replace(meta, []byte(old), []byte(altered), 1)
+		unchecked := os.Remove(filepath.Join(filepath.Dir(file), checksumFile))
+		if err = errors.Join(err, readErr, unchecked, os.WriteFile(file, meta, 0o600)); err != nil {
+			t.Fatal(err)
 		}
 		if _, _, err := store.Open(sink.ID()); err == nil {
 			t.Errorf("%s: got an open snapshot, want an error", altered)

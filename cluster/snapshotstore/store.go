@@ -17,7 +17,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/seal"
 )
@@ -32,6 +31,10 @@ import (
 // could not reach that member.
 type Store struct {
 	*raft.FileSnapshotStore
+	// Watch may be set before the first snapshot.
+	Watch Watch
+
+	log hclog.Logger
 	dir string // the folder of the snapshots
 	key seal.DiskKey
 
@@ -49,48 +52,12 @@ func folder(dataDir string) string { return filepath.Join(dataDir, "snapshots") 
 // Open opens the store in a data directory. keep is the number of snapshots to retain. key encrypts
 // their state, unless it is zero.
 func Open(dataDir string, keep int, key seal.DiskKey, log hclog.Logger) (*Store, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(dataDir, keep, log.Named("snapshot"))
+	log = log.Named("snapshot")
+	files, err := raft.NewFileSnapshotStoreWithLogger(dataDir, keep, log)
 	if err != nil {
 		return nil, fmt.Errorf("opening snapshots: %w", err)
 	}
-	return &Store{FileSnapshotStore: files, dir: folder(dataDir), key: key}, nil
-}
-
-// Create implements raft.SnapshotStore.
-func (s *Store) Create(
-	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport,
-) (raft.SnapshotSink, error) {
-	sink, err := s.FileSnapshotStore.Create(v, index, term, c, configIndex, trans)
-	if err != nil {
-		return nil, err
-	}
-	meta, err := addChecksum(filepath.Join(s.dir, sink.ID()+unfinished))
-	if err != nil {
-		return nil, errors.Join(err, sink.Cancel())
-	}
-	if err := disk.Restrict(s.dir); err != nil { // the library makes files that all users can read
-		return nil, errors.Join(err, sink.Cancel())
-	}
-	if s.key.IsZero() {
-		return sink, nil
-	}
-	return &encryptingSink{SnapshotSink: sink, stream: s.key.NewWriter(sink, streamContext(meta))}, nil
-}
-
-// addChecksum writes the checksum file of the new snapshot in dir, and returns its metadata.
-func addChecksum(dir string) (meta raft.SnapshotMeta, err error) {
-	b, err := os.ReadFile(filepath.Join(dir, "meta.json"))
-	if err != nil {
-		return meta, err
-	}
-	if err := json.Unmarshal(b, &meta); err != nil {
-		return meta, err
-	}
-	sum, err := checksumOf(meta)
-	if err != nil {
-		return meta, err
-	}
-	return meta, disk.WriteFile(filepath.Join(dir, checksumFile), []byte(sum+"\n"))
+	return &Store{FileSnapshotStore: files, log: log, dir: folder(dataDir), key: key}, nil
 }
 
 // checksumOf leaves out the size, which is not known yet when a snapshot begins.

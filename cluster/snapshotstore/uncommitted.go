@@ -21,6 +21,9 @@ import (
 //
 // A file keeps the first of them across a restart. The zero value has no file.
 type Uncommitted struct {
+	// Watch may be set before the first change.
+	Watch Watch
+
 	file string
 
 	mu   sync.Mutex
@@ -72,9 +75,9 @@ func (u *Uncommitted) set(ends []uint64) (err error) {
 	switch {
 	case u.file == "" || len(ends) == 0 && len(u.ends) == 0:
 	case len(ends) == 0:
-		err = errors.Join(os.Remove(u.file), disk.SyncDir(filepath.Dir(u.file)))
+		err = u.Watch.run(func() error { return errors.Join(os.Remove(u.file), disk.SyncDir(filepath.Dir(u.file))) })
 	case len(u.ends) == 0 || slices.Min(ends) != slices.Min(u.ends):
-		err = disk.WriteFile(u.file, fmt.Appendln(nil, slices.Min(ends)))
+		err = u.Watch.run(func() error { return disk.WriteFile(u.file, fmt.Appendln(nil, slices.Min(ends))) })
 	}
 	if err == nil {
 		u.ends = ends

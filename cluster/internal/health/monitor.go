@@ -52,6 +52,9 @@ type Verdict struct {
 	Fault fsm.HealthProblem
 	// Stranded means that Fault also ends the requests that wait for the leader.
 	Stranded bool
+	// Unproven is a slow disk for which the node no longer refuses requests, but with which it has yet to
+	// serve some.
+	Unproven fsm.HealthProblem
 	// Health is the node's health at the time of the examination, for its report to the other members.
 	Health fsm.HealthProblem
 	// CommonOutage is fsm.ClusterStatus.CommonOutage.
@@ -72,6 +75,7 @@ type Monitor struct {
 	examinedAt time.Time
 	symptom    symptom
 	lasted     time.Duration // of symptom
+	probation  probation
 }
 
 // NewMonitor returns a Monitor that has found no fault.
@@ -141,6 +145,9 @@ func (m *Monitor) examine() {
 		if o.Status.Leader.ID == "" && !v.Stranded || v.Fault.Cause == fsm.CauseCutOff {
 			v.void = changed
 		}
+	}
+	if unproven := m.probation.update(v.Fault, &o, &m.previous); !v.Health.Exists() {
+		v.Unproven, v.Health = unproven, unproven
 	}
 	// A rolling update must wait for a node that starts, whatever the state of the others is.
 	v.CommonOutage = v.troubled && v.Health.Exists() && o.problem.Cause != fsm.CauseStarting && o.isCommonOutage()

@@ -236,3 +236,23 @@ func TestADiskStaysSlowBetweenTwoWrites(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowDiskIsHealthyOnlyAfterProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, c := newTestMonitor(t, func(c *testCluster) { c.Disk = slowDisk })
+		m.cfg.Tasks.Go(m.Run)
+		pass(time.Second)
+		c.change(func(c *testCluster) { c.other = nil })
+		pass(time.Second)
+		for step := range probationSteps {
+			if v := m.Verdict(); v.Fault.Exists() || v.Unproven.Cause != fsm.CauseDiskSlow {
+				t.Fatalf("after %d steps: got %+v, want a slow disk without refusals", step, v)
+			}
+			c.change(func(c *testCluster) { c.Status.Applied++ })
+			pass(slowDisk.Last)
+		}
+		if v := m.Verdict(); v.Health.Exists() {
+			t.Errorf("got %+v, want a healthy node", v)
+		}
+	})
+}

@@ -1,0 +1,40 @@
+package rafttransport
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestSlowFollowerGetsOneAppendAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, w, p := newTestPipeline(t)
+		p.extend = func(args *raft.AppendEntriesRequest) { args.Entries = append(args.Entries, commandLogs(3, 14)...) }
+		answerAfter := func(d time.Duration) {
+			<-time.After(d)
+			w.respond(len(w.sent)-1, raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+			synctest.Wait()
+		}
+		wantSent := func(when string, want uint64) {
+			t.Helper()
+			synctest.Wait()
+			if got := endOf(w.sent[len(w.sent)-1]); got != want {
+				t.Fatalf("%s: got the entries up to %d, want %d", when, got, want)
+			}
+		}
+		a.sendParallel(commandLogs(3, 11))
+		answerAfter(time.Second)
+		a.sendParallel(commandLogs(3, 12))
+		a.sendParallel(commandLogs(3, 13))
+		go appendAsRaft(t, p, 12, 3, commandLogs(3, 13)...)
+		wantSent("during a slow append", 12)
+		answerAfter(time.Second)
+		wantSent("after a slow append", 14)
+		answerAfter(time.Millisecond)
+		a.sendParallel(commandLogs(3, 15))
+		a.sendParallel(commandLogs(3, 16))
+		wantSent("after a fast append", 16)
+	})
+}

@@ -1,0 +1,148 @@
+package snapshotstore
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc64"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/seal"
+)
+
+// Create implements raft.SnapshotStore.
+func (s *Store) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
+	id := fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli())
+	dir := filepath.Join(s.dir, id+unfinished)
+	s.log.Info("creating new snapshot", "path", dir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	d, err := newDraft(dir, raft.SnapshotMeta{
+		Version: v, ID: id, Index: index, Term: term, Configuration: c, ConfigurationIndex: configIndex,
+	}, s.key)
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(dir))
+	}
+	return &sink{draft: d, store: s}, nil
+}
+
+// sink implements raft.SnapshotSink. It waits for the disk twice: for all files, and for the name of their
+// folder. The library's sink syncs file by file, and a node that installs a snapshot cannot vote meanwhile.
+type sink struct {
+	*draft
+	store  *Store
+	closed bool // Raft closes a sink again after the state machine has closed it
+}
+
+// ID implements raft.SnapshotSink.
+func (s *sink) ID() string { return s.meta.ID }
+
+// Cancel implements raft.SnapshotSink.
+func (s *sink) Cancel() error {
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	return errors.Join(s.state.Close(), os.RemoveAll(s.dir))
+}
+
+// Close implements raft.SnapshotSink.
+func (s *sink) Close() error {
+	if s.closed {
+		return nil
+	}
+	err := s.finish(s.store.Watch)
+	if err == nil {
+		err = os.Rename(s.dir, filepath.Join(s.store.dir, s.ID()))
+	}
+	if err != nil {
+		return errors.Join(err, s.Cancel())
+	}
+	s.closed = true
+	err = s.store.Watch.run(func() error { return disk.SyncDir(s.store.dir) })
+	if err = errors.Join(err, s.state.Close()); err != nil {
+		return err
+	}
+	return s.store.ReapSnapshots()
+}
+
+// draft writes the files of a snapshot to a folder, in the format of the library. Its user closes state.
+type draft struct {
+	dir      string
+	meta     raft.SnapshotMeta
+	stream   io.WriteCloser // encrypts to buffered
+	buffered *bufio.Writer  // writes to state and crc
+	state    *os.File
+	crc      hash.Hash64
+}
+
+func newDraft(dir string, meta raft.SnapshotMeta, key seal.DiskKey) (*draft, error) {
+	f, err := os.OpenFile(filepath.Join(dir, "state.bin"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	d := &draft{dir: dir, meta: meta, state: f, crc: crc64.New(crc64.MakeTable(crc64.ECMA))}
+	d.buffered = bufio.NewWriter(io.MultiWriter(f, d.crc))
+	d.stream = key.NewWriter(d.buffered, streamContext(meta))
+	return d, nil
+}
+
+// Write implements io.Writer.
+func (d *draft) Write(b []byte) (int, error) { return d.stream.Write(b) }
+
+// finish adds the metadata, and makes the content of the folder durable.
+func (d *draft) finish(watch Watch) (err error) {
+	if err := errors.Join(d.stream.Close(), d.buffered.Flush()); err != nil {
+		return err
+	}
+	if d.meta.Size, err = d.state.Seek(0, io.SeekCurrent); err != nil {
+		return err
+	}
+	if d.meta.Size > syncEvery { // this sync takes long on a healthy disk too, so it is not watched
+		if err := d.state.Sync(); err != nil {
+			return err
+		}
+	}
+	meta, err := json.Marshal(libraryMeta{d.meta, d.crc.Sum(nil)})
+	if err != nil {
+		return err
+	}
+	sum, err := checksumOf(d.meta)
+	if err != nil {
+		return err
+	}
+	syncs := []func() error{d.state.Sync, func() error { return disk.SyncDir(d.dir) }}
+	for name, line := range map[string]string{"meta.json": string(meta), checksumFile: sum} {
+		f, err := os.OpenFile(filepath.Join(d.dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		defer f.Close() // the sync reports a failed write
+		if _, err := fmt.Fprintln(f, line); err != nil {
+			return err
+		}
+		syncs = append(syncs, f.Sync)
+	}
+	return watch.run(func() error { return disk.SyncTogether(syncs...) })
+}
+
+// Watch runs a small write and notices if the disk is slow; see raftlog.Store.WatchWrite. It may be nil.
+type Watch func(write func() error) error
+
+func (w Watch) run(write func() error) error {
+	if w == nil {
+		return write()
+	}
+	return w(write)
+}
