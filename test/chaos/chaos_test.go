@@ -32,7 +32,7 @@ func TestShortRun(t *testing.T) {
 
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	overlay, err := overlayOf(slices.Concat(bugs, siteBugs))
+	overlay, err := overlayOf(slices.Concat(bugs, spellBugs, siteBugs))
 	if err != nil {
 		t.Fatal(err)
 	}

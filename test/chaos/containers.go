@@ -81,10 +81,15 @@ func newCompose(o options, dir string) (target.Target, error) {
 		return nil, err
 	}
 	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, "chaos: "+format+"\n", args...) }
+	env := map[string]string{}
+	for _, variable := range o.serverEnv {
+		name, value, _ := strings.Cut(variable, "=")
+		env[name] = value
+	}
 	return compose.New(compose.Config{
 		Root: root, Size: o.compose.nodes, Kinds: list(o.compose.faults),
 		Spells: fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)},
-		Binary: o.binary, Logs: dir, Logf: say,
+		Binary: o.binary, Logs: dir, Logf: say, Env: env,
 	})
 }
 

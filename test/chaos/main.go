@@ -81,11 +81,7 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	case o.idleEvery < 0:
 		return fmt.Errorf("-idle-every=%d: want 0 (no idle phases) or more", o.idleEvery)
 	}
-	known := bugs
-	if o.sites {
-		known = siteRuns()
-	}
-	if err := errors.Join(o.compose.check(), o.planted.check(known)); err != nil {
+	if err := errors.Join(o.compose.check(), o.planted.check(o.knownBugs())); err != nil {
 		return err
 	}
 	if o.seed == 0 {
@@ -112,7 +108,7 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.StringVar(&o.binary, "binary", "",
 		"path of the server binary: for containers a static one with the tag chaos, with -planted one with the\n"+
 			"planted bugs; default: built from this module")
-	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug, on processes")
+	f.BoolVar(&o.planted.run, "planted", false, "run every planted bug of the target")
 	f.StringVar(&o.planted.only, "only", "", "with -planted: run only the bugs with these names, with commas")
 	f.IntVar(&o.planted.parallel, "parallel", 1, "with -planted: number of bugs that are hunted at the same time")
 	f.StringVar(&o.judge.file, "judge", "", "check this recorded history instead of running a cluster")

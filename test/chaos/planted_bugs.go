@@ -11,6 +11,13 @@ type bug struct {
 // edit has the arguments of planted.Overlay.Edit.
 type edit struct{ file, old, new string }
 
+// spellBugs show only in a sick spell, which needs containers.
+var spellBugs = []bug{
+	{"slow-leader-stays", "a leader with a slow disk does not hand over", []string{"P20"}, []edit{
+		{"cluster/leadership_transfer.go", "if !lt.mu.TryLock() {", "if PLANTED || !lt.mu.TryLock() {"},
+	}},
+}
+
 var bugs = []bug{
 	{"late-moment", "a restore from the archive applies one entry too many", []string{"archive"}, []edit{
 		{"cluster/archive/timeline.go", "return t.Index != 0 && index > t.Index ||", `if PLANTED {

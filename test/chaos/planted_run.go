@@ -13,12 +13,19 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/check"
+	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/internal/planted"
 )
 
 // tries are the durations of the successive runs that look for a planted bug.
 var tries = []time.Duration{12 * time.Second, 30 * time.Second, 60 * time.Second}
+
+// A try in containers lasts for spellTry. With sickLeaderSeed, its spell hits the leader.
+const (
+	spellTry       = 30 * time.Second
+	sickLeaderSeed = 3
+)
 
 // found is the result for one planted bug.
 type found struct {
@@ -52,6 +59,17 @@ func (o *plantedOptions) check(bugs []bug) error {
 	return nil
 }
 
+// knownBugs returns the bugs that the kind of run can find.
+func (o *options) knownBugs() []bug {
+	switch {
+	case o.sites:
+		return siteRuns()
+	case o.target == "compose":
+		return spellBugs
+	}
+	return bugs
+}
+
 // selected returns the bugs to hunt.
 func (o *plantedOptions) selected(bugs []bug) []bug {
 	return slices.DeleteFunc(slices.Clone(bugs), func(b bug) bool {
@@ -66,11 +84,11 @@ func plant(ctx context.Context, o options, out io.Writer) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if o.binary, err = plantedServer(o, dir, bugs); err != nil {
+	if o.binary, err = plantedServer(o, dir, o.knownBugs()); err != nil {
 		return false, err
 	}
 	// Idle phases would take most of a short try.
-	o.target, o.quiet, o.idleEvery = "process", true, 0
+	o.quiet, o.idleEvery = true, 0
 	clean, err := runControl(ctx, o, filepath.Join(dir, "control"), out)
 	if err != nil {
 		return false, fmt.Errorf("control run: %w\nhistories and logs: %s", err, dir)
@@ -99,10 +117,12 @@ func runControl(ctx context.Context, o options, dir string, out io.Writer) (bool
 	}
 	r := verdict(o, h)
 	if len(r.Violations) > 0 {
-		fmt.Fprintf(out, "control without a bug, seed %d: **BROKEN**: %s\n  %s\n\n", o.seed, r.Count(), r.Violations[0])
+		fmt.Fprintf(out, "control without a bug, seed %d: **BROKEN**: %s\n  %s\n\n",
+			h.Header.Seed, r.Count(), r.Violations[0])
 		return false, nil
 	}
-	fmt.Fprintf(out, "control without a bug, seed %d: every promise held in %d operations\n\n", o.seed, len(h.Operations))
+	fmt.Fprintf(out, "control without a bug, seed %d: every promise held in %d operations\n\n",
+		h.Header.Seed, len(h.Operations))
 	return true, nil
 }
 
@@ -117,7 +137,7 @@ func huntAll(ctx context.Context, o options, dir string, out io.Writer) (allFoun
 		slots = make(chan struct{}, o.planted.parallel)
 	)
 	allFound = true
-	for _, b := range o.planted.selected(bugs) {
+	for _, b := range o.planted.selected(o.knownBugs()) {
 		if b.runsAlone() {
 			hunts.Wait()
 		}
@@ -166,7 +186,10 @@ func recordTry(ctx context.Context, o options, name string, i int, dir string) (
 	o.serverEnv = []string{planted.Variable + "=" + name}
 	o.duration, o.seed = tries[i], o.seed+uint64(i)
 	o.restoreInterval = min(o.restoreInterval, o.duration)
-	if i > 0 {
+	if o.target == "compose" {
+		o.compose = composeOptions{nodes: 3, faults: fault.Kill, spell: spellTry, sicknesses: fault.Sync250ms}
+		o.duration, o.seed, o.restoreInterval = spellTry, sickLeaderSeed, 0
+	} else if i > 0 {
 		// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
 		o.rate *= 5
 	}

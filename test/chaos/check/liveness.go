@@ -37,7 +37,7 @@ func (c *probeChecker) checkHealthyMajority(p history.Probe) {
 }
 
 // checkSlowMajority checks that a node serves at all if it belongs to a majority that can talk and write.
-// Further faults and restores do not extend the time, and a fault excuses nothing once it is healed.
+// Further faults do not extend the time, and a fault excuses nothing once it is healed.
 func (c *probeChecker) checkSlowMajority(p history.Probe) {
 	n, from := c.nodes[p.Node], p.Invoke
 	patience := c.patience(from, from+fault.SlowFailover)

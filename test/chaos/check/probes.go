@@ -8,6 +8,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -74,6 +75,7 @@ type probeChecker struct {
 	nodes     []*nodeProbes
 	majority  Availability // of the nodes that belong to a healthy majority
 	noRestore Availability // of node 0
+	restores  []interval   // the attempts that may have had an effect
 	found     []Violation
 	// lastBroken has the time of the last violation of each rule at each node.
 	lastBroken map[nodeRule]time.Duration
@@ -94,6 +96,12 @@ func (x *index) probeViolations(s Availability) []Violation {
 	}
 	for node := range x.h.Header.Nodes {
 		c.nodes = append(c.nodes, newNodeProbes(x.h.Probes, node))
+	}
+	for i := range x.h.Operations {
+		if o := &x.h.Operations[i]; o.Kind == history.Restore &&
+			(o.Outcome == history.Applied || o.Outcome == history.Unknown) {
+			c.restores = append(c.restores, interval{o.Invoke, o.Return})
+		}
 	}
 	normal := c.normalLatency()
 	for node, n := range c.nodes {
@@ -147,9 +155,19 @@ func (c *probeChecker) isUndisturbed(from, to time.Duration) bool {
 
 // patience returns the time that a majority gets if it needs a sick node in the interval, and otherwise 0.
 func (c *probeChecker) patience(from, to time.Duration) (longest time.Duration) {
+	sickness := ""
 	for i := range c.h.Events {
 		if e := &c.h.Events[i]; e.From <= to && from <= e.To {
-			longest = max(longest, e.Patience)
+			if longest = max(longest, e.Patience); e.Spell {
+				sickness = e.Kind
+			}
+		}
+	}
+	restores := 0
+	for _, r := range c.restores { // in order, because one client makes them
+		if longest > 0 && from <= r.to+fault.RestoreTime(sickness) && r.from <= from+longest {
+			restores++
+			longest = max(longest, fault.FailoverTime(sickness, restores))
 		}
 	}
 	return longest

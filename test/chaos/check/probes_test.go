@@ -89,6 +89,8 @@ func killNode1(patience time.Duration) historyEdit {
 	}
 }
 
+func syncsOf2s(h *history.History) { h.Events[0].Kind = fault.Sync2s }
+
 func cutLink(h *history.History) {
 	e := &h.Events[0]
 	e.Kind, e.Nodes, e.Cut = fault.CutLink, []int{0, 1}, []int{0, 1}
@@ -96,7 +98,7 @@ func cutLink(h *history.History) {
 
 func restoreAttempt(from, to time.Duration) historyEdit {
 	return func(h *history.History) {
-		h.Operations = append(h.Operations, history.Operation{Kind: history.Restore, Invoke: from * time.Second, Return: to * time.Second})
+		h.Operations = append(h.Operations, history.Operation{Kind: history.Restore, Outcome: history.Applied, Invoke: from * time.Second, Return: to * time.Second})
 	}
 }
 
@@ -132,6 +134,9 @@ func TestLivenessAndHealth(t *testing.T) {
 
 		{"an election of 14 s with the sick node", []historyEdit{killNode1(15), refuses(2, 30, 44)}, ""},
 		{"an election of 16 s with the sick node", []historyEdit{killNode1(15), refuses(2, 30, 46)}, stopped},
+		{"16 syncs for a failover", []historyEdit{syncsOf2s, killNode1(30), restoreAttempt(5, 6), refuses(2, 30, 62)}, stopped},
+		{"23 syncs with a restore", []historyEdit{syncsOf2s, killNode1(30), restoreAttempt(40, 41), refuses(2, 30, 76)}, ""},
+		{"25 syncs with a restore", []historyEdit{syncsOf2s, killNode1(30), restoreAttempt(40, 41), refuses(2, 30, 80)}, stopped},
 		{"a slow majority is healthy", []historyEdit{killNode1(30), servesIn(20000*ms, 2, 30, 60)}, ""},
 		{"no majority", []historyEdit{killNode1(0), refuses(2, 30, 70), saysUnhealthy(2, 35, 70)}, ""},
 		{"no majority, and no word of it", []historyEdit{killNode1(0), refuses(2, 30, 60)}, lies},

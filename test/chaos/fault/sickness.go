@@ -26,6 +26,11 @@ const (
 const (
 	// SlowFailover is the time that docs/cluster.md allows for a failover with syncs of 500 ms.
 	SlowFailover = 15 * second
+	// failoverSyncs is the number of syncs that docs/cluster.md allows for a failover with a slower disk. Each
+	// restore adds restoreSyncs, up to maxSyncs in all.
+	failoverSyncs = 15
+	restoreSyncs  = 9
+	maxSyncs      = 30
 	// requestLimit is the time after which a server gives up on a request. It applies where the manual
 	// promises service without a figure.
 	requestLimit = 30 * second
@@ -37,19 +42,20 @@ type sickness struct {
 	// patience is the time within which a majority that needs the sick node must serve. It is 0 if such a
 	// majority cannot talk or cannot write.
 	patience time.Duration
+	sync     time.Duration // the delay of each sync
 }
 
 // sicknesses lists all sicknesses. Its order affects the schedule of a seed.
 var sicknesses = []sickness{
-	{Sync250ms, SlowFailover},
-	{Sync500ms, SlowFailover},
-	{Sync2s, 4 * SlowFailover},  // as many syncs as with 500 ms
-	{Sync8s, 16 * SlowFailover}, // beyond the manual's "few seconds", and longer than any fault
-	{SyncHangs, 0},
-	{Starved, requestLimit},
-	{PacketLoss, requestLimit},
-	{CutLink, 0},
-	{BlockedAudit, SlowFailover},
+	{Sync250ms, SlowFailover, second / 4},
+	{Sync500ms, SlowFailover, second / 2},
+	{Sync2s, failoverSyncs * 2 * second, 2 * second},
+	{Sync8s, maxSyncs * 8 * second, 8 * second}, // beyond the manual's "few seconds", and longer than any fault
+	{SyncHangs, 0, 0},
+	{Starved, requestLimit, 0},
+	{PacketLoss, requestLimit, 0},
+	{CutLink, 0, 0},
+	{BlockedAudit, SlowFailover, 0},
 }
 
 // Sicknesses returns the names of all sicknesses.
@@ -61,10 +67,18 @@ func Sicknesses() []string {
 	return names
 }
 
-// patienceOf returns the patience of a sickness, and 0 for any other name.
-func patienceOf(name string) time.Duration {
+// sicknessOf returns the zero value for a name that is no sickness.
+func sicknessOf(name string) sickness {
 	if i := slices.Index(Sicknesses(), name); i >= 0 {
-		return sicknesses[i].patience
+		return sicknesses[i]
 	}
-	return 0
+	return sickness{}
+}
+
+// RestoreTime returns the time that the syncs of a sick node take for a restore.
+func RestoreTime(name string) time.Duration { return restoreSyncs * sicknessOf(name).sync }
+
+// FailoverTime returns the time that the syncs of a sick node may take for a failover that meets restores.
+func FailoverTime(name string, restores int) time.Duration {
+	return time.Duration(min(failoverSyncs+restores*restoreSyncs, maxSyncs)) * sicknessOf(name).sync
 }

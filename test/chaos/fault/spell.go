@@ -84,7 +84,8 @@ func (s *Schedule) drawSpell() *Step {
 // longKill returns a kill of the largest minority, with the leader. It outlasts the time in which the other
 // nodes must serve again, or must report that they cannot.
 func (s *Schedule) longKill(spell *Step) Step {
-	hold := patienceOf(spell.Kind)
+	sick := sicknessOf(spell.Kind)
+	hold := max(sick.patience, maxSyncs*sick.sync)
 	if hold == 0 || hold > time.Minute {
 		hold = SlowFailover
 	}

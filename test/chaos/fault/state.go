@@ -61,7 +61,7 @@ func (s *state) endSpell() {
 func (s *state) slowMajority() (nodes []int, patience time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if patience = patienceOf(s.spell.Kind); patience == 0 || s.serving(s.spell.Nodes) != nil {
+	if patience = sicknessOf(s.spell.Kind).patience; patience == 0 || s.serving(s.spell.Nodes) != nil {
 		return nil, 0
 	}
 	return slices.DeleteFunc(s.serving(nil), func(n int) bool { return n == s.spell.Nodes[0] }), patience
