@@ -34,6 +34,14 @@ func (r *role) revokedWithRole(rq *engine.Request, terms *engine.SecretID) (bool
 
 func (r *role) bar(rq *engine.Request, name string) { rq.Storage.Put(r.barKey(name), []byte{1}) }
 
+// barForGood is bar for a destroyed secret ID. A restore to a moment keeps it, and drops the bars of an adoption.
+func (r *role) barForGood(rq *engine.Request, name string) {
+	if rq.Adoption() != engine.NeverAdopted {
+		r.bar(rq, name)
+		rq.Storage.Put("destroyed/"+r.name+"/"+name, []byte{1})
+	}
+}
+
 func (r *role) bars(tx *engine.Tx, name string) bool {
 	_, barred := tx.Find(r.barKey(name))
 	return barred

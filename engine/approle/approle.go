@@ -9,6 +9,7 @@
 //	accessor/NAME/ACCESSOR  the HMAC of the secret ID with that accessor
 //	barred/NAME/ID          marks an HMAC or an accessor that a migration must not adopt
 //	barred_key/NAME         the HMAC key of a deleted role that has such marks
+//	destroyed/NAME/ID       makes the mark of a destroyed secret ID hold after a restore to a moment
 //	deleted/NAME            when the role was deleted; a migration adopts only later secret IDs
 //
 // Secret IDs are stored only as HMACs under a random key of their role. This fully protects

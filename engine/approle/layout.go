@@ -13,6 +13,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
+	{Prefix: "destroyed/", Class: storage.Revocation},
 	{Prefix: "barred_key/", Class: storage.Auxiliary},
 	{Prefix: "deleted/", Class: storage.Auxiliary},
 }, StoredNames: map[string]string{

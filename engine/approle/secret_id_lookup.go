@@ -65,6 +65,9 @@ func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, err
 	if err != nil {
 		return nil, err
 	}
+	if s == nil || !s.Generated {
+		r.barForGood(rq, sum)
+	}
 	if s != nil {
 		r.deleteSecret(rq, sum, s)
 		return nil, nil
@@ -72,9 +75,6 @@ func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, err
 	if _, expired := rq.Storage.Find(r.secretKey(sum)); !expired {
 		// The deletion has to reach the log: a restore to a moment may bring the secret ID back.
 		rq.Storage.Delete(r.secretKey(sum))
-	}
-	if rq.Adoption() != engine.NeverAdopted {
-		r.bar(rq, sum)
 	}
 	return nil, nil
 }
@@ -84,13 +84,16 @@ func destroyAccessor(_ context.Context, rq *engine.Request) (*engine.Response, e
 	accessor := rq.Text("secret_id_accessor")
 	adoptable := rq.Adoption() == engine.AdoptionAhead || rq.Adoption() == engine.Adopting
 	if _, unknown := errors.AsType[*engine.InData](err); unknown && looksGenerated(accessor) && adoptable {
-		r.bar(rq, accessor)
+		r.barForGood(rq, accessor)
 		return &engine.Response{
 			Warnings: []string{"Grove has no secret ID with this accessor, and will not adopt one from the old server"},
 		}, nil
 	}
 	if err != nil {
 		return nil, err
+	}
+	if !s.Generated {
+		r.barForGood(rq, sum)
 	}
 	r.deleteSecret(rq, sum, s)
 	return nil, nil
