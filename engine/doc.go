@@ -22,10 +22,11 @@
 //     engine/approle if there are sub-paths, use counts and expiry.
 //  2. Implement Typed and Described, and add the method to engine/registry. Routes, ACLs, parsing,
 //     LIST, sys/auth, disabling, prefix revocation and the reference need nothing else. Each path
-//     with a Schema gets a form in the web interface.
+//     with a Schema gets a form in the web interface. Declare every stored key in layout.go, as the
+//     storage.Layout of the MountType, and add a case to test/contract.
 //  3. For the token parameters of a role or user, embed TokenParams in the stored type, add
 //     TokenGroup to the Schema of the path, call Update in the write and Show in the read.
-//     DeprecatedParams has the old spellings. Implement PolicyAssigner, so that operators are
+//     DeprecatedParams has the old spellings. Set Object.Policies in the layout, so that operators are
 //     warned of missing policies.
 //  4. A login returns Response.Login. Policies, TTLs, ID and accessor are filled in by httpapi.
 //     Login.Alias identifies the user; Login.Data reaches Renew in the record of the token.

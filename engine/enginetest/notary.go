@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -25,7 +26,10 @@ var notaryReference string
 
 // MountType implements engine.Typed.
 func (*Notary) MountType() engine.MountType {
-	return engine.MountType{Name: "notary", ClusterVersion: 7, Reference: notaryReference}
+	return engine.MountType{
+		Name: "notary", ClusterVersion: 7, Reference: notaryReference,
+		Layout: &storage.Layout{Objects: []storage.Object{{Prefix: keyEntry, Class: storage.Credential}}},
+	}
 }
 
 // Description implements engine.Described.
