@@ -6,24 +6,26 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // rotation gives the token h a new key, with an overlap of a minute.
-func (b *fixture) rotation(h, key token.Hash) *RotateToken {
-	return &RotateToken{Caller: b.as(b.root), Target: mustLookup(b, h).Accessor, Key: key, Hint: "acme_…1234", OverlapEnd: b.at.Add(time.Minute)}
+func (b *fixture) rotation(h, key token.Hash) *apikey.RotateToken {
+	return &apikey.RotateToken{Caller: b.as(b.root), Target: mustLookup(b, h).Accessor, Key: key, Hint: "acme_…1234", OverlapEnd: b.at.Add(time.Minute)}
 }
 
 func TestKeysNeedTheirClusterVersion(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, nil)
-	for _, c := range []Command{
-		b.rotation(h, nthHash(-1)), &RevokeKey{Key: h, Leaked: true},
+	for _, c := range []core.Command{
+		b.rotation(h, nthHash(-1)), &core.RevokeKey{Key: h, Leaked: true},
 		b.createCommand(b.root, func(rec *token.Record) { rec.Hint = "acme_…1234" }),
-		&PutRole{Caller: b.as(b.root), Role: role.Role{Name: "keys", KeyMaxTTL: time.Hour}},
+		&core.PutRole{Caller: b.as(b.root), Role: role.Role{Name: "keys", KeyMaxTTL: time.Hour}},
 	} {
-		b.wantRefused(Invalid, "cluster version 6", c)
+		b.wantRefused(core.Invalid, "cluster version 6", c)
 	}
 }
 
@@ -32,12 +34,12 @@ func TestEventsOfKeys(t *testing.T) {
 	b.upgradeCluster()
 	h, key := b.createToken(b.root, nil), nthHash(-1)
 	for _, step := range []struct {
-		command Command
+		command core.Command
 		want    []string
 	}{
 		{b.rotation(h, key), []string{"token.rotated request", "token.renewed key"}},
-		{&RevokeKey{Key: h, Leaked: true}, []string{"token.key_revoked leaked", "token.renewed key"}},
-		{&RevokeKey{Key: key, Leaked: true}, []string{"token.revoked leaked"}},
+		{&core.RevokeKey{Key: h, Leaked: true}, []string{"token.key_revoked leaked", "token.renewed key"}},
+		{&core.RevokeKey{Key: key, Leaked: true}, []string{"token.revoked leaked"}},
 	} {
 		b.mustApply(step.command)
 		var got []string
@@ -55,13 +57,13 @@ func TestKeysOfAUsedUpTokenAreForgottenWithItsAnswers(t *testing.T) {
 	b.upgradeCluster()
 	h, key := b.createToken(b.root, func(rec *token.Record) { rec.NumUses = 1 }), nthHash(-1)
 	b.mustApply(b.rotation(h, key))
-	b.mustApply(&UseToken{Caller: b.as(h)})
+	b.mustApply(&core.UseToken{Caller: b.as(h)})
 	b.snapshotAndRestore()
 	if got, _ := b.m.Rotations().Resolve(key, b.at); got != h {
 		t.Errorf("after its last use the key stands for %s, want %s", got, h)
 	}
 	b.at = b.at.Add(idempotency.Lifetime + time.Second)
-	b.mustApply(&Tick{})
+	b.mustApply(&core.Tick{})
 	if n := b.m.MemoryByArea()["rotated_keys"]; n != 0 {
 		t.Errorf("the rotation still takes %d bytes", n)
 	}
@@ -73,9 +75,9 @@ func TestNoTokenTakesTheKeyOfAnother(t *testing.T) {
 	h, other, key := b.createToken(b.root, nil), b.createToken(b.root, nil), nthHash(-1)
 	b.mustApply(b.rotation(h, key))
 	withKey := func(rec *token.Record) { rec.Hash = key }
-	b.wantRefused(Invalid, "duplicate", b.createCommand(b.root, withKey))
-	b.wantRefused(Invalid, "duplicate", b.rotation(other, key))
-	b.mustApplyAll([]Command{&RevokeKey{Caller: b.as(b.root), Key: key}, b.createCommand(b.root, withKey)})
+	b.wantRefused(core.Invalid, "duplicate", b.createCommand(b.root, withKey))
+	b.wantRefused(core.Invalid, "duplicate", b.rotation(other, key))
+	b.mustApplyAll([]core.Command{&core.RevokeKey{Caller: b.as(b.root), Key: key}, b.createCommand(b.root, withKey)})
 	if got, _ := b.m.Rotations().Resolve(key, b.at); got != key {
 		t.Errorf("the key of a revoked token still stands for %s", got)
 	}
@@ -90,10 +92,10 @@ func TestRestoreNamesTheTokensWhoseKeysReturn(t *testing.T) {
 			b := newFixture(t)
 			b.upgradeCluster()
 			h := b.createToken(b.root, nil)
-			steps := []func() Command{
-				func() Command { return b.rotation(h, nthHash(-1)) },
-				func() Command { return &RevokeKey{Key: h, Leaked: true} },
-				func() Command { return b.rotation(h, nthHash(-2)) },
+			steps := []func() core.Command{
+				func() core.Command { return b.rotation(h, nthHash(-1)) },
+				func() core.Command { return &core.RevokeKey{Key: h, Leaked: true} },
+				func() core.Command { return b.rotation(h, nthHash(-2)) },
 			}
 			for _, step := range steps[:c.before] {
 				b.mustApply(step())
@@ -110,9 +112,9 @@ func TestRestoreNamesTheTokensWhoseKeysReturn(t *testing.T) {
 }
 
 func TestAnEndedKeyRevokesItsSuccessorFromVersion7(t *testing.T) {
-	for version, wantAlive := range map[uint32]bool{KeyVersion: true, LineageVersion: false} {
+	for version, wantAlive := range map[uint32]bool{core.KeyVersion: true, core.LineageVersion: false} {
 		b := newFixture(t)
-		b.mustApply(&SetClusterVersion{Version: version})
+		b.mustApply(&core.SetClusterVersion{Version: version})
 		h := b.createToken(b.root, nil)
 		for i := range 3 {
 			c := b.rotation(h, nthHash(-1-i))
@@ -120,7 +122,7 @@ func TestAnEndedKeyRevokesItsSuccessorFromVersion7(t *testing.T) {
 			b.mustApply(c)
 		}
 		b.snapshotAndRestore()
-		b.mustApply(&RevokeKey{Key: h, Leaked: true})
+		b.mustApply(&core.RevokeKey{Key: h, Leaked: true})
 		if _, alive := b.m.Lookup(h, b.at); alive != wantAlive {
 			t.Errorf("version %d: the token is alive: %v, want %v", version, alive, wantAlive)
 		}

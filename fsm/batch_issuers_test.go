@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -14,18 +15,18 @@ import (
 
 // issuedBatch is a batch token with the associated data of its encryption.
 type issuedBatch struct {
-	BatchToken
+	core.BatchToken
 	context []byte
 	origin  string // of a JWT that is signed at the same time
 }
 
-func issueBatch(m *Machine, at token.Instant) issuedBatch {
-	b := BatchToken{Path: "auth/ci/login", Created: at, TTL: MaxBatchTTL, Issued: m.StateVersion()}
+func issueBatch(m *core.Machine, at token.Instant) issuedBatch {
+	b := core.BatchToken{Path: "auth/ci/login", Created: at, TTL: core.MaxBatchTTL, Issued: m.StateVersion()}
 	return issuedBatch{b, m.BatchIssuers()[0].SealContext(), m.Origin()}
 }
 
-func (b issuedBatch) worksAt(m *Machine) bool {
-	return m.BatchAlive(&b.BatchToken, 0) && slices.ContainsFunc(m.BatchIssuers(), func(i BatchIssuer) bool {
+func (b issuedBatch) worksAt(m *core.Machine) bool {
+	return m.BatchAlive(&b.BatchToken, 0) && slices.ContainsFunc(m.BatchIssuers(), func(i core.BatchIssuer) bool {
 		return bytes.Equal(i.SealContext(), b.context) && i.Covers(&b.BatchToken)
 	})
 }
@@ -33,11 +34,11 @@ func (b issuedBatch) worksAt(m *Machine) bool {
 // newIssuingFixture has a data key, and the first cluster version.
 func newIssuingFixture(t *testing.T) *fixture {
 	f := newFixture(t)
-	f.m.keys.ring = f.m.keys.ring.With(keyring.Key{Term: 1, Cluster: "a", Seal: keyring.SealID{1}, Sealed: []byte{1}})
+	f.m.Keys.Ring = f.m.Keys.Ring.With(keyring.Key{Term: 1, Cluster: "a", Seal: keyring.SealID{1}, Sealed: []byte{1}})
 	return f
 }
 
-func copyOf(t *testing.T, m *Machine) *Machine {
+func copyOf(t *testing.T, m *core.Machine) *core.Machine {
 	t.Helper()
 	m, err := m.Freeze().Thaw()
 	if err != nil {
@@ -47,17 +48,17 @@ func copyOf(t *testing.T, m *Machine) *Machine {
 }
 
 // afterEntry returns the state that follows m.
-func afterEntry(t *testing.T, m *Machine) *Machine {
+func afterEntry(t *testing.T, m *core.Machine) *core.Machine {
 	m = copyOf(t, m)
-	m.meta.index++
+	m.Meta.Index++
 	return m
 }
 
 // restoreAt returns the state of a cluster that restores a snapshot at a time.
-func restoreAt(t *testing.T, present, snapshot *Machine, at token.Instant) *Machine {
+func restoreAt(t *testing.T, present, snapshot *core.Machine, at token.Instant) *core.Machine {
 	t.Helper()
 	m, present := copyOf(t, snapshot), copyOf(t, present)
-	present.meta.at, present.meta.index = at, max(present.meta.index, m.meta.index)+1
+	present.Meta.At, present.Meta.Index = at, max(present.Meta.Index, m.Meta.Index)+1
 	m.MergeClusterState(present)
 	if err := m.Check(); err != nil {
 		t.Fatal(err)
@@ -65,9 +66,9 @@ func restoreAt(t *testing.T, present, snapshot *Machine, at token.Instant) *Mach
 	return m
 }
 
-func newClusterNamed(t *testing.T, id string, version uint32) *Machine {
+func newClusterNamed(t *testing.T, id string, version uint32) *core.Machine {
 	m := newFixture(t).m
-	m.meta.cluster.ClusterID, m.meta.version = id, version
+	m.Meta.Cluster.ClusterID, m.Meta.Version = id, version
 	m.issuers.bindIfDue(m)
 	return m
 }
@@ -77,14 +78,14 @@ func TestBatchTokensPassOnlyToTheClusterThatTakesTheirStateOver(t *testing.T) {
 	f.upgradeCluster()
 	early, first, second, third := f.at, f.at.Add(time.Minute), f.at.Add(time.Hour), f.at.Add(2*time.Hour)
 	a, aLater, aLast := f.m, afterEntry(t, f.m), afterEntry(t, afterEntry(t, f.m))
-	b := restoreAt(t, newClusterNamed(t, "b", ClusterVersion), aLater, first)
+	b := restoreAt(t, newClusterNamed(t, "b", core.ClusterVersion), aLater, first)
 	bLater := afterEntry(t, b)
 	aRestored, aAgain := restoreAt(t, a, a, first), restoreAt(t, aLast, bLater, second)
 	overtaken := issueBatch(b, first) // its request was admitted before the restore
 	overtaken.Issued, overtaken.origin = revokedpath.Version{}, "b 1 0 0"
 	for name, c := range map[string]struct {
 		token issuedBatch
-		at    *Machine
+		at    *core.Machine
 		want  bool
 	}{
 		"own":                                 {issueBatch(b, second), b, true},
@@ -125,13 +126,13 @@ func TestAnUpgradeKeepsOnlyTheClustersOwnEarlierBatchTokens(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		token issuedBatch
-		at    *Machine
+		at    *core.Machine
 		want  bool
 	}{
 		"own":                       {own, f.m, true},
 		"own, under way":            {issueBatch(before, f.at.Add(time.Second)), f.m, true},
 		"own, after a restore":      {own, restoreAt(t, f.m, before, later), true},
-		"at a new cluster":          {own, restoreAt(t, newClusterNamed(t, "b", ClusterVersion), before, later), true},
+		"at a new cluster":          {own, restoreAt(t, newClusterNamed(t, "b", core.ClusterVersion), before, later), true},
 		"of a clone":                {issueBatch(clone, f.at), f.m, false},
 		"of a copy of its old disk": {issueBatch(before, later), f.m, false},
 		"the same, after a restore": {issueBatch(before, later), restoreAt(t, f.m, before, later), false},
@@ -146,15 +147,15 @@ func TestTheOldestIssuersEndWhenTheListIsFullOrTheirTokensHaveExpired(t *testing
 	f := newIssuingFixture(t)
 	f.upgradeCluster()
 	m, issued := f.m, []issuedBatch{}
-	for i := range maxBatchIssuers {
+	for i := range core.maxBatchIssuers {
 		issued = append(issued, issueBatch(m, f.at))
-		m = restoreAt(t, newClusterNamed(t, fmt.Sprint("site ", i), ClusterVersion), afterEntry(t, m), f.at)
+		m = restoreAt(t, newClusterNamed(t, fmt.Sprint("site ", i), core.ClusterVersion), afterEntry(t, m), f.at)
 	}
-	if issued[0].worksAt(m) || !issued[maxBatchIssuers-1].worksAt(m) {
+	if issued[0].worksAt(m) || !issued[core.maxBatchIssuers-1].worksAt(m) {
 		t.Error("want the tokens of the oldest issuer to end, and those of the last one to be valid")
 	}
-	m.meta.at = f.at.Add(MaxBatchTTL + issuerClockSlack)
-	m = restoreAt(t, newClusterNamed(t, "last", ClusterVersion), m, m.meta.at)
+	m.Meta.At = f.at.Add(core.MaxBatchTTL + core.issuerClockSlack)
+	m = restoreAt(t, newClusterNamed(t, "last", core.ClusterVersion), m, m.Meta.At)
 	if len(m.issuers) != 2 {
 		t.Errorf("got %d issuers, want the cluster and its predecessor", len(m.issuers))
 	}
@@ -164,11 +165,11 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 	const at = token.Instant(1e18)
 	for prefix, want := range map[string]struct{ orphan, child bool }{
 		"": {true, true}, "auth": {true, true}, "auth/token/create": {true, true}, "auth/token/create/role": {true, true},
-		ownerPrefix + "own": {true, true}, "auth/ci/login": {orphan: true}, "auth/token/create-orphan": {orphan: true},
-		"authority": {}, "database/creds": {}, ownerPrefix + "other": {},
+		core.ownerPrefix + "own": {true, true}, "auth/ci/login": {orphan: true}, "auth/token/create-orphan": {orphan: true},
+		"authority": {}, "database/creds": {}, core.ownerPrefix + "other": {},
 	} {
-		m := New()
-		m.revokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
+		m := registry.NewMachine()
+		m.RevokedPaths.Add(revokedpath.Entry{Prefix: prefix, Version: revokedpath.Version{Index: 1}, At: at})
 		orphan, child := m.MayHaveStoppedBatchToken("own", "", at), m.MayHaveStoppedBatchToken("own", "parent", at)
 		if orphan != want.orphan || child != want.child {
 			t.Errorf("after a revocation of %q: got %v for an orphan and %v for a child, want %+v", prefix, orphan, child, want)
@@ -180,7 +181,7 @@ func TestMayHaveStoppedBatchToken(t *testing.T) {
 
 	locked, rotated := newFixture(t), newFixture(t)
 	locked.upgradeCluster()
-	locked.mustApply(&PutLock{Caller: locked.as(locked.root), Lock: Lock{Name: "l", Created: locked.at, Filter: `path == "auth/ci/login"`}})
+	locked.mustApply(&core.PutLock{Caller: locked.as(locked.root), Lock: core.Lock{Name: "l", Created: locked.at, Filter: `path == "auth/ci/login"`}})
 	ring := rotated.m.Keyring()
 	ring.Keys, ring.FirstCredentialTerm = []keyring.Key{{Term: 1, Installed: rotated.at}}, 1
 	for name, f := range map[string]*fixture{"a lock": locked, "the end of all batch tokens": rotated} {
@@ -196,7 +197,7 @@ func TestAnEarlierLockMayHaveStoppedABatchTokenOfAMatchingOwner(t *testing.T) {
 		`meta.team == "a" and owner == "other"`: false, `group == "suspended"`: false, `meta.team == "a"`: false,
 	} {
 		f := newCurrentFixture(t)
-		f.mustApply(&PutLock{Caller: f.as(f.root), Lock: Lock{Name: "l", Created: f.at, Filter: text, Dialect: f.m.FilterDialect()}})
+		f.mustApply(&core.PutLock{Caller: f.as(f.root), Lock: core.Lock{Name: "l", Created: f.at, Filter: text, Dialect: f.m.FilterDialect()}})
 		if got := f.m.MayHaveStoppedBatchToken("own", "parent", f.at.Add(time.Hour)); got != want {
 			t.Errorf("under the lock %s: got %v, want %v", text, got, want)
 		}
@@ -209,11 +210,11 @@ func TestAnEarlierLockMayHaveStoppedABatchChildOfAMatchingCreator(t *testing.T) 
 		Hash: token.Hash{7}, Accessor: "parent", Type: token.Service, Path: "auth/ci/login", Created: f.at,
 		Login: token.Login{Entity: "creator"},
 	}
-	if _, err := f.m.tokens.forest.Insert(&parent, 0); err != nil {
+	if _, err := f.m.Tokens.Forest.Insert(&parent, 0); err != nil {
 		t.Fatal(err)
 	}
-	lock := Lock{Name: "l", Created: f.at, Filter: `owner == "creator" and meta.team == "a"`, Dialect: f.m.FilterDialect()}
-	f.mustApply(&PutLock{Caller: f.as(f.root), Lock: lock})
+	lock := core.Lock{Name: "l", Created: f.at, Filter: `owner == "creator" and meta.team == "a"`, Dialect: f.m.FilterDialect()}
+	f.mustApply(&core.PutLock{Caller: f.as(f.root), Lock: lock})
 	if later := f.at.Add(time.Hour); !f.m.MayHaveStoppedBatchToken("own", "parent", later) || f.m.MayHaveStoppedBatchToken("own", "", later) {
 		t.Error("want that the lock counts for a child of the creator, and not for an orphan")
 	}

@@ -5,33 +5,34 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
 // FuzzBatchToken checks that every decoded batch token is valid and has a stable encoding.
 func FuzzBatchToken(f *testing.F) {
-	good, err := EncodeBatchToken(&BatchToken{Parent: "a", Policies: []string{"x"}, Path: "auth/token/create", Created: 1, TTL: time.Hour, Issued: revokedpath.Version{Index: 7}})
+	good, err := core.EncodeBatchToken(&core.BatchToken{Parent: "a", Policies: []string{"x"}, Path: "auth/token/create", Created: 1, TTL: time.Hour, Issued: revokedpath.Version{Index: 7}})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(good)
 	f.Add([]byte{0xa0})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		tok, err := DecodeBatchToken(b)
+		tok, err := core.DecodeBatchToken(b)
 		if err != nil {
 			return
 		}
-		if tok.TTL <= 0 || tok.TTL > MaxBatchTTL || tok.Path == "" {
+		if tok.TTL <= 0 || tok.TTL > core.MaxBatchTTL || tok.Path == "" {
 			t.Fatalf("decoded %+v", *tok)
 		}
-		out, err := EncodeBatchToken(tok)
+		out, err := core.EncodeBatchToken(tok)
 		if err != nil {
 			t.Fatalf("%+v does not encode: %v", *tok, err)
 		}
-		if back, err := DecodeBatchToken(out); err != nil {
+		if back, err := core.DecodeBatchToken(out); err != nil {
 			t.Fatalf("%x: %v", out, err)
-		} else if again, err := EncodeBatchToken(back); err != nil || !bytes.Equal(again, out) {
+		} else if again, err := core.EncodeBatchToken(back); err != nil || !bytes.Equal(again, out) {
 			t.Fatalf("%x encodes as %x, %v", out, again, err)
 		}
 	})
@@ -55,16 +56,16 @@ func TestKeyringAfterRestore(t *testing.T) {
 		"of an earlier build": {&keyring.Ring{}, false, 2, revokedpath.Version{}},
 		"own, without keys":   {&keyring.Ring{}, true, 2, at},
 	} {
-		m, now := New(), New()
-		m.meta.cluster.ClusterID, now.meta.cluster.ClusterID = "other", "this"
+		m, now := registry.NewMachine(), registry.NewMachine()
+		m.Meta.Cluster.ClusterID, now.Meta.Cluster.ClusterID = "other", "this"
 		if c.same {
-			m.meta.cluster.ClusterID = "this"
+			m.Meta.Cluster.ClusterID = "this"
 		}
-		m.keys.ring, now.keys.ring = c.snapshot, ring(2)
-		m.maintenance.lastRestore.StoreEpoch, m.meta.index = at.Restores, at.Index
+		m.Keys.Ring, now.Keys.Ring = c.snapshot, ring(2)
+		m.Restores.Last.StoreEpoch, m.Meta.Index = at.Restores, at.Index
 		m.MergeClusterState(now)
-		if from := m.revokedPaths.LostRanges()[0].From; m.keys.ring.Last().Seal[0] != c.want || from != c.from {
-			t.Errorf("%s: keys %+v, from %v", name, m.keys.ring.Last(), from)
+		if from := m.RevokedPaths.LostRanges()[0].From; m.Keys.Ring.Last().Seal[0] != c.want || from != c.from {
+			t.Errorf("%s: keys %+v, from %v", name, m.Keys.Ring.Last(), from)
 		}
 	}
 }
@@ -73,10 +74,10 @@ func TestKeyringAfterRestore(t *testing.T) {
 // in the snapshot, and that new ones are valid.
 func TestBatchTokensAfterRestore(t *testing.T) {
 	b := newFixture(t)
-	issue := func() *BatchToken {
-		return &BatchToken{Path: "auth/ci/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
+	issue := func() *core.BatchToken {
+		return &core.BatchToken{Path: "auth/ci/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
 	}
-	wantAlive := func(when string, want bool, all ...*BatchToken) {
+	wantAlive := func(when string, want bool, all ...*core.BatchToken) {
 		t.Helper()
 		for i, tok := range all {
 			if got := b.m.BatchAlive(tok, b.at); got != want {
@@ -84,13 +85,13 @@ func TestBatchTokensAfterRestore(t *testing.T) {
 			}
 		}
 	}
-	revoke := func() { b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}) }
+	revoke := func() { b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}) }
 	dead := issue()
 	revoke()
 	first := issue()
 	saved := b.m.Freeze()
-	b.mustApply(&Tick{})
-	since := []*BatchToken{issue()}
+	b.mustApply(&core.Tick{})
+	since := []*core.BatchToken{issue()}
 	revoke()
 	since = append(since, issue())
 	for range 3 {
@@ -99,7 +100,7 @@ func TestBatchTokensAfterRestore(t *testing.T) {
 		b.m.MergeClusterState(old)
 		wantAlive("restored", true, first, issue())
 		wantAlive("restored", false, append(since, dead)...)
-		b.mustApply(&Tick{})
+		b.mustApply(&core.Tick{})
 		since = append(since, issue())
 		if again := restoreFrozen(t, b.m.Freeze()); !again.BatchAlive(first, b.at) || again.BatchAlive(since[0], b.at) || again.Check() != nil {
 			t.Error("a snapshot dropped the lost ranges")

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -17,14 +18,14 @@ const (
 
 var (
 	benchRoot    = token.Hash{0xff}
-	benchSession = SessionID{1}
+	benchSession = core.SessionID{1}
 )
 
 // load generates log entries with the commands of one session, which has acknowledged all earlier
 // results.
 type load struct {
 	b      *testing.B
-	m      *Machine
+	m      *core.Machine
 	index  uint64
 	seq    uint64
 	serial int // of the next token
@@ -32,20 +33,20 @@ type load struct {
 
 func newLoad(b *testing.B) *load {
 	b.Helper()
-	l := &load{b: b, m: New()}
-	open := []Command{
-		&OpenSession{Session: benchSession, Node: "n1"},
-		&Initialize{
+	l := &load{b: b, m: registry.NewMachine()}
+	open := []core.Command{
+		&core.OpenSession{Session: benchSession, Node: "n1"},
+		&core.Initialize{
 			ClusterID: "c", ClusterName: "bench", Policies: []policy.Policy{{Name: policy.Default}},
 			Root: token.Record{Hash: benchRoot, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
 		},
 	}
 	for _, c := range open {
-		kind, body, err := EncodeCommand(c)
+		kind, body, err := registry.EncodeCommand(c)
 		if err != nil {
 			b.Fatal(err)
 		}
-		l.apply(AppendEntry(nil, Entry{At: 1, Groups: []Group{{Items: []Item{{Kind: kind, Body: body}}}}}))
+		l.apply(core.AppendEntry(nil, core.Entry{At: 1, Groups: []core.Group{{Items: []core.Item{{Kind: kind, Body: body}}}}}))
 	}
 	for l.serial < benchTokens {
 		l.apply(l.entry(benchChunk, l.create))
@@ -54,18 +55,18 @@ func newLoad(b *testing.B) *load {
 }
 
 // entry makes an entry of n commands.
-func (l *load) entry(n int, next func() Command) []byte {
+func (l *load) entry(n int, next func() core.Command) []byte {
 	l.b.Helper()
-	g := Group{Session: benchSession, Low: l.seq + 1}
+	g := core.Group{Session: benchSession, Low: l.seq + 1}
 	for range n {
-		kind, body, err := EncodeCommand(next())
+		kind, body, err := registry.EncodeCommand(next())
 		if err != nil {
 			l.b.Fatal(err)
 		}
 		l.seq++
-		g.Items = append(g.Items, Item{Seq: l.seq, Kind: kind, Body: body})
+		g.Items = append(g.Items, core.Item{Seq: l.seq, Kind: kind, Body: body})
 	}
-	return AppendEntry(nil, Entry{At: token.Instant(time.Hour), Groups: []Group{g}})
+	return core.AppendEntry(nil, core.Entry{At: token.Instant(time.Hour), Groups: []core.Group{g}})
 }
 
 func (l *load) apply(entry []byte) {
@@ -79,12 +80,12 @@ func (l *load) apply(entry []byte) {
 	}
 }
 
-func (l *load) caller() Caller { return Caller{Token: benchRoot, Epoch: l.m.Epoch()} }
+func (l *load) Sender() core.Caller { return core.Caller{Token: benchRoot, Epoch: l.m.Epoch()} }
 
 // create returns a command that creates a token with many uses.
-func (l *load) create() Command {
+func (l *load) create() core.Command {
 	l.serial++
-	return &CreateToken{Caller: l.caller(), Token: token.Record{
+	return &core.CreateToken{Caller: l.Sender(), Token: token.Record{
 		Hash: nthHash(l.serial), Accessor: token.Accessor(fmt.Sprintf("%024d", l.serial)), Parent: benchRoot, Type: token.Service, DisplayName: "token",
 		Meta: map[string]string{"svc": "bench"}, Policies: []string{"default"}, Path: "auth/token/create", TTL: time.Hour, Renewable: true, NumUses: 1 << 30,
 	}}
@@ -95,17 +96,17 @@ func (l *load) create() Command {
 var hotCommands = []struct {
 	name    string
 	prepare func(l *load)
-	next    func(l *load, i int) Command
+	next    func(l *load, i int) core.Command
 }{
-	{"create", func(*load) {}, func(l *load, _ int) Command { return l.create() }},
-	{"use", func(*load) {}, func(l *load, i int) Command {
-		return &UseToken{Caller: Caller{Token: nthHash(1 + i*7919%benchTokens), Epoch: l.m.Epoch()}}
+	{"create", func(*load) {}, func(l *load, _ int) core.Command { return l.create() }},
+	{"use", func(*load) {}, func(l *load, i int) core.Command {
+		return &core.UseToken{Caller: core.Caller{Token: nthHash(1 + i*7919%benchTokens), Epoch: l.m.Epoch()}}
 	}},
-	{"renew", func(*load) {}, func(l *load, i int) Command {
-		return &RenewToken{Caller: l.caller(), Target: Target{Token: nthHash(1 + i*7919%benchTokens)}, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
+	{"renew", func(*load) {}, func(l *load, i int) core.Command {
+		return &core.RenewToken{Caller: l.Sender(), Target: core.Target{Token: nthHash(1 + i*7919%benchTokens)}, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
 	}},
-	{"revoke", func(l *load) { l.apply(l.entry(benchChunk, l.create)) }, func(l *load, i int) Command {
-		return &RevokeToken{Caller: l.caller(), Target: Target{Token: nthHash(l.serial - i%benchChunk)}}
+	{"revoke", func(l *load) { l.apply(l.entry(benchChunk, l.create)) }, func(l *load, i int) core.Command {
+		return &core.RevokeToken{Caller: l.Sender(), Target: core.Target{Token: nthHash(l.serial - i%benchChunk)}}
 	}},
 }
 
@@ -126,7 +127,7 @@ func BenchmarkApply(b *testing.B) {
 						}
 						c.prepare(l)
 						for range benchChunk / batch {
-							ready = append(ready, l.entry(batch, func() Command { i++; return c.next(l, i-1) }))
+							ready = append(ready, l.entry(batch, func() core.Command { i++; return c.next(l, i-1) }))
 						}
 						b.StartTimer()
 					}
@@ -145,14 +146,14 @@ func BenchmarkHotCodec(b *testing.B) {
 	l := newLoad(b)
 	for _, h := range hotCommands {
 		c := h.next(l, 1)
-		kind, body, err := EncodeCommand(c)
+		kind, body, err := registry.EncodeCommand(c)
 		if err != nil {
 			b.Fatal(err)
 		}
-		runCodec(b, h.name+"/encode", body, func() error { _, _, err := EncodeCommand(c); return err })
-		runCodec(b, h.name+"/encode/library", body, func() error { _, err := encMode.Marshal(c); return err })
-		runCodec(b, h.name+"/decode", body, func() error { _, err := DecodeCommand(kind, body); return err })
-		runCodec(b, h.name+"/decode/library", body, func() error { return decMode.Unmarshal(body, commandTypes[kind]()) })
+		runCodec(b, h.name+"/encode", body, func() error { _, _, err := registry.EncodeCommand(c); return err })
+		runCodec(b, h.name+"/encode/library", body, func() error { _, err := core.encMode.Marshal(c); return err })
+		runCodec(b, h.name+"/decode", body, func() error { _, err := registry.DecodeCommand(kind, body); return err })
+		runCodec(b, h.name+"/decode/library", body, func() error { return core.DecMode.Unmarshal(body, commandTypes[kind]()) })
 	}
 }
 

@@ -10,6 +10,10 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/certificate"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/quotacount"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -29,33 +33,33 @@ func newAuthority(b *fixture) authority {
 	return authority{b, b.enableLeaseMount("pki/")}
 }
 
-func (a authority) change(caller token.Hash) *ChangeCertificates {
-	return &ChangeCertificates{
-		Step: Transact{Caller: a.as(caller), Mount: a.mount.Path, UUID: a.mount.UUID}, Path: "pki/issue/web",
+func (a authority) change(caller token.Hash) *leases.ChangeCertificates {
+	return &leases.ChangeCertificates{
+		Step: core.Transact{Caller: a.as(caller), Mount: a.mount.Path, UUID: a.mount.UUID}, Path: "pki/issue/web",
 	}
 }
 
 // describe returns a certificate that is valid for a day.
-func (a authority) describe(serial string) CertificateDescription {
-	return CertificateDescription{
+func (a authority) describe(serial string) leases.CertificateDescription {
+	return leases.CertificateDescription{
 		Serial: []byte(serial), Issuer: "ca", Role: "web", CommonName: serial + ".example.com",
 		Names: []string{"www.Example.org", ""}, NotAfter: a.at.Add(24 * time.Hour), Bytes: []byte("der of " + serial),
 	}
 }
 
-func (a authority) issue(caller token.Hash, serial string) *ChangeCertificates {
+func (a authority) issue(caller token.Hash, serial string) *leases.ChangeCertificates {
 	c := a.change(caller)
-	c.Added = []NewCertificate{{Certificate: a.describe(serial)}}
+	c.Added = []leases.NewCertificate{{Certificate: a.describe(serial)}}
 	return c
 }
 
-func (a authority) issueTied(caller token.Hash, serial string) *ChangeCertificates {
+func (a authority) issueTied(caller token.Hash, serial string) *leases.ChangeCertificates {
 	c := a.issue(caller, serial)
 	c.Added[0].Tied = true
 	return c
 }
 
-func (a authority) issueLeased(caller token.Hash, serial string) *ChangeCertificates {
+func (a authority) issueLeased(caller token.Hash, serial string) *leases.ChangeCertificates {
 	c := a.issue(caller, serial)
 	c.Added[0].Lease = c.Path + "/" + serial
 	return c
@@ -64,16 +68,16 @@ func (a authority) issueLeased(caller token.Hash, serial string) *ChangeCertific
 // issueMany ties n certificates to a token, in one entry.
 func (a authority) issueMany(caller token.Hash, n int) {
 	a.Helper()
-	var cs []Command
+	var cs []core.Command
 	for i := range n {
 		cs = append(cs, a.issueTied(caller, fmt.Sprintf("%05d", i)))
 	}
 	a.mustApplyAll(cs)
 }
 
-func (a authority) revoke(serial string) *ChangeCertificates {
+func (a authority) revoke(serial string) *leases.ChangeCertificates {
 	c := a.change(a.root)
-	c.Revoked = []CertificateRevocation{{Certificate: CertificateDescription{Serial: []byte(serial)}, At: a.at}}
+	c.Revoked = []leases.CertificateRevocation{{Certificate: leases.CertificateDescription{Serial: []byte(serial)}, At: a.at}}
 	return c
 }
 
@@ -81,8 +85,8 @@ func (a authority) revoke(serial string) *ChangeCertificates {
 func (a authority) wantRevoked(revoked bool, serials ...string) {
 	a.Helper()
 	for _, serial := range serials {
-		c, found := a.m.Certificates().Find(a.mount.UUID, serial, a.at)
-		page := a.m.Freeze().Search(a.at).Certificates(CertificateQuery{Serial: serial, Revoked: &revoked}, "", 1)
+		c, found := leases.CertificatesOf(a.m).Find(a.mount.UUID, serial, a.at)
+		page := search.New(a.m.Freeze(), a.at).Certificates(search.CertificateQuery{Serial: serial, Revoked: &revoked}, "", 1)
 		if !found || (c.RevokedAt != 0) != revoked || page.Count != 1 {
 			a.Errorf("certificate %s: found %v, revoked at %d, %d matches of a search; want revoked %v",
 				serial, found, c.RevokedAt, page.Count, revoked)
@@ -90,7 +94,9 @@ func (a authority) wantRevoked(revoked bool, serials ...string) {
 	}
 }
 
-func (a authority) list() RevocationList { return a.m.RevocationList(a.mount.UUID, "ca") }
+func (a authority) list() leases.RevocationList {
+	return leases.RevocationListOf(a.m, a.mount.UUID, "ca")
+}
 
 func (a authority) wantListed(want ...string) {
 	a.Helper()
@@ -114,51 +120,51 @@ func TestCertificateReadsBackAfterASnapshot(t *testing.T) {
 		Description: c.Added[0].Certificate, Mount: a.mount.UUID, Stored: a.at, Path: c.Path, Accessor: "root",
 		Owner: c.Owner, Holder: 1,
 	}
-	if got, _ := a.m.Certificates().Find(a.mount.UUID, "\x00\xffa", a.at); !reflect.DeepEqual(got.Row, want) {
+	if got, _ := leases.CertificatesOf(a.m).Find(a.mount.UUID, "\x00\xffa", a.at); !reflect.DeepEqual(got.Row, want) {
 		t.Errorf("got %+v, want %+v", got.Row, want)
 	}
 }
 
 func TestTiedCertificateEndsWithItsToken(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(a authority, top, holder token.Hash) Command{
-		"the token": func(a authority, _, holder token.Hash) Command {
-			return &RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}}
+	for name, end := range map[string]func(a authority, top, holder token.Hash) core.Command{
+		"the token": func(a authority, _, holder token.Hash) core.Command {
+			return &core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}}
 		},
-		"the token alone": func(a authority, _, holder token.Hash) Command {
-			return &RevokeOrphan{Caller: a.as(a.root), Target: Target{Token: holder}}
+		"the token alone": func(a authority, _, holder token.Hash) core.Command {
+			return &core.RevokeOrphan{Caller: a.as(a.root), Target: core.Target{Token: holder}}
 		},
-		"its tree": func(a authority, top, _ token.Hash) Command {
-			return &RevokeToken{Caller: a.as(a.root), Target: Target{Token: top}}
+		"its tree": func(a authority, top, _ token.Hash) core.Command {
+			return &core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: top}}
 		},
-		"a path": func(a authority, _, _ token.Hash) Command {
-			return &RevokePrefix{Caller: a.as(a.root), Prefix: "auth/staff"}
+		"a path": func(a authority, _, _ token.Hash) core.Command {
+			return &core.RevokePrefix{Caller: a.as(a.root), Prefix: "auth/staff"}
 		},
-		"a filter": func(a authority, _, _ token.Hash) Command {
-			return &RevokeByFilter{Caller: a.as(a.root), Filter: `path != "auth/token/root"`, Dialect: a.m.FilterDialect()}
+		"a filter": func(a authority, _, _ token.Hash) core.Command {
+			return &search.RevokeByFilter{Caller: a.as(a.root), Filter: `path != "auth/token/root"`, Dialect: a.m.FilterDialect()}
 		},
-		"a person": func(a authority, top, _ token.Hash) Command {
+		"a person": func(a authority, top, _ token.Hash) core.Command {
 			id, _ := identity.ParseID(mustLookup(a.fixture, top).Login.Entity)
-			return &Offboard{Caller: a.as(a.root), Entity: id}
+			return &entity.Offboard{Caller: a.as(a.root), Entity: id}
 		},
-		"its entity": func(a authority, top, _ token.Hash) Command {
+		"its entity": func(a authority, top, _ token.Hash) core.Command {
 			id, _ := identity.ParseID(mustLookup(a.fixture, top).Login.Entity)
-			return &DeleteEntities{Caller: a.as(a.root), IDs: []identity.ID{id}}
+			return &entity.DeleteEntities{Caller: a.as(a.root), IDs: []identity.ID{id}}
 		},
-		"the login method": func(a authority, _, _ token.Hash) Command {
-			return &DisableMount{Caller: a.as(a.root), Path: "auth/staff/"}
+		"the login method": func(a authority, _, _ token.Hash) core.Command {
+			return &core.DisableMount{Caller: a.as(a.root), Path: "auth/staff/"}
 		},
-		"expiry": func(a authority, _, _ token.Hash) Command {
+		"expiry": func(a authority, _, _ token.Hash) core.Command {
 			a.at = a.at.Add(2 * time.Hour)
 			a.wantRevoked(true, "leased", "tied") // before any entry
-			return &ExpireTokens{Limit: 10}
+			return &core.ExpireTokens{Limit: 10}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAuthority(newFixture(t))
 			top, _ := a.logIn(a.enableAuthMount("staff"), "amy")
 			holder := a.createToken(top, nil)
-			a.mustApplyAll([]Command{
+			a.mustApplyAll([]core.Command{
 				a.issueTied(holder, "tied"), a.issueLeased(holder, "leased"), a.issue(holder, "free"),
 				a.issueTied(a.root, "other"),
 			})
@@ -167,7 +173,7 @@ func TestTiedCertificateEndsWithItsToken(t *testing.T) {
 			a.wantRevoked(true, "tied", "leased")
 			a.wantRevoked(false, "free", "other")
 			a.wantListed("leased", "tied")
-			if n := a.m.leases.table.Len(); n != 0 && name != "its entity" { // that token is only blocked
+			if n := leases.Of(a.m).Table.Len(); n != 0 && name != "its entity" { // that token is only blocked
 				t.Errorf("%d leases are left, want none", n)
 			}
 		})
@@ -180,10 +186,10 @@ func TestTiedCertificateOutlivesOrphaningAndRotation(t *testing.T) {
 	parent := a.createToken(a.root, nil)
 	holder := a.createToken(parent, nil)
 	a.mustApply(a.issueTied(holder, "a"))
-	a.mustApply(&RevokeOrphan{Caller: a.as(a.root), Target: Target{Token: parent}})
+	a.mustApply(&core.RevokeOrphan{Caller: a.as(a.root), Target: core.Target{Token: parent}})
 	a.mustApply(a.rotation(holder, token.Hash{0xee}))
 	a.wantRevoked(false, "a")
-	a.mustApply(&RevokeKey{Caller: a.as(a.root), Key: token.Hash{0xee}})
+	a.mustApply(&core.RevokeKey{Caller: a.as(a.root), Key: token.Hash{0xee}})
 	a.wantListed("a")
 }
 
@@ -191,10 +197,10 @@ func TestTokenWithTheSameHashRevivesNoCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newAuditedFixture(t))
 	holder := a.createToken(a.root, nil)
-	a.issueMany(holder, certificateStep+1)
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}})
+	a.issueMany(holder, leases.certificateStep+1)
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}})
 	a.createToken(a.root, func(r *token.Record) { r.Hash = holder })
-	a.wantRevoked(true, fmt.Sprintf("%05d", certificateStep))
+	a.wantRevoked(true, fmt.Sprintf("%05d", leases.certificateStep))
 	a.mustApply(a.issueTied(holder, "new"))
 	a.wantRevoked(false, "new")
 }
@@ -203,19 +209,19 @@ func TestCertificatesOfALargeTreeAreListedInSteps(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
 	holder := a.createToken(a.root, nil)
-	a.issueMany(holder, certificateStep+10)
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}})
-	first, last, revokedAt := a.list(), fmt.Sprintf("%05d", certificateStep+9), a.at
-	if a.wantRevoked(true, last); first.Len() != certificateStep || !a.m.ReclaimPending() {
-		t.Errorf("%d entries after the revocation, want %d and pending work", first.Len(), certificateStep)
+	a.issueMany(holder, leases.certificateStep+10)
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}})
+	first, last, revokedAt := a.list(), fmt.Sprintf("%05d", leases.certificateStep+9), a.at
+	if a.wantRevoked(true, last); first.Len() != leases.certificateStep || !a.m.ReclaimPending() {
+		t.Errorf("%d entries after the revocation, want %d and pending work", first.Len(), leases.certificateStep)
 	}
 	a.snapshotAndRestore()
 	a.at = a.at.Add(time.Second)
-	a.mustApply(&Tick{})
-	if l := a.list(); l.Len() != certificateStep+10 || l.Version <= first.Version || a.m.ReclaimPending() {
+	a.mustApply(&core.Tick{})
+	if l := a.list(); l.Len() != leases.certificateStep+10 || l.Version <= first.Version || a.m.ReclaimPending() {
 		t.Errorf("%d entries at version %d, want all at a version above %d", l.Len(), l.Version, first.Version)
 	}
-	if c, _ := a.m.Certificates().Find(a.mount.UUID, last, a.at); c.RevokedAt != revokedAt {
+	if c, _ := leases.CertificatesOf(a.m).Find(a.mount.UUID, last, a.at); c.RevokedAt != revokedAt {
 		t.Errorf("revoked at %d, want the time of the token's end, %d", c.RevokedAt, revokedAt)
 	}
 }
@@ -225,18 +231,18 @@ func TestHoldersOfCertificatesAreRemovedInSteps(t *testing.T) {
 	a := newAuthority(newFixture(t))
 	parent := a.createToken(a.root, nil)
 	var serials []string
-	for i := range 2 * holderStep {
+	for i := range 2 * core.costlyStep {
 		serials = append(serials, fmt.Sprintf("%05d", i))
 		holder := a.createToken(parent, func(r *token.Record) {
 			r.Hash, r.Accessor = token.Hash{0xff, byte(i), byte(i >> 8), 1}, token.Accessor(serials[i])
 		})
 		a.mustApply(a.issueTied(holder, serials[i]))
 	}
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: parent}})
-	if a.wantRevoked(true, serials...); a.list().Len() != holderStep {
-		t.Errorf("%d entries after the revocation, want %d", a.list().Len(), holderStep)
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: parent}})
+	if a.wantRevoked(true, serials...); a.list().Len() != core.costlyStep {
+		t.Errorf("%d entries after the revocation, want %d", a.list().Len(), core.costlyStep)
 	}
-	a.mustApply(&Tick{})
+	a.mustApply(&core.Tick{})
 	if a.list().Len() != len(serials) {
 		t.Errorf("%d entries after the next step, want %d", a.list().Len(), len(serials))
 	}
@@ -247,24 +253,24 @@ func TestCertificatesAreListedDuringAnAuditOutage(t *testing.T) {
 	a := newAuthority(newAuditedFixture(t))
 	holder := a.createToken(a.root, nil)
 	a.mustApply(a.issueTied(holder, "a"))
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}})
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}})
 	a.wantRevoked(true, "a")
-	dead, _ := a.m.Certificates().DeadHolders(a.at, token.Hash{}, 10)
-	a.mustApply(&EndLeases{Tokens: dead})
+	dead, _ := leases.CertificatesOf(a.m).DeadHolders(a.at, token.Hash{}, 10)
+	a.mustApply(&leases.EndLeases{Tokens: dead})
 	a.wantListed("a")
 }
 
 func TestRevokingALeaseRevokesItsCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.mustApplyAll([]Command{a.issueLeased(a.root, "a"), a.issueLeased(a.root, "b"), a.issueTied(a.root, "c")})
+	a.mustApplyAll([]core.Command{a.issueLeased(a.root, "a"), a.issueLeased(a.root, "b"), a.issueTied(a.root, "c")})
 	a.snapshotAndRestore()
-	a.mustApply(&RevokeLease{Caller: a.as(a.root), ID: "pki/issue/web/a"})
+	a.mustApply(&leases.RevokeLease{Caller: a.as(a.root), ID: "pki/issue/web/a"})
 	a.wantListed("a")
-	if r, _ := a.m.Freeze().Search(a.at).Preview(Scope{Prefixes: []string{"pki/issue"}}, a.root); r.Certificates != 2 {
+	if r, _ := search.New(a.m.Freeze(), a.at).Preview(search.Scope{Prefixes: []string{"pki/issue"}}, a.root); r.Certificates != 2 {
 		t.Errorf("the preview counts %d certificates, want 2", r.Certificates)
 	}
-	a.mustApply(&RevokePrefix{Caller: a.as(a.root), Prefix: "pki/issue"})
+	a.mustApply(&core.RevokePrefix{Caller: a.as(a.root), Prefix: "pki/issue"})
 	a.wantListed("a", "b", "c")
 	a.wantDue()
 }
@@ -272,16 +278,16 @@ func TestRevokingALeaseRevokesItsCertificate(t *testing.T) {
 func TestExpiredCertificatesLeave(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.mustApplyAll([]Command{a.issueTied(a.root, "a"), a.issueLeased(a.root, "b"), a.issue(a.root, "c"), a.revoke("c")})
+	a.mustApplyAll([]core.Command{a.issueTied(a.root, "a"), a.issueLeased(a.root, "b"), a.issue(a.root, "c"), a.revoke("c")})
 	before := a.list().Version
 	a.at = a.at.Add(24 * time.Hour)
-	a.mustApply(&Tick{})
+	a.mustApply(&core.Tick{})
 	a.wantRevoked(false, "a", "b") // NotAfter is inclusive, and the expiry of a lease is no revocation
-	a.at = a.m.Certificates().NextDeadline()
-	if _, found := a.m.Certificates().Find(a.mount.UUID, "a", a.at); found {
+	a.at = leases.CertificatesOf(a.m).NextDeadline()
+	if _, found := leases.CertificatesOf(a.m).Find(a.mount.UUID, "a", a.at); found {
 		t.Error("an expired certificate is found")
 	}
-	a.mustApply(&Tick{})
+	a.mustApply(&core.Tick{})
 	if a.wantListed(); a.m.Metrics().Certificates != 0 || a.list().Version <= before {
 		t.Errorf("got %+v and the version %d, want no certificates and a version above %d", a.m.Metrics(), a.list().Version, before)
 	}
@@ -290,23 +296,23 @@ func TestExpiredCertificatesLeave(t *testing.T) {
 func TestDisabledMountFreesItsCertificates(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.issueMany(a.root, certificateStep)
-	a.mustApplyAll([]Command{a.issueLeased(a.root, "a"), a.issue(a.root, "free"), a.revoke("00000")})
-	a.mustApply(&DisableMount{Caller: a.as(a.root), Path: "pki/"})
+	a.issueMany(a.root, leases.certificateStep)
+	a.mustApplyAll([]core.Command{a.issueLeased(a.root, "a"), a.issue(a.root, "free"), a.revoke("00000")})
+	a.mustApply(&core.DisableMount{Caller: a.as(a.root), Path: "pki/"})
 	a.snapshotAndRestore()
-	if page := a.m.Freeze().Search(a.at).Certificates(CertificateQuery{}, "", 10); page.Count != 0 {
+	if page := search.New(a.m.Freeze(), a.at).Certificates(search.CertificateQuery{}, "", 10); page.Count != 0 {
 		t.Errorf("a search finds %d certificates, want none", page.Count)
 	}
-	a.mustApply(&Tick{})
-	if got, want := a.m.Metrics().Certificates, certificateStep+1; got != want || a.m.ReclaimPending() {
+	a.mustApply(&core.Tick{})
+	if got, want := a.m.Metrics().Certificates, leases.certificateStep+1; got != want || a.m.ReclaimPending() {
 		t.Errorf("%d certificates are left, want the %d revoked ones and no pending work", got, want)
 	}
 	a.snapshotAndRestore()
-	a.at = a.m.Certificates().NextDeadline()
-	a.mustApply(&Tick{})
-	a.mustApply(&Tick{})
-	if used := a.m.MemoryByArea()["certificates"]; used != 0 || ordered.Len(a.m.mounts.disabled) != 0 {
-		t.Errorf("%d bytes and %d disabled mounts are left, want none", used, ordered.Len(a.m.mounts.disabled))
+	a.at = leases.CertificatesOf(a.m).NextDeadline()
+	a.mustApply(&core.Tick{})
+	a.mustApply(&core.Tick{})
+	if used := a.m.MemoryByArea()["certificates"]; used != 0 || ordered.Len(a.m.Mounts.Disabled) != 0 {
+		t.Errorf("%d bytes and %d disabled mounts are left, want none", used, ordered.Len(a.m.Mounts.Disabled))
 	}
 }
 
@@ -315,24 +321,24 @@ func TestRefusedCertificateChangesNothing(t *testing.T) {
 	a := newAuthority(newFixture(t))
 	a.mustApply(a.issue(a.root, "a"))
 	dead := a.createToken(a.root, nil)
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: dead}})
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: dead}})
 	large, twice := a.issue(a.root, "b"), a.issue(a.root, "b")
 	large.Added[0].Certificate.Bytes = make([]byte, certificate.MaxBytes)
 	twice.Added = append(twice.Added, twice.Added...)
 	for _, c := range []struct {
-		code    Code
+		code    core.Code
 		text    string
-		command *ChangeCertificates
+		command *leases.ChangeCertificates
 	}{
-		{Invalid, "serial number 61", a.issue(a.root, "a")},
-		{Invalid, "serial number 62", twice},
-		{Invalid, "65536 bytes", large},
-		{Invalid, "needs an issuer", a.issue(a.root, "")},
-		{Invalid, "batch token", a.issueTied(token.Hash{}, "b")},
-		{Invalid, "last use", a.issueTied(a.createToken(a.root, func(r *token.Record) { r.NumUses = 1 }), "b")},
-		{Forbidden, "permission denied", a.issueTied(dead, "b")},
+		{core.Invalid, "serial number 61", a.issue(a.root, "a")},
+		{core.Invalid, "serial number 62", twice},
+		{core.Invalid, "65536 bytes", large},
+		{core.Invalid, "needs an issuer", a.issue(a.root, "")},
+		{core.Invalid, "batch token", a.issueTied(token.Hash{}, "b")},
+		{core.Invalid, "last use", a.issueTied(a.createToken(a.root, func(r *token.Record) { r.NumUses = 1 }), "b")},
+		{core.Forbidden, "permission denied", a.issueTied(dead, "b")},
 	} {
-		c.command.Step.Writes = []Write{{Kind: WritePut, Key: "k"}}
+		c.command.Step.Writes = []core.Write{{Kind: core.WritePut, Key: "k"}}
 		a.wantRefused(c.code, c.text, c.command)
 	}
 	if a.wantStorage(a.mount); a.m.Metrics().Certificates != 1 {
@@ -340,7 +346,7 @@ func TestRefusedCertificateChangesNothing(t *testing.T) {
 	}
 	old := authority{fixture: newFixture(t)}
 	old.mount = old.enableLeaseMount("pki/")
-	old.wantRefused(Invalid, "cluster version 7", old.issue(old.root, "a"))
+	old.wantRefused(core.Invalid, "cluster version 7", old.issue(old.root, "a"))
 }
 
 func TestSecondRevocationIsStale(t *testing.T) {
@@ -356,15 +362,15 @@ func TestSecondRevocationIsStale(t *testing.T) {
 func TestOneRequesterCannotFillTheMemoryWithCertificates(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.mustApply(&PutMemoryBudget{Caller: a.as(a.root), Bytes: 4 << 20})
+	a.mustApply(&core.PutMemoryBudget{Caller: a.as(a.root), Bytes: 4 << 20})
 	greedy, other := a.createToken(a.root, nil), a.createToken(a.root, nil)
-	var r Result
+	var r core.Result
 	for i := 0; r.Code == 0; i++ {
 		c := a.issue(greedy, fmt.Sprint(i))
 		c.Added[0].Certificate.Bytes = make([]byte, 60_000)
 		r = a.apply(c)
 	}
-	if percent := a.m.Memory().Percent(); r.Code != TooMany || percent > 55 {
+	if percent := a.m.Memory().Percent(); r.Code != core.TooMany || percent > 55 {
 		t.Errorf("refused with %d %q at %d%% of the budget, want TooMany at about half", r.Code, r.Message, percent)
 	}
 	a.mustApply(a.issue(other, "other"))
@@ -374,14 +380,14 @@ func TestOneRequesterCannotFillTheMemoryWithCertificates(t *testing.T) {
 func TestManyTokensCannotFillTheMemoryWithCertificates(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.mustApply(&PutMemoryBudget{Caller: a.as(a.root), Bytes: 4 << 20})
+	a.mustApply(&core.PutMemoryBudget{Caller: a.as(a.root), Bytes: 4 << 20})
 	serial := 0
 	fill := func(account token.Accessor) (issued int) {
 		for caller := a.createToken(a.root, nil); ; issued++ {
 			serial++
 			c := a.issue(caller, fmt.Sprint(serial))
 			c.Account, c.Added[0].Certificate.Bytes = account, make([]byte, 60_000)
-			if r := a.apply(c); r.Code == TooMany {
+			if r := a.apply(c); r.Code == core.TooMany {
 				return issued
 			} else if r.Code != 0 {
 				t.Fatalf("refused with %d %q, want TooMany", r.Code, r.Message)
@@ -397,13 +403,13 @@ func TestManyTokensCannotFillTheMemoryWithCertificates(t *testing.T) {
 	if percent := a.m.Memory().Percent(); percent < 50 || percent > 55 {
 		t.Errorf("%d%% of the budget is used, want about half", percent)
 	}
-	a.wantRefused(TooMany, "", a.issue(a.root, "root"))
+	a.wantRefused(core.TooMany, "", a.issue(a.root, "root"))
 	issuer := a.issue(a.root, "issuer")
 	issuer.Added[0].Certificate.Role = ""
 	a.mustApply(issuer)
 	verbatim := a.issue(a.createToken(a.root, nil), "verbatim")
 	verbatim.Added[0].Certificate.Role = ""
-	a.wantRefused(TooMany, "", verbatim)
+	a.wantRefused(core.TooMany, "", verbatim)
 	unstored := a.revoke("unstored")
 	unstored.Step.Caller, unstored.Revoked[0].Certificate = a.as(a.createToken(a.root, nil)), a.describe("unstored")
 	a.mustApply(unstored)
@@ -415,14 +421,14 @@ func TestTiedCertificatesCountForQuotas(t *testing.T) {
 	holder, n := a.createToken(a.root, nil), quotacount.LeaseStep+5
 	a.issueMany(holder, n)
 	// The recount takes two entries, and ties begin and end before and behind its cursor.
-	a.mustApplyAll([]Command{
+	a.mustApplyAll([]core.Command{
 		a.leaseQuota("q", quota.Scope{Mount: "pki/"}, n+1, 0), a.revoke("00000"), a.revoke(fmt.Sprintf("%05d", n-1)),
 		a.issueTied(holder, "0"), a.issueTied(holder, "z"), a.issueLeased(holder, "leased"),
 	})
 	a.mustApply(a.issue(holder, "free"))
 	a.wantCounter("q", n+1)
-	a.wantRefused(TooMany, quotaExceeded, a.issueTied(holder, "b"))
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}})
+	a.wantRefused(core.TooMany, quotaExceeded, a.issueTied(holder, "b"))
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}})
 	a.wantCounter("q", 0)
 }
 
@@ -430,18 +436,18 @@ func TestRestoreKeepsCertificatesAndRevocations(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
 	stays, returns := a.createToken(a.root, nil), a.createToken(a.root, nil)
-	a.mustApplyAll([]Command{
+	a.mustApplyAll([]core.Command{
 		a.issue(a.root, "old, revoked"), a.issueTied(returns, "old, token revoked"), a.issueTied(stays, "old"),
 		a.issueLeased(stays, "old, lease revoked"),
 	})
 	backup := a.clone()
 	a.at = a.at.Add(time.Minute)
 	lost := a.createToken(a.root, nil)
-	a.mustApplyAll([]Command{
+	a.mustApplyAll([]core.Command{
 		a.issue(a.root, "new, revoked"), a.issue(lost, "new, free"), a.issueTied(stays, "new"),
 		a.issueTied(lost, "new, token lost"), a.issueLeased(stays, "new, lease lost"),
-		a.revoke("old, revoked"), a.revoke("new, revoked"), &RevokeLease{Caller: a.as(a.root), ID: "pki/issue/web/old, lease revoked"},
-		&RevokeToken{Caller: a.as(a.root), Target: Target{Token: returns}},
+		a.revoke("old, revoked"), a.revoke("new, revoked"), &leases.RevokeLease{Caller: a.as(a.root), ID: "pki/issue/web/old, lease revoked"},
+		&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: returns}},
 	})
 	before := a.list().Version
 	changes := a.restore(backup, 10).Effects.Changes
@@ -450,10 +456,10 @@ func TestRestoreKeepsCertificatesAndRevocations(t *testing.T) {
 	if a.wantDue(); a.list().Version <= before {
 		t.Errorf("got the version %d, want one above %d", a.list().Version, before)
 	}
-	if len(changes) != 1 || changes[0].Kind != changeOfRevocation || changes[0].Count != 4 {
+	if len(changes) != 1 || changes[0].Kind != leases.changeOfRevocation || changes[0].Count != 4 {
 		t.Errorf("got the changes %+v, want 4 kept revocations", changes)
 	}
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: stays}})
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: stays}})
 	a.wantRevoked(true, "old", "new")
 }
 
@@ -464,8 +470,8 @@ func TestRestoreThatProlongsATokenRevokesItsCertificates(t *testing.T) {
 	child := a.createToken(parent, nil)
 	a.mustApply(a.issueTied(child, "old"))
 	backup := a.clone()
-	a.mustApplyAll([]Command{
-		&RenewToken{Caller: a.as(a.root), Target: Target{Token: parent}, Increment: time.Minute, MaxTTL: time.Hour},
+	a.mustApplyAll([]core.Command{
+		&core.RenewToken{Caller: a.as(a.root), Target: core.Target{Token: parent}, Increment: time.Minute, MaxTTL: time.Hour},
 		a.issueTied(parent, "new"),
 	})
 	a.at = a.at.Add(2 * time.Minute) // no entry records the expiry
@@ -481,12 +487,12 @@ func TestRestoreKeepsTheCertificatesOfANewerMount(t *testing.T) {
 	backup := b.clone()
 	a := newAuthority(b)
 	c := a.issue(a.root, "a")
-	c.Step.Writes = []Write{{Kind: WritePut, Key: storage.KeptPrefix + "key"}}
-	c.Issuers = []CertificateDescription{a.describe("root")}
-	a.mustApplyAll([]Command{c, a.revoke("a")})
+	c.Step.Writes = []core.Write{{Kind: core.WritePut, Key: storage.KeptPrefix + "key"}}
+	c.Issuers = []leases.CertificateDescription{a.describe("root")}
+	a.mustApplyAll([]core.Command{c, a.revoke("a")})
 	a.restore(backup, 10)
 	a.wantListed("a")
-	if page := a.m.Freeze().Search(a.at).Certificates(CertificateQuery{IsIssuer: new(true)}, "", 1); page.Count != 1 {
+	if page := search.New(a.m.Freeze(), a.at).Certificates(search.CertificateQuery{IsIssuer: new(true)}, "", 1); page.Count != 1 {
 		t.Errorf("a search finds %d issuers, want 1", page.Count)
 	}
 }
@@ -496,9 +502,9 @@ func TestRestoreReportsTheIssuersThatWentWithAMount(t *testing.T) {
 	a := newAuthority(newFixture(t))
 	a.mustApply(a.issue(a.root, "a"))
 	backup := a.clone()
-	a.mustApply(&DisableMount{Caller: a.as(a.root), Path: "pki/"})
+	a.mustApply(&core.DisableMount{Caller: a.as(a.root), Path: "pki/"})
 	changes := a.restore(backup, 10).Effects.Changes
-	if !slices.ContainsFunc(changes, func(c RestoreChange) bool { return c.Kind == changeOfAuthority }) {
+	if !slices.ContainsFunc(changes, func(c core.RestoreChange) bool { return c.Kind == leases.changeOfAuthority }) {
 		t.Errorf("got the changes %+v, want a reverted authority", changes)
 	}
 }
@@ -507,14 +513,14 @@ func TestRevocationReportCountsCertificates(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
 	holder := a.createToken(a.root, nil)
-	a.mustApplyAll([]Command{
+	a.mustApplyAll([]core.Command{
 		a.issueTied(holder, "a"), a.issueLeased(holder, "b"), a.issue(holder, "c"), a.issueTied(holder, "d"),
 		a.revoke("d"), a.issueTied(a.root, "e"),
 	})
 	const text = `path == "auth/token/create"`
 	f, _ := filter.Parse(text)
-	preview, _ := a.m.Freeze().Search(a.at).Preview(Scope{Filter: f}, a.root)
-	r := a.mustApply(&RevokeByFilter{Caller: a.as(a.root), Filter: text, Dialect: a.m.FilterDialect()})
+	preview, _ := search.New(a.m.Freeze(), a.at).Preview(search.Scope{Filter: f}, a.root)
+	r := a.mustApply(&search.RevokeByFilter{Caller: a.as(a.root), Filter: text, Dialect: a.m.FilterDialect()})
 	if report, _ := r.RevocationReport(); preview.Certificates != 2 || report.Certificates != 2 {
 		t.Errorf("the preview counts %d certificates and the report %d, want 2", preview.Certificates, report.Certificates)
 	}
@@ -527,21 +533,21 @@ func TestRestoreKeepsTheRevocationsOfADisabledMount(t *testing.T) {
 	withoutMount := b.clone()
 	a := newAuthority(b)
 	holder := a.createToken(a.root, nil)
-	a.mustApplyAll([]Command{a.issue(a.root, "free"), a.issue(a.root, "old"), a.issueTied(holder, "tied")})
+	a.mustApplyAll([]core.Command{a.issue(a.root, "free"), a.issue(a.root, "old"), a.issueTied(holder, "tied")})
 	backup := a.clone()
 	endIssuer := a.issue(a.root, "new")
-	endIssuer.Step.Writes = []Write{{Kind: WritePut, Key: EndedIssuerPrefix + "ca", Value: []byte("revoked")}}
-	a.mustApplyAll([]Command{endIssuer, a.revoke("old"), a.revoke("new")})
-	a.mustApply(&DisableMount{Caller: a.as(a.root), Path: "pki/"})
+	endIssuer.Step.Writes = []core.Write{{Kind: core.WritePut, Key: leases.EndedIssuerPrefix + "ca", Value: []byte("revoked")}}
+	a.mustApplyAll([]core.Command{endIssuer, a.revoke("old"), a.revoke("new")})
+	a.mustApply(&core.DisableMount{Caller: a.as(a.root), Path: "pki/"})
 	a.snapshotAndRestore()
-	a.mustApply(&RevokeToken{Caller: a.as(a.root), Target: Target{Token: holder}})
+	a.mustApply(&core.RevokeToken{Caller: a.as(a.root), Target: core.Target{Token: holder}})
 	a.restore(withoutMount, 10)
-	a.mustApply(&Tick{})
+	a.mustApply(&core.Tick{})
 	a.restore(backup, 10)
-	a.mustApply(&Tick{})
+	a.mustApply(&core.Tick{})
 	a.wantListed("new", "old", "tied")
 	a.wantRevoked(false, "free")
-	if got := ordered.At(a.m.mounts.stores, a.mount.UUID).Find(EndedIssuerPrefix + "ca").Value; string(got) != "revoked" {
+	if got := ordered.At(a.m.Mounts.Stores, a.mount.UUID).Find(leases.EndedIssuerPrefix + "ca").Value; string(got) != "revoked" {
 		t.Errorf("the mark of the issuer is %q, want it kept", got)
 	}
 }
@@ -549,20 +555,20 @@ func TestRestoreKeepsTheRevocationsOfADisabledMount(t *testing.T) {
 func TestPrefixRevokesTiedCertificatesInSteps(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(newFixture(t))
-	a.issueMany(a.root, 2*certificateStep+1)
+	a.issueMany(a.root, 2*leases.certificateStep+1)
 	neighbor := a.issueTied(a.root, "neighbor")
 	neighbor.Path += "2"
-	a.mustApplyAll([]Command{neighbor, a.issue(a.root, "free")})
-	a.mustApply(&RevokePrefix{Caller: a.as(a.root), Prefix: "pki/issue/web"})
-	if a.wantRevoked(true, fmt.Sprintf("%05d", 2*certificateStep)); a.list().Len() > certificateStep {
-		t.Errorf("one entry has listed %d certificates, want at most %d", a.list().Len(), certificateStep)
+	a.mustApplyAll([]core.Command{neighbor, a.issue(a.root, "free")})
+	a.mustApply(&core.RevokePrefix{Caller: a.as(a.root), Prefix: "pki/issue/web"})
+	if a.wantRevoked(true, fmt.Sprintf("%05d", 2*leases.certificateStep)); a.list().Len() > leases.certificateStep {
+		t.Errorf("one entry has listed %d certificates, want at most %d", a.list().Len(), leases.certificateStep)
 	}
 	a.snapshotAndRestore()
 	a.at = a.at.Add(time.Second)
 	a.mustApply(a.issueTied(a.root, "later"))
-	a.mustApply(&Tick{})
-	if a.wantRevoked(false, "neighbor", "free", "later"); a.list().Len() != 2*certificateStep+1 || a.m.ReclaimPending() {
-		t.Errorf("%d certificates are listed, want %d and no pending work", a.list().Len(), 2*certificateStep+1)
+	a.mustApply(&core.Tick{})
+	if a.wantRevoked(false, "neighbor", "free", "later"); a.list().Len() != 2*leases.certificateStep+1 || a.m.ReclaimPending() {
+		t.Errorf("%d certificates are listed, want %d and no pending work", a.list().Len(), 2*leases.certificateStep+1)
 	}
 }
 
@@ -576,9 +582,9 @@ func TestMergedEntityKeepsItsCertificatesUntilItIsDeleted(t *testing.T) {
 		ids = append(ids, id)
 		a.mustApply(a.issueTied(holder, name))
 	}
-	a.mustApply(&MergeEntities{Caller: a.as(a.root), Merge: identity.Merge{To: ids[0], From: ids[1:2]}})
-	a.mustApply(&DeleteEntities{Caller: a.as(a.root), IDs: ids[2:]})
+	a.mustApply(&entity.MergeEntities{Caller: a.as(a.root), Merge: identity.Merge{To: ids[0], From: ids[1:2]}})
+	a.mustApply(&entity.DeleteEntities{Caller: a.as(a.root), IDs: ids[2:]})
 	a.wantListed("eve")
-	a.mustApply(&DeleteEntities{Caller: a.as(a.root), IDs: ids[:1]})
+	a.mustApply(&entity.DeleteEntities{Caller: a.as(a.root), IDs: ids[:1]})
 	a.wantListed("amy", "bob", "eve")
 }

@@ -5,6 +5,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 )
 
 func TestClusterVersionIsNeverLowered(t *testing.T) {
@@ -12,11 +22,11 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 	if v := b.m.ClusterVersion(); v != 0 {
 		t.Fatalf("a new machine is at version %d, want 0", v)
 	}
-	for _, next := range []uint32{ClusterVersion, 0} {
-		b.mustApply(&SetClusterVersion{Version: next})
+	for _, next := range []uint32{core.ClusterVersion, 0} {
+		b.mustApply(&core.SetClusterVersion{Version: next})
 		b.snapshotAndRestore()
-		if v := b.m.ClusterVersion(); v != ClusterVersion {
-			t.Errorf("at version %d after an entry that says %d, want %d", v, next, ClusterVersion)
+		if v := b.m.ClusterVersion(); v != core.ClusterVersion {
+			t.Errorf("at version %d after an entry that says %d, want %d", v, next, core.ClusterVersion)
 		}
 	}
 }
@@ -25,18 +35,18 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 // are refused with an error that names the remedy.
 func TestNewerClusterVersionStopsTheNode(t *testing.T) {
 	b := newFixture(t)
-	body, err := encMode.Marshal(&SetClusterVersion{Version: ClusterVersion + 1})
+	body, err := core.encMode.Marshal(&core.SetClusterVersion{Version: core.ClusterVersion + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	entry := AppendEntry(nil, Entry{Groups: []Group{{Items: []Item{{Kind: KindSetClusterVersion, Body: body}}}}})
+	entry := core.AppendEntry(nil, core.Entry{Groups: []core.Group{{Items: []core.Item{{Kind: core.KindSetClusterVersion, Body: body}}}}})
 	_, applied := b.m.Apply(b.index+1, entry)
-	row, err := encMode.Marshal(HeaderRow{Version: ClusterVersion + 1})
+	row, err := core.encMode.Marshal(core.HeaderRow{Version: core.ClusterVersion + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, err := range map[string]error{"entry": applied, "snapshot": NewRestorer().Add(RowHeader, row)} {
-		if !errors.Is(err, ErrClusterVersion) || !strings.Contains(err.Error(), "install the release") {
+	for what, err := range map[string]error{"entry": applied, "snapshot": registry.NewRestorer().Add(core.RowHeader, row)} {
+		if !errors.Is(err, core.ErrClusterVersion) || !strings.Contains(err.Error(), "install the release") {
 			t.Errorf("%s of a newer version: %v, want ErrClusterVersion", what, err)
 		}
 	}
@@ -49,40 +59,40 @@ func TestRestoreKeepsTheClusterVersion(t *testing.T) {
 	past := b.clone()
 	b.upgradeCluster()
 	past.MergeClusterState(b.m)
-	if v := past.ClusterVersion(); v != ClusterVersion {
-		t.Errorf("the cluster is at version %d after the restore, want %d", v, ClusterVersion)
+	if v := past.ClusterVersion(); v != core.ClusterVersion {
+		t.Errorf("the cluster is at version %d after the restore, want %d", v, core.ClusterVersion)
 	}
 }
 
 // TestCommandsStateTheirVersion: a kind that the first release lacks is refused below its version.
 func TestCommandsStateTheirVersion(t *testing.T) {
-	withoutRequirement := []Kind{
+	withoutRequirement := []core.Kind{
 		// Only their proposers check the version.
-		KindSetClusterVersion, KindReplaceUnusedMount, KindEntityRenewal,
+		core.KindSetClusterVersion, kvstore.KindReplaceUnusedMount, entity.KindEntityRenewal,
 		// Their refusal has further arguments, or follows other checks.
-		KindRecordUses, KindSettleTokens, KindPutSwitch, KindEntityLogin, KindClaimEntity, KindImportLogin,
+		core.KindRecordUses, core.KindSettleTokens, core.KindPutSwitch, entity.KindEntityLogin, entity.KindClaimEntity, entity.KindImportLogin,
 		// They act on objects that only a command with a requirement creates.
-		KindDeleteLock, KindDeleteNotice, KindRecordNotices, KindAdoptToken, KindUpdateAdopted, KindDeleteRateQuota,
-		KindSpendBudget, KindResizeBudget, KindDeleteMFAMethod, KindPutMFAEnforcement, KindDeleteMFAEnforcement,
-		KindAddMFASecret, KindDestroyMFASecret, KindUnlockMFASecret, KindVerifyMFA,
+		core.KindDeleteLock, notice.KindDeleteNotice, notice.KindRecordNotices, adoption.KindAdoptToken, adoption.KindUpdateAdopted, ratequota.KindDeleteRateQuota,
+		core.KindSpendBudget, core.KindResizeBudget, loginmfa.KindDeleteMFAMethod, loginmfa.KindPutMFAEnforcement, loginmfa.KindDeleteMFAEnforcement,
+		loginmfa.KindAddMFASecret, loginmfa.KindDestroyMFASecret, loginmfa.KindUnlockMFASecret, loginmfa.KindVerifyMFA,
 	}
 	for _, k := range kinds() {
 		c := filled(k)
-		if put, ok := c.(*PutSchedule); ok {
-			put.Schedule.S3 = &S3Target{}
+		if put, ok := c.(*site.PutSchedule); ok {
+			put.Schedule.S3 = &site.S3Target{}
 		}
-		v, ok := c.(versioned)
+		v, ok := c.(core.Versioned)
 		if !ok {
-			if k > KindUnwrap && !slices.Contains(withoutRequirement, k) {
+			if k > wrapping.KindUnwrap && !slices.Contains(withoutRequirement, k) {
 				t.Errorf("%T has no method needs", c)
 			}
 			continue
 		}
-		m, need := New(), v.needs()
-		m.meta.version = need.version - 1
-		r := m.applyEffect(c, &applyContext{})
-		if r.Code != Invalid || r.Refusal.Reason != need.unsupported || need.version > ClusterVersion {
-			t.Errorf("%T at version %d: got %+v, want its refusal", c, m.meta.version, r)
+		m, need := registry.NewMachine(), v.Needs()
+		m.Meta.Version = need.version - 1
+		r := m.applyEffect(c, &core.ApplyContext{})
+		if r.Code != core.Invalid || r.Refusal.Reason != need.unsupported || need.version > core.ClusterVersion {
+			t.Errorf("%T at version %d: got %+v, want its refusal", c, m.Meta.Version, r)
 		}
 	}
 }

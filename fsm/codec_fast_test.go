@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/cbor"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // fastKinds are the commands that are written and read without reflection.
-var fastKinds = []Kind{KindCreateToken, KindUseToken, KindRenewToken, KindRevokeToken, KindWriteSecret, KindEntityLogin, KindSpendBudget}
+var fastKinds = []core.Kind{core.KindCreateToken, core.KindUseToken, core.KindRenewToken, core.KindRevokeToken, kvstore.KindWriteSecret, entity.KindEntityLogin, core.KindSpendBudget}
 
 // randomize sets every field reachable from v to a random value, zero and extreme ones included.
 func randomize(v reflect.Value, r *rand.Rand) {
@@ -88,7 +91,7 @@ func TestFastCodec(t *testing.T) {
 			if login, ok := c.(*EntityLogin); ok { // no login has these
 				login.Transact.Listed, login.Transact.Renew, login.Transact.Sets = nil, nil, nil
 			}
-			want, err := encMode.Marshal(c)
+			want, err := core.encMode.Marshal(c)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -97,24 +100,24 @@ func TestFastCodec(t *testing.T) {
 				t.Fatalf("round %d: %+v is written as\n%x, %v, want\n%x", round, c, got, ok, want)
 			}
 			back := commandTypes[k]()
-			if !readFast(back.(fastCommand), string(want)) || !reflect.DeepEqual(back, c) {
+			if !core.readFast(back.(fastCommand), string(want)) || !reflect.DeepEqual(back, c) {
 				t.Fatalf("round %d: %x is read as\n%+v, want\n%+v", round, want, back, c)
 			}
 		}
-		rs := make([]Result, 1+r.IntN(3))
+		rs := make([]core.Result, 1+r.IntN(3))
 		randomize(reflect.ValueOf(&rs).Elem(), r)
 		if len(rs) == 0 {
 			continue
 		}
-		want, err := encMode.Marshal(rs)
+		want, err := core.encMode.Marshal(rs)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, ok := appendFast(nil, rs)
+		got, ok := core.appendFast(nil, rs)
 		if !ok || !bytes.Equal(got, want) {
 			t.Fatalf("round %d: results are written as\n%x, %v, want\n%x", round, got, ok, want)
 		}
-		if back, ok := readFastResults(want); !ok || !reflect.DeepEqual(back, rs) {
+		if back, ok := core.readFastResults(want); !ok || !reflect.DeepEqual(back, rs) {
 			t.Fatalf("round %d: %x is read as\n%+v, want\n%+v", round, want, back, rs)
 		}
 	}
@@ -133,20 +136,20 @@ func TestFastCodecGivesUp(t *testing.T) {
 		"half a map":                    {0xa2, 0x01, 0xa0},
 		"an indefinite map":             {0xbf, 0x01, 0xa0, 0xff},
 	} {
-		if readFast(new(UseToken), string(body)) {
+		if core.readFast(new(core.UseToken), string(body)) {
 			t.Errorf("%s was read without the library", name)
 		}
 	}
-	if _, ok := (&EntityLogin{Transact: Transact{Listed: []Listing{{}}}}).appendFields(nil); ok {
+	if _, ok := (&entity.EntityLogin{Transact: core.Transact{Listed: []core.Listing{{}}}}).AppendFields(nil); ok {
 		t.Error("a login with a listing was written without the library")
 	}
-	long := &CreateToken{Token: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
-	if _, ok := long.appendFields(nil); ok {
+	long := &core.CreateToken{Token: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
+	if _, ok := long.AppendFields(nil); ok {
 		t.Error("a long list was written without the library")
 	}
-	if _, body, err := EncodeCommand(long); err != nil {
+	if _, body, err := registry.EncodeCommand(long); err != nil {
 		t.Error(err)
-	} else if got, err := DecodeCommand(KindCreateToken, body); err != nil || !reflect.DeepEqual(got, long) {
+	} else if got, err := registry.DecodeCommand(core.KindCreateToken, body); err != nil || !reflect.DeepEqual(got, long) {
 		t.Errorf("a long list is not read back: %v", err)
 	}
 }
@@ -154,26 +157,26 @@ func TestFastCodecGivesUp(t *testing.T) {
 // FuzzFastCommands checks that the CBOR library agrees on every input that the fast codec accepts.
 func FuzzFastCommands(f *testing.F) {
 	for _, k := range fastKinds {
-		_, body, err := EncodeCommand(filled(k))
+		_, body, err := registry.EncodeCommand(filled(k))
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(uint8(k), body)
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
-		fresh, ok := commandTypes[Kind(kind)]
+		fresh, ok := commandTypes[core.Kind(kind)]
 		if !ok {
 			return
 		}
 		fast, ok := fresh().(fastCommand)
-		if !ok || !readFast(fast, string(body)) {
+		if !ok || !core.readFast(fast, string(body)) {
 			return
 		}
 		want := fresh()
-		if err := decMode.Unmarshal(body, want); err != nil {
+		if err := core.DecMode.Unmarshal(body, want); err != nil {
 			t.Fatalf("%x was read as %+v, the library says %v", body, fast, err)
 		}
-		if !reflect.DeepEqual(Command(fast.(Command)), want) {
+		if !reflect.DeepEqual(core.Command(fast.(Command)), want) {
 			t.Fatalf("%x was read as\n%+v, the library reads\n%+v", body, fast, want)
 		}
 	})
@@ -181,21 +184,21 @@ func FuzzFastCommands(f *testing.F) {
 
 // FuzzFastResults is FuzzFastCommands for results.
 func FuzzFastResults(f *testing.F) {
-	rs := make([]Result, 2)
+	rs := make([]core.Result, 2)
 	n := 0
 	fill(reflect.ValueOf(&rs[0]).Elem(), &n)
-	b, err := AppendResults(nil, rs)
+	b, err := core.AppendResults(nil, rs)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		got, ok := readFastResults(b)
+		got, ok := core.readFastResults(b)
 		if !ok {
 			return
 		}
-		var want []Result
-		if err := decMode.Unmarshal(b, &want); err != nil {
+		var want []core.Result
+		if err := core.DecMode.Unmarshal(b, &want); err != nil {
 			t.Fatalf("%x was read as %+v, the library says %v", b, got, err)
 		}
 		if !reflect.DeepEqual(got, want) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,16 +20,16 @@ func TestTokenRow(t *testing.T) {
 	for round := range inputSize(30, 2000) {
 		var row, back forest.TokenRow
 		randomize(reflect.ValueOf(&row).Elem(), r)
-		want, err := encMode.Marshal(row)
+		want, err := core.encMode.Marshal(row)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := appendTokenRow([]byte("before"), &row)
+		got, err := core.appendTokenRow([]byte("before"), &row)
 		if err != nil || !bytes.Equal(got, append([]byte("before"), want...)) {
 			t.Fatalf("round %d: %+v is written as\n%x, %v, want\n%x", round, row, got, err, want)
 		}
 		fast := cbor.NewReader(string(want))
-		readTokenRow(&fast, &back, new(cbor.SharedFields))
+		core.readTokenRow(&fast, &back, new(cbor.SharedFields))
 		if !fast.Done() || !reflect.DeepEqual(back, row) {
 			t.Fatalf("round %d: %x is read as\n%+v, want\n%+v", round, want, back, row)
 		}
@@ -41,7 +42,7 @@ func TestTokenRowDecoder(t *testing.T) {
 	t.Parallel()
 	own := []string{"Hash", "Accessor", "Parent", "Created", "UsesLeft", "Deadline", "Renewed", "LeaseTTL"}
 	r := rand.New(rand.NewPCG(7, 8))
-	var decoder TokenRowDecoder
+	var decoder core.TokenRowDecoder
 	var row forest.TokenRow
 	record := reflect.ValueOf(&row.Record).Elem()
 	for round := range inputSize(300, 3000) {
@@ -55,7 +56,7 @@ func TestTokenRowDecoder(t *testing.T) {
 			Seq: uint64(round), Record: row.Record, QueuePosition: r.Uint64N(2), PathQueuePosition: r.Uint64N(2),
 			FormerParent: token.Hash{byte(r.IntN(2))}, LastUsed: forest.UnixSeconds(r.IntN(2)),
 		}
-		body, err := appendTokenRow(nil, &row)
+		body, err := core.appendTokenRow(nil, &row)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,12 +76,12 @@ func TestTokenRowDecoder(t *testing.T) {
 func TestTokenRowLeftToTheLibrary(t *testing.T) {
 	t.Parallel()
 	row := forest.TokenRow{Seq: 1, State: forest.Active, Record: token.Record{Policies: make([]string, cbor.MaxElements+1)}}
-	body, err := appendTokenRow(nil, &row)
+	body, err := core.appendTokenRow(nil, &row)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var back forest.TokenRow
-	if err := DecodeTokenRow(string(body), &back); err != nil || !reflect.DeepEqual(back, row) {
+	if err := core.DecodeTokenRow(string(body), &back); err != nil || !reflect.DeepEqual(back, row) {
 		t.Errorf("read back as %+v, %v", back, err)
 	}
 }
@@ -100,7 +101,7 @@ func TestTokenRowRefuses(t *testing.T) {
 		"an unknown field of the record": {0xa1, 0x02, 0xa1, 0x18, 0x18, 0x01},
 	} {
 		var row forest.TokenRow
-		if err := DecodeTokenRow(string(body), &row); err == nil {
+		if err := core.DecodeTokenRow(string(body), &row); err == nil {
 			t.Errorf("%s was read as %+v", name, row)
 		}
 	}
@@ -112,7 +113,7 @@ func FuzzTokenRow(f *testing.F) {
 	for range 20 {
 		var row forest.TokenRow
 		randomize(reflect.ValueOf(&row).Elem(), r)
-		body, err := appendTokenRow(nil, &row)
+		body, err := core.appendTokenRow(nil, &row)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -123,11 +124,11 @@ func FuzzTokenRow(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		var decoder TokenRowDecoder
+		var decoder core.TokenRowDecoder
 		for _, body := range [][]byte{first, second} {
 			var want forest.TokenRow
 			got, _, err := decoder.Decode(string(body))
-			wantErr := decMode.Unmarshal(body, &want)
+			wantErr := core.DecMode.Unmarshal(body, &want)
 			if (err == nil) != (wantErr == nil) {
 				t.Fatalf("%x: %v, the library says %v", body, err, wantErr)
 			}

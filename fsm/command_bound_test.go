@@ -11,6 +11,23 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
+	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
+	"github.com/tokengrove/grove/fsm/internal/feature/customer"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
+	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/members"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
+	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/lockout"
@@ -31,7 +48,7 @@ import (
 const (
 	maxWorkAllocations = 200_000
 	maxWorkBytes       = 24 << 20
-	maxWorkTokens      = 2 * reclaimStep
+	maxWorkTokens      = 2 * core.ReclaimStep
 )
 
 // million is the number of tokens, source paths and storage entries.
@@ -53,7 +70,7 @@ func newLargeState(t *testing.T) *largeState {
 			Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
 			Path: fmt.Sprintf("auth/crowded/login/%d", i), Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour), Renewable: true,
 		}
-		if _, err := c.m.tokens.forest.Insert(&r, 0); err != nil {
+		if _, err := c.m.Tokens.Forest.Insert(&r, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,19 +79,19 @@ func newLargeState(t *testing.T) *largeState {
 	for i := range million {
 		s = s.Put(fmt.Sprintf("users/%d", i), storage.Entry{Value: value, Version: 1})
 	}
-	c.m.mounts.setStorage(c.auth.UUID, s)
-	for i := 0; c.m.dedup.answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
+	c.m.Mounts.SetStorage(c.auth.UUID, s)
+	for i := 0; c.m.Dedup.Answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
 		h := nthHash(-1 - i)
-		c.m.dedup.answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
-		c.m.dedup.answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
+		c.m.Dedup.Answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
+		c.m.Dedup.Answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
 	}
 	for i := range lockout.MaxUsers {
-		c.m.lockouts.failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
+		failedlogin.Of(c.m).failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
 	}
-	for i := range uint32(MaxSessions - 2) {
-		var id SessionID
+	for i := range uint32(core.MaxSessions - 2) {
+		var id core.SessionID
 		binary.BigEndian.PutUint32(id[:], i+1)
-		c.m.sessions[id] = &session{node: fmt.Sprint(i), used: c.at, results: map[uint64]Result{}}
+		c.m.sessions[id] = &core.session{node: fmt.Sprint(i), used: c.at, results: map[uint64]core.Result{}}
 	}
 	for i := range 20 {
 		c.issueLeases(c.secrets, c.root, numbered(fmt.Sprint("role/", i), 1000)...)
@@ -84,7 +101,7 @@ func newLargeState(t *testing.T) *largeState {
 
 // ownChains adds chains of tokens below the root token, and returns the accessors of their tops.
 func (c *largeState) ownChains(chains, length int) (tops []token.Accessor) {
-	f := &holderFixture{fixture: c.fixture, count: 2*million + int(c.m.tokens.forest.Created())}
+	f := &holderFixture{fixture: c.fixture, count: 2*million + int(c.m.Tokens.Forest.Created())}
 	for range chains {
 		last := f.insert(c.as(c.root).Token, token.Login{})
 		tops = append(tops, last.Accessor)
@@ -96,9 +113,9 @@ func (c *largeState) ownChains(chains, length int) (tops []token.Accessor) {
 }
 
 // putManyEntities fills the state with entities, and returns the command that adds one more.
-func (c *largeState) putManyEntities() Command {
+func (c *largeState) putManyEntities() core.Command {
 	for _, id := range firstIDs(100_000) {
-		if err := c.m.identities.store.PutEntity(&identity.EntityChange{ID: id, Create: true}, identity.Stamp{}); err != nil {
+		if err := c.m.Entities.Store.PutEntity(&identity.EntityChange{ID: id, Create: true}, identity.Stamp{}); err != nil {
 			c.Fatal(err)
 		}
 	}
@@ -106,8 +123,8 @@ func (c *largeState) putManyEntities() Command {
 }
 
 // adoptCommand adopts the nth token of an old server.
-func (c *largeState) adoptCommand(n int) *AdoptToken {
-	return &AdoptToken{Token: token.Record{
+func (c *largeState) adoptCommand(n int) *adoption.AdoptToken {
+	return &adoption.AdoptToken{Token: token.Record{
 		Hash: nthHash(2*million + n), Accessor: token.Accessor(fmt.Sprintf("old%021d", n)), Type: token.Service, Policies: []string{"default"},
 		Path: "auth/token/create", Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour),
 	}}
@@ -120,316 +137,352 @@ func nthHash(i int) (h token.Hash) {
 }
 
 type workCase struct {
-	kind Kind
-	make func(c *largeState) Command
+	kind core.Kind
+	make func(c *largeState) core.Command
 }
 
 // workCases has a worst-case command of each kind. Destructive commands come last.
 var workCases = append(mfaWorkCases(), []workCase{
-	{KindInitialize, func(*largeState) Command { return &Initialize{ClusterID: "again"} }},
-	{KindOpenSession, func(*largeState) Command { return &OpenSession{Session: SessionID{0xff}, Node: "n1"} }},
-	{KindTick, func(*largeState) Command { return &Tick{} }},
-	{KindSetClusterVersion, func(*largeState) Command { return &SetClusterVersion{Version: ClusterVersion} }},
-	{KindAnnounceMember, func(*largeState) Command { return &AnnounceMember{Member: Member{ID: "n1"}} }},
-	{KindAdmitNode, func(*largeState) Command { return &AdmitNode{Incarnation{"n1", "b"}} }},
-	{KindPutSuffrage, func(*largeState) Command { return &PutSuffrage{"n1", NonVoter} }},
-	{KindCreateToken, func(c *largeState) Command { return c.createCommand(c.root, nil) }},
-	{KindRotateToken, func(c *largeState) Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
-	{KindRecordSelfRevocation, func(*largeState) Command { return &RecordSelfRevocation{Key: nthHash(7)} }},
-	{KindRevokeKey, func(c *largeState) Command { return &RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
-	{KindPutEntity, func(c *largeState) Command { return c.putManyEntities() }},
-	{KindPutGroup, func(c *largeState) Command {
-		return &PutGroup{Caller: c.as(c.root), Change: identity.GroupChange{ID: nthID(-1), Create: true, Members: new(firstIDs(identity.MaxMembers))}}
+	{core.KindInitialize, func(*largeState) core.Command { return &core.Initialize{ClusterID: "again"} }},
+	{core.KindOpenSession, func(*largeState) core.Command { return &core.OpenSession{Session: core.SessionID{0xff}, Node: "n1"} }},
+	{core.KindTick, func(*largeState) core.Command { return &core.Tick{} }},
+	{core.KindSetClusterVersion, func(*largeState) core.Command { return &core.SetClusterVersion{Version: core.ClusterVersion} }},
+	{members.KindAnnounceMember, func(*largeState) core.Command { return &members.AnnounceMember{Member: members.Member{ID: "n1"}} }},
+	{members.KindAdmitNode, func(*largeState) core.Command { return &members.AdmitNode{members.Incarnation{"n1", "b"}} }},
+	{members.KindPutSuffrage, func(*largeState) core.Command { return &members.PutSuffrage{"n1", members.NonVoter} }},
+	{core.KindCreateToken, func(c *largeState) core.Command { return c.createCommand(c.root, nil) }},
+	{apikey.KindRotateToken, func(c *largeState) core.Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
+	{core.KindRecordSelfRevocation, func(*largeState) core.Command { return &core.RecordSelfRevocation{Key: nthHash(7)} }},
+	{core.KindRevokeKey, func(c *largeState) core.Command { return &core.RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
+	{entity.KindPutEntity, func(c *largeState) core.Command { return c.putManyEntities() }},
+	{entity.KindPutGroup, func(c *largeState) core.Command {
+		return &entity.PutGroup{Caller: c.as(c.root), Change: identity.GroupChange{ID: nthID(-1), Create: true, Members: new(firstIDs(identity.MaxMembers))}}
 	}},
-	{KindPutGroupAlias, func(c *largeState) Command { return c.externalGroup(-2, c.auth, "ops") }},
-	{KindPutEntityAlias, func(c *largeState) Command { return c.newAlias(-3, nthID(0), c.auth, "amy") }},
-	{KindEntityLogin, func(c *largeState) Command {
+	{entity.KindPutGroupAlias, func(c *largeState) core.Command { return c.externalGroup(-2, c.auth, "ops") }},
+	{entity.KindPutEntityAlias, func(c *largeState) core.Command { return c.newAlias(-3, nthID(0), c.auth, "amy") }},
+	{entity.KindEntityLogin, func(c *largeState) core.Command {
 		return c.entityLogin(c.auth, "bob", numbered("g", identity.MaxClaimGroups)...)
 	}},
-	{KindEntityRenewal, func(c *largeState) Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
-	{KindClaimEntity, func(c *largeState) Command {
-		return &ClaimEntity{Caller: c.as(c.root), Claim: c.claim(ordered.At(c.m.mounts.byPath, tokenMount), "svc")}
+	{entity.KindEntityRenewal, func(c *largeState) core.Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
+	{entity.KindClaimEntity, func(c *largeState) core.Command {
+		return &entity.ClaimEntity{Caller: c.as(c.root), Claim: c.claim(ordered.At(c.m.Mounts.Enabled, core.TokenMount), "svc")}
 	}},
-	{KindImportLogin, func(c *largeState) Command {
-		return &ImportLogin{Caller: c.as(c.root), Claim: c.claim(c.auth, "imported", numbered("g", identity.MaxClaimGroups)...)}
+	{entity.KindImportLogin, func(c *largeState) core.Command {
+		return &entity.ImportLogin{Caller: c.as(c.root), Claim: c.claim(c.auth, "imported", numbered("g", identity.MaxClaimGroups)...)}
 	}},
-	{KindConfigureAdoption, func(c *largeState) Command {
-		return &ConfigureAdoption{Caller: c.as(c.root), Config: AdoptionConfig{Address: "https://old.example", Until: c.at.Add(time.Hour)}}
+	{adoption.KindConfigureAdoption, func(c *largeState) core.Command {
+		return &adoption.ConfigureAdoption{Caller: c.as(c.root), Config: adoption.AdoptionConfig{Address: "https://old.example", Until: c.at.Add(time.Hour)}}
 	}},
-	{KindAdoptToken, func(c *largeState) Command { return c.adoptCommand(0) }},
-	{KindUpdateAdopted, func(c *largeState) Command {
-		update := &UpdateAdopted{Checked: c.at}
-		for i := range MaxAdoptionChanges {
+	{adoption.KindAdoptToken, func(c *largeState) core.Command { return c.adoptCommand(0) }},
+	{adoption.KindUpdateAdopted, func(c *largeState) core.Command {
+		update := &adoption.UpdateAdopted{Checked: c.at}
+		for i := range adoption.MaxAdoptionChanges {
 			adopt := c.adoptCommand(1 + i)
 			if r := c.applyEntry(adopt)[0]; r.Code != 0 {
 				c.Fatalf("adopting a token: %+v", r)
 			}
-			update.Changes = append(update.Changes, AdoptionChange{Accessor: adopt.Token.Accessor})
+			update.Changes = append(update.Changes, adoption.AdoptionChange{Accessor: adopt.Token.Accessor})
 		}
 		return update
 	}},
-	{KindDeleteEntityAlias, func(c *largeState) Command { return &DeleteEntityAlias{Caller: c.as(c.root), ID: nthID(-3)} }},
-	{KindDeleteGroupAlias, func(c *largeState) Command { return &DeleteGroupAlias{Caller: c.as(c.root), ID: nthID(-2)} }},
-	{KindMergeEntities, func(c *largeState) Command {
-		return &MergeEntities{Caller: c.as(c.root), Merge: identity.Merge{To: nthID(identity.MaxBatch), From: firstIDs(identity.MaxMergeSources)}}
+	{entity.KindDeleteEntityAlias, func(c *largeState) core.Command {
+		return &entity.DeleteEntityAlias{Caller: c.as(c.root), ID: nthID(-3)}
 	}},
-	{KindDeleteEntities, func(c *largeState) Command {
-		return &DeleteEntities{Caller: c.as(c.root), IDs: firstIDs(identity.MaxBatch)}
+	{entity.KindDeleteGroupAlias, func(c *largeState) core.Command { return &entity.DeleteGroupAlias{Caller: c.as(c.root), ID: nthID(-2)} }},
+	{entity.KindMergeEntities, func(c *largeState) core.Command {
+		return &entity.MergeEntities{Caller: c.as(c.root), Merge: identity.Merge{To: nthID(identity.MaxBatch), From: firstIDs(identity.MaxMergeSources)}}
 	}},
-	{KindPruneEntities, func(c *largeState) Command {
-		return &PruneEntities{Caller: c.as(c.root), IDs: firstIDs(2 * identity.MaxBatch)[identity.MaxBatch:], Before: c.at}
+	{entity.KindDeleteEntities, func(c *largeState) core.Command {
+		return &entity.DeleteEntities{Caller: c.as(c.root), IDs: firstIDs(identity.MaxBatch)}
 	}},
-	{KindOffboard, func(c *largeState) Command {
-		return &Offboard{Caller: c.as(c.root), Entity: nthID(identity.MaxBatch), Disable: true}
+	{entity.KindPruneEntities, func(c *largeState) core.Command {
+		return &entity.PruneEntities{Caller: c.as(c.root), IDs: firstIDs(2 * identity.MaxBatch)[identity.MaxBatch:], Before: c.at}
 	}},
-	{KindDeleteGroup, func(c *largeState) Command { return &DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
-	{KindUseToken, func(c *largeState) Command { return &UseToken{Caller: c.as(nthHash(1))} }},
-	{KindChargeToken, func(c *largeState) Command { return &ChargeToken{Caller: c.as(nthHash(1))} }},
-	{KindSpendBudget, func(c *largeState) Command { return &SpendBudget{Caller: c.as(c.createBudgets().Hash), Cost: 1} }},
-	{KindResizeBudget, func(c *largeState) Command {
-		return &ResizeBudget{Caller: c.as(c.root), ID: c.createBudgets().Budget, Reset: true}
+	{entity.KindOffboard, func(c *largeState) core.Command {
+		return &entity.Offboard{Caller: c.as(c.root), Entity: nthID(identity.MaxBatch), Disable: true}
 	}},
-	{KindPutPlan, func(c *largeState) Command { return &PutPlan{Caller: c.as(c.root), Name: "free"} }},
-	{KindDeletePlan, func(c *largeState) Command { return &DeletePlan{Caller: c.as(c.root), Name: "free"} }},
-	{KindPutCustomer, func(c *largeState) Command {
-		c.applyEntry(&PutPlan{Caller: c.as(c.root), Name: "pro"})
-		return &PutCustomer{Caller: c.as(c.root), ID: 1, Name: "acme", Plan: "pro"}
+	{entity.KindDeleteGroup, func(c *largeState) core.Command { return &entity.DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
+	{core.KindUseToken, func(c *largeState) core.Command { return &core.UseToken{Caller: c.as(nthHash(1))} }},
+	{core.KindChargeToken, func(c *largeState) core.Command { return &core.ChargeToken{Caller: c.as(nthHash(1))} }},
+	{core.KindSpendBudget, func(c *largeState) core.Command {
+		return &core.SpendBudget{Caller: c.as(c.createBudgets().Hash), Cost: 1}
 	}},
-	{KindJoinCustomer, func(c *largeState) Command {
+	{core.KindResizeBudget, func(c *largeState) core.Command {
+		return &core.ResizeBudget{Caller: c.as(c.root), ID: c.createBudgets().Budget, Reset: true}
+	}},
+	{customer.KindPutPlan, func(c *largeState) core.Command { return &customer.PutPlan{Caller: c.as(c.root), Name: "free"} }},
+	{customer.KindDeletePlan, func(c *largeState) core.Command { return &customer.DeletePlan{Caller: c.as(c.root), Name: "free"} }},
+	{customer.KindPutCustomer, func(c *largeState) core.Command {
+		c.applyEntry(&customer.PutPlan{Caller: c.as(c.root), Name: "pro"})
+		return &customer.PutCustomer{Caller: c.as(c.root), ID: 1, Name: "acme", Plan: "pro"}
+	}},
+	{customer.KindJoinCustomer, func(c *largeState) core.Command {
 		key := c.createCommand(c.root, func(rec *token.Record) { rec.Policies, rec.TTL = []string{"default"}, time.Hour })
 		c.applyEntry(key)
-		return &JoinCustomer{Caller: c.as(c.root), Key: key.Token.Accessor, ID: 2, Name: "joined", Plan: "pro"}
+		return &customer.JoinCustomer{Caller: c.as(c.root), Key: key.Token.Accessor, ID: 2, Name: "joined", Plan: "pro"}
 	}},
-	{KindDeleteCustomer, func(c *largeState) Command { return &DeleteCustomer{Caller: c.as(c.root), ID: 1, Name: "acme"} }},
-	{KindRenewToken, func(c *largeState) Command {
-		return &RenewToken{Caller: c.as(c.root), Target: Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
+	{customer.KindDeleteCustomer, func(c *largeState) core.Command {
+		return &customer.DeleteCustomer{Caller: c.as(c.root), ID: 1, Name: "acme"}
 	}},
-	{KindPutLock, func(c *largeState) Command {
-		return &PutLock{Caller: c.as(c.root), Lock: Lock{Name: "l", Filter: `"default" in policies`}}
+	{core.KindRenewToken, func(c *largeState) core.Command {
+		return &core.RenewToken{Caller: c.as(c.root), Target: core.Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},
-	{KindRevokeOwn, func(c *largeState) Command {
-		return &RevokeOwn{Caller: c.as(c.root), Targets: c.ownChains(MaxOwnTargets, 8)}
+	{core.KindPutLock, func(c *largeState) core.Command {
+		return &core.PutLock{Caller: c.as(c.root), Lock: core.Lock{Name: "l", Filter: `"default" in policies`}}
 	}},
-	{KindLockOwn, func(c *largeState) Command {
-		return &LockOwn{Caller: c.as(c.root), Name: "own", Targets: c.ownChains(MaxHolderLocks, MaxOwnTokens/MaxHolderLocks)}
+	{holder.KindRevokeOwn, func(c *largeState) core.Command {
+		return &holder.RevokeOwn{Caller: c.as(c.root), Targets: c.ownChains(core.MaxOwnTargets, 8)}
 	}},
-	{KindUnlockOwn, func(c *largeState) Command { return &UnlockOwn{Caller: c.as(c.root), Name: "own"} }},
-	{KindDeleteHolderLocks, func(c *largeState) Command {
+	{holder.KindLockOwn, func(c *largeState) core.Command {
+		return &holder.LockOwn{Caller: c.as(c.root), Name: "own", Targets: c.ownChains(core.MaxHolderLocks, core.MaxOwnTokens/core.MaxHolderLocks)}
+	}},
+	{holder.KindUnlockOwn, func(c *largeState) core.Command { return &holder.UnlockOwn{Caller: c.as(c.root), Name: "own"} }},
+	{holder.KindDeleteHolderLocks, func(c *largeState) core.Command {
 		targets := c.ownChains(1, 1)
-		c.applyEntry(&LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
-		return &DeleteHolderLocks{Caller: c.as(c.root), Target: targets[0]}
+		c.applyEntry(&holder.LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
+		return &holder.DeleteHolderLocks{Caller: c.as(c.root), Target: targets[0]}
 	}},
-	{KindDeleteLock, func(c *largeState) Command { return &DeleteLock{Caller: c.as(c.root), Name: "l"} }},
-	{KindRecordUses, func(*largeState) Command {
-		c := new(RecordUses)
-		for i := range MaxUses {
-			c.Uses = append(c.Uses, Use{Token: nthHash(i * (million / MaxUses)), At: 1})
+	{core.KindDeleteLock, func(c *largeState) core.Command { return &core.DeleteLock{Caller: c.as(c.root), Name: "l"} }},
+	{core.KindRecordUses, func(*largeState) core.Command {
+		c := new(core.RecordUses)
+		for i := range core.MaxUses {
+			c.Uses = append(c.Uses, core.Use{Token: nthHash(i * (million / core.MaxUses)), At: 1})
 		}
 		return c
 	}},
-	{KindImportKeys, func(c *largeState) Command {
-		keys := make([]ImportedKey, MaxImportedKeys)
+	{apikey.KindImportKeys, func(c *largeState) core.Command {
+		keys := make([]apikey.ImportedKey, apikey.MaxImportedKeys)
 		for i := range keys {
-			keys[i] = ImportedKey{Hash: nthHash(4*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
+			keys[i] = apikey.ImportedKey{Hash: nthHash(4*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
 		}
 		rec := token.Record{Type: token.Service, Path: "auth/token/create/keys", Role: "keys", TTL: time.Hour}
-		return &ImportKeys{Template: CreateToken{Caller: c.as(c.root), Token: rec}, Keys: keys}
+		return &apikey.ImportKeys{Template: core.CreateToken{Caller: c.as(c.root), Token: rec}, Keys: keys}
 	}},
-	{KindRecordUsage, func(*largeState) Command {
-		c := new(RecordUsage)
-		for i := range MaxUsageReports {
-			c.Reports = append(c.Reports, usage.Report{Token: nthHash(i * (million / MaxUsageReports)), Last: 1})
+	{tokenusage.KindRecordUsage, func(*largeState) core.Command {
+		c := new(tokenusage.RecordUsage)
+		for i := range tokenusage.MaxUsageReports {
+			c.Reports = append(c.Reports, usage.Report{Token: nthHash(i * (million / tokenusage.MaxUsageReports)), Last: 1})
 		}
 		return c
 	}},
-	{KindPutPolicy, func(c *largeState) Command { return &PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}} }},
-	{KindDeletePolicy, func(c *largeState) Command { return &DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
-	{KindPutRole, func(c *largeState) Command { return &PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}} }},
-	{KindDeleteRole, func(c *largeState) Command { return &DeleteRole{Caller: c.as(c.root), Name: "r"} }},
-	{KindPutMount, func(c *largeState) Command { return &PutMount{Caller: c.as(c.root), Mount: c.auth} }},
-	{KindEnableMount, func(c *largeState) Command {
-		return &EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "auth/new/", Type: "userpass", UUID: "new", Accessor: "new"}}
+	{core.KindPutPolicy, func(c *largeState) core.Command {
+		return &core.PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}}
 	}},
-	{KindTuneMount, func(c *largeState) Command { return &TuneMount{Caller: c.as(c.root), Mount: c.auth} }},
-	{KindPutJoinToken, func(c *largeState) Command {
-		return &PutJoinToken{Caller: c.as(c.root), Hash: JoinHash{1}, TTL: time.Hour}
+	{core.KindDeletePolicy, func(c *largeState) core.Command { return &core.DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
+	{core.KindPutRole, func(c *largeState) core.Command {
+		return &core.PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}}
 	}},
-	{KindPutUnsealKeys, func(c *largeState) Command {
-		return &PutUnsealKeys{Caller: c.as(c.root), Keys: sampleUnsealKeys(1, MaxUnsealKeys)}
+	{core.KindDeleteRole, func(c *largeState) core.Command { return &core.DeleteRole{Caller: c.as(c.root), Name: "r"} }},
+	{core.KindPutMount, func(c *largeState) core.Command { return &core.PutMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{core.KindEnableMount, func(c *largeState) core.Command {
+		return &core.EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "auth/new/", Type: "userpass", UUID: "new", Accessor: "new"}}
 	}},
-	{KindAdoptUnsealKeys, func(c *largeState) Command {
-		return &AdoptUnsealKeys{DataKeys: c.m.Keyring().Keys, Keys: sampleUnsealKeys(1, MaxUnsealKeys)}
+	{core.KindTuneMount, func(c *largeState) core.Command { return &core.TuneMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{members.KindPutJoinToken, func(c *largeState) core.Command {
+		return &members.PutJoinToken{Caller: c.as(c.root), Hash: members.JoinHash{1}, TTL: time.Hour}
 	}},
-	{KindUseJoinToken, func(*largeState) Command { return &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}} }},
-	{KindPutTrust, func(*largeState) Command { return &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{{1}}}} }},
-	{KindPutAutopilot, func(c *largeState) Command { return &PutAutopilot{Caller: c.as(c.root)} }},
-	{KindTransact, func(c *largeState) Command { return c.login(c.auth, "amy") }},
-	{KindRecordLoginFailure, func(c *largeState) Command {
-		return &RecordLoginFailure{Mount: c.auth.Path, UUID: c.auth.UUID, Alias: "new"}
+	{site.KindPutUnsealKeys, func(c *largeState) core.Command {
+		return &site.PutUnsealKeys{Caller: c.as(c.root), Keys: sampleUnsealKeys(1, site.MaxUnsealKeys)}
 	}},
-	{KindUnlockUser, func(c *largeState) Command { return &UnlockUser{Caller: c.as(c.root), UUID: c.auth.UUID, Alias: "1"} }},
-	{KindCheckpoint, func(*largeState) Command { return &Checkpoint{} }},
-	{KindConfirmCheckpoint, func(*largeState) Command { return &ConfirmCheckpoint{StateHash{Index: 1}} }},
-	{KindPutSchedule, func(c *largeState) Command {
-		return &PutSchedule{Caller: c.as(c.root), Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
+	{site.KindAdoptUnsealKeys, func(c *largeState) core.Command {
+		return &site.AdoptUnsealKeys{DataKeys: c.m.Keyring().Keys, Keys: sampleUnsealKeys(1, site.MaxUnsealKeys)}
 	}},
-	{KindPutArchive, func(c *largeState) Command { return &PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
-	{KindRecordSnapshot, func(*largeState) Command { return &RecordSnapshot{Name: "s"} }},
-	{KindDeleteSchedule, func(c *largeState) Command { return &DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
-	{KindPutNotice, func(c *largeState) Command {
-		return &PutNotice{Caller: c.as(c.root), Notice: Notice{Name: "n", Before: time.Hour}}
+	{members.KindUseJoinToken, func(*largeState) core.Command {
+		return &members.UseJoinToken{Hash: members.JoinHash{1}, Node: members.NodeKey{1}}
 	}},
-	{KindRecordNotices, func(*largeState) Command { return &RecordNotices{Name: "n", Sent: []Expiry{{"a", 1}}} }},
-	{KindDeleteNotice, func(c *largeState) Command { return &DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{members.KindPutTrust, func(*largeState) core.Command {
+		return &members.PutTrust{Trust: members.Trust{Version: 1, Authorities: [][]byte{{1}}}}
+	}},
+	{members.KindPutAutopilot, func(c *largeState) core.Command { return &members.PutAutopilot{Caller: c.as(c.root)} }},
+	{core.KindTransact, func(c *largeState) core.Command { return c.login(c.auth, "amy") }},
+	{failedlogin.KindRecordLoginFailure, func(c *largeState) core.Command {
+		return &failedlogin.RecordLoginFailure{Mount: c.auth.Path, UUID: c.auth.UUID, Alias: "new"}
+	}},
+	{failedlogin.KindUnlockUser, func(c *largeState) core.Command {
+		return &failedlogin.UnlockUser{Caller: c.as(c.root), UUID: c.auth.UUID, Alias: "1"}
+	}},
+	{site.KindCheckpoint, func(*largeState) core.Command { return &site.Checkpoint{} }},
+	{site.KindConfirmCheckpoint, func(*largeState) core.Command { return &site.ConfirmCheckpoint{site.StateHash{Index: 1}} }},
+	{site.KindPutSchedule, func(c *largeState) core.Command {
+		return &site.PutSchedule{Caller: c.as(c.root), Schedule: site.Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
+	}},
+	{site.KindPutArchive, func(c *largeState) core.Command { return &site.PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
+	{site.KindRecordSnapshot, func(*largeState) core.Command { return &site.RecordSnapshot{Name: "s"} }},
+	{site.KindDeleteSchedule, func(c *largeState) core.Command { return &site.DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
+	{notice.KindPutNotice, func(c *largeState) core.Command {
+		return &notice.PutNotice{Caller: c.as(c.root), Notice: notice.Notice{Name: "n", Before: time.Hour}}
+	}},
+	{notice.KindRecordNotices, func(*largeState) core.Command {
+		return &notice.RecordNotices{Name: "n", Sent: []notice.Expiry{{"a", 1}}}
+	}},
+	{notice.KindDeleteNotice, func(c *largeState) core.Command { return &notice.DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
 	// The recount goes on during the following commands.
-	{KindPutLeaseQuota, func(c *largeState) Command { return c.leaseQuota("all", quota.Scope{}, 2*million, million) }},
-	{KindDeleteLeaseQuota, func(c *largeState) Command {
+	{leases.KindPutLeaseQuota, func(c *largeState) core.Command { return c.leaseQuota("all", quota.Scope{}, 2*million, million) }},
+	{leases.KindDeleteLeaseQuota, func(c *largeState) core.Command {
 		c.applyEntry(c.leaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*million, 0))
-		return &DeleteLeaseQuota{Caller: c.as(c.root), Name: "few"}
+		return &leases.DeleteLeaseQuota{Caller: c.as(c.root), Name: "few"}
 	}},
-	{KindPutRateQuota, func(c *largeState) Command {
-		return &PutRateQuota{Caller: c.as(c.root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
+	{ratequota.KindPutRateQuota, func(c *largeState) core.Command {
+		return &ratequota.PutRateQuota{Caller: c.as(c.root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
 	}},
-	{KindDeleteRateQuota, func(c *largeState) Command { return &DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
-	{KindConfigureQuotas, func(c *largeState) Command { return &ConfigureQuotas{Caller: c.as(c.root)} }},
-	{KindAddCeilings, func(c *largeState) Command {
-		c.m.setSwitch(SwitchDelegation, false)
-		step := new(AddCeilings)
-		for i := range MaxCeilingTokens {
+	{ratequota.KindDeleteRateQuota, func(c *largeState) core.Command { return &ratequota.DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
+	{ratequota.KindConfigureQuotas, func(c *largeState) core.Command { return &ratequota.ConfigureQuotas{Caller: c.as(c.root)} }},
+	{core.KindAddCeilings, func(c *largeState) core.Command {
+		c.m.setSwitch(core.SwitchDelegation, false)
+		step := new(core.AddCeilings)
+		for i := range core.MaxCeilingTokens {
 			step.Tokens = append(step.Tokens, token.Accessor(fmt.Sprintf("%024d", i)))
 		}
 		return step
 	}},
-	{KindPutDelegation, func(c *largeState) Command { return &PutDelegation{Caller: c.as(c.root), Enforce: true} }},
-	{KindPutSwitch, func(c *largeState) Command { return &PutSwitch{Caller: c.as(c.root), Switch: SwitchDelegation} }},
-	{KindSettleTokens, func(c *largeState) Command {
+	{core.KindPutDelegation, func(c *largeState) core.Command { return &core.PutDelegation{Caller: c.as(c.root), Enforce: true} }},
+	{core.KindPutSwitch, func(c *largeState) core.Command {
+		return &core.PutSwitch{Caller: c.as(c.root), Switch: core.SwitchDelegation}
+	}},
+	{core.KindSettleTokens, func(c *largeState) core.Command {
 		rec, _ := c.m.Lookup(nthHash(2), c.at)
-		return &SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
+		return &core.SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
 	}},
-	{KindDeriveMemoryBudget, func(*largeState) Command { return &DeriveMemoryBudget{Bytes: MaxMemoryBudget, Node: "n1"} }},
-	{KindPutMemoryBudget, func(c *largeState) Command { return &PutMemoryBudget{Caller: c.as(c.root)} }},
-	{KindPutSetting, func(c *largeState) Command {
-		return &PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
+	{core.KindDeriveMemoryBudget, func(*largeState) core.Command {
+		return &core.DeriveMemoryBudget{Bytes: core.MaxMemoryBudget, Node: "n1"}
 	}},
-	{KindWriteSecret, func(c *largeState) Command { return c.fillSecrets().writeSecret("other") }},
-	{KindChangeSecretVersions, func(c *largeState) Command {
-		return &ChangeSecretVersions{Caller: c.as(c.root), Path: secretAt("long"), Action: kv.Destroy, Versions: countFrom(1, MaxChangedVersions)}
+	{core.KindPutMemoryBudget, func(c *largeState) core.Command { return &core.PutMemoryBudget{Caller: c.as(c.root)} }},
+	{core.KindPutSetting, func(c *largeState) core.Command {
+		return &core.PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
 	}},
-	{KindPutSecretMetadata, func(c *largeState) Command {
-		return &PutSecretMetadata{Caller: c.as(c.root), Path: secretAt("long"), Exists: true}
+	{kvstore.KindWriteSecret, func(c *largeState) core.Command { return c.fillSecrets().writeSecret("other") }},
+	{kvstore.KindChangeSecretVersions, func(c *largeState) core.Command {
+		return &kvstore.ChangeSecretVersions{Caller: c.as(c.root), Path: secretAt("long"), Action: kv.Destroy, Versions: countFrom(1, kvstore.MaxChangedVersions)}
 	}},
-	{KindImportSecret, func(c *largeState) Command {
-		s, _ := c.m.secrets.Table(secretAt("long").UUID).Secret("long")
-		return &ImportSecret{Caller: c.as(c.root), Path: secretAt("long"), Current: s.Current, Version: &ImportedVersion{Number: s.Current}}
+	{kvstore.KindPutSecretMetadata, func(c *largeState) core.Command {
+		return &kvstore.PutSecretMetadata{Caller: c.as(c.root), Path: secretAt("long"), Exists: true}
 	}},
-	{KindConfigureSecrets, func(c *largeState) Command { return &ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")} }},
-	{KindDeleteSecret, func(c *largeState) Command { return &DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")} }},
-	{KindRecoverPolicy, func(c *largeState) Command {
-		return &RecoverPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "recovered"}}
+	{kvstore.KindImportSecret, func(c *largeState) core.Command {
+		s, _ := kvstore.Of(c.m).Table(secretAt("long").UUID).Secret("long")
+		return &kvstore.ImportSecret{Caller: c.as(c.root), Path: secretAt("long"), Current: s.Current, Version: &kvstore.ImportedVersion{Number: s.Current}}
 	}},
-	{KindScheduleDrills, func(c *largeState) Command { return &ScheduleDrills{Caller: c.as(c.root)} }},
-	{KindRecordDrill, func(*largeState) Command { return &RecordDrill{} }},
-	{KindRecoverSecrets, func(c *largeState) Command { return c.largestSecretsRecovery(320, 1) }},
-	{KindRecoverMount, func(c *largeState) Command { return c.largestMountRecovery(320) }},
-	{KindCopySecrets, func(c *largeState) Command { return c.moveSecrets("big/", "moved/") }},
-	{KindDeleteSecrets, func(c *largeState) Command { return c.deleteSecrets("moved/") }},
-	{KindReplaceUnusedMount, func(c *largeState) Command {
-		return &ReplaceUnusedMount{Unused: "none/", Enable: EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "none/", Type: "t", UUID: "n", Accessor: "n"}}}
+	{kvstore.KindConfigureSecrets, func(c *largeState) core.Command {
+		return &kvstore.ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")}
 	}},
-	{KindWriteCubbyhole, func(c *largeState) Command {
-		return &WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
+	{kvstore.KindDeleteSecret, func(c *largeState) core.Command {
+		return &kvstore.DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")}
 	}},
-	{KindDeleteCubbyhole, func(c *largeState) Command { return &DeleteCubbyhole{Caller: c.as(c.root), Path: "p"} }},
-	{KindOnce, func(c *largeState) Command { return c.once(1, c.createCommand(c.root, nil)) }},
-	{KindAddKey, func(*largeState) Command {
-		return &AddKey{Key: keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+	{recovery.KindRecoverPolicy, func(c *largeState) core.Command {
+		return &recovery.RecoverPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "recovered"}}
 	}},
-	{KindRotateSealKey, func(c *largeState) Command {
-		return &RotateSealKey{Keys: c.m.Keyring().Keys, Next: keyring.Key{Term: 2, Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+	{site.KindScheduleDrills, func(c *largeState) core.Command { return &site.ScheduleDrills{Caller: c.as(c.root)} }},
+	{site.KindRecordDrill, func(*largeState) core.Command { return &site.RecordDrill{} }},
+	{kvstore.KindRecoverSecrets, func(c *largeState) core.Command { return c.largestSecretsRecovery(320, 1) }},
+	{recovery.KindRecoverMount, func(c *largeState) core.Command { return c.largestMountRecovery(320) }},
+	{kvstore.KindCopySecrets, func(c *largeState) core.Command { return c.moveSecrets("big/", "moved/") }},
+	{kvstore.KindDeleteSecrets, func(c *largeState) core.Command { return c.deleteSecrets("moved/") }},
+	{kvstore.KindReplaceUnusedMount, func(c *largeState) core.Command {
+		return &kvstore.ReplaceUnusedMount{Unused: "none/", Enable: core.EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "none/", Type: "t", UUID: "n", Accessor: "n"}}}
 	}},
-	{KindPutWrappedSealKey, func(*largeState) Command { return &PutWrappedSealKey{} }},
-	{KindPutKeyRotation, func(c *largeState) Command { return &PutKeyRotation{Caller: c.as(c.root)} }},
-	{KindByBatch, func(c *largeState) Command {
-		o, err := NewByBatch(&BatchToken{Path: "auth/crowded/login", Created: c.at, TTL: time.Hour, Issued: c.m.StateVersion()}, &DeletePolicy{Caller: Caller{Epoch: c.m.Epoch()}, Name: "p"})
+	{wrapping.KindWriteCubbyhole, func(c *largeState) core.Command {
+		return &wrapping.WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
+	}},
+	{wrapping.KindDeleteCubbyhole, func(c *largeState) core.Command { return &wrapping.DeleteCubbyhole{Caller: c.as(c.root), Path: "p"} }},
+	{core.KindOnce, func(c *largeState) core.Command { return c.once(1, c.createCommand(c.root, nil)) }},
+	{core.KindAddKey, func(*largeState) core.Command {
+		return &core.AddKey{Key: keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+	}},
+	{site.KindRotateSealKey, func(c *largeState) core.Command {
+		return &site.RotateSealKey{Keys: c.m.Keyring().Keys, Next: keyring.Key{Term: 2, Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+	}},
+	{site.KindPutWrappedSealKey, func(*largeState) core.Command { return &site.PutWrappedSealKey{} }},
+	{core.KindPutKeyRotation, func(c *largeState) core.Command { return &core.PutKeyRotation{Caller: c.as(c.root)} }},
+	{core.KindByBatch, func(c *largeState) core.Command {
+		o, err := core.NewByBatch(&core.BatchToken{Path: "auth/crowded/login", Created: c.at, TTL: time.Hour, Issued: c.m.StateVersion()}, &core.DeletePolicy{Caller: core.Caller{Epoch: c.m.Epoch()}, Name: "p"})
 		if err != nil {
 			c.Fatal(err)
 		}
 		return o
 	}},
-	{KindBatchLogin, func(c *largeState) Command { return &BatchLogin{Transact: *c.transaction(c.auth), Alias: "amy"} }},
-	{KindIssueBatch, func(c *largeState) Command { return &IssueBatch{Caller: c.as(c.root)} }},
-	{KindBeginLease, func(c *largeState) Command {
+	{core.KindBatchLogin, func(c *largeState) core.Command {
+		return &core.BatchLogin{Transact: *c.transaction(c.auth), Alias: "amy"}
+	}},
+	{core.KindIssueBatch, func(c *largeState) core.Command { return &core.IssueBatch{Caller: c.as(c.root)} }},
+	{leases.KindBeginLease, func(c *largeState) core.Command {
 		step, draft := c.draft(c.secrets, c.root, "intent", "")
-		return &BeginLease{step, draft}
+		return &leases.BeginLease{step, draft}
 	}},
-	{KindCommitLease, func(c *largeState) Command {
-		return &CommitLease{Caller: c.as(c.root), ID: "lends/intent"}
+	{leases.KindCommitLease, func(c *largeState) core.Command {
+		return &leases.CommitLease{Caller: c.as(c.root), ID: "lends/intent"}
 	}},
-	{KindAbandonLease, func(*largeState) Command { return &AbandonLease{ID: "lends/none"} }},
-	{KindIssueLease, func(c *largeState) Command {
+	{leases.KindAbandonLease, func(*largeState) core.Command { return &leases.AbandonLease{ID: "lends/none"} }},
+	{leases.KindIssueLease, func(c *largeState) core.Command {
 		step, draft := c.draft(c.secrets, c.root, "one", "")
-		return &IssueLease{step, draft}
+		return &leases.IssueLease{step, draft}
 	}},
-	{KindChangeCertificates, func(c *largeState) Command {
+	{leases.KindChangeCertificates, func(c *largeState) core.Command {
 		return authority{c.fixture, c.secrets}.issue(c.root, "one")
 	}},
-	{KindRenewLease, func(c *largeState) Command {
+	{leases.KindRenewLease, func(c *largeState) core.Command {
 		step, _ := c.draft(c.secrets, c.root, "one", "")
-		return &RenewLease{Step: step, ID: "lends/one", Expires: c.at.Add(time.Hour)}
+		return &leases.RenewLease{Step: step, ID: "lends/one", Expires: c.at.Add(time.Hour)}
 	}},
-	{KindRevokeLease, func(c *largeState) Command { return &RevokeLease{Caller: c.as(c.root), ID: "lends/one"} }},
-	{KindFailRevocation, func(*largeState) Command { return &FailRevocation{ID: "lends/one", Turn: 1, Error: "down"} }},
-	{KindRetryRevocation, func(c *largeState) Command { return &RetryRevocation{Caller: c.as(c.root), ID: "lends/one"} }},
-	{KindFinishRevocation, func(*largeState) Command { return &FinishRevocation{ID: "lends/one", Turn: 1} }},
-	{KindPrepare, func(c *largeState) Command { return &Prepare{Step: *c.transaction(c.auth, put("users/1", "new"))} }},
-	{KindWrap, func(c *largeState) Command { return c.wrap(c.createCommand(c.root, nil)) }},
-	{KindUnwrap, func(c *largeState) Command { return &Unwrap{Caller: c.as(c.root), Token: token.Hash{c.next}} }},
-	{KindRevokeToken, func(c *largeState) Command {
-		return &RevokeToken{Caller: c.as(c.root), Target: Target{Token: nthHash(2)}}
+	{leases.KindRevokeLease, func(c *largeState) core.Command { return &leases.RevokeLease{Caller: c.as(c.root), ID: "lends/one"} }},
+	{leases.KindFailRevocation, func(*largeState) core.Command { return &leases.FailRevocation{ID: "lends/one", Turn: 1, Error: "down"} }},
+	{leases.KindRetryRevocation, func(c *largeState) core.Command {
+		return &leases.RetryRevocation{Caller: c.as(c.root), ID: "lends/one"}
 	}},
-	{KindRevokeOrphan, func(c *largeState) Command {
-		return &RevokeOrphan{Caller: c.as(c.root), Target: Target{Token: nthHash(3)}}
+	{leases.KindFinishRevocation, func(*largeState) core.Command { return &leases.FinishRevocation{ID: "lends/one", Turn: 1} }},
+	{core.KindPrepare, func(c *largeState) core.Command {
+		return &core.Prepare{Step: *c.transaction(c.auth, put("users/1", "new"))}
 	}},
-	{KindRevokeByFilter, func(c *largeState) Command {
-		return &RevokeByFilter{Caller: c.as(c.root), Filter: `path contains "777" and "default" in policies`}
+	{wrapping.KindWrap, func(c *largeState) core.Command { return c.wrap(c.createCommand(c.root, nil)) }},
+	{wrapping.KindUnwrap, func(c *largeState) core.Command {
+		return &wrapping.Unwrap{Caller: c.as(c.root), Token: token.Hash{c.next}}
+	}},
+	{core.KindRevokeToken, func(c *largeState) core.Command {
+		return &core.RevokeToken{Caller: c.as(c.root), Target: core.Target{Token: nthHash(2)}}
+	}},
+	{core.KindRevokeOrphan, func(c *largeState) core.Command {
+		return &core.RevokeOrphan{Caller: c.as(c.root), Target: core.Target{Token: nthHash(3)}}
+	}},
+	{search.KindRevokeByFilter, func(c *largeState) core.Command {
+		return &search.RevokeByFilter{Caller: c.as(c.root), Filter: `path contains "777" and "default" in policies`}
 	}},
 	// Deleting a role deletes all storage entries below a prefix.
-	{KindTransact, func(c *largeState) Command {
-		return c.transaction(c.auth, Write{Kind: WriteDeletePrefix, Key: "users/"})
+	{core.KindTransact, func(c *largeState) core.Command {
+		return c.transaction(c.auth, core.Write{Kind: core.WriteDeletePrefix, Key: "users/"})
 	}},
 	// The million tokens die.
-	{KindRevokePrefix, func(c *largeState) Command { return &RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded"} }},
-	{KindCreateToken, func(c *largeState) Command {
+	{core.KindRevokePrefix, func(c *largeState) core.Command {
+		return &core.RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded"}
+	}},
+	{core.KindCreateToken, func(c *largeState) core.Command {
 		return c.createCommand(c.root, func(r *token.Record) { r.Hash = nthHash(million / 2) })
 	}},
-	{KindRevokeForce, func(c *largeState) Command { return &RevokeForce{Caller: c.as(c.root), Prefix: "lends"} }},
-	{KindForRequest, func(c *largeState) Command {
-		return c.forRequest("r", &RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded/login"})
+	{core.KindRevokeForce, func(c *largeState) core.Command { return &core.RevokeForce{Caller: c.as(c.root), Prefix: "lends"} }},
+	{core.KindForRequest, func(c *largeState) core.Command {
+		return c.forRequest("r", &core.RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded/login"})
 	}},
-	{KindMoveMount, func(c *largeState) Command {
-		return &MoveMount{Caller: c.as(c.root), From: c.auth.Path, To: "auth/moved/"}
+	{core.KindMoveMount, func(c *largeState) core.Command {
+		return &core.MoveMount{Caller: c.as(c.root), From: c.auth.Path, To: "auth/moved/"}
 	}},
-	{KindDisableMount, func(c *largeState) Command { return &DisableMount{Caller: c.as(c.root), Path: "auth/moved/"} }},
-	{KindEnableAudit, func(c *largeState) Command {
-		return &EnableAudit{Caller: c.as(c.root), Device: audit.Device{Path: "a/", Type: "file"}}
+	{core.KindDisableMount, func(c *largeState) core.Command { return &core.DisableMount{Caller: c.as(c.root), Path: "auth/moved/"} }},
+	{core.KindEnableAudit, func(c *largeState) core.Command {
+		return &core.EnableAudit{Caller: c.as(c.root), Device: audit.Device{Path: "a/", Type: "file"}}
 	}},
-	{KindPutAuditHeader, func(c *largeState) Command {
-		return &PutAuditHeader{Caller: c.as(c.root), Header: audit.Header{Name: "h"}}
+	{core.KindPutAuditHeader, func(c *largeState) core.Command {
+		return &core.PutAuditHeader{Caller: c.as(c.root), Header: audit.Header{Name: "h"}}
 	}},
-	{KindDeleteAuditHeader, func(c *largeState) Command { return &DeleteAuditHeader{Caller: c.as(c.root), Name: "h"} }},
-	{KindPurgeDead, func(*largeState) Command { return &PurgeDead{} }},
-	{KindPurgeDead, func(*largeState) Command { return &PurgeDead{After: 1, Steps: reclaimStep} }},
-	{KindEndLeases, func(*largeState) Command {
-		c := &EndLeases{}
-		for i := range MaxEnded {
+	{core.KindDeleteAuditHeader, func(c *largeState) core.Command { return &core.DeleteAuditHeader{Caller: c.as(c.root), Name: "h"} }},
+	{core.KindPurgeDead, func(*largeState) core.Command { return &core.PurgeDead{} }},
+	{core.KindPurgeDead, func(*largeState) core.Command { return &core.PurgeDead{After: 1, Steps: core.ReclaimStep} }},
+	{leases.KindEndLeases, func(*largeState) core.Command {
+		c := &leases.EndLeases{}
+		for i := range leases.MaxEnded {
 			c.Tokens = append(c.Tokens, nthHash(i))
 		}
 		return c
 	}},
-	{KindDisableAudit, func(c *largeState) Command { return &DisableAudit{Caller: c.as(c.root), Path: "a/"} }},
-	{KindExpireTokens, func(c *largeState) Command {
+	{core.KindDisableAudit, func(c *largeState) core.Command { return &core.DisableAudit{Caller: c.as(c.root), Path: "a/"} }},
+	{core.KindExpireTokens, func(c *largeState) core.Command {
 		c.at = c.at.Add(2 * time.Hour)
-		return &ExpireTokens{Limit: 1 << 31}
+		return &core.ExpireTokens{Limit: 1 << 31}
 	}},
 }...)
 
@@ -451,7 +504,7 @@ func TestEveryCommandHasABound(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		allocations, bytes := after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
 		t.Logf("%-20T %6d allocations, %8d bytes; code %d %s", command, allocations, bytes, r.Code, r.Message)
-		if command.Kind() != tc.kind || r.Stale || (r.Code != 0 && tc.kind != KindInitialize) {
+		if command.Kind() != tc.kind || r.Stale || (r.Code != 0 && tc.kind != core.KindInitialize) {
 			t.Errorf("case %d, kind %d: %+v, want the command to have its effect", i, tc.kind, r)
 		}
 		if allocations > maxWorkAllocations || bytes > maxWorkBytes || r.Count > maxWorkTokens {
@@ -460,10 +513,10 @@ func TestEveryCommandHasABound(t *testing.T) {
 		}
 	}
 	for c.m.ReclaimPending() {
-		c.applyEntry(&Tick{})
+		c.applyEntry(&core.Tick{})
 	}
 	c.check()
-	if n := c.m.Tokens().Count(c.at); n > 10 {
+	if n := c.m.Tokens.Count(c.at); n > 10 {
 		t.Errorf("%d tokens live at the end, want those of the last commands", n)
 	}
 }

@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/customer"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -15,13 +19,13 @@ import (
 func newCustomerFixture(t *testing.T) *fixture {
 	b := newFixture(t)
 	b.upgradeCluster()
-	b.mustApply(&PutPlan{Name: "free", Requests: new(uint64(5))})
-	b.mustApply(&PutPlan{Name: "pro"})
-	b.mustApply(&PutRole{Role: role.Role{Name: "keys", KeyPlan: "free"}})
+	b.mustApply(&customer.PutPlan{Name: "free", Requests: new(uint64(5))})
+	b.mustApply(&customer.PutPlan{Name: "pro"})
+	b.mustApply(&core.PutRole{Role: role.Role{Name: "keys", KeyPlan: "free"}})
 	return b
 }
 
-func (b *fixture) keyCommand(creator token.Hash, customer string) *CreateToken {
+func (b *fixture) keyCommand(creator token.Hash, customer string) *core.CreateToken {
 	c := b.createCommand(creator, func(rec *token.Record) {
 		rec.Role, rec.Meta, rec.TTL = "keys", map[string]string{budget.CustomerKey: customer}, 5*365*24*time.Hour
 	})
@@ -36,12 +40,12 @@ func (b *fixture) createKey(customer string) token.Hash {
 
 func (b *fixture) spend(key token.Hash, cost uint64) {
 	b.Helper()
-	b.mustApply(&SpendBudget{Caller: b.as(key), Cost: cost})
+	b.mustApply(&core.SpendBudget{Caller: b.as(key), Cost: cost})
 }
 
 func (b *fixture) setPlan(customer, plan string) {
 	b.Helper()
-	b.mustApply(&PutCustomer{ID: budget.CustomerID(customer), Name: customer, Plan: plan})
+	b.mustApply(&customer.PutCustomer{ID: budget.CustomerID(customer), Name: customer, Plan: plan})
 }
 
 // nextMonth moves the time to the start of the next month, and returns the month that has ended.
@@ -61,17 +65,17 @@ func (b *fixture) wantUsage(customer string, want budget.Usage) {
 
 func TestKeyPlanNeedsItsVersion(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: CustomerVersion - 1})
-	b.wantRefused(Invalid, "need cluster version", &PutRole{Role: role.Role{Name: "keys", KeyPlan: "free"}})
-	b.wantRefused(Invalid, "need cluster version",
-		&PutNotice{Notice: Notice{Name: "low", Certificates: NoticeCertificates{Subject: NoticeOfCustomers}}})
+	b.mustApply(&core.SetClusterVersion{Version: core.CustomerVersion - 1})
+	b.wantRefused(core.Invalid, "need cluster version", &core.PutRole{Role: role.Role{Name: "keys", KeyPlan: "free"}})
+	b.wantRefused(core.Invalid, "need cluster version",
+		&notice.PutNotice{Notice: notice.Notice{Name: "low", Certificates: notice.NoticeCertificates{Subject: notice.NoticeOfCustomers}}})
 }
 
 func TestRefusedKeyLeavesNoCustomer(t *testing.T) {
 	b := newCustomerFixture(t)
 	c := b.keyCommand(b.root, "acme")
 	c.Token.Hash, c.Budgets = b.root, []budget.Limits{{Requests: 1}}
-	b.wantRefused(Invalid, "duplicate", c)
+	b.wantRefused(core.Invalid, "duplicate", c)
 	if budgets := b.m.TokenBudgets(); budgets.Len() != 0 || budgets.CustomersOn("free") != 0 {
 		t.Errorf("%d budgets and %d customers, want none", budgets.Len(), budgets.CustomersOn("free"))
 	}
@@ -81,7 +85,7 @@ func TestCustomerCannotTakeTheBudgetOfATree(t *testing.T) {
 	b := newCustomerFixture(t)
 	c := b.keyCommand(b.root, "acme")
 	c.Customer = b.createWithBudget(b.root, budget.Limits{Requests: 500}).Budget
-	b.wantRefused(Invalid, "name of a customer", c)
+	b.wantRefused(core.Invalid, "name of a customer", c)
 }
 
 func TestClosedMonthsKeepTheirPlanAndCount(t *testing.T) {
@@ -117,10 +121,10 @@ func TestCountWithoutLimitDoesNotOverflow(t *testing.T) {
 func TestBudgetIsLowOnceAMonth(t *testing.T) {
 	b := newCustomerFixture(t)
 	key := b.createKey("acme")
-	spend := func(cost uint64, want ...EventType) {
+	spend := func(cost uint64, want ...core.EventType) {
 		t.Helper()
 		b.spend(key, cost)
-		var got []EventType
+		var got []core.EventType
 		for _, e := range b.m.Events() {
 			if got = append(got, e.Type); e.Detail.Customer != "acme" || e.Detail.Plan != "free" {
 				t.Errorf("%s has the details %+v, want acme and free", e.Type, e.Detail)
@@ -131,13 +135,13 @@ func TestBudgetIsLowOnceAMonth(t *testing.T) {
 		}
 	}
 	spend(3)
-	spend(1, EventBudgetLow)
+	spend(1, core.EventBudgetLow)
 	b.snapshotAndRestore()
-	spend(1, EventBudgetExhausted)
-	b.mustApply(&PutPlan{Name: "free", Requests: new(uint64(10))})
+	spend(1, core.EventBudgetExhausted)
+	b.mustApply(&customer.PutPlan{Name: "free", Requests: new(uint64(10))})
 	spend(4)
 	b.nextMonth()
-	spend(10, EventBudgetLow, EventBudgetExhausted)
+	spend(10, core.EventBudgetLow, core.EventBudgetExhausted)
 }
 
 func TestRestoreLosesNoUsage(t *testing.T) {
@@ -148,15 +152,15 @@ func TestRestoreLosesNoUsage(t *testing.T) {
 	older := b.clone()
 	b.spend(key, 2)
 	first := b.nextMonth()
-	b.mustApply(&PutPlan{Name: "large"})
+	b.mustApply(&customer.PutPlan{Name: "large"})
 	b.setPlan("acme", "large")
 	b.spend(key, 9)
 	b.spend(b.createKey("later"), 4)
-	b.mustApply(&DeleteCustomer{ID: budget.CustomerID("deleted"), Name: "deleted"})
+	b.mustApply(&customer.DeleteCustomer{ID: budget.CustomerID("deleted"), Name: "deleted"})
 	newer := b.clone()
 
 	// The second case is a new cluster on which an older backup was restored first.
-	for name, states := range map[string][2]*Machine{"older backup": {older, newer}, "newer backup": {newer, older}} {
+	for name, states := range map[string][2]*core.Machine{"older backup": {older, newer}, "newer backup": {newer, older}} {
 		t.Log(name)
 		b.m = restoreFrozen(t, states[0].Freeze())
 		b.m.MergeClusterState(states[1])
@@ -178,15 +182,15 @@ func (b *fixture) createPlainKey(creator token.Hash, meta map[string]string, lim
 	return b.mustApply(c).Token
 }
 
-func joinCommand(key *token.Record, customer string) *JoinCustomer {
-	return &JoinCustomer{Key: key.Accessor, ID: budget.CustomerID(customer), Name: customer, Plan: "free"}
+func joinCommand(key *token.Record, customer string) *customer.JoinCustomer {
+	return &customer.JoinCustomer{Key: key.Accessor, ID: budget.CustomerID(customer), Name: customer, Plan: "free"}
 }
 
 func TestKeyJoinsACustomerWithItsTree(t *testing.T) {
 	b := newCustomerFixture(t)
 	key := b.createPlainKey(b.root, map[string]string{"team": "a"})
 	child := b.createPlainKey(key.Hash, nil, budget.Limits{Requests: 2})
-	batch := &BatchToken{Parent: key.Accessor, Created: b.at, TTL: time.Hour}
+	batch := &core.BatchToken{Parent: key.Accessor, Created: b.at, TTL: time.Hour}
 	if !b.m.BatchAlive(batch, b.at) {
 		t.Fatal("the batch child is dead before its parent has joined")
 	}
@@ -203,34 +207,34 @@ func TestKeyJoinsACustomerWithItsTree(t *testing.T) {
 		t.Errorf("metadata %v, want the team and the customer", rec.Meta)
 	}
 	b.spend(child.Hash, 2)
-	b.wantRefused(TooMany, "0 of 2", &SpendBudget{Caller: b.as(child.Hash), Cost: 1})
+	b.wantRefused(core.TooMany, "0 of 2", &core.SpendBudget{Caller: b.as(child.Hash), Cost: 1})
 	b.spend(key.Hash, 3)
-	b.wantRefused(TooMany, "0 of 5", &SpendBudget{Caller: b.as(key.Hash), Cost: 1})
+	b.wantRefused(core.TooMany, "0 of 5", &core.SpendBudget{Caller: b.as(key.Hash), Cost: 1})
 }
 
 func TestRefusedJoinChangesNothing(t *testing.T) {
 	b := newCustomerFixture(t)
-	b.mustApply(&PutPlan{Name: "free", MaxKeys: new(uint64(1))})
+	b.mustApply(&customer.PutPlan{Name: "free", MaxKeys: new(uint64(1))})
 	taken, parent := b.createPlainKey(b.root, nil), b.createPlainKey(b.root, nil, budget.Limits{Requests: 9})
 	b.mustApply(joinCommand(taken, "other"))
 	child, plain := b.createPlainKey(parent.Hash, nil), b.createPlainKey(b.root, nil)
 	root, _ := b.m.Lookup(b.root, b.at)
 	deep := b.createPlainKey(b.root, nil, slices.Repeat([]budget.Limits{{Requests: 1}}, budget.MaxDepth)...)
 
-	b.wantRefused(Invalid, "another customer", joinCommand(taken, "acme"))
-	b.wantRefused(Invalid, "in its metadata", joinCommand(b.createPlainKey(b.root, map[string]string{"customer": "x"}), "acme"))
-	b.wantRefused(Invalid, "outside of this key's tree", joinCommand(child, "acme"))
-	b.wantRefused(Invalid, "would have 2 keys", joinCommand(parent, "acme"))
-	b.wantRefused(Invalid, "root token", joinCommand(&root, "acme"))
-	b.wantRefused(Invalid, "nested budgets", joinCommand(deep, "acme"))
-	b.wantRefused(Invalid, "name the plan", &JoinCustomer{Key: plain.Accessor, ID: 1, Name: "acme"})
-	for i := range maxJoiningTokens {
+	b.wantRefused(core.Invalid, "another customer", joinCommand(taken, "acme"))
+	b.wantRefused(core.Invalid, "in its metadata", joinCommand(b.createPlainKey(b.root, map[string]string{"customer": "x"}), "acme"))
+	b.wantRefused(core.Invalid, "outside of this key's tree", joinCommand(child, "acme"))
+	b.wantRefused(core.Invalid, "would have 2 keys", joinCommand(parent, "acme"))
+	b.wantRefused(core.Invalid, "root token", joinCommand(&root, "acme"))
+	b.wantRefused(core.Invalid, "nested budgets", joinCommand(deep, "acme"))
+	b.wantRefused(core.Invalid, "name the plan", &customer.JoinCustomer{Key: plain.Accessor, ID: 1, Name: "acme"})
+	for i := range customer.maxJoiningTokens {
 		b.mustApply(b.createCommand(plain.Hash, func(rec *token.Record) {
 			rec.Hash, rec.Accessor = token.Hash{byte(i), 9, 9}, token.Accessor(fmt.Sprint("child-", i))
 			rec.Policies, rec.TTL = []string{"default"}, time.Hour
 		}))
 	}
-	b.wantRefused(Invalid, "revoke some", joinCommand(plain, "acme"))
+	b.wantRefused(core.Invalid, "revoke some", joinCommand(plain, "acme"))
 	if got := b.m.TokenBudgets().CustomersOn("free"); got != 1 {
 		t.Errorf("%d customers, want 1", got)
 	}
@@ -245,23 +249,23 @@ func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
 	ofAcme := token.Account{Meta: acme}
 	const orphan = "auth/token/create-orphan"
 	tests := map[string]struct {
-		BatchToken
+		core.BatchToken
 		lives bool
 	}{
-		"orphan with a policy of the key": {BatchToken{Path: orphan, Policies: []string{"ci", "shop"}}, false},
-		"orphan with only default":        {BatchToken{Path: orphan, Policies: []string{"default"}}, false},
-		"orphan that names a customer":    {BatchToken{Path: "auth/token/create/r", Meta: other}, false},
-		"orphan that inherits a customer": {BatchToken{Path: orphan, Inherited: &token.Inherited{Meta: acme}}, false},
-		"orphan of a customer's key":      {BatchToken{Path: orphan, Login: token.Login{Account: ofAcme.Pack()}}, false},
-		"orphan in the budget":            {BatchToken{Path: orphan, Budget: key.Budget, Meta: acme}, false},
-		"child without the name":          {BatchToken{Parent: key.Accessor, Budget: key.Budget}, false},
-		"child with another name":         {BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: other}, false},
-		"child with the name":             {BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: acme}, true},
-		"unrelated orphan":                {BatchToken{Path: orphan, Policies: []string{"ci", "default"}}, true},
-		"login":                           {BatchToken{Path: "auth/ci/login", Policies: []string{"shop"}, Meta: acme}, true},
+		"orphan with a policy of the key": {core.BatchToken{Path: orphan, Policies: []string{"ci", "shop"}}, false},
+		"orphan with only default":        {core.BatchToken{Path: orphan, Policies: []string{"default"}}, false},
+		"orphan that names a customer":    {core.BatchToken{Path: "auth/token/create/r", Meta: other}, false},
+		"orphan that inherits a customer": {core.BatchToken{Path: orphan, Inherited: &token.Inherited{Meta: acme}}, false},
+		"orphan of a customer's key":      {core.BatchToken{Path: orphan, Login: token.Login{Account: ofAcme.Pack()}}, false},
+		"orphan in the budget":            {core.BatchToken{Path: orphan, Budget: key.Budget, Meta: acme}, false},
+		"child without the name":          {core.BatchToken{Parent: key.Accessor, Budget: key.Budget}, false},
+		"child with another name":         {core.BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: other}, false},
+		"child with the name":             {core.BatchToken{Parent: key.Accessor, Budget: key.Budget, Meta: acme}, true},
+		"unrelated orphan":                {core.BatchToken{Path: orphan, Policies: []string{"ci", "default"}}, true},
+		"login":                           {core.BatchToken{Path: "auth/ci/login", Policies: []string{"shop"}, Meta: acme}, true},
 	}
 	issued := b.m.StateVersion()
-	b.mustApply(&Tick{}) // so the tokens are older than the moment
+	b.mustApply(&core.Tick{}) // so the tokens are older than the moment
 	backup := b.clone()
 	want := func(when string, joined bool) {
 		for name, tt := range tests {
@@ -272,10 +276,10 @@ func TestJoinEndsTheBatchTokensThatItCannotBringAlong(t *testing.T) {
 		}
 	}
 	want("before the join", false)
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	b.mustApply(joinCommand(key, "acme"))
 	want("after the join", true)
-	later := &BatchToken{Path: orphan, Policies: []string{"shop"}, Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
+	later := &core.BatchToken{Path: orphan, Policies: []string{"shop"}, Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion()}
 	if !b.m.BatchAlive(later, b.at) {
 		t.Error("an orphan from after the join is dead")
 	}
@@ -294,9 +298,9 @@ func TestRestoreKeepsKeysInTheirCustomers(t *testing.T) {
 	foreign := b.createPlainKey(limited.Hash, map[string]string{"customer": "other"})
 	outsider, backup := b.createPlainKey(b.root, nil), b.clone()
 	for _, rec := range []*token.Record{child, foreign} {
-		b.m.tokens.forest.Revoke(b.m.tokens.forest.Find(rec.Hash))
+		b.m.Tokens.Forest.Revoke(b.m.Tokens.Forest.Find(rec.Hash))
 	}
-	b.m.tokens.forest.Reclaim(100)
+	b.m.Tokens.Forest.Reclaim(100)
 	b.mustApply(joinCommand(plain, "acme"))
 	b.mustApply(joinCommand(limited, "acme"))
 	backup.MergeClusterState(b.m)

@@ -8,20 +8,22 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // newAuditedFixture returns a machine that keeps dead tokens until their deaths are audited.
 func newAuditedFixture(t *testing.T) *fixture {
 	b := newFixture(t)
-	b.mustApply(&PurgeDead{})
-	b.mustApply(&EnableAudit{Caller: b.as(b.root), Device: audit.Device{Path: "f/", Type: "file"}})
+	b.mustApply(&core.PurgeDead{})
+	b.mustApply(&core.EnableAudit{Caller: b.as(b.root), Device: audit.Device{Path: "f/", Type: "file"}})
 	return b
 }
 
 // deaths returns the pending deaths, also as a sorted text of "accessor reason request".
-func (b *fixture) deaths(limit int) (PendingDeaths, string) {
-	d := b.m.Tokens().PendingDeaths(limit)
+func (b *fixture) deaths(limit int) (core.PendingDeaths, string) {
+	d := b.m.Tokens.PendingDeaths(limit)
 	var out []string
 	for _, x := range d.Dead {
 		out = append(out, strings.TrimSpace(fmt.Sprint(string(x.Token.Accessor), " ", x.Reason, " ", x.Request)))
@@ -30,9 +32,9 @@ func (b *fixture) deaths(limit int) (PendingDeaths, string) {
 	return d, strings.Join(out, ", ")
 }
 
-func (b *fixture) forRequest(id string, c Command) *ForRequest {
+func (b *fixture) forRequest(id string, c core.Command) *core.ForRequest {
 	b.Helper()
-	r, err := NewForRequest(id, c)
+	r, err := core.NewForRequest(id, c)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -50,15 +52,15 @@ func TestDeathsWaitForPurge(t *testing.T) {
 	used := b.createToken(b.root, func(r *token.Record) { r.NumUses = 1 })          // F
 	b.createToken(token.Hash{}, func(r *token.Record) { r.Path = "auth/ci/login" }) // G
 	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })       // H
-	b.mustApply(b.forRequest("r1", &RevokeToken{Caller: b.as(limited), Target: Target{Token: parent}}))
+	b.mustApply(b.forRequest("r1", &core.RevokeToken{Caller: b.as(limited), Target: core.Target{Token: parent}}))
 	b.wantAlive(false, parent, child)
-	if n := b.m.tokens.forest.Token(b.m.tokens.forest.Find(limited)).UsesLeft(); n != 2 {
+	if n := b.m.Tokens.Forest.Token(b.m.Tokens.Forest.Find(limited)).UsesLeft(); n != 2 {
 		t.Errorf("%d uses left: a revocation that names its request is not charged", n)
 	}
-	b.mustApply(&UseToken{Caller: b.as(used)})
-	b.mustApply(b.forRequest("r2", &RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}))
+	b.mustApply(&core.UseToken{Caller: b.as(used)})
+	b.mustApply(b.forRequest("r2", &core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"}))
 	b.at = b.at.Add(2 * time.Second)
-	b.mustApply(&ExpireTokens{Limit: 9})
+	b.mustApply(&core.ExpireTokens{Limit: 9})
 	const want = "B revoked r1, C revoked r1, D revoked r1, E expired, F used up, G revoked r2"
 	if _, got := b.deaths(99); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
@@ -77,15 +79,15 @@ func TestDeathsWaitForPurge(t *testing.T) {
 			break
 		}
 		all += len(d.Dead)
-		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
-		before := b.m.tokens.forest.Len()
-		b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps}) // duplicate from another node
-		if b.m.tokens.forest.Len() != before {
+		b.mustApply(&core.PurgeDead{After: d.After, Steps: d.Steps})
+		before := b.m.Tokens.Forest.Len()
+		b.mustApply(&core.PurgeDead{After: d.After, Steps: d.Steps}) // duplicate from another node
+		if b.m.Tokens.Forest.Len() != before {
 			t.Fatal("a second PurgeDead has removed unaudited tokens")
 		}
 	}
-	if all != 6 || b.m.tokens.forest.Len() != 2 {
-		t.Errorf("%d deaths, want 6; %d tokens are left, want 2", all, b.m.tokens.forest.Len())
+	if all != 6 || b.m.Tokens.Forest.Len() != 2 {
+		t.Errorf("%d deaths, want 6; %d tokens are left, want 2", all, b.m.Tokens.Forest.Len())
 	}
 }
 
@@ -95,29 +97,29 @@ func TestReclaimWithoutAudit(t *testing.T) {
 	b := newFixture(t)
 	die := func() {
 		t.Helper()
-		b.mustApply(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.createToken(b.root, nil)}}))
+		b.mustApply(b.forRequest("r", &core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: b.createToken(b.root, nil)}}))
 	}
 	gone := func(what string) {
 		t.Helper()
-		if n := b.m.tokens.forest.Len(); n != 1 {
+		if n := b.m.Tokens.Forest.Len(); n != 1 {
 			t.Errorf("%s: %d tokens, want 1", what, n)
 		}
 	}
 	die()
 	gone("no device")
 	device := audit.Device{Path: "f/", Type: "file"}
-	b.mustApply(&EnableAudit{Caller: b.as(b.root), Device: device})
+	b.mustApply(&core.EnableAudit{Caller: b.as(b.root), Device: device})
 	die()
 	gone("a log of before the first PurgeDead")
-	if d := b.m.Tokens().PendingDeaths(9); d.Begun {
+	if d := b.m.Tokens.PendingDeaths(9); d.Begun {
 		t.Error("begun without a PurgeDead")
 	}
-	b.mustApply(&PurgeDead{})
+	b.mustApply(&core.PurgeDead{})
 	die()
 	if d, got := b.deaths(9); !d.Begun || got != "D revoked r" {
 		t.Errorf("with a device: %q", got)
 	}
-	b.mustApply(&DisableAudit{Caller: b.as(b.root), Path: "f/"})
+	b.mustApply(&core.DisableAudit{Caller: b.as(b.root), Path: "f/"})
 	gone("the last device is gone")
 	b.snapshotAndRestore()
 }
@@ -127,7 +129,7 @@ func TestReclaimWithoutAudit(t *testing.T) {
 func TestHashReuseBeforePurge(t *testing.T) {
 	b := newAuditedFixture(t)
 	h := b.createToken(b.root, nil)
-	b.mustApply(b.forRequest("r", &RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}}))
+	b.mustApply(b.forRequest("r", &core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}}))
 	b.createToken(b.root, func(r *token.Record) { r.Hash = h })
 	b.wantAlive(true, h)
 	if _, got := b.deaths(9); got != "B revoked r" {
@@ -139,12 +141,12 @@ func TestHashReuseBeforePurge(t *testing.T) {
 // TestRestoredDeaths checks that a PurgeDead from before a restore removes nothing.
 func TestRestoredDeaths(t *testing.T) {
 	b := newAuditedFixture(t)
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: b.createToken(b.root, nil)}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: b.createToken(b.root, nil)}})
 	d, _ := b.deaths(9)
 	now := b.m
 	b.snapshotAndRestore()
 	b.m.MergeClusterState(now)
-	b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
+	b.mustApply(&core.PurgeDead{After: d.After, Steps: d.Steps})
 	if _, got := b.deaths(9); got == "" {
 		t.Error("a token of the snapshot was removed without an audit")
 	}
@@ -161,20 +163,20 @@ func TestLeasesEndBeforeAudit(t *testing.T) {
 	lives := b.createToken(b.root, nil)
 	id, intent := b.issueLease(mt, child, "1", ""), b.beginLease(mt, child, "2")
 	b.issueLease(mt, lives, "3", "")
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: parent}})
 	b.wantDue()
 	var dead []token.Hash
 	for after, more := (token.Hash{}), true; more; more = !after.IsZero() {
 		var some []token.Hash
-		some, after = b.m.Leases().DeadOwners(b.at, after, 1)
+		some, after = leases.Of(b.m).DeadOwners(b.at, after, 1)
 		dead = append(dead, some...)
 	}
 	if !slices.Equal(dead, []token.Hash{child}) {
 		t.Fatalf("dead tokens with leases: %v, want %v", dead, child)
 	}
-	b.mustApply(&EndLeases{Tokens: []token.Hash{child, lives, parent, {9}}})
+	b.mustApply(&leases.EndLeases{Tokens: []token.Hash{child, lives, parent, {9}}})
 	b.wantDue(id)
-	if l, _ := b.m.leases.table.Row(intent); !l.OwnerRemoved {
+	if l, _ := leases.Of(b.m).Table.Row(intent); !l.OwnerRemoved {
 		t.Error("an intent of the dead token can still be committed")
 	}
 	b.snapshotAndRestore()
@@ -182,7 +184,7 @@ func TestLeasesEndBeforeAudit(t *testing.T) {
 	if got != "C expired, D expired" {
 		t.Errorf("deaths that wait: %s", got)
 	}
-	b.mustApply(&PurgeDead{After: d.After, Steps: d.Steps})
+	b.mustApply(&core.PurgeDead{After: d.After, Steps: d.Steps})
 	b.finishRevocation(id)
 	b.check()
 }

@@ -26,8 +26,8 @@
 //
 //  1. A package below fsm/internal with its values, bounds and invariants, and with every rule that
 //     needs no other area. That package imports leaves, but neither fsm nor another area.
-//  2. One file here, with a type that implements area, its frozenArea, its row kinds, an accessor
-//     that calls areaOf, and its commands. A command passes its fields to the area, and adds only
+//  2. One file here, with a type that implements area, its FrozenArea, its row kinds, an accessor
+//     that calls AreaOf, and its commands. A command passes its fields to the area, and adds only
 //     what involves others: the caller, the epoch and the events.
 //  3. One line in Machine.listAreas (area.go), and a sample in the golden snapshots.
 //

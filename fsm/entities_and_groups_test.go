@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -37,29 +39,29 @@ func derivedID(user string) identity.ID {
 	return identity.ID(sum[:16])
 }
 
-func (b *fixture) newEntity(n int) *PutEntity {
-	return &PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: nthID(n), Create: true}}
+func (b *fixture) newEntity(n int) *entity.PutEntity {
+	return &entity.PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: nthID(n), Create: true}}
 }
 
 func (b *fixture) setDisabled(id identity.ID, disabled bool) {
 	b.Helper()
-	b.mustApply(&PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: id, Disabled: &disabled}})
+	b.mustApply(&entity.PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: id, Disabled: &disabled}})
 }
 
-func (b *fixture) newAlias(n int, entity identity.ID, mt mount.Mount, name string) *PutEntityAlias {
-	return &PutEntityAlias{Caller: b.as(b.root), Change: identity.AliasChange{ID: nthID(n), Create: true, Entity: entity, Mount: mt.Accessor, Name: name}}
+func (b *fixture) newAlias(n int, entity identity.ID, mt mount.Mount, name string) *entity.PutEntityAlias {
+	return &entity.PutEntityAlias{Caller: b.as(b.root), Change: identity.AliasChange{ID: nthID(n), Create: true, Entity: entity, Mount: mt.Accessor, Name: name}}
 }
 
 // externalGroup returns the command that makes the alias nthID(n) for the new group idOf(name).
-func (b *fixture) externalGroup(n int, mt mount.Mount, name string) *PutGroupAlias {
-	return &PutGroupAlias{Caller: b.as(b.root), Change: identity.GroupAliasChange{
+func (b *fixture) externalGroup(n int, mt mount.Mount, name string) *entity.PutGroupAlias {
+	return &entity.PutGroupAlias{Caller: b.as(b.root), Change: identity.GroupAliasChange{
 		ID: nthID(n), Create: true, Mount: mt.Accessor, Name: name, Group: idOf(name), CreateGroup: true, Key: idOf("key of " + name),
 	}}
 }
 
 func (b *fixture) setGroupPolicies(id identity.ID, policies ...string) {
 	b.Helper()
-	b.mustApply(&PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: id, Policies: new(append([]string{}, policies...))}})
+	b.mustApply(&entity.PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: id, Policies: new(append([]string{}, policies...))}})
 }
 
 // claim returns what a proposer with the present state claims for a user.
@@ -78,15 +80,15 @@ func (b *fixture) claim(mt mount.Mount, user string, groups ...string) identity.
 	return c
 }
 
-func (b *fixture) entityLogin(mt mount.Mount, user string, groups ...string) *EntityLogin {
-	c := &EntityLogin{Transact: *b.login(mt, user), Claim: b.claim(mt, user, groups...)}
+func (b *fixture) entityLogin(mt mount.Mount, user string, groups ...string) *entity.EntityLogin {
+	c := &entity.EntityLogin{Transact: *b.login(mt, user), Claim: b.claim(mt, user, groups...)}
 	c.Transact.Login.Token.Login.Entity = c.Claim.Entity.String()
 	return c
 }
 
-func (b *fixture) entityRenewal(mt mount.Mount, h token.Hash, user string, groups ...string) *EntityRenewal {
-	c := &EntityRenewal{Transact: *b.transaction(mt), Claim: b.claim(mt, user, groups...)}
-	c.Transact.Renew = &Renewal{Target: Target{Token: h}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
+func (b *fixture) entityRenewal(mt mount.Mount, h token.Hash, user string, groups ...string) *entity.EntityRenewal {
+	c := &entity.EntityRenewal{Transact: *b.transaction(mt), Claim: b.claim(mt, user, groups...)}
+	c.Transact.Renew = &core.Renewal{Target: core.Target{Token: h}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	return c
 }
 
@@ -108,10 +110,10 @@ func (b *fixture) earlierLogin(mt mount.Mount, user string) token.Hash {
 func (b *fixture) wantStanding(want identity.Standing, hs ...token.Hash) {
 	b.Helper()
 	for i, h := range hs {
-		if got := b.m.Tokens().Status(h, b.at).Entity; got != want {
+		if got := b.m.Tokens.Status(h, b.at).Entity; got != want {
 			b.Errorf("token %d: got standing %d, want %d", i, got, want)
 		}
-		if r := b.apply(&UseToken{Caller: b.as(h), AnyEpoch: true}); r.Stale != (want != identity.Active) || r.Code != 0 {
+		if r := b.apply(&core.UseToken{Caller: b.as(h), AnyEpoch: true}); r.Stale != (want != identity.Active) || r.Code != 0 {
 			b.Errorf("token %d with standing %d as a caller: got %+v", i, want, r)
 		}
 	}
@@ -133,10 +135,10 @@ func newIdentityFixture(t *testing.T) (*fixture, mount.Mount) {
 
 func TestIdentitiesNeedTheirVersion(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: IdentityVersion - 1})
+	b.mustApply(&core.SetClusterVersion{Version: core.IdentityVersion - 1})
 	mt := b.enableAuthMount("up")
-	b.wantRefused(Invalid, "finish the upgrade", b.newEntity(1))
-	b.wantRefused(Invalid, "finish the upgrade", b.entityLogin(mt, "bob"))
+	b.wantRefused(core.Invalid, "finish the upgrade", b.newEntity(1))
+	b.wantRefused(core.Invalid, "finish the upgrade", b.entityLogin(mt, "bob"))
 	if child := mustLookup(b, b.createToken(b.earlierLogin(mt, "bob"), nil)); !child.Login.IsZero() {
 		t.Errorf("got a child with %+v, want none, as the previous release makes it", child.Login)
 	}
@@ -160,7 +162,7 @@ func TestRefusedLoginMakesNoEntity(t *testing.T) {
 	b, mt := newIdentityFixture(t)
 	c := b.entityLogin(mt, "bob")
 	c.Transact.Login.Token.TTL = 0
-	if r := b.apply(c); r.Code != Invalid || b.m.Identities().Len() != 0 {
+	if r := b.apply(c); r.Code != core.Invalid || b.m.Identities().Len() != 0 {
 		t.Errorf("got %+v and %d entities, want a refusal and none", r, b.m.Identities().Len())
 	}
 }
@@ -174,17 +176,17 @@ func TestDisabledEntityRefusesItsTree(t *testing.T) {
 	other := b.createToken(child, func(r *token.Record) { r.Role, r.Login.Entity = "r", nthID(1).String() })
 	belowOther := b.createToken(other, nil)
 	again := b.entityLogin(mt, "bob")
-	again.Transact.Writes = []Write{put("secret", "used")}
+	again.Transact.Writes = []core.Write{put("secret", "used")}
 
 	b.setDisabled(id, true)
 	b.snapshotAndRestore()
 	b.wantStanding(identity.Disabled, login, child, orphan, other, belowOther)
-	b.wantRefused(Forbidden, "permission denied", again)
+	b.wantRefused(core.Forbidden, "permission denied", again)
 	b.wantStorage(mt)
 
 	b.setDisabled(id, false)
 	b.wantStanding(identity.Active, login, child, other, belowOther)
-	b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{id}})
+	b.mustApply(&entity.DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{id}})
 	b.wantStanding(identity.Deleted, login, child, other, belowOther)
 }
 
@@ -192,11 +194,11 @@ func TestChildCannotChooseItsEntity(t *testing.T) {
 	b, mt := newIdentityFixture(t)
 	login, _ := b.logIn(mt, "bob")
 	b.mustApply(b.newEntity(1))
-	if r := b.apply(b.createCommand(login, func(r *token.Record) { r.Login.Entity = nthID(1).String() })); r.Code != Invalid {
+	if r := b.apply(b.createCommand(login, func(r *token.Record) { r.Login.Entity = nthID(1).String() })); r.Code != core.Invalid {
 		t.Errorf("another entity without a role: got %+v, want a refusal", r)
 	}
 	b.setDisabled(nthID(1), true)
-	b.wantRefused(Forbidden, "permission denied", b.createCommand(login, func(r *token.Record) { r.Role, r.Login.Entity = "r", nthID(1).String() }))
+	b.wantRefused(core.Forbidden, "permission denied", b.createCommand(login, func(r *token.Record) { r.Role, r.Login.Entity = "r", nthID(1).String() }))
 }
 
 func TestIdentityChangesMakeOnlyTheirTokensStale(t *testing.T) {
@@ -206,17 +208,17 @@ func TestIdentityChangesMakeOnlyTheirTokensStale(t *testing.T) {
 		stale  bool
 	}{
 		"policies of the entity": {func(b *fixture, _ mount.Mount, bob identity.ID) {
-			b.mustApply(&PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: bob, Policies: &[]string{}}})
+			b.mustApply(&entity.PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: bob, Policies: &[]string{}}})
 		}, true},
 		"policies of an inherited group": {func(b *fixture, _ mount.Mount, _ identity.ID) { b.setGroupPolicies(top) }, true},
 		"text of a group's policy": {func(b *fixture, _ mount.Mount, _ identity.ID) {
-			b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
+			b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
 		}, true},
 		"deleted inherited group": {func(b *fixture, _ mount.Mount, _ identity.ID) {
-			b.mustApply(&DeleteGroup{Caller: b.as(b.root), ID: top})
+			b.mustApply(&entity.DeleteGroup{Caller: b.as(b.root), ID: top})
 		}, true},
 		"deleted group alias": {func(b *fixture, _ mount.Mount, _ identity.ID) {
-			b.mustApply(&DeleteGroupAlias{Caller: b.as(b.root), ID: nthID(1)})
+			b.mustApply(&entity.DeleteGroupAlias{Caller: b.as(b.root), ID: nthID(1)})
 		}, true},
 		"login with other groups":    {func(b *fixture, mt mount.Mount, _ identity.ID) { b.logIn(mt, "bob") }, true},
 		"login with the same groups": {func(b *fixture, mt mount.Mount, _ identity.ID) { b.logIn(mt, "bob", "ops") }, false},
@@ -231,11 +233,11 @@ func TestIdentityChangesMakeOnlyTheirTokensStale(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, mt := newIdentityFixture(t)
 			b.mustApply(b.externalGroup(1, mt, "ops"))
-			b.mustApply(&PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: top, Create: true, Policies: &[]string{"p"}, Subgroups: &[]identity.ID{idOf("ops")}}})
+			b.mustApply(&entity.PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: top, Create: true, Policies: &[]string{"p"}, Subgroups: &[]identity.ID{idOf("ops")}}})
 			login, bob := b.logIn(mt, "bob", "ops")
 			write := b.createCommand(login, nil)
 			tc.change(b, mt, bob)
-			if announced := slices.ContainsFunc(b.m.meta.events.list, func(e Event) bool { return e.Type == EventPolicyChanged }); tc.stale && !announced {
+			if announced := slices.ContainsFunc(b.m.Meta.Events.List, func(e core.Event) bool { return e.Type == core.EventPolicyChanged }); tc.stale && !announced {
 				t.Error("no event tells caches of the change")
 			}
 			b.snapshotAndRestore()
@@ -248,7 +250,7 @@ func TestIdentityChangesMakeOnlyTheirTokensStale(t *testing.T) {
 
 func TestLoginMetadataMakesTemplatesStale(t *testing.T) {
 	b, mt := newIdentityFixture(t)
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "default", Text: "{{identity.entity.aliases.x.metadata.host}}"}})
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "default", Text: "{{identity.entity.aliases.x.metadata.host}}"}})
 	login, _ := b.logIn(mt, "bob")
 	write, next := b.createCommand(login, nil), b.entityLogin(mt, "bob")
 	next.Claim.Metadata = map[string]string{"host": "h2"}
@@ -271,7 +273,7 @@ func TestExternalGroupsFollowTheDirectory(t *testing.T) {
 	b.wantIdentityPolicies(bob)
 	b.mustApply(b.entityRenewal(mt, login, "bob", "ops"))
 	b.wantIdentityPolicies(bob, "p")
-	b.mustApply(&DisableMount{Caller: b.as(b.root), Path: mt.Path})
+	b.mustApply(&core.DisableMount{Caller: b.as(b.root), Path: mt.Path})
 	b.wantIdentityPolicies(bob)
 }
 
@@ -279,7 +281,7 @@ func TestExternalGroupsFollowTheDirectory(t *testing.T) {
 // grandchild, and an orphan.
 func earlierState(t *testing.T) (b *fixture, mt mount.Mount, tree []token.Hash, orphan token.Hash) {
 	b = newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: IdentityVersion - 1})
+	b.mustApply(&core.SetClusterVersion{Version: core.IdentityVersion - 1})
 	mt = b.enableAuthMount("up")
 	tree = append(tree, b.earlierLogin(mt, "bob"))
 	for range 2 {
@@ -299,7 +301,7 @@ func TestEarlierTokensKeepTheirEntity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, mt, tree, orphan := earlierState(t)
-			batch := &BatchToken{Parent: mustLookup(b, tree[2]).Accessor}
+			batch := &core.BatchToken{Parent: mustLookup(b, tree[2]).Accessor}
 			upgrade(b)
 			b.snapshotAndRestore()
 			bob := derivedID("bob")
@@ -315,11 +317,11 @@ func TestEarlierTokensKeepTheirEntity(t *testing.T) {
 			b.setDisabled(bob, true)
 			b.wantStanding(identity.Disabled, tree...)
 			b.wantStanding(identity.Active, orphan)
-			if got := b.m.Tokens().BatchStatus(batch, b.at).Entity; got != identity.Disabled {
+			if got := b.m.Tokens.BatchStatus(batch, b.at).Entity; got != identity.Disabled {
 				t.Errorf("got the standing %d for a batch child, want it disabled", got)
 			}
 
-			b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{bob}})
+			b.mustApply(&entity.DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{bob}})
 			b.snapshotAndRestore()
 			if _, id := b.logIn(mt, "bob"); id == bob {
 				t.Error("the derived ID returned after its entity was deleted")
@@ -338,7 +340,7 @@ func TestPreparedAliasTakesOverEarlierTokens(t *testing.T) {
 	b.mustApply(alias)
 	b.setDisabled(nthID(1), true)
 	b.wantStanding(identity.Disabled, tree...)
-	b.mustApply(&DeleteEntityAlias{Caller: b.as(b.root), ID: nthID(2)})
+	b.mustApply(&entity.DeleteEntityAlias{Caller: b.as(b.root), ID: nthID(2)})
 	if _, id := b.logIn(mt, "bob"); id == derivedID("bob") || id == nthID(1) {
 		t.Errorf("got the former entity %s, want a new one", id)
 	}
@@ -353,7 +355,7 @@ func TestRestoreKeepsEntitiesDisabled(t *testing.T) {
 	b.logIn(mt, "cy")
 	b.setDisabled(bob, true)
 	b.setDisabled(amy, true)
-	b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{nthID(1)}})
+	b.mustApply(&entity.DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{nthID(1)}})
 
 	var got []string
 	for _, c := range b.restore(backup, 0).Effects.Changes {
@@ -363,30 +365,30 @@ func TestRestoreKeepsEntitiesDisabled(t *testing.T) {
 		t.Errorf("got the changes %q, want %q", got, want)
 	}
 	b.wantStanding(identity.Disabled, login)
-	b.wantRefused(Forbidden, "permission denied", b.entityLogin(mt, "amy"))
+	b.wantRefused(core.Forbidden, "permission denied", b.entityLogin(mt, "amy"))
 }
 
 func TestRestoreKeepsEveryAccountOfADisabledEntityOut(t *testing.T) {
 	// Each change returns the entity to disable, and an account of it that the backup treats otherwise.
 	for name, change := range map[string]func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string){
 		"added alias": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
-			lab := ordered.At(b.m.mounts.byPath, "auth/lab/")
+			lab := ordered.At(b.m.Mounts.Enabled, "auth/lab/")
 			b.mustApply(b.newAlias(1, bob.ID, lab, "robert"))
 			return bob.ID, lab, "robert"
 		},
 		"merged newer entity": func(b *fixture, _ mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
-			lab := ordered.At(b.m.mounts.byPath, "auth/lab/")
+			lab := ordered.At(b.m.Mounts.Enabled, "auth/lab/")
 			_, newer := b.logIn(lab, "robert")
-			b.mustApply(&MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: bob.ID, From: []identity.ID{newer}}})
+			b.mustApply(&entity.MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: bob.ID, From: []identity.ID{newer}}})
 			return bob.ID, lab, "robert"
 		},
 		"renamed alias": func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
 			a, _ := bob.Aliases.On(mt.Accessor)
-			b.mustApply(&PutEntityAlias{Caller: b.as(b.root), Change: identity.AliasChange{ID: a.ID, Entity: bob.ID, Mount: mt.Accessor, Name: "robert"}})
+			b.mustApply(&entity.PutEntityAlias{Caller: b.as(b.root), Change: identity.AliasChange{ID: a.ID, Entity: bob.ID, Mount: mt.Accessor, Name: "robert"}})
 			return bob.ID, mt, "robert"
 		},
 		"deleted and created again": func(b *fixture, mt mount.Mount, bob identity.Entity) (identity.ID, mount.Mount, string) {
-			b.mustApply(&DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{bob.ID}})
+			b.mustApply(&entity.DeleteEntities{Caller: b.as(b.root), IDs: []identity.ID{bob.ID}})
 			_, again := b.logIn(mt, "bob")
 			return again, mt, "bob"
 		},
@@ -402,8 +404,8 @@ func TestRestoreKeepsEveryAccountOfADisabledEntityOut(t *testing.T) {
 			b.restore(backup, 0)
 			b.snapshotAndRestore()
 			b.wantStanding(identity.Disabled, login)
-			b.wantRefused(Forbidden, "permission denied", b.entityLogin(mt, "bob"))
-			b.wantRefused(Forbidden, "permission denied", b.entityLogin(at, user))
+			b.wantRefused(core.Forbidden, "permission denied", b.entityLogin(mt, "bob"))
+			b.wantRefused(core.Forbidden, "permission denied", b.entityLogin(at, user))
 		})
 	}
 }
@@ -429,7 +431,7 @@ func TestOwnersOfAUserAreFoundInAnyCase(t *testing.T) {
 		c.Login.Token.Login.Entity, c.Login.Token.Meta = derivedID(user).String(), map[string]string{"username": user}
 		b.mustApply(c)
 	}
-	if got, want := b.m.Freeze().OwnersOfUser(mt.UUID, "BOB", b.at), []string{derivedID("Bob").String()}; !slices.Equal(got, want) {
+	if got, want := entity.OwnersOfUser(b.m.Freeze(), mt.UUID, "BOB", b.at), []string{derivedID("Bob").String()}; !slices.Equal(got, want) {
 		t.Errorf("got the owners %q, want %q", got, want)
 	}
 }

@@ -7,6 +7,9 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/mfa"
 )
 
@@ -18,29 +21,29 @@ func TestPruningSparesEntitiesThatMatter(t *testing.T) {
 		login := b.entityLogin(ci, user)
 		login.Transact.Login.Token.TTL = 100 * time.Hour
 		if h := b.mustApply(login).Token.Hash; user != "has a token" {
-			b.mustApply(&RevokeToken{Target: Target{Token: h}})
+			b.mustApply(&core.RevokeToken{Target: core.Target{Token: h}})
 		}
 		ids[user] = login.Claim.Entity
 	}
 	b.setDisabled(ids["disabled"], true)
-	b.mustApply(&PutEntity{Change: identity.EntityChange{ID: ids["named"], Name: new("amy")}})
-	b.mustApply(&PutGroup{Change: identity.GroupChange{ID: idOf("g"), Create: true, Members: &[]identity.ID{ids["in a group"]}}})
-	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: OwnerFilter(ids["locked"]), Dialect: filter.Current}})
+	b.mustApply(&entity.PutEntity{Change: identity.EntityChange{ID: ids["named"], Name: new("amy")}})
+	b.mustApply(&entity.PutGroup{Change: identity.GroupChange{ID: idOf("g"), Create: true, Members: &[]identity.ID{ids["in a group"]}}})
+	b.mustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: entity.OwnerFilter(ids["locked"]), Dialect: filter.Current}})
 	b.mustApply(b.putMFAMethod("m"))
 	b.mustApply(b.addMFASecret(ids["enrolled"].String(), "s"))
-	b.mustApply(&PutMFAEnforcement{Enforcement: mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Entities: []string{ids["enforced"].String()}}})
+	b.mustApply(&loginmfa.PutMFAEnforcement{Enforcement: mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Entities: []string{ids["enforced"].String()}}})
 	b.at = b.at.Add(3 * time.Hour)
-	before := b.at.Add(-MinUnusedTime)
+	before := b.at.Add(-entity.MinUnusedTime)
 
-	if got := b.m.Freeze().UnusedEntities(before, b.at, "auth_other"); len(got) > 0 {
+	if got := entity.UnusedEntities(b.m.Freeze(), before, b.at, "auth_other"); len(got) > 0 {
 		t.Errorf("got %d entities at another mount, want none", len(got))
 	}
-	candidates := b.m.Freeze().UnusedEntities(before, b.at, ci.Accessor)
+	candidates := entity.UnusedEntities(b.m.Freeze(), before, b.at, ci.Accessor)
 	if !slices.Contains(candidates, ids["returns"]) {
 		t.Fatal("the user who logs in after the scan is no candidate")
 	}
 	b.logIn(ci, "returns")
-	if r := b.mustApply(&PruneEntities{IDs: candidates, Before: before, Pruned: 10}); r.Count != 11 {
+	if r := b.mustApply(&entity.PruneEntities{IDs: candidates, Before: before, Pruned: 10}); r.Count != 11 {
 		t.Errorf("got the count %d, want 11", r.Count)
 	}
 	for user, id := range ids {
@@ -48,5 +51,5 @@ func TestPruningSparesEntitiesThatMatter(t *testing.T) {
 			t.Errorf("%s: got stored %v", user, got)
 		}
 	}
-	b.wantRefused(Invalid, "at most", &PruneEntities{IDs: firstIDs(identity.MaxBatch + 1)})
+	b.wantRefused(core.Invalid, "at most", &entity.PruneEntities{IDs: firstIDs(identity.MaxBatch + 1)})
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -15,14 +18,14 @@ import (
 // values share their memory.
 func (b *fixture) fillCubbyholes(most int) (tokens int) {
 	b.Helper()
-	value := make([]byte, MaxCubbyholeBytes-100)
+	value := make([]byte, wrapping.MaxCubbyholeBytes-100)
 	for ; len(value) > 1000; tokens++ {
 		h := token.Hash{0xee, byte(tokens), byte(tokens >> 8)}
-		if _, err := b.m.tokens.forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.at}, 0); err != nil {
+		if _, err := b.m.Tokens.Forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.at}, 0); err != nil {
 			b.Fatal(err)
 		}
 		for len(value) > 1000 {
-			if b.m.cubbyholes.table.Put(h, "k", storage.Entry{Value: value, Version: b.m.meta.index}, most) == nil {
+			if wrapping.Of(b.m).table.Put(h, "k", storage.Entry{Value: value, Version: b.m.Meta.Index}, most) == nil {
 				break
 			}
 			value = value[:len(value)/2]
@@ -36,12 +39,12 @@ func (b *fixture) fillCubbyholes(most int) (tokens int) {
 func TestFullCubbyholesLeaveRoomForWrapping(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
-	n := b.fillCubbyholes(MaxOwnCubbyholes)
+	n := b.fillCubbyholes(wrapping.MaxOwnCubbyholes)
 	if r := b.apply(b.wrap(nil)); r.Code != 0 {
 		t.Errorf("%d tokens have filled their cubbyholes; wrapping an answer for another: code %d %s", n, r.Code, r.Message)
 	}
 	b.writeCubbyhole(b.root, "small", "entry")
-	b.wantRefused(Unavailable, "little room", &WriteCubbyhole{Caller: b.as(b.root), Path: "p", Value: make([]byte, 1<<20)})
+	b.wantRefused(core.Unavailable, "little room", &wrapping.WriteCubbyhole{Caller: b.as(b.root), Path: "p", Value: make([]byte, 1<<20)})
 }
 
 // TestWrappedResponsesAreBoundedPerCreator checks that the wrapped responses of one token are
@@ -52,28 +55,28 @@ func TestWrappedResponsesAreBoundedPerCreator(t *testing.T) {
 	b.upgradeCluster()
 	creator, other := b.createToken(b.root, nil), b.createToken(b.root, func(r *token.Record) { r.Accessor = "other" })
 	var made []token.Hash
-	wrap := func(by token.Hash) Result {
+	wrap := func(by token.Hash) core.Result {
 		n := len(made)
-		w := &Wrap{Hash: token.Hash{0xdd, byte(n), byte(n >> 8)}, Accessor: token.Accessor(fmt.Sprint("wrapped", n)), Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 1<<20), Creator: by}
+		w := &wrapping.Wrap{Hash: token.Hash{0xdd, byte(n), byte(n >> 8)}, Accessor: token.Accessor(fmt.Sprint("wrapped", n)), Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 1<<20), Creator: by}
 		made = append(made, w.Hash)
 		return b.apply(w)
 	}
 	r := wrap(creator)
-	for ; r.Code == 0 && len(made) < 2*MaxCubbyholes>>20; r = wrap(creator) {
+	for ; r.Code == 0 && len(made) < 2*wrapping.MaxCubbyholes>>20; r = wrap(creator) {
 	}
-	if r.Code != Unavailable || !strings.Contains(r.Message, "that this token has made") || b.m.cubbyholes.table.Size() > MaxCubbyholes/7 {
-		t.Errorf("after %d answers of 1 MiB: code %d %q, all take %d MiB", len(made), r.Code, r.Message, b.m.cubbyholes.table.Size()>>20)
+	if r.Code != core.Unavailable || !strings.Contains(r.Message, "that this token has made") || wrapping.Of(b.m).table.Size() > wrapping.MaxCubbyholes/7 {
+		t.Errorf("after %d answers of 1 MiB: code %d %q, all take %d MiB", len(made), r.Code, r.Message, wrapping.Of(b.m).table.Size()>>20)
 	}
 	if r := wrap(other); r.Code != 0 {
 		t.Errorf("wrapping an answer for another: code %d %s", r.Code, r.Message)
 	}
-	b.mustApply(&Unwrap{Caller: b.as(b.root), Token: made[0]})
+	b.mustApply(&wrapping.Unwrap{Caller: b.as(b.root), Token: made[0]})
 	if r := wrap(creator); r.Code != 0 {
 		t.Errorf("after one was taken: code %d %s", r.Code, r.Message)
 	}
 	b.check()
-	if again := restoreFrozen(t, b.m.Freeze()); again.cubbyholes.table.Size() != b.m.cubbyholes.table.Size() {
-		t.Errorf("after a restore %d bytes, want %d", again.cubbyholes.table.Size(), b.m.cubbyholes.table.Size())
+	if again := restoreFrozen(t, b.m.Freeze()); wrapping.Of(again).table.Size() != wrapping.Of(b.m).table.Size() {
+		t.Errorf("after a restore %d bytes, want %d", wrapping.Of(again).table.Size(), wrapping.Of(b.m).table.Size())
 	}
 }
 
@@ -85,9 +88,9 @@ func TestUnavailableCommandTakesNoUse(t *testing.T) {
 	limited := b.createToken(b.root, func(r *token.Record) { r.NumUses = 1 })
 	b.fillCubbyholes(0)
 	for range 3 {
-		write := &WriteCubbyhole{Caller: b.as(limited), Path: "p", Value: make([]byte, 1<<20)}
-		for what, c := range map[string]Command{"plain": write, "under a key": b.once(1, write)} {
-			if r := b.apply(c); r.Code != Unavailable || r.Caller != nil {
+		write := &wrapping.WriteCubbyhole{Caller: b.as(limited), Path: "p", Value: make([]byte, 1<<20)}
+		for what, c := range map[string]core.Command{"plain": write, "under a key": b.once(1, write)} {
+			if r := b.apply(c); r.Code != core.Unavailable || r.Caller != nil {
 				t.Fatalf("%s: code %d, charged %v, want Unavailable and nothing charged", what, r.Code, r.Caller != nil)
 			}
 		}
@@ -103,23 +106,23 @@ func TestFewCallersLeaveRoomForIdempotencyKeys(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	memo := make([]byte, idempotency.CallerBytes)
-	result, err := AppendResults(nil, []Result{{}})
+	result, err := core.AppendResults(nil, []core.Result{{}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 60 {
 		h := b.createToken(b.root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("a", i)) })
 		rec, _ := b.m.Lookup(h, b.at)
-		b.m.dedup.answers.Add(idempotency.Record{Caller: h, Accessor: rec.Accessor, Key: idempotency.Key{9}, At: b.at, Memo: memo, Result: result})
-		if b.m.dedup.answers.OverShare(h) {
+		b.m.Dedup.Answers.Add(idempotency.Record{Caller: h, Accessor: rec.Accessor, Key: idempotency.Key{9}, At: b.at, Memo: memo, Result: result})
+		if b.m.Dedup.Answers.OverShare(h) {
 			break
 		}
 	}
-	if b.m.dedup.answers.Full() {
+	if b.m.Dedup.Answers.Full() {
 		t.Error("the callers have used up everything")
 	}
-	rs := b.applyEntry(b.once(1, &PutRole{Caller: b.as(b.root)}))
-	if rs[0].Code == Unavailable || rs[0].Code == TooMany {
+	rs := b.applyEntry(b.once(1, &core.PutRole{Caller: b.as(b.root)}))
+	if rs[0].Code == core.Unavailable || rs[0].Code == core.TooMany {
 		t.Errorf("another caller: code %d %s", rs[0].Code, rs[0].Message)
 	}
 }
@@ -129,22 +132,22 @@ func TestRepeatedRevocationsAreMerged(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	mt := b.enableLeaseMount("database/")
-	leases := inputSize(3, 10) * leaseStep
+	leases := inputSize(3, 10) * leases.leaseStep
 	b.issueLeases(mt, b.root, numbered("n", leases)...)
 	entries := 0
-	for ; entries < 3*leases/leaseStep; entries++ {
-		b.applyEntry(&RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &RevokeForce{Caller: b.as(b.root), Prefix: "database"})
+	for ; entries < 3*leases/leases.leaseStep; entries++ {
+		b.applyEntry(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "database/none"}, &core.RevokePrefix{Caller: b.as(b.root), Prefix: "database"}, &core.RevokeForce{Caller: b.as(b.root), Prefix: "database"})
 	}
-	if revocations := len(b.m.leases.table.Freeze().PrefixRevocations()); revocations > 3 {
+	if revocations := len(leases.Of(b.m).Table.Freeze().PrefixRevocations()); revocations > 3 {
 		t.Errorf("%d revocations wait after %d times the same revocations, want 3 at most", revocations, entries)
 	}
 	for ; b.m.ReclaimPending(); entries++ {
-		b.applyEntry(&Tick{})
+		b.applyEntry(&core.Tick{})
 	}
-	if most := 8 * leases / leaseStep; entries > most {
+	if most := 8 * leases / leases.leaseStep; entries > most {
 		t.Errorf("%d entries until nothing is pending, want %d at most", entries, most)
 	}
-	if got := b.m.leases.table.RevocationCounts().Pending; got != leases {
+	if got := leases.Of(b.m).Table.RevocationCounts().Pending; got != leases {
 		t.Errorf("%d leases are being revoked, want %d", got, leases)
 	}
 	b.check()
@@ -157,18 +160,18 @@ func TestLifetimesAreCapped(t *testing.T) {
 	b.upgradeCluster()
 	const age = 250 * 365 * 24 * time.Hour
 	long := b.mustApply(b.createCommand(b.root, func(r *token.Record) { r.TTL, r.Period = age, age })).Token
-	if want := b.at.Add(MaxLife); long.Deadline != want {
+	if want := b.at.Add(core.MaxLife); long.Deadline != want {
 		t.Errorf("the deadline is %d, want %d", long.Deadline, want)
 	}
 	short := b.createToken(b.root, nil)
-	r := b.mustApply(&RenewToken{Caller: b.as(b.root), Target: Target{Token: short}, Increment: 2 * time.Hour, DefaultTTL: time.Hour, MaxTTL: age})
+	r := b.mustApply(&core.RenewToken{Caller: b.as(b.root), Target: core.Target{Token: short}, Increment: 2 * time.Hour, DefaultTTL: time.Hour, MaxTTL: age})
 	if r.Granted != 2*time.Hour {
 		t.Errorf("under a maximum of 250 years %v were granted, want 2h", r.Granted)
 	}
 	mt := b.enableLeaseMount("hook/")
 	step, draft := b.draft(mt, b.root, "x", "")
 	draft.TTL, draft.MaxTTL = age, age
-	b.mustApply(&IssueLease{step, draft})
+	b.mustApply(&leases.IssueLease{step, draft})
 	b.wantLeasesAlive(true, draft.ID)
 	b.wantAlive(true, long.Hash, short)
 }
@@ -181,11 +184,11 @@ func TestListingIsSummedOnce(t *testing.T) {
 	for i := range 5000 {
 		s = s.Put(fmt.Sprint("group/", i), storage.Entry{Version: 1})
 	}
-	b.m.mounts.setStorage(mt.UUID, s)
+	b.m.Mounts.SetStorage(mt.UUID, s)
 	step := b.transaction(mt)
-	step.Listed = []Listing{{Prefix: "group/", Sum: s.SumOf("group/")}}
+	step.Listed = []core.Listing{{Prefix: "group/", Sum: s.SumOf("group/")}}
 	if n := testing.AllocsPerRun(10, func() {
-		if step.conflicts(b.m) {
+		if step.Conflicts(b.m) {
 			t.Fatal("the names have not changed")
 		}
 	}); n > 10 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -12,7 +13,7 @@ import (
 // fixture is a machine under test with its own clock and log position.
 type fixture struct {
 	*testing.T
-	m     *Machine
+	m     *core.Machine
 	at    token.Instant
 	index uint64
 	next  byte
@@ -20,8 +21,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	b := &fixture{T: t, m: New(), at: token.InstantOf(time.Unix(1_800_000_000, 0)), root: token.Hash{0xff}}
-	b.mustApply(&Initialize{
+	b := &fixture{T: t, m: registry.NewMachine(), at: token.InstantOf(time.Unix(1_800_000_000, 0)), root: token.Hash{0xff}}
+	b.mustApply(&core.Initialize{
 		ClusterID: "c", ClusterName: "test",
 		Root:     token.Record{Hash: b.root, Accessor: "root", Type: token.Service, Policies: []string{policy.Root}, Path: "auth/token/root"},
 		Policies: []policy.Policy{{Name: policy.Default}},
@@ -30,18 +31,18 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // applyEntry applies commands in one entry. It skips Check, which reads the whole state.
-func (b *fixture) applyEntry(cs ...Command) []Result {
+func (b *fixture) applyEntry(cs ...core.Command) []core.Result {
 	b.Helper()
-	var g Group
+	var g core.Group
 	for _, c := range cs {
-		k, body, err := EncodeCommand(c)
+		k, body, err := registry.EncodeCommand(c)
 		if err != nil {
 			b.Fatal(err)
 		}
-		g.Items = append(g.Items, Item{Kind: k, Body: body})
+		g.Items = append(g.Items, core.Item{Kind: k, Body: body})
 	}
 	b.index++
-	rs, err := b.m.Apply(b.index, AppendEntry(nil, Entry{At: b.at, Groups: []Group{g}}))
+	rs, err := b.m.Apply(b.index, core.AppendEntry(nil, core.Entry{At: b.at, Groups: []core.Group{g}}))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -49,14 +50,14 @@ func (b *fixture) applyEntry(cs ...Command) []Result {
 }
 
 // apply applies one command in an entry of its own.
-func (b *fixture) apply(c Command) Result {
+func (b *fixture) apply(c core.Command) core.Result {
 	b.Helper()
 	rs := b.applyEntry(c)
 	b.check()
 	return rs[0]
 }
 
-func (b *fixture) mustApply(c Command) Result {
+func (b *fixture) mustApply(c core.Command) core.Result {
 	b.Helper()
 	r := b.apply(c)
 	if r.Code != 0 || r.Stale {
@@ -65,7 +66,7 @@ func (b *fixture) mustApply(c Command) Result {
 	return r
 }
 
-func (b *fixture) wantRefused(code Code, text string, c Command) {
+func (b *fixture) wantRefused(code core.Code, text string, c core.Command) {
 	b.Helper()
 	r := b.apply(c)
 	if r.Code != code || !strings.Contains(r.Message, text) {
@@ -73,7 +74,7 @@ func (b *fixture) wantRefused(code Code, text string, c Command) {
 	}
 }
 
-func (b *fixture) wantStale(c Command) {
+func (b *fixture) wantStale(c core.Command) {
 	b.Helper()
 	if r := b.apply(c); !r.Stale || r.Code != 0 {
 		b.Errorf("%T: code %d %s stale %v, want it stale", c, r.Code, r.Message, r.Stale)
@@ -83,10 +84,10 @@ func (b *fixture) wantStale(c Command) {
 // upgradeCluster sets the newest cluster version.
 func (b *fixture) upgradeCluster() {
 	b.Helper()
-	b.mustApply(&SetClusterVersion{Version: ClusterVersion})
+	b.mustApply(&core.SetClusterVersion{Version: core.ClusterVersion})
 }
 
-func (b *fixture) as(h token.Hash) Caller { return Caller{Token: h, Epoch: b.m.Epoch()} }
+func (b *fixture) as(h token.Hash) core.Caller { return core.Caller{Token: h, Epoch: b.m.Epoch()} }
 
 // createToken makes a child of parent (zero: a login without parent) and returns its hash.
 func (b *fixture) createToken(parent token.Hash, change func(*token.Record)) token.Hash {
@@ -94,9 +95,9 @@ func (b *fixture) createToken(parent token.Hash, change func(*token.Record)) tok
 	return b.mustApply(b.createCommand(parent, change)).Token.Hash
 }
 
-func (b *fixture) createCommand(parent token.Hash, change func(*token.Record)) *CreateToken {
+func (b *fixture) createCommand(parent token.Hash, change func(*token.Record)) *core.CreateToken {
 	b.next++
-	c := &CreateToken{Token: token.Record{
+	c := &core.CreateToken{Token: token.Record{
 		Hash: token.Hash{b.next}, Accessor: token.Accessor(rune('A' + b.next)), Type: token.Service,
 		Parent: parent, Path: "auth/token/create", TTL: time.Hour, Renewable: true, Policies: []string{"default"},
 	}}
@@ -119,7 +120,7 @@ func (b *fixture) wantAlive(alive bool, hs ...token.Hash) {
 }
 
 // clone copies the machine through its snapshot rows.
-func (b *fixture) clone() *Machine {
+func (b *fixture) clone() *core.Machine {
 	b.Helper()
 	return restoreFrozen(b.T, b.m.Freeze())
 }
@@ -131,7 +132,7 @@ func (b *fixture) snapshotAndRestore() {
 }
 
 // restoreFrozen builds a machine from the snapshot rows of f.
-func restoreFrozen(t *testing.T, f *Frozen) *Machine {
+func restoreFrozen(t *testing.T, f *core.Frozen) *core.Machine {
 	t.Helper()
 	m, err := f.Thaw()
 	if err != nil {
@@ -158,7 +159,7 @@ func inputSize(short, full int) int {
 }
 
 // mustApplyAll applies commands in one entry, and checks the state once.
-func (b *fixture) mustApplyAll(cs []Command) {
+func (b *fixture) mustApplyAll(cs []core.Command) {
 	b.Helper()
 	for i, r := range b.applyEntry(cs...) {
 		if r.Code != 0 || r.Stale {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -21,12 +23,12 @@ import (
 func fillTables(b *fixture, first, end int, value string) {
 	for i := first; i < end; i++ {
 		name := fmt.Sprint("n", i)
-		(&PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).apply(b.m, nil)
-		(&PutRole{Role: role.Role{Name: name, PathSuffix: value}}).apply(b.m, nil)
-		b.m.mounts.byPath = ordered.Put(b.m.mounts.byPath, name, mount.Mount{Path: name, UUID: value}, 0)
-		b.m.mounts.setStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
-		b.m.lockouts.failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
-		b.m.dedup.answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})
+		(&core.PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).Apply(b.m, nil)
+		(&core.PutRole{Role: role.Role{Name: name, PathSuffix: value}}).Apply(b.m, nil)
+		b.m.Mounts.Enabled = ordered.Put(b.m.Mounts.Enabled, name, mount.Mount{Path: name, UUID: value}, 0)
+		b.m.Mounts.SetStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
+		failedlogin.Of(b.m).failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
+		b.m.Dedup.Answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})
 	}
 }
 
@@ -56,7 +58,7 @@ func TestFrozenTablesDoNotChange(t *testing.T) {
 	fillTables(b, 0, 600, "a")
 	frozen := b.m.Freeze()
 	encode := func() (rows []byte) {
-		if err := frozen.Encoded(func(_ RowKind, body []byte) error { rows = append(rows, body...); return nil }); err != nil {
+		if err := frozen.Encoded(func(_ core.RowKind, body []byte) error { rows = append(rows, body...); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		return rows

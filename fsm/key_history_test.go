@@ -4,32 +4,34 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // newKeyFixture returns a cluster with a seal key.
 func newKeyFixture(t *testing.T, seal byte) *fixture {
 	b := newCurrentFixture(t)
-	b.mustApply(&AddKey{Key: keyring.Key{Term: 1, Seal: keyring.SealID{seal}, Sealed: []byte("k")}})
+	b.mustApply(&core.AddKey{Key: keyring.Key{Term: 1, Seal: keyring.SealID{seal}, Sealed: []byte("k")}})
 	return b
 }
 
 // unsealKeysWithID returns keys for the present seal key.
-func (b *fixture) unsealKeysWithID(id byte) UnsealKeys {
+func (b *fixture) unsealKeysWithID(id byte) site.UnsealKeys {
 	k, ring := sampleUnsealKeys(id, 2), b.m.Keyring()
-	k.Fingerprints[0] = ShareFingerprint{id}
+	k.Fingerprints[0] = site.ShareFingerprint{id}
 	k.Escrow = keyring.Escrow{PublicKey: []byte{id}, ID: ring.Last().Seal, Generation: ring.SealKey.Generation, Data: []byte{1}}
 	return k
 }
 
 func (b *fixture) rekey(id byte) {
-	b.mustApply(&PutUnsealKeys{Caller: b.as(b.root), Keys: b.unsealKeysWithID(id)})
+	b.mustApply(&site.PutUnsealKeys{Caller: b.as(b.root), Keys: b.unsealKeysWithID(id)})
 }
 
 func (b *fixture) rotateSealKey(seal byte) {
 	ring := b.m.Keyring()
-	c := &RotateSealKey{
-		Keys: ring.Keys, Escrow: b.m.UnsealKeys().Escrow,
+	c := &site.RotateSealKey{
+		Keys: ring.Keys, Escrow: site.UnsealKeysOf(b.m).Escrow,
 		Next: keyring.Key{Term: ring.Last().Term + 1, Seal: keyring.SealID{seal}, Sealed: []byte("k")},
 	}
 	c.Escrow.ID, c.Escrow.Generation = c.Next.Seal, ring.SealKey.Generation+1
@@ -43,9 +45,9 @@ func keyIDs(firstBytes ...byte) (ids []keyring.SealID) {
 	return ids
 }
 
-func wantKeyHistory(t *testing.T, m *Machine, want KeyHistory) {
+func wantKeyHistory(t *testing.T, m *core.Machine, want site.KeyHistory) {
 	t.Helper()
-	if got := m.OpeningKeys().KeyHistory; !reflect.DeepEqual(got, want) {
+	if got := site.OpeningKeysOf(m).KeyHistory; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -55,12 +57,12 @@ func TestARotationRetiresAllKeysButThePresentUnsealKeys(t *testing.T) {
 	b.rekey(11)
 	b.rekey(12)
 	// The node holds the present key and the next one too.
-	b.mustApply(&PutArchive{Config: folderArchive, Setup: ArchiveSetup{HeldKeys: keyIDs(1, 2, 9)}})
-	b.mustApply(&PutArchive{Config: ArchiveConfig{Revision: 1}})
-	wantKeyHistory(t, b.m, KeyHistory{Linked: keyIDs(11, 12), Retired: keyIDs(2, 9)})
+	b.mustApply(&site.PutArchive{Config: folderArchive, Setup: site.ArchiveSetup{HeldKeys: keyIDs(1, 2, 9)}})
+	b.mustApply(&site.PutArchive{Config: site.ArchiveConfig{Revision: 1}})
+	wantKeyHistory(t, b.m, site.KeyHistory{Linked: keyIDs(11, 12), Retired: keyIDs(2, 9)})
 	b.rotateSealKey(2)
 	b.snapshotAndRestore()
-	wantKeyHistory(t, b.m, KeyHistory{Linked: keyIDs(12), Retired: keyIDs(1, 9, 11)})
+	wantKeyHistory(t, b.m, site.KeyHistory{Linked: keyIDs(12), Retired: keyIDs(1, 9, 11)})
 }
 
 func TestRetiredKeysOutlastRestoresAndPromotions(t *testing.T) {
@@ -73,13 +75,13 @@ func TestRetiredKeysOutlastRestoresAndPromotions(t *testing.T) {
 	other.rekey(15)
 
 	past.MergeClusterState(primary.m)
-	wantKeyHistory(t, past, primary.m.OpeningKeys().KeyHistory)
+	wantKeyHistory(t, past, site.OpeningKeysOf(primary.m).KeyHistory)
 	restored, promoted := primary.clone(), primary.clone()
 	restored.MergeClusterState(other.m)
-	wantKeyHistory(t, restored, KeyHistory{Linked: keyIDs(12, 15), Retired: keyIDs(1, 11)})
-	other.takeRole(RoleStandby)
-	promoted.MergePromoted(other.m, Succession{Setup: ArchiveSetup{Retired: keyIDs(2, 12)}, Claimed: true})
-	wantKeyHistory(t, promoted, KeyHistory{Linked: keyIDs(15), Retired: keyIDs(1, 2, 11, 12)})
+	wantKeyHistory(t, restored, site.KeyHistory{Linked: keyIDs(12, 15), Retired: keyIDs(1, 11)})
+	other.takeRole(site.RoleStandby)
+	site.MergePromoted(promoted, other.m, site.Succession{Setup: site.ArchiveSetup{Retired: keyIDs(2, 12)}, Claimed: true})
+	wantKeyHistory(t, promoted, site.KeyHistory{Linked: keyIDs(15), Retired: keyIDs(1, 2, 11, 12)})
 }
 
 func TestRetiredUnsealKeysAreNotAdopted(t *testing.T) {
@@ -87,10 +89,10 @@ func TestRetiredUnsealKeysAreNotAdopted(t *testing.T) {
 	b.rekey(11)
 	b.rekey(12)
 	b.rotateSealKey(2)
-	b.mustApply(&PutUnsealKeys{Caller: b.as(b.root)})
+	b.mustApply(&site.PutUnsealKeys{Caller: b.as(b.root)})
 	for _, id := range []byte{11, 13} {
-		b.mustApply(&AdoptUnsealKeys{Keys: b.unsealKeysWithID(id)})
-		if got, want := b.m.UnsealKeys().Exist(), id == 13; got != want {
+		b.mustApply(&site.AdoptUnsealKeys{Keys: b.unsealKeysWithID(id)})
+		if got, want := site.UnsealKeysOf(b.m).Exist(), id == 13; got != want {
 			t.Errorf("set %d: adopted %v, want %v", id, got, want)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -17,30 +19,30 @@ func (b *fixture) enableLeaseMount(path string) mount.Mount {
 	b.Helper()
 	b.next++
 	mt := mount.Mount{Path: path, Type: "webhook", Accessor: fmt.Sprintf("webhook_%d", b.next), UUID: fmt.Sprintf("uuid-%d", b.next)}
-	b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: mt})
+	b.mustApply(&core.EnableMount{Caller: b.as(b.root), Mount: mt})
 	return mt
 }
 
-func (b *fixture) draft(mt mount.Mount, owner token.Hash, name, resource string) (Transact, LeaseDraft) {
-	step := Transact{Caller: b.as(owner), Mount: mt.Path, UUID: mt.UUID}
-	return step, LeaseDraft{ID: mt.Path + name, TTL: time.Hour, MaxTTL: 2 * time.Hour, Renewable: true, Resource: resource, Data: []byte("sealed")}
+func (b *fixture) draft(mt mount.Mount, owner token.Hash, name, resource string) (core.Transact, leases.LeaseDraft) {
+	step := core.Transact{Caller: b.as(owner), Mount: mt.Path, UUID: mt.UUID}
+	return step, leases.LeaseDraft{ID: mt.Path + name, TTL: time.Hour, MaxTTL: 2 * time.Hour, Renewable: true, Resource: resource, Data: []byte("sealed")}
 }
 
 // issueLease issues a lease in one step and returns its ID.
 func (b *fixture) issueLease(mt mount.Mount, owner token.Hash, name, resource string) string {
 	b.Helper()
 	step, d := b.draft(mt, owner, name, resource)
-	b.mustApply(&IssueLease{Step: step, Draft: d})
+	b.mustApply(&leases.IssueLease{Step: step, Draft: d})
 	return d.ID
 }
 
 // issueLeases issues leases in one entry.
 func (b *fixture) issueLeases(mt mount.Mount, owner token.Hash, names ...string) (ids []string) {
 	b.Helper()
-	var commands []Command
+	var commands []core.Command
 	for _, name := range names {
 		step, d := b.draft(mt, owner, name, "")
-		commands, ids = append(commands, &IssueLease{Step: step, Draft: d}), append(ids, d.ID)
+		commands, ids = append(commands, &leases.IssueLease{Step: step, Draft: d}), append(ids, d.ID)
 	}
 	b.applyEntry(commands...)
 	b.wantLeasesAlive(true, ids...)
@@ -51,7 +53,7 @@ func (b *fixture) issueLeases(mt mount.Mount, owner token.Hash, names ...string)
 func (b *fixture) beginLease(mt mount.Mount, owner token.Hash, name string) string {
 	b.Helper()
 	step, d := b.draft(mt, owner, name, "")
-	b.mustApply(&BeginLease{Step: step, Draft: d})
+	b.mustApply(&leases.BeginLease{Step: step, Draft: d})
 	return d.ID
 }
 
@@ -60,7 +62,7 @@ func anyLease(*lease.Lease) bool { return true }
 func (b *fixture) wantLeasesAlive(alive bool, ids ...string) {
 	b.Helper()
 	for _, id := range ids {
-		if _, ok := b.m.Leases().Get(id, b.at); ok != alive {
+		if _, ok := leases.Of(b.m).Get(id, b.at); ok != alive {
 			b.Errorf("lease %s alive %v, want %v", id, ok, alive)
 		}
 	}
@@ -76,7 +78,7 @@ func (b *fixture) wantDue(want ...string) {
 
 // dueRevocations returns the IDs of the due revocations, in order.
 func (b *fixture) dueRevocations() (ids []string) {
-	b.m.Leases().DueRevocations(b.at, func(r LeaseRevocation) bool {
+	leases.Of(b.m).DueRevocations(b.at, func(r leases.LeaseRevocation) bool {
 		ids = append(ids, r.ID)
 		return true
 	})
@@ -85,22 +87,22 @@ func (b *fixture) dueRevocations() (ids []string) {
 
 func (b *fixture) finishRevocation(id string) {
 	b.Helper()
-	r, ok := b.m.Leases().Revocation(id)
+	r, ok := leases.Of(b.m).Revocation(id)
 	if !ok {
 		b.Fatalf("no revocation of %s", id)
 	}
-	b.mustApply(&FinishRevocation{ID: id, Turn: r.Revocation.Turn})
+	b.mustApply(&leases.FinishRevocation{ID: id, Turn: r.Revocation.Turn})
 }
 
 // failRevocation records a failed attempt. The next one is due in a minute.
 func (b *fixture) failRevocation(id string, park bool) {
 	b.Helper()
-	r, ok := b.m.Leases().Revocation(id)
+	r, ok := leases.Of(b.m).Revocation(id)
 	if !ok {
 		b.Fatalf("no revocation of %s", id)
 	}
 	v := r.Revocation
-	b.mustApply(&FailRevocation{ID: id, Turn: v.Turn, Attempts: v.Attempts, Error: "down", Wait: time.Minute, Park: park})
+	b.mustApply(&leases.FailRevocation{ID: id, Turn: v.Turn, Attempts: v.Attempts, Error: "down", Wait: time.Minute, Park: park})
 }
 
 // TestLeaseAndCubbyholeDieWithTheirToken checks that any kind of death of a token ends both in the
@@ -108,28 +110,28 @@ func (b *fixture) failRevocation(id string, park bool) {
 func TestLeaseAndCubbyholeDieWithTheirToken(t *testing.T) {
 	for name, kill := range map[string]func(b *fixture, parent, h token.Hash){
 		"revoked": func(b *fixture, _, h token.Hash) {
-			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+			b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
 		},
 		"with its tree": func(b *fixture, parent, _ token.Hash) {
-			b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
+			b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: parent}})
 		},
 		"alone": func(b *fixture, _, h token.Hash) {
-			b.mustApply(&RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: h}})
+			b.mustApply(&core.RevokeOrphan{Caller: b.as(b.root), Target: core.Target{Token: h}})
 		},
 		"by path": func(b *fixture, _, _ token.Hash) {
-			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
+			b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
 		},
 		"by time": func(b *fixture, _, h token.Hash) {
 			b.at = b.at.Add(50 * time.Minute)
 			b.wantLeasesAlive(false, "hook/leases/1")
 			b.wantNoCubbyhole(h)
-			if n := b.m.Leases().CountRevocations(b.at).Pending; n != 1 {
+			if n := leases.Of(b.m).CountRevocations(b.at).Pending; n != 1 {
 				b.Errorf("%d revocations before the sweep, want 1", n)
 			}
-			b.mustApply(&ExpireTokens{Limit: 10})
+			b.mustApply(&core.ExpireTokens{Limit: 10})
 		},
 		"used up": func(b *fixture, _, h token.Hash) {
-			b.mustApply(&UseToken{Caller: b.as(h)})
+			b.mustApply(&core.UseToken{Caller: b.as(h)})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -146,7 +148,7 @@ func TestLeaseAndCubbyholeDieWithTheirToken(t *testing.T) {
 			b.wantAlive(false, h)
 			b.wantLeasesAlive(false, id)
 			b.wantLeasesAlive(true, kept)
-			b.mustApply(&Tick{})
+			b.mustApply(&core.Tick{})
 			b.wantCubbyholeCount(0)
 			b.createToken(b.root, func(r *token.Record) { r.Hash = h })
 			b.wantCubbyhole(h)
@@ -166,12 +168,12 @@ func TestReusedHashInheritsNoLease(t *testing.T) {
 	h := b.createToken(b.root, nil)
 	id := b.issueLease(mt, h, "leases/1", "")
 	intent := b.beginLease(mt, h, "leases/2")
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
 	c := b.createCommand(b.root, func(r *token.Record) { r.Hash = h })
 	b.mustApply(c)
 	b.wantAlive(true, h)
 	b.wantLeasesAlive(false, id)
-	b.wantRefused(Invalid, "revoked meanwhile", &CommitLease{Caller: b.as(h), ID: intent})
+	b.wantRefused(core.Invalid, "revoked meanwhile", &leases.CommitLease{Caller: b.as(h), ID: intent})
 	b.wantLeasesAlive(false, intent)
 	b.wantDue(id, intent)
 	b.wantLeasesAlive(true, b.issueLease(mt, h, "leases/3", ""))
@@ -181,8 +183,8 @@ func TestReusedHashInheritsNoLease(t *testing.T) {
 // resource.
 func TestIntent(t *testing.T) {
 	kill := func(b *fixture, h token.Hash) {
-		b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
-		b.mustApply(&Tick{})
+		b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
+		b.mustApply(&core.Tick{})
 		b.wantDue()
 	}
 	for name, c := range map[string]struct {
@@ -190,44 +192,50 @@ func TestIntent(t *testing.T) {
 		due  bool
 	}{
 		"committed": {func(b *fixture, h token.Hash, id string) {
-			b.mustApply(&CommitLease{Caller: b.as(h), ID: id})
+			b.mustApply(&leases.CommitLease{Caller: b.as(h), ID: id})
 			b.wantLeasesAlive(true, id)
 		}, false},
 		"abandoned": {func(b *fixture, _ token.Hash, id string) {
-			b.mustApply(&AbandonLease{ID: id})
-			b.mustApply(&AbandonLease{ID: id})
+			b.mustApply(&leases.AbandonLease{ID: id})
+			b.mustApply(&leases.AbandonLease{ID: id})
 		}, true},
-		"forgotten":             {func(b *fixture, _ token.Hash, id string) { b.at = b.at.Add(lease.IntentLife); b.mustApply(&Tick{}) }, true},
-		"not forgotten yet":     {func(b *fixture, _ token.Hash, id string) { b.at = b.at.Add(lease.IntentLife - 1); b.mustApply(&Tick{}) }, false},
-		"token dead, abandoned": {func(b *fixture, h token.Hash, id string) { kill(b, h); b.mustApply(&AbandonLease{ID: id}) }, true},
+		"forgotten": {func(b *fixture, _ token.Hash, id string) {
+			b.at = b.at.Add(lease.IntentLife)
+			b.mustApply(&core.Tick{})
+		}, true},
+		"not forgotten yet": {func(b *fixture, _ token.Hash, id string) {
+			b.at = b.at.Add(lease.IntentLife - 1)
+			b.mustApply(&core.Tick{})
+		}, false},
+		"token dead, abandoned": {func(b *fixture, h token.Hash, id string) { kill(b, h); b.mustApply(&leases.AbandonLease{ID: id}) }, true},
 		"token dead, forgotten": {func(b *fixture, h token.Hash, id string) {
 			kill(b, h)
 			b.snapshotAndRestore()
 			b.at = b.at.Add(lease.IntentLife)
-			b.mustApply(&Tick{})
+			b.mustApply(&core.Tick{})
 		}, true},
 		"token dead, committed": {func(b *fixture, h token.Hash, id string) {
 			kill(b, h)
-			b.wantRefused(Forbidden, "permission denied", &CommitLease{Caller: b.as(h), ID: id})
+			b.wantRefused(core.Forbidden, "permission denied", &leases.CommitLease{Caller: b.as(h), ID: id})
 			b.wantDue() // waits for AbandonLease or the timeout
-			b.mustApply(&AbandonLease{ID: id})
+			b.mustApply(&leases.AbandonLease{ID: id})
 		}, true},
 		"prefix revoked": {func(b *fixture, h token.Hash, id string) {
-			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "hook/leases"})
+			b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "hook/leases"})
 			b.wantDue()
-			b.wantRefused(Invalid, "revoked meanwhile", &CommitLease{Caller: b.as(h), ID: id})
+			b.wantRefused(core.Invalid, "revoked meanwhile", &leases.CommitLease{Caller: b.as(h), ID: id})
 		}, true},
 		"mount disabled": {func(b *fixture, h token.Hash, id string) {
-			b.mustApply(&DisableMount{Caller: b.as(b.root), Path: "hook/"})
+			b.mustApply(&core.DisableMount{Caller: b.as(b.root), Path: "hook/"})
 			b.wantDue()
-			b.wantRefused(Invalid, "revoked meanwhile", &CommitLease{Caller: b.as(h), ID: id})
+			b.wantRefused(core.Invalid, "revoked meanwhile", &leases.CommitLease{Caller: b.as(h), ID: id})
 		}, true},
 		"another's": {func(b *fixture, h token.Hash, id string) {
-			b.wantRefused(Invalid, "revoked meanwhile", &CommitLease{Caller: b.as(b.root), ID: id})
+			b.wantRefused(core.Invalid, "revoked meanwhile", &leases.CommitLease{Caller: b.as(b.root), ID: id})
 		}, true},
 		"committed, then abandoned": {func(b *fixture, h token.Hash, id string) {
-			b.mustApply(&CommitLease{Caller: b.as(h), ID: id})
-			b.mustApply(&AbandonLease{ID: id})
+			b.mustApply(&leases.CommitLease{Caller: b.as(h), ID: id})
+			b.mustApply(&leases.AbandonLease{ID: id})
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -256,12 +264,12 @@ func TestCommitIgnoresEpoch(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableLeaseMount("hook/")
 	h := b.createToken(b.root, nil)
-	commit := &CommitLease{Caller: b.as(h), ID: b.beginLease(mt, h, "leases/1")}
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: policy.Default, Text: "x"}})
+	commit := &leases.CommitLease{Caller: b.as(h), ID: b.beginLease(mt, h, "leases/1")}
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: policy.Default, Text: "x"}})
 	step, d := b.draft(mt, h, "leases/2", "")
 	step.Caller.Epoch--
-	b.wantStale(&BeginLease{Step: step, Draft: d})
-	b.wantStale(&IssueLease{Step: step, Draft: d})
+	b.wantStale(&leases.BeginLease{Step: step, Draft: d})
+	b.wantStale(&leases.IssueLease{Step: step, Draft: d})
 	b.mustApply(commit)
 	b.wantLeasesAlive(true, commit.ID)
 }
@@ -274,20 +282,20 @@ func TestLimitedTokenPaysOnceForALease(t *testing.T) {
 	if rec, _ := b.m.Lookup(h, b.at); rec.UsesLeft != 3 {
 		t.Errorf("an intent left %d uses, want 3", rec.UsesLeft)
 	}
-	if r := b.mustApply(&CommitLease{Caller: b.as(h), ID: id}); r.Caller == nil || r.Caller.UsesLeft != 2 {
+	if r := b.mustApply(&leases.CommitLease{Caller: b.as(h), ID: id}); r.Caller == nil || r.Caller.UsesLeft != 2 {
 		t.Errorf("the commit charged %+v, want 2 uses left", r.Caller)
 	}
 	second := b.beginLease(mt, h, "leases/2")
-	b.mustApply(&UseToken{Caller: b.as(h)})
+	b.mustApply(&core.UseToken{Caller: b.as(h)})
 	step, d := b.draft(mt, h, "leases/3", "")
-	b.wantRefused(Invalid, "one use left", &BeginLease{Step: step, Draft: d})
-	b.wantRefused(Invalid, "one use left", &CommitLease{Caller: b.as(h), ID: second})
+	b.wantRefused(core.Invalid, "one use left", &leases.BeginLease{Step: step, Draft: d})
+	b.wantRefused(core.Invalid, "one use left", &leases.CommitLease{Caller: b.as(h), ID: second})
 	b.wantAlive(false, h)
 	b.wantDue(second, id)
 
 	h = b.createToken(b.root, func(r *token.Record) { r.NumUses = 1 })
 	step, d = b.draft(mt, h, "leases/4", "")
-	b.wantRefused(Invalid, "one use left", &IssueLease{Step: step, Draft: d})
+	b.wantRefused(core.Invalid, "one use left", &leases.IssueLease{Step: step, Draft: d})
 	b.wantAlive(false, h)
 }
 
@@ -297,18 +305,18 @@ func TestLeaseRefusals(t *testing.T) {
 	id := b.issueLease(mt, b.root, "leases/1", "")
 	for name, c := range map[string]struct {
 		text   string
-		change func(*Transact, *LeaseDraft)
+		change func(*core.Transact, *leases.LeaseDraft)
 	}{
-		"no caller":     {"that of a token", func(s *Transact, _ *LeaseDraft) { s.Caller.Token = token.Hash{} }},
-		"an ID twice":   {"another lease has this ID", func(_ *Transact, d *LeaseDraft) { d.ID = id }},
-		"elsewhere":     {"below its mount", func(_ *Transact, d *LeaseDraft) { d.ID = "other/x" }},
-		"no name":       {"a lease needs an ID", func(_ *Transact, d *LeaseDraft) { d.ID = "hook/" }},
-		"no TTL":        {"a lease of 0s", func(_ *Transact, d *LeaseDraft) { d.TTL = 0 }},
-		"TTL over max":  {"at most", func(_ *Transact, d *LeaseDraft) { d.MaxTTL = time.Second }},
-		"much data":     {"has its bounds", func(_ *Transact, d *LeaseDraft) { d.Data = make([]byte, lease.MaxData+1) }},
-		"NUL":           {"has its bounds", func(_ *Transact, d *LeaseDraft) { d.Resource = "a\x00b" }},
-		"another thing": {"one effect", func(s *Transact, _ *LeaseDraft) { s.Login = &Login{} }},
-		"of a login method": {"below its mount", func(s *Transact, d *LeaseDraft) {
+		"no caller":     {"that of a token", func(s *core.Transact, _ *leases.LeaseDraft) { s.Caller.Token = token.Hash{} }},
+		"an ID twice":   {"another lease has this ID", func(_ *core.Transact, d *leases.LeaseDraft) { d.ID = id }},
+		"elsewhere":     {"below its mount", func(_ *core.Transact, d *leases.LeaseDraft) { d.ID = "other/x" }},
+		"no name":       {"a lease needs an ID", func(_ *core.Transact, d *leases.LeaseDraft) { d.ID = "hook/" }},
+		"no TTL":        {"a lease of 0s", func(_ *core.Transact, d *leases.LeaseDraft) { d.TTL = 0 }},
+		"TTL over max":  {"at most", func(_ *core.Transact, d *leases.LeaseDraft) { d.MaxTTL = time.Second }},
+		"much data":     {"has its bounds", func(_ *core.Transact, d *leases.LeaseDraft) { d.Data = make([]byte, lease.MaxData+1) }},
+		"NUL":           {"has its bounds", func(_ *core.Transact, d *leases.LeaseDraft) { d.Resource = "a\x00b" }},
+		"another thing": {"one effect", func(s *core.Transact, _ *leases.LeaseDraft) { s.Login = &core.Login{} }},
+		"of a login method": {"below its mount", func(s *core.Transact, d *leases.LeaseDraft) {
 			s.Mount, s.UUID, d.ID = auth.Path, auth.UUID, auth.Path+"x"
 		}},
 	} {
@@ -316,21 +324,21 @@ func TestLeaseRefusals(t *testing.T) {
 			b.T = t
 			step, d := b.draft(mt, b.root, "leases/x", "")
 			c.change(&step, &d)
-			b.wantRefused(Invalid, c.text, &IssueLease{Step: step, Draft: d})
+			b.wantRefused(core.Invalid, c.text, &leases.IssueLease{Step: step, Draft: d})
 		})
 	}
 	b.T = t
 	step, d := b.draft(mt, b.root, "leases/x", "")
 	step.UUID = "other"
-	b.wantStale(&BeginLease{Step: step, Draft: d})
+	b.wantStale(&leases.BeginLease{Step: step, Draft: d})
 	step, d = b.draft(mt, b.root, "leases/x", "")
-	step.Reads = []Read{{Key: "config", Version: 7}}
-	b.wantStale(&IssueLease{Step: step, Draft: d})
+	step.Reads = []core.Read{{Key: "config", Version: 7}}
+	b.wantStale(&leases.IssueLease{Step: step, Draft: d})
 	step.Reads = nil
-	step.Writes = []Write{put("a", "1"), put("bad//key", "")}
-	b.wantRefused(Invalid, "empty segment", &IssueLease{Step: step, Draft: d})
+	step.Writes = []core.Write{put("a", "1"), put("bad//key", "")}
+	b.wantRefused(core.Invalid, "empty segment", &leases.IssueLease{Step: step, Draft: d})
 	step.Writes = step.Writes[:1]
-	b.mustApply(&IssueLease{Step: step, Draft: d})
+	b.mustApply(&leases.IssueLease{Step: step, Draft: d})
 	b.wantStorage(mt, "a=1")
 }
 
@@ -339,9 +347,9 @@ func TestLeaseExpiresAndIsRenewed(t *testing.T) {
 	mt := b.enableLeaseMount("hook/")
 	id, fixed := b.issueLease(mt, b.root, "leases/1", ""), b.issueLease(mt, b.root, "leases/2", "")
 	start := b.at
-	renew := func(id string, ttl time.Duration) *RenewLease {
+	renew := func(id string, ttl time.Duration) *leases.RenewLease {
 		step, _ := b.draft(mt, b.root, "", "")
-		return &RenewLease{Step: step, ID: id, Expires: b.at.Add(ttl), MaxTTL: 3 * time.Hour}
+		return &leases.RenewLease{Step: step, ID: id, Expires: b.at.Add(ttl), MaxTTL: 3 * time.Hour}
 	}
 	b.at = b.at.Add(59 * time.Minute)
 	if r := b.mustApply(renew(id, 30*time.Minute)); r.Granted != 30*time.Minute {
@@ -350,20 +358,20 @@ func TestLeaseExpiresAndIsRenewed(t *testing.T) {
 	if r := b.mustApply(renew(id, 5*time.Hour)); r.Granted != 61*time.Minute {
 		t.Errorf("granted %s, want what the lease's maximum leaves", r.Granted)
 	}
-	b.wantRefused(Invalid, "lease not found", renew("hook/leases/3", time.Minute))
+	b.wantRefused(core.Invalid, "lease not found", renew("hook/leases/3", time.Minute))
 	b.at = start.Add(time.Hour)
 	b.wantLeasesAlive(false, fixed)
 	b.wantLeasesAlive(true, id)
-	if got := b.m.Leases().CountRevocations(b.at); got.Pending != 1 {
+	if got := leases.Of(b.m).CountRevocations(b.at); got.Pending != 1 {
 		t.Errorf("%d revocations before the sweep, want 1", got.Pending)
 	}
-	b.wantRefused(Invalid, "lease not found", renew(fixed, time.Minute))
+	b.wantRefused(core.Invalid, "lease not found", renew(fixed, time.Minute))
 	b.wantDue(fixed)
 	b.at = start.Add(2*time.Hour - 1)
-	b.wantRefused(Invalid, "past the max TTL", renew(id, 0))
+	b.wantRefused(core.Invalid, "past the max TTL", renew(id, 0))
 	b.wantLeasesAlive(true, id)
 	b.at++
-	b.mustApply(&Tick{})
+	b.mustApply(&core.Tick{})
 	b.wantDue(fixed, id)
 }
 
@@ -378,7 +386,7 @@ func TestLeasesIssuedBefore(t *testing.T) {
 	b.issueLease(a, b.root, "4", "")
 	found := func() (found bool) {
 		for after, more := "", true; more && !found; {
-			found, after, more = b.m.Leases().IssuedBefore(a.UUID, before, after, 2)
+			found, after, more = leases.Of(b.m).IssuedBefore(a.UUID, before, after, 2)
 		}
 		return found
 	}
@@ -386,7 +394,7 @@ func TestLeasesIssuedBefore(t *testing.T) {
 		if !found() {
 			t.Errorf("lease %s is not found", id)
 		}
-		b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: id})
+		b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: id})
 		if !found() {
 			t.Errorf("lease %s is not found while it is being revoked", id)
 		}

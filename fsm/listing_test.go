@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -15,8 +16,8 @@ func TestFrozenListsAreStable(t *testing.T) {
 	for range 100 {
 		b.createToken(h, nil)
 	}
-	for ref := range b.m.tokens.forest.Walk {
-		want = append(want, b.m.tokens.forest.Record(ref).Accessor)
+	for ref := range b.m.Tokens.Forest.Walk {
+		want = append(want, b.m.Tokens.Forest.Record(ref).Accessor)
 	}
 	slices.Sort(want)
 	f := b.m.Freeze()
@@ -27,7 +28,7 @@ func TestFrozenListsAreStable(t *testing.T) {
 		}
 		close(listed)
 	}()
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
 	for range 100 {
 		b.createToken(b.root, nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/change"
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -37,9 +38,9 @@ func TestCreateTokenRefusals(t *testing.T) {
 		{"no accessor", "accessor", b.root, func(r *token.Record) { r.Accessor = "" }},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) { b.wantRefused(Invalid, tt.text, b.createCommand(tt.parent, tt.change)) })
+		t.Run(tt.name, func(t *testing.T) { b.wantRefused(core.Invalid, tt.text, b.createCommand(tt.parent, tt.change)) })
 	}
-	b.wantRefused(Forbidden, "permission denied", b.createCommand(token.Hash{0x77}, nil))
+	b.wantRefused(core.Forbidden, "permission denied", b.createCommand(token.Hash{0x77}, nil))
 	// The use-limited token was charged for the refused creation.
 	if rec, _ := b.m.Lookup(limited, b.at); rec.UsesLeft != 4 {
 		t.Errorf("uses left %d, want 4", rec.UsesLeft)
@@ -49,16 +50,16 @@ func TestCreateTokenRefusals(t *testing.T) {
 // TestRootTokenWithoutCaller checks that such a token needs Elevated, a TTL and cluster version 1.
 func TestRootTokenWithoutCaller(t *testing.T) {
 	b := newFixture(t)
-	create := func(elevated bool, ttl time.Duration) *CreateToken {
+	create := func(elevated bool, ttl time.Duration) *core.CreateToken {
 		c := b.createCommand(token.Hash{}, func(r *token.Record) { r.Policies, r.TTL = []string{policy.Root}, ttl })
 		c.Elevated = elevated
 		return c
 	}
 	const refusal = "root tokens may not be created"
-	b.wantRefused(Invalid, refusal, create(true, time.Hour))
+	b.wantRefused(core.Invalid, refusal, create(true, time.Hour))
 	b.upgradeCluster()
-	b.wantRefused(Invalid, refusal, create(false, time.Hour))
-	b.wantRefused(Invalid, refusal, create(true, 0))
+	b.wantRefused(core.Invalid, refusal, create(false, time.Hour))
+	b.wantRefused(core.Invalid, refusal, create(true, 0))
 	made := b.mustApply(create(true, time.Hour)).Token
 	if !made.Orphan() || made.Deadline != b.at.Add(time.Hour) {
 		t.Errorf("got %+v, want an orphan that lives for an hour", made)
@@ -69,18 +70,18 @@ func TestStaleEpochChargesNothing(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, func(r *token.Record) { r.NumUses, r.Policies = 2, []string{"default", "p"} })
 	old := b.as(h)
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
-	if r := b.apply(&UseToken{Caller: old}); !r.Stale || r.Caller != nil {
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
+	if r := b.apply(&core.UseToken{Caller: old}); !r.Stale || r.Caller != nil {
 		t.Errorf("got %+v, want stale and nothing charged", r)
 	}
-	if r := b.apply(&UseToken{Caller: old, AnyEpoch: true}); r.Stale || r.Caller.UsesLeft != 1 {
+	if r := b.apply(&core.UseToken{Caller: old, AnyEpoch: true}); r.Stale || r.Caller.UsesLeft != 1 {
 		t.Errorf("got %+v, want a denial charged at any epoch", r)
 	}
-	if r := b.mustApply(&UseToken{Caller: b.as(h)}); r.Caller.UsesLeft != 0 {
+	if r := b.mustApply(&core.UseToken{Caller: b.as(h)}); r.Caller.UsesLeft != 0 {
 		t.Errorf("uses left %d, want 0", r.Caller.UsesLeft)
 	}
 	b.wantAlive(false, h)
-	b.wantRefused(Forbidden, "permission denied", &UseToken{Caller: b.as(h)})
+	b.wantRefused(core.Forbidden, "permission denied", &core.UseToken{Caller: b.as(h)})
 }
 
 func TestRevokeTree(t *testing.T) {
@@ -90,20 +91,20 @@ func TestRevokeTree(t *testing.T) {
 	c := b.createToken(a, rootOf)
 	d := b.createToken(c, nil)
 	o := b.createToken(c, func(r *token.Record) { r.Parent = token.Hash{} })
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: c}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: c}})
 	b.wantAlive(false, c, d)
 	b.wantAlive(true, a, o)
-	if r := b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: c}}); r.Count != 0 {
+	if r := b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: c}}); r.Count != 0 {
 		t.Errorf("revoked twice: count %d, want 0", r.Count)
 	}
-	b.wantRefused(NotFound, "token to revoke not found", &RevokeOrphan{Caller: b.as(b.root), Target: Target{Token: d}})
+	b.wantRefused(core.NotFound, "token to revoke not found", &core.RevokeOrphan{Caller: b.as(b.root), Target: core.Target{Token: d}})
 }
 
 func TestRevokeOrphanKeepsChildren(t *testing.T) {
 	b := newFixture(t)
 	a := b.createToken(b.root, func(r *token.Record) { r.Policies = []string{policy.Root} })
 	c := b.createToken(a, nil)
-	b.mustApply(&RevokeOrphan{Caller: b.as(b.root), Target: Target{Accessor: mustLookup(b, a).Accessor}})
+	b.mustApply(&core.RevokeOrphan{Caller: b.as(b.root), Target: core.Target{Accessor: mustLookup(b, a).Accessor}})
 	b.wantAlive(false, a)
 	if rec := mustLookup(b, c); !rec.Orphan() {
 		t.Errorf("child still has parent %s", rec.Parent)
@@ -116,18 +117,18 @@ func TestRevokePrefix(t *testing.T) {
 	alice, bob := b.createToken(token.Hash{}, at("auth/ci/login/alice")), b.createToken(token.Hash{}, at("auth/ci/login/bob"))
 	other := b.createToken(token.Hash{}, at("auth/cix/login"))
 	child := b.createToken(alice, nil)
-	b.wantRefused(Invalid, "prefix", &RevokePrefix{Caller: b.as(b.root)})
-	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci/"})
+	b.wantRefused(core.Invalid, "prefix", &core.RevokePrefix{Caller: b.as(b.root)})
+	b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci/"})
 	b.wantAlive(false, alice, bob, child)
 	b.wantAlive(true, other)
 	again := b.createToken(token.Hash{}, at("auth/ci/login/alice")) // issued afterwards
 	b.wantAlive(true, again)
 	exact := b.createToken(token.Hash{}, at("auth/ci"))
 	// the path itself too, whole segments only
-	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"})
+	b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/ci"})
 	b.wantAlive(false, again, exact)
 	b.wantAlive(true, other)
-	b.wantRefused(Invalid, "prefix", &RevokePrefix{Caller: b.as(b.root), Prefix: "//"})
+	b.wantRefused(core.Invalid, "prefix", &core.RevokePrefix{Caller: b.as(b.root), Prefix: "//"})
 }
 
 func TestExpiryKillsUnreclaimedTree(t *testing.T) {
@@ -136,17 +137,17 @@ func TestExpiryKillsUnreclaimedTree(t *testing.T) {
 	c := b.createToken(p, nil)
 	b.at = b.at.Add(time.Minute)
 	b.wantAlive(false, p, c)
-	if _, ok := b.m.LookupAccessor(b.m.tokens.forest.Record(b.m.tokens.forest.Find(c)).Accessor, b.at); ok {
+	if _, ok := b.m.LookupAccessor(b.m.Tokens.Forest.Record(b.m.Tokens.Forest.Find(c)).Accessor, b.at); ok {
 		t.Error("child of an expired token found by accessor")
 	}
-	b.mustApply(&ExpireTokens{Limit: 10})
+	b.mustApply(&core.ExpireTokens{Limit: 10})
 	b.wantAlive(false, p, c)
 }
 
 func TestDeadHashCanBeUsedAgain(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, nil)
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
 	b.createToken(b.root, func(r *token.Record) { r.Hash = h })
 	b.at = b.at.Add(2 * time.Hour) // expired, not swept
 	b.wantAlive(false, h)
@@ -157,40 +158,40 @@ func TestDeadHashCanBeUsedAgain(t *testing.T) {
 func TestPolicyRefusals(t *testing.T) {
 	b := newFixture(t)
 	root := b.as(b.root)
-	b.wantRefused(Invalid, `cannot update "root" policy`, &PutPolicy{Caller: root, Policy: policy.Policy{Name: policy.Root}})
-	b.wantRefused(Invalid, `cannot delete "root" policy`, &DeletePolicy{Caller: root, Name: policy.Root})
-	b.wantRefused(Invalid, "cannot delete default policy", &DeletePolicy{Caller: root, Name: policy.Default})
+	b.wantRefused(core.Invalid, `cannot update "root" policy`, &core.PutPolicy{Caller: root, Policy: policy.Policy{Name: policy.Root}})
+	b.wantRefused(core.Invalid, `cannot delete "root" policy`, &core.DeletePolicy{Caller: root, Name: policy.Root})
+	b.wantRefused(core.Invalid, "cannot delete default policy", &core.DeletePolicy{Caller: root, Name: policy.Default})
 	before := b.m.Epoch()
-	b.mustApply(&DeletePolicy{Caller: root, Name: "none"})
+	b.mustApply(&core.DeletePolicy{Caller: root, Name: "none"})
 	if b.m.Epoch() != before {
 		t.Error("deleting a policy that is not there changed the epoch")
 	}
-	b.wantRefused(Invalid, "already initialized", &Initialize{ClusterID: "x"})
+	b.wantRefused(core.Invalid, "already initialized", &core.Initialize{ClusterID: "x"})
 }
 
 func TestSessions(t *testing.T) {
 	b := newFixture(t)
-	id := SessionID{9}
+	id := core.SessionID{9}
 	h := b.createToken(b.root, func(r *token.Record) { r.NumUses = 3 })
-	send := func(low uint64, seqs ...uint64) []Result {
+	send := func(low uint64, seqs ...uint64) []core.Result {
 		t.Helper()
-		g := Group{Session: id, Low: low}
+		g := core.Group{Session: id, Low: low}
 		for _, s := range seqs {
-			k, body, _ := EncodeCommand(&UseToken{Caller: b.as(h)})
-			g.Items = append(g.Items, Item{Seq: s, Kind: k, Body: body})
+			k, body, _ := registry.EncodeCommand(&core.UseToken{Caller: b.as(h)})
+			g.Items = append(g.Items, core.Item{Seq: s, Kind: k, Body: body})
 		}
 		b.index++
-		rs, err := b.m.Apply(b.index, AppendEntry(nil, Entry{At: b.at, Groups: []Group{g}}))
+		rs, err := b.m.Apply(b.index, core.AppendEntry(nil, core.Entry{At: b.at, Groups: []core.Group{g}}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return rs
 	}
-	if r := send(1, 1)[0]; r.Code != NoSession {
+	if r := send(1, 1)[0]; r.Code != core.NoSession {
 		t.Errorf("without a session: code %d, want NoSession", r.Code)
 	}
-	b.mustApply(&OpenSession{Session: id, Node: "n"})
-	b.wantRefused(Invalid, "zero session", &OpenSession{})
+	b.mustApply(&core.OpenSession{Session: id, Node: "n"})
+	b.wantRefused(core.Invalid, "zero session", &core.OpenSession{})
 	first := send(1, 1, 2)
 	again := send(1, 2, 1)
 	if again[0].Caller.UsesLeft != first[1].Caller.UsesLeft || again[1].Caller.UsesLeft != first[0].Caller.UsesLeft {
@@ -199,12 +200,12 @@ func TestSessions(t *testing.T) {
 	if left := mustLookup(b, h).UsesLeft; left != 1 {
 		t.Errorf("uses left %d, want 1", left)
 	}
-	if r := send(3, 1)[0]; r.Code != Invalid {
+	if r := send(3, 1)[0]; r.Code != core.Invalid {
 		t.Errorf("below the low mark: code %d, want Invalid", r.Code)
 	}
-	b.at = b.at.Add(SessionIdle)
-	b.mustApply(&OpenSession{Session: SessionID{10}, Node: "n"})
-	if r := send(3, 4)[0]; r.Code != NoSession {
+	b.at = b.at.Add(core.SessionIdle)
+	b.mustApply(&core.OpenSession{Session: core.SessionID{10}, Node: "n"})
+	if r := send(3, 4)[0]; r.Code != core.NoSession {
 		t.Errorf("after a day: code %d, want NoSession", r.Code)
 	}
 }
@@ -213,11 +214,11 @@ func TestOnlyRelatedChangesMakeStale(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, func(r *token.Record) { r.Policies = []string{"p"} })
 	old, root := b.as(h), b.as(b.root)
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "other"}})
-	b.mustApply(&PutRole{Caller: b.as(b.root), Role: role.Role{Name: "ci"}})
-	b.mustApply(&UseToken{Caller: old})
-	b.mustApply(&DeletePolicy{Caller: root, Name: "other"})
-	if r := b.apply(&PutRole{Caller: root, Role: role.Role{Name: "ci"}}); !r.Stale {
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "other"}})
+	b.mustApply(&core.PutRole{Caller: b.as(b.root), Role: role.Role{Name: "ci"}})
+	b.mustApply(&core.UseToken{Caller: old})
+	b.mustApply(&core.DeletePolicy{Caller: root, Name: "other"})
+	if r := b.apply(&core.PutRole{Caller: root, Role: role.Role{Name: "ci"}}); !r.Stale {
 		t.Error("a role that was read before another wrote it was overwritten")
 	}
 	inRole := func(r *token.Record) { r.Role = "ci" }
@@ -226,16 +227,16 @@ func TestOnlyRelatedChangesMakeStale(t *testing.T) {
 	if r := b.apply(create); !r.Stale {
 		t.Error("a token was made by a role that has changed since")
 	}
-	b.mustApply(&PutMount{Caller: b.as(b.root), Mount: mount.Mount{Path: "auth/token/", Type: "token"}})
+	b.mustApply(&core.PutMount{Caller: b.as(b.root), Mount: mount.Mount{Path: "auth/token/", Type: "token"}})
 	create = b.createCommand(b.root, nil)
 	create.Caller.Epoch = old.Epoch
 	if r := b.apply(create); !r.Stale {
 		t.Error("a token was made with TTLs of a mount that has changed since")
 	}
-	b.mustApply(&DeletePolicy{Caller: b.as(b.root), Name: "p"}) // does not exist: no change
-	b.mustApply(&UseToken{Caller: old})
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
-	if r := b.apply(&UseToken{Caller: old}); !r.Stale {
+	b.mustApply(&core.DeletePolicy{Caller: b.as(b.root), Name: "p"}) // does not exist: no change
+	b.mustApply(&core.UseToken{Caller: old})
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}})
+	if r := b.apply(&core.UseToken{Caller: old}); !r.Stale {
 		t.Error("one of the caller's policies changed, and it was not noticed")
 	}
 }
@@ -243,7 +244,7 @@ func TestOnlyRelatedChangesMakeStale(t *testing.T) {
 func TestChangesAreBounded(t *testing.T) {
 	l, last := change.NewLog(0), uint64(3*change.MaxKeys)
 	for e := uint64(1); e <= last; e++ {
-		l.Record(policyKey(fmt.Sprint(e%(change.MaxKeys+100))), e)
+		l.Record(core.PolicyKey(fmt.Sprint(e%(change.MaxKeys+100))), e)
 	}
 	if err := l.Check(last); err != nil || len(l.Freeze()) > 2*change.MaxKeys || l.Floor == 0 {
 		t.Errorf("%d queued, floor %d, error %v", len(l.Freeze()), l.Floor, err)

@@ -11,6 +11,11 @@ import (
 
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -30,11 +35,11 @@ func newBudgetFixture(t *testing.T, budget int64) *budgetFixture {
 	b := &budgetFixture{fixture: newFixture(t)}
 	b.upgradeCluster()
 	for _, path := range []string{"auth/users/", "db/"} {
-		b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: path, Type: "t", UUID: path, Accessor: path}})
+		b.mustApply(&core.EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: path, Type: "t", UUID: path, Accessor: path}})
 	}
 	admin := policy.Policy{Name: "admin", Rules: []policy.Rule{{Glob: true, Capabilities: policy.Update | policy.Sudo}}}
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: admin})
-	b.mustApply(&DeriveMemoryBudget{Bytes: budget, Node: "a"})
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: admin})
+	b.mustApply(&core.DeriveMemoryBudget{Bytes: budget, Node: "a"})
 	return b
 }
 
@@ -45,7 +50,7 @@ func (b *budgetFixture) name() string {
 }
 
 // child returns the creation of a child of the root token with metadata of its own, if size > 0.
-func (b *budgetFixture) child(size int) *CreateToken {
+func (b *budgetFixture) child(size int) *core.CreateToken {
 	name := b.name()
 	rec := token.Record{
 		Hash: sha256.Sum256([]byte(name)), Accessor: token.Accessor(name), Type: token.Service, Parent: b.root,
@@ -54,23 +59,23 @@ func (b *budgetFixture) child(size int) *CreateToken {
 	if size > 0 {
 		rec.Meta = map[string]string{name: strings.Repeat("x", size)}
 	}
-	return &CreateToken{Caller: b.as(b.root), Token: rec}
+	return &core.CreateToken{Caller: b.as(b.root), Token: rec}
 }
 
-func (b *budgetFixture) transact(path string, writes ...Write) *Transact {
-	return &Transact{Caller: b.as(b.root), Mount: path, UUID: path, Writes: writes}
+func (b *budgetFixture) transact(path string, writes ...core.Write) *core.Transact {
+	return &core.Transact{Caller: b.as(b.root), Mount: path, UUID: path, Writes: writes}
 }
 
-func (b *budgetFixture) login(policyName string) *Transact {
+func (b *budgetFixture) login(policyName string) *core.Transact {
 	c, rec := b.transact("auth/users/"), b.child(1000).Token
 	rec.Parent, rec.Policies, rec.Login.Mount = token.Hash{}, []string{policyName}, c.UUID
 	rec.Path = "auth/users/login/" + string(rec.Accessor)
-	c.Caller.Token, c.Login = token.Hash{}, &Login{Token: rec}
+	c.Caller.Token, c.Login = token.Hash{}, &core.Login{Token: rec}
 	return c
 }
 
-func (b *budgetFixture) withKey(c Command) Command {
-	once, err := NewOnce(sha256.Sum256([]byte(b.name())), idempotency.Digest{1}, make([]byte, 100), c)
+func (b *budgetFixture) withKey(c core.Command) core.Command {
+	once, err := core.NewOnce(sha256.Sum256([]byte(b.name())), idempotency.Digest{1}, make([]byte, 100), c)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -78,14 +83,14 @@ func (b *budgetFixture) withKey(c Command) Command {
 }
 
 // newCaller creates a token and returns it as a caller.
-func (b *budgetFixture) newCaller() Caller {
+func (b *budgetFixture) newCaller() core.Caller {
 	c := b.child(0)
 	b.applyEntry(c)
 	return b.as(c.Token.Hash)
 }
 
 // fill applies the commands of next until the budget refuses one.
-func (b *budgetFixture) fill(next func() Command) {
+func (b *budgetFixture) fill(next func() core.Command) {
 	b.Helper()
 	for range 100_000 {
 		if r := b.applyEntry(next())[0]; r.OverBudget() {
@@ -101,65 +106,65 @@ func (b *budgetFixture) fill(next func() Command) {
 // growthKinds lists ways to enlarge the state, with the area that each fills.
 var growthKinds = []struct {
 	name, area string
-	next       func(b *budgetFixture) Command
+	next       func(b *budgetFixture) core.Command
 }{
-	{"small tokens", "tokens", func(b *budgetFixture) Command { return b.child(0) }},
-	{"tokens with metadata", "tokens", func(b *budgetFixture) Command { return b.child(10) }},
-	{"large tokens", "tokens", func(b *budgetFixture) Command { return b.child(60_000) }},
-	{"logins", "tokens", func(b *budgetFixture) Command { return b.login(policy.Default) }},
-	{"leases", "leases", func(b *budgetFixture) Command {
-		return &IssueLease{Step: *b.transact("db/"), Draft: LeaseDraft{ID: "db/creds/" + b.name(), TTL: time.Hour, MaxTTL: time.Hour}}
+	{"small tokens", "tokens", func(b *budgetFixture) core.Command { return b.child(0) }},
+	{"tokens with metadata", "tokens", func(b *budgetFixture) core.Command { return b.child(10) }},
+	{"large tokens", "tokens", func(b *budgetFixture) core.Command { return b.child(60_000) }},
+	{"logins", "tokens", func(b *budgetFixture) core.Command { return b.login(policy.Default) }},
+	{"leases", "leases", func(b *budgetFixture) core.Command {
+		return &leases.IssueLease{Step: *b.transact("db/"), Draft: leases.LeaseDraft{ID: "db/creds/" + b.name(), TTL: time.Hour, MaxTTL: time.Hour}}
 	}},
-	{"certificates", "certificates", func(b *budgetFixture) Command {
-		if b.m.MemoryByArea()["certificates"] >= b.m.budget.Limit()/2 { // certificates get only half of the budget
-			return &PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
+	{"certificates", "certificates", func(b *budgetFixture) core.Command {
+		if b.m.MemoryByArea()["certificates"] >= b.m.Budget.Limit()/2 { // certificates get only half of the budget
+			return &core.PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
 		}
-		c := authority{b.fixture, ordered.At(b.m.mounts.byPath, "db/")}.issueTied(b.root, b.name())
+		c := authority{b.fixture, ordered.At(b.m.Mounts.Enabled, "db/")}.issueTied(b.root, b.name())
 		c.Added[0].Certificate.Bytes = make([]byte, 500)
 		return c
 	}},
-	{"cubbyholes", "cubbyholes", func(b *budgetFixture) Command {
-		c := &WriteCubbyhole{Caller: b.newCaller(), Path: b.name(), Value: make([]byte, 100)}
+	{"cubbyholes", "cubbyholes", func(b *budgetFixture) core.Command {
+		c := &wrapping.WriteCubbyhole{Caller: b.newCaller(), Path: b.name(), Value: make([]byte, 100)}
 		if _, alive := b.m.Lookup(c.Caller.Token, b.at); !alive {
 			c.Caller = b.as(b.root)
 		}
 		return c
 	}},
-	{"wrapped answers", "cubbyholes", func(b *budgetFixture) Command {
+	{"wrapped answers", "cubbyholes", func(b *budgetFixture) core.Command {
 		rec := b.child(0).Token
-		return &Wrap{Hash: rec.Hash, Accessor: rec.Accessor, Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 300), Creator: b.root}
+		return &wrapping.Wrap{Hash: rec.Hash, Accessor: rec.Accessor, Path: "sys/wrapping/wrap", TTL: time.Hour, Content: make([]byte, 300), Creator: b.root}
 	}},
-	{"idempotency keys", "idempotency_keys", func(b *budgetFixture) Command {
+	{"idempotency keys", "idempotency_keys", func(b *budgetFixture) core.Command {
 		caller := b.newCaller()
 		if _, alive := b.m.Lookup(caller.Token, b.at); !alive {
 			caller = b.as(b.root)
 		}
-		return b.withKey(&UseToken{Caller: caller})
+		return b.withKey(&core.UseToken{Caller: caller})
 	}},
-	{"stored entries", "mount_storage", func(b *budgetFixture) Command {
-		return b.transact("db/", Write{Kind: WritePut, Key: b.name(), Value: make([]byte, 100)})
+	{"stored entries", "mount_storage", func(b *budgetFixture) core.Command {
+		return b.transact("db/", core.Write{Kind: core.WritePut, Key: b.name(), Value: make([]byte, 100)})
 	}},
-	{"secrets", "secrets", func(b *budgetFixture) Command { return b.mountKV().writeSecret(b.name()) }},
-	{"policies", "policies", func(b *budgetFixture) Command {
+	{"secrets", "secrets", func(b *budgetFixture) core.Command { return b.mountKV().writeSecret(b.name()) }},
+	{"policies", "policies", func(b *budgetFixture) core.Command {
 		rule := policy.Rule{Path: b.name(), AllowedParameters: map[string][]string{"k": {`"v"`}}}
-		return &PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: b.name(), Text: b.name(), Rules: []policy.Rule{rule, {Path: b.name()}}}}
+		return &core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: b.name(), Text: b.name(), Rules: []policy.Rule{rule, {Path: b.name()}}}}
 	}},
-	{"entities", "entities", func(b *budgetFixture) Command {
+	{"entities", "entities", func(b *budgetFixture) core.Command {
 		name := b.name()
-		return &PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: idOf(name), Create: true, Metadata: &map[string]string{"team": name}}}
+		return &entity.PutEntity{Caller: b.as(b.root), Change: identity.EntityChange{ID: idOf(name), Create: true, Metadata: &map[string]string{"team": name}}}
 	}},
-	{"groups", "groups", func(b *budgetFixture) Command {
-		return &PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: idOf(b.name()), Create: true, Policies: &[]string{"aa", "bb"}}}
+	{"groups", "groups", func(b *budgetFixture) core.Command {
+		return &entity.PutGroup{Caller: b.as(b.root), Change: identity.GroupChange{ID: idOf(b.name()), Create: true, Policies: &[]string{"aa", "bb"}}}
 	}},
-	{"roles", "roles", func(b *budgetFixture) Command {
-		return &PutRole{Caller: b.as(b.root), Role: role.Role{Name: b.name(), AllowedPolicies: []string{"aa", "bb"}}}
+	{"roles", "roles", func(b *budgetFixture) core.Command {
+		return &core.PutRole{Caller: b.as(b.root), Role: role.Role{Name: b.name(), AllowedPolicies: []string{"aa", "bb"}}}
 	}},
-	{"settings", "settings", func(b *budgetFixture) Command {
-		return &PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
+	{"settings", "settings", func(b *budgetFixture) core.Command {
+		return &core.PutSetting{Caller: b.as(b.root), Entry: setting.Entry{Key: b.name(), Value: make([]byte, 1000)}}
 	}},
-	{"mounts", "mounts", func(b *budgetFixture) Command {
+	{"mounts", "mounts", func(b *budgetFixture) core.Command {
 		name := b.name()
-		return &EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: name + "/", Type: "t", UUID: name, Accessor: name, Description: strings.Repeat("x", 5000)}}
+		return &core.EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: name + "/", Type: "t", UUID: name, Accessor: name, Description: strings.Repeat("x", 5000)}}
 	}},
 }
 
@@ -173,12 +178,12 @@ func liveHeap() int64 {
 
 // The test is not parallel, because it measures the heap.
 func TestBudgetBoundsEveryKindOfGrowth(t *testing.T) {
-	const budget = MinMemoryBudget
+	const budget = core.MinMemoryBudget
 	for _, kind := range growthKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			b := newBudgetFixture(t, budget)
 			before := liveHeap()
-			b.fill(func() Command { return kind.next(b) })
+			b.fill(func() core.Command { return kind.next(b) })
 			heap, used, areas := liveHeap()-before, b.m.MemoryUsed(), b.m.MemoryByArea()
 			t.Logf("counted %d bytes, the heap has %d", used, heap)
 			if used < budget || used > budget+budget/8 || areas[kind.area] < budget/2 {
@@ -191,53 +196,53 @@ func TestBudgetBoundsEveryKindOfGrowth(t *testing.T) {
 			if restored := b.clone(); !maps.Equal(restored.MemoryByArea(), areas) || restored.Memory() != b.m.Memory() {
 				t.Errorf("a restored replica has %+v in %v, want %+v in %v", restored.Memory(), restored.MemoryByArea(), b.m.Memory(), areas)
 			}
-			b.wantRefused(Unavailable, "grove operator memory", b.child(0))
+			b.wantRefused(core.Unavailable, "grove operator memory", b.child(0))
 		})
 	}
 }
 
 func TestFullBudgetKeepsServing(t *testing.T) {
 	t.Parallel()
-	for name, budget := range map[string]int64{"at the budget": MinMemoryBudget, "far above it": 4 * MinMemoryBudget} {
+	for name, budget := range map[string]int64{"at the budget": core.MinMemoryBudget, "far above it": 4 * core.MinMemoryBudget} {
 		t.Run(name, func(t *testing.T) {
 			b := newBudgetFixture(t, budget)
 			holder, limited := b.newCaller(), b.child(0)
 			limited.Token.NumUses = 3
 			b.mustApply(limited)
-			b.mustApply(&WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("old")})
-			b.mustApply(b.transact("auth/users/", Write{Kind: WritePut, Key: "user", Value: []byte("password")}))
-			b.fill(func() Command { return b.child(10_000) })
-			b.mustApply(&DeriveMemoryBudget{Bytes: MinMemoryBudget, Node: "a"})
+			b.mustApply(&wrapping.WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("old")})
+			b.mustApply(b.transact("auth/users/", core.Write{Kind: core.WritePut, Key: "user", Value: []byte("password")}))
+			b.fill(func() core.Command { return b.child(10_000) })
+			b.mustApply(&core.DeriveMemoryBudget{Bytes: core.MinMemoryBudget, Node: "a"})
 
-			b.wantRefused(Unavailable, "memory budget", &WriteCubbyhole{Caller: b.as(limited.Token.Hash), Path: "k", Value: []byte("v")})
+			b.wantRefused(core.Unavailable, "memory budget", &wrapping.WriteCubbyhole{Caller: b.as(limited.Token.Hash), Path: "k", Value: []byte("v")})
 			if left := mustLookup(b.fixture, limited.Token.Hash).UsesLeft; left != 3 {
 				t.Errorf("a refused write left %d uses, want 3", left)
 			}
-			b.wantRefused(Unavailable, "memory budget", b.login(policy.Default))
-			renew := &RenewToken{Caller: holder, Target: Target{Token: holder.Token}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: time.Hour}
-			b.mustApply(b.transact("auth/users/", Write{Kind: WritePut, Key: "user", Value: []byte("a longer password")}))
+			b.wantRefused(core.Unavailable, "memory budget", b.login(policy.Default))
+			renew := &core.RenewToken{Caller: holder, Target: core.Target{Token: holder.Token}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: time.Hour}
+			b.mustApply(b.transact("auth/users/", core.Write{Kind: core.WritePut, Key: "user", Value: []byte("a longer password")}))
 			first := b.withKey(renew)
 			b.mustApply(first)
-			b.fill(func() Command { return b.withKey(renew) }) // a holder uses up the reserve for keys
-			b.wantRefused(Replayed, "", first)
+			b.fill(func() core.Command { return b.withKey(renew) }) // a holder uses up the reserve for keys
+			b.wantRefused(core.Replayed, "", first)
 
 			operator := b.child(0)
-			operator.Caller, operator.Elevated, operator.Token.Parent, operator.Token.Policies = Caller{}, true, token.Hash{}, []string{policy.Root}
-			for _, c := range []Command{
+			operator.Caller, operator.Elevated, operator.Token.Parent, operator.Token.Policies = core.Caller{}, true, token.Hash{}, []string{policy.Root}
+			for _, c := range []core.Command{
 				renew, b.login("admin"), operator,
-				&UseToken{Caller: b.as(limited.Token.Hash)},
-				&ChargeToken{Caller: b.as(limited.Token.Hash), Key: receipt.Key{1}},
-				&WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("new"), Replaces: true},
-				&DeleteCubbyhole{Caller: holder, Path: "k"},
-				b.transact("auth/users/", Write{Kind: WriteDelete, Key: "user"}),
-				b.withKey(&PutLock{Caller: b.as(b.root), Lock: Lock{Name: "l", Filter: `meta.team == "a"`}}),
-				b.withKey(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: holder.Token}}),
+				&core.UseToken{Caller: b.as(limited.Token.Hash)},
+				&core.ChargeToken{Caller: b.as(limited.Token.Hash), Key: receipt.Key{1}},
+				&wrapping.WriteCubbyhole{Caller: holder, Path: "k", Value: []byte("new"), Replaces: true},
+				&wrapping.DeleteCubbyhole{Caller: holder, Path: "k"},
+				b.transact("auth/users/", core.Write{Kind: core.WriteDelete, Key: "user"}),
+				b.withKey(&core.PutLock{Caller: b.as(b.root), Lock: core.Lock{Name: "l", Filter: `meta.team == "a"`}}),
+				b.withKey(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: holder.Token}}),
 			} {
 				b.mustApply(c)
 			}
-			b.fill(func() Command { return b.login("admin") }) // the last reserve is bounded, too
+			b.fill(func() core.Command { return b.login("admin") }) // the last reserve is bounded, too
 
-			b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
+			b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "auth/token/create"})
 			b.mustApply(b.child(10_000))
 		})
 	}
@@ -245,25 +250,25 @@ func TestFullBudgetKeepsServing(t *testing.T) {
 
 func TestOneRevocationMakesRoomForOneToken(t *testing.T) {
 	t.Parallel()
-	b := newBudgetFixture(t, MinMemoryBudget)
+	b := newBudgetFixture(t, core.MinMemoryBudget)
 	first := b.child(10_000)
 	b.mustApply(first)
-	b.fill(func() Command { return b.child(10_000) })
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: first.Token.Hash}})
+	b.fill(func() core.Command { return b.child(10_000) })
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: first.Token.Hash}})
 	b.mustApply(b.child(10_000))
-	b.wantRefused(Unavailable, "memory budget", b.child(0))
+	b.wantRefused(core.Unavailable, "memory budget", b.child(0))
 }
 
 // Renewals cannot be refused, so they must not copy the properties that tokens share.
 func TestRenewalsDoNotGrowTheState(t *testing.T) {
 	t.Parallel()
-	b := newBudgetFixture(t, MinMemoryBudget)
-	var renewals []Command
+	b := newBudgetFixture(t, core.MinMemoryBudget)
+	var renewals []core.Command
 	for i := range 20 {
 		c := b.child(0)
 		c.Token.Meta, c.Token.TTL = map[string]string{"shared": strings.Repeat("x", 900)}, time.Hour+time.Duration(i)*time.Second
 		b.mustApply(c)
-		renewals = append(renewals, &RenewToken{Caller: b.as(b.root), Target: Target{Token: c.Token.Hash}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour})
+		renewals = append(renewals, &core.RenewToken{Caller: b.as(b.root), Target: core.Target{Token: c.Token.Hash}, Increment: time.Minute, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour})
 	}
 	before := b.m.MemoryUsed()
 	for i, r := range b.applyEntry(renewals...) {
@@ -279,17 +284,17 @@ func TestRenewalsDoNotGrowTheState(t *testing.T) {
 // Strangers and gateways add entries that cannot be refused, so their tables evict within a share.
 func TestEvictingTablesStayWithinTheirShare(t *testing.T) {
 	t.Parallel()
-	b := newBudgetFixture(t, MinMemoryBudget)
+	b := newBudgetFixture(t, core.MinMemoryBudget)
 	limited := b.child(0)
 	limited.Token.NumUses = 10_000
 	b.mustApply(limited)
-	var cs []Command
+	var cs []core.Command
 	for range 1000 {
-		cs = append(cs, &RecordLoginFailure{Mount: "auth/users/", UUID: "auth/users/", Alias: b.name() + strings.Repeat("x", 400)},
-			&ChargeToken{Caller: b.as(limited.Token.Hash), Key: sha256.Sum256([]byte(b.name()))})
+		cs = append(cs, &failedlogin.RecordLoginFailure{Mount: "auth/users/", UUID: "auth/users/", Alias: b.name() + strings.Repeat("x", 400)},
+			&core.ChargeToken{Caller: b.as(limited.Token.Hash), Key: sha256.Sum256([]byte(b.name()))})
 	}
 	b.mustApplyAll(cs)
-	const share = MinMemoryBudget / evictingShare
+	const share = core.MinMemoryBudget / core.evictingShare
 	for _, area := range []string{"failed_logins", "receipts"} {
 		if got := b.m.MemoryByArea()[area]; got < share/2 || got > share+1024 {
 			t.Errorf("%s have %d bytes, want about %d", area, got, share)
@@ -300,67 +305,69 @@ func TestEvictingTablesStayWithinTheirShare(t *testing.T) {
 func TestSettingTheBudget(t *testing.T) {
 	t.Parallel()
 	old := newFixture(t)
-	old.mustApply(&SetClusterVersion{Version: MemoryBudgetVersion - 1})
-	old.wantRefused(Invalid, "cluster version", &DeriveMemoryBudget{Bytes: MinMemoryBudget})
+	old.mustApply(&core.SetClusterVersion{Version: core.MemoryBudgetVersion - 1})
+	old.wantRefused(core.Invalid, "cluster version", &core.DeriveMemoryBudget{Bytes: core.MinMemoryBudget})
 
-	b := newBudgetFixture(t, MinMemoryBudget)
+	b := newBudgetFixture(t, core.MinMemoryBudget)
 	backup := b.clone()
-	b.fill(func() Command { return b.child(60_000) })
-	b.wantRefused(Invalid, "1 MiB", &PutMemoryBudget{Caller: b.as(b.root), Bytes: -1})
-	b.mustApply(&PutMemoryBudget{Caller: b.as(b.root), Bytes: 8 << 20})
-	b.mustApply(&DeriveMemoryBudget{Bytes: MinMemoryBudget, Node: "b"})
+	b.fill(func() core.Command { return b.child(60_000) })
+	b.wantRefused(core.Invalid, "1 MiB", &core.PutMemoryBudget{Caller: b.as(b.root), Bytes: -1})
+	b.mustApply(&core.PutMemoryBudget{Caller: b.as(b.root), Bytes: 8 << 20})
+	b.mustApply(&core.DeriveMemoryBudget{Bytes: core.MinMemoryBudget, Node: "b"})
 	b.mustApply(b.child(0))
 	if backup.MergeClusterState(b.m); backup.Memory().Limit() != 8<<20 {
 		t.Errorf("after a restore the budget is %+v, want the present 8 MiB", backup.Memory())
 	}
-	b.mustApply(&PutMemoryBudget{Caller: b.as(b.root)})
-	b.wantRefused(Unavailable, "(1 MiB)", b.child(0))
+	b.mustApply(&core.PutMemoryBudget{Caller: b.as(b.root)})
+	b.wantRefused(core.Unavailable, "(1 MiB)", b.child(0))
 }
 
 // Each class of callers uses up its reserve, and the next class is still served.
 func TestReservesOfAFullBudget(t *testing.T) {
 	t.Parallel()
-	b := newBudgetFixture(t, MinMemoryBudget)
+	b := newBudgetFixture(t, core.MinMemoryBudget)
 	revoker := policy.Policy{Name: "ci", Rules: []policy.Rule{{Path: "auth/token/", Glob: true, Capabilities: policy.Update}}}
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: revoker})
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: revoker})
 	holder, leaver := b.newCaller(), b.newCaller()
-	b.fill(func() Command { return b.child(10_000) })
+	b.fill(func() core.Command { return b.child(10_000) })
 
-	b.fill(func() Command { return b.withKey(&UseToken{Caller: holder}) })
-	b.wantRefused(Unavailable, "without an idempotency key", b.withKey(&UseToken{Caller: holder}))
-	b.mustApply(b.withKey(&RevokeToken{Caller: leaver, Target: Target{Token: leaver.Token}}))
+	b.fill(func() core.Command { return b.withKey(&core.UseToken{Caller: holder}) })
+	b.wantRefused(core.Unavailable, "without an idempotency key", b.withKey(&core.UseToken{Caller: holder}))
+	b.mustApply(b.withKey(&core.RevokeToken{Caller: leaver, Target: core.Target{Token: leaver.Token}}))
 
-	b.fill(func() Command { return b.withKey(&RevokeToken{Caller: holder, Target: Target{Token: token.Hash{1}}}) })
+	b.fill(func() core.Command {
+		return b.withKey(&core.RevokeToken{Caller: holder, Target: core.Target{Token: token.Hash{1}}})
+	})
 	revoker.Rules = append(revoker.Rules, policy.Rule{Path: "auth/token/create", Capabilities: policy.Deny})
-	b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: revoker})
+	b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: revoker})
 
 	b.mustApply(b.login("ci"))
-	b.fill(func() Command { return b.login("ci") })
+	b.fill(func() core.Command { return b.login("ci") })
 	b.mustApply(b.login("admin"))
 }
 
 func TestAdministrativePolicies(t *testing.T) {
 	t.Parallel()
-	b := newBudgetFixture(t, MinMemoryBudget)
+	b := newBudgetFixture(t, core.MinMemoryBudget)
 	for _, tt := range []struct {
 		rule policy.Rule
-		want growth
+		want core.Growth
 	}{
-		{policy.Rule{Glob: true, Capabilities: policy.Update}, upkeepGrowth},
-		{policy.Rule{Path: "sys/leases/revoke-prefix/", Glob: true, Capabilities: policy.Sudo}, rescueGrowth},
-		{policy.Rule{Path: "+/grove/", Glob: true, Segments: true, Capabilities: policy.Sudo}, rescueGrowth},
-		{policy.Rule{Path: "auth/token/revoke-accessor", Capabilities: policy.Update}, upkeepGrowth},
-		{policy.Rule{Path: "auth/+/revoke-accessor", Segments: true, Capabilities: policy.Update}, upkeepGrowth},
-		{policy.Rule{Path: "auth/token/+", Segments: true, Capabilities: policy.Update}, upkeepGrowth},
-		{policy.Rule{Path: "auth/+/revoke-self", Segments: true, Capabilities: policy.Update}, ordinaryGrowth},
-		{policy.Rule{Path: "db/+/x", Segments: true, Capabilities: policy.Update | policy.Sudo}, ordinaryGrowth},
-		{policy.Rule{Path: "auth/token/revoke-self", Capabilities: policy.Update}, ordinaryGrowth},
-		{policy.Rule{Path: "auth/token/create", Capabilities: policy.Update | policy.Sudo}, ordinaryGrowth},
-		{policy.Rule{Path: "sys/", Glob: true, Capabilities: policy.Read}, ordinaryGrowth},
-		{policy.Rule{Glob: true, Capabilities: policy.Deny | policy.Sudo}, ordinaryGrowth},
+		{policy.Rule{Glob: true, Capabilities: policy.Update}, core.UpkeepGrowth},
+		{policy.Rule{Path: "sys/leases/revoke-prefix/", Glob: true, Capabilities: policy.Sudo}, core.rescueGrowth},
+		{policy.Rule{Path: "+/grove/", Glob: true, Segments: true, Capabilities: policy.Sudo}, core.rescueGrowth},
+		{policy.Rule{Path: "auth/token/revoke-accessor", Capabilities: policy.Update}, core.UpkeepGrowth},
+		{policy.Rule{Path: "auth/+/revoke-accessor", Segments: true, Capabilities: policy.Update}, core.UpkeepGrowth},
+		{policy.Rule{Path: "auth/token/+", Segments: true, Capabilities: policy.Update}, core.UpkeepGrowth},
+		{policy.Rule{Path: "auth/+/revoke-self", Segments: true, Capabilities: policy.Update}, core.OrdinaryGrowth},
+		{policy.Rule{Path: "db/+/x", Segments: true, Capabilities: policy.Update | policy.Sudo}, core.OrdinaryGrowth},
+		{policy.Rule{Path: "auth/token/revoke-self", Capabilities: policy.Update}, core.OrdinaryGrowth},
+		{policy.Rule{Path: "auth/token/create", Capabilities: policy.Update | policy.Sudo}, core.OrdinaryGrowth},
+		{policy.Rule{Path: "sys/", Glob: true, Capabilities: policy.Read}, core.OrdinaryGrowth},
+		{policy.Rule{Glob: true, Capabilities: policy.Deny | policy.Sudo}, core.OrdinaryGrowth},
 	} {
-		b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Rules: []policy.Rule{tt.rule}}})
-		if got := b.login("p").growth(b.m); got != tt.want {
+		b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Rules: []policy.Rule{tt.rule}}})
+		if got := b.login("p").Growth(b.m); got != tt.want {
 			t.Errorf("%+v: got %v, want %v", tt.rule, got, tt.want)
 		}
 	}

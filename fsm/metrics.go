@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
@@ -28,14 +29,14 @@ type Metrics struct {
 
 // Metrics returns the current figures in constant time.
 func (m *Machine) Metrics() Metrics {
-	t := m.leases.table.RevocationCounts()
+	t := leases.Of(m.core).Table.RevocationCounts()
 	return Metrics{
-		Leases: m.leases.table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
-		Restores: m.maintenance.lastRestore.StoreEpoch,
-		Created:  m.tokens.forest.Created(), Charges: m.tokens.charges, FullScans: m.tokens.preselections.fullScans,
-		HolderLocks: ordered.Len(m.tokens.holderLocks.byToken), HolderRevocations: m.tokens.holderRevocations,
-		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
-		Certificates: m.certificates.table.Len(), TiedCertificates: m.certificates.table.Ties(),
-		RevokedCertificates: m.certificates.table.ListedLen(),
+		Leases: leases.Of(m.core).Table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
+		Restores: m.core.Restores.Last.StoreEpoch,
+		Created:  m.core.Tokens.Forest.Created(), Charges: m.core.Tokens.Charges, FullScans: m.core.Tokens.Preselections.FullScans,
+		HolderLocks: ordered.Len(m.core.Tokens.HolderLocks.ByToken), HolderRevocations: m.core.Tokens.HolderRevocations,
+		Entities: m.core.Identities().Len(), Groups: m.core.Identities().GroupCount(),
+		Certificates: leases.CertificatesOf(m.core).Table.Len(), TiedCertificates: leases.CertificatesOf(m.core).Table.Ties(),
+		RevokedCertificates: leases.CertificatesOf(m.core).Table.ListedLen(),
 	}
 }

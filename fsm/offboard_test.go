@@ -9,6 +9,10 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -20,22 +24,22 @@ func TestOffboard(t *testing.T) {
 	second, merged := b.logIn(lab, "amy")
 	other, bob := b.logIn(ldap, "bob")
 	child := b.createToken(second, nil)
-	batchOf := func(entity identity.ID) *BatchToken {
-		return &BatchToken{Path: "auth/lab/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion(), Login: token.Login{Entity: entity.String()}}
+	batchOf := func(entity identity.ID) *core.BatchToken {
+		return &core.BatchToken{Path: "auth/lab/login", Created: b.at, TTL: time.Hour, Issued: b.m.StateVersion(), Login: token.Login{Entity: entity.String()}}
 	}
-	batches := []*BatchToken{batchOf(amy), batchOf(merged), batchOf(bob)}
-	b.mustApply(&MergeEntities{Merge: identity.Merge{To: amy, From: []identity.ID{merged}}})
+	batches := []*core.BatchToken{batchOf(amy), batchOf(merged), batchOf(bob)}
+	b.mustApply(&entity.MergeEntities{Merge: identity.Merge{To: amy, From: []identity.ID{merged}}})
 
-	b.wantRefused(Conflict, "3 tokens", &Offboard{Entity: amy, Disable: true, Expect: new(uint64(2))})
-	b.wantRefused(Invalid, "not found", &Offboard{Entity: merged})
-	b.wantRefused(Invalid, "not found", &Offboard{Entity: nthID(7), Disable: true})
+	b.wantRefused(core.Conflict, "3 tokens", &entity.Offboard{Entity: amy, Disable: true, Expect: new(uint64(2))})
+	b.wantRefused(core.Invalid, "not found", &entity.Offboard{Entity: merged})
+	b.wantRefused(core.Invalid, "not found", &entity.Offboard{Entity: nthID(7), Disable: true})
 	b.wantStanding(identity.Active, first, second, child)
 
-	b.mustApply(&Offboard{Entity: amy, Disable: true, Expect: new(uint64(3))})
+	b.mustApply(&entity.Offboard{Entity: amy, Disable: true, Expect: new(uint64(3))})
 	b.snapshotAndRestore()
 	b.wantAlive(false, first, second, child)
 	b.wantAlive(true, other)
-	b.wantRefused(Forbidden, "permission denied", b.entityLogin(lab, "amy"))
+	b.wantRefused(core.Forbidden, "permission denied", b.entityLogin(lab, "amy"))
 	b.setDisabled(amy, false)
 	for i, batch := range append(batches, batchOf(amy)) {
 		if got, want := b.m.BatchAlive(batch, b.at), i >= 2; got != want {
@@ -46,25 +50,25 @@ func TestOffboard(t *testing.T) {
 
 func TestOffboardEndsTokensWithoutAStoredEntity(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: IdentityVersion - 1})
+	b.mustApply(&core.SetClusterVersion{Version: core.IdentityVersion - 1})
 	h := b.earlierLogin(b.enableAuthMount("ldap"), "amy")
-	b.wantRefused(Invalid, "cluster version 5", &Offboard{Entity: derivedID("amy")})
+	b.wantRefused(core.Invalid, "cluster version 5", &entity.Offboard{Entity: derivedID("amy")})
 	b.upgradeCluster()
-	b.mustApply(&Offboard{Entity: derivedID("amy")})
+	b.mustApply(&entity.Offboard{Entity: derivedID("amy")})
 	b.wantAlive(false, h)
 }
 
 // A server of the previous release cannot parse the fields, so the refusals must be equal.
 func TestOwnerFieldsAreInvalidBeforeTheUpgrade(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: IdentityVersion - 1})
-	for _, command := range []func(text string) Command{
-		func(text string) Command { return &RevokeByFilter{Filter: text, Dialect: filter.Current} },
-		func(text string) Command {
-			return &PutLock{Lock: Lock{Name: "l", Filter: text, Dialect: filter.Current}}
+	b.mustApply(&core.SetClusterVersion{Version: core.IdentityVersion - 1})
+	for _, command := range []func(text string) core.Command{
+		func(text string) core.Command { return &search.RevokeByFilter{Filter: text, Dialect: filter.Current} },
+		func(text string) core.Command {
+			return &core.PutLock{Lock: core.Lock{Name: "l", Filter: text, Dialect: filter.Current}}
 		},
-		func(text string) Command {
-			return &PutNotice{Notice: Notice{Name: "n", Filter: text, Before: time.Hour, Dialect: filter.Current}}
+		func(text string) core.Command {
+			return &notice.PutNotice{Notice: notice.Notice{Name: "n", Filter: text, Before: time.Hour, Dialect: filter.Current}}
 		},
 	} {
 		want := b.apply(command(`unknown == "a"`))
@@ -88,7 +92,7 @@ func TestOwnerFiltersAgree(t *testing.T) {
 	const runs = 160
 	for seed := range uint64(runs) {
 		w := newOwnerWorld(t, seed)
-		revoke := &RevokeByFilter{Filter: texts[seed%uint64(len(texts))], Dialect: filter.Current}
+		revoke := &search.RevokeByFilter{Filter: texts[seed%uint64(len(texts))], Dialect: filter.Current}
 		preselect(t, w.m, revoke, w.at)
 		for range w.rand.IntN(4) {
 			w.change()
@@ -96,11 +100,11 @@ func TestOwnerFiltersAgree(t *testing.T) {
 		f, _ := filter.Parse(revoke.Filter)
 		matches := slices.DeleteFunc(slices.Clone(w.tokens), func(h token.Hash) bool {
 			if f.Uses(filter.Locked) {
-				return len(w.m.Tokens().Status(h, w.at).Locks) == 0
+				return len(w.m.Tokens.Status(h, w.at).Locks) == 0
 			}
-			return !w.m.Tokens().WouldLock(f, h, nil, w.at)
+			return !w.m.Tokens.WouldLock(f, h, nil, w.at)
 		})
-		if got, err := w.m.Freeze().CountMatches(f, w.at); got != len(matches) || err != nil {
+		if got, err := search.CountMatches(w.m.Freeze(), f, w.at); got != len(matches) || err != nil {
 			t.Errorf("seed %d, %s: a scan finds %d tokens, %v, want %d", seed, f, got, err, len(matches))
 		}
 		unprepared := &fixture{T: t, m: w.clone(), at: w.at, index: w.index}
@@ -131,10 +135,10 @@ func newOwnerWorld(t *testing.T, seed uint64) *ownerWorld {
 	w.tokens = []token.Hash{w.root}
 	for i, name := range []string{"ops", "dev"} {
 		w.mustApply(w.externalGroup(i, ldap, name))
-		w.mustApply(&PutGroup{Change: identity.GroupChange{ID: idOf(name), Name: &name}})
+		w.mustApply(&entity.PutGroup{Change: identity.GroupChange{ID: idOf(name), Name: &name}})
 	}
-	w.mustApply(&PutGroup{Change: identity.GroupChange{ID: idOf("all"), Create: true, Name: new("all"), Subgroups: &[]identity.ID{idOf("ops")}}})
-	w.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: `group == "dev" or owner == "amy"`, Dialect: filter.Current}})
+	w.mustApply(&entity.PutGroup{Change: identity.GroupChange{ID: idOf("all"), Create: true, Name: new("all"), Subgroups: &[]identity.ID{idOf("ops")}}})
+	w.mustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: `group == "dev" or owner == "amy"`, Dialect: filter.Current}})
 	w.logIn = func() {
 		mt := ldap
 		if w.rand.IntN(3) == 0 {
@@ -157,13 +161,13 @@ func (w *ownerWorld) change() {
 	case 0:
 		w.logIn()
 	case 1, 2:
-		w.apply(&PutEntity{Change: identity.EntityChange{ID: entity(), Name: new([]string{"amy", "amy", "bob"}[w.rand.IntN(3)])}})
+		w.apply(&entity.PutEntity{Change: identity.EntityChange{ID: entity(), Name: new([]string{"amy", "amy", "bob"}[w.rand.IntN(3)])}})
 	case 3:
-		w.apply(&MergeEntities{Merge: identity.Merge{To: entity(), From: []identity.ID{entity()}}})
+		w.apply(&entity.MergeEntities{Merge: identity.Merge{To: entity(), From: []identity.ID{entity()}}})
 	case 4:
-		w.apply(&PutGroup{Change: identity.GroupChange{ID: idOf("all"), Members: &[]identity.ID{entity()}}})
+		w.apply(&entity.PutGroup{Change: identity.GroupChange{ID: idOf("all"), Members: &[]identity.ID{entity()}}})
 	case 5:
-		w.apply(&DeleteEntities{IDs: []identity.ID{entity()}})
+		w.apply(&entity.DeleteEntities{IDs: []identity.ID{entity()}})
 	case 6:
 		if r := w.apply(w.createCommand(w.tokens[w.rand.IntN(len(w.tokens))], nil)); r.Token != nil {
 			w.tokens = append(w.tokens, r.Token.Hash)

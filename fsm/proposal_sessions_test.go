@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func (b *fixture) openSession(n uint32, node string) Result {
+func (b *fixture) openSession(n uint32, node string) core.Result {
 	b.Helper()
-	c := &OpenSession{Node: node}
+	c := &core.OpenSession{Node: node}
 	binary.BigEndian.PutUint32(c.Session[:], n)
 	return b.applyEntry(c)[0]
 }
@@ -20,7 +21,7 @@ func (b *fixture) openSession(n uint32, node string) Result {
 func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	largeTest(t)
 	b := newFixture(t)
-	for i := range uint32(MaxSessions) { // before the cluster version is raised
+	for i := range uint32(core.MaxSessions) { // before the cluster version is raised
 		if r := b.openSession(i+1, "restarting"); r.Code != 0 {
 			t.Fatalf("session %d: %s", i+1, r.Message)
 		}
@@ -28,7 +29,7 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 			b.at = b.at.Add(time.Second)
 		}
 	}
-	if r := b.openSession(1<<20, "healthy"); r.Code != Unavailable {
+	if r := b.openSession(1<<20, "healthy"); r.Code != core.Unavailable {
 		t.Errorf("at cluster version 0, beyond the bound: code %d, want Unavailable", r.Code)
 	}
 	b.upgradeCluster()
@@ -41,11 +42,11 @@ func TestRestartingNodeTakesNoSessionsOfOthers(t *testing.T) {
 	if r := b.openSession(1<<22, "healthy"); r.Code != 0 {
 		t.Errorf("a healthy node: %s", r.Message)
 	}
-	if got := len(b.m.sessions); got != MaxNodeSessions+1 {
-		t.Errorf("%d sessions, want %d of the one node and 1 of the other", got, MaxNodeSessions)
+	if got := len(b.m.sessions); got != core.MaxNodeSessions+1 {
+		t.Errorf("%d sessions, want %d of the one node and 1 of the other", got, core.MaxNodeSessions)
 	}
 	b.check()
-	latest := SessionID{}
+	latest := core.SessionID{}
 	binary.BigEndian.PutUint32(latest[:], 1<<21+19)
 	if b.m.sessions[latest] == nil {
 		t.Error("the session that the node uses is gone")
@@ -57,16 +58,16 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	b.openSession(1, "n1")
-	s := b.m.sessions[SessionID{0, 0, 0, 1}]
+	s := b.m.sessions[core.SessionID{0, 0, 0, 1}]
 	text, seq := string(make([]byte, 1<<20)), uint64(0) // shared to save memory
-	for ; s.bytes < MaxWindowBytes; seq++ {
-		s.remember(seq, &Result{Message: text})
+	for ; s.bytes < core.MaxWindowBytes; seq++ {
+		s.remember(seq, &core.Result{Message: text})
 	}
-	if r := s.applyDeduplicated(seq, b.m, &Tick{}); r.Code != Unavailable {
+	if r := s.applyDeduplicated(seq, b.m, &core.Tick{}); r.Code != core.Unavailable {
 		t.Errorf("a command beyond the bound: code %d, want Unavailable", r.Code)
 	}
 	s.forget(seq, b.at)
-	if r := s.applyDeduplicated(seq, b.m, &Tick{}); r.Code != 0 || s.bytes != 0 {
+	if r := s.applyDeduplicated(seq, b.m, &core.Tick{}); r.Code != 0 || s.bytes != 0 {
 		t.Errorf("after the acknowledgement: code %d, %d bytes, want 0 and 0", r.Code, s.bytes)
 	}
 }
@@ -83,18 +84,18 @@ func TestLargeTokensAreBounded(t *testing.T) {
 			r.Meta = map[string]string{"m": string(make([]byte, size))}
 		}
 	}
-	b.wantRefused(Invalid, "at most", b.createCommand(b.root, large(MaxTokenBytes)))
+	b.wantRefused(core.Invalid, "at most", b.createCommand(b.root, large(core.MaxTokenBytes)))
 	n := 0
-	for ; b.m.tokens.forest.ExcessBytes() < MaxLargeTokens; n++ {
+	for ; b.m.Tokens.Forest.ExcessBytes() < core.MaxLargeTokens; n++ {
 		rec := token.Record{Hash: token.Hash{0xee, byte(n)}, Accessor: token.Accessor(rune(0x400 + n)), Type: token.Service, Path: "x", Created: b.at}
-		rec.DisplayName = string(make([]byte, MaxTokenBytes-n))
-		if _, err := b.m.tokens.forest.Insert(&rec, 0); err != nil {
+		rec.DisplayName = string(make([]byte, core.MaxTokenBytes-n))
+		if _, err := b.m.Tokens.Forest.Insert(&rec, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	b.wantRefused(Unavailable, "their total limit", b.createCommand(b.root, large(60_000)))
+	b.wantRefused(core.Unavailable, "their total limit", b.createCommand(b.root, large(60_000)))
 	usual := b.createToken(b.root, func(r *token.Record) { r.Meta = map[string]string{"user": "amy"} })
 	b.wantAlive(true, usual)
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: token.Hash{0xee}}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: token.Hash{0xee}}})
 	b.mustApply(b.createCommand(b.root, large(60_000)))
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/setting"
@@ -15,16 +18,16 @@ import (
 
 // restore makes past the state of the fixture, and returns the report. A preview must give the same
 // effects.
-func (b *fixture) restore(past *Machine, limit int) RestoreReport {
+func (b *fixture) restore(past *core.Machine, limit int) restore.RestoreReport {
 	b.Helper()
 	present := b.m.Freeze()
 	previewed := restoreFrozen(b.T, past.Freeze())
 	previewed.SetLayouts(sampleLayouts())
 	past.SetLayouts(sampleLayouts())
 	preview := previewed.MergeConfiguration(b.m)
-	previewed.DescribeRestore(&preview, present, b.at, limit)
+	restore.DescribeRestore(previewed, &preview, present, b.at, limit)
 	report := past.MergeClusterState(b.m)
-	past.DescribeRestore(&report, present, b.at, limit)
+	restore.DescribeRestore(past, &report, present, b.at, limit)
 	if got, want := fmt.Sprint(preview.Returned, *preview.Effects), fmt.Sprint(report.Returned, *report.Effects); got != want {
 		b.Errorf("the preview says %s, the restore %s", got, want)
 	}
@@ -34,7 +37,7 @@ func (b *fixture) restore(past *Machine, limit int) RestoreReport {
 	return report
 }
 
-func wantChanges(t *testing.T, report RestoreReport, want ...string) {
+func wantChanges(t *testing.T, report restore.RestoreReport, want ...string) {
 	t.Helper()
 	var got []string
 	for _, c := range report.Effects.Changes {
@@ -52,22 +55,22 @@ func TestRestoreKeepsProtections(t *testing.T) {
 		lockedOut   bool
 		changes     []string
 	}{
-		{keptProtectionsVersion, "changed:new later:new lifted:old", "added:new rotated:new", true, []string{
+		{core.keptProtectionsVersion, "changed:new later:new lifted:old", "added:new rotated:new", true, []string{
 			"lock kept changed,later", "lock returns lifted", "signing_key kept added,rotated", "signing_key omitted deleted",
 		}},
-		{keptProtectionsVersion - 1, "changed:old lifted:old", "deleted:old rotated:old", false, []string{
+		{core.keptProtectionsVersion - 1, "changed:old lifted:old", "deleted:old rotated:old", false, []string{
 			"lock removed later", "lock returns lifted", "lock reverts changed",
 			"signing_key removed added", "signing_key returns deleted", "signing_key reverts rotated",
 		}},
 	} {
 		t.Run(fmt.Sprint("cluster version ", c.version), func(t *testing.T) {
 			b := newFixture(t)
-			b.mustApply(&SetClusterVersion{Version: c.version})
+			b.mustApply(&core.SetClusterVersion{Version: c.version})
 			lock := func(name, reason string) {
-				b.mustApply(&PutLock{Lock: Lock{Name: name, Filter: `meta.team == "a"`, Reason: reason}})
+				b.mustApply(&core.PutLock{Lock: core.Lock{Name: name, Filter: `meta.team == "a"`, Reason: reason}})
 			}
 			key := func(name, value string) {
-				b.mustApply(&PutSetting{Entry: setting.Entry{Key: setting.SigningKeyPrefix + name, Value: []byte(value)}})
+				b.mustApply(&core.PutSetting{Entry: setting.Entry{Key: setting.SigningKeyPrefix + name, Value: []byte(value)}})
 			}
 			amy := lockout.User{Mount: b.enableAuthMount("a").UUID, Alias: "amy"}
 			lock("changed", "old")
@@ -77,21 +80,21 @@ func TestRestoreKeepsProtections(t *testing.T) {
 			past := b.clone()
 			lock("changed", "new")
 			lock("later", "new")
-			b.mustApply(&DeleteLock{Name: "lifted"})
+			b.mustApply(&core.DeleteLock{Name: "lifted"})
 			key("rotated", "new")
 			key("added", "new")
 			key("deleted", "")
-			b.m.lockouts.failures.Fail(amy, lockout.Rule{}, b.m.Now(0))
+			failedlogin.Of(b.m).failures.Fail(amy, lockout.Rule{}, b.m.Now(0))
 
 			wantChanges(t, b.restore(past, 10), c.changes...)
 			var locks, keys []string
-			for _, l := range b.m.Tokens().Locks(b.at) {
+			for _, l := range b.m.Tokens.Locks(b.at) {
 				locks = append(locks, l.Name+":"+l.Reason)
 			}
 			for name, value := range b.m.Settings().Below(setting.SigningKeyPrefix) {
 				keys = append(keys, name+":"+string(value))
 			}
-			got := fmt.Sprint(locks, keys, b.m.lockouts.failures.Has(amy))
+			got := fmt.Sprint(locks, keys, failedlogin.Of(b.m).failures.Has(amy))
 			if want := fmt.Sprintf("[%s] [%s] %v", c.locks, c.keys, c.lockedOut); got != want {
 				t.Errorf("locks, keys and lockout are %s, want %s", got, want)
 			}
@@ -107,8 +110,8 @@ func TestRestoreLocksReturningDescendants(t *testing.T) {
 	team := b.createToken(b.root, func(r *token.Record) { r.Meta = map[string]string{"team": "a"} })
 	b.createToken(team, nil)
 	past := b.clone()
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: team}})
-	b.mustApply(&PutLock{Lock: Lock{Name: "a", Filter: `meta.team == "a"`, Dialect: b.m.FilterDialect(), Descendants: true}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: team}})
+	b.mustApply(&core.PutLock{Lock: core.Lock{Name: "a", Filter: `meta.team == "a"`, Dialect: b.m.FilterDialect(), Descendants: true}})
 	if got := b.restore(past, 10).Effects.Returned; len(got) != 2 || !got[0].Locked || !got[1].Locked {
 		t.Errorf("returned %+v, want the team's token and its child, both locked", got)
 	}
@@ -117,15 +120,15 @@ func TestRestoreLocksReturningDescendants(t *testing.T) {
 func TestRestorePrefersPresentLocksInAFullTable(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
-	b.mustApply(&PutLock{Lock: Lock{Name: "old", Filter: `role == "a"`}})
+	b.mustApply(&core.PutLock{Lock: core.Lock{Name: "old", Filter: `role == "a"`}})
 	past := b.clone()
-	b.mustApply(&DeleteLock{Name: "old"})
-	for i := range maxLocks {
-		b.mustApply(&PutLock{Lock: Lock{Name: fmt.Sprint(i), Filter: `role == "a"`}})
+	b.mustApply(&core.DeleteLock{Name: "old"})
+	for i := range core.maxLocks {
+		b.mustApply(&core.PutLock{Lock: core.Lock{Name: fmt.Sprint(i), Filter: `role == "a"`}})
 	}
 	changes := b.restore(past, 10).Effects.Changes
-	if len(changes) != 2 || changes[0].Count != maxLocks || len(changes[0].Names) != maxChangeNames || changes[1].Effect != RestoreOmits {
-		t.Errorf("changes: %v, want %d kept locks and one omitted", changes, maxLocks)
+	if len(changes) != 2 || changes[0].Count != core.maxLocks || len(changes[0].Names) != core.maxChangeNames || changes[1].Effect != core.RestoreOmits {
+		t.Errorf("changes: %v, want %d kept locks and one omitted", changes, core.maxLocks)
 	}
 }
 
@@ -133,21 +136,21 @@ func TestRestoreReportsWhatItReopens(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	putPolicy := func(name, text string) {
-		b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: name, Text: text}})
+		b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: name, Text: text}})
 	}
 	putPolicy("deleted", "a")
 	putPolicy("narrowed", "a")
 	mt, disabled := b.enableAuthMount("a"), b.enableAuthMount("b")
 	b.mustApply(b.transaction(mt, put("user/amy", "1"), put("user/bob", "1"), put("user/eve", "1")))
-	b.mustApply(&PutSetting{Entry: setting.Entry{Key: "gateway/shop", Value: []byte("1")}})
+	b.mustApply(&core.PutSetting{Entry: setting.Entry{Key: "gateway/shop", Value: []byte("1")}})
 	past := b.clone()
-	b.mustApply(&DeletePolicy{Caller: b.as(b.root), Name: "deleted"})
+	b.mustApply(&core.DeletePolicy{Caller: b.as(b.root), Name: "deleted"})
 	putPolicy("narrowed", "b")
 	putPolicy("denies", "a")
 	b.mustApply(b.transaction(mt, put("user/amy", "2"), put("crl/leaked", "1")))
-	b.m.mounts.setStorage(mt.UUID, b.m.mounts.Storage(mt.UUID).Delete("user/eve"))
-	b.mustApply(&DisableMount{Caller: b.as(b.root), Path: disabled.Path})
-	b.mustApply(&PutSetting{Entry: setting.Entry{Key: "gateway/shop"}})
+	b.m.Mounts.SetStorage(mt.UUID, b.m.Mounts.Storage(mt.UUID).Delete("user/eve"))
+	b.mustApply(&core.DisableMount{Caller: b.as(b.root), Path: disabled.Path})
+	b.mustApply(&core.PutSetting{Entry: setting.Entry{Key: "gateway/shop"}})
 
 	var got []string
 	for _, c := range b.restore(past, 10).Effects.Changes {
@@ -178,10 +181,10 @@ func TestRestoreListsTokens(t *testing.T) {
 	locked, expired, limited := named(b.root, "locked", time.Hour, 0), named(b.root, "expired", time.Minute, 0), named(b.root, "limited", time.Hour, 5)
 	past := b.clone()
 	for _, h := range []token.Hash{parent, locked, expired} {
-		b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
+		b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
 	}
-	b.m.tokens.forest.Token(b.m.tokens.forest.Find(limited)).Charge()
-	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: `display_name == "locked"`}})
+	b.m.Tokens.Forest.Token(b.m.Tokens.Forest.Find(limited)).Charge()
+	b.mustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: `display_name == "locked"`}})
 	named(b.root, "later", time.Hour, 0)
 	b.at = b.at.Add(2 * time.Minute)
 

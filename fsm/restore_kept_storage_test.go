@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -15,7 +17,7 @@ import (
 
 func newKeepingFixture(t *testing.T) *fixture {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: KeptStorageVersion})
+	b.mustApply(&core.SetClusterVersion{Version: core.KeptStorageVersion})
 	return b
 }
 
@@ -25,7 +27,7 @@ func TestRestoreKeepsStorage(t *testing.T) {
 	b.mustApply(b.transaction(mt, put("kept/k/changed", "old"), put("kept/k/deleted", "old"), put("other", "old")))
 	past := b.clone()
 	b.mustApply(b.transaction(mt, put("kept/k/changed", "new"), put("kept/k/later", "new"), put("other", "new"),
-		Write{Kind: WriteDelete, Key: "kept/k/deleted"}))
+		core.Write{Kind: core.WriteDelete, Key: "kept/k/deleted"}))
 	wantChanges(t, b.restore(past, 10),
 		mt.Type+"/k kept a/k/changed,a/k/later", mt.Type+"/k returns a/k/deleted", mt.Type+"/other reverts a/other")
 	b.wantStorage(mt, "kept/k/changed=new", "kept/k/deleted=old", "kept/k/later=new", "other=old")
@@ -36,17 +38,17 @@ func TestRestoreKeepsLaterMountsWithKeptStorage(t *testing.T) {
 	replaced := b.enableLeaseMount("a/")
 	b.mustApply(b.transaction(replaced, put("kept/k", "old")))
 	past := b.clone()
-	b.m.mounts.remove(&replaced, false)
+	b.m.Mounts.remove(&replaced, false)
 	successor, later := replaced, b.enableLeaseMount("b/")
 	successor.UUID, successor.Accessor = "successor", "successor_1"
-	b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: successor})
+	b.mustApply(&core.EnableMount{Caller: b.as(b.root), Mount: successor})
 	b.enableLeaseMount("c/")
 	b.mustApply(b.transaction(successor, put("kept/k", "new")))
 	b.mustApply(b.transaction(later, put("kept/k", "new"), put("other", "new")))
 
 	b.restore(past, 10)
 	for path, want := range map[string]string{"a/": replaced.UUID, "successor_1/": successor.UUID, "b/": later.UUID, "c/": ""} {
-		if got, _ := b.m.MountTable().Get(path); got.UUID != want {
+		if got, _ := b.m.Mounts.Get(path); got.UUID != want {
 			t.Errorf("%s has the mount %q, want %q", path, got.UUID, want)
 		}
 	}
@@ -58,7 +60,7 @@ func TestRestoreKeepsLaterMountsWithKeptStorage(t *testing.T) {
 func TestRestoreOfAnotherClusterNamesTheStorageThatItRemoves(t *testing.T) {
 	b := newKeepingFixture(t)
 	foreign := b.clone()
-	foreign.meta.cluster.ClusterID = "another"
+	foreign.Meta.Cluster.ClusterID = "another"
 	mt := b.enableLeaseMount("a/")
 	b.mustApply(b.transaction(mt, put("kept/key/k", "new")))
 	wantChanges(t, b.restore(foreign, 10), "mount removed a/", mt.Type+"/key removed a/key/k")
@@ -67,7 +69,7 @@ func TestRestoreOfAnotherClusterNamesTheStorageThatItRemoves(t *testing.T) {
 func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	b := newKeepingFixture(t)
 	hook, db := b.enableLeaseMount("hook/"), mount.Mount{Path: "db/", Type: "database", Accessor: "db_1", UUID: "db"}
-	b.mustApply(&EnableMount{Caller: b.as(b.root), Mount: db})
+	b.mustApply(&core.EnableMount{Caller: b.as(b.root), Mount: db})
 	b.mustApply(b.transaction(db, put("config/moved", `{"a":1}`), put("config/rotated", `{"a":1}`), put("config/same", `{"a":1}`)))
 	earlier := b.issueLease(db, b.root, "creds/0", "")
 	past := b.clone()
@@ -79,15 +81,15 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	report := b.restore(past, 10)
 	b.wantLeasesAlive(true, earlier)
 	b.wantDue(later...)
-	if !slices.ContainsFunc(report.Effects.Changes, func(c RestoreChange) bool {
-		return c.Kind == changeOfLease && c.Effect == RestoreRemoves && slices.Equal(c.Names, later)
+	if !slices.ContainsFunc(report.Effects.Changes, func(c core.RestoreChange) bool {
+		return c.Kind == leases.changeOfLease && c.Effect == core.RestoreRemoves && slices.Equal(c.Names, later)
 	}) {
 		t.Errorf("got %+v, want the end of the leases %q", report.Effects.Changes, later)
 	}
 	wantKept := func(mt mount.Mount, prefix, want string) {
 		t.Helper()
 		found := false
-		ordered.At(b.m.mounts.stores, mt.UUID).Walk(prefix, func(_ string, e storage.Entry) bool {
+		ordered.At(b.m.Mounts.Stores, mt.UUID).Walk(prefix, func(_ string, e storage.Entry) bool {
 			found = found || string(e.Value) == want
 			return true
 		})

@@ -6,14 +6,17 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
 // portable returns the encoded rows of Frozen.Portable for m.
-func portable(t *testing.T, m *Machine) []byte {
+func portable(t *testing.T, m *core.Machine) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	if err := m.Freeze().Portable().Encoded(func(k RowKind, body []byte) error {
+	if err := m.Freeze().Portable().Encoded(func(k core.RowKind, body []byte) error {
 		out.WriteByte(byte(k))
 		out.Write(body)
 		return nil
@@ -27,7 +30,7 @@ func portable(t *testing.T, m *Machine) []byte {
 // content must be unchanged, and later writes must get newer versions.
 func TestMergeFromLongerLog(t *testing.T) {
 	now, b := newFixture(t), newFixture(t)
-	now.mustApply(&Tick{})
+	now.mustApply(&core.Tick{})
 	b.index = 1000
 	mt := b.enableAuthMount("a")
 	b.mustApply(b.transaction(mt, put("users/amy", "1"), put("users/bob", "1")))
@@ -47,17 +50,17 @@ func TestMergeFromLongerLog(t *testing.T) {
 	b.wantStorage(mt, "users/amy=1", "users/bob=1")
 	b.wantCubbyhole(b.root, "x=y")
 	b.wantWrapped(w.Hash, true)
-	if a, ok := b.m.Deduplication().Answer(b.root, idempotency.Key{1}, b.at); !ok || a.Result.Index != b.index || !reflect.DeepEqual(a.Result.Token, made.Token) {
+	if a, ok := b.m.Dedup.Answer(b.root, idempotency.Key{1}, b.at); !ok || a.Result.Index != b.index || !reflect.DeepEqual(a.Result.Token, made.Token) {
 		t.Errorf("the remembered answer is %+v, %v, want it at index %d: its client may wait for that", a.Result, ok, b.index)
 	}
 	read := b.login(mt, "amy")
-	read.Reads = []Read{{Key: "users/amy", Version: b.m.MountTable().Storage(mt.UUID).Find("users/amy").Version}}
+	read.Reads = []core.Read{{Key: "users/amy", Version: b.m.Mounts.Storage(mt.UUID).Find("users/amy").Version}}
 	late := *read
 	b.mustApply(read)
 	b.mustApply(b.transaction(mt, put("users/amy", "2")))
 	b.wantStale(&late)
 	b.writeCubbyhole(b.root, "x", "z")
-	b.mustApply(&Unwrap{Caller: b.as(b.root), Token: w.Hash})
+	b.mustApply(&wrapping.Unwrap{Caller: b.as(b.root), Token: w.Hash})
 }
 
 // TestMergeOlderSnapshot checks that storage entries keep their versions in the same cluster, so
@@ -66,13 +69,13 @@ func TestMergeOlderSnapshot(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableAuthMount("a")
 	b.mustApply(b.transaction(mt, put("k", "old")))
-	past, old := b.clone(), b.m.MountTable().Storage(mt.UUID).Find("k")
+	past, old := b.clone(), b.m.Mounts.Storage(mt.UUID).Find("k")
 	b.mustApply(b.transaction(mt, put("k", "new")))
 	late := b.transaction(mt)
-	late.Reads = []Read{{Key: "k", Version: b.m.MountTable().Storage(mt.UUID).Find("k").Version}}
+	late.Reads = []core.Read{{Key: "k", Version: b.m.Mounts.Storage(mt.UUID).Find("k").Version}}
 	past.MergeClusterState(b.m)
 	b.m = past
-	if got := b.m.MountTable().Storage(mt.UUID).Find("k"); !reflect.DeepEqual(got, old) {
+	if got := b.m.Mounts.Storage(mt.UUID).Find("k"); !reflect.DeepEqual(got, old) {
 		t.Errorf("the entry is %+v, want %+v", got, old)
 	}
 	b.wantStale(late)
@@ -88,17 +91,17 @@ func TestCountUnrevocableLeases(t *testing.T) {
 	key := func(cluster string, term uint32) keyring.Key {
 		return keyring.Key{Term: term, Cluster: cluster, Seal: keyring.SealID{1}, Sealed: []byte(cluster)}
 	}
-	now.m.keys.ring, other.m.keys.ring = now.m.keys.ring.With(key("now", 1)), other.m.keys.ring.With(key("other", 1))
+	now.m.Keys.Ring, other.m.Keys.Ring = now.m.Keys.Ring.With(key("now", 1)), other.m.Keys.Ring.With(key("other", 1))
 	now.issueLease(now.enableLeaseMount("hook/"), now.root, "leases/1", "")
-	now.m.meta.cluster.ClusterID = "now"
-	if n := CountUnrevocableLeases(other.m, now.m); n != 1 {
+	now.m.Meta.Cluster.ClusterID = "now"
+	if n := leases.CountUnrevocableLeases(other.m, now.m); n != 1 {
 		t.Errorf("%d leases are unrevocable, want 1", n)
 	}
-	if n := CountUnrevocableLeases(now.clone(), now.m); n != 0 {
+	if n := leases.CountUnrevocableLeases(now.clone(), now.m); n != 0 {
 		t.Errorf("%d leases are unrevocable by a snapshot of the cluster itself", n)
 	}
-	now.m.keys.ring = other.m.keys.ring // as after an earlier restore
-	if n := CountUnrevocableLeases(other.m, now.m); n != 0 {
+	now.m.Keys.Ring = other.m.Keys.Ring // as after an earlier restore
+	if n := leases.CountUnrevocableLeases(other.m, now.m); n != 0 {
 		t.Errorf("%d leases are unrevocable by a snapshot with the same keys", n)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
@@ -22,9 +24,9 @@ func TestRevocationsOfOneResourceAreOrdered(t *testing.T) {
 	}
 	alone := b.issueLease(mt, b.root, "leases/x", "s")
 	for _, i := range []int{2, 0, 3} {
-		b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: ids[i]})
+		b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: ids[i]})
 	}
-	b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: alone})
+	b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: alone})
 	b.wantDue(ids[2], alone)
 	b.snapshotAndRestore()
 	b.wantDue(ids[2], alone)
@@ -36,7 +38,7 @@ func TestRevocationsOfOneResourceAreOrdered(t *testing.T) {
 	b.wantDue(ids[0], alone)
 	b.snapshotAndRestore()
 	b.wantDue(ids[0], alone)
-	b.mustApply(&RetryRevocation{Caller: b.as(b.root), ID: ids[2]})
+	b.mustApply(&leases.RetryRevocation{Caller: b.as(b.root), ID: ids[2]})
 	b.wantDue(alone, ids[2])   // it is the first again
 	b.finishRevocation(ids[0]) // its attempt was in progress
 	b.finishRevocation(ids[2])
@@ -52,27 +54,27 @@ func TestResultsCountOnce(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableLeaseMount("hook/")
 	id := b.issueLease(mt, b.root, "leases/1", "")
-	b.mustApply(&FinishRevocation{ID: id, Turn: 1}) // not revoked: no effect
+	b.mustApply(&leases.FinishRevocation{ID: id, Turn: 1}) // not revoked: no effect
 	b.wantLeasesAlive(true, id)
-	b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: id})
-	r, _ := b.m.Leases().Revocation(id)
+	b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: id})
+	r, _ := leases.Of(b.m).Revocation(id)
 	turn := r.Revocation.Turn
-	fail := &FailRevocation{ID: id, Turn: turn, Error: strings.Repeat("é", lease.MaxError), Wait: time.Minute}
+	fail := &leases.FailRevocation{ID: id, Turn: turn, Error: strings.Repeat("é", lease.MaxError), Wait: time.Minute}
 	if b.mustApply(fail).Count != 1 || b.mustApply(fail).Count != 0 {
 		t.Error("a failure that came twice counted twice, or not at all")
 	}
-	b.mustApply(&FinishRevocation{ID: id, Turn: turn + 1})
-	r, ok := b.m.Leases().Revocation(id)
+	b.mustApply(&leases.FinishRevocation{ID: id, Turn: turn + 1})
+	r, ok := leases.Of(b.m).Revocation(id)
 	if v := r.Revocation; !ok || v.Attempts != 1 || len(v.Error) > lease.MaxError || v.Next != b.at.Add(time.Minute) {
 		t.Errorf("after one failure %+v", v)
 	}
-	if got := b.m.Leases().CountRevocations(b.at); got != (lease.RevocationCounts{Retrying: 1}) {
+	if got := leases.Of(b.m).CountRevocations(b.at); got != (lease.RevocationCounts{Retrying: 1}) {
 		t.Errorf("counts %+v, want one that is retried", got)
 	}
-	b.mustApply(&FinishRevocation{ID: id, Turn: turn})
-	b.mustApply(&FinishRevocation{ID: id, Turn: turn})
-	b.wantRefused(NotFound, "no revocation", &RetryRevocation{Caller: b.as(b.root), ID: id})
-	if got := b.m.Leases().CountRevocations(b.at); got != (lease.RevocationCounts{}) {
+	b.mustApply(&leases.FinishRevocation{ID: id, Turn: turn})
+	b.mustApply(&leases.FinishRevocation{ID: id, Turn: turn})
+	b.wantRefused(core.NotFound, "no revocation", &leases.RetryRevocation{Caller: b.as(b.root), ID: id})
+	if got := leases.Of(b.m).CountRevocations(b.at); got != (lease.RevocationCounts{}) {
 		t.Errorf("counts %+v, want nothing", got)
 	}
 }
@@ -82,12 +84,12 @@ func TestResultsCountOnce(t *testing.T) {
 func TestPrefixRevokesLeasesImmediately(t *testing.T) {
 	b := newFixture(t)
 	mt := b.enableLeaseMount("hook/")
-	const n = leaseStep + 300
+	const n = leases.leaseStep + 300
 	ids := b.issueLeases(mt, b.root, numbered("a/", n)...)
 	other := b.issueLease(mt, b.root, "ab/1", "")
-	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: "hook/a/"})
+	b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: "hook/a/"})
 	b.wantLeasesAlive(false, ids...)
-	if got := b.m.Leases().CountRevocations(b.at); got.Pending != n {
+	if got := leases.Of(b.m).CountRevocations(b.at); got.Pending != n {
 		t.Errorf("%d revocations, want %d", got.Pending, n)
 	}
 	if !b.m.ReclaimPending() {
@@ -95,12 +97,12 @@ func TestPrefixRevokesLeasesImmediately(t *testing.T) {
 	}
 	late := b.issueLease(mt, b.root, "a/0000-late", "")
 	b.snapshotAndRestore()
-	b.mustApply(&Tick{})
+	b.mustApply(&core.Tick{})
 	b.wantLeasesAlive(true, late, other)
 	if got := len(b.dueRevocations()); got != n || b.m.ReclaimPending() {
 		t.Errorf("%d are due, want %d; more to do: %v", got, n, b.m.ReclaimPending())
 	}
-	b.mustApply(&RevokePrefix{Caller: b.as(b.root), Prefix: late})
+	b.mustApply(&core.RevokePrefix{Caller: b.as(b.root), Prefix: late})
 	b.wantLeasesAlive(false, late)
 }
 
@@ -110,11 +112,11 @@ func TestRevokeForce(t *testing.T) {
 	mt := b.enableLeaseMount("hook/")
 	parked, alive := b.issueLease(mt, b.root, "leases/1", "r"), b.issueLease(mt, b.root, "leases/2", "r")
 	h := b.createToken(b.root, func(r *token.Record) { r.Path = "hook/leases/login" })
-	b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: parked})
+	b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: parked})
 	b.failRevocation(parked, true)
 	b.wantDue()
-	b.wantRefused(Invalid, "a prefix is needed", &RevokeForce{Caller: b.as(b.root), Prefix: "/"})
-	b.mustApply(&RevokeForce{Caller: b.as(b.root), Prefix: "hook/leases"})
+	b.wantRefused(core.Invalid, "a prefix is needed", &core.RevokeForce{Caller: b.as(b.root), Prefix: "/"})
+	b.mustApply(&core.RevokeForce{Caller: b.as(b.root), Prefix: "hook/leases"})
 	b.wantAlive(false, h)
 	b.wantLeasesAlive(false, alive)
 	b.wantDue(parked)
@@ -122,7 +124,7 @@ func TestRevokeForce(t *testing.T) {
 	b.wantDue(alive)
 	b.failRevocation(alive, false)
 	b.wantDue()
-	if n := len(b.m.Leases().Revocations("", 10, b.at, anyLease)); n != 0 {
+	if n := len(leases.Of(b.m).Revocations("", 10, b.at, anyLease)); n != 0 {
 		t.Errorf("%d revocations are left", n)
 	}
 }
@@ -134,22 +136,22 @@ func TestDisabledMountKeepsStorageForRevocations(t *testing.T) {
 	mt := b.enableLeaseMount("hook/")
 	b.mustApply(b.transaction(mt, put("config", "secret")))
 	one, two := b.issueLease(mt, b.root, "leases/1", ""), b.issueLease(mt, b.root, "leases/2", "")
-	b.mustApply(&DisableMount{Caller: b.as(b.root), Path: "hook/"})
+	b.mustApply(&core.DisableMount{Caller: b.as(b.root), Path: "hook/"})
 	b.wantLeasesAlive(false, one, two)
-	if _, there := b.m.MountTable().Get("hook/"); there {
+	if _, there := b.m.Mounts.Get("hook/"); there {
 		t.Error("the mount is still there")
 	}
 	again := b.enableLeaseMount("hook/")
-	b.wantRefused(Invalid, "UUID", &EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: "x/", Type: "webhook", UUID: mt.UUID, Accessor: "x"}})
+	b.wantRefused(core.Invalid, "UUID", &core.EnableMount{Caller: b.as(b.root), Mount: mount.Mount{Path: "x/", Type: "webhook", UUID: mt.UUID, Accessor: "x"}})
 	b.snapshotAndRestore()
 	b.wantDue(one, two)
 	b.wantStorage(mt, "config=secret")
-	if r, _ := b.m.Leases().Revocation(one); r.Mount.UUID != mt.UUID || r.Mount.Type != "webhook" {
+	if r, _ := leases.Of(b.m).Revocation(one); r.Mount.UUID != mt.UUID || r.Mount.Type != "webhook" {
 		t.Errorf("revocation of mount %+v", r.Mount)
 	}
 	b.finishRevocation(one)
 	b.wantStorage(mt, "config=secret")
-	b.mustApply(&RevokeForce{Caller: b.as(b.root), Prefix: "hook"})
+	b.mustApply(&core.RevokeForce{Caller: b.as(b.root), Prefix: "hook"})
 	b.failRevocation(two, true)
 	b.wantStorage(mt)
 	b.wantLeasesAlive(true, b.issueLease(again, b.root, "leases/1", ""))
@@ -160,7 +162,7 @@ func TestMovedMountRevokesItsLeases(t *testing.T) {
 	mt := b.enableLeaseMount("hook/")
 	b.mustApply(b.transaction(mt, put("config", "secret")))
 	id := b.issueLease(mt, b.root, "leases/1", "")
-	b.mustApply(&MoveMount{Caller: b.as(b.root), From: "hook/", To: "other/"})
+	b.mustApply(&core.MoveMount{Caller: b.as(b.root), From: "hook/", To: "other/"})
 	b.wantLeasesAlive(false, id)
 	b.wantDue(id)
 	b.wantStorage(mt, "config=secret")
@@ -177,21 +179,21 @@ func TestListingLeases(t *testing.T) {
 	}
 	b.beginLease(mt, h, "intent/1")
 	dead := b.issueLease(mt, b.root, "dead/1", "")
-	b.mustApply(&RevokeLease{Caller: b.as(b.root), ID: dead})
+	b.mustApply(&leases.RevokeLease{Caller: b.as(b.root), ID: dead})
 	for prefix, want := range map[string]string{"": "auth/ hook/", "hook/": "a/ c/", "hook/a/": "1 2 b/", "hook/a/b/": "3", "hook/dead/": ""} {
-		if got := strings.Join(b.m.Freeze().Leases(prefix, b.at), " "); got != want {
+		if got := strings.Join(leases.List(b.m.Freeze(), prefix, b.at), " "); got != want {
 			t.Errorf("below %q: %q, want %q", prefix, got, want)
 		}
 	}
-	if got := b.m.Leases().CountByMount(b.at); len(got) != 1 || got["hook/"] != 4 {
+	if got := leases.Of(b.m).CountByMount(b.at); len(got) != 1 || got["hook/"] != 4 {
 		t.Errorf("counts %v, want 4 of hook/", got)
 	}
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: h}})
-	if got := b.m.Freeze().Leases("hook/", b.at); len(got) != 0 {
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: h}})
+	if got := leases.List(b.m.Freeze(), "hook/", b.at); len(got) != 0 {
 		t.Errorf("after the token's death %q", got)
 	}
-	b.mustApply(&Tick{})
-	rows := b.m.Leases().Revocations("hook/a/1", 3, b.at, anyLease)
+	b.mustApply(&core.Tick{})
+	rows := leases.Of(b.m).Revocations("hook/a/1", 3, b.at, anyLease)
 	var ids []string
 	for _, r := range rows {
 		ids = append(ids, r.ID)
@@ -238,16 +240,16 @@ func TestTreeWithLeasesDiesInOneStep(t *testing.T) {
 		h := b.createToken(parent, nil)
 		ids = append(ids, b.issueLeases(mt, h, numbered(fmt.Sprint("leases/", i), 100)...)...)
 	}
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: parent}})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: parent}})
 	b.wantLeasesAlive(false, ids...)
-	if n := b.m.Leases().CountRevocations(b.at).Pending; n != len(ids) {
+	if n := leases.Of(b.m).CountRevocations(b.at).Pending; n != len(ids) {
 		t.Errorf("%d revocations, want %d", n, len(ids))
 	}
-	if got := len(b.dueRevocations()); got != leaseStep {
-		t.Errorf("%d are due after one step, want %d", got, leaseStep)
+	if got := len(b.dueRevocations()); got != leases.leaseStep {
+		t.Errorf("%d are due after one step, want %d", got, leases.leaseStep)
 	}
 	b.snapshotAndRestore()
-	b.mustApply(&Tick{})
+	b.mustApply(&core.Tick{})
 	if got := len(b.dueRevocations()); got != len(ids) || b.m.ReclaimPending() {
 		t.Errorf("%d are due after two steps, want %d", got, len(ids))
 	}

@@ -8,6 +8,12 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
+	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -16,7 +22,7 @@ import (
 )
 
 func TestRewindHasARuleForEveryCommand(t *testing.T) {
-	rules := map[Kind]int{}
+	rules := map[core.Kind]int{}
 	for _, kinds := range rewindKinds {
 		for _, kind := range kinds {
 			rules[kind]++
@@ -42,25 +48,27 @@ func newRightsFixture(t *testing.T) *rightsFixture {
 	b.mustApply(b.externalGroup(1, b.mt, "ldap"))
 	b.setGroupPolicies(idOf("ldap"), "external")
 	_, b.amy = b.logIn(b.mt, "amy", "ldap")
-	b.mustApplyAll([]Command{
+	b.mustApplyAll([]core.Command{
 		b.entityPolicies("own"),
 		b.group(identity.GroupChange{ID: idOf("team"), Create: true, Policies: &[]string{"team"}, Members: &[]identity.ID{b.amy}}),
 		b.group(identity.GroupChange{ID: idOf("all"), Create: true, Policies: &[]string{"all"}, Subgroups: &[]identity.ID{idOf("team")}}),
-		&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}},
+		&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p"}},
 	})
-	b.mustApply(&PutRole{Caller: b.as(b.root), Role: role.Role{Name: "r"}})
-	b.mustApply(&PutSetting{Entry: setting.Entry{Key: "gateway/g", Value: []byte("{}")}})
-	b.mustApply(&WriteCubbyhole{Caller: b.as(b.root), Path: "c", Value: []byte("v")})
+	b.mustApply(&core.PutRole{Caller: b.as(b.root), Role: role.Role{Name: "r"}})
+	b.mustApply(&core.PutSetting{Entry: setting.Entry{Key: "gateway/g", Value: []byte("{}")}})
+	b.mustApply(&wrapping.WriteCubbyhole{Caller: b.as(b.root), Path: "c", Value: []byte("v")})
 	return b
 }
 
-func (b *rightsFixture) entityPolicies(names ...string) Command {
-	return &PutEntity{b.as(b.root), identity.EntityChange{ID: b.amy, Policies: new(append([]string{}, names...))}}
+func (b *rightsFixture) entityPolicies(names ...string) core.Command {
+	return &entity.PutEntity{b.as(b.root), identity.EntityChange{ID: b.amy, Policies: new(append([]string{}, names...))}}
 }
 
-func (b *rightsFixture) group(c identity.GroupChange) Command { return &PutGroup{b.as(b.root), c} }
+func (b *rightsFixture) group(c identity.GroupChange) core.Command {
+	return &entity.PutGroup{b.as(b.root), c}
+}
 
-func (b *rightsFixture) members(ids ...identity.ID) Command {
+func (b *rightsFixture) members(ids ...identity.ID) core.Command {
 	return b.group(identity.GroupChange{ID: idOf("team"), Members: new(append([]identity.ID{}, ids...))})
 }
 
@@ -68,20 +76,20 @@ func (b *rightsFixture) members(ids ...identity.ID) Command {
 func (b *rightsFixture) rights() string {
 	s := b.m.Identities()
 	e, _ := s.EntityByAlias(b.mt.Accessor, "amy")
-	_, hasPolicy := b.m.rules.Policy("p")
-	_, hasRole := b.m.rules.Role("r")
+	_, hasPolicy := b.m.Rules.Policy("p")
+	_, hasRole := b.m.Rules.Role("r")
 	gateway, _ := b.m.settings.Get("gateway/g")
 	return fmt.Sprint(s.Policies(&e), hasPolicy, hasRole, gateway != nil, s.GroupByAlias(b.mt.Accessor, "ldap") != nil,
-		b.m.cubbyholes.table.Of(b.root).Len(), b.m.mfa.Enforced())
+		wrapping.Of(b.m).table.Of(b.root).Len(), loginmfa.Of(b.m).Enforced())
 }
 
-func (b *rightsFixture) enforce(e mfa.Enforcement) Command {
-	if !b.m.mfa.table.HasMethod("m") {
+func (b *rightsFixture) enforce(e mfa.Enforcement) core.Command {
+	if !loginmfa.Of(b.m).Table.HasMethod("m") {
 		b.mustApply(b.putMFAMethod("m"))
 	}
-	old, _ := b.m.mfa.Enforcement("e")
+	old, _ := loginmfa.Of(b.m).Enforcement("e")
 	e.ID, e.Name, e.Methods, e.Version = "e", "e", []string{"m"}, old.Version
-	return &PutMFAEnforcement{b.as(b.root), e}
+	return &loginmfa.PutMFAEnforcement{b.as(b.root), e}
 }
 
 func (b *rightsFixture) aliasOfAmy() identity.ID {
@@ -92,32 +100,34 @@ func (b *rightsFixture) aliasOfAmy() identity.ID {
 
 func TestRewindKeepsRemovalsUnlessTheyAreUndone(t *testing.T) {
 	type fx = *rightsFixture
-	for name, change := range map[string]func(fx) Command{
-		"policy":        func(b fx) Command { return &DeletePolicy{b.as(b.root), "p"} },
-		"role":          func(b fx) Command { return &DeleteRole{b.as(b.root), "r"} },
-		"gateway":       func(fx) Command { return &PutSetting{Entry: setting.Entry{Key: "gateway/g"}} },
-		"cubbyhole":     func(b fx) Command { return &DeleteCubbyhole{b.as(b.root), "c"} },
-		"entity policy": func(b fx) Command { return b.entityPolicies() },
-		"alias":         func(b fx) Command { return &DeleteEntityAlias{b.as(b.root), b.aliasOfAmy()} },
-		"renamed alias": func(b fx) Command {
-			return &PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
+	for name, change := range map[string]func(fx) core.Command{
+		"policy":        func(b fx) core.Command { return &core.DeletePolicy{b.as(b.root), "p"} },
+		"role":          func(b fx) core.Command { return &core.DeleteRole{b.as(b.root), "r"} },
+		"gateway":       func(fx) core.Command { return &core.PutSetting{Entry: setting.Entry{Key: "gateway/g"}} },
+		"cubbyhole":     func(b fx) core.Command { return &wrapping.DeleteCubbyhole{b.as(b.root), "c"} },
+		"entity policy": func(b fx) core.Command { return b.entityPolicies() },
+		"alias":         func(b fx) core.Command { return &entity.DeleteEntityAlias{b.as(b.root), b.aliasOfAmy()} },
+		"renamed alias": func(b fx) core.Command {
+			return &entity.PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
 		},
-		"merge": func(b fx) Command {
+		"merge": func(b fx) core.Command {
 			b.mustApply(b.newEntity(7))
-			return &MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: nthID(7), From: []identity.ID{b.amy}}}
+			return &entity.MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: nthID(7), From: []identity.ID{b.amy}}}
 		},
-		"member":          func(b fx) Command { return b.members() },
-		"external member": func(b fx) Command { return b.entityLogin(b.mt, "amy") },
-		"group":           func(b fx) Command { return &DeleteGroup{ID: idOf("team")} },
-		"group alias":     func(b fx) Command { return &DeleteGroupAlias{b.as(b.root), nthID(1)} },
-		"group policy":    func(b fx) Command { return b.group(identity.GroupChange{ID: idOf("team"), Policies: &[]string{}}) },
-		"subgroup":        func(b fx) Command { return b.group(identity.GroupChange{ID: idOf("all"), Subgroups: &[]identity.ID{}}) },
-		"enforcement":     func(b fx) Command { return b.enforce(mfa.Enforcement{MountTypes: []string{"userpass"}}) },
+		"member":          func(b fx) core.Command { return b.members() },
+		"external member": func(b fx) core.Command { return b.entityLogin(b.mt, "amy") },
+		"group":           func(b fx) core.Command { return &entity.DeleteGroup{ID: idOf("team")} },
+		"group alias":     func(b fx) core.Command { return &entity.DeleteGroupAlias{b.as(b.root), nthID(1)} },
+		"group policy":    func(b fx) core.Command { return b.group(identity.GroupChange{ID: idOf("team"), Policies: &[]string{}}) },
+		"subgroup": func(b fx) core.Command {
+			return b.group(identity.GroupChange{ID: idOf("all"), Subgroups: &[]identity.ID{}})
+		},
+		"enforcement": func(b fx) core.Command { return b.enforce(mfa.Enforcement{MountTypes: []string{"userpass"}}) },
 	} {
 		for _, undo := range [][]string{nil, {"request"}} {
 			t.Run(fmt.Sprint(name, undo), func(t *testing.T) {
 				b := newRightsFixture(t)
-				want, rw := b.rights(), b.markMoment(RewindConfig{Undo: undo})
+				want, rw := b.rights(), b.markMoment(restore.RewindConfig{Undo: undo})
 				b.mustApply(b.forRequest("request", change(b)))
 				if b.rights() == want {
 					t.Fatal("the command takes nothing away")
@@ -143,18 +153,18 @@ func TestRewindKeepsWhatWasGivenAgain(t *testing.T) {
 	} {
 		t.Run(undo, func(t *testing.T) {
 			b := newRightsFixture(t)
-			rw := b.markMoment(RewindConfig{Undo: strings.Fields(undo)})
+			rw := b.markMoment(restore.RewindConfig{Undo: strings.Fields(undo)})
 			b.mustApply(b.forRequest("removal", b.members()))
 			b.mustApply(b.forRequest("again", b.members(b.amy)))
 			b.mustApply(b.entityPolicies("own", "later"))
-			b.mustApply(&DeletePolicy{b.as(b.root), "p"})
-			b.mustApply(&PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Text: "new"}})
+			b.mustApply(&core.DeletePolicy{b.as(b.root), "p"})
+			b.mustApply(&core.PutPolicy{Caller: b.as(b.root), Policy: policy.Policy{Name: "p", Text: "new"}})
 			b.mustApply(b.enforce(mfa.Enforcement{MountTypes: []string{"userpass"}}))
-			b.mustApply(&DeleteMFAEnforcement{b.as(b.root), "e"})
+			b.mustApply(&loginmfa.DeleteMFAEnforcement{b.as(b.root), "e"})
 			b.rewind(rw)
 			b.wantIdentityPolicies(b.amy, want...)
-			if p, ok := b.m.rules.Policy("p"); !ok || p.Text != "" || b.m.mfa.Enforced() {
-				t.Errorf("got the policy %+v and enforcements: %v, want those of the moment", p, b.m.mfa.Enforced())
+			if p, ok := b.m.Rules.Policy("p"); !ok || p.Text != "" || loginmfa.Of(b.m).Enforced() {
+				t.Errorf("got the policy %+v and enforcements: %v, want those of the moment", p, loginmfa.Of(b.m).Enforced())
 			}
 		})
 	}
@@ -162,7 +172,7 @@ func TestRewindKeepsWhatWasGivenAgain(t *testing.T) {
 
 func TestRewindKeepsWhatAnEnforcementNeeds(t *testing.T) {
 	b := newRightsFixture(t)
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	b.mustApply(b.externalGroup(2, b.mt, "ops"))
 	_, bob := b.logIn(b.mt, "bob", "ops")
 	b.mustApply(b.group(identity.GroupChange{
@@ -177,7 +187,7 @@ func TestRewindKeepsWhatAnEnforcementNeeds(t *testing.T) {
 			t.Errorf("%s has the policies %q, want it in the enforced group without its policy", id, s.Policies(&e))
 		}
 	}
-	if _, ok := b.m.mfa.Secret("m", b.amy.String()); !ok || !b.m.mfa.Enforced() {
+	if _, ok := loginmfa.Of(b.m).Secret("m", b.amy.String()); !ok || !loginmfa.Of(b.m).Enforced() {
 		t.Error("the secret or the enforcement is gone")
 	}
 }
@@ -187,18 +197,18 @@ func TestRewindKeepsLaterAccountsUnderTheirEnforcement(t *testing.T) {
 	_, bob := b.logIn(b.mt, "bob")
 	b.mustApply(b.enforce(mfa.Enforcement{Groups: []string{idOf("team").String()}}))
 	other := b.enableAuthMount("other")
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	_, cy := b.logIn(b.mt, "cy")
 	_, second := b.logIn(other, "amy")
-	b.mustApply(&MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: b.amy, From: []identity.ID{second}}})
+	b.mustApply(&entity.MergeEntities{Caller: b.as(b.root), Merge: identity.Merge{To: b.amy, From: []identity.ID{second}}})
 	b.mustApply(b.group(identity.GroupChange{ID: idOf("team"), Members: &[]identity.ID{b.amy, bob, cy}}))
 	b.rewind(rw)
 	s := b.m.Identities()
 	for _, account := range [][2]string{{b.mt.Accessor, "bob"}, {b.mt.Accessor, "cy"}, {other.Accessor, "amy"}} {
 		entity, _ := s.EntityByAlias(account[0], account[1])
 		enforced := false
-		for _, e := range b.m.mfa.Enforcements {
-			enforced = enforced || e.Selects(loginOf(s, &entity, account[0]))
+		for _, e := range loginmfa.Of(b.m).Enforcements {
+			enforced = enforced || e.Selects(loginmfa.loginOf(s, &entity, account[0]))
 		}
 		if !enforced || len(s.Policies(&entity)) > 0 {
 			t.Errorf("%s: got enforced %v with the policies %q, want a passcode and no policy", account, enforced, s.Policies(&entity))
@@ -209,10 +219,10 @@ func TestRewindKeepsLaterAccountsUnderTheirEnforcement(t *testing.T) {
 func TestRewindKeepsARevivedKeyInItsCustomer(t *testing.T) {
 	b := newCustomerFixture(t)
 	key := b.createPlainKey(b.root, nil)
-	rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+	rw := b.markMoment(restore.RewindConfig{Undo: []string{"mistake"}})
 	b.mustApply(joinCommand(key, "acme"))
-	b.mustApply(b.forRequest("mistake", &RevokeToken{b.as(b.root), Target{Token: key.Hash}}))
-	b.m.tokens.forest.Reclaim(100)
+	b.mustApply(b.forRequest("mistake", &core.RevokeToken{b.as(b.root), core.Target{Token: key.Hash}}))
+	b.m.Tokens.Forest.Reclaim(100)
 	b.rewind(rw)
 	if rec, alive := b.m.Lookup(key.Hash, b.at); !alive || rec.Budget == 0 || rec.Meta["customer"] != "acme" {
 		t.Errorf("got alive %v, the budget %s and the metadata %v, want a key of acme", alive, rec.Budget, rec.Meta)
@@ -224,10 +234,10 @@ func TestRewindKeepsARecoveredMount(t *testing.T) {
 	mt := b.enableAuthMount("people")
 	b.mustApply(b.transaction(mt, put("user/a", "old")))
 	h, _ := b.logIn(mt, "a")
-	rw := b.markMoment(RewindConfig{})
-	b.mustApply(&DisableMount{b.as(b.root), mt.Path})
-	b.mustApply(&Tick{})
-	b.mustApply(&RecoverMount{Enable: EnableMount{b.as(b.root), mt}, Entries: []StorageRow{{Key: "user/a", Value: []byte("old")}}})
+	rw := b.markMoment(restore.RewindConfig{})
+	b.mustApply(&core.DisableMount{b.as(b.root), mt.Path})
+	b.mustApply(&core.Tick{})
+	b.mustApply(&recovery.RecoverMount{Enable: core.EnableMount{b.as(b.root), mt}, Entries: []core.StorageRow{{Key: "user/a", Value: []byte("old")}}})
 	report := b.rewind(rw)
 	b.wantStorage(mt, "user/a=old")
 	b.wantAlive(false, h)
@@ -251,7 +261,7 @@ func TestRewindRepeatsOnlyTheChangedFields(t *testing.T) {
 			b := newCurrentFixture(t)
 			mt := b.enableAuthMount("people")
 			b.mustApply(b.transaction(mt, put("u", c.moment)))
-			rw := b.markMoment(RewindConfig{Before: "intruder"})
+			rw := b.markMoment(restore.RewindConfig{Before: "intruder"})
 			b.mustApply(b.forRequest("intruder", b.transaction(mt, put("u", c.undone))))
 			b.mustApply(b.transaction(mt, put("u", c.kept)))
 			report := b.rewind(rw)
@@ -265,17 +275,17 @@ func TestRewindRepeatsOnlyTheChangedFields(t *testing.T) {
 func TestRewindKeepsTheIndexesOfAppRole(t *testing.T) {
 	b := newCurrentFixture(t)
 	mt := mount.Mount{Path: "auth/approle/", Type: "approle", Accessor: "a", UUID: "a"}
-	b.mustApply(&EnableMount{b.as(b.root), mt})
+	b.mustApply(&core.EnableMount{b.as(b.root), mt})
 	index := func(id string) string { return fmt.Sprintf("role_id/%x", sha256.Sum256([]byte(id))) }
-	remove := func(key string) Write { return Write{Kind: WriteDelete, Key: key} }
-	setID := func(from, to string) *Transact {
+	remove := func(key string) core.Write { return core.Write{Kind: core.WriteDelete, Key: key} }
+	setID := func(from, to string) *core.Transact {
 		return b.transaction(mt, remove(index(from)), put(index(to), "w"), put("role/w", `{"role_id":"`+to+`"}`))
 	}
 	b.mustApply(setID("", "first"))
 	start := b.clone()
 	b.mustApply(b.transaction(mt, put("accessor/w/a", "1"), put("secret_id/w/1", `{"accessor":"a"}`), put("secret_id/w/expired", "{}")))
 
-	rw := b.markMoment(RewindConfig{Undo: []string{"intruder"}})
+	rw := b.markMoment(restore.RewindConfig{Undo: []string{"intruder"}})
 	b.mustApply(b.transaction(mt, remove("secret_id/w/expired"), put("accessor/w/b", "2"), put("secret_id/w/2", "{}")))
 	b.restore(start, 10)
 	rw.Continue(b.m)
@@ -289,11 +299,11 @@ func TestRewindKeepsTheIndexesOfAppRole(t *testing.T) {
 func TestRewindKeepsDeletedAndRecreatedRolesOfEngines(t *testing.T) {
 	b := newCurrentFixture(t)
 	mt := mount.Mount{Path: "pki/", Type: "pki", Accessor: "a", UUID: "a"}
-	b.mustApply(&EnableMount{b.as(b.root), mt})
+	b.mustApply(&core.EnableMount{b.as(b.root), mt})
 	b.mustApply(b.transaction(mt, put("role/a", "old"), put("role/b", "old"), put("role/c", "old")))
-	rw := b.markMoment(RewindConfig{})
-	b.mustApply(b.transaction(mt, Write{Kind: WriteDelete, Key: "role/a"}))
-	b.mustApply(b.transaction(mt, Write{Kind: WriteDelete, Key: "role/b"}))
+	rw := b.markMoment(restore.RewindConfig{})
+	b.mustApply(b.transaction(mt, core.Write{Kind: core.WriteDelete, Key: "role/a"}))
+	b.mustApply(b.transaction(mt, core.Write{Kind: core.WriteDelete, Key: "role/b"}))
 	b.mustApply(b.transaction(mt, put("role/b", "new")))
 	b.mustApply(b.transaction(mt, put("role/c", "new")))
 	b.rewind(rw)

@@ -10,6 +10,13 @@ import (
 
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/customer"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -19,46 +26,46 @@ import (
 // A mistake takes something away, and a later request asks for the same, which changes nothing then.
 func TestRewindKeepsARepeatOfAnUndoneRemoval(t *testing.T) {
 	type fx = *rightsFixture
-	rename := func(b fx) *PutEntityAlias {
-		return &PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
+	rename := func(b fx) *entity.PutEntityAlias {
+		return &entity.PutEntityAlias{Change: identity.AliasChange{ID: b.aliasOfAmy(), Entity: b.amy, Mount: b.mt.Accessor, Name: "x"}}
 	}
-	renameGroup := func(b fx) *PutGroupAlias {
-		return &PutGroupAlias{Change: identity.GroupAliasChange{
+	renameGroup := func(b fx) *entity.PutGroupAlias {
+		return &entity.PutGroupAlias{Change: identity.GroupAliasChange{
 			ID: nthID(1), Group: idOf("ldap"), Mount: b.mt.Accessor, Name: "x", Key: idOf("new key"),
 		}}
 	}
-	for name, c := range map[string]struct{ mistake, repeat func(fx) Command }{
-		"policy":          {mistake: func(fx) Command { return &DeletePolicy{Name: "p"} }},
-		"role":            {mistake: func(fx) Command { return &DeleteRole{Name: "r"} }},
-		"gateway":         {mistake: func(fx) Command { return &PutSetting{Entry: setting.Entry{Key: "gateway/g"}} }},
-		"mount":           {mistake: func(b fx) Command { return &DisableMount{Path: b.mt.Path} }},
-		"entity policy":   {mistake: func(b fx) Command { return b.entityPolicies() }},
-		"member":          {mistake: func(b fx) Command { return b.members() }},
-		"external member": {mistake: func(b fx) Command { return b.entityLogin(b.mt, "amy") }},
-		"group alias":     {mistake: func(fx) Command { return &DeleteGroupAlias{ID: nthID(1)} }},
-		"group policy": {mistake: func(b fx) Command {
+	for name, c := range map[string]struct{ mistake, repeat func(fx) core.Command }{
+		"policy":          {mistake: func(fx) core.Command { return &core.DeletePolicy{Name: "p"} }},
+		"role":            {mistake: func(fx) core.Command { return &core.DeleteRole{Name: "r"} }},
+		"gateway":         {mistake: func(fx) core.Command { return &core.PutSetting{Entry: setting.Entry{Key: "gateway/g"}} }},
+		"mount":           {mistake: func(b fx) core.Command { return &core.DisableMount{Path: b.mt.Path} }},
+		"entity policy":   {mistake: func(b fx) core.Command { return b.entityPolicies() }},
+		"member":          {mistake: func(b fx) core.Command { return b.members() }},
+		"external member": {mistake: func(b fx) core.Command { return b.entityLogin(b.mt, "amy") }},
+		"group alias":     {mistake: func(fx) core.Command { return &entity.DeleteGroupAlias{ID: nthID(1)} }},
+		"group policy": {mistake: func(b fx) core.Command {
 			return b.group(identity.GroupChange{ID: idOf("team"), Policies: &[]string{}})
 		}},
-		"subgroup": {mistake: func(b fx) Command {
+		"subgroup": {mistake: func(b fx) core.Command {
 			return b.group(identity.GroupChange{ID: idOf("all"), Subgroups: &[]identity.ID{}})
 		}},
-		"enforcement": {mistake: func(b fx) Command { return b.enforce(mfa.Enforcement{MountTypes: []string{"userpass"}}) }},
+		"enforcement": {mistake: func(b fx) core.Command { return b.enforce(mfa.Enforcement{MountTypes: []string{"userpass"}}) }},
 		"renamed alias": {
-			func(b fx) Command { return rename(b) }, func(b fx) Command { c := rename(b); c.Repeats = true; return c },
+			func(b fx) core.Command { return rename(b) }, func(b fx) core.Command { c := rename(b); c.Repeats = true; return c },
 		},
 		"renamed and deleted alias": {
-			func(b fx) Command { return rename(b) }, func(b fx) Command { return &DeleteEntityAlias{ID: b.aliasOfAmy()} },
+			func(b fx) core.Command { return rename(b) }, func(b fx) core.Command { return &entity.DeleteEntityAlias{ID: b.aliasOfAmy()} },
 		},
 		"renamed group alias": {
-			func(b fx) Command { return renameGroup(b) },
-			func(b fx) Command { c := renameGroup(b); c.Repeats = true; return c },
+			func(b fx) core.Command { return renameGroup(b) },
+			func(b fx) core.Command { c := renameGroup(b); c.Repeats = true; return c },
 		},
 		"entity by name": {
-			func(b fx) Command { return &DeleteEntities{IDs: []identity.ID{b.amy}} },
-			func(fx) Command { return &DeleteEntities{Name: "amy"} },
+			func(b fx) core.Command { return &entity.DeleteEntities{IDs: []identity.ID{b.amy}} },
+			func(fx) core.Command { return &entity.DeleteEntities{Name: "amy"} },
 		},
 		"group by name": {
-			func(fx) Command { return &DeleteGroup{ID: idOf("team")} }, func(fx) Command { return &DeleteGroup{Name: "team"} },
+			func(fx) core.Command { return &entity.DeleteGroup{ID: idOf("team")} }, func(fx) core.Command { return &entity.DeleteGroup{Name: "team"} },
 		},
 	} {
 		if c.repeat == nil {
@@ -67,9 +74,9 @@ func TestRewindKeepsARepeatOfAnUndoneRemoval(t *testing.T) {
 		for _, undo := range [][]string{{"mistake"}, {"mistake", "repeat"}} {
 			t.Run(name+" without "+undo[len(undo)-1], func(t *testing.T) {
 				b := newRightsFixture(t)
-				b.mustApply(&PutEntity{Change: identity.EntityChange{ID: b.amy, Name: new("amy")}})
+				b.mustApply(&entity.PutEntity{Change: identity.EntityChange{ID: b.amy, Name: new("amy")}})
 				b.mustApply(b.group(identity.GroupChange{ID: idOf("team"), Name: new("team")}))
-				want, rw := b.rights(), b.markMoment(RewindConfig{Undo: undo})
+				want, rw := b.rights(), b.markMoment(restore.RewindConfig{Undo: undo})
 				b.mustApply(b.forRequest("mistake", c.mistake(b)))
 				b.mustApply(b.forRequest("repeat", c.repeat(b)))
 				if len(undo) == 1 {
@@ -88,7 +95,7 @@ func TestRewindKeepsARepeatOfAnUndoneRemoval(t *testing.T) {
 
 func TestRewindListsNoRepeatOfARemovalThatHolds(t *testing.T) {
 	b := newRightsFixture(t)
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	for range 3 {
 		b.mustApply(b.members())
 		b.logIn(b.mt, "amy")
@@ -103,17 +110,17 @@ func TestRewindKeepsAnEntityDisabled(t *testing.T) {
 	for name, changes := range map[string]func(*rightsFixture){
 		"an undone request enables it": func(b *rightsFixture) {
 			b.setDisabled(b.amy, true)
-			b.mustApply(b.forRequest("mistake", &PutEntity{Change: identity.EntityChange{ID: b.amy, Disabled: new(false)}}))
+			b.mustApply(b.forRequest("mistake", &entity.PutEntity{Change: identity.EntityChange{ID: b.amy, Disabled: new(false)}}))
 		},
 		"by the name that it had": func(b *rightsFixture) {
 			e, _ := b.m.Identities().Entity(b.amy)
-			b.mustApply(b.forRequest("mistake", &DeleteEntities{IDs: []identity.ID{b.amy}}))
-			b.mustApply(&PutEntity{Change: identity.EntityChange{ID: nthID(7), Create: true, Name: &e.Name, Disabled: new(true)}})
+			b.mustApply(b.forRequest("mistake", &entity.DeleteEntities{IDs: []identity.ID{b.amy}}))
+			b.mustApply(&entity.PutEntity{Change: identity.EntityChange{ID: nthID(7), Create: true, Name: &e.Name, Disabled: new(true)}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newRightsFixture(t)
-			rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
+			rw := b.markMoment(restore.RewindConfig{Undo: []string{"mistake"}})
 			changes(b)
 			b.rewind(rw)
 			if e, _ := b.m.Identities().Entity(b.amy); !e.Disabled {
@@ -129,23 +136,23 @@ func TestRewindKeepsDeletionsByNameOfAnotherTimeline(t *testing.T) {
 	first := b.enableAuthMount("people")
 	b.enableAuthMount("gone")
 	b.mountKV()
-	b.mustApplyAll([]Command{
+	b.mustApplyAll([]core.Command{
 		b.transaction(first, put("crl/a", "1"), put("user/amy", "1"), put("user/bob", "1")), b.writeSecret("leaked"),
-		&PutEntity{Change: identity.EntityChange{ID: nthID(1), Create: true, Name: new("amy")}},
-		&PutGroup{Change: identity.GroupChange{ID: nthID(2), Create: true, Name: new("team")}},
-		&PutNotice{Notice: Notice{Name: "n", Before: time.Hour}},
+		&entity.PutEntity{Change: identity.EntityChange{ID: nthID(1), Create: true, Name: new("amy")}},
+		&entity.PutGroup{Change: identity.GroupChange{ID: nthID(2), Create: true, Name: new("team")}},
+		&notice.PutNotice{Notice: notice.Notice{Name: "n", Before: time.Hour}},
 	})
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	b.restore(start, 10)
 	rw.Continue(b.m)
-	second, secrets := b.enableAuthMount("people"), mount.Mount{Path: "secret/", Type: SecretsMountType, UUID: "new", Accessor: "new"}
+	second, secrets := b.enableAuthMount("people"), mount.Mount{Path: "secret/", Type: core.SecretsMountType, UUID: "new", Accessor: "new"}
 	b.enableAuthMount("gone")
-	b.mustApply(&EnableMount{Mount: secrets})
-	b.mustApply(b.transaction(second, Write{Kind: WriteDelete, Key: "user/amy"}, Write{Kind: WriteDelete, Key: "crl/a"}))
-	b.mustApply(&ChangeSecretVersions{b.as(b.root), SecretPath{Mount: "secret/", UUID: "new", Name: "leaked"}, kv.Destroy, []uint64{1}})
-	b.mustApplyAll([]Command{
-		&DeleteEntities{Name: "amy"}, &DeleteGroup{Name: "team"}, &DeleteNotice{Name: "n"},
-		&DisableMount{Path: "auth/gone/"}, &DisableMount{Path: "secret/"},
+	b.mustApply(&core.EnableMount{Mount: secrets})
+	b.mustApply(b.transaction(second, core.Write{Kind: core.WriteDelete, Key: "user/amy"}, core.Write{Kind: core.WriteDelete, Key: "crl/a"}))
+	b.mustApply(&kvstore.ChangeSecretVersions{b.as(b.root), kvstore.SecretPath{Mount: "secret/", UUID: "new", Name: "leaked"}, kv.Destroy, []uint64{1}})
+	b.mustApplyAll([]core.Command{
+		&entity.DeleteEntities{Name: "amy"}, &entity.DeleteGroup{Name: "team"}, &notice.DeleteNotice{Name: "n"},
+		&core.DisableMount{Path: "auth/gone/"}, &core.DisableMount{Path: "secret/"},
 	})
 	wantLater(t, b.rewind(rw),
 		"deletion of auth/people/user/amy: 0 tokens, undone false",
@@ -155,7 +162,7 @@ func TestRewindKeepsDeletionsByNameOfAnotherTimeline(t *testing.T) {
 		"revocation of prefix secret: 0 tokens, undone false")
 	b.wantStorage(first, "crl/a=1", "user/bob=1")
 	_, hasEntity := b.m.Identities().Entity(nthID(1))
-	if _, hasNotice := b.m.Notices().Get("n"); hasEntity || hasNotice || b.m.Identities().Group(nthID(2)) != nil {
+	if _, hasNotice := notice.Of(b.m).Get("n"); hasEntity || hasNotice || b.m.Identities().Group(nthID(2)) != nil {
 		t.Error("the entity, the group or the notice has returned")
 	}
 }
@@ -180,7 +187,7 @@ func TestRewindKeepsTheFieldsThatARequestRepeats(t *testing.T) {
 			b := newCurrentFixture(t)
 			mt := b.enableAuthMount("people")
 			b.mustApply(b.transaction(mt, put("u", c.moment)))
-			rw := b.markMoment(RewindConfig{Before: "mistake"})
+			rw := b.markMoment(restore.RewindConfig{Before: "mistake"})
 			b.mustApply(b.forRequest("mistake", b.transaction(mt, put("u", c.undone))))
 			repeat := b.transaction(mt, put("u", cmp.Or(c.kept, c.undone)))
 			repeat.Sets = []string{c.sets}
@@ -194,10 +201,10 @@ func TestRewindKeepsTheFieldsThatARequestRepeats(t *testing.T) {
 func TestRewindIndexesARepeatedRoleID(t *testing.T) {
 	b := newCurrentFixture(t)
 	mt := mount.Mount{Path: "auth/approle/", Type: "approle", Accessor: "a", UUID: "a"}
-	b.mustApply(&EnableMount{Mount: mt})
+	b.mustApply(&core.EnableMount{Mount: mt})
 	index := func(id string) string { return fmt.Sprintf("role_id/%x", sha256.Sum256([]byte(id))) }
 	b.mustApply(b.transaction(mt, put(index("old"), "w"), put("role/w", `{"role_id":"old"}`)))
-	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	rw := b.markMoment(restore.RewindConfig{Before: "mistake"})
 	write := b.transaction(mt, put("role/w", `{"role_id":"new"}`))
 	write.Sets = []string{"role_id"}
 	b.mustApply(b.forRequest("mistake", write))
@@ -210,10 +217,10 @@ func TestRewindIndexesARepeatedRoleID(t *testing.T) {
 func TestRewindKeepsTheDeletionOfACustomer(t *testing.T) {
 	b := newCustomerFixture(t)
 	gone, stays := b.createKey("gone"), b.createKey("stays")
-	rw := b.markMoment(RewindConfig{Before: "mistake"})
+	rw := b.markMoment(restore.RewindConfig{Before: "mistake"})
 	b.mustApply(b.forRequest("mistake", b.revokeByFilter(`role == "keys"`)))
-	b.mustApply(&Tick{})
-	b.mustApply(&DeleteCustomer{ID: budget.CustomerID("gone"), Name: "gone"})
+	b.mustApply(&core.Tick{})
+	b.mustApply(&customer.DeleteCustomer{ID: budget.CustomerID("gone"), Name: "gone"})
 	b.rewind(rw)
 	b.wantAlive(false, gone)
 	b.wantAlive(true, stays)
@@ -223,21 +230,21 @@ func TestRewindKeepsTheDeletionOfACustomer(t *testing.T) {
 }
 
 // enforceWith returns the write of the enforcement "e" with the given methods.
-func (b *fixture) enforceWith(methods ...string) Command {
-	old, _ := b.m.mfa.Enforcement("e")
-	return &PutMFAEnforcement{Enforcement: mfa.Enforcement{
+func (b *fixture) enforceWith(methods ...string) core.Command {
+	old, _ := loginmfa.Of(b.m).Enforcement("e")
+	return &loginmfa.PutMFAEnforcement{Enforcement: mfa.Enforcement{
 		ID: "e", Name: "e", Methods: methods, MountTypes: []string{"userpass"}, Version: old.Version,
 	}}
 }
 
 // methods lists the MFA methods, with "+self" for self-enrollment and "+secret" for any secret.
 func (b *fixture) methods() (all []string) {
-	for _, m := range b.m.mfa.Methods() {
+	for _, m := range loginmfa.Of(b.m).Methods() {
 		text := m.ID
 		if m.SelfEnrollment {
 			text += "+self"
 		}
-		b.m.mfa.SecretsAfter(m.ID, "", func(mfa.Secret) bool { text += "+secret"; return false })
+		loginmfa.Of(b.m).SecretsAfter(m.ID, "", func(mfa.Secret) bool { text += "+secret"; return false })
 		all = append(all, text)
 	}
 	return all
@@ -245,8 +252,8 @@ func (b *fixture) methods() (all []string) {
 
 func TestRewindKeepsTheDeletionOfAnMFAMethod(t *testing.T) {
 	deleteBoth := func(b *fixture) {
-		b.mustApply(&DeleteMFAEnforcement{Name: "e"})
-		b.mustApply(&DeleteMFAMethod{ID: "m"})
+		b.mustApply(&loginmfa.DeleteMFAEnforcement{Name: "e"})
+		b.mustApply(&loginmfa.DeleteMFAMethod{ID: "m"})
 	}
 	for name, c := range map[string]struct {
 		enforced              []string
@@ -258,15 +265,15 @@ func TestRewindKeepsTheDeletionOfAnMFAMethod(t *testing.T) {
 		"one of two methods":     {[]string{"m", "n"}, deleteBoth, []string{"n"}, []string{"n"}},
 		"replaced before": {[]string{"m"}, func(b *fixture) {
 			b.mustApply(b.enforceWith("n"))
-			b.mustApply(&DeleteMFAMethod{ID: "m"})
+			b.mustApply(&loginmfa.DeleteMFAMethod{ID: "m"})
 		}, []string{"n+self"}, []string{"n"}},
 		"replaced afterwards": {[]string{"m"}, func(b *fixture) {
 			deleteBoth(b)
 			b.mustApply(b.enforceWith("n"))
 		}, []string{"n+self"}, []string{"n"}},
 		"undone": {[]string{"m"}, func(b *fixture) {
-			b.mustApply(&DeleteMFAEnforcement{Name: "e"})
-			b.mustApply(b.forRequest("mistake", &DeleteMFAMethod{ID: "m"}))
+			b.mustApply(&loginmfa.DeleteMFAEnforcement{Name: "e"})
+			b.mustApply(b.forRequest("mistake", &loginmfa.DeleteMFAMethod{ID: "m"}))
 		}, []string{"m+self+secret", "n+self"}, []string{"m"}},
 		"dropped again": {[]string{"m", "n"}, func(b *fixture) {
 			b.mustApply(b.forRequest("mistake", b.enforceWith("m")))
@@ -291,11 +298,11 @@ func TestRewindKeepsTheDeletionOfAnMFAMethod(t *testing.T) {
 			if c.enforced != nil {
 				b.mustApply(b.enforceWith(c.enforced...))
 			}
-			rw := b.markMoment(RewindConfig{Before: "mistake"})
-			b.mustApply(b.forRequest("mistake", &DeletePolicy{Name: "missing"}))
+			rw := b.markMoment(restore.RewindConfig{Before: "mistake"})
+			b.mustApply(b.forRequest("mistake", &core.DeletePolicy{Name: "missing"}))
 			c.changes(b)
 			b.rewind(rw)
-			if e, _ := b.m.mfa.Enforcement("e"); !slices.Equal(b.methods(), c.methods) || !slices.Equal(e.Methods, c.wantEnforced) {
+			if e, _ := loginmfa.Of(b.m).Enforcement("e"); !slices.Equal(b.methods(), c.methods) || !slices.Equal(e.Methods, c.wantEnforced) {
 				t.Errorf("got the methods %q, of which %q are enforced; want %q and %q", b.methods(), e.Methods, c.methods, c.wantEnforced)
 			}
 		})
@@ -306,12 +313,12 @@ func TestRewindGivesAReturningEntityItsLastSecret(t *testing.T) {
 	b := newRightsFixture(t)
 	b.mustApply(b.putMFAMethod("m"))
 	b.mustApply(b.addMFASecret(b.amy.String(), "stolen"))
-	rw := b.markMoment(RewindConfig{Undo: []string{"mistake"}})
-	b.mustApply(&DestroyMFASecret{Method: "m", Entity: b.amy.String()})
+	rw := b.markMoment(restore.RewindConfig{Undo: []string{"mistake"}})
+	b.mustApply(&loginmfa.DestroyMFASecret{Method: "m", Entity: b.amy.String()})
 	b.mustApply(b.addMFASecret(b.amy.String(), "new"))
-	b.mustApply(b.forRequest("mistake", &DeleteEntities{IDs: []identity.ID{b.amy}}))
+	b.mustApply(b.forRequest("mistake", &entity.DeleteEntities{IDs: []identity.ID{b.amy}}))
 	b.rewind(rw)
-	if s, _ := b.m.mfa.Secret("m", b.amy.String()); s.ID != "new" {
+	if s, _ := loginmfa.Of(b.m).Secret("m", b.amy.String()); s.ID != "new" {
 		t.Errorf("got the secret %q, want the new one", s.ID)
 	}
 }
@@ -321,11 +328,11 @@ func TestRewindDoesNotReportAnEnforcementThatHoldsAsUndone(t *testing.T) {
 	team := []string{idOf("team").String()}
 	_, bob := b.logIn(b.mt, "bob")
 	b.mustApply(b.enforce(mfa.Enforcement{Groups: team}))
-	rw := b.markMoment(RewindConfig{})
+	rw := b.markMoment(restore.RewindConfig{})
 	b.mustApply(b.enforce(mfa.Enforcement{Groups: team, MountTypes: []string{"github", "ldap"}}))
 	b.mustApply(b.members(b.amy, bob))
 	for _, c := range b.rewind(rw).Effects.Changes {
-		if c.Kind == changeOfEnforcement && c.Effect != RestoreKeeps {
+		if c.Kind == loginmfa.changeOfEnforcement && c.Effect != core.RestoreKeeps {
 			t.Errorf("got %+v, want the enforcement kept", c)
 		}
 	}

@@ -3,20 +3,22 @@ package fsm
 import (
 	"slices"
 	"testing"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
 )
 
 func TestRestoreNeverTurnsASwitchOff(t *testing.T) {
-	for _, s := range Switches() {
+	for _, s := range core.Switches() {
 		b := newFixture(t)
 		b.upgradeCluster()
 		b.m.setSwitch(s, false)
 		own, foreign := b.clone(), b.clone()
-		foreign.meta.cluster.ClusterID = "other"
+		foreign.Meta.Cluster.ClusterID = "other"
 		b.m.setSwitch(s, true)
 
 		changes := own.MergeClusterState(b.m).Effects.Changes
-		listed := slices.ContainsFunc(changes, func(c RestoreChange) bool {
-			return c.Kind == changeOfSwitch && c.Effect == RestoreKeeps && slices.Contains(c.Names, string(s))
+		listed := slices.ContainsFunc(changes, func(c core.RestoreChange) bool {
+			return c.Kind == core.changeOfSwitch && c.Effect == core.RestoreKeeps && slices.Contains(c.Names, string(s))
 		})
 		if !own.Enforces(s) || !listed {
 			t.Errorf("%s after a restore: got on: %v, changes %v, want it on and listed", s, own.Enforces(s), changes)

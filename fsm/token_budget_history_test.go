@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -20,7 +22,7 @@ func TestClosedPeriodsOfABudgetAreExact(t *testing.T) {
 	key := b.createPlainKey(b.root, nil, budget.Limits{Requests: 5, Refill: budget.Monthly, KeptPeriods: 2})
 	older := b.clone()
 	b.spend(key.Hash, 5)
-	b.mustApply(&ResizeBudget{ID: key.Budget, Reset: true})
+	b.mustApply(&core.ResizeBudget{ID: key.Budget, Reset: true})
 	b.spend(key.Hash, 1)
 	b.wantPeriods(key.Budget)
 	first := budget.Period{End: b.nextMonth().End(), Requests: 6}
@@ -38,23 +40,23 @@ func TestClosedPeriodsOfABudgetAreExact(t *testing.T) {
 	b.check()
 	third := budget.Period{End: b.nextMonth().End(), Requests: 3}
 	b.wantPeriods(key.Budget, second, third)
-	b.wantRefused(Invalid, "needs requests and a refill", &ResizeBudget{ID: key.Budget, Refill: new(budget.Never)})
+	b.wantRefused(core.Invalid, "needs requests and a refill", &core.ResizeBudget{ID: key.Budget, Refill: new(budget.Never)})
 }
 
 func TestBudgetIsLowOnceAPeriod(t *testing.T) {
 	b := newCustomerFixture(t)
 	key := b.createPlainKey(b.root, nil, budget.Limits{Requests: 10, Refill: budget.Monthly, WarnPercent: 50})
-	notice := &NoticeState{Notice: Notice{Certificates: NoticeCertificates{Subject: NoticeOfBudgets}}}
+	notice := &notice.NoticeState{Notice: notice.Notice{Certificates: notice.NoticeCertificates{Subject: notice.NoticeOfBudgets}}}
 	spend := func(cost uint64, wantEvents, wantDue int) {
 		t.Helper()
 		b.spend(key.Hash, cost)
-		if due, _ := b.m.Freeze().DueExpiries(notice, b.at); len(b.m.Events()) != wantEvents || len(due) != wantDue {
+		if due, _ := notice.DueExpiries(b.m.Freeze(), notice, b.at); len(b.m.Events()) != wantEvents || len(due) != wantDue {
 			t.Errorf("%d events and %d due notices, want %d and %d", len(b.m.Events()), len(due), wantEvents, wantDue)
 		}
 	}
 	spend(4, 0, 0)
 	spend(1, 1, 1)
-	b.mustApply(&ResizeBudget{ID: key.Budget, Reset: true})
+	b.mustApply(&core.ResizeBudget{ID: key.Budget, Reset: true})
 	b.snapshotAndRestore()
 	spend(6, 0, 1)
 	b.nextMonth()
@@ -65,13 +67,13 @@ func TestBudgetIsLowOnceAPeriod(t *testing.T) {
 func TestOnlyAHistoryTakesMemory(t *testing.T) {
 	b := newCustomerFixture(t)
 	key := b.createPlainKey(b.root, nil, budget.Limits{Requests: 5, Refill: budget.Daily})
-	table := &b.m.TokenBudgets().table
+	table := &b.m.TokenBudgets().Table
 	plain := table.Footprint()
-	b.mustApply(&ResizeBudget{ID: key.Budget, KeptPeriods: new(uint8(10))})
+	b.mustApply(&core.ResizeBudget{ID: key.Budget, KeptPeriods: new(uint8(10))})
 	if got := table.Footprint(); got <= plain {
 		t.Errorf("%d bytes with a history, want more than %d", got, plain)
 	}
-	b.mustApply(&ResizeBudget{ID: key.Budget, KeptPeriods: new(uint8(0))})
+	b.mustApply(&core.ResizeBudget{ID: key.Budget, KeptPeriods: new(uint8(0))})
 	if got := table.Footprint(); got != plain {
 		t.Errorf("%d bytes without a history, want %d", got, plain)
 	}
@@ -79,7 +81,7 @@ func TestOnlyAHistoryTakesMemory(t *testing.T) {
 
 func TestBudgetHistoryNeedsItsVersion(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: BudgetHistoryVersion - 1})
+	b.mustApply(&core.SetClusterVersion{Version: core.BudgetHistoryVersion - 1})
 	key := b.createPlainKey(b.root, nil, budget.Limits{Requests: 5, Refill: budget.Daily})
-	b.wantRefused(Invalid, "need cluster version 7", &ResizeBudget{ID: key.Budget, WarnPercent: new(uint8(80))})
+	b.wantRefused(core.Invalid, "need cluster version 7", &core.ResizeBudget{ID: key.Budget, WarnPercent: new(uint8(80))})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -21,20 +22,20 @@ func (b *fixture) createWithBudget(parent token.Hash, limits ...budget.Limits) t
 
 func TestTokenBudgetsNeedTheirVersion(t *testing.T) {
 	b := newFixture(t)
-	b.mustApply(&SetClusterVersion{Version: TokenBudgetVersion - 1})
+	b.mustApply(&core.SetClusterVersion{Version: core.TokenBudgetVersion - 1})
 	c := b.createCommand(b.root, nil)
 	c.Budgets = []budget.Limits{{Requests: 1}}
-	b.wantRefused(Invalid, "need cluster version", c)
-	b.wantRefused(Invalid, "need cluster version", &PutRole{Caller: b.as(b.root), Role: role.Role{Name: "r", Budget: c.Budgets[0]}})
+	b.wantRefused(core.Invalid, "need cluster version", c)
+	b.wantRefused(core.Invalid, "need cluster version", &core.PutRole{Caller: b.as(b.root), Role: role.Role{Name: "r", Budget: c.Budgets[0]}})
 }
 
 // Sessions keep results, so the replicas of two releases must make the same one.
 func TestSpendingReturnsTheCallerUntilItsVersion(t *testing.T) {
-	for version, want := range map[uint32]bool{briefSpendingVersion - 1: true, briefSpendingVersion: false} {
+	for version, want := range map[uint32]bool{core.briefSpendingVersion - 1: true, core.briefSpendingVersion: false} {
 		b := newFixture(t)
-		b.mustApply(&SetClusterVersion{Version: version})
+		b.mustApply(&core.SetClusterVersion{Version: version})
 		key := b.createWithBudget(b.root, budget.Limits{Requests: 5})
-		r := b.mustApply(&SpendBudget{Caller: b.as(key.Hash), Cost: 2})
+		r := b.mustApply(&core.SpendBudget{Caller: b.as(key.Hash), Cost: 2})
 		if left := r.Budgets()[0].RequestsLeft(); (r.Caller != nil) != want || left != 3 {
 			t.Errorf("version %d: got the caller %v and %d units, want a caller %v and 3", version, r.Caller, left, want)
 		}
@@ -59,7 +60,7 @@ func TestRefusedTokenLeavesNoBudget(t *testing.T) {
 	parent := b.createWithBudget(b.root, budget.Limits{Tokens: 5})
 	c := b.createCommand(parent.Hash, func(rec *token.Record) { rec.Hash = parent.Hash })
 	c.Budgets = []budget.Limits{{Requests: 1}, {Tokens: 1}}
-	b.wantRefused(Invalid, "duplicate", c)
+	b.wantRefused(core.Invalid, "duplicate", c)
 	if n := b.m.TokenBudgets().Len(); n != 1 {
 		t.Errorf("%d budgets, want 1", n)
 	}
@@ -69,11 +70,11 @@ func TestRestoreRefillsNoTokenBudget(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	kept, ended := b.createWithBudget(b.root, budget.Limits{Requests: 5}), b.createWithBudget(b.root, budget.Limits{Requests: 5})
-	b.mustApply(&UseToken{Caller: b.as(ended.Hash)})
+	b.mustApply(&core.UseToken{Caller: b.as(ended.Hash)})
 	backup := b.clone()
-	b.mustApply(&UseToken{Caller: b.as(kept.Hash)})
-	b.mustApply(&ResizeBudget{Caller: b.as(b.root), ID: kept.Budget, Requests: new(uint64(3))})
-	b.mustApply(&RevokeToken{Caller: b.as(b.root), Target: Target{Token: ended.Hash}})
+	b.mustApply(&core.UseToken{Caller: b.as(kept.Hash)})
+	b.mustApply(&core.ResizeBudget{Caller: b.as(b.root), ID: kept.Budget, Requests: new(uint64(3))})
+	b.mustApply(&core.RevokeToken{Caller: b.as(b.root), Target: core.Target{Token: ended.Hash}})
 	backup.MergeClusterState(b.m)
 	b.m = backup
 	b.check()
@@ -88,9 +89,9 @@ func TestTokenBudgetEvents(t *testing.T) {
 	b := newFixture(t)
 	b.upgradeCluster()
 	rec := b.createWithBudget(b.root, budget.Limits{Requests: 2})
-	use := &UseToken{Caller: b.as(rec.Hash)}
-	var got []EventType
-	for _, c := range []Command{use, use, use, &ResizeBudget{Caller: b.as(b.root), ID: rec.Budget, Reset: true}} {
+	use := &core.UseToken{Caller: b.as(rec.Hash)}
+	var got []core.EventType
+	for _, c := range []core.Command{use, use, use, &core.ResizeBudget{Caller: b.as(b.root), ID: rec.Budget, Reset: true}} {
 		b.apply(c)
 		for _, e := range b.m.Events() {
 			if got = append(got, e.Type); e.Detail.Budget != rec.Budget.String() {
@@ -98,7 +99,7 @@ func TestTokenBudgetEvents(t *testing.T) {
 			}
 		}
 	}
-	if want := []EventType{EventBudgetExhausted, EventBudgetChanged}; !slices.Equal(got, want) {
+	if want := []core.EventType{core.EventBudgetExhausted, core.EventBudgetChanged}; !slices.Equal(got, want) {
 		t.Errorf("events %v, want %v", got, want)
 	}
 }
@@ -115,7 +116,7 @@ func TestBudgetIsNoPartOfTheLogin(t *testing.T) {
 		}
 	})
 	for _, h := range []token.Hash{parent.Hash, child} {
-		stored := b.m.tokens.forest.Token(b.m.tokens.forest.Find(h))
+		stored := b.m.Tokens.Forest.Token(b.m.Tokens.Forest.Find(h))
 		if !stored.Login().IsZero() || !mustLookup(b, h).Login.IsZero() || stored.Budget() != parent.Budget {
 			t.Errorf("login %+v and budget %s, want none and %s", stored.Login(), stored.Budget(), parent.Budget)
 		}

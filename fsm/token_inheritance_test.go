@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -16,9 +17,9 @@ func TestInheritanceBytes(t *testing.T) {
 		want  string
 	}{
 		{token.Record{Settled: true, Inherited: in}, "\x16\xf5\x17" + value},
-		{BatchToken{Settled: true, Inherited: in}, "\x0c\xf5\x0d" + value},
+		{core.BatchToken{Settled: true, Inherited: in}, "\x0c\xf5\x0d" + value},
 	} {
-		if got, err := encMode.Marshal(c.token); err != nil || !bytes.HasSuffix(got, []byte(c.want)) {
+		if got, err := core.encMode.Marshal(c.token); err != nil || !bytes.HasSuffix(got, []byte(c.want)) {
 			t.Errorf("%T is encoded as %x (%v), want the end %x", c.token, got, err, c.want)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -13,24 +15,24 @@ func TestReceiptsSurviveASnapshotAndExpire(t *testing.T) {
 	b := newFixture(t)
 	oneUse := func(r *token.Record) { r.NumUses = 1 }
 	kept, revoked := b.createToken(b.root, oneUse), b.createToken(b.root, oneUse)
-	charge := &ChargeToken{Caller: b.as(kept), Key: receipt.Key{1}}
-	b.wantRefused(Invalid, "cluster version", charge)
+	charge := &core.ChargeToken{Caller: b.as(kept), Key: receipt.Key{1}}
+	b.wantRefused(core.Invalid, "cluster version", charge)
 	b.upgradeCluster()
-	b.mustApply(&PutLock{Lock: Lock{Name: "l", Filter: `role == ""`}})
+	b.mustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: `role == ""`}})
 	b.wantStale(charge)
-	b.mustApply(&DeleteLock{Name: "l"})
+	b.mustApply(&core.DeleteLock{Name: "l"})
 	b.mustApply(charge)
-	b.mustApply(&ChargeToken{Caller: b.as(revoked), Key: receipt.Key{2}})
-	b.mustApply(&RevokeToken{Target: Target{Token: revoked}})
+	b.mustApply(&core.ChargeToken{Caller: b.as(revoked), Key: receipt.Key{2}})
+	b.mustApply(&core.RevokeToken{Target: core.Target{Token: revoked}})
 
 	b.snapshotAndRestore()
-	b.wantRefused(Replayed, "", charge)
-	if k, r := b.m.Tokens().UsedUp(kept, b.at), b.m.Tokens().UsedUp(revoked, b.at); k == nil || r != nil {
+	b.wantRefused(core.Replayed, "", charge)
+	if k, r := b.m.Tokens.UsedUp(kept, b.at), b.m.Tokens.UsedUp(revoked, b.at); k == nil || r != nil {
 		t.Errorf("got the used-up tokens %v and %v, want only the first", k, r)
 	}
 	b.at = b.at.Add(receipt.Lifetime)
-	b.wantRefused(Forbidden, "permission denied", charge)
-	if left := slices.Collect(b.m.tokens.receipts.Freeze()); len(left) > 0 {
+	b.wantRefused(core.Forbidden, "permission denied", charge)
+	if left := slices.Collect(b.m.Tokens.Receipts.Freeze()); len(left) > 0 {
 		t.Errorf("%d receipts are left, want none", len(left))
 	}
 }
@@ -49,37 +51,37 @@ func TestReceiptsAreEvictedOldestFirst(t *testing.T) {
 }
 
 func TestRevocationEndsOnlyTheRepeatsThatItSelects(t *testing.T) {
-	byFilter := func(text string) Command { return &RevokeByFilter{Filter: text} }
+	byFilter := func(text string) core.Command { return &search.RevokeByFilter{Filter: text} }
 	for _, tc := range []struct {
 		name       string
 		version    uint32
-		revocation Command
+		revocation core.Command
 		times      int
 		wantRepeat bool
 	}{
 		{"another filter", 4, byFilter(`role == "b"`), 1, true},
-		{"another path", 4, &RevokePrefix{Prefix: "auth/tok"}, 1, true},
+		{"another path", 4, &core.RevokePrefix{Prefix: "auth/tok"}, 1, true},
 		{"its filter", 4, byFilter(`role == "a"`), 1, false},
 		{"its parent", 4, byFilter(`accessor == "root"`), 1, false},
-		{"its path", 4, &RevokePrefix{Prefix: "auth/token/create"}, 1, false},
-		{"too many", 4, byFilter(`role contains "b"`), maxRecentSearches + 1, false},
+		{"its path", 4, &core.RevokePrefix{Prefix: "auth/token/create"}, 1, false},
+		{"too many", 4, byFilter(`role contains "b"`), core.maxRecentSearches + 1, false},
 		{"an earlier version", 3, byFilter(`role == "b"`), 1, false},
 	} {
 		b := newFixture(t)
-		b.mustApply(&SetClusterVersion{Version: tc.version})
+		b.mustApply(&core.SetClusterVersion{Version: tc.version})
 		useUp := func(key byte) token.Hash {
 			h := b.createToken(b.root, func(r *token.Record) { r.NumUses, r.Role = 1, "a" })
-			b.mustApply(&ChargeToken{Caller: b.as(h), Key: receipt.Key{key}})
+			b.mustApply(&core.ChargeToken{Caller: b.as(h), Key: receipt.Key{key}})
 			return h
 		}
 		h := useUp(1)
-		b.mustApplyAll(slices.Repeat([]Command{tc.revocation}, tc.times))
+		b.mustApplyAll(slices.Repeat([]core.Command{tc.revocation}, tc.times))
 		b.snapshotAndRestore()
-		if got := b.m.Tokens().UsedUp(h, b.at) != nil; got != tc.wantRepeat {
+		if got := b.m.Tokens.UsedUp(h, b.at) != nil; got != tc.wantRepeat {
 			t.Errorf("%s: the repeat is free: %t, want %t", tc.name, got, tc.wantRepeat)
 		}
 		if _, alive := b.m.Lookup(b.root, b.at); alive {
-			if b.at++; b.m.Tokens().UsedUp(useUp(2), b.at) == nil {
+			if b.at++; b.m.Tokens.UsedUp(useUp(2), b.at) == nil {
 				t.Errorf("%s: the revocation has ended the repeat of a later token", tc.name)
 			}
 		}

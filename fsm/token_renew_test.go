@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -12,21 +13,21 @@ func TestResolveTTL(t *testing.T) {
 	created := token.InstantOf(time.Unix(1_000_000, 500_000_000))
 	tests := []struct {
 		name  string
-		terms TTLRules
+		terms core.TTLRules
 		after time.Duration
-		want  GrantedTTL
+		want  core.GrantedTTL
 		ok    bool
 	}{
-		{"increment wins", TTLRules{Increment: 2 * h, TTL: h, Default: 3 * h, Max: 24 * h, Created: created}, h, GrantedTTL{TTL: 2 * h}, true},
-		{"last TTL without increment", TTLRules{TTL: h, Default: 3 * h, Max: 24 * h, Created: created}, h, GrantedTTL{TTL: h}, true},
-		{"default without either", TTLRules{Default: 3 * h, Max: 24 * h, Created: created}, h, GrantedTTL{TTL: 3 * h}, true},
-		{"capped by the mount", TTLRules{Increment: 30 * h, Max: 24 * h, Created: created}, 4 * h, GrantedTTL{TTL: 20 * h, Asked: 30 * h, Max: 20 * h}, true},
-		{"capped by explicit max", TTLRules{Increment: 30 * h, Max: 24 * h, ExplicitMax: 2 * h, Created: created}, h, GrantedTTL{TTL: h, Asked: 30 * h, Max: h}, true},
-		{"explicit max above the mount's", TTLRules{Increment: 30 * h, Max: 24 * h, ExplicitMax: 48 * h, Created: created}, 0, GrantedTTL{TTL: 24 * h, Asked: 30 * h, Max: 24 * h}, true},
-		{"past the end", TTLRules{Increment: h, Max: 24 * h, Created: created}, 24 * h, GrantedTTL{}, false},
-		{"period has no end", TTLRules{Increment: 9 * h, Period: h, Max: 24 * h, Created: created}, 100 * h, GrantedTTL{TTL: h}, true},
-		{"period above the maximum", TTLRules{Period: 30 * h, Max: 24 * h, Created: created}, 0, GrantedTTL{TTL: 24 * h, Asked: 30 * h, Max: 24 * h, PeriodCapped: true}, true},
-		{"period ends at explicit max", TTLRules{Period: h, ExplicitMax: 2 * h, Max: 24 * h, Created: created}, 90 * time.Minute, GrantedTTL{TTL: 30 * time.Minute, Asked: h, Max: 30 * time.Minute}, true},
+		{"increment wins", core.TTLRules{Increment: 2 * h, TTL: h, Default: 3 * h, Max: 24 * h, Created: created}, h, core.GrantedTTL{TTL: 2 * h}, true},
+		{"last TTL without increment", core.TTLRules{TTL: h, Default: 3 * h, Max: 24 * h, Created: created}, h, core.GrantedTTL{TTL: h}, true},
+		{"default without either", core.TTLRules{Default: 3 * h, Max: 24 * h, Created: created}, h, core.GrantedTTL{TTL: 3 * h}, true},
+		{"capped by the mount", core.TTLRules{Increment: 30 * h, Max: 24 * h, Created: created}, 4 * h, core.GrantedTTL{TTL: 20 * h, Asked: 30 * h, Max: 20 * h}, true},
+		{"capped by explicit max", core.TTLRules{Increment: 30 * h, Max: 24 * h, ExplicitMax: 2 * h, Created: created}, h, core.GrantedTTL{TTL: h, Asked: 30 * h, Max: h}, true},
+		{"explicit max above the mount's", core.TTLRules{Increment: 30 * h, Max: 24 * h, ExplicitMax: 48 * h, Created: created}, 0, core.GrantedTTL{TTL: 24 * h, Asked: 30 * h, Max: 24 * h}, true},
+		{"past the end", core.TTLRules{Increment: h, Max: 24 * h, Created: created}, 24 * h, core.GrantedTTL{}, false},
+		{"period has no end", core.TTLRules{Increment: 9 * h, Period: h, Max: 24 * h, Created: created}, 100 * h, core.GrantedTTL{TTL: h}, true},
+		{"period above the maximum", core.TTLRules{Period: 30 * h, Max: 24 * h, Created: created}, 0, core.GrantedTTL{TTL: 24 * h, Asked: 30 * h, Max: 24 * h, PeriodCapped: true}, true},
+		{"period ends at explicit max", core.TTLRules{Period: h, ExplicitMax: 2 * h, Max: 24 * h, Created: created}, 90 * time.Minute, core.GrantedTTL{TTL: 30 * time.Minute, Asked: h, Max: 30 * time.Minute}, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -44,7 +45,7 @@ func TestResolveTTL(t *testing.T) {
 func TestGrantNeverPassesTheEnd(t *testing.T) {
 	created := token.InstantOf(time.Unix(1_000_000, 100_000_000))
 	now := token.InstantOf(time.Unix(1_000_030, 900_000_000))
-	g, ok := TTLRules{Increment: time.Hour, ExplicitMax: time.Minute, Max: time.Hour, Created: created}.Resolve(now)
+	g, ok := core.TTLRules{Increment: time.Hour, ExplicitMax: time.Minute, Max: time.Hour, Created: created}.Resolve(now)
 	if want := created.Add(time.Minute); !ok || g.Until != want || g.TTL != 30*time.Second {
 		t.Errorf("got %+v %v, want 30s and exactly %d", g, ok, want)
 	}
@@ -54,8 +55,8 @@ func TestRenew(t *testing.T) {
 	b := newFixture(t)
 	h := b.createToken(b.root, func(r *token.Record) { r.TTL = time.Minute })
 	fixed := b.createToken(b.root, func(r *token.Record) { r.Renewable = false })
-	renew := func(h token.Hash, inc time.Duration) *RenewToken {
-		return &RenewToken{Caller: b.as(b.root), Target: Target{Token: h}, Increment: inc, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
+	renew := func(h token.Hash, inc time.Duration) *core.RenewToken {
+		return &core.RenewToken{Caller: b.as(b.root), Target: core.Target{Token: h}, Increment: inc, DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour}
 	}
 	b.at = b.at.Add(30 * time.Second)
 	r := b.mustApply(renew(h, 10*time.Minute))
@@ -65,7 +66,7 @@ func TestRenew(t *testing.T) {
 	if r := b.mustApply(renew(h, 0)); r.Granted != 10*time.Minute {
 		t.Errorf("without increment: %s, want the TTL that was granted last", r.Granted)
 	}
-	b.wantRefused(Invalid, "lease is not renewable", renew(fixed, time.Minute))
-	b.wantRefused(Invalid, "lease is not renewable", renew(b.root, time.Minute))
-	b.wantRefused(NotFound, "token not found", renew(token.Hash{0x66}, 0))
+	b.wantRefused(core.Invalid, "lease is not renewable", renew(fixed, time.Minute))
+	b.wantRefused(core.Invalid, "lease is not renewable", renew(b.root, time.Minute))
+	b.wantRefused(core.NotFound, "token not found", renew(token.Hash{0x66}, 0))
 }

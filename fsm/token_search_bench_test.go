@@ -10,6 +10,8 @@ import (
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,13 +21,13 @@ var reusedSlots = flag.Bool("reused-slots", false, "benchmark tokens whose order
 
 // millionOwnedTokens returns a machine whose root token has a million children. They belong to
 // 50,000 owners in random order, and a fifth of them has the policy "ci".
-func millionOwnedTokens(b *testing.B) *Machine {
-	m, random := New(), rand.New(rand.NewPCG(1, 2))
-	m.meta.version, m.meta.at = ClusterVersion, token.InstantOf(time.Unix(1_800_000_000, 0))
-	m.tokens.startTracking()
-	root, err := m.tokens.forest.Insert(&token.Record{Hash: token.Hash{1}, Accessor: "root"}, 0)
+func millionOwnedTokens(b *testing.B) *core.Machine {
+	m, random := registry.NewMachine(), rand.New(rand.NewPCG(1, 2))
+	m.Meta.Version, m.Meta.At = core.ClusterVersion, token.InstantOf(time.Unix(1_800_000_000, 0))
+	m.Tokens.startTracking()
+	root, err := m.Tokens.Forest.Insert(&token.Record{Hash: token.Hash{1}, Accessor: "root"}, 0)
 	if *reusedSlots {
-		shuffleFreeSlots(b, m.tokens.forest, random)
+		shuffleFreeSlots(b, m.Tokens.Forest, random)
 	}
 	for i, n := range random.Perm(million) {
 		if err != nil {
@@ -36,11 +38,11 @@ func millionOwnedTokens(b *testing.B) *Machine {
 		if *uniqueMeta {
 			meta["job"] = fmt.Sprint(i)
 		}
-		_, err = m.tokens.forest.Insert(&token.Record{
+		_, err = m.Tokens.Forest.Insert(&token.Record{
 			Hash: nthHash(i), Accessor: token.Accessor(nthHash(i).String()[:token.AccessorLength]), Type: token.Service,
 			DisplayName: owner, Meta: meta, Path: "auth/token/create",
 			Policies: []string{[]string{"ci", "app", "build", "cron", "db"}[n%5], "default"},
-			Created:  m.meta.at.Add(time.Duration(i - million)), Deadline: m.meta.at.Add(time.Duration(1+n) * time.Second),
+			Created:  m.Meta.At.Add(time.Duration(i - million)), Deadline: m.Meta.At.Add(time.Duration(1+n) * time.Second),
 		}, root)
 	}
 	runtime.GC()
@@ -84,7 +86,7 @@ func BenchmarkSearch(b *testing.B) {
 		b.Run(tc.name, func(b *testing.B) {
 			for b.Loop() {
 				q := forest.Query{Filter: mustParseFilter(b, tc.filter), Sort: tc.sort, Descending: tc.descending, Limit: 100}
-				if _, err := m.Freeze().Search(0).List(q); err != nil {
+				if _, err := search.New(m.Freeze(), 0).List(q); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -92,7 +94,7 @@ func BenchmarkSearch(b *testing.B) {
 	}
 	b.Run("tree", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := m.Freeze().Search(0).TreeStats(Scope{Accessor: "root"}, 100, 1); err != nil {
+			if _, err := search.New(m.Freeze(), 0).TreeStats(search.Scope{Accessor: "root"}, 100, 1); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -103,20 +105,20 @@ func BenchmarkSearch(b *testing.B) {
 // meanwhile. Between a preselection and the entry, 1,000 tokens are renewed or revoked.
 func BenchmarkRevokeByFilter(b *testing.B) {
 	const text = `"ci" in policies`
-	kind, body, err := EncodeCommand(&RevokeByFilter{Filter: text})
+	kind, body, err := registry.EncodeCommand(&search.RevokeByFilter{Filter: text})
 	if err != nil {
 		b.Fatal(err)
 	}
-	entry := AppendEntry(nil, Entry{Groups: []Group{{Items: []Item{{Kind: kind, Body: body}}}}})
+	entry := core.AppendEntry(nil, core.Entry{Groups: []core.Group{{Items: []core.Item{{Kind: kind, Body: body}}}}})
 	for _, name := range []string{"preselected", "full-scan"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				m := millionOwnedTokens(b)
-				if f := m.tokens.forest; name == "preselected" {
-					preselect(b, m, &RevokeByFilter{Filter: text}, m.meta.at)
+				if f := m.Tokens.Forest; name == "preselected" {
+					preselect(b, m, &search.RevokeByFilter{Filter: text}, m.Meta.At)
 					for i := 0; i < million; i += 2000 {
-						f.Renew(f.Find(nthHash(i+500)), m.meta.at.Add(time.Hour), m.meta.at, 0)
+						f.Renew(f.Find(nthHash(i+500)), m.Meta.At.Add(time.Hour), m.Meta.At, 0)
 						f.UndoInsert(f.Find(nthHash(i + 1500)))
 					}
 				}

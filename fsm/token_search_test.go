@@ -16,6 +16,9 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -28,11 +31,11 @@ type replicated struct {
 
 func newReplicated(t *testing.T) *replicated {
 	c := &replicated{fixture: newFixture(t), followers: []*fixture{newFixture(t)}}
-	c.replicate(&SetClusterVersion{Version: ClusterVersion})
+	c.replicate(&core.SetClusterVersion{Version: core.ClusterVersion})
 	return c
 }
 
-func (c *replicated) replicate(commands ...Command) []Result {
+func (c *replicated) replicate(commands ...core.Command) []core.Result {
 	c.Helper()
 	want := c.applyEntry(commands...)
 	for i, f := range c.followers {
@@ -52,7 +55,7 @@ func (c *replicated) wantEqualStates() {
 	c.Helper()
 	encode := func(f *fixture) (rows []byte) {
 		f.check()
-		err := f.m.Freeze().Encoded(func(kind RowKind, body []byte) error {
+		err := f.m.Freeze().Encoded(func(kind core.RowKind, body []byte) error {
 			rows = append(append(rows, byte(kind)), body...)
 			return nil
 		})
@@ -93,27 +96,27 @@ func newRandomForest(t *testing.T, seed uint64) *randomForest {
 	c.hashes = []token.Hash{c.root}
 	secrets := c.enableLeaseMount("db/")
 	c.followers[0].enableLeaseMount("db/")
-	c.replicate(&PutLock{Lock: Lock{Name: "l", Filter: `meta.owner == "b" and role == "a"`}})
-	c.replicate(&PutLock{Lock: Lock{Name: "m", Filter: `meta.owner == "b" and role == "a" and ancestor == "root"`}})
+	c.replicate(&core.PutLock{Lock: core.Lock{Name: "l", Filter: `meta.owner == "b" and role == "a"`}})
+	c.replicate(&core.PutLock{Lock: core.Lock{Name: "m", Filter: `meta.owner == "b" and role == "a" and ancestor == "root"`}})
 	steps := c.rand.IntN(400)
 	for i := range steps {
 		c.at = c.at.Add(time.Duration(c.rand.IntN(2)) * time.Second)
 		target := c.hashes[c.rand.IntN(len(c.hashes))]
 		switch n := c.rand.IntN(100); {
 		case i == steps/2 && n < 50: // dead tokens stay in memory from now on
-			c.replicate(&EnableAudit{Device: audit.Device{Path: "a/", Type: "file"}}, &PurgeDead{})
+			c.replicate(&core.EnableAudit{Device: audit.Device{Path: "a/", Type: "file"}}, &core.PurgeDead{})
 		case n < 4:
-			c.replicate(&RevokeToken{Target: Target{Token: target}})
+			c.replicate(&core.RevokeToken{Target: core.Target{Token: target}})
 		case n < 10:
-			c.replicate(&RevokeOrphan{Target: Target{Token: target}})
+			c.replicate(&core.RevokeOrphan{Target: core.Target{Token: target}})
 		case n < 11:
-			c.replicate(&RevokePrefix{Prefix: "auth/b"})
+			c.replicate(&core.RevokePrefix{Prefix: "auth/b"})
 		case n < 20:
 			step, draft := c.draft(secrets, target, fmt.Sprint(i), "")
-			c.replicate(&IssueLease{step, draft})
+			c.replicate(&leases.IssueLease{step, draft})
 			c.leases = append(c.leases, draft.ID)
 		case n < 30:
-			c.replicate(&RecordUses{Uses: []Use{{target, forest.SecondsOf(c.at)}}})
+			c.replicate(&core.RecordUses{Uses: []core.Use{{target, forest.SecondsOf(c.at)}}})
 		default:
 			c.createRandomToken(i, target)
 		}
@@ -146,8 +149,8 @@ func (c *randomForest) liveTokens() (live []*filter.Token) {
 		if !alive {
 			continue
 		}
-		status := c.m.Tokens().Status(h, c.at)
-		t := &filter.Token{Record: &rec, LastUsed: status.LastUsed, Locked: status.Locked(), TrackedSince: c.m.tokens.trackedSince}
+		status := c.m.Tokens.Status(h, c.at)
+		t := &filter.Token{Record: &rec, LastUsed: status.LastUsed, Locked: status.Locked(), TrackedSince: c.m.Tokens.trackedSince}
 		for above := rec; !above.Orphan(); {
 			above = mustLookup(c.fixture, above.Parent)
 			t.Ancestors, t.InheritedDeadline = append(t.Ancestors, above.Accessor), earliest(t.InheritedDeadline, above.Deadline)
@@ -181,8 +184,8 @@ func (c *randomForest) randomFilter(depth int) naiveFilter {
 
 func (c *randomForest) randomCondition() naiveFilter {
 	word, d, accessor := c.oneOf("a", "b"), time.Duration(c.rand.IntN(150))*time.Second, token.Accessor("root")
-	if ref := c.m.tokens.forest.Find(c.hashes[c.rand.IntN(1+len(c.hashes)/3)]); ref != 0 {
-		accessor = c.m.tokens.forest.Record(ref).Accessor // may be dead
+	if ref := c.m.Tokens.Forest.Find(c.hashes[c.rand.IntN(1+len(c.hashes)/3)]); ref != 0 {
+		accessor = c.m.Tokens.Forest.Record(ref).Accessor // may be dead
 	}
 	all := []naiveFilter{
 		{`accessor == "ACCESSOR"`, func(t *filter.Token) bool { return t.Record.Accessor == accessor }},
@@ -218,7 +221,7 @@ func (c *randomForest) randomCondition() naiveFilter {
 func (c *randomForest) wantList(f *filter.Filter, matches, live []*filter.Token) {
 	fields := []filter.Field{filter.Created, filter.Expires, filter.LastUsed, filter.DisplayName, filter.Path, filter.Accessor}
 	column := c.rand.IntN(len(fields))
-	key := func(t ListedToken) string {
+	key := func(t core.ListedToken) string {
 		r := &t.Record
 		return fmt.Sprint([]any{r.Created, cmp.Or(t.EarlierEnd, r.Deadline, math.MaxInt64), t.LastUsed, r.DisplayName, r.Path, r.Accessor}[column])
 	}
@@ -226,22 +229,22 @@ func (c *randomForest) wantList(f *filter.Filter, matches, live []*filter.Token)
 	for _, t := range live {
 		children[t.Record.Parent]++
 	}
-	var got, want []ListedToken
+	var got, want []core.ListedToken
 	for _, t := range matches {
-		locks := LockNames(c.m.Tokens().Status(t.Record.Hash, c.at).Locks)
-		listed := ListedToken{Record: *t.Record, Parent: cmp.Or(t.Ancestors...), Children: children[t.Record.Hash], LastUsed: t.LastUsed, Locks: locks}
+		locks := core.LockNames(c.m.Tokens.Status(t.Record.Hash, c.at).Locks)
+		listed := core.ListedToken{Record: *t.Record, Parent: cmp.Or(t.Ancestors...), Children: children[t.Record.Hash], LastUsed: t.LastUsed, Locks: locks}
 		if realEnd(t) != t.Record.Deadline {
 			listed.EarlierEnd = realEnd(t)
 		}
 		want = append(want, listed)
 	}
-	slices.SortStableFunc(want, func(a, b ListedToken) int { return strings.Compare(key(a), key(b)) })
+	slices.SortStableFunc(want, func(a, b core.ListedToken) int { return strings.Compare(key(a), key(b)) })
 	q := forest.Query{Filter: f, Sort: fields[column], Descending: c.rand.IntN(2) == 0, Limit: 1 + c.rand.IntN(30)}
 	if q.Descending {
 		slices.Reverse(want)
 	}
 	for i := 0; i == 0 || q.After != nil; i++ {
-		page, err := c.followers[i%len(c.followers)].m.Freeze().Search(c.at).List(q)
+		page, err := search.New(c.followers[i%len(c.followers)].m.Freeze(), c.at).List(q)
 		if err != nil || page.Count != len(want) || i > len(want) {
 			c.Fatalf("%s: page %d counts %d, error %v, want %d", f, i, page.Count, err, len(want))
 		}
@@ -254,7 +257,7 @@ func (c *randomForest) wantList(f *filter.Filter, matches, live []*filter.Token)
 
 func (c *randomForest) liveLeases() (n uint64) {
 	for _, id := range c.leases {
-		if _, alive := c.m.Leases().Get(id, c.at); alive {
+		if _, alive := leases.Of(c.m).Get(id, c.at); alive {
 			n++
 		}
 	}
@@ -263,14 +266,14 @@ func (c *randomForest) liveLeases() (n uint64) {
 
 // wantRevocation revokes by a filter, and compares the effect with the dry run and with matches.
 func (c *randomForest) wantRevocation(f *filter.Filter, matches, live []*filter.Token) {
-	preview, err := c.m.Freeze().Search(c.at).Preview(Scope{Filter: f}, token.Hash{})
+	preview, err := search.New(c.m.Freeze(), c.at).Preview(search.Scope{Filter: f}, token.Hash{})
 	if err != nil {
 		c.Fatal(err)
 	}
 	leases := c.liveLeases()
-	revoke := &RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: &preview.Tokens}
-	rs := c.replicate(&RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: new(preview.Tokens + 1)}, revoke, &RevokeByFilter{Dialect: f.Dialect(), Filter: f.String()})
-	if report, err := rs[1].RevocationReport(); err != nil || rs[0].Code != Conflict || rs[2].Count != 0 || !reflect.DeepEqual(report, preview) {
+	revoke := &search.RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: &preview.Tokens}
+	rs := c.replicate(&search.RevokeByFilter{Dialect: f.Dialect(), Filter: f.String(), Expect: new(preview.Tokens + 1)}, revoke, &search.RevokeByFilter{Dialect: f.Dialect(), Filter: f.String()})
+	if report, err := rs[1].RevocationReport(); err != nil || rs[0].Code != core.Conflict || rs[2].Count != 0 || !reflect.DeepEqual(report, preview) {
 		c.Fatalf("%s: results %+v with the report %+v, want a conflict, the report %+v, and no further match", f, rs, report, preview)
 	}
 	dead, byPath, byPolicy := map[token.Hash]bool{}, map[string]uint64{}, map[string]uint64{}
@@ -297,7 +300,7 @@ func TestRandomForestsAgainstNaiveFilter(t *testing.T) {
 			c := newRandomForest(t, seed)
 			c.addRestoredFollower()
 			naive, live := c.randomFilter(c.rand.IntN(4)), c.liveTokens()
-			f, env, stored := mustParseFilter(t, naive.text), c.m.searchInPlace().env, c.m.tokens.forest
+			f, env, stored := mustParseFilter(t, naive.text), search.searchInPlace(c.m).Env, c.m.Tokens.Forest
 			var matches []*filter.Token
 			for _, one := range live {
 				want := naive.holds(one)
@@ -323,7 +326,7 @@ func TestRevokedSetIsDeadBeforeItIsMarked(t *testing.T) {
 	c := newReplicated(t)
 	created := 0
 	create := func(n int, parent token.Hash) {
-		var commands []Command
+		var commands []core.Command
 		for range n {
 			commands = append(commands, c.createCommand(parent, func(r *token.Record) {
 				r.Hash, r.Accessor = nthHash(created), token.Accessor(fmt.Sprint(created))
@@ -332,21 +335,21 @@ func TestRevokedSetIsDeadBeforeItIsMarked(t *testing.T) {
 		}
 		c.replicate(commands...)
 	}
-	create(3*markStep, c.root)
+	create(3*core.markStep, c.root)
 	create(100, nthHash(0))
-	create(2*markStep, c.root)
+	create(2*core.markStep, c.root)
 	youngest := nthHash(created - 1)
-	c.replicate(c.forRequest("first", &RevokeByFilter{Filter: "orphan == false"}))
+	c.replicate(c.forRequest("first", &search.RevokeByFilter{Filter: "orphan == false"}))
 	create(500, c.root)
-	c.replicate(c.forRequest("second", &RevokeByFilter{Filter: `accessor contains "7"`}))
-	if !c.m.tokens.forest.SetRevocations().Pending() {
+	c.replicate(c.forRequest("second", &search.RevokeByFilter{Filter: `accessor contains "7"`}))
+	if !c.m.Tokens.Forest.SetRevocations().Pending() {
 		t.Fatal("all tokens are marked, want some to wait")
 	}
-	for want := c.m.Tokens().Count(c.at); c.m.ReclaimPending(); want += 10 {
+	for want := c.m.Tokens.Count(c.at); c.m.ReclaimPending(); want += 10 {
 		c.wantAlive(false, youngest)
 		c.addRestoredFollower()
-		page, err := c.m.Freeze().Search(c.at).List(forest.Query{})
-		if n := c.m.Tokens().Count(c.at); err != nil || n != want || uint64(page.Count) != want || want > 500 {
+		page, err := search.New(c.m.Freeze(), c.at).List(forest.Query{})
+		if n := c.m.Tokens.Count(c.at); err != nil || n != want || uint64(page.Count) != want || want > 500 {
 			t.Fatalf("%d tokens counted, %d listed, error %v, want %d and at most 500", n, page.Count, err, want)
 		}
 		create(10, c.root)
@@ -366,35 +369,35 @@ func TestMarkingStepDependsOnTheClusterVersion(t *testing.T) {
 		{3, 1100, []int{1100, 588, 76, 0}},
 	} {
 		b := newFixture(t)
-		b.mustApply(&SetClusterVersion{Version: tc.version})
+		b.mustApply(&core.SetClusterVersion{Version: tc.version})
 		for i := range tc.tokens {
 			rec := token.Record{Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprint(i)), Type: token.Service, Role: "ci"}
-			if _, err := b.m.tokens.forest.Insert(&rec, 0); err != nil {
+			if _, err := b.m.Tokens.Forest.Insert(&rec, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
-		b.mustApply(&RevokeByFilter{Filter: `role == "ci"`})
+		b.mustApply(&search.RevokeByFilter{Filter: `role == "ci"`})
 		for entry, want := range tc.want {
-			if got := b.m.tokens.forest.SetRevocations().Len(); got != want {
+			if got := b.m.Tokens.Forest.SetRevocations().Len(); got != want {
 				t.Errorf("version %d, %d tokens, entry %d: %d are unmarked, want %d", tc.version, tc.tokens, entry, got, want)
 			}
 			b.wantAlive(false, nthHash(0), nthHash(tc.tokens-1))
-			b.mustApply(&Tick{})
+			b.mustApply(&core.Tick{})
 		}
 	}
 }
 
 func TestRevokeByFilterRefusals(t *testing.T) {
 	b := newFixture(t)
-	b.wantRefused(Invalid, "cluster version 2", &RevokeByFilter{Filter: "orphan == true"})
+	b.wantRefused(core.Invalid, "cluster version 2", &search.RevokeByFilter{Filter: "orphan == true"})
 	b.upgradeCluster()
-	b.wantRefused(Invalid, "empty or invalid", &RevokeByFilter{})
-	b.wantRefused(Invalid, "empty or invalid", &RevokeByFilter{Filter: "orphan"})
+	b.wantRefused(core.Invalid, "empty or invalid", &search.RevokeByFilter{})
+	b.wantRefused(core.Invalid, "empty or invalid", &search.RevokeByFilter{Filter: "orphan"})
 	large := token.Record{Hash: nthHash(0), Accessor: "large", Type: token.Service, Created: b.at, Role: strings.Repeat("a", 1<<20)}
-	if _, err := b.m.tokens.forest.Insert(&large, 0); err != nil {
+	if _, err := b.m.Tokens.Forest.Insert(&large, 0); err != nil {
 		t.Fatal(err)
 	}
-	b.wantRefused(Invalid, "too expensive", &RevokeByFilter{Filter: `role not matches "b{400}"`})
+	b.wantRefused(core.Invalid, "too expensive", &search.RevokeByFilter{Filter: `role not matches "b{400}"`})
 	b.wantAlive(true, b.root, large.Hash)
 }
 
@@ -402,13 +405,13 @@ func TestRevocationReportIsBounded(t *testing.T) {
 	largeTest(t)
 	b := newFixture(t)
 	b.upgradeCluster()
-	for i := range maxReportNames + 1 {
+	for i := range search.maxReportNames + 1 {
 		b.createToken(b.root, func(r *token.Record) { r.Path, r.DisplayName = fmt.Sprint("auth/", i), strings.Repeat("a", 5000) })
 	}
-	leases := b.issueLeases(b.enableLeaseMount("db/"), b.root, numbered("role", maxReportLeases+1)...)
-	r := b.mustApply(&RevokeByFilter{Caller: b.as(b.root), Filter: "orphan == true"})
+	leases := b.issueLeases(b.enableLeaseMount("db/"), b.root, numbered("role", leases.maxReportLeases+1)...)
+	r := b.mustApply(&search.RevokeByFilter{Caller: b.as(b.root), Filter: "orphan == true"})
 	report, err := r.RevocationReport()
-	if err != nil || !report.Truncated || !report.LeasesUncounted || !report.IncludesCaller || len(r.Report) > 2*maxReportText {
+	if err != nil || !report.Truncated || !report.LeasesUncounted || !report.IncludesCaller || len(r.Report) > 2*search.maxReportText {
 		t.Errorf("%.20v in %d bytes, error %v, want a truncated report without leases", report, len(r.Report), err)
 	}
 	b.wantLeasesAlive(false, leases...)

@@ -4,25 +4,28 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/members"
+	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
-func sampleUnsealKeys(id byte, shares int) UnsealKeys {
-	return UnsealKeys{Threshold: 2, Fingerprints: make([]ShareFingerprint, shares), Applicant: JoinHash{id}, MemberKey: []byte{id}}
+func sampleUnsealKeys(id byte, shares int) site.UnsealKeys {
+	return site.UnsealKeys{Threshold: 2, Fingerprints: make([]site.ShareFingerprint, shares), Applicant: members.JoinHash{id}, MemberKey: []byte{id}}
 }
 
 func TestPutUnsealKeys(t *testing.T) {
 	b := newFixture(t)
-	put := func(k UnsealKeys) Command { return &PutUnsealKeys{Caller: b.as(b.root), Keys: k} }
-	b.m.meta.version = UnsealVersion - 1
-	b.wantRefused(Invalid, "needs cluster version 5", put(sampleUnsealKeys(1, 3)))
-	b.mustApply(&SetClusterVersion{Version: UnsealVersion})
-	for _, k := range []UnsealKeys{sampleUnsealKeys(0, 3), sampleUnsealKeys(1, 1), sampleUnsealKeys(1, MaxUnsealKeys+1), {MemberKey: []byte{1}}} {
-		b.wantRefused(Invalid, "must be complete", put(k))
+	put := func(k site.UnsealKeys) core.Command { return &site.PutUnsealKeys{Caller: b.as(b.root), Keys: k} }
+	b.m.Meta.Version = site.UnsealVersion - 1
+	b.wantRefused(core.Invalid, "needs cluster version 5", put(sampleUnsealKeys(1, 3)))
+	b.mustApply(&core.SetClusterVersion{Version: site.UnsealVersion})
+	for _, k := range []site.UnsealKeys{sampleUnsealKeys(0, 3), sampleUnsealKeys(1, 1), sampleUnsealKeys(1, site.MaxUnsealKeys+1), {MemberKey: []byte{1}}} {
+		b.wantRefused(core.Invalid, "must be complete", put(k))
 	}
-	for _, want := range []UnsealKeys{sampleUnsealKeys(1, 3), sampleUnsealKeys(2, 5), {}} {
+	for _, want := range []site.UnsealKeys{sampleUnsealKeys(1, 3), sampleUnsealKeys(2, 5), {}} {
 		b.mustApply(put(want))
-		if got := b.m.UnsealKeys(); !reflect.DeepEqual(got, want) {
+		if got := site.UnsealKeysOf(b.m); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
@@ -30,16 +33,16 @@ func TestPutUnsealKeys(t *testing.T) {
 
 func TestRestoreNeverRevivesUnsealKeys(t *testing.T) {
 	present := newFixture(t)
-	areaOf[*unsealArea](present.m).keys = sampleUnsealKeys(2, 3)
+	core.AreaOf[*site.unsealArea](present.m).keys = sampleUnsealKeys(2, 3)
 	for name, c := range map[string]struct {
-		merge restoreMerge
-		want  UnsealKeys
+		merge core.RestoreMerge
+		want  site.UnsealKeys
 	}{
-		"same cluster":  {restoreMerge{present: present.m, sameCluster: true, snapshotHasKeys: true}, sampleUnsealKeys(2, 3)},
-		"other cluster": {restoreMerge{present: present.m, restored: present.m, snapshotHasKeys: true}, UnsealKeys{}},
+		"same cluster":  {core.RestoreMerge{Present: present.m, SameCluster: true, SnapshotHasKeys: true}, sampleUnsealKeys(2, 3)},
+		"other cluster": {core.RestoreMerge{Present: present.m, Restored: present.m, SnapshotHasKeys: true}, site.UnsealKeys{}},
 	} {
-		restored := unsealArea{keys: sampleUnsealKeys(1, 3)}
-		if restored.merge(&c.merge); !reflect.DeepEqual(restored.keys, c.want) {
+		restored := site.unsealArea{keys: sampleUnsealKeys(1, 3)}
+		if restored.Merge(&c.merge); !reflect.DeepEqual(restored.keys, c.want) {
 			t.Errorf("%s: got %+v, want %+v", name, restored.keys, c.want)
 		}
 	}
@@ -55,10 +58,10 @@ func TestEscrowNeverHoldsAnOutdatedSealKey(t *testing.T) {
 	escrow := func(seal byte, generation uint32) keyring.Escrow {
 		return keyring.Escrow{PublicKey: []byte("public"), ID: keyring.SealID{seal}, Generation: generation, Data: []byte("data")}
 	}
-	b.mustApply(&AddKey{Key: dataKey(1, 1)})
-	rekey := &PutUnsealKeys{Caller: b.as(b.root), Keys: sampleUnsealKeys(1, 3)}
+	b.mustApply(&core.AddKey{Key: dataKey(1, 1)})
+	rekey := &site.PutUnsealKeys{Caller: b.as(b.root), Keys: sampleUnsealKeys(1, 3)}
 	rekey.Keys.Escrow = escrow(1, 0)
-	rotation := &RotateSealKey{Keys: b.m.Keyring().Keys, Next: dataKey(2, 2)}
+	rotation := &site.RotateSealKey{Keys: b.m.Keyring().Keys, Next: dataKey(2, 2)}
 	b.mustApply(rekey)
 	if r := b.apply(rotation); !r.Stale {
 		t.Errorf("a rotation that does not know the unseal keys: got %+v, want it stale", r)
@@ -68,7 +71,7 @@ func TestEscrowNeverHoldsAnOutdatedSealKey(t *testing.T) {
 	if r := b.apply(rekey); !r.Stale {
 		t.Errorf("unseal keys for the previous seal key: got %+v, want them stale", r)
 	}
-	if got := b.clone().UnsealKeys().Escrow.ID; got != (keyring.SealID{2}) {
+	if got := site.UnsealKeysOf(b.clone()).Escrow.ID; got != (keyring.SealID{2}) {
 		t.Errorf("got the seal key %x in escrow, want the rotated one", got)
 	}
 }

@@ -1,0 +1,92 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Change is the epoch of the last change of a policy, role or mount. Its key is a letter for the
+// kind, followed by the name.
+type Change struct {
+	Key   string `cbor:"1,keyasint"`
+	Epoch uint64 `cbor:"2,keyasint"`
+}
+
+func PolicyKey(name string) string { return "p" + name }
+func RoleKey(name string) string   { return "r" + name }
+func MountKey(path string) string  { return "m" + path }
+
+// auditKey is the key of changes of the audit devices and audited headers.
+const auditKey = "a"
+
+// EnforcementsKey is the key of changes of the MFA enforcements. Such a change makes the logins that
+// are under way stale, so that a lagging node cannot admit one without a passcode.
+const EnforcementsKey = "f"
+
+// BumpEpoch increments the authorisation epoch and records the changed key. Decisions that relied
+// on that key are stale from now on.
+func (r *Rules) BumpEpoch(key string) Result {
+	r.Epoch++
+	r.Changes.Record(key, r.Epoch)
+	return Result{}
+}
+
+// decisionStale reports whether the authorisation of c at epoch is outdated: one of the caller's
+// policies or its entity has changed since, or other state that the command relies on. Unrelated changes do not
+// count, so writing many policies does not delay all other requests.
+//
+// policies calls changed for each of the caller's policies until one has changed.
+func (m *Machine) decisionStale(
+	c Command, epoch uint64, login token.Login, policies func(changed func(string) bool) bool,
+) bool {
+	if epoch == m.Rules.Epoch {
+		return false
+	}
+	if epoch < m.Rules.Changes.Floor || epoch > m.Rules.Epoch {
+		return true
+	}
+	if m.Rules.Changes.Since(auditKey, epoch) {
+		return true // the proposing node knew other audit devices
+	}
+	if m.Rules.Changes.Since(switchKey, epoch) {
+		return true
+	}
+	if policies(func(p string) bool {
+		return m.Rules.policyChanged(p, epoch)
+	}) {
+		return true
+	}
+	if m.Entities.callerChanged(login, epoch, policies) {
+		return true
+	}
+	r, ok := c.(StaleChecker)
+	return ok && r.Stale(m, epoch)
+}
+
+// PoliciesChanged reports whether one of the named policies may have changed after epoch.
+func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
+	if epoch == r.Epoch {
+		return false
+	}
+	return epoch < r.Changes.Floor || epoch > r.Epoch ||
+		slices.ContainsFunc(names, func(p string) bool { return r.policyChanged(p, epoch) })
+}
+
+// creationChanged reports whether the token store or the role, which may be "", has changed after epoch.
+func (r *Rules) creationChanged(role string, epoch uint64) bool {
+	return r.Changes.Since(MountKey(TokenMount), epoch) || role != "" && r.Changes.Since(RoleKey(role), epoch)
+}
+
+// readsChanged reports whether state that c depends on has changed since the proposer read it.
+func (m *Machine) readsChanged(c Command) bool {
+	r, ok := c.(ConflictChecker)
+	return ok && r.Conflicts(m)
+}
+
+// TokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
+// contains warnings about policies that do not exist.
+func (r *Rules) TokenPoliciesChanged(c Command, epoch uint64) bool {
+	g, ok := c.(policyGranter)
+	return ok && r.PoliciesChanged(g.grantedPolicies(), epoch)
+}

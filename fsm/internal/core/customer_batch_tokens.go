@@ -1,0 +1,105 @@
+package core
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// A batch token is not stored, so it cannot join a customer together with its creator. It ends instead.
+// An orphan does not name its creator, so a join ends all earlier orphans that the key may have made:
+// those with one of its policies, and those that name any customer.
+
+// The names under which revokedPaths holds the joins. Their number does not grow with that of the keys.
+const (
+	joinPrefix = ":join"
+	joinOfAny  = joinPrefix + "/any"
+	// maxJoinPolicies bounds the entries of one join. Beyond it, the orphans of all policies end.
+	maxJoinPolicies = 64
+)
+
+// joinOfPolicy uses a digest, because the name of a policy need not be a valid path.
+func joinOfPolicy(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return joinPrefix + "/" + hex.EncodeToString(sum[:8])
+}
+
+func isJoin(e revokedpath.Entry) bool { return strings.HasPrefix(e.Prefix, joinPrefix) }
+
+// RecordJoin ends the orphan batch tokens that the joining tokens may have made.
+func (m *Machine) RecordJoin(joining []token.Record) {
+	var policies []string
+	for i := range joining {
+		policies = append(policies, joining[i].Policies...)
+	}
+	slices.Sort(policies)
+	prefixes := []string{joinPrefix}
+	if policies = slices.Compact(policies); len(policies) <= maxJoinPolicies {
+		prefixes = []string{joinOfAny}
+		for _, name := range policies {
+			prefixes = append(prefixes, joinOfPolicy(name))
+		}
+	}
+	for _, prefix := range prefixes {
+		m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, &m.Meta)
+	}
+}
+
+// batchEndedByJoin reports whether a batch token would evade the budget, the locks or the revocation of a
+// customer that its creator has joined since. parent is the budget of its parent, if it has one.
+func (m *Machine) batchEndedByJoin(b *BatchToken, parent token.BudgetID) bool {
+	if b.Budget == 0 && parent != 0 {
+		return true
+	}
+	if table := &m.Tokens.Budgets.Table; b.Budget != 0 && table.NumCustomers() > 0 {
+		var buffer [budget.MaxDepth]budget.Budget
+		if c := table.AppendChain(buffer[:0], b.Budget, 0).Customer(); c != nil {
+			return b.Parent == "" || b.Meta[budget.CustomerKey] != table.Customer(c.ID).Name
+		}
+	}
+	// A budget shows that the creator has not joined, and a login is no key.
+	if b.Parent != "" || b.Budget != 0 || !strings.HasPrefix(b.Path, TokenMount) ||
+		!m.RevokedPaths.Revokes(joinOfAny, b.Issued) {
+		return false
+	}
+	if b.Meta[budget.CustomerKey] != "" || b.Inherited != nil && b.Inherited.Meta[budget.CustomerKey] != "" ||
+		b.Login.Account.Apply(nil)[budget.CustomerKey] != "" { // that of its creator
+		return true
+	}
+	return slices.ContainsFunc(b.Policies, func(name string) bool {
+		// Nearly all tokens have the default policy, so it only counts alone.
+		return (name != policy.Default || len(b.Policies) == 1) && m.RevokedPaths.Revokes(joinOfPolicy(name), b.Issued)
+	})
+}
+
+// OnlyJoins returns a table with the joins of p.
+func (p *revokedPaths) OnlyJoins() (joins revokedPaths) {
+	for _, e := range p.All() {
+		if isJoin(e) {
+			joins.Add(e)
+		}
+	}
+	return joins
+}
+
+// keepJoins repeats the joins since the snapshot. They get the earliest possible version, because the
+// table is sorted by version and the offboardings follow.
+func (p *revokedPaths) keepJoins(mg *RestoreMerge) {
+	version := mg.SnapshotVersion
+	version.Index++
+	if all := p.All(); len(all) > 0 && version.Before(all[len(all)-1].Version) {
+		version = all[len(all)-1].Version
+	}
+	for _, e := range mg.Present.RevokedPaths.All() {
+		if isJoin(e) && mg.SnapshotVersion.Before(e.Version) {
+			e.Version = version
+			p.revoke(e, &mg.Restored.Meta)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package core
+
+import (
+	"maps"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// keepCustomersOfKeys repeats the joins since the snapshot, so that a restore takes no key out of its
+// customer. The tokens that return into the tree or the budget of such a key join too, and are revoked
+// if they cannot. All present customers must exist in ts. It reads every token.
+func (ts *Tokens) keepCustomersOfKeys(present *Tokens) {
+	if present.Budgets.Table.NumCustomers() == 0 {
+		return
+	}
+	ts.RejoinKeys(func(ref forest.Ref, chain budget.Chain) token.BudgetID {
+		return present.customerSince(ts.Forest.Token(ref).Hash(), chain)
+	})
+}
+
+// RejoinKeys puts each token for which customerOf is not 0 into that customer, with its descendants.
+func (ts *Tokens) RejoinKeys(customerOf func(forest.Ref, budget.Chain) token.BudgetID) {
+	var keys []forest.Ref
+	customers := map[forest.Ref]token.BudgetID{}
+	tooDeep := map[token.BudgetID]bool{} // outermost budgets that no customer can enclose
+	for ref := range ts.Forest.Walk {
+		chain := ts.Budgets.Chain(ts.Forest.Token(ref).Budget(), 0)
+		if id := customerOf(ref, chain); id != 0 {
+			keys, customers[ref] = append(keys, ref), id
+			if len(chain) == budget.MaxDepth {
+				tooDeep[chain[len(chain)-1].ID] = true
+			}
+		}
+	}
+	refs, _ := ts.Forest.SubtreesWithin(keys, ts.Forest.Len()) // the keys, and then parents before children
+	var refused []forest.Ref
+	for _, ref := range refs {
+		isKey := customers[ref] != 0
+		if !isKey {
+			customers[ref] = customers[ts.Forest.Parent(ref)]
+		}
+		mayEnclose := func(outer token.BudgetID) bool { return isKey && !tooDeep[outer] }
+		if id := customers[ref]; id != 0 && ts.Forest.Alive(ref, ts.Meta.At) && !ts.rejoin(ref, id, mayEnclose) {
+			refused = append(refused, ref)
+		}
+	}
+	for _, ref := range refused {
+		ts.Forest.Revoke(ref)
+	}
+}
+
+// customerSince returns the customer that a restored token with that chain has joined since the snapshot,
+// and 0 if there is none.
+func (ts *Tokens) customerSince(h token.Hash, restored budget.Chain) token.BudgetID {
+	var id token.BudgetID
+	if restored.Customer() != nil {
+		return 0
+	} else if len(restored) > 0 {
+		id = restored[len(restored)-1].ID
+	} else if ref := ts.Forest.Find(h); ref != 0 {
+		id = ts.Forest.Token(ref).Budget()
+	}
+	if c := ts.Budgets.Chain(id, 0).Customer(); c != nil {
+		return c.ID
+	}
+	return 0
+}
+
+// rejoin puts a restored token into the customer id, and returns false if that is impossible. mayEnclose
+// reports whether an outermost budget belongs into that customer.
+func (ts *Tokens) rejoin(ref forest.Ref, id token.BudgetID, mayEnclose func(outer token.BudgetID) bool) bool {
+	table, rec := &ts.Budgets.Table, ts.Forest.Record(ref)
+	name := table.Customer(id).Name
+	if NamesAnotherCustomer(&rec, name) || !CanBeKey(&rec) {
+		return false
+	}
+	rec.Meta = WithCustomer(rec.Meta, name)
+	if _, ok := ts.CheckRoom(&rec); !ok {
+		return false
+	}
+	if chain := ts.Budgets.Chain(rec.Budget, 0); len(chain) > 0 && chain[len(chain)-1].ID != id {
+		outer := chain[len(chain)-1].ID
+		if chain.Customer() != nil || !mayEnclose(outer) {
+			return false
+		}
+		table.Enclose(outer, id)
+	}
+	ts.Forest.SetCustomer(ref, id, rec.Meta)
+	return true
+}
+
+func CanBeKey(rec *token.Record) bool {
+	return !rec.HasPolicy(policy.Root) && !IsWrapping(rec) && !rec.FromLogin()
+}
+
+// WithCustomer returns a copy of meta that has the name of a customer.
+func WithCustomer(meta map[string]string, name string) map[string]string {
+	with := map[string]string{budget.CustomerKey: name}
+	maps.Copy(with, meta)
+	return with
+}
+
+// NamesAnotherCustomer reports whether the metadata of rec has another customer than name. Joining never
+// replaces that value, because a lock may select the token by it. The customer of its creator counts too:
+// the holder of a key must not choose the one that pays.
+func NamesAnotherCustomer(rec *token.Record, name string) bool {
+	differs := func(meta map[string]string) bool {
+		other, has := meta[budget.CustomerKey]
+		return has && other != name
+	}
+	ofCreator := rec.Login.Account.Apply(nil)[budget.CustomerKey]
+	return differs(rec.Meta) || rec.Inherited != nil && differs(rec.Inherited.Meta) || ofCreator != "" && ofCreator != name
+}

@@ -1,0 +1,47 @@
+package core
+
+import (
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Hook lists the functions that features have added, in the order of the features. That order can
+// reach the state and the events.
+type Hook[F any] []F
+
+// Add appends a function.
+func (h *Hook[F]) Add(f F) { *h = append(*h, f) }
+
+// Hooks are the places at which the core calls features, besides the methods of their commands and
+// areas. A hook that admits something returns a refusal and false, or else true.
+type Hooks struct {
+	AdmitProposal Hook[func(*Machine, Command) (Result, bool)] // before its caller is checked
+	// AdmitToken gets a new token, and the token that makes it without sudo, or 0.
+	AdmitToken Hook[func(m *Machine, rec *token.Record, holder forest.Ref) (Result, bool)]
+	AdmitMount Hook[func(*Machine, mount.Mount) (Result, bool)]
+	// AdmitLogin and LoggedIn get the transaction of a login, and its Login.Alias.
+	AdmitLogin Hook[func(m *Machine, t *Transact, alias string) (Result, bool)]
+	LoggedIn   Hook[func(m *Machine, t *Transact, alias string)]
+
+	// HoldToken returns the reason why a token, which may be 0, is refused for now, or "".
+	HoldToken Hook[func(m *Machine, ref forest.Ref, now token.Instant) string]
+	// LimitRenewal returns the rules for the renewal of a token, which it may narrow.
+	LimitRenewal Hook[func(*Machine, token.Record, TTLRules) TTLRules]
+	KeyReplaced  Hook[func(*Machine, token.Hash)]
+	// CountCostlyTokens returns the number of tokens whose removal takes long; see costlyStep.
+	CountCostlyTokens Hook[func(*Machine) int]
+
+	RevokingToken   Hook[func(*Machine, forest.Ref)] // a live one that a request names
+	RevokingUnknown Hook[func(*Machine, Target)]
+	RevokingMatches Hook[func(*Machine, RecentRevocation)]           // the tokens of a path or a filter
+	RevokingPrefix  Hook[func(m *Machine, path string, forced bool)] // all that was issued there
+	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
+	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
+
+	// Restoring gets a state before it is merged with the present one.
+	Restoring Hook[func(*Machine)]
+	// A restore to a moment calls these hooks in this order. The last one follows the merge.
+	BeforeLaterCommand                           Hook[func(Past, Command)]
+	RemovalsApplied, DeathsApplied, MomentMerged Hook[func(Past)]
+}

@@ -1,0 +1,83 @@
+package core
+
+import (
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// maxUsedUpScan bounds the work of a revocation by filter in Apply: the bytes of the answers of
+	// used-up tokens, times the conditions of the filter.
+	maxUsedUpScan = 32 << 20
+	// usedUpPage is the number of used-up tokens that one call of OwnUsedUp visits.
+	usedUpPage = 128
+)
+
+// DropUsedUp drops the answers of the used-up tokens that a bounded filter selects. If there are too
+// many to evaluate it, it drops those of all used-up tokens, so that none escapes. That repeats no
+// effect, because these tokens can make no new request.
+func (d *Deduplication) DropUsedUp(f *filter.Filter) {
+	if !d.meta.Supports(ProofVersion) {
+		return
+	}
+	if d.Answers.UsedUpBytes() > maxUsedUpScan/max(1, len(f.Conditions())) {
+		d.Answers.DropAllUsedUp()
+		return
+	}
+	var selected []token.Hash
+	for _, u := range d.Answers.UsedUpFrom("") {
+		// A token that was used up before the upgrade has left no record that could clear it.
+		if u.Token == nil || d.tokens.Detach(u.Token, u.Parent, d.meta.At).matches(f) {
+			selected = append(selected, u.Hash)
+		}
+	}
+	for _, h := range selected {
+		d.Answers.Drop(h)
+	}
+}
+
+// OwnUsedUp returns the used-up tokens of a holder that still have answers and that a bounded filter
+// selects, only in the tree of below if that is not empty. It visits one page, which starts at from.
+// next is the argument for the following call, "" after the last page.
+func (d *Deduplication) OwnUsedUp(
+	scope OwnScope, below token.Accessor, f *filter.Filter, from string, now token.Instant,
+) (selected []token.Accessor, next string) {
+	ts, visited := d.tokens, 0
+	owned := ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity)
+	tree := owned
+	if below != "" {
+		tree = ts.OwnershipOf(ts.Forest.FindAccessor(below), false)
+	}
+	for position, u := range d.Answers.UsedUpFrom(from) {
+		if visited++; visited > usedUpPage {
+			return selected, position
+		}
+		if ownsUsedUp(owned, u) && ownsUsedUp(tree, u) && ts.Detach(u.Token, u.Parent, d.meta.Now(now)).matches(f) {
+			selected = append(selected, u.Token.Accessor)
+		}
+	}
+	return selected, ""
+}
+
+// UsedUpAccessor returns the accessor of a used-up token for RevokeOwn.UsedUp, "" if it has no answers.
+func (d *Deduplication) UsedUpAccessor(t Target) token.Accessor {
+	if u, ok := d.Answers.FindUsedUp(t.Token, t.Accessor); ok && u.Token != nil {
+		return u.Token.Accessor
+	}
+	return ""
+}
+
+// DropOwnUsedUp drops the answers of the holder's used-up tokens among accessors.
+func (d *Deduplication) DropOwnUsedUp(owned *forest.Ownership, accessors []token.Accessor) {
+	for _, a := range accessors {
+		if u, ok := d.Answers.FindUsedUp(token.Hash{}, a); ok && ownsUsedUp(owned, u) {
+			d.Answers.Drop(u.Hash)
+		}
+	}
+}
+
+func ownsUsedUp(o *forest.Ownership, u idempotency.UsedUpCaller) bool {
+	return u.Token != nil && o.IncludesRemoved(u.Token.Login, u.Parent)
+}

@@ -1,0 +1,68 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// LastRestore describes the last restore of a snapshot.
+type LastRestore struct {
+	// StoreEpoch counts the restores; 0 means none.
+	StoreEpoch uint64 `cbor:"1,keyasint"`
+	// Restored is the time of the last restore, Snapshot that of the restored snapshot.
+	Restored token.Instant `cbor:"2,keyasint"`
+	Snapshot token.Instant `cbor:"3,keyasint"`
+	// Cluster is the ID of the cluster that the snapshot came from.
+	Cluster string `cbor:"4,keyasint"`
+	// Undo is empty after the restore of a snapshot. For a moment, it has the word "undo" and the names of
+	// RewindConfig, with spaces between them. Since RecoveryVersion.
+	Undo string `cbor:"5,keyasint,omitempty"`
+}
+
+// Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came
+// from another cluster.
+func (m *Machine) Restored() (at token.Instant, foreign bool) {
+	l := &m.Restores.Last
+	return l.Restored, l.Restored != 0 && l.Cluster != m.Meta.Cluster.ClusterID
+}
+
+// LastRestore returns the last restore, zero if there was none.
+func (f *Frozen) LastRestore() LastRestore { return FrozenOf[restoreRecord](f).Last }
+
+// RowLastRestore is the kind of the snapshot row of the last restore.
+const RowLastRestore RowKind = 70
+
+// restoreRecord is the area of the last restore. A copy is immutable.
+type restoreRecord struct{ Last LastRestore }
+
+func (*restoreRecord) BelongsTo() Side { return Site }
+
+func (r *restoreRecord) Merge(mg *RestoreMerge) {
+	r.Last = LastRestore{
+		StoreEpoch: max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,
+		Restored:   mg.Restored.Meta.At, Snapshot: mg.Snapshot.At, Cluster: mg.Snapshot.Cluster.ClusterID,
+	}
+}
+
+func (r *restoreRecord) RowTypes(*Restorer) []RowType {
+	return []RowType{NewRowType(RowLastRestore, "lineage", r.restore)}
+}
+
+// restore sets the last restore from its only row.
+func (r *restoreRecord) restore(l LastRestore) error {
+	if r.Last.StoreEpoch != 0 || l.StoreEpoch == 0 {
+		return fmt.Errorf("a last restore of store epoch %d after one of %d", l.StoreEpoch, r.Last.StoreEpoch)
+	}
+	r.Last = l
+	return nil
+}
+
+func (*restoreRecord) Check(*Machine) error         { return nil }
+func (*restoreRecord) Memory() []MemoryCount        { return nil }
+func (r *restoreRecord) Freeze(*Machine) FrozenArea { return *r }
+func (restoreRecord) Portable() FrozenArea          { return nil }
+
+func (r restoreRecord) Rows() []RowSet {
+	return []RowSet{RowIf(r.Last.StoreEpoch != 0, RowLastRestore, r.Last)}
+}

@@ -1,0 +1,205 @@
+package core
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+// EnableMount adds a mount. The proposer has generated its UUID and accessor.
+type EnableMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*EnableMount) Kind() Kind                 { return KindEnableMount }
+func (*EnableMount) GoingBack(*Machine) Outcome { return Undone }
+func (c *EnableMount) Sender() Caller           { return c.Caller }
+
+func (*EnableMount) Growth(*Machine) Growth { return OrdinaryGrowth }
+
+func (c *EnableMount) Apply(m *Machine, _ *ApplyContext) Result {
+	if r := c.Check(m); r.Code != 0 {
+		return r
+	}
+	for _, admit := range m.Hooks.AdmitMount {
+		if r, ok := admit(m, c.Mount); !ok {
+			return r
+		}
+	}
+	return c.Add(m)
+}
+
+// Check returns a refusal if the table cannot take the mount.
+func (c *EnableMount) Check(m *Machine) Result {
+	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
+		return Refuse(Invalid, refusal.IncompleteMount)
+	}
+	if err := mount.CheckPath(c.Mount.Path, "", m.Mounts.Enabled); err != nil {
+		return RefuseFor(Invalid, err)
+	}
+	for _, mt := range ordered.All(m.Mounts.Enabled) {
+		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
+			return Refuse(Invalid, refusal.DuplicateMountID)
+		}
+	}
+	if _, disabled := ordered.Get(m.Mounts.Disabled, c.Mount.UUID); disabled {
+		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
+	}
+	if ordered.Len(m.Mounts.Enabled)+ordered.Len(m.Mounts.Disabled) >= MaxMounts {
+		return Refuse(Invalid, refusal.TooManyMounts, MaxMounts)
+	}
+	return Result{}
+}
+
+func (c *EnableMount) Add(m *Machine) Result {
+	PutCounted(&m.Mounts.Enabled, c.Mount.Path, c.Mount, mount.Footprint)
+	return m.Rules.BumpEpoch(MountKey(c.Mount.Path))
+}
+
+// TuneMount changes the settings of a mount. Its path, type, accessor and UUID cannot change.
+type TuneMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*TuneMount) Kind() Kind                 { return KindTuneMount }
+func (*TuneMount) GoingBack(*Machine) Outcome { return Undone }
+func (c *TuneMount) Sender() Caller           { return c.Caller }
+
+// Stale reports a change of the mount, which the proposer read before writing it.
+func (c *TuneMount) Stale(m *Machine, epoch uint64) bool {
+	return m.Rules.Changes.Since(MountKey(c.Mount.Path), epoch)
+}
+
+func (c *TuneMount) Growth(m *Machine) Growth {
+	if old, ok := ordered.Get(m.Mounts.Enabled, c.Mount.Path); ok {
+		return replacing(mount.Footprint(old), mount.Footprint(c.Mount))
+	}
+	return OrdinaryGrowth
+}
+
+func (c *TuneMount) Apply(m *Machine, _ *ApplyContext) Result {
+	old, ok := m.Mounts.MountAt(c.Mount.Path, c.Mount.UUID)
+	if !ok {
+		return Refuse(NotFound, refusal.MountNotFound, mount.ShortPath(c.Mount.Path))
+	}
+	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
+		return Refuse(Invalid, refusal.MountIdentityChanged)
+	}
+	PutCounted(&m.Mounts.Enabled, c.Mount.Path, c.Mount, mount.Footprint)
+	return m.Rules.BumpEpoch(MountKey(c.Mount.Path))
+}
+
+// DisableMount removes a mount. In the same step it revokes the tokens that were issued below its
+// path, with their descendants, the leases and the tied certificates. It deletes the storage, secrets,
+// failed logins and the certificates that are not revoked. A missing mount is no error.
+type DisableMount struct {
+	Caller Caller `cbor:"1,keyasint"`
+	Path   string `cbor:"2,keyasint"`
+}
+
+func (*DisableMount) Kind() Kind       { return KindDisableMount }
+func (c *DisableMount) Sender() Caller { return c.Caller }
+func (*DisableMount) Traits() Traits   { return Traits{RevokesOthers: true} }
+
+func (c *DisableMount) Apply(m *Machine, _ *ApplyContext) Result {
+	if c.Path == TokenMount {
+		return Refuse(Invalid, refusal.TokenMountNotRemovable)
+	}
+	mt, ok := ordered.Get(m.Mounts.Enabled, c.Path)
+	if !ok {
+		return Result{}
+	}
+	m.Mounts.Enabled = ordered.Delete(m.Mounts.Enabled, c.Path)
+	for _, hook := range m.Hooks.MountLeft {
+		hook(m, mt, "")
+	}
+	if _, isKept := ordered.Get(m.Mounts.Disabled, mt.UUID); !isKept {
+		m.Mounts.SetStorage(mt.UUID, storage.Store{})
+	}
+	m.Entities.Store.RemoveMount(mt.Accessor, m.Entities.NextStamp())
+	r := m.Rules.BumpEpoch(MountKey(c.Path))
+	r.Count = m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
+	return r
+}
+
+func (c *DisableMount) GoingBack(m *Machine) Outcome {
+	mt, _ := m.Mounts.Get(c.Path)
+	return RemovalsHold.By(func(p Past) { p.KeepDisabledMount(c.Path, mt.UUID) })
+}
+
+// MoveMount changes the path of a mount. Its storage stays. Like Vault, it revokes everything that
+// was issued at the old path.
+type MoveMount struct {
+	Caller Caller `cbor:"1,keyasint"`
+	From   string `cbor:"2,keyasint"`
+	To     string `cbor:"3,keyasint"`
+}
+
+func (*MoveMount) Kind() Kind                 { return KindMoveMount }
+func (*MoveMount) GoingBack(*Machine) Outcome { return TokensHold }
+func (c *MoveMount) Sender() Caller           { return c.Caller }
+func (*MoveMount) Price() uint64              { return 1 } // it revokes only as a side effect
+func (*MoveMount) Traits() Traits             { return Traits{RevokesOthers: true} }
+
+func (c *MoveMount) Apply(m *Machine, _ *ApplyContext) Result {
+	mt, ok := ordered.Get(m.Mounts.Enabled, c.From)
+	switch {
+	case !ok:
+		return Refuse(Invalid, refusal.RemountSourceNotFound, c.From)
+	case c.From == TokenMount:
+		return Refuse(Invalid, refusal.MountNotMovable, c.From)
+	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
+		return Refuse(Invalid, refusal.RemountAcrossAuth, c.From, c.To)
+	}
+	if err := mount.CheckPath(c.To, c.From, m.Mounts.Enabled); err != nil {
+		return RefuseFor(Invalid, err)
+	}
+	m.Mounts.Enabled = ordered.Delete(m.Mounts.Enabled, c.From)
+	moved := mt
+	moved.Path = c.To
+	PutCounted(&m.Mounts.Enabled, c.To, moved, mount.Footprint)
+	for _, hook := range m.Hooks.MountLeft {
+		hook(m, mt, c.To)
+	}
+	m.Rules.BumpEpoch(MountKey(c.From))
+	r := m.Rules.BumpEpoch(MountKey(c.To))
+	r.Count = m.RevokeTokensBelow(strings.TrimSuffix(c.From, "/"))
+	return r
+}
+
+// PutMount writes a mount and increments the authorisation epoch.
+type PutMount struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Mount  mount.Mount `cbor:"2,keyasint"`
+}
+
+func (*PutMount) Kind() Kind                 { return KindPutMount }
+func (*PutMount) GoingBack(*Machine) Outcome { return Undone }
+func (c *PutMount) Sender() Caller           { return c.Caller }
+
+// Stale reports a change of the mount, which the proposer read before writing it.
+func (c *PutMount) Stale(m *Machine, epoch uint64) bool {
+	return m.Rules.Changes.Since(MountKey(c.Mount.Path), epoch)
+}
+
+func (c *PutMount) Growth(m *Machine) Growth { return (*TuneMount)(c).Growth(m) }
+
+func (c *PutMount) Apply(m *Machine, _ *ApplyContext) Result {
+	if !strings.HasSuffix(c.Mount.Path, "/") || c.Mount.Type == "" {
+		return Refuse(Invalid, refusal.InvalidMount)
+	}
+	if old, ok := ordered.Get(m.Mounts.Enabled, c.Mount.Path); ok && old.UUID != c.Mount.UUID {
+		return Refuse(Invalid, refusal.MountPathTaken, mount.ShortPath(c.Mount.Path))
+	} else if !ok {
+		if err := mount.CheckPath(c.Mount.Path, "", m.Mounts.Enabled); err != nil {
+			return RefuseFor(Invalid, err)
+		}
+	}
+	PutCounted(&m.Mounts.Enabled, c.Mount.Path, c.Mount, mount.Footprint)
+	return m.Rules.BumpEpoch(MountKey(c.Mount.Path))
+}

@@ -1,0 +1,79 @@
+package core
+
+import (
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// OwnTreeVersion is the cluster version from which holders revoke and lock their own tokens.
+const OwnTreeVersion = 6
+
+// The bounds of a holder's requests. Apply evaluates no filter for a holder: the proposer selects
+// the tokens, and Apply verifies that each is the holder's.
+const (
+	// MaxOwnTokens is the number of tokens that a holder's request reads, or that its lock covers.
+	MaxOwnTokens = 10_000
+	// MaxOwnTargets is the number of trees that one RevokeOwn names.
+	MaxOwnTargets = 1024
+
+	maxOwnBytes = 8 << 20
+	maxOwnSteps = 1 << 16
+)
+
+// OwnScope names the tokens on which a holder acts: its own token and the descendants of that.
+type OwnScope struct {
+	Token token.Hash
+	// Entity asks for the other tokens of its entity, too. Only the token of a login gets them. A
+	// child has the entity of its parent, and would otherwise reach that parent and its siblings.
+	Entity bool
+}
+
+// OwnershipOf returns the tokens of a holder, which may be 0. entity is as in OwnScope.
+func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership {
+	var entities []string
+	if holder != 0 && entity && ts.Forest.Parent(holder) == 0 {
+		if login := ts.Forest.Token(holder).Login(); login.Mount != "" && login.Entity != "" {
+			entities = ts.Identities.Store.AllIDs(login.Entity)
+		}
+	}
+	return ts.Forest.NewOwnership(holder, entities, maxOwnSteps)
+}
+
+// Holds reports whether the accessor belongs to the holder or to one of its live tokens.
+func (ts *Tokens) Holds(scope OwnScope, a token.Accessor, now token.Instant) bool {
+	r := ts.Forest.FindAccessor(a)
+	return ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity).Includes(r) && ts.Forest.Alive(r, ts.Meta.Now(now))
+}
+
+// HoldsEntity reports whether the scope includes the tokens of the holder's entity.
+func (ts *Tokens) HoldsEntity(scope OwnScope) bool {
+	return len(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity).Entities) > 0
+}
+
+// OwnTokens copies the live tokens of a holder, or those in the tree of below if it is not empty.
+// The result is empty if below is not one of them. If there are too many, it has the upper levels,
+// and complete is false.
+func (ts *Tokens) OwnTokens(
+	scope OwnScope, below token.Accessor, now token.Instant,
+) (members []forest.Member, complete bool) {
+	return ts.WalkOwn(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity), below, ts.Meta.Now(now))
+}
+
+func (ts *Tokens) WalkOwn(
+	o *forest.Ownership, below token.Accessor, now token.Instant,
+) (members []forest.Member, complete bool) {
+	w := ts.Forest.NewBoundedWalk(now, forest.WalkBounds{Tokens: MaxOwnTokens, Bytes: maxOwnBytes, Steps: maxOwnSteps})
+	if below != "" {
+		if top := ts.Forest.FindAccessor(below); o.Includes(top) {
+			w.AddTree(top)
+		}
+		return w.Finish()
+	}
+	if o.Holder != 0 {
+		w.AddTree(o.Holder)
+	}
+	for _, id := range o.Entities {
+		w.AddEntity(id)
+	}
+	return w.Finish()
+}

@@ -1,0 +1,81 @@
+package core
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+// KeptStorageVersion is the cluster version from which a restore keeps the entries below
+// storage.KeptPrefix.
+const KeptStorageVersion = 7
+
+// SetLayouts gives m the layouts of the engines, before m is merged as a restored state or observed by a
+// Rewind. Apply never reads them.
+func (m *Machine) SetLayouts(l storage.Layouts) { m.Mounts.Layouts = l }
+
+func LayoutOf(l storage.Layouts, mt *mount.Mount) storage.Layout {
+	if mt.Auth() {
+		return l.Methods[mt.Type]
+	}
+	return l.Secrets[mt.Type]
+}
+
+// keepStorage carries the present entries below storage.KeptPrefix over into the restored state. A
+// mount with such entries stays even if the snapshot lacks it. The data keys of another cluster could
+// not decrypt the entries, so its snapshot removes them, and the report names them.
+func (t *MountTable) keepStorage(mg *RestoreMerge) {
+	if !mg.Restored.Meta.Supports(KeptStorageVersion) {
+		return
+	}
+	present, restored := &mg.Present.Mounts, t.UUIDs()
+	for _, mt := range ordered.All(present.Enabled) {
+		s, hasKept := ordered.At(t.Stores, mt.UUID), false
+		ordered.At(present.Stores, mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
+			switch old := s.Find(key); {
+			case !mg.SameCluster && !restored[mt.UUID]:
+				mg.Kept.addEntry(&mt, key, RestoreRemoves)
+			case mg.SameCluster && (old.Version == 0 || !bytes.Equal(old.Value, e.Value)):
+				s, hasKept = s.Put(key, e), true
+				mg.Kept.addEntry(&mt, key, RestoreKeeps)
+			}
+			return true
+		})
+		switch {
+		case hasKept && restored[mt.UUID]:
+			t.SetStorage(mt.UUID, s)
+		case hasKept:
+			t.keepMount(mg, mt)
+		}
+	}
+}
+
+// keepMount adds a mount that was enabled after the snapshot. If a restored mount needs its path, it
+// moves to the path that its accessor names.
+func (t *MountTable) keepMount(mg *RestoreMerge, mt mount.Mount) {
+	name := mt.Path
+	if t.overlaps(mt.Path) {
+		for mt.Path = mt.Accessor + "/"; t.overlaps(mt.Path); {
+			mt.Path = "_" + mt.Path
+		}
+		name += " at " + mt.Path
+	}
+	PutCounted(&t.Enabled, mt.Path, mt, mount.Footprint)
+	t.SetStorage(mt.UUID, ordered.At(mg.Present.Mounts.Stores, mt.UUID))
+	mg.Kept.Add("mount", RestoreKeeps, name)
+}
+
+func (t *MountTable) overlaps(path string) bool {
+	return slices.ContainsFunc(t.All(), func(mt mount.Mount) bool { return mount.Conflict(mt.Path, path) })
+}
+
+// addEntry adds an entry of a mount's storage.
+func (cs *RestoreChanges) addEntry(mt *mount.Mount, key string, effect RestoreEffect) {
+	key = strings.TrimPrefix(key, storage.KeptPrefix)
+	segment, _, _ := strings.Cut(key, "/")
+	cs.Add(mt.Type+"/"+segment, effect, mt.Path+key)
+}

@@ -1,0 +1,72 @@
+package core
+
+import "github.com/tokengrove/grove/fsm/revokedpath"
+
+// revokedPaths holds the source paths whose batch tokens are revoked. A copy is immutable.
+type revokedPaths struct{ revokedpath.Table }
+
+// revoke revokes the batch tokens that e covers.
+func (p *revokedPaths) revoke(e revokedpath.Entry, md *Metadata) {
+	if md.Supports(FairEvictionVersion) {
+		p.MergeLargestMount()
+	}
+	p.Add(e)
+}
+
+func (p *revokedPaths) Check(m *Machine) error { return p.Table.Check(m.StateVersion()) }
+
+func (p *revokedPaths) Memory() []MemoryCount {
+	return CountedAs("revoked_paths", func() int { return p.Footprint() })
+}
+
+func (*revokedPaths) BelongsTo() Side { return Data }
+
+// Merge invalidates the batch tokens that were issued between the snapshot and the restore.
+func (p *revokedPaths) Merge(mg *RestoreMerge) {
+	from := mg.SnapshotVersion
+	if !mg.SameCluster && !mg.SnapshotHasKeys {
+		from = revokedpath.Version{} // the present keys have sealed no token of the snapshot
+	}
+	p.AddLostRange(revokedpath.LostRange{From: from, To: mg.Restored.StateVersion(), At: mg.Restored.Meta.At})
+	if mg.SameCluster {
+		p.keepJoins(mg)
+	}
+}
+
+// The kinds of the snapshot rows of revoked paths.
+const (
+	RowRevokedPath RowKind = 101
+	RowLostRange   RowKind = 102
+)
+
+func (p *revokedPaths) RowTypes(*Restorer) []RowType {
+	return []RowType{
+		NewRowType(RowRevokedPath, "revoked_paths", p.Restore),
+		NewRowType(RowLostRange, "lost_ranges", p.RestoreLostRange),
+	}
+}
+
+func (p *revokedPaths) Freeze(*Machine) FrozenArea { return *p }
+func (revokedPaths) Portable() FrozenArea          { return nil }
+
+func (p revokedPaths) Rows() []RowSet {
+	return []RowSet{RowsOf(RowRevokedPath, p.All()), RowsOf(RowLostRange, p.LostRanges())}
+}
+
+// Compare adds the paths that were revoked since the snapshot. The batch tokens that
+// they had issued before the snapshot work again, and cannot be listed.
+func (p revokedPaths) Compare(c *RestoreComparison) {
+	if c.Restored.header.Salt != c.Present.header.Salt {
+		return
+	}
+	present := FrozenOf[revokedPaths](c.Present)
+	known := make(map[revokedpath.Entry]bool, p.Len())
+	for _, e := range p.All() {
+		known[e] = true
+	}
+	for _, e := range present.All() {
+		if !known[e] && !isJoin(e) {
+			c.Changes.Add("batch_tokens_of_path", RestoreReturns, e.Prefix)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package core
+
+import "github.com/tokengrove/grove/fsm/refusal"
+
+// These cluster versions concern the core too, or several features.
+
+// SecretsVersion is the cluster version from which KV mounts exist, and from which only the memory
+// budget bounds the storage of a mount.
+const SecretsVersion = 5
+
+// UsageVersion is the cluster version from which tokens and roles may have TrackUsage, and from
+// which RecordUsage is accepted.
+const UsageVersion = 6
+
+// MigrationVersion is the cluster version from which a migration copies objects exactly:
+// ImportSecret exists, ImportLogin accepts a disabled entity, AdoptionConfig has more fields, an
+// alias may get a new ID, and a mount may have managed keys, a listed type or an accessor with
+// identity.AnyCaseSuffix.
+const MigrationVersion = 7
+
+// EscrowVersion is the cluster version from which unseal keys hold the seal key in escrow.
+const EscrowVersion = 7
+
+// ArchiveVersion is the cluster version from which a cluster can archive its log, or be a standby.
+const ArchiveVersion = 7
+
+// RecoveryVersion is the cluster version from which drills and recoveries are accepted.
+const RecoveryVersion = 7
+
+var RecoveryRequirement = Since(RecoveryVersion, refusal.RecoveryUnsupported)

@@ -1,0 +1,156 @@
+package core
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// CostOf returns the units that the budget of its caller must have left for c. An empty budget must
+// end nothing and must not keep anything alive, so revocations and a token's own renewal are free.
+func CostOf(c Command) uint64 {
+	if p, ok := c.(Pricer); ok {
+		return p.Price()
+	}
+	if _, ok := c.(Authorized); !ok || TraitsOf(c).RevokesOthers {
+		return 0
+	}
+	return 1 + uint64(TraitsOf(c).Extra)
+}
+
+// applyAndSpend applies the command of a caller with a budget, if all its budgets can pay. As with
+// uses, a refused command is paid for, and the first of two commands is not.
+func (m *Machine) applyAndSpend(c Command, x *ApplyContext) Result {
+	b := &m.Tokens.Budgets
+	var buffer [budget.MaxDepth]budget.Budget
+	chain, cost := b.Table.AppendChain(buffer[:0], x.Budget, x.At), CostOf(c)
+	if short := chain.Short(cost); short != nil {
+		return RefuseSpending(short, cost, x.At)
+	}
+	x.paying = true
+	r := m.applyIfSupported(c, x)
+	if cost == 0 || r.Stale || r.retryable() || TraitsOf(c).Uncharged {
+		return r
+	}
+	if p, ok := c.(ResultPricer); ok {
+		cost = p.PriceOf(m, r)
+	}
+	m.Tokens.spend(chain, cost, x)
+	if _, isRead := c.(*UseToken); isRead {
+		return m.Tokens.describeSpender(chain, x)
+	}
+	return r
+}
+
+// spend takes cost units from the budgets of the caller.
+func (ts *Tokens) spend(chain budget.Chain, cost uint64, x *ApplyContext) {
+	if cost == 0 || !chain.LimitsRequests() {
+		return
+	}
+	ts.Budgets.Table.Spend(chain, cost)
+	ts.Budgets.spent += cost
+	caller := func() token.Accessor {
+		if x.Caller == 0 {
+			return ""
+		}
+		return token.Accessor(strings.Clone(string(ts.Forest.Record(x.Caller).Accessor))) // it shares the token's texts
+	}
+	for i := range chain {
+		b := &chain[i]
+		if ts.Budgets.Table.MarkLow(b, caller) {
+			ts.addSpendingEvent(EventBudgetLow, b.ID, x)
+		}
+		if b.Limits.Requests > 0 && b.RequestsLeft() == 0 {
+			ts.addSpendingEvent(EventBudgetExhausted, b.ID, x)
+		}
+	}
+}
+
+func (ts *Tokens) addSpendingEvent(typ EventType, id token.BudgetID, x *ApplyContext) {
+	e := ts.Budgets.Event(typ, id)
+	if x.Caller != 0 {
+		e.Token = ts.Forest.Token(x.Caller).Copy()
+	}
+	ts.Meta.Events.Add(e)
+}
+
+// describeSpender returns the result of a read that was paid for. It has all that a lookup of the
+// caller shows, so that its proposer need not wait for its replica.
+func (ts *Tokens) describeSpender(chain budget.Chain, x *ApplyContext) Result {
+	r := budgetsResult(chain)
+	if x.Caller != 0 && !ts.Forest.Token(x.Caller).UseLimited() {
+		r.Caller = new(ts.Forest.Record(x.Caller))
+	}
+	return r
+}
+
+// RefuseSpending returns the refusal by a budget that has less than cost units left. Result.Granted
+// is the time until a refill helps, 0 if none does.
+func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
+	switch {
+	case cost > b.Limits.Requests:
+		return Refuse(TooMany, refusal.CostExceedsBudget, cost, b.ID, b.Limits.Requests)
+	case b.RefillAt == 0:
+		return Refuse(TooMany, refusal.BudgetSpent, b.ID, b.RequestsLeft(), b.Limits.Requests)
+	}
+	r := Refuse(TooMany, refusal.BudgetSpentUntil, b.ID, b.RequestsLeft(), b.Limits.Requests,
+		b.RefillAt.Time().Format(time.RFC3339))
+	r.Granted = b.RefillAt.Sub(now)
+	return r
+}
+
+// From briefSpendingVersion on, the result of SpendBudget has the caller only after a use. A check has
+// read that record after its barrier, and every replica would copy it.
+const briefSpendingVersion = 7
+
+// SpendBudget pays for an authorization check of a caller with a budget. Like ChargeToken, it
+// charges nothing and returns Replayed while the receipt for Key is valid.
+type SpendBudget struct {
+	Caller Caller      `cbor:"1,keyasint"`
+	Cost   uint64      `cbor:"2,keyasint,omitempty"`
+	Use    bool        `cbor:"3,keyasint,omitempty"` // also consume one use of a use-limited caller
+	Key    receipt.Key `cbor:"4,keyasint,omitzero"`  // zero: no receipt
+}
+
+func (*SpendBudget) Kind() Kind                 { return KindSpendBudget }
+func (*SpendBudget) GoingBack(*Machine) Outcome { return FromPresent }
+func (c *SpendBudget) Sender() Caller           { return c.Caller }
+func (*SpendBudget) Price() uint64              { return 0 } // it pays its own cost
+func (*SpendBudget) Traits() Traits             { return Traits{CopiesTexts: true, Uncharged: true} }
+
+func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
+	ts, hasKey := &m.Tokens, c.Key != receipt.Key{}
+	var buffer [budget.MaxDepth]budget.Budget
+	chain := ts.Budgets.Table.AppendChain(buffer[:0], x.Budget, x.At)
+	switch short := chain.Short(c.Cost); {
+	case len(chain) == 0:
+		return Refuse(Invalid, refusal.CallerWithoutBudget)
+	case hasKey && ts.Receipts.Has(c.Key, x.At):
+		return Result{Code: Replayed}
+	case short != nil:
+		return RefuseSpending(short, c.Cost, x.At)
+	}
+	ts.spend(chain, c.Cost, x)
+	r := budgetsResult(chain)
+	if !m.Meta.Supports(briefSpendingVersion) {
+		r = ts.describeSpender(chain, x)
+	}
+	var usedUp *receipt.UsedUp
+	if c.Use && x.Caller != 0 && ts.Forest.Token(x.Caller).UseLimited() {
+		if r.Caller = ts.chargeUse(x.Caller); r.Caller.UsesLeft == 0 {
+			usedUp = &receipt.UsedUp{
+				Record: ts.Forest.Record(x.Caller), Parent: m.Dedup.afterDeathOf(x.Caller, r.Caller).Parent,
+			}
+		}
+		m.revokeIfUsedUp(x.Caller, r.Caller)
+	}
+	if hasKey {
+		ts.Receipts.Trim(m.Budget.EvictingLimit())
+		ts.Receipts.Add(c.Key, x.At, usedUp)
+	}
+	return r
+}

@@ -1,0 +1,187 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// DelegationVersion is the cluster version from which tokens store token.Limits, and from which
+// PutDelegation and AddCeilings are accepted.
+const DelegationVersion = 6
+
+// Delegation describes the creation of a token by another one.
+type Delegation struct {
+	Creator token.Holder
+	// Elevated is as in CreateToken.
+	Elevated bool
+	// Enforced is Machine.EnforcesCeilings.
+	Enforced bool
+}
+
+// Limits returns the limits of rec, whose own Limits hold the narrowing that the creator asks for.
+// Apply calls it for a service token, and the proposer for a batch token.
+//
+// Ceilings are stored even if the cluster does not enforce them, so that the switch need not guess.
+func (d Delegation) Limits(rec *token.Record) (token.PackedLimits, error) {
+	if !rec.Limits.Valid() {
+		return "", refusal.New(refusal.InvalidLimits)
+	}
+	inherited, ok := d.Creator.Limits.Unpack().ForChild()
+	if !ok {
+		return "", refusal.New(refusal.NoGenerationLeft)
+	}
+	l := inherited.Narrow(rec.Limits.Unpack())
+	switch {
+	case l.Generations > token.MaxGenerations || l.Addresses && len(rec.BoundCIDRs) == 0:
+		return "", refusal.New(refusal.InvalidLimits)
+	case len(l.Rules) > token.MaxRuleSets || l.CountRules() > token.MaxRules:
+		return "", refusal.New(refusal.TooManyInlineRules, token.MaxRules, token.MaxRuleSets)
+	case !d.derives(rec):
+		return l.PackWithinBounds()
+	}
+	packed, err := l.Below(d.Creator, rec.Policies, rec.Login.Entity).PackWithinBounds()
+	if err != nil && !d.Enforced {
+		return l.PackWithinBounds() // an upgrade refuses no token; the switch reports this one
+	}
+	return packed, err
+}
+
+// derives reports whether rec has its rights from its creator, and not from sudo or a role. The
+// root policy needs no ceiling.
+func (d Delegation) derives(rec *token.Record) bool {
+	ownEntity := rec.Login.Entity != "" && rec.Login.Entity != d.Creator.Entity
+	return !d.Elevated && !ownEntity && !slices.Contains(d.Creator.Policies, policy.Root)
+}
+
+// BindsOrphan reports whether rec is an orphan that gets the entities of its creator below
+// CreatorVersion. From then on, token.Record.BindTo decides that.
+func (d Delegation) BindsOrphan(rec *token.Record) bool {
+	return d.Enforced && !d.Elevated && rec.Orphan() && rec.Role == ""
+}
+
+// assignLimits completes the limits of a token that its caller creates. It returns a refusal and
+// false if the limits of the caller forbid the token.
+func (m *Machine) assignLimits(c *CreateToken, x *ApplyContext) (r Result, ok bool) {
+	rec := &c.Token
+	if !m.Meta.Supports(DelegationVersion) || x.Caller == 0 {
+		return r, true // see checkLimits
+	}
+	caller := m.Tokens.Forest.Token(x.Caller)
+	login := caller.Login()
+	isPlain := rec.Limits == "" && caller.Limits() == ""
+	if isPlain && (c.Elevated ||
+		login.Entity == rec.Login.Entity && login.Creators == rec.Login.Creators && caller.HasExactly(rec.Policies)) {
+		return r, true
+	}
+	d := Delegation{Creator: caller.Holder(), Elevated: c.Elevated, Enforced: m.EnforcesCeilings()}
+	limits, err := d.Limits(rec)
+	if err != nil {
+		return RefuseFor(Invalid, err), false
+	}
+	if rec.Limits = limits; d.BindsOrphan(rec) {
+		rec.Login = login.ForOrphan()
+	}
+	return r, true
+}
+
+// checkLimits returns a refusal and false if rec has limits that assignLimits has not checked.
+func (ts *Tokens) checkLimits(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
+	switch {
+	case rec.Limits == "":
+	case !ts.Meta.Supports(DelegationVersion):
+		return Refuse(Invalid, refusal.DelegationUnsupported, DelegationVersion), false
+	case x.Caller == 0 || !rec.Limits.Valid():
+		return Refuse(Invalid, refusal.InvalidLimits), false
+	}
+	return r, true
+}
+
+// batchLimits returns the limits of a batch token. A child takes its ceilings from its parent, which
+// it cannot outlive. That keeps the token short, and covers the tokens of earlier releases.
+func (ts *Tokens) batchLimits(b *BatchToken) token.PackedLimits {
+	if b.Parent == "" || b.Elevated || !ts.Meta.Supports(DelegationVersion) {
+		return b.Limits
+	}
+	ref := ts.Forest.FindAccessor(b.Parent)
+	if ref == 0 {
+		return b.Limits
+	}
+	parent := ts.Forest.Token(ref)
+	if parent.HasPolicy(policy.Root) || parent.Limits().Summary().Ceilings == 0 && parent.HasExactly(b.Policies) {
+		return b.Limits
+	}
+	creator := parent.Holder()
+	if !isSubset(b.Policies, creator.Policies) || b.Login.Entity != "" && b.Login.Entity != creator.Entity {
+		return b.Limits // an earlier release has issued the token with sudo or a role
+	}
+	return b.Limits.Unpack().Below(creator, b.Policies, creator.Entity).Pack()
+}
+
+// isSubset reports whether the sorted list all has each of the names.
+func isSubset(names, all []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool {
+		_, found := slices.BinarySearch(all, name)
+		return !found
+	})
+}
+
+// ceilingsChanged reports whether the ceilings of a caller make an authorisation at epoch outdated:
+// the switch, one of their policies or their entity has changed since.
+func (m *Machine) ceilingsChanged(packed token.PackedLimits, login token.Login, epoch uint64) bool {
+	if packed == "" || epoch == m.Rules.Epoch || packed.Summary().Ceilings == 0 {
+		return false
+	}
+	if m.Rules.Changes.Since(delegationKey, epoch) {
+		return true
+	}
+	l := packed.Unpack()
+	return slices.ContainsFunc(l.Ceilings, func(c token.Ceiling) bool {
+		owner := login
+		if c.OfCreator {
+			owner = token.Login{Entity: l.Creator}
+		}
+		anyPolicy := func(match func(string) bool) bool { return slices.ContainsFunc(c.Policies, match) }
+		return m.Rules.PoliciesChanged(c.Policies, epoch) || m.Entities.callerChanged(owner, epoch, anyPolicy)
+	})
+}
+
+// LimitSources holds the accessor of the token behind each rule set and each ceiling of another
+// token. It is "" for a creator that is no longer an ancestor.
+type LimitSources struct {
+	Rules, Ceilings []token.Accessor
+}
+
+// LimitSources finds the tokens that have passed their limits to rec. start is rec itself, or the
+// parent of a batch token. It visits at most token.MaxGenerations ancestors.
+func (ts *Tokens) LimitSources(rec *token.Record, start Target) LimitSources {
+	l := rec.Limits.Unpack()
+	rules, ceilings := make([]forest.Ref, len(l.Rules)), make([]forest.Ref, len(l.Ceilings))
+	ref, pending := ts.FindLive(start), len(l.Ceilings)
+	for steps := 0; ref != 0 && steps < token.MaxGenerations; ref, steps = ts.Forest.Parent(ref), steps+1 {
+		t := ts.Forest.Token(ref)
+		has := t.Limits().Summary()
+		for i := range min(has.RuleSets, len(rules)) {
+			rules[i] = ref
+		}
+		if has.Ceilings < pending { // the nearest token without a ceiling is the creator that it describes
+			if pending = has.Ceilings; t.HasExactly(l.Ceilings[pending].Policies) {
+				ceilings[pending] = ref
+			}
+		}
+	}
+	return LimitSources{ts.accessorsOf(rules), ts.accessorsOf(ceilings)}
+}
+
+func (ts *Tokens) accessorsOf(refs []forest.Ref) []token.Accessor {
+	accessors := make([]token.Accessor, len(refs))
+	for i, ref := range refs {
+		if ref != 0 {
+			accessors[i] = new(ts.Forest.Token(ref).Copy()).Accessor()
+		}
+	}
+	return accessors
+}

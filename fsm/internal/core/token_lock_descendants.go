@@ -1,0 +1,46 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// A lock with Descendants covers the trees of its matches. A request does not evaluate the filter
+// for each ancestor, because a holder chooses their number and size. Instead, PutLock selects the
+// trees once, as a revocation does. That set stays correct as long as the lock exists:
+//   - The filter reads only fields that never change.
+//   - A covered token cannot create children, and a later match is locked from its creation on.
+//   - RevokeOrphan refuses a covered token, so no token leaves a covered tree.
+//
+// The set is therefore derived from the state, and snapshots do not contain it.
+
+// withCoveredTrees returns the lock with the tokens that it covers now.
+func (ts *Tokens) withCoveredTrees(l *CompiledLock, p *forest.Preselection) *CompiledLock {
+	if !l.Descendants {
+		return l
+	}
+	// Only a filter of the original dialect can be too expensive, and it covers no descendants.
+	trees, _ := ts.SelectTrees(ts.Forest.LiveView(ts.Meta.At), l.Selector.Filter, p)
+	return &CompiledLock{l.Lock, forest.Lock{Filter: l.Selector.Filter, Covered: ts.Forest.TokenSet(trees)}}
+}
+
+// coverDescendants derives the covered tokens of locks that come from a snapshot or another
+// machine.
+func (ts *Tokens) coverDescendants() {
+	ts.FilterLocks = slices.Clone(ts.FilterLocks)
+	for i, l := range ts.FilterLocks {
+		ts.FilterLocks[i] = ts.withCoveredTrees(l, nil)
+	}
+}
+
+// CheckOrphaning returns a refusal and false if a lock covers the descendants of the token.
+func (ts *Tokens) CheckOrphaning(ref forest.Ref) (r Result, ok bool) {
+	for _, l := range ts.LocksOf(ref, ts.Meta.At) {
+		if l.Descendants {
+			return Refuse(Invalid, refusal.OrphansEscapeLock, l.Name), false
+		}
+	}
+	return r, true
+}

@@ -1,0 +1,27 @@
+// Package adoption takes over the tokens of an old server during a migration. A token that has ended in
+// this cluster, or that a revocation covers, is never adopted afterwards.
+package adoption
+
+import "github.com/tokengrove/grove/fsm/internal/core"
+
+// The kinds of the commands; see core.Kind.
+const (
+	KindConfigureAdoption core.Kind = 290
+	KindAdoptToken        core.Kind = 291
+	KindUpdateAdopted     core.Kind = 292
+)
+
+// Feature describes this package to the core.
+var Feature = core.Feature{
+	Commands: []core.Command{new(ConfigureAdoption), new(AdoptToken), new(UpdateAdopted)},
+	Areas:    func() []core.Area { return []core.Area{new(Adoptions)} },
+	AddHooks: func(h *core.Hooks) {
+		h.HoldToken.Add(holdSuspect)
+		h.LimitRenewal.Add(limitRenewal)
+		h.RevokingToken.Add(oweIfAdopted)
+		h.RevokingUnknown.Add(barTarget)
+		h.RevokingUnknown.Add(oweUnknown)
+		h.RevokingMatches.Add(barMatching)
+		h.MountLeft.Add(cutOff)
+	},
+}

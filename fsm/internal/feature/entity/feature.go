@@ -1,0 +1,41 @@
+// Package entity has the commands that change entities and groups, logins included. The core has their
+// store, because every request consults it.
+package entity
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// The kinds of the commands; see core.Kind.
+const (
+	KindPutEntity         core.Kind = 230
+	KindDeleteEntities    core.Kind = 231
+	KindMergeEntities     core.Kind = 232
+	KindPutEntityAlias    core.Kind = 233
+	KindDeleteEntityAlias core.Kind = 234
+	KindPutGroup          core.Kind = 235
+	KindDeleteGroup       core.Kind = 236
+	KindPutGroupAlias     core.Kind = 237
+	KindDeleteGroupAlias  core.Kind = 238
+	KindEntityLogin       core.Kind = 239
+	KindClaimEntity       core.Kind = 240
+	KindEntityRenewal     core.Kind = 241
+	KindOffboard          core.Kind = 255
+	KindPruneEntities     core.Kind = 256
+	KindImportLogin       core.Kind = 293
+)
+
+// Feature describes this package to the core.
+var Feature = core.Feature{
+	Commands: []core.Command{
+		new(PutEntity), new(DeleteEntities), new(MergeEntities), new(PutEntityAlias),
+		new(DeleteEntityAlias), new(PutGroup), new(DeleteGroup), new(PutGroupAlias), new(DeleteGroupAlias),
+		new(EntityLogin), new(ClaimEntity), new(EntityRenewal), new(Offboard), new(PruneEntities),
+		new(ImportLogin),
+	},
+	AddHooks: func(h *core.Hooks) { h.DeathsApplied.Add(restore.With((*rewind).keepDisabled)) },
+}
+
+var needsIdentity = core.Since(core.IdentityVersion, refusal.IdentityUnsupported)

@@ -1,0 +1,91 @@
+package entity
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/ordered"
+)
+
+// rewind repeats the loss of rights in a restore to a moment.
+type rewind struct {
+	restore.Part
+	// disabled has the entities that were disabled since the moment, by ID; false if that is undone.
+	disabled ordered.Tree[bool]
+}
+
+func (rw *rewind) keepOffboarding(c *Offboard) {
+	e, _ := rw.History.Identities().OfToken(c.Entity.String())
+	if past, stored := rw.Past.Identities().OfToken(c.Entity.String()); stored {
+		rw.Record(restore.LaterRevocation, "offboarding of "+past.Name)
+	}
+	rw.KeepFilter(OwnerFilter(c.Entity), rw.History.FilterDialect())
+	if !rw.Step.Undone {
+		rw.Past.RecordOffboarding(c.Entity, &e)
+	}
+	if c.Disable {
+		rw.noteDisabled(c.Entity, true)
+	}
+}
+
+// noteDisabled follows the flag of an entity for keepDisabled.
+func (rw *rewind) noteDisabled(id identity.ID, disabled bool) {
+	e, stored := rw.Past.Identities().Entity(id)
+	if !stored {
+		there, _ := rw.History.Identities().Entity(id)
+		e, stored = rw.lostEntity(there.Name)
+	}
+	switch {
+	case !disabled && !rw.Step.Undone:
+		rw.disabled = ordered.Delete(rw.disabled, string(id[:]))
+	case disabled && stored && !e.Disabled:
+		rw.Record(restore.LaterDisable, "entity "+restore.EntityLabel(&e))
+		key := string(e.ID[:])
+		rw.disabled = ordered.Put(rw.disabled, key, ordered.At(rw.disabled, key) || !rw.Step.Undone, 0)
+	}
+}
+
+// keepDisabled disables the entities whose disabling holds. It enables the others in the history,
+// from which the merge would take them.
+func (rw *rewind) keepDisabled() {
+	for key, holds := range ordered.All(rw.disabled) {
+		m, id := rw.History, identity.ID([]byte(key))
+		if holds {
+			m = rw.Past
+		}
+		if e, ok := m.Identities().Entity(id); ok && e.Disabled != holds {
+			new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: &holds}}).Apply(m, nil)
+		}
+	}
+}
+
+// lostEntity returns the entity of the copy with that name, unless the history has it too.
+func (rw *rewind) lostEntity(name string) (identity.Entity, bool) {
+	e, stored := rw.Past.Identities().EntityByName(name)
+	_, survives := rw.History.Identities().Entity(e.ID)
+	return e, stored && !survives
+}
+
+// keepEntityDeletions deletes the entities of the step from the copy. name may be "".
+func (rw *rewind) keepEntityDeletions(deleted []string, name string) {
+	var ids []identity.ID
+	var names []string
+	if e, lost := rw.lostEntity(name); lost {
+		deleted = append(deleted, e.ID.String())
+	}
+	for _, id := range deleted {
+		if e, stored := rw.Past.Identities().OfToken(id); stored && e.ID.String() == id && !slices.Contains(ids, e.ID) {
+			ids, names = append(ids, e.ID), append(names, restore.EntityLabel(&e))
+		}
+	}
+	if len(ids) > 0 {
+		rw.Record(restore.LaterDeletion, "entity "+strings.Join(names, ", "))
+	}
+	for _, id := range ids {
+		if !rw.Step.Undone {
+			new(DeleteEntities{IDs: []identity.ID{id}}).Apply(rw.Past, nil)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package holder
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// liftableBy reports whether a lock belongs to the holder or to one of its tokens. The lock of a
+// holder that has ended is left to administrators.
+func liftableBy(l *core.HolderLock, o *forest.Ownership, now token.Instant) bool {
+	if l.Holder == "" {
+		return slices.Contains(o.Entities, l.Entity)
+	}
+	return o.IncludesAlive(l.Holder, now)
+}
+
+// LockOwn locks tokens of its caller with their descendants, and replaces the caller's earlier locks
+// of that name. It skips the same accessors as RevokeOwn; Result.Count is the number of the others.
+type LockOwn struct {
+	Caller  core.Caller      `cbor:"1,keyasint"`
+	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Targets []token.Accessor `cbor:"3,keyasint"`
+	Name    string           `cbor:"4,keyasint"`
+	Reason  string           `cbor:"5,keyasint,omitempty"`
+	Until   token.Instant    `cbor:"6,keyasint,omitempty"`
+}
+
+func (*LockOwn) Kind() core.Kind                      { return KindLockOwn }
+func (*LockOwn) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (c *LockOwn) Sender() core.Caller                { return c.Caller }
+func (*LockOwn) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
+func (*LockOwn) Growth(*core.Machine) core.Growth     { return core.OrdinaryGrowth }
+func (*LockOwn) Needs() core.Requirement              { return needsOwnTree }
+
+func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	ts, lock := &m.Tokens, core.HolderLock{Name: c.Name, Reason: c.Reason, Created: x.At, Until: c.Until}
+	switch {
+	case len(c.Targets) > core.MaxHolderLocks:
+		return core.Refuse(core.Invalid, refusal.TooManyHolderLocks, core.MaxHolderLocks)
+	case x.Caller == 0 || lock.Validate() != nil:
+		return core.Refuse(core.Invalid, refusal.InvalidLock)
+	case lock.Expired(x.At):
+		return core.Refuse(core.Invalid, refusal.LockExpired)
+	}
+	o := ts.OwnershipOf(x.Caller, c.Entity)
+	if o.Entities != nil {
+		lock.Entity = o.Entities[0]
+	} else {
+		lock.Holder = o.Accessor()
+	}
+	targets, earlier := o.Targets(c.Targets, x.At), ts.HolderLocks.Of(o)
+	ended := slices.DeleteFunc(slices.Clone(earlier), func(l *core.HolderLock) bool { return l.Name != c.Name })
+	if len(earlier)-len(ended)+len(targets) > core.MaxHolderLocks {
+		return core.Refuse(core.Invalid, refusal.TooManyHolderLocks, core.MaxHolderLocks)
+	}
+	covered, ok := ts.Forest.SubtreesWithin(targets, core.MaxOwnTokens)
+	if !ok {
+		return core.Refuse(core.Invalid, refusal.LockedTreesTooLarge, core.MaxOwnTokens)
+	}
+	for _, r := range targets {
+		displaced, ok := roomForLock(ts, o, r, ended)
+		if !ok {
+			return core.Refuse(core.Invalid, refusal.TooManyLocksOfToken, core.MaxLocksOfToken)
+		}
+		ended = append(ended, displaced...)
+	}
+
+	for _, l := range ended {
+		ts.LiftHolderLock(l, causeHolder)
+	}
+	for _, r := range targets {
+		l := lock
+		l.Token, l.Ref = ts.Forest.Token(r).Hash(), r
+		ts.HolderLocks.Put(&l)
+		ts.AddHolderLockEvent(core.EventTokenLocked, causeHolder, &l)
+	}
+	ts.Forest.HintLock(targets, covered)
+	return core.Result{Count: uint64(len(targets))}
+}
+
+// roomForLock returns the lock that a new one on r displaces, if r has no room without ended. Only
+// the lock of one of the holder's tokens gives way, so a child cannot keep its parent from locking.
+func roomForLock(
+	ts *core.Tokens, o *forest.Ownership, r forest.Ref, ended []*core.HolderLock,
+) (displaced []*core.HolderLock, ok bool) {
+	locks := slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
+		return slices.Contains(ended, l)
+	})
+	if len(locks) < core.MaxLocksOfToken {
+		return nil, true
+	}
+	i := slices.IndexFunc(locks, func(l *core.HolderLock) bool {
+		return l.Expired(ts.Meta.At) || l.Holder != "" && l.Holder != o.Accessor() && liftableBy(l, o, ts.Meta.At)
+	})
+	if i < 0 {
+		return nil, false
+	}
+	return locks[i : i+1], true
+}
+
+// UnlockOwn lifts the caller's locks with a name. With Target instead of Name, it lifts the locks
+// that the caller or its tokens have attached to that token. Result.Count is their number.
+type UnlockOwn struct {
+	Caller core.Caller    `cbor:"1,keyasint"`
+	Entity bool           `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Name   string         `cbor:"3,keyasint,omitempty"`
+	Target token.Accessor `cbor:"4,keyasint,omitempty"`
+}
+
+func (*UnlockOwn) Kind() core.Kind                      { return KindUnlockOwn }
+func (*UnlockOwn) GoingBack(*core.Machine) core.Outcome { return core.Undone }
+func (c *UnlockOwn) Sender() core.Caller                { return c.Caller }
+func (*UnlockOwn) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
+func (*UnlockOwn) Needs() core.Requirement              { return needsOwnTree }
+
+func (c *UnlockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	ts := &m.Tokens
+	o := ts.OwnershipOf(x.Caller, c.Entity)
+	if c.Target == "" {
+		locks := slices.DeleteFunc(ts.HolderLocks.Of(o), func(l *core.HolderLock) bool { return l.Name != c.Name })
+		return liftHolderLocks(ts, locks, causeHolder,
+			core.Refuse(core.NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name)))
+	}
+	var locks []*core.HolderLock
+	for _, r := range o.Targets([]token.Accessor{c.Target}, x.At) {
+		locks = slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
+			return !liftableBy(l, o, x.At)
+		})
+	}
+	return liftHolderLocks(ts, locks, causeHolder, core.Refuse(core.NotFound, refusal.NoOwnLock))
+}
+
+// liftHolderLocks returns ifNone if there are no locks.
+func liftHolderLocks(ts *core.Tokens, locks []*core.HolderLock, cause string, ifNone core.Result) core.Result {
+	if len(locks) == 0 {
+		return ifNone
+	}
+	for _, l := range locks {
+		ts.LiftHolderLock(l, cause)
+	}
+	return core.Result{Count: uint64(len(locks))}
+}
+
+// DeleteHolderLocks lifts the locks that any holder has attached to a token. It is a command of
+// administrators.
+type DeleteHolderLocks struct {
+	Caller core.Caller    `cbor:"1,keyasint"`
+	Target token.Accessor `cbor:"2,keyasint"`
+}
+
+func (*DeleteHolderLocks) Kind() core.Kind                      { return KindDeleteHolderLocks }
+func (*DeleteHolderLocks) GoingBack(*core.Machine) core.Outcome { return core.Undone }
+func (c *DeleteHolderLocks) Sender() core.Caller                { return c.Caller }
+func (*DeleteHolderLocks) Needs() core.Requirement              { return needsOwnTree }
+
+func (c *DeleteHolderLocks) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+	ts := &m.Tokens
+	var locks []*core.HolderLock
+	if r := ts.FindLive(core.Target{Accessor: c.Target}); r != 0 {
+		locks = ts.HolderLocks.On(ts.Forest.Token(r).Hash())
+	}
+	return liftHolderLocks(ts, locks, core.CauseRequest, core.Refuse(core.NotFound, refusal.NoHolderLock))
+}

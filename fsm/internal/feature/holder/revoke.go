@@ -1,0 +1,64 @@
+package holder
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// causeHolder is the cause of the events of a holder's commands.
+const causeHolder = "holder"
+
+// RevokeOwn revokes tokens of its caller with their descendants. It skips the caller itself and
+// accessors that are unknown or foreign; Result.Count is the number of the others.
+type RevokeOwn struct {
+	Caller  core.Caller      `cbor:"1,keyasint"`
+	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Targets []token.Accessor `cbor:"3,keyasint"`
+	// Unadopted is the filter of the request. It also bars its matches among the tokens that the old server
+	// of a migration has issued to the caller's entity, if the scope includes that. Since MigrationVersion.
+	Unadopted string `cbor:"4,keyasint,omitempty"`
+	// UsedUp names used-up tokens, which lose their remembered answers. Since ProofVersion.
+	UsedUp []token.Accessor `cbor:"5,keyasint,omitempty"`
+	// Selection has no effect. A Rewind needs it for tokens that were dead and return. Since RecoveryVersion.
+	Selection *OwnSelection `cbor:"6,keyasint,omitempty"`
+}
+
+// OwnSelection is what a holder has asked to revoke: one token, or the matches of a filter.
+type OwnSelection struct {
+	Target core.Target    `cbor:"1,keyasint,omitzero"`
+	Filter string         `cbor:"2,keyasint,omitempty"`
+	Below  token.Accessor `cbor:"3,keyasint,omitempty"`
+}
+
+func (*RevokeOwn) Kind() core.Kind       { return KindRevokeOwn }
+func (c *RevokeOwn) Sender() core.Caller { return c.Caller }
+func (*RevokeOwn) Traits() core.Traits {
+	return core.Traits{RevokesOthers: true, NeedsStoredCaller: true}
+}
+func (*RevokeOwn) Needs() core.Requirement { return needsOwnTree }
+
+func (c *RevokeOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	ts := &m.Tokens
+	if max(len(c.Targets), len(c.UsedUp)) > core.MaxOwnTargets {
+		return core.Refuse(core.Invalid, refusal.TooManyOwnTargets, core.MaxOwnTargets)
+	}
+	owned := ts.OwnershipOf(x.Caller, c.Entity)
+	if c.Unadopted != "" && len(owned.Entities) > 0 {
+		for _, hook := range m.Hooks.RevokingMatches {
+			hook(m, core.RecentRevocation{Entity: owned.Entities[0], Filter: c.Unadopted})
+		}
+	}
+	targets := owned.Targets(c.Targets, x.At)
+	m.Dedup.DropOwnUsedUp(ts.OwnershipOf(x.Caller, c.Entity), c.UsedUp)
+	for _, r := range targets {
+		m.RevokeTree(r, causeHolder)
+	}
+	ts.HolderRevocations += uint64(len(targets))
+	return core.Result{Count: uint64(len(targets))}
+}
+
+func (c *RevokeOwn) GoingBack(*core.Machine) core.Outcome {
+	return restore.Keep(core.TokensHold, func(rw *rewind) { rw.revokeRevivedOwn(c) })
+}

@@ -1,0 +1,52 @@
+// Package leases keeps leases, certificates, and the quotas that count them together with tokens. What
+// a token has obtained ends with it (P3, P18), and the counts are exact (P15).
+package leases
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// The kinds of the commands; see core.Kind.
+const (
+	KindBeginLease         core.Kind = 110
+	KindCommitLease        core.Kind = 111
+	KindAbandonLease       core.Kind = 112
+	KindIssueLease         core.Kind = 113
+	KindRenewLease         core.Kind = 114
+	KindRevokeLease        core.Kind = 115
+	KindFinishRevocation   core.Kind = 117
+	KindFailRevocation     core.Kind = 118
+	KindRetryRevocation    core.Kind = 119
+	KindEndLeases          core.Kind = 121
+	KindPutLeaseQuota      core.Kind = 330
+	KindDeleteLeaseQuota   core.Kind = 331
+	KindChangeCertificates core.Kind = 380
+)
+
+// Feature describes this package to the core.
+var Feature = core.Feature{
+	Commands: []core.Command{
+		new(BeginLease), new(CommitLease), new(AbandonLease), new(IssueLease), new(RenewLease),
+		new(RevokeLease), new(FinishRevocation), new(FailRevocation), new(RetryRevocation), new(EndLeases),
+		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates),
+	},
+	Areas: func() []core.Area { return []core.Area{new(Leases), new(Certificates), new(LeaseQuotas)} },
+	AddHooks: func(h *core.Hooks) {
+		h.AdmitToken.Add(admitToken)
+		h.AdmitMount.Add(func(m *core.Machine, mt mount.Mount) (core.Result, bool) {
+			return core.Refuse(core.Invalid, refusal.DuplicateDisabledMountID), !CertificatesOf(m).Table.IsRemoved(mt.UUID)
+		})
+		h.CountCostlyTokens.Add(func(m *core.Machine) int { return CertificatesOf(m).Table.TokenCount() })
+		h.RevokingPrefix.Add(func(m *core.Machine, path string, forced bool) {
+			Of(m).revokeBelow(path, forced)
+			CertificatesOf(m).revokeBelow(path)
+		})
+		h.MountLeft.Add(leaveMount)
+		h.MountLeft.Add(core.MovingQuotas(moveQuotas))
+		h.DeathsApplied.Add(restore.With(keepLeaseEnds))
+	},
+	RestrictingEdits: []string{"lease_count_quota"}, RestrictingCreations: []string{"lease_count_quota"},
+}

@@ -1,0 +1,74 @@
+package leases
+
+import (
+	"bytes"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// keepMeansOfRevocation returns the restored storage of a mount, with the present settings that the revocation
+// of its leases may need. Those become retired, so they issue nothing.
+func keepMeansOfRevocation(l storage.Layout, restored, present storage.Store, now token.Instant) storage.Store {
+	for _, o := range l.Objects {
+		present.Walk(o.Prefix, func(key string, e storage.Entry) bool {
+			if old := restored.Find(key); o.Retire != nil && !bytes.Equal(old.Value, e.Value) {
+				restored = o.Retire(restored, key[len(o.Prefix):], e, now)
+			} else if o.Class == storage.Retired && old.Version == 0 {
+				restored = restored.Put(key, e)
+			}
+			return o.Retire != nil || o.Class == storage.Retired
+		})
+	}
+	return restored
+}
+
+// CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
+// the snapshot replaced it: MergeClusterState would drop the keys that encrypt them.
+func CountUnrevocableLeases(snapshot, now *core.Machine) (n int) {
+	if restore.OriginMismatch(snapshot, now) == "" || len(snapshot.Keys.Ring.Keys) == 0 ||
+		snapshot.Keys.Ring.Includes(now.Keys.Ring) {
+		return 0
+	}
+	Of(now).Table.Walk("", "", func(l *lease.Lease) bool {
+		if _, known := Of(snapshot).Table.Row(l.ID); !known {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+// changeOfLease is the kind of the leases in the report of a restore.
+const changeOfLease = "lease"
+
+// keepLeaseEnds ends the leases that are dead in the history, and lists those whose tokens live. No
+// name undoes that, because their resources are removed, or may be at any time.
+func keepLeaseEnds(rw *restore.Part) {
+	past, history, now := Of(rw.Past), Of(rw.History), rw.Past.Meta.At
+	var rows []*lease.Lease
+	past.Table.Walk("", "", func(l *lease.Lease) bool { rows = append(rows, l); return true })
+	for _, l := range rows {
+		there, stored := history.Table.Row(l.ID)
+		if stored && history.alive(there, now) {
+			if l.State == lease.Active && there.Expires < l.Expires {
+				past.Table.Renew(l, there.Renewed, there.Expires)
+			}
+			continue
+		}
+		if past.alive(l, now) {
+			rw.Changes.Add(changeOfLease, core.RestoreOmits, l.ID)
+		}
+		if l.State == lease.Intended && stored {
+			continue // an engine may still be creating its resource
+		}
+		past.Table.Revoke(l, now, false)
+		if l, _ = past.Table.Row(l.ID); !stored && l.Certificate == nil {
+			past.Table.Finish(l.ID, l.Revocation.Turn)
+			past.finishDisabledMount(l.Mount)
+		}
+	}
+}

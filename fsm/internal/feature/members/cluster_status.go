@@ -1,0 +1,200 @@
+package members
+
+import (
+	"io"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// ClusterStatus is a node's local knowledge about its cluster. It is declared here because cluster
+// provides it and httpapi shows it, and neither imports the other.
+type ClusterStatus struct {
+	NodeID      string
+	Release     string // version of this node's binary
+	Initialized bool   // this node belongs to a cluster, with or without a quorum
+	IsLeader    bool
+	Term        uint64
+	Leader      Member    // zero if unknown
+	LeaderSince time.Time // when this node last saw a change of leadership
+	LastContact time.Time // with the leader; zero on the leader itself and before the first contact
+	Applied     uint64    // last log index that the local machine applied
+	Committed   uint64    // last log index known to be committed
+	Lagging     bool      // a read has found this node far behind the leader
+	ConfigIndex uint64    // log index of the Raft configuration
+	Servers     []Server  // in the order of the Raft configuration
+	// StateAge bounds how far the local state is behind: it holds every write that was acknowledged
+	// more than StateAge ago. It is UnknownAge until the node has caught up after its start.
+	StateAge time.Duration
+	Seal     NodeSeal
+	// Fault is a problem that the other fields do not show. Health combines them.
+	Fault HealthProblem
+	// CommonOutage means that this node reaches a majority of the voters, and none of them can serve.
+	CommonOutage bool
+}
+
+// UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
+const UnknownAge time.Duration = 1<<63 - 1
+
+// Server is a member of the Raft configuration.
+type Server struct {
+	ID       string
+	Address  string
+	Voter    bool
+	Leader   bool
+	LastSeen time.Time // last contact; zero if unknown or this node
+	// Skew is the difference between the server's clock and the median of the voters' clocks, as
+	// measured by this node. It is zero if it is within the measuring error.
+	Skew time.Duration
+}
+
+// AutopilotStatus is the leader's assessment of the members. It is declared here because cluster
+// provides it and httpapi shows it, and neither imports the other.
+type AutopilotStatus struct {
+	Healthy          bool // all servers are healthy
+	FailureTolerance int  // number of healthy voters that may fail
+	Leader           string
+	Voters           []string
+	NonVoters        []string
+	Servers          []AutopilotServer // sorted by ID
+}
+
+// AutopilotServer is the leader's assessment of one server.
+type AutopilotServer struct {
+	ID          string
+	Address     string
+	NodeStatus  string // alive or failed
+	Status      string // leader, voter or non-voter
+	NodeType    string // voter or non-voter: the intended role
+	Version     string
+	LastContact time.Duration
+	LastTerm    uint64
+	LastIndex   uint64
+	Healthy     bool
+	Problem     HealthProblem `json:",omitzero"` // why it is not healthy; earlier releases do not send it
+	StableSince time.Time
+	// MaxClusterVersion is the newest cluster version that the server's release supports. It is nil
+	// if the server has not reported it.
+	MaxClusterVersion *uint32
+}
+
+// TrustStatus is the progress of a rotation of the cluster's certificate authority. It is declared
+// here because cluster provides it and httpapi shows it, and neither imports the other.
+type TrustStatus struct {
+	Version     uint64            // number of steps of all rotations so far
+	Rotating    bool              // a rotation is in progress
+	Authorities []AuthorityStatus // that the leader trusts
+	Waiting     []string          // nodes that the next step waits for
+}
+
+// AuthorityStatus describes one certificate authority of the cluster.
+type AuthorityStatus struct {
+	Fingerprint string // SHA-256 of its certificate
+	Signs       bool
+	End         time.Time
+}
+
+// SnapshotExport is a snapshot to be sent to an operator. It is declared here because cluster
+// provides it and httpapi sends it, and neither imports the other.
+type SnapshotExport struct {
+	ID    string
+	Index uint64
+	At    token.Instant
+	// Write writes the file. It may be called once. The file is complete only if Write returns nil.
+	Write func(w io.Writer) error
+}
+
+// CheckReport is the result of comparing all replicas.
+type CheckReport struct {
+	Index uint64      `json:"index"` // log index at which the states were compared
+	Hash  string      `json:"hash"`  // state hash of most voters; "" if no majority agrees
+	Nodes []NodeCheck `json:"nodes"`
+}
+
+// NodeCheck is the result for one node.
+type NodeCheck struct {
+	ID    string `json:"node_id"`
+	Index uint64 `json:"index"`
+	Hash  string `json:"hash"`
+	State string `json:"state"` // one of the constants below
+	Error string `json:"error"` // reason if State is not CheckOK
+}
+
+// The states of a NodeCheck.
+const (
+	CheckOK          = "ok"
+	CheckMismatch    = "mismatch"    // the hash differs from that of the majority
+	CheckBroken      = "broken"      // an invariant is violated
+	CheckUnreachable = "unreachable" // the node did not answer
+	CheckUnknown     = "unknown"     // no majority agrees
+)
+
+// OK reports whether every node has the state CheckOK.
+func (r *CheckReport) OK() bool {
+	for _, n := range r.Nodes {
+		if n.State != CheckOK {
+			return false
+		}
+	}
+	return len(r.Nodes) > 0
+}
+
+// NodeSeal describes how a node stores its keys. The JSON names are part of the wire format.
+type NodeSeal struct {
+	Configured string `json:"configured,omitempty"` // type of the active seal block; "" for none
+	Stored     string `json:"stored,omitempty"`     // type of the seal that encrypts the keys; "" for none
+	// Pending says why the keys are not stored as configured yet. It is "" if they are.
+	Pending string `json:"pending,omitempty"`
+	// Failure says why the last check of the key service has failed. It is "" if it has passed.
+	Failure string `json:"failure,omitempty"`
+}
+
+// SealStatus is the leader's view of the seal key and of the members' seals.
+type SealStatus struct {
+	KeyID     keyring.SealID `json:"key_id"`
+	Rotated   token.Instant  `json:"rotated"`    // 0: never
+	WrappedBy string         `json:"wrapped_by"` // type of the seal that opens snapshots; "" for none
+	Members   []MemberSeal   `json:"members"`
+	// WrapFailed reports that the state lacks the seal key under the present seal of the leader.
+	WrapFailed bool `json:"wrap_failed,omitempty"`
+}
+
+// ServiceChanging reports whether snapshots may still depend on a key service, or a key of one, that the
+// members are about to leave.
+func (st *SealStatus) ServiceChanging() bool {
+	return st.WrapFailed || slices.ContainsFunc(st.Members, func(m MemberSeal) bool {
+		s := m.Seal
+		return s.Configured != "" && s.Configured != ShamirSeal && (s.Pending != "" || s.Configured != st.WrappedBy)
+	})
+}
+
+// MemberSeal is the seal of one member.
+type MemberSeal struct {
+	ID        string   `json:"id"`
+	Reachable bool     `json:"reachable"`
+	Seal      NodeSeal `json:"seal"`
+}
+
+// AdmissionStatus is a node's view of the admission of nodes. It is not part of the state.
+type AdmissionStatus struct {
+	// Waiting is true while the node is in no cluster, and has found one with unseal keys.
+	Waiting bool
+	// Restored is true while secrets of a restored snapshot wait for that snapshot's unseal keys.
+	Restored bool
+	// RekeyUnfinished is true while the new keys of a rekey unseal nodes besides the present ones.
+	RekeyUnfinished bool
+	// Shares and Threshold describe the unseal keys that the node waits for, or else those of its
+	// cluster. They are 0 if there are none.
+	Shares, Threshold int
+	// Progress is the number of keys that a waiting node holds. Nonce names that attempt.
+	Progress int
+	Nonce    string
+	// WrongKeys counts the refused unseal keys, and Admitted the nodes to which this node has
+	// issued a certificate, since the start of the process.
+	WrongKeys, Admitted uint64
+}
+
+// ShamirSeal is the type of the seal whose key is the secret of the unseal keys.
+const ShamirSeal = "shamir"

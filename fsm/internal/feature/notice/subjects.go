@@ -1,0 +1,101 @@
+package notice
+
+import (
+	"encoding/base64"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/internal/certificate"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// The subjects of notices other than tokens.
+const (
+	NoticeOfCertificates = "certificates"
+	NoticeOfIssuers      = "issuers"
+	NoticeOfCustomers    = "customers" // each EventBudgetLow of a customer
+	NoticeOfBudgets      = "budgets"   // each EventBudgetLow of a budget without a plan
+)
+
+// maxNoticeSelector bounds each text of a NoticeCertificates.
+const maxNoticeSelector = 256
+
+// NoticeCertificates selects the certificates of a notice, as CertificateQuery does. The CBOR keys are
+// on disk: never reuse one.
+type NoticeCertificates struct {
+	Subject string `cbor:"1,keyasint"` // NoticeOfCertificates, NoticeOfIssuers, NoticeOfCustomers or NoticeOfBudgets
+	Mount   string `cbor:"2,keyasint,omitempty"`
+	Role    string `cbor:"3,keyasint,omitempty"`
+	Name    string `cbor:"4,keyasint,omitempty"`
+}
+
+// OfLowBudgets reports whether the notice announces low budgets, which are due at once.
+func (n NoticeCertificates) OfLowBudgets() bool {
+	return n.Subject == NoticeOfCustomers || n.Subject == NoticeOfBudgets
+}
+
+func (n NoticeCertificates) valid() bool {
+	return n == NoticeCertificates{} || n.OfLowBudgets() && n == NoticeCertificates{Subject: n.Subject} ||
+		(n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
+			max(len(n.Mount), len(n.Role), len(n.Name)) <= maxNoticeSelector
+}
+
+// dueCertificates is DueExpiries for a notice of certificates or issuers. It leaves out revoked ones.
+func dueCertificates(s *search.Search, n *NoticeState) (due []Expiry) {
+	of := n.Certificates
+	q := search.CertificateQuery{
+		Mount: of.Mount, Role: of.Role, Name: of.Name, ExpiresBy: s.Env.Now.Add(n.Before),
+		Revoked: new(false), IsIssuer: new(of.Subject == NoticeOfIssuers),
+	}
+	for c := range s.SelectCertificates(q, s.CertificateStatus()) {
+		e := Expiry{token.Accessor(base64.RawStdEncoding.EncodeToString([]byte(c.ID()))), c.NotAfter()}
+		if e.Deadline > s.Env.Now && !n.hasSent(e) {
+			if due = append(due, e); len(due) > n.Room() {
+				break
+			}
+		}
+	}
+	return due
+}
+
+// ExpiringCertificate returns the certificate or issuer of an expiry from DueExpiries. It returns false
+// if that was revoked, replaced or removed since.
+func ExpiringCertificate(m *core.Machine, e Expiry, now token.Instant) (search.ListedCertificate, bool) {
+	id, _ := base64.RawStdEncoding.DecodeString(string(e.Accessor)) // any other text finds nothing
+	c, found := leases.CertificatesOf(m).FindByID(certificate.ID(id), now)
+	mt := m.Mounts.MountByUUID(c.Mount)
+	return search.ListedCertificate{c, mt.Path, mt.Type}, found && mt.Path != "" && c.RevokedAt == 0 && c.NotAfter == e.Deadline
+}
+
+// NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.
+func NextExpiry(m *core.Machine, n *Notice) token.Instant {
+	switch n.Certificates.Subject {
+	case NoticeOfCustomers, NoticeOfBudgets:
+		return 1 // a low budget is due at once
+	case NoticeOfCertificates, NoticeOfIssuers:
+		return leases.CertificatesOf(m).Table.NextExpiry()
+	}
+	return m.Tokens.NextDeadline()
+}
+
+// dueBudgets is DueExpiries for a notice of customers or budgets. The deadline is the end of the period, so
+// each budget is announced once in it.
+func dueBudgets(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expiry) {
+	add := func(id token.BudgetID, lowUntil token.Instant) {
+		if lowUntil > max(f.Header().At, now) {
+			due = append(due, Expiry{token.Accessor(id.String()), lowUntil})
+		}
+	}
+	if budgets := core.FrozenOf[core.FrozenBudgets](f); n.Certificates.Subject == NoticeOfCustomers {
+		for c := range budgets.Customers {
+			add(c.ID, c.LowUntil)
+		}
+	} else {
+		for h := range budgets.Histories {
+			add(h.ID, h.LowUntil)
+		}
+	}
+	return slices.DeleteFunc(due, n.hasSent)
+}

@@ -1,0 +1,157 @@
+package search
+
+import (
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// The bounds of a RevocationReport. Reports are replicated results, so a change needs a new
+// ClusterVersion.
+const (
+	maxReportNames = 100      // paths, and policies
+	maxReportText  = 16 << 10 // bytes of all paths, of all policies, and of the sample
+)
+
+// Preview returns the effect that revoking the scope would have. caller is the requesting token.
+func (s *Search) Preview(scope Scope, caller token.Hash) (core.RevocationReport, error) {
+	revoked := s.View.NewRevocation(core.MaxReportSample)
+	if err := s.addScope(revoked.Selection, &scope); err != nil {
+		return core.RevocationReport{}, err
+	}
+	if !scope.KeepChildren {
+		revoked.AddDescendants()
+	}
+	report := s.reportTokens(revoked)
+	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
+	report.Certificates = s.countCertificates(revoked, &scope)
+	return report, nil
+}
+
+// PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
+// uncovered is the number of descendants that would keep working.
+func (s *Search) PreviewLock(
+	f *filter.Filter, descendants bool, caller token.Hash,
+) (report core.RevocationReport, uncovered uint64, err error) {
+	locked := s.View.NewRevocation(core.MaxReportSample)
+	if err := s.addMatches(locked.Selection, f); err != nil {
+		return report, 0, err
+	}
+	if descendants {
+		locked.AddDescendants()
+	}
+	report = s.reportTokens(locked)
+	if report.IncludesCaller = locked.HasHash(caller); !descendants {
+		locked.AddDescendants()
+	}
+	return report, uint64(locked.Len()) - report.Tokens, nil
+}
+
+func (s *Search) reportTokens(revoked *forest.Revocation) core.RevocationReport {
+	summary := revoked.Summarize(maxReportNames + 1)
+	r := core.RevocationReport{
+		Matched: summary.Targets, Tokens: uint64(revoked.Len()),
+		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
+	}
+	r.Truncated = len(r.ByPath) < len(summary.Paths) || len(r.ByPolicy) < len(summary.Policies)
+	if !s.originalReport {
+		r.RootTokens = revoked.WithPolicy(policy.Root)
+	}
+	size := 0
+	for _, ref := range summary.Oldest {
+		t := s.describe(ref)
+		t.Record.Login.Data = "" // private to the login method
+		if size+t.Record.Size() <= maxReportText {
+			r.Sample, size = append(r.Sample, t), size+t.Record.Size()
+		}
+	}
+	return r
+}
+
+func boundedCounts(names []forest.NameCount) map[string]uint64 {
+	counts, size := map[string]uint64{}, 0
+	for _, c := range names {
+		if len(counts) < maxReportNames && size+len(c.Name) <= maxReportText {
+			counts[c.Name], size = c.Tokens, size+len(c.Name)
+		}
+	}
+	return counts
+}
+
+// countLeases counts the live leases that are in scope or belong to a revoked token.
+func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[string]uint64 {
+	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
+	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
+	anyInScope := false
+	s.leases.Walk("", "", func(l *lease.Lease) bool {
+		byOwner[l.Owner], anyInScope = append(byOwner[l.Owner], l), anyInScope || inScope(l)
+		return true
+	})
+	if len(byOwner) == 0 {
+		return counts
+	}
+	for _, mt := range ordered.All(s.mounts) {
+		paths[mt.UUID] = mt.Path
+	}
+	candidates := revoked.All
+	if anyInScope {
+		candidates = s.View.Tokens
+	} else if s.find != nil {
+		candidates = func(yield func(forest.Ref) bool) {
+			for owner := range byOwner { // order: sums
+				if ref := s.find(owner); revoked.Has(ref) && !yield(ref) {
+					return
+				}
+			}
+		}
+	}
+	for ref := range candidates {
+		for _, l := range byOwner[s.View.Hash(ref)] {
+			if (revoked.Has(ref) || inScope(l)) && s.leases.Holds(l, s.Env.Now) {
+				counts[paths[l.Mount]]++
+			}
+		}
+	}
+	return counts
+}
+
+// countCertificates counts the good certificates that are tied to a revoked token, or whose lease is in
+// scope.
+func (s *Search) countCertificates(revoked *forest.Revocation, scope *Scope) (n uint64) {
+	ties := map[token.Hash]uint64{}
+	for h := range s.certificates.Holders {
+		if h.Ended == 0 {
+			ties[h.Token] = uint64(h.Ties)
+		}
+	}
+	switch {
+	case len(ties) == 0:
+		return 0
+	case s.find != nil:
+		for h, count := range ties { // order: a sum
+			if revoked.Has(s.find(h)) {
+				n += count
+			}
+		}
+		return n // the scope of a command has no leases
+	}
+	for ref := range revoked.All {
+		h := s.View.Hash(ref)
+		n += ties[h]
+		delete(ties, h)
+	}
+	if len(scope.Prefixes) == 0 && scope.Lease == "" {
+		return n
+	}
+	for c := range s.certificates.Tied {
+		ofLease := c.Lease() != "" && (c.Lease() == scope.Lease || scope.coversPath(c.Lease()))
+		if (ofLease || scope.coversPath(c.Path())) && ties[s.certificates.Holder(c.Holder()).Token] > 0 {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,46 @@
+package restore
+
+import "github.com/tokengrove/grove/fsm/internal/core"
+
+// Merge turns m, an earlier state, into the next state of the cluster whose present state is now. It only
+// reads now. Snapshots, moments and promotions all end here. DescribeRestore completes the report.
+func Merge(m, now *core.Machine, way core.Way) RestoreReport {
+	mg := &core.RestoreMerge{
+		Way: way, Restored: m, PresentEpoch: now.Epoch(), SameCluster: !way.Promotion && OriginMismatch(m, now) == "",
+		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0,
+	}
+	for _, hook := range m.Hooks.Restoring {
+		hook(m)
+	}
+	m.Meta.Index, m.Meta.At, m.Meta.Version = now.Meta.Index, max(m.Meta.At, now.Meta.At), now.Meta.Version
+	m.Meta.Cluster.ClusterID, m.Meta.Cluster.ClusterName = now.Meta.Cluster.ClusterID, now.Meta.Cluster.ClusterName
+	present := map[core.Side]*core.Machine{core.Site: now, core.Data: now}
+	if way.Promotion {
+		present[core.Data] = now.Registry.NewMachine()
+	}
+	for _, a := range m.Areas.All {
+		if merger, ok := a.(core.Merger); ok {
+			mg.Present = present[a.BelongsTo()]
+			merger.Merge(mg)
+		}
+	}
+	return RestoreReport{
+		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,
+		StoreEpoch: m.Restores.Last.StoreEpoch, Effects: &RestoreEffects{Changes: mg.Kept},
+	}
+}
+
+// OriginMismatch returns the reason why the snapshot does not come from the cluster with the
+// state now, "" if it does.
+func OriginMismatch(snapshot, now *core.Machine) string {
+	switch {
+	case !snapshot.Initialized():
+		return "it is of a cluster that was never initialized"
+	case snapshot.Meta.Cluster.ClusterID != now.Meta.Cluster.ClusterID:
+		return "it is of cluster " + snapshot.Meta.Cluster.ClusterID + ", this is cluster " + now.Meta.Cluster.ClusterID
+	case snapshot.Meta.Cluster.Salt != now.Meta.Cluster.Salt:
+		return "its token hashes were made with another salt: since it was taken, " +
+			"a snapshot of another cluster was restored here"
+	}
+	return ""
+}

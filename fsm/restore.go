@@ -1,0 +1,43 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// MergeClusterState turns m, a restored snapshot, into the next state of the cluster. It only reads
+// the present state now. DescribeRestore completes the report.
+//
+// The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
+// which no token would be found. For locks, signing keys and failed logins see KeepsProtections,
+// for entities IdentityArea.Merge, for certificates Certificates.Merge, and for encryption keys
+// MountTable.keepStorage.
+//
+// The present state provides everything that identifies and operates the cluster:
+//   - the identity, members, trusted authorities and autopilot configuration;
+//   - the join tokens, because old ones would be valid again;
+//   - the audit devices, because an old list would interrupt the audit log;
+//   - the schedules of automatic snapshots, the memory budget and the cluster version;
+//   - the sessions with their results, so that no proposal is applied twice.
+//
+// Index and time never go back, so expired tokens stay dead. The authorisation epoch increases, so
+// all earlier decisions are stale. Leases issued since the snapshot are revoked, and batch tokens
+// issued since are invalid. Storage entries with a later version, from the log of another cluster,
+// get the present index as their version, so that the next write has a newer one.
+func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
+	return restore.Merge(m.core, now.core, core.Way{})
+}
+
+// MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
+// DescribeRestore needs, and it visits tokens only for locks of descendants. A preview uses it to
+// keep the time short for which it reads now.
+func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
+	return restore.Merge(m.core, now.core, core.Way{Preview: true})
+}
+
+// DescribeRestore completes the report of MergeClusterState or MergeConfiguration by comparing m, their
+// result, with the present state.
+func (m *Machine) DescribeRestore(report *RestoreReport, present *Frozen, now token.Instant, limit int) {
+	restore.DescribeRestore(m.core, report, present.core, now, limit)
+}
