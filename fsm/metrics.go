@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
@@ -29,14 +28,14 @@ type Metrics struct {
 
 // Metrics returns the current figures in constant time.
 func (m *Machine) Metrics() Metrics {
-	t := leases.Of(m.core).Table.RevocationCounts()
+	ts, ls, cs := m.Tokens(), &m.Leases().Table, &m.Certificates().Table
+	t := ls.RevocationCounts()
 	return Metrics{
-		Leases: leases.Of(m.core).Table.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
+		Leases: ls.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
 		Restores: m.core.Restores.Last.StoreEpoch,
-		Created:  m.core.Tokens.Forest.Created(), Charges: m.core.Tokens.Charges, FullScans: m.core.Tokens.Preselections.FullScans,
-		HolderLocks: ordered.Len(m.core.Tokens.HolderLocks.ByToken), HolderRevocations: m.core.Tokens.HolderRevocations,
-		Entities: m.core.Identities().Len(), Groups: m.core.Identities().GroupCount(),
-		Certificates: leases.CertificatesOf(m.core).Table.Len(), TiedCertificates: leases.CertificatesOf(m.core).Table.Ties(),
-		RevokedCertificates: leases.CertificatesOf(m.core).Table.ListedLen(),
+		Created:  ts.Forest.Created(), Charges: ts.Charges, FullScans: ts.Preselections.FullScans,
+		HolderLocks: ordered.Len(ts.HolderLocks.ByToken), HolderRevocations: ts.HolderRevocations,
+		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
+		Certificates: cs.Len(), TiedCertificates: cs.Ties(), RevokedCertificates: cs.ListedLen(),
 	}
 }

@@ -10,9 +10,8 @@ import (
 // the present state now. DescribeRestore completes the report.
 //
 // The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
-// which no token would be found. For locks, signing keys and failed logins see KeepsProtections,
-// for entities IdentityArea.Merge, for certificates Certificates.Merge, and for encryption keys
-// MountTable.keepStorage.
+// which no token would be found. The method Merge of each area states what it keeps besides, such as
+// locks, signing keys, failed logins and revoked certificates.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;

@@ -251,7 +251,7 @@ func (a *rotationArea) Check(m *Machine) error {
 	return nil
 }
 
-// A restore takes the keys of the snapshot, which belong to its tokens.
+// BelongsTo lets a restore take the keys of the snapshot, which belong to its tokens.
 func (*rotationArea) BelongsTo() Side { return Data }
 
 // changeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.

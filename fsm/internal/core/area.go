@@ -56,7 +56,7 @@ type Merger interface {
 type FrozenArea interface {
 	// Rows returns at most one RowSet for each kind in Area.RowTypes. Equal states give equal rows.
 	Rows() []RowSet
-	// Portable returns the part that area.merge takes from a snapshot, or nil; see Frozen.Portable.
+	// Portable returns the part that a restore takes from a snapshot, or nil; see Frozen.Portable.
 	Portable() FrozenArea
 }
 

@@ -13,9 +13,14 @@ type Change struct {
 	Epoch uint64 `cbor:"2,keyasint"`
 }
 
+// PolicyKey returns the Change.Key of a policy.
 func PolicyKey(name string) string { return "p" + name }
-func RoleKey(name string) string   { return "r" + name }
-func MountKey(path string) string  { return "m" + path }
+
+// RoleKey returns the Change.Key of a token role.
+func RoleKey(name string) string { return "r" + name }
+
+// MountKey returns the Change.Key of a mount.
+func MountKey(path string) string { return "m" + path }
 
 // auditKey is the key of changes of the audit devices and audited headers.
 const auditKey = "a"

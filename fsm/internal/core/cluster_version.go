@@ -14,7 +14,7 @@ import (
 // snapshot, only from a new cluster version on. The leader raises the version when every server
 // supports the next one. At version 0, the machine behaves exactly like the first release.
 //
-// Each change has a named constant. A command states the one that it needs in its method needs, and
+// Each change has a named constant. A command states the one that it needs in its method Needs, and
 // any other code asks Metadata.Supports. The constants of the versions 1 to 3 follow this one.
 //
 // Version 4 is that of release 0.3.0. From here on, the constants stand beside their code:

@@ -26,6 +26,7 @@ func readFast(c FastCommand, body string) bool {
 	return r.Done()
 }
 
+// WriteCaller writes c as the field k of a FastCommand.
 func WriteCaller(w *cbor.Writer, k byte, c *Caller) {
 	outer := w.BeginMap(k)
 	w.Hash(1, &c.Token)
@@ -33,6 +34,7 @@ func WriteCaller(w *cbor.Writer, k byte, c *Caller) {
 	w.EndMap(outer)
 }
 
+// ReadCaller is the inverse of WriteCaller.
 func ReadCaller(r *cbor.Reader, c *Caller) {
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {

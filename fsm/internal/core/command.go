@@ -31,8 +31,10 @@ type Target struct {
 	Lineage token.Lineage `cbor:"3,keyasint,omitzero"`
 }
 
+// IsZero reports whether c has neither a token nor an epoch.
 func (c *Caller) IsZero() bool { return *c == Caller{} }
 
+// SetIfPresent copies an optional field of a command.
 func SetIfPresent[T any](dst, to *T) {
 	if to != nil {
 		*dst = *to

@@ -38,6 +38,7 @@ const (
 	requestLayer  = 3 // ForRequest
 )
 
+// TraitsOf returns the traits that c declares.
 func TraitsOf(c Command) Traits {
 	if t, ok := c.(interface{ Traits() Traits }); ok {
 		return t.Traits()

@@ -92,6 +92,7 @@ func (ts *Tokens) rejoin(ref forest.Ref, id token.BudgetID, mayEnclose func(oute
 	return true
 }
 
+// CanBeKey reports whether a token may belong to a customer.
 func CanBeKey(rec *token.Record) bool {
 	return !rec.HasPolicy(policy.Root) && !IsWrapping(rec) && !rec.FromLogin()
 }

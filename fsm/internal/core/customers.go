@@ -15,6 +15,7 @@ import (
 // CustomerVersion is the cluster version from which plans, customers and Role.KeyPlan exist.
 const CustomerVersion = 7
 
+// NeedsCustomers is the requirement of the commands that concern customers.
 var NeedsCustomers = Since(CustomerVersion, refusal.CustomersUnsupported)
 
 // Plan returns the plan with that name, or nil. It must not be modified.

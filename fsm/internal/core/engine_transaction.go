@@ -11,7 +11,7 @@ import (
 )
 
 // Transact is a transaction of an engine: its reads, its writes and at most one further effect.
-// apply does everything or nothing. If an entry that the engine has read, or the mount, has changed
+// Apply does everything or nothing. If an entry that the engine has read, or the mount, has changed
 // since, the result is Stale, and the proposer runs the engine again.
 //
 // The Caller of a login has no token. Its epoch is used to detect changes of the mount.

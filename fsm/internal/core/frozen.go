@@ -51,7 +51,7 @@ func (f *Frozen) Index() uint64 { return f.header.Index }
 // Header returns the first snapshot row.
 func (f *Frozen) Header() HeaderRow { return f.header }
 
-// Portable returns the part of the state that MergeClusterState takes from a snapshot. Its hash is
+// Portable returns the part of the state that restore.Merge takes from a snapshot. Its hash is
 // the same before and after a restore, also in another cluster, unless the restore keeps locks,
 // signing keys, failed logins, leases, certificates, disabled entities or storage entries, or the
 // snapshot is from before IdentityVersion. Its index is 0, so its storage entries have no versions.

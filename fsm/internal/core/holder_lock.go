@@ -46,6 +46,7 @@ type HolderLock struct {
 	Ref forest.Ref `cbor:"-" json:"-"` // of Token
 }
 
+// Expired reports whether the lock has ended by now.
 func (l *HolderLock) Expired(now token.Instant) bool { return l.Until != 0 && l.Until <= now }
 
 // asLock returns the lock as the covered tokens see it, which does not reveal the holder.
@@ -74,6 +75,7 @@ func (l *HolderLock) holderKey() string {
 	return holderPrefix(l.Holder, l.Entity) + l.Name + "\x00" + string(l.Token[:])
 }
 
+// TokenKey returns the key of the lock in HolderLocks.ByToken.
 func (l *HolderLock) TokenKey() string {
 	return string(l.Token[:]) + holderPrefix(l.Holder, l.Entity) + l.Name
 }
@@ -179,6 +181,7 @@ func (ts *Tokens) inheritedHolderLocks(parent token.Accessor, now token.Instant)
 	return ts.withHolderLocks(nil, ts.Forest.FindAccessor(parent), now)
 }
 
+// AppendHolderLocks appends the locks of holders in the form of those of administrators.
 func AppendHolderLocks(locks []Lock, held []*HolderLock) []Lock {
 	for _, l := range held {
 		if shown := l.asLock(); !slices.ContainsFunc(locks, func(other Lock) bool { return other.Name == shown.Name }) {
@@ -328,11 +331,13 @@ func (t HolderLocks) Rows() []RowSet {
 	return []RowSet{RowsOf(RowHolderLock, ordered.Values(t.ByToken))}
 }
 
+// AddHolderLockEvent adds the event for the start or the end of a lock.
 func (ts *Tokens) AddHolderLockEvent(typ EventType, cause string, l *HolderLock) {
 	detail := &EventDetail{Lock: HolderLockPrefix + l.Name, Descendants: true}
 	ts.Meta.Events.Add(Event{Type: typ, Cause: cause, Token: ts.Forest.Token(l.Ref).Copy(), More: true, Detail: detail})
 }
 
+// LiftHolderLock deletes a lock, with an event.
 func (ts *Tokens) LiftHolderLock(l *HolderLock, cause string) {
 	ts.AddHolderLockEvent(EventTokenUnlocked, cause, l)
 	ts.HolderLocks.delete(l)

@@ -252,7 +252,7 @@ func (d *Deduplication) Memory() []MemoryCount {
 	return CountedAs("idempotency_keys", func() int { return footprint.Text(d.Answers.Bytes()) })
 }
 
-// A restore takes the answers of the snapshot, which describe the restored state.
+// BelongsTo lets a restore take the answers of the snapshot, which describe the restored state.
 func (*Deduplication) BelongsTo() Side { return Data }
 
 // RowAnswer is the kind of the snapshot rows of remembered answers.

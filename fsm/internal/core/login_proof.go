@@ -61,6 +61,7 @@ func (ts *Tokens) RootHash(h token.Hash) token.Hash {
 	return token.Hash{}
 }
 
+// FindRoot returns the Root of a token, or 0.
 func (ts *Tokens) FindRoot(h token.Hash) forest.Ref {
 	ref := ts.Forest.Find(h)
 	for steps := 0; ref != 0 && steps < maxRootSteps; steps++ {

@@ -48,7 +48,7 @@ type Metadata struct {
 	Cluster ClusterIdentity
 	Index   uint64        // of the last entry
 	At      token.Instant // the latest time of an entry
-	// Version is the cluster version. The behaviour of apply may depend on it; see ClusterVersion.
+	// Version is the cluster version. The behaviour of Apply may depend on it; see ClusterVersion.
 	Version uint32
 	Events  entryEvents // of the last entry; not part of the state
 }

@@ -45,6 +45,7 @@ func PutCounted[V any](table *ordered.Tree[V], key string, v V, size func(V) int
 	*table = ordered.Put(*table, key, v, size(v))
 }
 
+// CheckCounted verifies the weight of a table; see PutCounted.
 func CheckCounted[V any](name string, table ordered.Tree[V], size func(V) int) error {
 	n := 0
 	for _, v := range ordered.All(table) {

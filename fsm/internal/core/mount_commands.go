@@ -55,6 +55,7 @@ func (c *EnableMount) Check(m *Machine) Result {
 	return Result{}
 }
 
+// Add adds the mount after Check has accepted it.
 func (c *EnableMount) Add(m *Machine) Result {
 	PutCounted(&m.Mounts.Enabled, c.Mount.Path, c.Mount, mount.Footprint)
 	return m.Rules.BumpEpoch(MountKey(c.Mount.Path))

@@ -48,6 +48,7 @@ func (t *MountTable) All() []mount.Mount { return ordered.Values(t.Enabled) }
 // ByPath returns an immutable copy of the mounts, by their paths.
 func (t *MountTable) ByPath() ordered.Map[mount.Mount] { return ordered.Map[mount.Mount](t.Enabled) }
 
+// MountByUUID returns the enabled mount with that UUID, zero if there is none.
 func (t *MountTable) MountByUUID(uuid string) mount.Mount {
 	for _, mt := range ordered.All(t.Enabled) {
 		if mt.UUID == uuid {
@@ -187,6 +188,7 @@ func (md *Metadata) exceedsMountLimit(s storage.Store) bool {
 	return !md.Supports(SecretsVersion) && s.Bytes() > storage.MaxBytes
 }
 
+// CheckStore verifies the size and the versions of a storage.
 func CheckStore(s storage.Store, md *Metadata) error {
 	if md.exceedsMountLimit(s) {
 		return fmt.Errorf("%d bytes, at most %d", s.Bytes(), storage.MaxBytes)

@@ -87,6 +87,7 @@ func (ts *Tokens) revokeOwnedBy(entities map[string]bool) {
 	}
 }
 
+// HasEntityIn reports whether a token counts for one of the entities.
 func HasEntityIn(l token.Login, entities map[string]bool) bool {
 	for id := range l.Entities {
 		if entities[id] {

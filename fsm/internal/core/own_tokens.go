@@ -59,6 +59,7 @@ func (ts *Tokens) OwnTokens(
 	return ts.WalkOwn(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity), below, ts.Meta.Now(now))
 }
 
+// WalkOwn implements OwnTokens.
 func (ts *Tokens) WalkOwn(
 	o *forest.Ownership, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {

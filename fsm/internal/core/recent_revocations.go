@@ -57,6 +57,7 @@ func (ts *Tokens) RevokeUsedUp(r RecentRevocation) {
 	}
 }
 
+// TooMany reports whether the revocations exceed one of their bounds.
 func (rs RecentRevocations) TooMany() bool {
 	var conditions, searches, bytes int
 	for _, r := range rs {
@@ -96,7 +97,7 @@ func (rs *RecentRevocations) Sweep(m *Machine) {
 // Check has nothing to do: RevokeUsedUp and restore enforce the bounds.
 func (*RecentRevocations) Check(*Machine) error { return nil }
 
-// A restore takes the revocations of the snapshot, which belong to its receipts.
+// BelongsTo lets a restore take the revocations of the snapshot, which belong to its receipts.
 func (*RecentRevocations) BelongsTo() Side { return Data }
 
 // Memory counts nothing: recent revocations are few and small.
@@ -128,6 +129,7 @@ func (rs *RecentRevocations) Freeze(*Machine) FrozenArea { return *rs }
 func (rs RecentRevocations) Rows() []RowSet              { return []RowSet{RowsOf(RowRecentRevocation, rs)} }
 func (rs RecentRevocations) Portable() FrozenArea        { return rs }
 
+// IsAtOrBelow reports whether path starts with the whole segments of prefix.
 func IsAtOrBelow(path, prefix string) bool {
 	rest, ok := strings.CutPrefix(path, prefix)
 	return ok && (rest == "" || rest[0] == '/')

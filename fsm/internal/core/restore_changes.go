@@ -77,6 +77,7 @@ const maxChangeNames = 200
 // RestoreChanges collects objects by kind and effect.
 type RestoreChanges []RestoreChange
 
+// Add adds one object.
 func (cs *RestoreChanges) Add(kind string, effect RestoreEffect, name string) {
 	i := slices.IndexFunc(*cs, func(c RestoreChange) bool { return c.Kind == kind && c.Effect == effect })
 	if i < 0 {
@@ -109,6 +110,7 @@ type RestoreComparison struct {
 	Layouts           storage.Layouts
 }
 
+// CompareAreas adds the differences of all areas.
 func (c *RestoreComparison) CompareAreas() {
 	for _, a := range c.Restored.areas {
 		if comparer, ok := a.(RestoreComparer); ok {

@@ -18,6 +18,7 @@ const KeptStorageVersion = 7
 // Rewind. Apply never reads them.
 func (m *Machine) SetLayouts(l storage.Layouts) { m.Mounts.Layouts = l }
 
+// LayoutOf returns the layout of a mount's engine.
 func LayoutOf(l storage.Layouts, mt *mount.Mount) storage.Layout {
 	if mt.Auth() {
 		return l.Methods[mt.Type]

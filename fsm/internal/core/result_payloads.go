@@ -19,6 +19,7 @@ import (
 //	ImportKeys                []ImportOutcome    one byte for each
 //	WriteSecret               custom metadata    binding ‖ sealed value
 
+// RevocationResult is the inverse of Result.RevocationReport.
 func RevocationResult(report *RevocationReport) Result {
 	encoded, err := encMode.Marshal(report)
 	if err != nil {
@@ -60,6 +61,7 @@ const (
 	KeyExpired  ImportOutcome = 4 // its expiry is in the past
 )
 
+// ImportResult is the inverse of Result.ImportOutcomes.
 func ImportResult(outcomes []ImportOutcome) Result { return Result{Report: string(outcomes)} }
 
 // ImportOutcomes returns the outcome for each key that an ImportKeys has handled, in their order.

@@ -27,4 +27,5 @@ const ArchiveVersion = 7
 // RecoveryVersion is the cluster version from which drills and recoveries are accepted.
 const RecoveryVersion = 7
 
+// RecoveryRequirement is that of the commands for drills and recoveries.
 var RecoveryRequirement = Since(RecoveryVersion, refusal.RecoveryUnsupported)

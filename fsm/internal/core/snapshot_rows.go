@@ -96,6 +96,7 @@ func RowIf[T any](exists bool, kind RowKind, row T) RowSet {
 	return RowsOf(kind, []T{row})
 }
 
+// InsertUnique adds the row of a snapshot to a map, and refuses a duplicate.
 func InsertUnique[K comparable, V any](dst map[K]V, k K, v V) error {
 	if _, ok := dst[k]; ok {
 		return fmt.Errorf("duplicate key %v", k)

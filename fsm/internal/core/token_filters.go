@@ -120,6 +120,7 @@ type detachedToken struct {
 	now    token.Instant
 }
 
+// Detach prepares a token that the forest lacks for filters.
 func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
 	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now, Owners: ts.Identities.owners()}, now: now}
 	if ref := ts.Forest.FindAccessor(parent); ref != 0 {

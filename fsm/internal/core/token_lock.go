@@ -97,6 +97,7 @@ func LockNames(locks []Lock) (names []string) {
 	return names
 }
 
+// CompiledLock is a lock with its parsed filter.
 type CompiledLock struct {
 	Lock
 	Selector forest.Lock
@@ -240,6 +241,7 @@ func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
 	})
 }
 
+// LocksOf returns the locks that suspend a token at now.
 func (ts *Tokens) LocksOf(ref forest.Ref, now token.Instant) []Lock {
 	if len(ts.FilterLocks) == 0 {
 		return ts.withHolderLocks(nil, ref, now)

@@ -96,7 +96,7 @@ func (t *receiptTable) Sweep(m *Machine) { t.DropExpired(m.Meta.At, sweepStep) }
 // Check has nothing to do: the table verifies each row that it restores.
 func (*receiptTable) Check(*Machine) error { return nil }
 
-// A restore takes the receipts of the snapshot, which describe the restored uses.
+// BelongsTo lets a restore take the receipts of the snapshot, which describe the restored uses.
 func (*receiptTable) BelongsTo() Side { return Data }
 
 func (t *receiptTable) Memory() []MemoryCount {

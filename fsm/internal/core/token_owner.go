@@ -24,10 +24,12 @@ func (m *Machine) Owner(entity string) Owner {
 	return m.OwnerOf(&e)
 }
 
+// OwnerOf describes an entity with its groups.
 func (m *Machine) OwnerOf(e *identity.Entity) Owner {
 	return Owner{ID: e.ID.String(), Name: e.Name, Groups: GroupNames(m.Identities().Groups(e))}
 }
 
+// GroupNames returns the sorted names of groups.
 func GroupNames(groups []*identity.Group) (names []string) {
 	for _, g := range groups {
 		names = append(names, g.Name)

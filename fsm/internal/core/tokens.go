@@ -90,6 +90,7 @@ func (ts *Tokens) FindStored(t Target) forest.Ref {
 	return 0
 }
 
+// LiveRecord returns the record of a token, which may be 0, if it is alive.
 func (ts *Tokens) LiveRecord(ref forest.Ref, now token.Instant) (token.Record, bool) {
 	if ref == 0 || !ts.Forest.Alive(ref, ts.Meta.Now(now)) {
 		return token.Record{}, false
@@ -106,6 +107,7 @@ func (ts *Tokens) FindLive(t Target) forest.Ref {
 	return ref
 }
 
+// IsDead reports whether a token is stored and has ended.
 func (ts *Tokens) IsDead(ref forest.Ref, now token.Instant) bool {
 	return ref != 0 && !ts.Forest.Alive(ref, now)
 }
@@ -215,6 +217,7 @@ func (f FrozenTokens) Rows() []RowSet {
 	}
 }
 
+// Forest returns the tokens.
 func (f *Frozen) Forest() *forest.Frozen { return FrozenOf[FrozenTokens](f).Forest }
 
 // TokenCount returns the number of live tokens.

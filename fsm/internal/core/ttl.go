@@ -96,4 +96,5 @@ func MinNonZero(a, b time.Duration) time.Duration {
 	return a
 }
 
+// IsPast reports whether a deadline exists and has passed.
 func IsPast(deadline, now token.Instant) bool { return deadline != 0 && deadline <= now }

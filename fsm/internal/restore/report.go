@@ -79,8 +79,8 @@ type RestoredToken struct {
 
 const maxRestoredTokenBytes = 1024
 
-// DescribeRestore completes the report of MergeClusterState or MergeConfiguration by comparing m,
-// their result, with the present state. It lists at most limit tokens of each sort. It visits all
+// DescribeRestore completes the report of Merge by comparing m,
+// its result, with the present state. It lists at most limit tokens of each sort. It visits all
 // tokens and storage entries, and therefore reads a Frozen.
 func DescribeRestore(m *core.Machine, report *RestoreReport, present *core.Frozen, now token.Instant, limit int) {
 	now = m.Meta.Now(now)

@@ -135,6 +135,7 @@ func (rw *Rewind) undoesRemovals() bool {
 	return rw.Step.Undone && len(rw.removals) > 0 && rw.Step.outcome.Fate() == core.RemovalsHold
 }
 
+// StepName returns the name by which an operator undoes the step.
 func (rw *Rewind) StepName() ChangeName {
 	return ChangeName{rw.History.Restores.Last.StoreEpoch, rw.entry, uint64(rw.position)}
 }

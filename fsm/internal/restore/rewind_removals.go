@@ -42,8 +42,9 @@ func (rw *Rewind) AddRemoval(exists func(*core.Machine) bool, remove func()) boo
 	return !rw.Step.Undone
 }
 
-// ListElement identifies a right in a list that each write replaces, such as the members of a group.
-type ListElement struct{ List, Owner, Element string }
+// ListElement identifies a right in a list that each write replaces, such as the members of a group. It has
+// the name of the list, its owner, and the element.
+type ListElement [3]string
 
 // TakeElement is TakeAway for an element of a list. Each later write of that list repeats the removal, which
 // matters only if the first one is undone. All those repeats are then listed, so that the operator can name

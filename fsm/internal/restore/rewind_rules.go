@@ -44,7 +44,8 @@ func revertsRule(m *core.Machine, c core.RestoreChange) bool {
 		objects := slices.Concat(l.Methods[mountType].Objects, l.Secrets[mountType].Objects)
 		return slices.ContainsFunc(objects, func(o storage.Object) bool {
 			return strings.HasPrefix(o.Prefix+"/", segment+"/") &&
-				(c.Effect == core.RestoreReverts && o.Class == storage.Definition || c.Effect == core.RestoreRemoves && o.Restricts)
+				(c.Effect == core.RestoreReverts && o.Class == storage.Definition ||
+					c.Effect == core.RestoreRemoves && o.Restricts)
 		})
 	}
 	return slices.ContainsFunc(m.Registry.Features, func(f core.Feature) bool {

@@ -46,6 +46,7 @@ func (rw *Rewind) pastTokens() (refs []forest.Ref) {
 	return refs
 }
 
+// AccessorOf returns the accessor of a token of the copy.
 func (rw *Rewind) AccessorOf(ref forest.Ref) token.Accessor {
 	return new(rw.Past.Tokens.Forest.Token(ref).Copy()).Accessor()
 }
@@ -63,6 +64,7 @@ const (
 	revivedToken revival = 2
 )
 
+// IsRevived reports whether the end or the new key of a token of the copy is undone.
 func (rw *Rewind) IsRevived(ref forest.Ref) bool {
 	return ref != 0 && rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != 0
 }
@@ -232,7 +234,8 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	if rw.Record(LaterRotation, "token "+string(rw.AccessorOf(ref))); rw.Step.Undone { // also by its own accessor
 		rw.Revived[h], rw.formerKeys[r.Key], rw.formerKeys[core.HashOfEndedKey(key)] = revivedKey, key, key
 		if old != nil {
-			rw.formerKeys[core.HashOfEndedKey(old.Previous)], rw.formerKeys[core.HashOfEndedKey(old.Origin)] = old.Previous, old.Origin
+			rw.formerKeys[core.HashOfEndedKey(old.Previous)] = old.Previous
+			rw.formerKeys[core.HashOfEndedKey(old.Origin)] = old.Origin
 		}
 		return
 	}
@@ -257,6 +260,7 @@ func (rw *Rewind) revokeRevived(ref forest.Ref) {
 	}
 }
 
+// RevokeRevivedToken repeats a revocation for a token that only the copy has.
 func (rw *Rewind) RevokeRevivedToken(c *core.RevokeToken) {
 	if t := c.Target; rw.namesKey(t) {
 		rw.RevokeRevivedKey(core.RevokeKey{Caller: c.Caller, Key: t.Token, Lineage: t.Lineage})

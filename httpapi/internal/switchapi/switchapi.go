@@ -1,7 +1,7 @@
 // Package switchapi serves the table of switches below sys/grove/switches.
 //
 // Contract: the package knows no single switch. A new one needs a constant and a line in
-// fsm/switches.go, a request.Switch in the family that enforces its rule, a line in
+// fsm/internal/core/switches.go, a request.Switch in the family that enforces its rule, a line in
 // httpapi/switches.go, and a section in docs/switches.md.
 package switchapi
 

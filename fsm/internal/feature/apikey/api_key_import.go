@@ -151,7 +151,7 @@ func (k *importedKeys) Check(m *core.Machine) error {
 	return nil
 }
 
-// A restore takes the keys of the snapshot. The restore removes the tokens of later imports, and
+// BelongsTo lets a restore take the keys of the snapshot. The restore removes the tokens of later imports, and
 // repeating these imports must bring them back.
 func (*importedKeys) BelongsTo() core.Side { return core.Data }
 

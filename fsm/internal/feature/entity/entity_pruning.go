@@ -16,7 +16,7 @@ import (
 const MinUnusedTime = 2 * identity.LoginResolution
 
 // PruneEntities deletes those of IDs that are still Prunable. The proposer has found that they own
-// no token, and they can get one only by a login, which apply notices.
+// no token, and they can get one only by a login, which Apply notices.
 type PruneEntities struct {
 	Caller core.Caller   `cbor:"1,keyasint"`
 	IDs    []identity.ID `cbor:"2,keyasint,omitempty"` // at most identity.MaxBatch

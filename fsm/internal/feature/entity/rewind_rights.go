@@ -138,7 +138,8 @@ func (rw *rewind) keepClaim(c *identity.Claim) {
 
 func (rw *rewind) keepEntityPolicyRemoval(e *identity.Entity, name string) {
 	id := e.ID.String()
-	rw.TakeElement(restore.ListElement{List: "policies", Owner: id, Element: name}, restore.LaterRemoval, "policy "+name+" of entity "+restore.EntityLabel(e),
+	element := restore.ListElement{"policies", id, name}
+	rw.TakeElement(element, restore.LaterRemoval, "policy "+name+" of entity "+restore.EntityLabel(e),
 		func(m *core.Machine) bool {
 			e, _ := m.Identities().OfToken(id)
 			return slices.Contains(e.Policies.List(), name)
@@ -158,7 +159,7 @@ func (rw *rewind) keepAliasRemoval(e *identity.Entity, a identity.Alias) {
 		owner, _ := m.Identities().EntityByAlias(a.Mount, a.Name)
 		return stored && owner.ID == e.ID
 	}
-	element := restore.ListElement{List: "aliases", Owner: id, Element: a.Mount + "/" + a.Name}
+	element := restore.ListElement{"aliases", id, a.Mount + "/" + a.Name}
 	rw.TakeElement(element, restore.LaterDeletion, "alias "+a.Name+" of entity "+e.Name, exists, func() {
 		if owner, _ := rw.Past.Identities().EntityByAlias(a.Mount, a.Name); exists(rw.Past) {
 			stored, _ := owner.Aliases.On(a.Mount)
@@ -182,14 +183,15 @@ func (rw *rewind) keepMemberRemoval(g *identity.Group, entity identity.ID) {
 		return slices.ContainsFunc(m.Identities().DirectGroups(&e), func(g *identity.Group) bool { return g.ID == group })
 	}
 	e, _ := rw.Past.Identities().OfToken(id)
-	element := restore.ListElement{List: "members", Owner: group.String(), Element: id}
+	element := restore.ListElement{"members", group.String(), id}
 	rw.TakeElement(element, restore.LaterRemoval, "member "+restore.EntityLabel(&e)+" of group "+g.Name, exists, func() {
 		rw.ChangeIdentities(func(s *identity.Store, stamp identity.Stamp) { s.RemoveMember(group, e.ID, stamp) })
 	})
 }
 
 func (rw *rewind) keepGroupPolicyRemoval(g *identity.Group, name string) {
-	rw.TakeElement(restore.ListElement{List: "policies", Owner: g.ID.String(), Element: name}, restore.LaterRemoval, "policy "+name+" of group "+g.Name,
+	element := restore.ListElement{"policies", g.ID.String(), name}
+	rw.TakeElement(element, restore.LaterRemoval, "policy "+name+" of group "+g.Name,
 		func(m *core.Machine) bool {
 			g := m.Identities().Group(g.ID)
 			return g != nil && slices.Contains(g.Policies, name)
@@ -208,7 +210,7 @@ func (rw *rewind) keepSubgroupRemoval(g *identity.Group, id identity.ID) {
 	if sub == nil {
 		return
 	}
-	element := restore.ListElement{List: "subgroups", Owner: g.ID.String(), Element: id.String()}
+	element := restore.ListElement{"subgroups", g.ID.String(), id.String()}
 	rw.TakeElement(element, restore.LaterRemoval, "subgroup "+sub.Name+" of group "+g.Name,
 		func(m *core.Machine) bool {
 			sub := m.Identities().Group(id)
@@ -231,7 +233,7 @@ func (rw *rewind) keepGroupAliasRemoval(g *identity.Group) {
 		owner := m.Identities().GroupByAlias(g.Alias.Mount, g.Alias.Name)
 		return owner != nil && owner.ID == g.ID
 	}
-	element := restore.ListElement{List: "aliases", Owner: g.ID.String(), Element: g.Alias.Mount + "/" + g.Alias.Name}
+	element := restore.ListElement{"aliases", g.ID.String(), g.Alias.Mount + "/" + g.Alias.Name}
 	rw.TakeElement(element, restore.LaterDeletion, "alias "+g.Alias.Name+" of group "+g.Name, exists, func() {
 		if exists(rw.Past) {
 			new(DeleteGroupAlias{ID: rw.Past.Identities().Group(g.ID).Alias.ID}).Apply(rw.Past, nil)

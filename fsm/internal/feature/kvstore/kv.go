@@ -32,6 +32,7 @@ func (s *Secrets) Usage() (total kv.Usage) {
 	return total
 }
 
+// SetTable replaces the secrets of a mount.
 func (s *Secrets) SetTable(uuid string, t kv.Table) {
 	if t.Empty() {
 		s.tables = ordered.Delete(s.tables, uuid)
@@ -69,7 +70,7 @@ func (s *Secrets) Check(m *core.Machine) error {
 	return core.CheckCounted("secrets", s.tables, tableFootprint)
 }
 
-// A restore takes the secrets of the snapshot.
+// BelongsTo lets a restore take the secrets of the snapshot.
 func (*Secrets) BelongsTo() core.Side { return core.Data }
 
 // The kinds of the snapshot rows of KV mounts.

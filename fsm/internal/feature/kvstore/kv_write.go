@@ -18,6 +18,9 @@ type SecretPath struct {
 	Name  string `cbor:"3,keyasint,omitempty"`
 }
 
+// tableChange returns a table after a command, or a refusal.
+type tableChange func(kv.Table, token.Instant) (kv.Table, core.Result)
+
 // mountChanged reports whether the mount has changed after the epoch of the caller.
 func (p *SecretPath) mountChanged(m *core.Machine, c core.Caller) bool {
 	return !m.Mounts.Unchanged(p.Mount, p.UUID, c.Epoch)
@@ -25,7 +28,7 @@ func (p *SecretPath) mountChanged(m *core.Machine, c core.Caller) bool {
 
 // updateTable is the apply of the commands that change one table: it stores the table that change
 // returns, unless the result is a refusal.
-func (p *SecretPath) updateTable(m *core.Machine, change func(kv.Table, token.Instant) (kv.Table, core.Result)) core.Result {
+func (p *SecretPath) updateTable(m *core.Machine, change tableChange) core.Result {
 	after, r := change(Of(m).Table(p.UUID), m.Meta.At)
 	if r.Code == 0 {
 		Of(m).SetTable(p.UUID, after)
@@ -35,7 +38,7 @@ func (p *SecretPath) updateTable(m *core.Machine, change func(kv.Table, token.In
 
 // tableGrowth classifies a change of a table. No holder of a token may use the reserves of a full
 // budget for secrets, so every enlargement is ordinary.
-func (p *SecretPath) tableGrowth(m *core.Machine, change func(kv.Table, token.Instant) (kv.Table, core.Result)) core.Growth {
+func (p *SecretPath) tableGrowth(m *core.Machine, change tableChange) core.Growth {
 	before := Of(m).Table(p.UUID)
 	if after, r := change(before, m.Meta.At); r.Code != 0 || after.Usage().Memory <= before.Usage().Memory {
 		return core.NoGrowth

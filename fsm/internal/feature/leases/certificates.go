@@ -171,6 +171,7 @@ func (s *CertificateStatus) hasLostLease(c *certificate.Record) bool {
 	return !ok || !s.Leases.Holds(l, s.Now)
 }
 
+// Describe returns a certificate with its status.
 func (s *CertificateStatus) Describe(c *certificate.Record) Certificate {
 	described := Certificate{Row: c.Row(), RevokedAt: s.RevokedAt(c)}
 	described.Listed = s.View.Listed(c)
@@ -193,6 +194,7 @@ func (cs *Certificates) Find(mount, serial string, now token.Instant) (Certifica
 	return cs.FindByID(certificate.SerialID(mount, serial), now)
 }
 
+// FindByID is Find for a certificate or an issuer.
 func (cs *Certificates) FindByID(id certificate.ID, now token.Instant) (Certificate, bool) {
 	c := cs.Table.Find(id)
 	if c == nil || c.Expired(cs.meta.Now(now)) {

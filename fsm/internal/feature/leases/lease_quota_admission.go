@@ -141,7 +141,8 @@ func (qs *LeaseQuotas) admit(s leasecount.Subject) (core.Result, bool) {
 	}
 	qs.violations[e.Quota]++
 	qs.meta.Events.Add(core.Event{
-		Type: EventQuotaExceeded, Detail: &core.EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)},
+		Type:   EventQuotaExceeded,
+		Detail: &core.EventDetail{Quota: quota.LeaseCount + "/" + e.Quota, Count: uint64(e.Limit)},
 	})
 	return core.Result{Code: core.TooMany, Refusal: e.refusal()}, false
 }

@@ -112,7 +112,8 @@ func (qs *LeaseQuotas) keys() (keys []leasecount.Key) {
 
 // Check verifies the quotas, and counts all tokens and leases again.
 func (qs *LeaseQuotas) Check(m *core.Machine) error {
-	if n := ordered.Len(qs.byName); n != len(qs.byScope) || n > quota.MaxQuotas || n > 0 && !m.Meta.Supports(core.QuotaVersion) {
+	if n := ordered.Len(qs.byName); n != len(qs.byScope) || n > quota.MaxQuotas ||
+		n > 0 && !m.Meta.Supports(core.QuotaVersion) {
 		return fmt.Errorf("%d lease count quotas with %d scopes at cluster version %d",
 			n, len(qs.byScope), m.Meta.Version)
 	}
@@ -129,10 +130,12 @@ func (qs *LeaseQuotas) Check(m *core.Machine) error {
 
 // Memory leaves out a recount, whose progress differs between replicas.
 func (qs *LeaseQuotas) Memory() []core.MemoryCount {
-	return core.CountedAs("lease_quotas", func() int { return ordered.Weight(qs.byName) + qs.counts.Enforced().Footprint() })
+	return core.CountedAs("lease_quotas", func() int {
+		return ordered.Weight(qs.byName) + qs.counts.Enforced().Footprint()
+	})
 }
 
-// A restore takes the quotas of the snapshot, which belong to its mounts. The counts have followed the
+// BelongsTo lets a restore take the quotas of the snapshot, which belong to its mounts. The counts have followed the
 // merge of the tokens and leases.
 func (*LeaseQuotas) BelongsTo() core.Side { return core.Data }
 
@@ -198,6 +201,7 @@ func (f frozenLeaseQuotas) Compare(c *core.RestoreComparison) {
 
 func (f frozenLeaseQuotas) Rows() []core.RowSet {
 	return []core.RowSet{
-		core.RowsOf(RowLeaseQuota, ordered.Values(f.byName)), core.RowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount),
+		core.RowsOf(RowLeaseQuota, ordered.Values(f.byName)),
+		core.RowIf(f.recount.Steps > 0, RowLeaseQuotaRecount, f.recount),
 	}
 }

@@ -27,7 +27,7 @@ func keepMeansOfRevocation(l storage.Layout, restored, present storage.Store, no
 }
 
 // CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
-// the snapshot replaced it: MergeClusterState would drop the keys that encrypt them.
+// the snapshot replaced it: restore.Merge would drop the keys that encrypt them.
 func CountUnrevocableLeases(snapshot, now *core.Machine) (n int) {
 	if restore.OriginMismatch(snapshot, now) == "" || len(snapshot.Keys.Ring.Keys) == 0 ||
 		snapshot.Keys.Ring.Includes(now.Keys.Ring) {

@@ -74,7 +74,7 @@ func (ls *Leases) addEvent(old, l *lease.Lease) {
 	ls.meta.Events.Add(e)
 }
 
-// LeaseDraft is a lease as proposed. Its owner is the caller, and apply sets the times.
+// LeaseDraft is a lease as proposed. Its owner is the caller, and Apply sets the times.
 type LeaseDraft struct {
 	ID        string        `cbor:"1,keyasint"` // path of the request and a random name
 	TTL       time.Duration `cbor:"2,keyasint"`
@@ -85,7 +85,9 @@ type LeaseDraft struct {
 }
 
 // add adds a lease of the caller and writes the storage of the engine. For certificate, see lease.Lease.
-func (ls *Leases) add(step *core.Transact, d *LeaseDraft, state lease.State, certificate []byte, x *core.ApplyContext) core.Result {
+func (ls *Leases) add(
+	step *core.Transact, d *LeaseDraft, state lease.State, certificate []byte, x *core.ApplyContext,
+) core.Result {
 	mt := ordered.At(ls.mounts.Enabled, step.Mount)
 	switch {
 	case x.Caller == 0:

@@ -37,7 +37,7 @@ func (rw *rewind) keepEnforcement(name string, earlier MFA) {
 	for i, list := range enforcementTargets(&after) {
 		for _, added := range *list {
 			rw.Step.Repeats = slices.Contains(*enforcementTargets(&before)[i], added)
-			element := restore.ListElement{List: "targets " + strconv.Itoa(i), Owner: name, Element: added}
+			element := restore.ListElement{"targets " + strconv.Itoa(i), name, added}
 			rw.TakeElement(element, restore.LaterEnforcement, target, func(m *core.Machine) bool {
 				e, _ := Of(m).Enforcement(name)
 				return !slices.Contains(*enforcementTargets(&e)[i], added)
@@ -57,7 +57,8 @@ func (rw *rewind) keepEnforcement(name string, earlier MFA) {
 	rw.enforcedMethods = ordered.Put(rw.enforcedMethods, name, methods, 0)
 	for _, method := range methods {
 		rw.Step.Repeats = !slices.Contains(before.Methods, method)
-		rw.TakeElement(restore.ListElement{List: "methods", Owner: name, Element: method}, restore.LaterEnforcement, target, func(m *core.Machine) bool {
+		element := restore.ListElement{"methods", name, method}
+		rw.TakeElement(element, restore.LaterEnforcement, target, func(m *core.Machine) bool {
 			e, stored := Of(m).Enforcement(name)
 			return !stored || slices.Contains(e.Methods, method)
 		}, func() {
@@ -98,7 +99,7 @@ func (rw *rewind) keepSelfEnrollmentEnd(id string, earlier MFA) {
 		return
 	}
 	rw.Step.Repeats = !before.SelfEnrollment
-	element := restore.ListElement{List: "self-enrollment", Owner: id, Element: ""}
+	element := restore.ListElement{"self-enrollment", id, ""}
 	rw.TakeElement(element, restore.LaterEnforcement, "end of self-enrollment for MFA method "+id, func(m *core.Machine) bool {
 		method, stored := Of(m).Method(id)
 		return !stored || method.SelfEnrollment

@@ -266,7 +266,7 @@ func DueExpiries(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expir
 // Check has nothing to do: the commands and the restore of each row enforce the bounds.
 func (*Notices) Check(*core.Machine) error { return nil }
 
-// A restore takes the notices of the snapshot, whose announcements describe the restored tokens.
+// BelongsTo lets a restore take the notices of the snapshot, whose announcements describe the restored tokens.
 func (*Notices) BelongsTo() core.Side { return core.Data }
 
 func (ns *Notices) Memory() []core.MemoryCount {

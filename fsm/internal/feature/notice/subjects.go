@@ -66,7 +66,8 @@ func ExpiringCertificate(m *core.Machine, e Expiry, now token.Instant) (search.L
 	id, _ := base64.RawStdEncoding.DecodeString(string(e.Accessor)) // any other text finds nothing
 	c, found := leases.CertificatesOf(m).FindByID(certificate.ID(id), now)
 	mt := m.Mounts.MountByUUID(c.Mount)
-	return search.ListedCertificate{c, mt.Path, mt.Type}, found && mt.Path != "" && c.RevokedAt == 0 && c.NotAfter == e.Deadline
+	listed := search.ListedCertificate{Certificate: c, MountPath: mt.Path, MountType: mt.Type}
+	return listed, found && mt.Path != "" && c.RevokedAt == 0 && c.NotAfter == e.Deadline
 }
 
 // NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.

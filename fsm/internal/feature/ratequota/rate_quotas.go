@@ -106,7 +106,8 @@ func (c *ConfigureQuotas) Apply(m *core.Machine, _ *core.ApplyContext) core.Resu
 	if err := Of(m).set.Configure(c.Config); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
-	m.Meta.Events.Add(core.Event{Type: core.EventQuotaChanged, Cause: core.CauseWritten, Detail: &core.EventDetail{Quota: "config"}})
+	detail := &core.EventDetail{Quota: "config"}
+	m.Meta.Events.Add(core.Event{Type: core.EventQuotaChanged, Cause: core.CauseWritten, Detail: detail})
 	return core.Result{}
 }
 
@@ -118,7 +119,7 @@ func moveQuotas(m *core.Machine, from, to string) {
 
 func (qs *RateQuotas) Check(m *core.Machine) error { return qs.set.Check(m.ValidQuotaScope) }
 
-// A restore takes the quotas of the snapshot, which belong to its mounts.
+// BelongsTo lets a restore take the quotas of the snapshot, which belong to its mounts.
 func (*RateQuotas) BelongsTo() core.Side { return core.Data }
 
 func (qs *RateQuotas) Memory() []core.MemoryCount {

@@ -80,7 +80,10 @@ func (u *Maintenance) RowTypes(*core.Restorer) []core.RowType {
 			func(s Schedule) error { return core.InsertUnique(u.schedules, s.Name, s) }),
 		core.NewRowType(RowLastBackup, "last_backup", func(at token.Instant) error { u.lastBackup = at; return nil }),
 		core.NewRowType(RowArchive, "archive", func(c ArchiveConfig) error { u.archive = c; return c.Check() }),
-		core.NewRowType(RowKeyHistory, "key_history", func(h KeyHistory) error { u.keyHistory = u.keyHistory.with(h); return nil }),
+		core.NewRowType(RowKeyHistory, "key_history", func(h KeyHistory) error {
+			u.keyHistory = u.keyHistory.with(h)
+			return nil
+		}),
 	}
 }
 

@@ -12,7 +12,7 @@ type Succession struct {
 	Complete bool // see Promotion
 }
 
-// MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive. It
+// MergePromoted is restore.Merge for a standby, where m is the state at the end of the archive. It
 // takes only the areas of the site from now. The result is the primary of the archive, with the settings
 // of its predecessor.
 func MergePromoted(m *core.Machine, now *core.Machine, s Succession) restore.RestoreReport {

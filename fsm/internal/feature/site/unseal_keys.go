@@ -175,7 +175,7 @@ func (c *PutUnsealKeys) Apply(m *core.Machine, _ *core.ApplyContext) core.Result
 // unsealArea is the area of the unseal keys. A copy is immutable.
 type unsealArea struct {
 	keys     UnsealKeys
-	restored []UnsealKeys // see Machine.RestoredUnsealKeys
+	restored []UnsealKeys // see RestoredUnsealKeys
 }
 
 // RowUnsealKeys is the kind of the snapshot row of the unseal keys.
@@ -239,7 +239,8 @@ func (unsealArea) Portable() core.FrozenArea               { return nil }
 
 func (a unsealArea) Rows() []core.RowSet {
 	return []core.RowSet{
-		core.RowIf(!a.keys.isZero(), RowUnsealKeys, a.keys), core.RowsFrom(RowRestoredUnsealKeys, slices.Values(a.restored)),
+		core.RowIf(!a.keys.isZero(), RowUnsealKeys, a.keys),
+		core.RowsFrom(RowRestoredUnsealKeys, slices.Values(a.restored)),
 	}
 }
 

@@ -1,0 +1,84 @@
+// Package core applies the log to tokens, and to all that decides about their requests: policies, roles,
+// mounts, entities, locks, budgets and sessions. It has the contract of package fsm. It knows no feature:
+// a Registry adds their commands, areas and hooks.
+//
+// # Refusals
+//
+// Sessions and idempotency records store results, so refusals are part of the state hash. They are
+// stored as a reason with arguments, and package refusal has the texts, which any release may reword.
+// A new refusal needs its number and its text there.
+//
+// # Authorization
+//
+// The node that receives a request decides at an epoch, and Apply asks whether a policy of the
+// caller, its entity or one of its groups, or the role or mount that shaped the command, has changed
+// since. Changes of anything else do not matter: otherwise an administrator's changes would delay
+// all other writes. The memory of changes is bounded; a decision older than it is stale.
+//
+// # Log entries
+//
+// An entry holds commands of many nodes, grouped by session, under one time stamp. The envelope is
+// binary, so that the leader copies groups without parsing them; the bodies are deterministic CBOR.
+// All bodies are decoded before the first is applied, so a bad one changes nothing. See AppendEntry
+// and AppendGroup for the layout.
+//
+// A command that modifies another one (an idempotency key, a batch token as caller, a wrapped
+// answer, an audited request) contains it with its own kind and bytes. Optional fields in every
+// command would change all formats, and a kind for each combination would multiply them.
+//
+// # Bounds
+//
+// Every command has a bound on its work, for any size of the state, because no request is served
+// while an entry is applied. Larger work continues in later entries, and the leader creates entries
+// while any is pending; to readers it is complete from the first entry on. The exception is
+// RevokeByFilter, Offboard, and PutLock for descendants: without a usable Preselection, they read
+// every token once. Their writes are bounded like all others. Raising the cluster version to
+// IdentityVersion reads every token, too, and rewrites the children of logins.
+//
+// # Memory budget
+//
+// One budget bounds the memory of the whole state. Each area counts its part, and applyEffect
+// refuses the commands that would enlarge a full state; see Grower. The counts are estimates from
+// lengths and never read the allocator, so every replica decides alike.
+//
+// # Reclaiming
+//
+// Each entry unlinks a bounded number of dead tokens, in an order that depends on the logical state
+// only. Clean-up by each replica alone would give different states at one index, and the end of a
+// token could not create rows, such as the revocation of its leases. Reclaiming is invisible: the
+// hash of a dead token can be taken again at once.
+//
+// While there are audit devices, dead tokens are reclaimed only after their deaths were recorded;
+// package engine/audit has the reasons. The first command that reports recorded deaths begins this,
+// so that older logs replay unchanged.
+//
+// # Engines
+//
+// Login methods and lease engines run outside, on the state of one index. Transact carries the
+// versions of their reads, their writes, and one effect. If a version has changed, the result is
+// stale and the engine runs again. So password hashing and LDAP never run in Apply, and "one use of
+// a secret ID less" and "a new token" happen together or not at all. A lock for each mount would
+// let one slow directory delay all its users; one version for each mount would starve busy mounts.
+//
+// A mount is identified by its UUID, and its path says where it is now: storage and failed logins
+// belong to the UUID, tokens to the path.
+//
+// # Idempotency keys
+//
+// Every decision of Apply is remembered, refusals included, because a use-limited caller was charged
+// for it. Stale and unavailable results are not. When the store is full, new keys are refused:
+// forgetting old ones early would repeat a write silently. Answers die with their caller, with two
+// exceptions for deaths that its own request caused: the answers of a caller that spent its last
+// use remain until its deadline, and a caller that revoked itself leaves that one result.
+//
+// All secrets derive from the caller's token ID, the only secret that comes with each request and
+// is in no log, snapshot or memory:
+//
+//	PRK = HKDF-Extract(purpose ‖ salt, caller ID)
+//
+// From it come the stored form of the key, the digest of the request, the key that encrypts the
+// stored answer, and, with a random nonce from the record, the ID of a new token. The purpose
+// matters: under the salt alone, PRK is the caller's stored hash. So does the nonce: without it,
+// the same key would produce the same token ID again after 24 h and revive a dead token. A key of
+// the cluster instead would have to survive rotations and restores on other clusters.
+package core
