@@ -41,7 +41,7 @@ func (g *generator) ownCommand() fsm.Command {
 		return &fsm.LockOwn{
 			Caller: caller, Entity: entity, Targets: targets, Name: name, Until: g.m.at.Add(g.seconds(-2, 30)),
 		}
-	case n < 8:
+	case n < 8, n == 9 && g.m.hasLockOnDeadToken(name):
 		return &fsm.UnlockOwn{Caller: caller, Entity: entity, Target: targets[0]}
 	case n < 9:
 		return &fsm.DeleteHolderLocks{Caller: caller, Target: targets[0]}
@@ -54,6 +54,12 @@ func (m *model) hasManyHolderLocks(a token.Accessor) bool {
 	return len(slices.DeleteFunc(slices.Clone(m.holderLocks), func(l modelHolderLock) bool {
 		return l.token.rec.Accessor != a
 	})) > 1
+}
+
+// hasLockOnDeadToken reports whether UnlockOwn may find a lock that only ends when its token is reclaimed.
+// The model does not know that moment.
+func (m *model) hasLockOnDeadToken(name string) bool {
+	return slices.ContainsFunc(m.holderLocks, func(l modelHolderLock) bool { return l.name == name && !l.token.alive(m.at) })
 }
 
 // modelHolder is a token that acts on its own tokens.
@@ -125,7 +131,7 @@ func (m *model) applyOwnCommand(c fsm.Command, caller *modelToken) fsm.Code {
 			return slices.Contains(h.targets(c.Target), l.token) && (h.hasLock(l) || h.holds(l.holder))
 		})
 	case *fsm.DeleteHolderLocks:
-		return m.liftHolderLocks(func(l modelHolderLock) bool { return l.token.rec.Accessor == c.Target })
+		return m.liftHolderLocks(func(l modelHolderLock) bool { return l.token.rec.Accessor == c.Target && l.token.alive(m.at) })
 	}
 	return 0
 }
@@ -146,9 +152,7 @@ func (m *model) lockOwn(c *fsm.LockOwn, h modelHolder) fsm.Code {
 }
 
 func (m *model) liftHolderLocks(lift func(modelHolderLock) bool) fsm.Code {
-	m.holderLocks = slices.DeleteFunc(m.holderLocks, func(l modelHolderLock) bool {
-		return l.until <= m.at || !l.token.alive(m.at)
-	})
+	m.holderLocks = slices.DeleteFunc(m.holderLocks, func(l modelHolderLock) bool { return l.until <= m.at })
 	before := len(m.holderLocks)
 	if m.holderLocks = slices.DeleteFunc(m.holderLocks, lift); len(m.holderLocks) == before {
 		return fsm.NotFound
