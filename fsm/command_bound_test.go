@@ -1,4 +1,4 @@
-package fsm
+package fsm_test
 
 import (
 	"encoding/binary"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -20,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
@@ -28,9 +30,11 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -42,71 +46,64 @@ import (
 	"github.com/tokengrove/grove/fsm/usage"
 )
 
-// Bounds of the work of one command, for any size of the state. Allocations and the number of
-// revoked tokens measure the work without a clock. Most allocations come from the leaseStep leases
-// that become revocations in the same entry.
-const (
-	maxWorkAllocations = 200_000
-	maxWorkBytes       = 24 << 20
-	maxWorkTokens      = 2 * core.ReclaimStep
-)
-
-// million is the number of tokens, source paths and storage entries.
-const million = 1_000_000
-
 // largeState is a machine with a million items of each unbounded kind, and the other kinds near
 // their bounds.
 type largeState struct {
-	*fixture
+	*fsmtest.Fixture
 	auth, secrets mount.Mount
 }
 
 func newLargeState(t *testing.T) *largeState {
-	c := &largeState{fixture: newFixture(t)}
-	c.upgradeCluster()
-	c.auth, c.secrets = c.enableAuthMount("crowded"), c.enableLeaseMount("lends/")
-	for i := range million {
+	c := &largeState{Fixture: fsmtest.NewFixture(t)}
+	c.UpgradeCluster()
+	c.auth, c.secrets = c.EnableAuthMount("crowded"), c.EnableLeaseMount("lends/")
+	for i := range fsmtest.Million {
 		r := token.Record{
-			Hash: nthHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
-			Path: fmt.Sprintf("auth/crowded/login/%d", i), Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour), Renewable: true,
+			Hash: fsmtest.NthHash(i), Accessor: token.Accessor(fmt.Sprintf("%024d", i)), Type: token.Service, Policies: []string{"default"},
+			Path: fmt.Sprintf("auth/crowded/login/%d", i), Created: c.At, TTL: time.Hour, Deadline: c.At.Add(time.Hour), Renewable: true,
 		}
-		if _, err := c.m.Tokens.Forest.Insert(&r, 0); err != nil {
+		if _, err := c.M.Tokens.Forest.Insert(&r, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var s storage.Store
 	value := []byte("value")
-	for i := range million {
+	for i := range fsmtest.Million {
 		s = s.Put(fmt.Sprintf("users/%d", i), storage.Entry{Value: value, Version: 1})
 	}
-	c.m.Mounts.SetStorage(c.auth.UUID, s)
-	for i := 0; c.m.Dedup.Answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
-		h := nthHash(-1 - i)
-		c.m.Dedup.Answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.at, Memo: value})
-		c.m.Dedup.Answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.at.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
+	c.M.Mounts.SetStorage(c.auth.UUID, s)
+	for i := 0; c.M.Dedup.Answers.Bytes() < idempotency.TotalBytes/10*9; i++ {
+		h := fsmtest.NthHash(-1 - i)
+		c.M.Dedup.Answers.Add(idempotency.Record{Caller: h, Accessor: token.Accessor(fmt.Sprintf("dead%020d", i)), Key: idempotency.Key{1}, At: c.At, Memo: value})
+		c.M.Dedup.Answers.KeepAfterDeath(h, idempotency.AfterDeath{Deadline: c.At.Add(time.Hour), Path: fmt.Sprint("auth/crowded/login/", i)})
 	}
 	for i := range lockout.MaxUsers {
-		failedlogin.Of(c.m).failures.Fail(lockout.User{Mount: c.auth.UUID, Alias: fmt.Sprint(i)}, lockout.Rule{Threshold: 5}, c.at)
+		c.M.ApplyCommand(&failedlogin.RecordLoginFailure{Mount: c.auth.Path, UUID: c.auth.UUID, Alias: fmt.Sprint(i)})
+	}
+	if got := len(failedlogin.Of(c.M).Failures()); got != lockout.MaxUsers {
+		t.Fatalf("%d users have failed logins, want %d", got, lockout.MaxUsers)
 	}
 	for i := range uint32(core.MaxSessions - 2) {
 		var id core.SessionID
 		binary.BigEndian.PutUint32(id[:], i+1)
-		c.m.sessions[id] = &core.session{node: fmt.Sprint(i), used: c.at, results: map[uint64]core.Result{}}
+		if r := c.M.ApplyCommand(&core.OpenSession{Session: id, Node: fmt.Sprint(i)}); r.Code != 0 {
+			t.Fatal(r.Err())
+		}
 	}
 	for i := range 20 {
-		c.issueLeases(c.secrets, c.root, numbered(fmt.Sprint("role/", i), 1000)...)
+		c.IssueLeases(c.secrets, c.Root, fsmtest.Numbered(fmt.Sprint("role/", i), 1000)...)
 	}
 	return c
 }
 
 // ownChains adds chains of tokens below the root token, and returns the accessors of their tops.
 func (c *largeState) ownChains(chains, length int) (tops []token.Accessor) {
-	f := &holderFixture{fixture: c.fixture, count: 2*million + int(c.m.Tokens.Forest.Created())}
+	f := &fsmtest.HolderFixture{Fixture: c.Fixture, Count: 2*fsmtest.Million + int(c.M.Tokens.Forest.Created())}
 	for range chains {
-		last := f.insert(c.as(c.root).Token, token.Login{})
+		last := f.Insert(c.As(c.Root).Token, token.Login{})
 		tops = append(tops, last.Accessor)
 		for range length - 1 {
-			last = f.insert(last.Hash, token.Login{})
+			last = f.Insert(last.Hash, token.Login{})
 		}
 	}
 	return tops
@@ -114,26 +111,20 @@ func (c *largeState) ownChains(chains, length int) (tops []token.Accessor) {
 
 // putManyEntities fills the state with entities, and returns the command that adds one more.
 func (c *largeState) putManyEntities() core.Command {
-	for _, id := range firstIDs(100_000) {
-		if err := c.m.Entities.Store.PutEntity(&identity.EntityChange{ID: id, Create: true}, identity.Stamp{}); err != nil {
+	for _, id := range fsmtest.FirstIDs(100_000) {
+		if err := c.M.Entities.Store.PutEntity(&identity.EntityChange{ID: id, Create: true}, identity.Stamp{}); err != nil {
 			c.Fatal(err)
 		}
 	}
-	return c.newEntity(100_000)
+	return c.NewEntity(100_000)
 }
 
 // adoptCommand adopts the nth token of an old server.
 func (c *largeState) adoptCommand(n int) *adoption.AdoptToken {
 	return &adoption.AdoptToken{Token: token.Record{
-		Hash: nthHash(2*million + n), Accessor: token.Accessor(fmt.Sprintf("old%021d", n)), Type: token.Service, Policies: []string{"default"},
-		Path: "auth/token/create", Created: c.at, TTL: time.Hour, Deadline: c.at.Add(time.Hour),
+		Hash: fsmtest.NthHash(2*fsmtest.Million + n), Accessor: token.Accessor(fmt.Sprintf("old%021d", n)), Type: token.Service, Policies: []string{"default"},
+		Path: "auth/token/create", Created: c.At, TTL: time.Hour, Deadline: c.At.Add(time.Hour),
 	}}
-}
-
-func nthHash(i int) (h token.Hash) {
-	binary.BigEndian.PutUint64(h[:], uint64(i)*0x9E3779B97F4A7C15)
-	binary.BigEndian.PutUint64(h[8:], uint64(i)+1)
-	return h
 }
 
 type workCase struct {
@@ -148,37 +139,43 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{core.KindTick, func(*largeState) core.Command { return &core.Tick{} }},
 	{core.KindSetClusterVersion, func(*largeState) core.Command { return &core.SetClusterVersion{Version: core.ClusterVersion} }},
 	{members.KindAnnounceMember, func(*largeState) core.Command { return &members.AnnounceMember{Member: members.Member{ID: "n1"}} }},
-	{members.KindAdmitNode, func(*largeState) core.Command { return &members.AdmitNode{members.Incarnation{"n1", "b"}} }},
-	{members.KindPutSuffrage, func(*largeState) core.Command { return &members.PutSuffrage{"n1", members.NonVoter} }},
-	{core.KindCreateToken, func(c *largeState) core.Command { return c.createCommand(c.root, nil) }},
-	{apikey.KindRotateToken, func(c *largeState) core.Command { return c.rotation(nthHash(7), nthHash(3*million)) }},
-	{core.KindRecordSelfRevocation, func(*largeState) core.Command { return &core.RecordSelfRevocation{Key: nthHash(7)} }},
-	{core.KindRevokeKey, func(c *largeState) core.Command { return &core.RevokeKey{Caller: c.as(c.root), Key: nthHash(7)} }},
+	{members.KindAdmitNode, func(*largeState) core.Command {
+		return &members.AdmitNode{Node: members.Incarnation{Node: "n1", ID: "b"}}
+	}},
+	{members.KindPutSuffrage, func(*largeState) core.Command { return &members.PutSuffrage{Node: "n1", Suffrage: members.NonVoter} }},
+	{core.KindCreateToken, func(c *largeState) core.Command { return c.CreateCommand(c.Root, nil) }},
+	{apikey.KindRotateToken, func(c *largeState) core.Command {
+		return c.Rotation(fsmtest.NthHash(7), fsmtest.NthHash(3*fsmtest.Million))
+	}},
+	{core.KindRecordSelfRevocation, func(*largeState) core.Command { return &core.RecordSelfRevocation{Key: fsmtest.NthHash(7)} }},
+	{core.KindRevokeKey, func(c *largeState) core.Command {
+		return &core.RevokeKey{Caller: c.As(c.Root), Key: fsmtest.NthHash(7)}
+	}},
 	{entity.KindPutEntity, func(c *largeState) core.Command { return c.putManyEntities() }},
 	{entity.KindPutGroup, func(c *largeState) core.Command {
-		return &entity.PutGroup{Caller: c.as(c.root), Change: identity.GroupChange{ID: nthID(-1), Create: true, Members: new(firstIDs(identity.MaxMembers))}}
+		return &entity.PutGroup{Caller: c.As(c.Root), Change: identity.GroupChange{ID: fsmtest.NthID(-1), Create: true, Members: new(fsmtest.FirstIDs(identity.MaxMembers))}}
 	}},
-	{entity.KindPutGroupAlias, func(c *largeState) core.Command { return c.externalGroup(-2, c.auth, "ops") }},
-	{entity.KindPutEntityAlias, func(c *largeState) core.Command { return c.newAlias(-3, nthID(0), c.auth, "amy") }},
+	{entity.KindPutGroupAlias, func(c *largeState) core.Command { return c.ExternalGroup(-2, c.auth, "ops") }},
+	{entity.KindPutEntityAlias, func(c *largeState) core.Command { return c.NewAlias(-3, fsmtest.NthID(0), c.auth, "amy") }},
 	{entity.KindEntityLogin, func(c *largeState) core.Command {
-		return c.entityLogin(c.auth, "bob", numbered("g", identity.MaxClaimGroups)...)
+		return c.EntityLogin(c.auth, "bob", fsmtest.Numbered("g", identity.MaxClaimGroups)...)
 	}},
-	{entity.KindEntityRenewal, func(c *largeState) core.Command { return c.entityRenewal(c.auth, nthHash(2), "bob", "ops") }},
+	{entity.KindEntityRenewal, func(c *largeState) core.Command { return c.EntityRenewal(c.auth, fsmtest.NthHash(2), "bob", "ops") }},
 	{entity.KindClaimEntity, func(c *largeState) core.Command {
-		return &entity.ClaimEntity{Caller: c.as(c.root), Claim: c.claim(ordered.At(c.m.Mounts.Enabled, core.TokenMount), "svc")}
+		return &entity.ClaimEntity{Caller: c.As(c.Root), Claim: c.Claim(ordered.At(c.M.Mounts.Enabled, core.TokenMount), "svc")}
 	}},
 	{entity.KindImportLogin, func(c *largeState) core.Command {
-		return &entity.ImportLogin{Caller: c.as(c.root), Claim: c.claim(c.auth, "imported", numbered("g", identity.MaxClaimGroups)...)}
+		return &entity.ImportLogin{Caller: c.As(c.Root), Claim: c.Claim(c.auth, "imported", fsmtest.Numbered("g", identity.MaxClaimGroups)...)}
 	}},
 	{adoption.KindConfigureAdoption, func(c *largeState) core.Command {
-		return &adoption.ConfigureAdoption{Caller: c.as(c.root), Config: adoption.AdoptionConfig{Address: "https://old.example", Until: c.at.Add(time.Hour)}}
+		return &adoption.ConfigureAdoption{Caller: c.As(c.Root), Config: adoption.AdoptionConfig{Address: "https://old.example", Until: c.At.Add(time.Hour)}}
 	}},
 	{adoption.KindAdoptToken, func(c *largeState) core.Command { return c.adoptCommand(0) }},
 	{adoption.KindUpdateAdopted, func(c *largeState) core.Command {
-		update := &adoption.UpdateAdopted{Checked: c.at}
+		update := &adoption.UpdateAdopted{Checked: c.At}
 		for i := range adoption.MaxAdoptionChanges {
 			adopt := c.adoptCommand(1 + i)
-			if r := c.applyEntry(adopt)[0]; r.Code != 0 {
+			if r := c.ApplyEntry(adopt)[0]; r.Code != 0 {
 				c.Fatalf("adopting a token: %+v", r)
 			}
 			update.Changes = append(update.Changes, adoption.AdoptionChange{Accessor: adopt.Token.Accessor})
@@ -186,106 +183,110 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return update
 	}},
 	{entity.KindDeleteEntityAlias, func(c *largeState) core.Command {
-		return &entity.DeleteEntityAlias{Caller: c.as(c.root), ID: nthID(-3)}
+		return &entity.DeleteEntityAlias{Caller: c.As(c.Root), ID: fsmtest.NthID(-3)}
 	}},
-	{entity.KindDeleteGroupAlias, func(c *largeState) core.Command { return &entity.DeleteGroupAlias{Caller: c.as(c.root), ID: nthID(-2)} }},
+	{entity.KindDeleteGroupAlias, func(c *largeState) core.Command {
+		return &entity.DeleteGroupAlias{Caller: c.As(c.Root), ID: fsmtest.NthID(-2)}
+	}},
 	{entity.KindMergeEntities, func(c *largeState) core.Command {
-		return &entity.MergeEntities{Caller: c.as(c.root), Merge: identity.Merge{To: nthID(identity.MaxBatch), From: firstIDs(identity.MaxMergeSources)}}
+		return &entity.MergeEntities{Caller: c.As(c.Root), Merge: identity.Merge{To: fsmtest.NthID(identity.MaxBatch), From: fsmtest.FirstIDs(identity.MaxMergeSources)}}
 	}},
 	{entity.KindDeleteEntities, func(c *largeState) core.Command {
-		return &entity.DeleteEntities{Caller: c.as(c.root), IDs: firstIDs(identity.MaxBatch)}
+		return &entity.DeleteEntities{Caller: c.As(c.Root), IDs: fsmtest.FirstIDs(identity.MaxBatch)}
 	}},
 	{entity.KindPruneEntities, func(c *largeState) core.Command {
-		return &entity.PruneEntities{Caller: c.as(c.root), IDs: firstIDs(2 * identity.MaxBatch)[identity.MaxBatch:], Before: c.at}
+		return &entity.PruneEntities{Caller: c.As(c.Root), IDs: fsmtest.FirstIDs(2 * identity.MaxBatch)[identity.MaxBatch:], Before: c.At}
 	}},
 	{entity.KindOffboard, func(c *largeState) core.Command {
-		return &entity.Offboard{Caller: c.as(c.root), Entity: nthID(identity.MaxBatch), Disable: true}
+		return &entity.Offboard{Caller: c.As(c.Root), Entity: fsmtest.NthID(identity.MaxBatch), Disable: true}
 	}},
-	{entity.KindDeleteGroup, func(c *largeState) core.Command { return &entity.DeleteGroup{Caller: c.as(c.root), ID: nthID(-1)} }},
-	{core.KindUseToken, func(c *largeState) core.Command { return &core.UseToken{Caller: c.as(nthHash(1))} }},
-	{core.KindChargeToken, func(c *largeState) core.Command { return &core.ChargeToken{Caller: c.as(nthHash(1))} }},
+	{entity.KindDeleteGroup, func(c *largeState) core.Command {
+		return &entity.DeleteGroup{Caller: c.As(c.Root), ID: fsmtest.NthID(-1)}
+	}},
+	{core.KindUseToken, func(c *largeState) core.Command { return &core.UseToken{Caller: c.As(fsmtest.NthHash(1))} }},
+	{core.KindChargeToken, func(c *largeState) core.Command { return &core.ChargeToken{Caller: c.As(fsmtest.NthHash(1))} }},
 	{core.KindSpendBudget, func(c *largeState) core.Command {
-		return &core.SpendBudget{Caller: c.as(c.createBudgets().Hash), Cost: 1}
+		return &core.SpendBudget{Caller: c.As(c.createBudgets().Hash), Cost: 1}
 	}},
 	{core.KindResizeBudget, func(c *largeState) core.Command {
-		return &core.ResizeBudget{Caller: c.as(c.root), ID: c.createBudgets().Budget, Reset: true}
+		return &core.ResizeBudget{Caller: c.As(c.Root), ID: c.createBudgets().Budget, Reset: true}
 	}},
-	{customer.KindPutPlan, func(c *largeState) core.Command { return &customer.PutPlan{Caller: c.as(c.root), Name: "free"} }},
-	{customer.KindDeletePlan, func(c *largeState) core.Command { return &customer.DeletePlan{Caller: c.as(c.root), Name: "free"} }},
+	{customer.KindPutPlan, func(c *largeState) core.Command { return &customer.PutPlan{Caller: c.As(c.Root), Name: "free"} }},
+	{customer.KindDeletePlan, func(c *largeState) core.Command { return &customer.DeletePlan{Caller: c.As(c.Root), Name: "free"} }},
 	{customer.KindPutCustomer, func(c *largeState) core.Command {
-		c.applyEntry(&customer.PutPlan{Caller: c.as(c.root), Name: "pro"})
-		return &customer.PutCustomer{Caller: c.as(c.root), ID: 1, Name: "acme", Plan: "pro"}
+		c.ApplyEntry(&customer.PutPlan{Caller: c.As(c.Root), Name: "pro"})
+		return &customer.PutCustomer{Caller: c.As(c.Root), ID: 1, Name: "acme", Plan: "pro"}
 	}},
 	{customer.KindJoinCustomer, func(c *largeState) core.Command {
-		key := c.createCommand(c.root, func(rec *token.Record) { rec.Policies, rec.TTL = []string{"default"}, time.Hour })
-		c.applyEntry(key)
-		return &customer.JoinCustomer{Caller: c.as(c.root), Key: key.Token.Accessor, ID: 2, Name: "joined", Plan: "pro"}
+		key := c.CreateCommand(c.Root, func(rec *token.Record) { rec.Policies, rec.TTL = []string{"default"}, time.Hour })
+		c.ApplyEntry(key)
+		return &customer.JoinCustomer{Caller: c.As(c.Root), Key: key.Token.Accessor, ID: 2, Name: "joined", Plan: "pro"}
 	}},
 	{customer.KindDeleteCustomer, func(c *largeState) core.Command {
-		return &customer.DeleteCustomer{Caller: c.as(c.root), ID: 1, Name: "acme"}
+		return &customer.DeleteCustomer{Caller: c.As(c.Root), ID: 1, Name: "acme"}
 	}},
 	{core.KindRenewToken, func(c *largeState) core.Command {
-		return &core.RenewToken{Caller: c.as(c.root), Target: core.Target{Token: nthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
+		return &core.RenewToken{Caller: c.As(c.Root), Target: core.Target{Token: fsmtest.NthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}
 	}},
 	{core.KindPutLock, func(c *largeState) core.Command {
-		return &core.PutLock{Caller: c.as(c.root), Lock: core.Lock{Name: "l", Filter: `"default" in policies`}}
+		return &core.PutLock{Caller: c.As(c.Root), Lock: core.Lock{Name: "l", Filter: `"default" in policies`}}
 	}},
 	{holder.KindRevokeOwn, func(c *largeState) core.Command {
-		return &holder.RevokeOwn{Caller: c.as(c.root), Targets: c.ownChains(core.MaxOwnTargets, 8)}
+		return &holder.RevokeOwn{Caller: c.As(c.Root), Targets: c.ownChains(core.MaxOwnTargets, 8)}
 	}},
 	{holder.KindLockOwn, func(c *largeState) core.Command {
-		return &holder.LockOwn{Caller: c.as(c.root), Name: "own", Targets: c.ownChains(core.MaxHolderLocks, core.MaxOwnTokens/core.MaxHolderLocks)}
+		return &holder.LockOwn{Caller: c.As(c.Root), Name: "own", Targets: c.ownChains(core.MaxHolderLocks, core.MaxOwnTokens/core.MaxHolderLocks)}
 	}},
-	{holder.KindUnlockOwn, func(c *largeState) core.Command { return &holder.UnlockOwn{Caller: c.as(c.root), Name: "own"} }},
+	{holder.KindUnlockOwn, func(c *largeState) core.Command { return &holder.UnlockOwn{Caller: c.As(c.Root), Name: "own"} }},
 	{holder.KindDeleteHolderLocks, func(c *largeState) core.Command {
 		targets := c.ownChains(1, 1)
-		c.applyEntry(&holder.LockOwn{Caller: c.as(c.root), Name: "own", Targets: targets})
-		return &holder.DeleteHolderLocks{Caller: c.as(c.root), Target: targets[0]}
+		c.ApplyEntry(&holder.LockOwn{Caller: c.As(c.Root), Name: "own", Targets: targets})
+		return &holder.DeleteHolderLocks{Caller: c.As(c.Root), Target: targets[0]}
 	}},
-	{core.KindDeleteLock, func(c *largeState) core.Command { return &core.DeleteLock{Caller: c.as(c.root), Name: "l"} }},
+	{core.KindDeleteLock, func(c *largeState) core.Command { return &core.DeleteLock{Caller: c.As(c.Root), Name: "l"} }},
 	{core.KindRecordUses, func(*largeState) core.Command {
 		c := new(core.RecordUses)
 		for i := range core.MaxUses {
-			c.Uses = append(c.Uses, core.Use{Token: nthHash(i * (million / core.MaxUses)), At: 1})
+			c.Uses = append(c.Uses, core.Use{Token: fsmtest.NthHash(i * (fsmtest.Million / core.MaxUses)), At: 1})
 		}
 		return c
 	}},
 	{apikey.KindImportKeys, func(c *largeState) core.Command {
 		keys := make([]apikey.ImportedKey, apikey.MaxImportedKeys)
 		for i := range keys {
-			keys[i] = apikey.ImportedKey{Hash: nthHash(4*million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
+			keys[i] = apikey.ImportedKey{Hash: fsmtest.NthHash(4*fsmtest.Million + i), Accessor: token.Accessor(fmt.Sprintf("key%021d", i)), DisplayName: fmt.Sprint(i)}
 		}
 		rec := token.Record{Type: token.Service, Path: "auth/token/create/keys", Role: "keys", TTL: time.Hour}
-		return &apikey.ImportKeys{Template: core.CreateToken{Caller: c.as(c.root), Token: rec}, Keys: keys}
+		return &apikey.ImportKeys{Template: core.CreateToken{Caller: c.As(c.Root), Token: rec}, Keys: keys}
 	}},
 	{tokenusage.KindRecordUsage, func(*largeState) core.Command {
 		c := new(tokenusage.RecordUsage)
 		for i := range tokenusage.MaxUsageReports {
-			c.Reports = append(c.Reports, usage.Report{Token: nthHash(i * (million / tokenusage.MaxUsageReports)), Last: 1})
+			c.Reports = append(c.Reports, usage.Report{Token: fsmtest.NthHash(i * (fsmtest.Million / tokenusage.MaxUsageReports)), Last: 1})
 		}
 		return c
 	}},
 	{core.KindPutPolicy, func(c *largeState) core.Command {
-		return &core.PutPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "p"}}
+		return &core.PutPolicy{Caller: c.As(c.Root), Policy: policy.Policy{Name: "p"}}
 	}},
-	{core.KindDeletePolicy, func(c *largeState) core.Command { return &core.DeletePolicy{Caller: c.as(c.root), Name: "p"} }},
+	{core.KindDeletePolicy, func(c *largeState) core.Command { return &core.DeletePolicy{Caller: c.As(c.Root), Name: "p"} }},
 	{core.KindPutRole, func(c *largeState) core.Command {
-		return &core.PutRole{Caller: c.as(c.root), Role: role.Role{Name: "r"}}
+		return &core.PutRole{Caller: c.As(c.Root), Role: role.Role{Name: "r"}}
 	}},
-	{core.KindDeleteRole, func(c *largeState) core.Command { return &core.DeleteRole{Caller: c.as(c.root), Name: "r"} }},
-	{core.KindPutMount, func(c *largeState) core.Command { return &core.PutMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{core.KindDeleteRole, func(c *largeState) core.Command { return &core.DeleteRole{Caller: c.As(c.Root), Name: "r"} }},
+	{core.KindPutMount, func(c *largeState) core.Command { return &core.PutMount{Caller: c.As(c.Root), Mount: c.auth} }},
 	{core.KindEnableMount, func(c *largeState) core.Command {
-		return &core.EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "auth/new/", Type: "userpass", UUID: "new", Accessor: "new"}}
+		return &core.EnableMount{Caller: c.As(c.Root), Mount: mount.Mount{Path: "auth/new/", Type: "userpass", UUID: "new", Accessor: "new"}}
 	}},
-	{core.KindTuneMount, func(c *largeState) core.Command { return &core.TuneMount{Caller: c.as(c.root), Mount: c.auth} }},
+	{core.KindTuneMount, func(c *largeState) core.Command { return &core.TuneMount{Caller: c.As(c.Root), Mount: c.auth} }},
 	{members.KindPutJoinToken, func(c *largeState) core.Command {
-		return &members.PutJoinToken{Caller: c.as(c.root), Hash: members.JoinHash{1}, TTL: time.Hour}
+		return &members.PutJoinToken{Caller: c.As(c.Root), Hash: members.JoinHash{1}, TTL: time.Hour}
 	}},
 	{site.KindPutUnsealKeys, func(c *largeState) core.Command {
-		return &site.PutUnsealKeys{Caller: c.as(c.root), Keys: sampleUnsealKeys(1, site.MaxUnsealKeys)}
+		return &site.PutUnsealKeys{Caller: c.As(c.Root), Keys: fsmtest.SampleUnsealKeys(1, site.MaxUnsealKeys)}
 	}},
 	{site.KindAdoptUnsealKeys, func(c *largeState) core.Command {
-		return &site.AdoptUnsealKeys{DataKeys: c.m.Keyring().Keys, Keys: sampleUnsealKeys(1, site.MaxUnsealKeys)}
+		return &site.AdoptUnsealKeys{DataKeys: c.M.Keyring().Keys, Keys: fsmtest.SampleUnsealKeys(1, site.MaxUnsealKeys)}
 	}},
 	{members.KindUseJoinToken, func(*largeState) core.Command {
 		return &members.UseJoinToken{Hash: members.JoinHash{1}, Node: members.NodeKey{1}}
@@ -293,195 +294,199 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{members.KindPutTrust, func(*largeState) core.Command {
 		return &members.PutTrust{Trust: members.Trust{Version: 1, Authorities: [][]byte{{1}}}}
 	}},
-	{members.KindPutAutopilot, func(c *largeState) core.Command { return &members.PutAutopilot{Caller: c.as(c.root)} }},
-	{core.KindTransact, func(c *largeState) core.Command { return c.login(c.auth, "amy") }},
+	{members.KindPutAutopilot, func(c *largeState) core.Command { return &members.PutAutopilot{Caller: c.As(c.Root)} }},
+	{core.KindTransact, func(c *largeState) core.Command { return c.Login(c.auth, "amy") }},
 	{failedlogin.KindRecordLoginFailure, func(c *largeState) core.Command {
 		return &failedlogin.RecordLoginFailure{Mount: c.auth.Path, UUID: c.auth.UUID, Alias: "new"}
 	}},
 	{failedlogin.KindUnlockUser, func(c *largeState) core.Command {
-		return &failedlogin.UnlockUser{Caller: c.as(c.root), UUID: c.auth.UUID, Alias: "1"}
+		return &failedlogin.UnlockUser{Caller: c.As(c.Root), UUID: c.auth.UUID, Alias: "1"}
 	}},
 	{site.KindCheckpoint, func(*largeState) core.Command { return &site.Checkpoint{} }},
-	{site.KindConfirmCheckpoint, func(*largeState) core.Command { return &site.ConfirmCheckpoint{site.StateHash{Index: 1}} }},
+	{site.KindConfirmCheckpoint, func(*largeState) core.Command { return &site.ConfirmCheckpoint{Majority: site.StateHash{Index: 1}} }},
 	{site.KindPutSchedule, func(c *largeState) core.Command {
-		return &site.PutSchedule{Caller: c.as(c.root), Schedule: site.Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
+		return &site.PutSchedule{Caller: c.As(c.Root), Schedule: site.Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "p", FilePrefix: "f"}}
 	}},
-	{site.KindPutArchive, func(c *largeState) core.Command { return &site.PutArchive{Caller: c.as(c.root), Config: folderArchive} }},
+	{site.KindPutArchive, func(c *largeState) core.Command {
+		return &site.PutArchive{Caller: c.As(c.Root), Config: fsmtest.FolderArchive}
+	}},
 	{site.KindRecordSnapshot, func(*largeState) core.Command { return &site.RecordSnapshot{Name: "s"} }},
-	{site.KindDeleteSchedule, func(c *largeState) core.Command { return &site.DeleteSchedule{Caller: c.as(c.root), Name: "s"} }},
+	{site.KindDeleteSchedule, func(c *largeState) core.Command { return &site.DeleteSchedule{Caller: c.As(c.Root), Name: "s"} }},
 	{notice.KindPutNotice, func(c *largeState) core.Command {
-		return &notice.PutNotice{Caller: c.as(c.root), Notice: notice.Notice{Name: "n", Before: time.Hour}}
+		return &notice.PutNotice{Caller: c.As(c.Root), Notice: notice.Notice{Name: "n", Before: time.Hour}}
 	}},
 	{notice.KindRecordNotices, func(*largeState) core.Command {
-		return &notice.RecordNotices{Name: "n", Sent: []notice.Expiry{{"a", 1}}}
+		return &notice.RecordNotices{Name: "n", Sent: []notice.Expiry{{Accessor: "a", Deadline: 1}}}
 	}},
-	{notice.KindDeleteNotice, func(c *largeState) core.Command { return &notice.DeleteNotice{Caller: c.as(c.root), Name: "n"} }},
+	{notice.KindDeleteNotice, func(c *largeState) core.Command { return &notice.DeleteNotice{Caller: c.As(c.Root), Name: "n"} }},
 	// The recount goes on during the following commands.
-	{leases.KindPutLeaseQuota, func(c *largeState) core.Command { return c.leaseQuota("all", quota.Scope{}, 2*million, million) }},
+	{leases.KindPutLeaseQuota, func(c *largeState) core.Command {
+		return c.LeaseQuota("all", quota.Scope{}, 2*fsmtest.Million, fsmtest.Million)
+	}},
 	{leases.KindDeleteLeaseQuota, func(c *largeState) core.Command {
-		c.applyEntry(c.leaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*million, 0))
-		return &leases.DeleteLeaseQuota{Caller: c.as(c.root), Name: "few"}
+		c.ApplyEntry(c.LeaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*fsmtest.Million, 0))
+		return &leases.DeleteLeaseQuota{Caller: c.As(c.Root), Name: "few"}
 	}},
 	{ratequota.KindPutRateQuota, func(c *largeState) core.Command {
-		return &ratequota.PutRateQuota{Caller: c.as(c.root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
+		return &ratequota.PutRateQuota{Caller: c.As(c.Root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}
 	}},
-	{ratequota.KindDeleteRateQuota, func(c *largeState) core.Command { return &ratequota.DeleteRateQuota{Caller: c.as(c.root), Name: "q"} }},
-	{ratequota.KindConfigureQuotas, func(c *largeState) core.Command { return &ratequota.ConfigureQuotas{Caller: c.as(c.root)} }},
+	{ratequota.KindDeleteRateQuota, func(c *largeState) core.Command { return &ratequota.DeleteRateQuota{Caller: c.As(c.Root), Name: "q"} }},
+	{ratequota.KindConfigureQuotas, func(c *largeState) core.Command { return &ratequota.ConfigureQuotas{Caller: c.As(c.Root)} }},
 	{core.KindAddCeilings, func(c *largeState) core.Command {
-		c.m.setSwitch(core.SwitchDelegation, false)
+		(&core.PutDelegation{Enforce: false}).Apply(c.M, nil)
 		step := new(core.AddCeilings)
 		for i := range core.MaxCeilingTokens {
 			step.Tokens = append(step.Tokens, token.Accessor(fmt.Sprintf("%024d", i)))
 		}
 		return step
 	}},
-	{core.KindPutDelegation, func(c *largeState) core.Command { return &core.PutDelegation{Caller: c.as(c.root), Enforce: true} }},
+	{core.KindPutDelegation, func(c *largeState) core.Command { return &core.PutDelegation{Caller: c.As(c.Root), Enforce: true} }},
 	{core.KindPutSwitch, func(c *largeState) core.Command {
-		return &core.PutSwitch{Caller: c.as(c.root), Switch: core.SwitchDelegation}
+		return &core.PutSwitch{Caller: c.As(c.Root), Switch: core.SwitchDelegation}
 	}},
 	{core.KindSettleTokens, func(c *largeState) core.Command {
-		rec, _ := c.m.Lookup(nthHash(2), c.at)
+		rec, _ := c.M.Lookup(fsmtest.NthHash(2), c.At)
 		return &core.SettleTokens{Tokens: []token.Accessor{rec.Accessor}, Inherited: token.Inherited{DisplayName: "token-creator"}}
 	}},
 	{core.KindDeriveMemoryBudget, func(*largeState) core.Command {
 		return &core.DeriveMemoryBudget{Bytes: core.MaxMemoryBudget, Node: "n1"}
 	}},
-	{core.KindPutMemoryBudget, func(c *largeState) core.Command { return &core.PutMemoryBudget{Caller: c.as(c.root)} }},
+	{core.KindPutMemoryBudget, func(c *largeState) core.Command { return &core.PutMemoryBudget{Caller: c.As(c.Root)} }},
 	{core.KindPutSetting, func(c *largeState) core.Command {
-		return &core.PutSetting{Caller: c.as(c.root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
+		return &core.PutSetting{Caller: c.As(c.Root), Entry: setting.Entry{Key: "k", Value: []byte("v")}}
 	}},
-	{kvstore.KindWriteSecret, func(c *largeState) core.Command { return c.fillSecrets().writeSecret("other") }},
+	{kvstore.KindWriteSecret, func(c *largeState) core.Command { return c.FillSecrets().WriteSecret("other") }},
 	{kvstore.KindChangeSecretVersions, func(c *largeState) core.Command {
-		return &kvstore.ChangeSecretVersions{Caller: c.as(c.root), Path: secretAt("long"), Action: kv.Destroy, Versions: countFrom(1, kvstore.MaxChangedVersions)}
+		return &kvstore.ChangeSecretVersions{Caller: c.As(c.Root), Path: fsmtest.SecretAt("long"), Action: kv.Destroy, Versions: fsmtest.CountFrom(1, kvstore.MaxChangedVersions)}
 	}},
 	{kvstore.KindPutSecretMetadata, func(c *largeState) core.Command {
-		return &kvstore.PutSecretMetadata{Caller: c.as(c.root), Path: secretAt("long"), Exists: true}
+		return &kvstore.PutSecretMetadata{Caller: c.As(c.Root), Path: fsmtest.SecretAt("long"), Exists: true}
 	}},
 	{kvstore.KindImportSecret, func(c *largeState) core.Command {
-		s, _ := kvstore.Of(c.m).Table(secretAt("long").UUID).Secret("long")
-		return &kvstore.ImportSecret{Caller: c.as(c.root), Path: secretAt("long"), Current: s.Current, Version: &kvstore.ImportedVersion{Number: s.Current}}
+		s, _ := kvstore.Of(c.M).Table(fsmtest.SecretAt("long").UUID).Secret("long")
+		return &kvstore.ImportSecret{Caller: c.As(c.Root), Path: fsmtest.SecretAt("long"), Current: s.Current, Version: &kvstore.ImportedVersion{Number: s.Current}}
 	}},
 	{kvstore.KindConfigureSecrets, func(c *largeState) core.Command {
-		return &kvstore.ConfigureSecrets{Caller: c.as(c.root), Path: secretAt("")}
+		return &kvstore.ConfigureSecrets{Caller: c.As(c.Root), Path: fsmtest.SecretAt("")}
 	}},
 	{kvstore.KindDeleteSecret, func(c *largeState) core.Command {
-		return &kvstore.DeleteSecret{Caller: c.as(c.root), Path: secretAt("long")}
+		return &kvstore.DeleteSecret{Caller: c.As(c.Root), Path: fsmtest.SecretAt("long")}
 	}},
 	{recovery.KindRecoverPolicy, func(c *largeState) core.Command {
-		return &recovery.RecoverPolicy{Caller: c.as(c.root), Policy: policy.Policy{Name: "recovered"}}
+		return &recovery.RecoverPolicy{Caller: c.As(c.Root), Policy: policy.Policy{Name: "recovered"}}
 	}},
-	{site.KindScheduleDrills, func(c *largeState) core.Command { return &site.ScheduleDrills{Caller: c.as(c.root)} }},
+	{site.KindScheduleDrills, func(c *largeState) core.Command { return &site.ScheduleDrills{Caller: c.As(c.Root)} }},
 	{site.KindRecordDrill, func(*largeState) core.Command { return &site.RecordDrill{} }},
-	{kvstore.KindRecoverSecrets, func(c *largeState) core.Command { return c.largestSecretsRecovery(320, 1) }},
-	{recovery.KindRecoverMount, func(c *largeState) core.Command { return c.largestMountRecovery(320) }},
-	{kvstore.KindCopySecrets, func(c *largeState) core.Command { return c.moveSecrets("big/", "moved/") }},
-	{kvstore.KindDeleteSecrets, func(c *largeState) core.Command { return c.deleteSecrets("moved/") }},
+	{kvstore.KindRecoverSecrets, func(c *largeState) core.Command { return c.LargestSecretsRecovery(320, 1) }},
+	{recovery.KindRecoverMount, func(c *largeState) core.Command { return c.LargestMountRecovery(320) }},
+	{kvstore.KindCopySecrets, func(c *largeState) core.Command { return c.MoveSecrets("big/", "moved/") }},
+	{kvstore.KindDeleteSecrets, func(c *largeState) core.Command { return c.DeleteSecrets("moved/") }},
 	{kvstore.KindReplaceUnusedMount, func(c *largeState) core.Command {
-		return &kvstore.ReplaceUnusedMount{Unused: "none/", Enable: core.EnableMount{Caller: c.as(c.root), Mount: mount.Mount{Path: "none/", Type: "t", UUID: "n", Accessor: "n"}}}
+		return &kvstore.ReplaceUnusedMount{Unused: "none/", Enable: core.EnableMount{Caller: c.As(c.Root), Mount: mount.Mount{Path: "none/", Type: "t", UUID: "n", Accessor: "n"}}}
 	}},
 	{wrapping.KindWriteCubbyhole, func(c *largeState) core.Command {
-		return &wrapping.WriteCubbyhole{Caller: c.as(c.root), Path: "p", Value: []byte("v")}
+		return &wrapping.WriteCubbyhole{Caller: c.As(c.Root), Path: "p", Value: []byte("v")}
 	}},
-	{wrapping.KindDeleteCubbyhole, func(c *largeState) core.Command { return &wrapping.DeleteCubbyhole{Caller: c.as(c.root), Path: "p"} }},
-	{core.KindOnce, func(c *largeState) core.Command { return c.once(1, c.createCommand(c.root, nil)) }},
+	{wrapping.KindDeleteCubbyhole, func(c *largeState) core.Command { return &wrapping.DeleteCubbyhole{Caller: c.As(c.Root), Path: "p"} }},
+	{core.KindOnce, func(c *largeState) core.Command { return c.Once(1, c.CreateCommand(c.Root, nil)) }},
 	{core.KindAddKey, func(*largeState) core.Command {
 		return &core.AddKey{Key: keyring.Key{Term: 1, Cluster: "c", Seal: keyring.SealID{1}, Sealed: []byte("k")}}
 	}},
 	{site.KindRotateSealKey, func(c *largeState) core.Command {
-		return &site.RotateSealKey{Keys: c.m.Keyring().Keys, Next: keyring.Key{Term: 2, Seal: keyring.SealID{1}, Sealed: []byte("k")}}
+		return &site.RotateSealKey{Keys: c.M.Keyring().Keys, Next: keyring.Key{Term: 2, Seal: keyring.SealID{1}, Sealed: []byte("k")}}
 	}},
 	{site.KindPutWrappedSealKey, func(*largeState) core.Command { return &site.PutWrappedSealKey{} }},
-	{core.KindPutKeyRotation, func(c *largeState) core.Command { return &core.PutKeyRotation{Caller: c.as(c.root)} }},
+	{core.KindPutKeyRotation, func(c *largeState) core.Command { return &core.PutKeyRotation{Caller: c.As(c.Root)} }},
 	{core.KindByBatch, func(c *largeState) core.Command {
-		o, err := core.NewByBatch(&core.BatchToken{Path: "auth/crowded/login", Created: c.at, TTL: time.Hour, Issued: c.m.StateVersion()}, &core.DeletePolicy{Caller: core.Caller{Epoch: c.m.Epoch()}, Name: "p"})
+		o, err := core.NewByBatch(&core.BatchToken{Path: "auth/crowded/login", Created: c.At, TTL: time.Hour, Issued: c.M.StateVersion()}, &core.DeletePolicy{Caller: core.Caller{Epoch: c.M.Epoch()}, Name: "p"})
 		if err != nil {
 			c.Fatal(err)
 		}
 		return o
 	}},
 	{core.KindBatchLogin, func(c *largeState) core.Command {
-		return &core.BatchLogin{Transact: *c.transaction(c.auth), Alias: "amy"}
+		return &core.BatchLogin{Transact: *c.Transaction(c.auth), Alias: "amy"}
 	}},
-	{core.KindIssueBatch, func(c *largeState) core.Command { return &core.IssueBatch{Caller: c.as(c.root)} }},
+	{core.KindIssueBatch, func(c *largeState) core.Command { return &core.IssueBatch{Caller: c.As(c.Root)} }},
 	{leases.KindBeginLease, func(c *largeState) core.Command {
-		step, draft := c.draft(c.secrets, c.root, "intent", "")
-		return &leases.BeginLease{step, draft}
+		step, draft := c.Draft(c.secrets, c.Root, "intent", "")
+		return &leases.BeginLease{Step: step, Draft: draft}
 	}},
 	{leases.KindCommitLease, func(c *largeState) core.Command {
-		return &leases.CommitLease{Caller: c.as(c.root), ID: "lends/intent"}
+		return &leases.CommitLease{Caller: c.As(c.Root), ID: "lends/intent"}
 	}},
 	{leases.KindAbandonLease, func(*largeState) core.Command { return &leases.AbandonLease{ID: "lends/none"} }},
 	{leases.KindIssueLease, func(c *largeState) core.Command {
-		step, draft := c.draft(c.secrets, c.root, "one", "")
-		return &leases.IssueLease{step, draft}
+		step, draft := c.Draft(c.secrets, c.Root, "one", "")
+		return &leases.IssueLease{Step: step, Draft: draft}
 	}},
 	{leases.KindChangeCertificates, func(c *largeState) core.Command {
-		return authority{c.fixture, c.secrets}.issue(c.root, "one")
+		return fsmtest.Authority{Fixture: c.Fixture, Mount: c.secrets}.Issue(c.Root, "one")
 	}},
 	{leases.KindRenewLease, func(c *largeState) core.Command {
-		step, _ := c.draft(c.secrets, c.root, "one", "")
-		return &leases.RenewLease{Step: step, ID: "lends/one", Expires: c.at.Add(time.Hour)}
+		step, _ := c.Draft(c.secrets, c.Root, "one", "")
+		return &leases.RenewLease{Step: step, ID: "lends/one", Expires: c.At.Add(time.Hour)}
 	}},
-	{leases.KindRevokeLease, func(c *largeState) core.Command { return &leases.RevokeLease{Caller: c.as(c.root), ID: "lends/one"} }},
+	{leases.KindRevokeLease, func(c *largeState) core.Command { return &leases.RevokeLease{Caller: c.As(c.Root), ID: "lends/one"} }},
 	{leases.KindFailRevocation, func(*largeState) core.Command { return &leases.FailRevocation{ID: "lends/one", Turn: 1, Error: "down"} }},
 	{leases.KindRetryRevocation, func(c *largeState) core.Command {
-		return &leases.RetryRevocation{Caller: c.as(c.root), ID: "lends/one"}
+		return &leases.RetryRevocation{Caller: c.As(c.Root), ID: "lends/one"}
 	}},
 	{leases.KindFinishRevocation, func(*largeState) core.Command { return &leases.FinishRevocation{ID: "lends/one", Turn: 1} }},
 	{core.KindPrepare, func(c *largeState) core.Command {
-		return &core.Prepare{Step: *c.transaction(c.auth, put("users/1", "new"))}
+		return &core.Prepare{Step: *c.Transaction(c.auth, fsmtest.Put("users/1", "new"))}
 	}},
-	{wrapping.KindWrap, func(c *largeState) core.Command { return c.wrap(c.createCommand(c.root, nil)) }},
+	{wrapping.KindWrap, func(c *largeState) core.Command { return c.Wrap(c.CreateCommand(c.Root, nil)) }},
 	{wrapping.KindUnwrap, func(c *largeState) core.Command {
-		return &wrapping.Unwrap{Caller: c.as(c.root), Token: token.Hash{c.next}}
+		return &wrapping.Unwrap{Caller: c.As(c.Root), Token: token.Hash{c.Next}}
 	}},
 	{core.KindRevokeToken, func(c *largeState) core.Command {
-		return &core.RevokeToken{Caller: c.as(c.root), Target: core.Target{Token: nthHash(2)}}
+		return &core.RevokeToken{Caller: c.As(c.Root), Target: core.Target{Token: fsmtest.NthHash(2)}}
 	}},
 	{core.KindRevokeOrphan, func(c *largeState) core.Command {
-		return &core.RevokeOrphan{Caller: c.as(c.root), Target: core.Target{Token: nthHash(3)}}
+		return &core.RevokeOrphan{Caller: c.As(c.Root), Target: core.Target{Token: fsmtest.NthHash(3)}}
 	}},
 	{search.KindRevokeByFilter, func(c *largeState) core.Command {
-		return &search.RevokeByFilter{Caller: c.as(c.root), Filter: `path contains "777" and "default" in policies`}
+		return &search.RevokeByFilter{Caller: c.As(c.Root), Filter: `path contains "777" and "default" in policies`}
 	}},
 	// Deleting a role deletes all storage entries below a prefix.
 	{core.KindTransact, func(c *largeState) core.Command {
-		return c.transaction(c.auth, core.Write{Kind: core.WriteDeletePrefix, Key: "users/"})
+		return c.Transaction(c.auth, core.Write{Kind: core.WriteDeletePrefix, Key: "users/"})
 	}},
 	// The million tokens die.
 	{core.KindRevokePrefix, func(c *largeState) core.Command {
-		return &core.RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded"}
+		return &core.RevokePrefix{Caller: c.As(c.Root), Prefix: "auth/crowded"}
 	}},
 	{core.KindCreateToken, func(c *largeState) core.Command {
-		return c.createCommand(c.root, func(r *token.Record) { r.Hash = nthHash(million / 2) })
+		return c.CreateCommand(c.Root, func(r *token.Record) { r.Hash = fsmtest.NthHash(fsmtest.Million / 2) })
 	}},
-	{core.KindRevokeForce, func(c *largeState) core.Command { return &core.RevokeForce{Caller: c.as(c.root), Prefix: "lends"} }},
+	{core.KindRevokeForce, func(c *largeState) core.Command { return &core.RevokeForce{Caller: c.As(c.Root), Prefix: "lends"} }},
 	{core.KindForRequest, func(c *largeState) core.Command {
-		return c.forRequest("r", &core.RevokePrefix{Caller: c.as(c.root), Prefix: "auth/crowded/login"})
+		return c.ForRequest("r", &core.RevokePrefix{Caller: c.As(c.Root), Prefix: "auth/crowded/login"})
 	}},
 	{core.KindMoveMount, func(c *largeState) core.Command {
-		return &core.MoveMount{Caller: c.as(c.root), From: c.auth.Path, To: "auth/moved/"}
+		return &core.MoveMount{Caller: c.As(c.Root), From: c.auth.Path, To: "auth/moved/"}
 	}},
-	{core.KindDisableMount, func(c *largeState) core.Command { return &core.DisableMount{Caller: c.as(c.root), Path: "auth/moved/"} }},
+	{core.KindDisableMount, func(c *largeState) core.Command { return &core.DisableMount{Caller: c.As(c.Root), Path: "auth/moved/"} }},
 	{core.KindEnableAudit, func(c *largeState) core.Command {
-		return &core.EnableAudit{Caller: c.as(c.root), Device: audit.Device{Path: "a/", Type: "file"}}
+		return &core.EnableAudit{Caller: c.As(c.Root), Device: audit.Device{Path: "a/", Type: "file"}}
 	}},
 	{core.KindPutAuditHeader, func(c *largeState) core.Command {
-		return &core.PutAuditHeader{Caller: c.as(c.root), Header: audit.Header{Name: "h"}}
+		return &core.PutAuditHeader{Caller: c.As(c.Root), Header: audit.Header{Name: "h"}}
 	}},
-	{core.KindDeleteAuditHeader, func(c *largeState) core.Command { return &core.DeleteAuditHeader{Caller: c.as(c.root), Name: "h"} }},
+	{core.KindDeleteAuditHeader, func(c *largeState) core.Command { return &core.DeleteAuditHeader{Caller: c.As(c.Root), Name: "h"} }},
 	{core.KindPurgeDead, func(*largeState) core.Command { return &core.PurgeDead{} }},
 	{core.KindPurgeDead, func(*largeState) core.Command { return &core.PurgeDead{After: 1, Steps: core.ReclaimStep} }},
 	{leases.KindEndLeases, func(*largeState) core.Command {
 		c := &leases.EndLeases{}
 		for i := range leases.MaxEnded {
-			c.Tokens = append(c.Tokens, nthHash(i))
+			c.Tokens = append(c.Tokens, fsmtest.NthHash(i))
 		}
 		return c
 	}},
-	{core.KindDisableAudit, func(c *largeState) core.Command { return &core.DisableAudit{Caller: c.as(c.root), Path: "a/"} }},
+	{core.KindDisableAudit, func(c *largeState) core.Command { return &core.DisableAudit{Caller: c.As(c.Root), Path: "a/"} }},
 	{core.KindExpireTokens, func(c *largeState) core.Command {
-		c.at = c.at.Add(2 * time.Hour)
+		c.At = c.At.Add(2 * time.Hour)
 		return &core.ExpireTokens{Limit: 1 << 31}
 	}},
 }...)
@@ -489,34 +494,70 @@ var workCases = append(mfaWorkCases(), []workCase{
 // TestEveryCommandHasABound applies a command of each kind to a state of a million items. Work
 // beyond the bound must continue in later entries, because an entry blocks all requests.
 func TestEveryCommandHasABound(t *testing.T) {
-	for _, k := range kinds() {
+	for _, k := range fsmtest.Kinds() {
 		if !slices.ContainsFunc(workCases, func(c workCase) bool { return c.kind == k }) {
 			t.Errorf("no case for commands of kind %d", k)
 		}
 	}
-	largeTest(t)
+	fsmtest.LargeTest(t)
 	c := newLargeState(t)
 	var before, after runtime.MemStats
 	for i, tc := range workCases {
 		command := tc.make(c)
 		runtime.ReadMemStats(&before)
-		r := c.applyEntry(command)[0]
+		r := c.ApplyEntry(command)[0]
 		runtime.ReadMemStats(&after)
 		allocations, bytes := after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
 		t.Logf("%-20T %6d allocations, %8d bytes; code %d %s", command, allocations, bytes, r.Code, r.Message)
 		if command.Kind() != tc.kind || r.Stale || (r.Code != 0 && tc.kind != core.KindInitialize) {
 			t.Errorf("case %d, kind %d: %+v, want the command to have its effect", i, tc.kind, r)
 		}
-		if allocations > maxWorkAllocations || bytes > maxWorkBytes || r.Count > maxWorkTokens {
+		if allocations > fsmtest.MaxWorkAllocations || bytes > fsmtest.MaxWorkBytes || r.Count > fsmtest.MaxWorkTokens {
 			t.Errorf("case %d, %T: %d allocations of %d bytes, %d tokens in one entry, at most %d of %d, and %d",
-				i, command, allocations, bytes, r.Count, maxWorkAllocations, maxWorkBytes, maxWorkTokens)
+				i, command, allocations, bytes, r.Count, fsmtest.MaxWorkAllocations, fsmtest.MaxWorkBytes, fsmtest.MaxWorkTokens)
 		}
 	}
-	for c.m.ReclaimPending() {
-		c.applyEntry(&core.Tick{})
+	for c.M.ReclaimPending() {
+		c.ApplyEntry(&core.Tick{})
 	}
-	c.check()
-	if n := c.m.Tokens.Count(c.at); n > 10 {
+	c.Check()
+	if n := c.M.Tokens.Count(c.At); n > 10 {
 		t.Errorf("%d tokens live at the end, want those of the last commands", n)
 	}
+}
+
+// mfaWorkCases returns the cases of TestEveryCommandHasABound.
+func mfaWorkCases() []workCase {
+	entity := identity.ID{0xfa, 1}.String()
+	return []workCase{
+		{loginmfa.KindPutMFAMethod, func(c *largeState) core.Command { return c.PutMFAMethod("m") }},
+		{loginmfa.KindPutMFAEnforcement, func(c *largeState) core.Command {
+			e := mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Groups: mfa.SortedSet(fsmtest.Numbered("group", mfa.MaxTargets))}
+			return &loginmfa.PutMFAEnforcement{Caller: c.As(c.Root), Enforcement: e}
+		}},
+		{loginmfa.KindAddMFASecret, func(c *largeState) core.Command { return c.AddMFASecret(c.AddMFAEntity(1), "s") }},
+		{loginmfa.KindVerifyMFA, func(c *largeState) core.Command { return c.VerifyMFA(entity, "s", 100) }},
+		{loginmfa.KindUnlockMFASecret, func(c *largeState) core.Command {
+			return &loginmfa.UnlockMFASecret{Caller: c.As(c.Root), Method: "m", Entity: entity}
+		}},
+		{loginmfa.KindDestroyMFASecret, func(c *largeState) core.Command {
+			return &loginmfa.DestroyMFASecret{Caller: c.As(c.Root), Method: "m", Entity: entity}
+		}},
+		{loginmfa.KindDeleteMFAEnforcement, func(c *largeState) core.Command {
+			return &loginmfa.DeleteMFAEnforcement{Caller: c.As(c.Root), Name: "e"}
+		}},
+		{loginmfa.KindDeleteMFAMethod, func(c *largeState) core.Command {
+			for _, id := range fsmtest.Numbered("entity", fsmtest.MaxWorkAllocations/2) {
+				loginmfa.Of(c.M).Table.PutSecret(c.AddMFASecret(id, "s").Secret)
+			}
+			return &loginmfa.DeleteMFAMethod{Caller: c.As(c.Root), ID: "m"}
+		}},
+	}
+}
+
+// createBudgets makes a token with the longest chain of budgets.
+func (c *largeState) createBudgets() *token.Record {
+	create := c.CreateCommand(c.Root, nil)
+	create.Budgets = slices.Repeat([]budget.Limits{{Requests: 5}}, budget.MaxDepth)
+	return c.ApplyEntry(create)[0].Token
 }

@@ -1,4 +1,4 @@
-package fsm
+package fsm_test
 
 import (
 	"slices"
@@ -8,35 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 )
-
-func TestWrappersNestInOneOrder(t *testing.T) {
-	wrap := func(outer, inner core.Kind) error {
-		_, body, err := registry.EncodeCommand(filled(inner))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return map[core.Kind]core.AfterDecoder{
-			core.KindForRequest: &core.ForRequest{Request: "r", Inner: inner, Body: body},
-			wrapping.KindWrap:   &wrapping.Wrap{Inner: inner, Body: body},
-			core.KindOnce:       &core.Once{Inner: inner, Body: body},
-			core.KindByBatch:    &core.ByBatch{Inner: inner, Body: body},
-		}[outer].AfterDecode()
-	}
-	mayContain := map[core.Kind][]core.Kind{
-		core.KindForRequest: {wrapping.KindWrap, core.KindOnce, core.KindByBatch},
-		wrapping.KindWrap:   {core.KindOnce, core.KindByBatch},
-		core.KindOnce:       nil,
-		core.KindByBatch:    nil,
-	}
-	for outer, allowed := range mayContain {
-		for inner := range mayContain {
-			if err, want := wrap(outer, inner), slices.Contains(allowed, inner); (err == nil) != want {
-				t.Errorf("kind %d inside of kind %d: error %v, want accepted %v", inner, outer, err, want)
-			}
-		}
-	}
-}
 
 // The traits decide results, so a change needs a new cluster version.
 func TestTraitsOfReleasedCommands(t *testing.T) {
@@ -54,7 +27,7 @@ func TestTraitsOfReleasedCommands(t *testing.T) {
 			core.KindRevokeToken, core.KindRevokeOrphan, core.KindRevokePrefix, core.KindDisableMount, core.KindMoveMount, core.KindRevokeForce, wrapping.KindUnwrap, search.KindRevokeByFilter,
 		}},
 	} {
-		got := slices.DeleteFunc(kinds(), func(k core.Kind) bool { return k > core.KindPutSetting || !tc.has(core.TraitsOf(filled(k))) })
+		got := slices.DeleteFunc(fsmtest.Kinds(), func(k core.Kind) bool { return k > core.KindPutSetting || !tc.has(core.TraitsOf(fsmtest.Filled(k))) })
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got the kinds %v, want %v", name, got, tc.want)
 		}

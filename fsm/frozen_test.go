@@ -1,16 +1,15 @@
-package fsm
+package fsm_test
 
 import (
 	"bytes"
 	"fmt"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
-	"github.com/tokengrove/grove/fsm/lockout"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -20,26 +19,29 @@ import (
 )
 
 // fillTables writes the rows from first to end in each table that clients can fill.
-func fillTables(b *fixture, first, end int, value string) {
+func fillTables(b *fsmtest.Fixture, first, end int, value string) {
 	for i := first; i < end; i++ {
 		name := fmt.Sprint("n", i)
-		(&core.PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).Apply(b.m, nil)
-		(&core.PutRole{Role: role.Role{Name: name, PathSuffix: value}}).Apply(b.m, nil)
-		b.m.Mounts.Enabled = ordered.Put(b.m.Mounts.Enabled, name, mount.Mount{Path: name, UUID: value}, 0)
-		b.m.Mounts.SetStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
-		failedlogin.Of(b.m).failures.Fail(lockout.User{Mount: name, Alias: "amy"}, lockout.Rule{Threshold: 5, Reset: time.Hour}, b.at)
-		b.m.Dedup.Answers.Add(idempotency.Record{Caller: nthHash(i), Accessor: token.Accessor(value), At: b.at})
+		(&core.PutPolicy{Policy: policy.Policy{Name: name, Text: value}}).Apply(b.M, nil)
+		(&core.PutRole{Role: role.Role{Name: name, PathSuffix: value}}).Apply(b.M, nil)
+		b.M.Mounts.Enabled = ordered.Put(b.M.Mounts.Enabled, name, mount.Mount{Path: name, UUID: value}, 0)
+		b.M.Mounts.SetStorage(name, storage.Store{}.Put("key", storage.Entry{Value: []byte(value), Version: 1}))
+		b.M.ApplyCommand(&failedlogin.RecordLoginFailure{Mount: name, UUID: value, Alias: name})
+		if !failedlogin.Of(b.M).HasFailures(value, name) {
+			b.Fatalf("the failed login of %s is not recorded", name)
+		}
+		b.M.Dedup.Answers.Add(idempotency.Record{Caller: fsmtest.NthHash(i), Accessor: token.Accessor(value), At: b.At})
 	}
 }
 
 func TestFreezeDoesNotCopyTables(t *testing.T) {
-	b := newFixture(t)
+	b := fsmtest.NewFixture(t)
 	allocated := func() uint64 {
 		least := ^uint64(0) // other goroutines may allocate, too
 		for range 10 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			runtime.KeepAlive(b.m.Freeze())
+			runtime.KeepAlive(b.M.Freeze())
 			runtime.ReadMemStats(&after)
 			least = min(least, after.TotalAlloc-before.TotalAlloc)
 		}
@@ -54,9 +56,9 @@ func TestFreezeDoesNotCopyTables(t *testing.T) {
 }
 
 func TestFrozenTablesDoNotChange(t *testing.T) {
-	b := newFixture(t)
+	b := fsmtest.NewFixture(t)
 	fillTables(b, 0, 600, "a")
-	frozen := b.m.Freeze()
+	frozen := b.M.Freeze()
 	encode := func() (rows []byte) {
 		if err := frozen.Encoded(func(_ core.RowKind, body []byte) error { rows = append(rows, body...); return nil }); err != nil {
 			t.Fatal(err)

@@ -1,0 +1,90 @@
+package core_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/search"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+func TestReceiptsSurviveASnapshotAndExpire(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	oneUse := func(r *token.Record) { r.NumUses = 1 }
+	kept, revoked := b.CreateToken(b.Root, oneUse), b.CreateToken(b.Root, oneUse)
+	charge := &core.ChargeToken{Caller: b.As(kept), Key: receipt.Key{1}}
+	b.WantRefused(core.Invalid, "cluster version", charge)
+	b.UpgradeCluster()
+	b.MustApply(&core.PutLock{Lock: core.Lock{Name: "l", Filter: `role == ""`}})
+	b.WantStale(charge)
+	b.MustApply(&core.DeleteLock{Name: "l"})
+	b.MustApply(charge)
+	b.MustApply(&core.ChargeToken{Caller: b.As(revoked), Key: receipt.Key{2}})
+	b.MustApply(&core.RevokeToken{Target: core.Target{Token: revoked}})
+
+	b.SnapshotAndRestore()
+	b.WantRefused(core.Replayed, "", charge)
+	if k, r := b.M.Tokens.UsedUp(kept, b.At), b.M.Tokens.UsedUp(revoked, b.At); k == nil || r != nil {
+		t.Errorf("got the used-up tokens %v and %v, want only the first", k, r)
+	}
+	b.At = b.At.Add(receipt.Lifetime)
+	b.WantRefused(core.Forbidden, "permission denied", charge)
+	if left := slices.Collect(b.M.Tokens.Receipts.Table.Freeze()); len(left) > 0 {
+		t.Errorf("%d receipts are left, want none", len(left))
+	}
+}
+
+func TestReceiptsAreEvictedOldestFirst(t *testing.T) {
+	var table receipt.Table
+	large := strings.Repeat("x", 1<<20)
+	for i := byte(1); i <= 100; i++ {
+		table.Add(receipt.Key{i}, 1, &receipt.UsedUp{Record: token.Record{Hash: token.Hash{i}, Accessor: token.Accessor(rune(i)), DisplayName: large}})
+	}
+	for i, want := range map[byte]bool{1: false, 100: true} {
+		if has, usedUp := table.Has(receipt.Key{i}, 1), table.UsedUp(token.Hash{i}) != nil; has != want || usedUp != want {
+			t.Errorf("charge %d: receipt %t, token %t, want %t", i, has, usedUp, want)
+		}
+	}
+}
+
+func TestRevocationEndsOnlyTheRepeatsThatItSelects(t *testing.T) {
+	byFilter := func(text string) core.Command { return &search.RevokeByFilter{Filter: text} }
+	for _, tc := range []struct {
+		name       string
+		version    uint32
+		revocation core.Command
+		times      int
+		wantRepeat bool
+	}{
+		{"another filter", 4, byFilter(`role == "b"`), 1, true},
+		{"another path", 4, &core.RevokePrefix{Prefix: "auth/tok"}, 1, true},
+		{"its filter", 4, byFilter(`role == "a"`), 1, false},
+		{"its parent", 4, byFilter(`accessor == "root"`), 1, false},
+		{"its path", 4, &core.RevokePrefix{Prefix: "auth/token/create"}, 1, false},
+		{"too many", 4, byFilter(`role contains "b"`), core.MaxRecentSearches + 1, false},
+		{"an earlier version", 3, byFilter(`role == "b"`), 1, false},
+	} {
+		b := fsmtest.NewFixture(t)
+		b.MustApply(&core.SetClusterVersion{Version: tc.version})
+		useUp := func(key byte) token.Hash {
+			h := b.CreateToken(b.Root, func(r *token.Record) { r.NumUses, r.Role = 1, "a" })
+			b.MustApply(&core.ChargeToken{Caller: b.As(h), Key: receipt.Key{key}})
+			return h
+		}
+		h := useUp(1)
+		b.MustApplyAll(slices.Repeat([]core.Command{tc.revocation}, tc.times))
+		b.SnapshotAndRestore()
+		if got := b.M.Tokens.UsedUp(h, b.At) != nil; got != tc.wantRepeat {
+			t.Errorf("%s: the repeat is free: %t, want %t", tc.name, got, tc.wantRepeat)
+		}
+		if _, alive := b.M.Lookup(b.Root, b.At); alive {
+			if b.At++; b.M.Tokens.UsedUp(useUp(2), b.At) == nil {
+				t.Errorf("%s: the revocation has ended the repeat of a later token", tc.name)
+			}
+		}
+	}
+}

@@ -1,0 +1,3 @@
+package customer
+
+const MaxJoiningTokens = maxJoiningTokens

@@ -1,0 +1,3 @@
+package kvstore
+
+type FrozenSecrets = frozenSecrets

@@ -1,0 +1,9 @@
+package leases
+
+const (
+	CertificateStep    = certificateStep
+	ChangeOfAuthority  = changeOfAuthority
+	ChangeOfLease      = changeOfLease
+	ChangeOfRevocation = changeOfRevocation
+	LeaseStep          = leaseStep
+)

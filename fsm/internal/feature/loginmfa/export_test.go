@@ -1,0 +1,8 @@
+package loginmfa
+
+const (
+	ChangeOfEnforcement = changeOfEnforcement
+	ChangeOfMFASecret   = changeOfMFASecret
+)
+
+var LoginOf = loginOf

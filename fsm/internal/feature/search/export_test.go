@@ -1,0 +1,8 @@
+package search
+
+const (
+	MaxReportNames = maxReportNames
+	MaxReportText  = maxReportText
+)
+
+var SearchInPlace = searchInPlace
