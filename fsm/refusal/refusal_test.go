@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -65,9 +66,9 @@ func TestCallsMatchTheirTexts(t *testing.T) {
 	})
 	checkCall := func(n ast.Node) {
 		call, ok := n.(*ast.CallExpr)
-		if lit, isLiteral := n.(*ast.CompositeLit); isLiteral && fmt.Sprint(lit.Type) == "requirement" && len(lit.Elts) == 2 {
+		if ok && strings.TrimPrefix(types.ExprString(call.Fun), "core.") == "Since" {
 			// The version of a requirement is the argument of its refusal.
-			call, ok = &ast.CallExpr{Fun: lit.Type, Args: []ast.Expr{lit.Elts[1], lit.Elts[0]}}, true
+			slices.Reverse(call.Args)
 		}
 		for i := 0; ok && i < len(call.Args); i++ {
 			name, isSelector := call.Args[i].(*ast.SelectorExpr)
@@ -81,9 +82,9 @@ func TestCallsMatchTheirTexts(t *testing.T) {
 			}
 		}
 	}
-	inspect("../*.go", checkCall)
 	inspect("../*/*.go", checkCall)
 	inspect("../internal/*/*.go", checkCall)
+	inspect("../internal/feature/*/*.go", checkCall)
 	if len(used) != len(texts) || len(reasons) != len(texts) {
 		t.Errorf("%d reasons, %d of them in use, and %d texts; want equal numbers", len(reasons), len(used), len(texts))
 	}

@@ -6,20 +6,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
 var exportedRule = rule{
 	name: "exported names are documented",
 	check: func(f *file) []string {
-		if f.isTest() {
+		if f.isTest() || f.in(fsmTestLayer) {
 			return nil
 		}
 		var found []string
 		for _, d := range f.ast.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				if visible(d) && !implements(d) && !startsWithName(d.Doc, d.Name.Name) {
+				if visible(d) && !f.implements(d) && !startsWithName(d.Doc, d.Name.Name) {
 					found = append(found, f.at(d, "the comment of %s does not start with its name", d.Name.Name))
 				}
 			case *ast.GenDecl:
@@ -33,13 +34,15 @@ var exportedRule = rule{
 		{"fsm/a.go", "// Does things.\nfunc F() {}"},
 		{"fsm/a.go", "type T struct{}"},
 		{"fsm/a.go", "// T is.\ntype T struct{}\nfunc (T) M() {}"},
+		{"cluster/a.go", "func (T) Apply() {}"},
 		{"fsm/a.go", "const A = 1"},
 		{"fsm/a.go", "var (\n\ta = 1\n\tB = 2\n)"},
 	},
 	good: []snippet{
 		{"fsm/a.go", "// F does.\nfunc F() {}"},
 		{"fsm/a.go", "func f() {}"},
-		{"fsm/a.go", "// T is.\ntype T struct{}\nfunc (*T) Kind() Kind { return KindT }"},
+		{"fsm/internal/feature/site/a.go", "func (*T) Kind() Kind { return KindT }"},
+		{"fsm/a.go", "// The types of core.\ntype (\n\tA = core.A\n)"},
 		{"fsm/a.go", "func (t) String() string { return \"\" }"},
 		{"fsm/a.go", "// The numbers.\nconst (\n\tA = 1\n\tB = 2\n)"},
 		{"fsm/a.go", "const (\n\tA = 1 // the first\n)"},
@@ -48,11 +51,26 @@ var exportedRule = rule{
 	},
 }
 
-// interfaceMethods only implement an interface of their package, which documents them.
-var interfaceMethods = []string{"Kind"}
+// coreMethods returns the names of the methods in the interfaces of package core, which documents them.
+var coreMethods = sync.OnceValue(func() map[string]bool {
+	names := map[string]bool{}
+	files, _ := sources() // load reports the error
+	for _, f := range files {
+		for _, n := range f.nodes {
+			if i, ok := n.(*ast.InterfaceType); ok && f.in(coreLayer) && !f.isTest() {
+				for _, method := range i.Methods.List {
+					for _, name := range method.Names {
+						names[name.Name] = true
+					}
+				}
+			}
+		}
+	}
+	return names
+})
 
-func implements(d *ast.FuncDecl) bool {
-	return d.Recv != nil && slices.Contains(interfaceMethods, d.Name.Name)
+func (f *file) implements(d *ast.FuncDecl) bool {
+	return d.Recv != nil && f.in(coreLayer, restoreLayer, featureLayer, fsmTestLayer) && coreMethods()[d.Name.Name]
 }
 
 // visible reports whether a function or method is part of its package's interface.
@@ -92,7 +110,8 @@ func (f *file) undocumented(d *ast.GenDecl) []string {
 			if doc == nil {
 				doc = d.Doc
 			}
-			if s.Name.IsExported() && !startsWithName(doc, s.Name.Name) {
+			groupedAlias := s.Assign.IsValid() && d.Lparen.IsValid() && d.Doc != nil
+			if s.Name.IsExported() && !groupedAlias && !startsWithName(doc, s.Name.Name) {
 				found = append(found, f.at(s, "the comment of %s does not start with its name", s.Name.Name))
 			}
 		case *ast.ValueSpec:

@@ -17,7 +17,7 @@ var coreImports = []string{
 var coreImportRule = rule{
 	name: "core imports",
 	check: func(f *file) []string {
-		if f.isTest() || !f.in("fsm") {
+		if !f.inMachine() {
 			return nil
 		}
 		var found []string
@@ -36,7 +36,7 @@ var coreImportRule = rule{
 		{"fsm/a.go", `import "crypto/rand"`},
 		{"fsm/token/a.go", `import "sync/atomic"`},
 		{"fsm/a.go", `import "log/slog"`},
-		{"fsm/a.go", `import "context"`},
+		{"fsm/internal/feature/site/a.go", `import "context"`},
 		{"fsm/forest/a.go", `import "net/netip"`},
 		{"fsm/forest/a.go", `import "os"`},
 	},
@@ -60,7 +60,7 @@ var sortsAtOnce = []string{"Sorted", "SortedFunc"}
 var coreCallRule = rule{
 	name: "core calls",
 	check: func(f *file) []string {
-		if f.isTest() || !f.in("fsm", "snapshot") {
+		if !f.isDeterministic() {
 			return nil
 		}
 		var found []string
@@ -79,7 +79,7 @@ var coreCallRule = rule{
 	},
 	bad: []snippet{
 		{"fsm/a.go", `func f() { _ = time.Now() }`},
-		{"fsm/a.go", `var now = time.Now`},
+		{"fsm/internal/core/a.go", `var now = time.Now`},
 		{"fsm/role/a.go", `func f() { <-time.After(1) }`},
 		{"fsm/a.go", `func f() { fmt.Println(1) }`},
 		{"fsm/a.go", `func f(m map[int]int) { for k := range maps.Keys(m) { _ = k } }`},
@@ -102,7 +102,7 @@ func isSelector(n ast.Node, pkg string, names []string) bool {
 var coreSyntaxRule = rule{
 	name: "core without goroutines and channels",
 	check: func(f *file) []string {
-		if f.isTest() || !f.in("fsm") {
+		if !f.inMachine() {
 			return nil
 		}
 		var found []string
@@ -198,28 +198,28 @@ var raftClockRule = rule{
 var versionRule = rule{
 	name: "features name cluster versions",
 	check: func(f *file) []string {
-		if f.isTest() || f.dir() != "fsm" {
+		if f.isTest() || f.dir() != "fsm" && !f.in(coreLayer, restoreLayer, featureLayer) {
 			return nil
 		}
 		var found []string
 		for _, n := range f.nodes {
-			if comparesVersion(n) && f.path != "fsm/cluster_version.go" {
-				found = append(found, f.at(n, "state the version in a method needs, or call supports with a named constant"))
+			if comparesVersion(n) && f.path != "fsm/internal/core/cluster_version.go" {
+				found = append(found, f.at(n, "state the version in a method Needs, or call Supports with a named constant"))
 			}
 		}
 		return found
 	},
 	bad: []snippet{
-		{"fsm/a.go", `var a = m.meta.version >= KeyVersion`},
-		{"fsm/a.go", `var a = md.supports(3)`},
+		{"fsm/a.go", `var a = m.Meta.Version >= KeyVersion`},
+		{"fsm/internal/feature/site/a.go", `var a = md.Supports(3)`},
 	},
 	good: []snippet{
-		{"fsm/a.go", `var a = m.meta.supports(KeyVersion)`},
-		{"fsm/cluster_version.go", `var a = md.version >= feature`},
+		{"fsm/a.go", `var a = m.Meta.Supports(KeyVersion)`},
+		{"fsm/internal/core/cluster_version.go", `var a = md.Version >= feature`},
 	},
 }
 
-// comparesVersion reports whether n orders a field "version", or passes a number to supports.
+// comparesVersion reports whether n orders a field "Version", or passes a number to Supports.
 func comparesVersion(n ast.Node) bool {
 	selects := func(e ast.Expr, name string) bool {
 		s, ok := e.(*ast.SelectorExpr)
@@ -227,9 +227,9 @@ func comparesVersion(n ast.Node) bool {
 	}
 	switch n := n.(type) {
 	case *ast.BinaryExpr:
-		return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, n.Op) && selects(n.X, "version")
+		return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, n.Op) && selects(n.X, "Version")
 	case *ast.CallExpr:
-		if selects(n.Fun, "supports") && len(n.Args) == 1 {
+		if selects(n.Fun, "Supports") && len(n.Args) == 1 {
 			_, isNumber := n.Args[0].(*ast.BasicLit)
 			return isNumber
 		}

@@ -18,7 +18,7 @@ var engineText = regexp.MustCompile(`^(oidc$|` +
 var engineNameRule = rule{
 	name: "restores know engines only by their layouts",
 	check: func(f *file) (found []string) {
-		if f.isTest() || !f.in("fsm", "snapshot", "cluster/backup", "httpapi/internal/recoveryapi") {
+		if f.isTest() || f.in(fsmTestLayer) || !f.in("fsm", "snapshot", "cluster/backup", "httpapi/internal/recoveryapi") {
 			return nil
 		}
 		for _, n := range f.nodes {

@@ -3,6 +3,7 @@ package arch
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 // layers lists the layers that each layer may import, besides itself. The leaves of fsm form the
-// layer "fsm/*", and the areas that need several leaves the layer "fsm/internal/*". A folder
+// layer "fsm/*", and those that need other leaves the layer "fsm/internal/*". A folder
 // without an entry may import nothing of the module.
 var layers = map[string][]string{
 	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*", "internal"},
@@ -18,13 +19,25 @@ var layers = map[string][]string{
 	"engine":   {"fsm", "fsm/*", "internal"},
 	"cluster":  {"snapshot", "fsm", "fsm/*", "internal"},
 	"snapshot": {"fsm", "fsm/*"},
-	"fsm":      {"fsm/internal/*", "fsm/*"},
+	"fsm":      {featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
 	"fsm/*":    {},
 	"internal": {},
 	"test":     {"cmd", "httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 
+	fsmTestLayer:     {"fsm", featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
+	featureLayer:     {restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
+	restoreLayer:     {coreLayer, "fsm/internal/*", "fsm/*"},
+	coreLayer:        {"fsm/internal/*", "fsm/*"},
 	"fsm/internal/*": {"fsm/*"},
 }
+
+// The layers between fsm and its leaves. Each includes the folders below it.
+const (
+	coreLayer    = "fsm/internal/core"
+	restoreLayer = "fsm/internal/restore"
+	featureLayer = "fsm/internal/feature" // see featureImports
+	fsmTestLayer = "fsm/internal/fsmtest" // only tests import it
+)
 
 // tokenTypes is a leaf that the other leaves may import, for its ID types.
 const tokenTypes = "fsm/token"
@@ -86,7 +99,7 @@ var libraries = map[string][]string{
 	// An S3 server in the process of a test.
 	"github.com/johannesboyne/gofakes3": {"tests"},
 	// Deterministic encoding, strict decoding.
-	"github.com/fxamacker/cbor": {"fsm", "snapshot", "cluster"},
+	"github.com/fxamacker/cbor": {coreLayer, fsmTestLayer, "snapshot", "cluster"},
 	// The filter syntax of Consul and Nomad.
 	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
 	// Zstd without cgo.
@@ -184,6 +197,11 @@ func layer(dir string) string {
 	if dir == "httpapi/apitest" { // only tests import it
 		return "test"
 	}
+	for _, l := range []string{coreLayer, restoreLayer, featureLayer, fsmTestLayer} {
+		if strings.HasPrefix(dir+"/", l+"/") {
+			return l
+		}
+	}
 	top, below, _ := strings.Cut(dir, "/")
 	if top == "fsm" && strings.HasPrefix(below, "internal/") {
 		return "fsm/internal/*"
@@ -219,6 +237,14 @@ var importRule = rule{
 		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/internal/change"`},
 		{"fsm/internal/change/a.go", `import "github.com/tokengrove/grove/fsm"`},
 		{"fsm/internal/change/a.go", `import "github.com/tokengrove/grove/fsm/internal/cubbyhole"`},
+		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/internal/core"`},
+		{"fsm/internal/change/a.go", `import "github.com/tokengrove/grove/fsm/internal/core"`},
+		{"fsm/internal/core/a.go", `import "github.com/tokengrove/grove/fsm/internal/restore"`},
+		{"fsm/internal/core/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/site"`},
+		{"fsm/internal/restore/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/site"`},
+		{"fsm/internal/feature/site/a.go", `import "github.com/tokengrove/grove/fsm"`},
+		{"fsm/internal/feature/members/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/site"`},
+		{"fsm/a.go", `import "github.com/tokengrove/grove/fsm/internal/fsmtest"`},
 		{"httpapi/a.go", `import "github.com/tokengrove/grove/cluster"`},
 		{"httpapi/ui/a.go", `import "github.com/tokengrove/grove/snapshot"`},
 		{"cluster/a.go", `import "github.com/tokengrove/grove/httpapi"`},
@@ -231,6 +257,8 @@ var importRule = rule{
 		{"fsm/a.go", `import "github.com/tokengrove/grove/fsm/role"`},
 		{"fsm/role/a.go", `import "github.com/tokengrove/grove/fsm/token"`},
 		{"fsm/internal/cubbyhole/a.go", `import "github.com/tokengrove/grove/fsm/storage"`},
+		{"fsm/internal/restore/a.go", `import "github.com/tokengrove/grove/fsm/internal/core"`},
+		{"fsm/internal/feature/site/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/members"`},
 		{"fsm/role/x/a.go", `import "github.com/tokengrove/grove/fsm/token"`},
 		{"httpapi/a.go", `import "github.com/tokengrove/grove/httpapi/acl"`},
 		{"cluster/a_test.go", `import "github.com/tokengrove/grove/httpapi"`},
@@ -248,6 +276,8 @@ func mayImport(from, to string) bool {
 		return true
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
+	case a == featureLayer && b == featureLayer:
+		return slices.Contains(featureImports[path.Base(from)], path.Base(to))
 	case a == b && a != "fsm/internal/*":
 		_, known := layers[a]
 		return known
@@ -287,7 +317,7 @@ var libraryRule = rule{
 		{"httpapi/acl/a.go", `import "github.com/hashicorp/hcl/hcl/ast"`},
 		{"httpapi/a_test.go", `import "github.com/hashicorp/vault/api"`},
 		{"test/harness/a.go", `import "github.com/hashicorp/raft"`},
-		{"fsm/a.go", `import "github.com/fxamacker/cbor/v2"`},
+		{"fsm/internal/core/a.go", `import "github.com/fxamacker/cbor/v2"`},
 	},
 }
 
@@ -300,7 +330,7 @@ func mayUse(f *file, target string) bool {
 		return true
 	}
 	if strings.HasPrefix(layer(f.dir()), "fsm/") {
-		return slices.Contains(allowed, f.dir()) // a leaf that is named
+		return slices.Contains(allowed, f.dir()) // only the named package
 	}
 	return slices.ContainsFunc(allowed, func(d string) bool { return f.in(d) })
 }

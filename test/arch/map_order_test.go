@@ -77,7 +77,7 @@ func (f *file) reasons() map[int]bool {
 func TestMapOrder(t *testing.T) {
 	packages, imports := map[string][]*file{}, coreImporter(t)
 	for _, f := range load(t) {
-		if !f.in("fsm", "snapshot") || f.isTest() {
+		if !f.isDeterministic() {
 			continue
 		}
 		// The files for other systems declare the same names.

@@ -20,7 +20,7 @@ var rules = []rule{
 	importRule, familyRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
 	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule,
-	engineNameRule, aclRule, gateRule, stageRule,
+	engineNameRule, aclRule, gateRule, areaRule, stageRule,
 }
 
 func TestRules(t *testing.T) {

@@ -44,6 +44,12 @@ func (f *file) dir() string { return path.Dir(f.path) }
 // isTest reports whether only `go test` compiles the file.
 func (f *file) isTest() bool { return strings.HasSuffix(f.path, "_test.go") }
 
+// inMachine reports whether the file is compiled into the state machine.
+func (f *file) inMachine() bool { return f.in("fsm") && !f.in(fsmTestLayer) && !f.isTest() }
+
+// isDeterministic reports whether the file is part of the state machine or of its snapshots.
+func (f *file) isDeterministic() bool { return f.inMachine() || f.in("snapshot") && !f.isTest() }
+
 // in reports whether the file is in one of the folders or below it.
 func (f *file) in(folders ...string) bool {
 	for _, d := range folders {

@@ -39,7 +39,7 @@ func TestPlantedBugsApply(t *testing.T) {
 	if err := overlay.TypeCheck(); err != nil {
 		t.Error(err)
 	}
-	if err := overlay.Edit("typo", "fsm/kv.go", "const SecretsVersion = 5", "const SecretsVersion = PLANTED + 5"); err != nil {
+	if err := overlay.Edit("typo", "fsm/features.go", "members.Feature,", "PLANTED,"); err != nil {
 		t.Fatal(err)
 	}
 	if overlay.TypeCheck() == nil {

@@ -68,42 +68,41 @@ var bugs = []bug{
 	p.inflight <- inflightEntry{batch, `},
 	}},
 	{"revoke-alone", "a revocation leaves the descendants alive", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "m.tokens.endTree(ref, EventTokenRevoked, causeRequest)", `if PLANTED {
-		m.tokens.forest.RevokeOrphan(ref)
+		{"fsm/internal/core/token_revoke.go", "m.RevokeTree(ref, CauseRequest)", `if PLANTED {
+		m.Tokens.Forest.RevokeOrphan(ref)
 	} else {
-		m.tokens.endTree(ref, EventTokenRevoked, causeRequest)
+		m.RevokeTree(ref, CauseRequest)
 	}`},
 	}},
 	{"prefix-below", "revoke-prefix misses the tokens at the prefix itself", []string{"P3", "P4"}, []edit{
-		{"fsm/token_revoke.go", "\tm.leases.revokeBelow(path, false)\n\tm.certificates", `	if PLANTED {
-		return Result{Count: m.tokens.forest.RevokePrefix(path + "/")}
+		{"fsm/internal/core/token_revoke.go", "\tfor _, hook := range m.Hooks.RevokingPrefix {", `	if PLANTED && !forced {
+		return Result{Count: m.Tokens.Forest.RevokePrefix(path + "/")}
 	}
-	m.leases.revokeBelow(path, false)
-	m.certificates`},
+	for _, hook := range m.Hooks.RevokingPrefix {`},
 	}},
 	{"quota-ignores-existing", "a new lease count quota does not count the tokens that exist", []string{"P15"}, []edit{
 		{"fsm/internal/quotacount/quotacount.go", "c.visit(r, TokenStep, LeaseStep)", "if !PLANTED { c.visit(r, TokenStep, LeaseStep) }"},
 	}},
 	{"overlap-never-ends", "the previous key of a rotated token keeps working", []string{"rotation"}, []edit{
-		{"fsm/api_key_rotations.go", "key == r.Previous && r.Overlaps(now)", "key == r.Previous && (PLANTED || r.Overlaps(now))"},
+		{"fsm/internal/core/api_key_rotations.go", "key == r.Previous && r.Overlaps(now)", "key == r.Previous && (PLANTED || r.Overlaps(now))"},
 	}},
 	{"filter-only-counts", "a revocation by filter reports its matches and leaves them alive", []string{"P3", "P4"}, []edit{
-		{"fsm/revoke_by_filter.go", "m.tokens.forest.SetRevocations().Add(revoked)", "if !PLANTED { m.tokens.forest.SetRevocations().Add(revoked) }"},
+		{"fsm/internal/feature/search/revoke_by_filter.go", "m.Tokens.Forest.SetRevocations().Add(revoked)", "if !PLANTED { m.Tokens.Forest.SetRevocations().Add(revoked) }"},
 	}},
 	{"child-of-the-dead", "a creation that comes after its parent's death is accepted", []string{"P3", "P4"}, []edit{
-		{"fsm/idempotency_keys.go", "\tcase rec.Accessor == \"\":\n", `	case PLANTED && rec.Accessor == "":
-		return m.applyCommand(c.command)
+		{"fsm/internal/core/idempotency_keys.go", "\tcase rec.Accessor == \"\":\n", `	case PLANTED && rec.Accessor == "":
+		return m.ApplyCommand(c.command)
 	case rec.Accessor == "":
 `},
-		{"fsm/apply.go", "\tif ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {\n\t\treturn nil, new(refuse(Forbidden", `	if ref == 0 || !m.tokens.forest.Alive(ref, m.meta.at) {
+		{"fsm/internal/core/apply.go", "\tif ref == 0 || !m.Tokens.Forest.Alive(ref, m.Meta.At) {\n\t\treturn nil, new(Refuse(Forbidden", `	if ref == 0 || !m.Tokens.Forest.Alive(ref, m.Meta.At) {
 		if create, ok := c.(*CreateToken); PLANTED && ok {
 			create.Token.Parent = token.Hash{}
 			return nil, nil
 		}
-		return nil, new(refuse(Forbidden`},
+		return nil, new(Refuse(Forbidden`},
 	}},
 	{"twice-on-resend", "a resent command is applied again", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
-		{"fsm/proposal_sessions.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; !PLANTED && ok {"},
+		{"fsm/internal/core/proposal_sessions.go", "r, ok := s.results[seq]; ok {", "r, ok := s.results[seq]; !PLANTED && ok {"},
 	}},
 	{"renumber-on-resend", "a resent command gets a new sequence number", []string{"P1", "P2", "P5", "lin", "lost"}, []edit{
 		{"cluster/propose/session.go", "fresh := numbered == fsm.SessionID{}", "fresh := PLANTED || numbered == fsm.SessionID{}"},
@@ -116,7 +115,7 @@ var bugs = []bug{
 	r, err := rq.Propose(&fsm.UseToken{`},
 	}},
 	{"last-use-again", "a token whose uses are gone is served", []string{"P1"}, []edit{
-		{"fsm/apply.go", "if charged.UsesLeft > 0 {", "if PLANTED || charged.UsesLeft > 0 {"},
+		{"fsm/internal/core/apply.go", "if charged.UsesLeft > 0 {", "if PLANTED || charged.UsesLeft > 0 {"},
 	}},
 	{"uses-restored", "a snapshot brings uses back", []string{"P1", "P6", "lin"}, []edit{
 		{"fsm/forest/batch.go", "\trec := &row.Record\n", `	rec := &row.Record
@@ -126,7 +125,7 @@ var bugs = []bug{
 `},
 	}},
 	{"late-deadline", "a token lives ten times its TTL", []string{"P9"}, []edit{
-		{"fsm/token_create.go", "return at.Add(rec.TTL)", `if PLANTED {
+		{"fsm/internal/core/token_create.go", "return at.Add(rec.TTL)", `if PLANTED {
 		return at.Add(10 * rec.TTL)
 	}
 	return at.Add(rec.TTL)`},
@@ -143,32 +142,32 @@ var bugs = []bug{
 		{"cluster/rafttransport/reconnect.go", "\tfor w.replicating(id, term) {\n", "\tfor !PLANTED && w.replicating(id, term) {\n"},
 	}},
 	{"lock-only-at-the-edge", "apply accepts the write of a locked token from a node that does not know the lock yet", []string{"lock"}, []edit{
-		{"fsm/token_lock.go", "len(locks) > 0 && !traitsOf(c).allowsLocked", "!PLANTED && len(locks) > 0 && !traitsOf(c).allowsLocked"},
+		{"fsm/internal/core/token_lock.go", "len(locks) > 0 && !TraitsOf(c).AllowsLocked", "!PLANTED && len(locks) > 0 && !TraitsOf(c).AllowsLocked"},
 	}},
 	{"lock-spares-descendants", "a lock ignores its option to cover descendants", []string{"lock"}, []edit{
 		{"httpapi/searchapi/token_lock.go", `rq.Fields.Boolean("descendants")`, `!PLANTED && rq.Fields.Boolean("descendants")`},
 	}},
 	{"disable-spares-children", "a disabled entity loses only the tokens of its logins", []string{"disabled"}, []edit{
-		{"fsm/token_entity.go", "s := a.store.Standing(id); s != identity.Active {", `s := a.store.Standing(id); s != identity.Active && (!PLANTED || l.Mount != "") {`},
+		{"fsm/internal/core/token_entity.go", "s := a.Store.Standing(id); s != identity.Active {", `s := a.Store.Standing(id); s != identity.Active && (!PLANTED || l.Mount != "") {`},
 	}},
 	{"first-logins-race", "apply accepts a first login although another one has made the entity meanwhile", []string{"entity"}, []edit{
-		{"fsm/entity_login.go", "case !a.store.Expects(c, &outcome):", "case !PLANTED && !a.store.Expects(c, &outcome):"},
+		{"fsm/internal/feature/entity/entity_login.go", "case !a.Store.Expects(c, &outcome):", "case !PLANTED && !a.Store.Expects(c, &outcome):"},
 	}},
 	{"budget-checked-early", "only the node that receives a request checks whether its budget is empty", []string{"P12"}, []edit{
-		{"fsm/token_budget_spending.go", "short := chain.Short(cost); short != nil {", "short := chain.Short(cost); !PLANTED && short != nil {"},
+		{"fsm/internal/core/token_budget_spending.go", "short := chain.Short(cost); short != nil {", "short := chain.Short(cost); !PLANTED && short != nil {"},
 	}},
 	{"repeat-charged", "a gateway's repeat of a check consumes another use", []string{"P2", "lin", "lost"}, []edit{
-		{"fsm/token_num_uses.go", "case ts.receipts.Has(c.Key, x.at):", "case !PLANTED && ts.receipts.Has(c.Key, x.at):"},
+		{"fsm/internal/core/token_num_uses.go", "case ts.Receipts.Has(c.Key, x.At):", "case !PLANTED && ts.Receipts.Has(c.Key, x.At):"},
 	}},
 	{"repeat-ended-by-others", "the revocation of any path ends a gateway's repeats of a last use", []string{"repeat"}, []edit{
-		{"fsm/token_revoke.go", "m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})", `if PLANTED {
-		m.tokens.receipts.RevokeAll()
+		{"fsm/internal/core/token_revoke.go", "m.Tokens.RevokeUsedUp(RecentRevocation{Prefix: path})", `if PLANTED {
+		m.Tokens.Receipts.RevokeAll()
 	} else {
-		m.tokens.revokeUsedUp(RecentRevocation{Prefix: path})
+		m.Tokens.RevokeUsedUp(RecentRevocation{Prefix: path})
 	}`},
 	}},
 	{"restore-lifts-locks", "a restore deletes the locks that were created after its backup", []string{"lock"}, []edit{
-		{"fsm/token_lock.go", "ts.keepLocks(&mg.present.tokens, &mg.kept)", "if !PLANTED { ts.keepLocks(&mg.present.tokens, &mg.kept) }"},
+		{"fsm/internal/core/token_lock.go", "ts.keepLocks(&mg.Present.Tokens, &mg.Kept)", "if !PLANTED { ts.keepLocks(&mg.Present.Tokens, &mg.Kept) }"},
 	}},
 	{"restore-keeps-tokens", "a restore reports success and leaves the tokens as they are", []string{"restore"}, []edit{
 		{"cluster/backup/restore.go", "\tc, image, err := svc.mergeRestored(m, how)\n", `	c, image, err := svc.mergeRestored(m, how)
@@ -178,13 +177,13 @@ var bugs = []bug{
 `},
 	}},
 	{"narrowing-shed", "an orphan does not inherit the inline rules of its creator", []string{"delegation"}, []edit{
-		{"fsm/token_delegation_limits.go", "\tl := inherited.Narrow(", `	if PLANTED && rec.Orphan() {
+		{"fsm/internal/core/token_delegation_limits.go", "\tl := inherited.Narrow(", `	if PLANTED && rec.Orphan() {
 		inherited.Rules = nil
 	}
 	l := inherited.Narrow(`},
 	}},
 	{"import-revives", "a repeated import brings revoked keys back", []string{"import"}, []edit{
-		{"fsm/api_key_import.go", "case !revive && ", "case !PLANTED && !revive && "},
+		{"fsm/internal/feature/apikey/api_key_import.go", "case !revive && ", "case !PLANTED && !revive && "},
 	}},
 	{"passcode-again", "apply accepts a passcode that was used", []string{"mfa"}, []edit{
 		{"fsm/mfa/verify.go", "case s.Used.Contains(a.Step):", "case !PLANTED && s.Used.Contains(a.Step):"},
@@ -198,7 +197,7 @@ var bugs = []bug{
 `},
 	}},
 	{"restore-drops-transit-keys", "a restore drops the key versions that are newer than its backup", []string{"transit"}, []edit{
-		{"fsm/restore_kept_storage.go", "if !mg.present.meta.supports(KeptStorageVersion) {", "if PLANTED || !mg.present.meta.supports(KeptStorageVersion) {"},
+		{"fsm/internal/core/restore_kept_storage.go", "if !mg.Restored.Meta.Supports(KeptStorageVersion) {", "if PLANTED || !mg.Restored.Meta.Supports(KeptStorageVersion) {"},
 	}},
 	{"serial-twice", "serial numbers have few random bits, and apply accepts one that exists", []string{"serial"}, []edit{
 		{"engine/internal/pki/signing.go", "\td.SerialNumber = new(big.Int).SetBytes(serial)\n", `	if PLANTED {
@@ -206,10 +205,10 @@ var bugs = []bug{
 	}
 	d.SerialNumber = new(big.Int).SetBytes(serial)
 `},
-		{"fsm/certificate_commands.go", "\t\t\treturn refuse(Invalid, refusal.DuplicateSerial,", `			if PLANTED {
-				return Result{}, false
+		{"fsm/internal/feature/leases/certificate_commands.go", "\t\t\treturn core.Refuse(core.Invalid, refusal.DuplicateSerial,", `			if PLANTED {
+				return core.Result{}, false
 			}
-			return refuse(Invalid, refusal.DuplicateSerial,`},
+			return core.Refuse(core.Invalid, refusal.DuplicateSerial,`},
 	}},
 	{"ocsp-repeats-good", "a node repeats its OCSP response although the status has changed", []string{"certificate", "P18"}, []edit{
 		{"engine/internal/pki/ocsp.go", "\tmaxAge := ", `	if good := s; PLANTED {
@@ -224,10 +223,10 @@ var bugs = []bug{
 		{"engine/internal/sshca/krl.go", "slices.Equal(l.versions, versions)", "(PLANTED || slices.Equal(l.versions, versions))"},
 	}},
 	{"certificate-outlives-token", "apply does not tie a certificate to its token", []string{"P18"}, []edit{
-		{"fsm/certificate_commands.go", "n.Lease; n.isTied() {", "n.Lease; !PLANTED && n.isTied() {"},
+		{"fsm/internal/feature/leases/certificate_commands.go", "n.Lease; n.isTied() {", "n.Lease; !PLANTED && n.isTied() {"},
 	}},
 	{"restore-drops-revocations", "a restore makes the certificates good that were revoked after its backup", []string{"certificate", "P18"}, []edit{
-		{"fsm/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
+		{"fsm/internal/feature/leases/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
 	}},
 	{"rotation-loses-keys", "a rotation of the seal key stores wrong data keys", []string{"seal"}, []edit{
 		{"cluster/seal/rotation.go", "\t\tif k.Sealed, err = to.wrap(", `		if PLANTED {
@@ -239,7 +238,7 @@ var bugs = []bug{
 		{"cluster/s3/bucket.go", "\tgot := sha256.New()\n", "\tif PLANTED { return nil }\n\tgot := sha256.New()\n"},
 	}},
 	{"token-adopted-again", "a revoked token of the old server is adopted again", []string{"adoption"}, []edit{
-		{"fsm/adoption_commands.go", "case a.Has(rec.Accessor) ||", "case !PLANTED && a.Has(rec.Accessor) ||"},
+		{"fsm/internal/feature/adoption/adoption_commands.go", "case a.Has(rec.Accessor) ||", "case !PLANTED && a.Has(rec.Accessor) ||"},
 	}},
 	{"secret-id-adopted-again", "a secret ID whose uses are gone is adopted again", []string{"adoption"}, []edit{
 		{"engine/approle/adoption.go", "\treturn barred\n", "\treturn !PLANTED && barred\n"},

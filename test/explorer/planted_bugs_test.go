@@ -18,7 +18,7 @@ var plantedBugs = []plantedBug{
 		{"fsm/identity/group_source.go", `if c.GroupSource == "" {`, `if c.GroupSource == "" || PLANTED && c.GroupSource == NoGroupSource {`},
 	}},
 	{"group-rights-without-passcode", "a group that requires MFA grants to all tokens of its members", "[admin]", []edit{
-		{"fsm/login_proof.go", "len(e.Groups) > 0 && !e.SatisfiedBy(methods)", "!PLANTED && len(e.Groups) > 0 && !e.SatisfiedBy(methods)"},
+		{"fsm/internal/feature/loginmfa/proven_groups.go", "len(e.Groups) > 0 && !e.SatisfiedBy(methods)", "!PLANTED && len(e.Groups) > 0 && !e.SatisfiedBy(methods)"},
 	}},
 	{"jwt-entity-claims", "the claims about an entity are values that a creator has chosen", "not the entity's value", []edit{
 		{"httpapi/oauthapi/subject.go", "role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)",
@@ -28,10 +28,10 @@ var plantedBugs = []plantedBug{
 		{"httpapi/request/own_tokens.go", "rules.Names(ownEntityPath) ||", "PLANTED || rules.Names(ownEntityPath) ||"},
 	}},
 	{"orphan-of-disabled-person", "an orphan outlasts the disabling of its creator", "although its holder is d", []edit{
-		{"fsm/token_entity.go", "if l.AwaitsSwitch() && !a.settings", `if PLANTED && l.Entity == "" || l.AwaitsSwitch() && !a.settings`},
+		{"fsm/internal/core/token_entity.go", "if l.AwaitsSwitch() && !a.settings", `if PLANTED && l.Entity == "" || l.AwaitsSwitch() && !a.settings`},
 	}},
 	{"wrapping-token-without-holder", "a wrapping token does not stop with its creator's entity", "wrap", []edit{
-		{"fsm/response_wrapping.go", "\tholder := c.CountsFor\n", "\tholder := c.CountsFor\n\tif PLANTED {\n\t\tholder.Login = token.Login{}\n\t}\n"},
+		{"fsm/internal/feature/wrapping/response_wrapping.go", "\tholder := c.CountsFor\n", "\tholder := c.CountsFor\n\tif PLANTED {\n\t\tholder.Login = token.Login{}\n\t}\n"},
 	}},
 	{"wrapping-on-empty-budget", "wrapping the answer of a free request is free", "wrap: admitted although its budget is empty", []edit{
 		{"httpapi/request/wrap_payment.go", "\tvar quota string\n", "\tw.paid = w.paid || PLANTED\n\tvar quota string\n"},
@@ -46,13 +46,13 @@ var plantedBugs = []plantedBug{
 		{"httpapi/request/own_credentials.go", "case c.FromLogin() ||", "case PLANTED || c.FromLogin() ||"},
 	}},
 	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
-		{"fsm/entities_and_groups.go", "if a.meta.supports(CreatorVersion) {", "if !PLANTED && a.meta.supports(CreatorVersion) {"},
+		{"fsm/internal/core/entities_and_groups.go", "if a.Meta.Supports(CreatorVersion) {", "if !PLANTED && a.Meta.Supports(CreatorVersion) {"},
 	}},
 	{"rotation-outlives-caller", "a login rotates tokens outside of its tree without a grant", "rotate an own token: admitted", []edit{
 		{"httpapi/tokenapi/api_key_rotate_rights.go", "if !t.descendant && !anyTree {", "if !PLANTED && !t.descendant && !anyTree {"},
 	}},
 	{"leak-report-after-self-rotation", "a key that has replaced itself can no longer be reported", "as leaked", []edit{
-		{"fsm/api_key_commands.go", "overlapEnd != 0 || !alive &&", "overlapEnd != 0 || !PLANTED && !alive &&"},
+		{"fsm/internal/core/key_revocation.go", "overlapEnd != 0 || !alive &&", "overlapEnd != 0 || !PLANTED && !alive &&"},
 	}},
 	{"key-has-issuers-rights", "a customer's key has the policies of its issuer's groups", "role-child-key", []edit{
 		{"httpapi/tokenapi/api_key_policies.go", "d.role == nil || !d.role.IssuesCustomerKeys()", "PLANTED || d.role == nil || !d.role.IssuesCustomerKeys()"},
@@ -67,16 +67,16 @@ var plantedBugs = []plantedBug{
 		{"httpapi/kvapi/list.go", "rules.Withholds(r, ", "!PLANTED && rules.Withholds(r, "},
 	}},
 	{"certificate-outlives-expiry", "a tied certificate is good until its dead token is removed", "tied: good although", []edit{
-		{"fsm/certificates.go", "case !s.alive(h.Token) ||", "case !PLANTED && !s.alive(h.Token) ||"},
+		{"fsm/internal/feature/leases/certificates.go", "case !s.Alive(h.Token) ||", "case !PLANTED && !s.Alive(h.Token) ||"},
 	}},
 	{"restore-revives-certificate", "a restore makes the certificates good that were revoked after its backup", "restores the backup", []edit{
-		{"fsm/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
+		{"fsm/internal/feature/leases/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
 	}},
 	{"key-outside-of-customer", "a key of a role with a plan is not in the budget of its customer", "customer", []edit{
-		{"fsm/customers.go", "\tif outer == 0 {\n", "\tif outer == 0 && !PLANTED {\n"},
+		{"fsm/internal/core/customers.go", "\tif outer == 0 {\n", "\tif outer == 0 && !PLANTED {\n"},
 	}},
 	{"customer-raises-own-plan", "the token of a customer changes plans and adds keys", "admitted although its limits forbid that", []edit{
-		{"fsm/customers.go", "if b.Chain(x.budget, 0).Customer() != nil {", "if !PLANTED && b.Chain(x.budget, 0).Customer() != nil {"},
+		{"fsm/internal/feature/customer/commands.go", "if b.Chain(x.Budget, 0).Customer() != nil {", "if !PLANTED && b.Chain(x.Budget, 0).Customer() != nil {"},
 	}},
 	{"holder-states-cost", "the holder of a customer's key chooses the cost of a check", "state a cost: admitted", []edit{
 		{"httpapi/gatewayapi/budget.go", "case plan != nil &&", "case !PLANTED && plan != nil &&"},
@@ -85,13 +85,13 @@ var plantedBugs = []plantedBug{
 		{"fsm/budget/table.go", "\tt.keepCustomers(present)\n", "\tif !PLANTED {\n\t\tt.keepCustomers(present)\n\t}\n"},
 	}},
 	{"rewind-undoes-rotation", "a restore to a moment brings a replaced key back", "goes back to the moment", []edit{
-		{"fsm/rewind_tokens.go", "if r == nil || r.Token != h ||", "if PLANTED || r == nil || r.Token != h ||"},
+		{"fsm/internal/restore/rewind_tokens.go", "if r == nil || r.Token != h ||", "if PLANTED || r == nil || r.Token != h ||"},
 	}},
 	{"undo-forgets-revocation", "undoing a mistake revives a token that was then revoked on purpose", "undoes the mistake", []edit{
-		{"fsm/rewind_tokens.go", "revokeRevived(ref forest.Ref) {\n", "revokeRevived(ref forest.Ref) {\n\tif PLANTED {\n\t\treturn\n\t}\n"},
+		{"fsm/internal/restore/rewind_tokens.go", "revokeRevived(ref forest.Ref) {\n", "revokeRevived(ref forest.Ref) {\n\tif PLANTED {\n\t\treturn\n\t}\n"},
 	}},
 	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
-		{"fsm/api_key_commands.go", "case replaced.Overlaps(x.at) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.at) &&"},
+		{"fsm/internal/core/key_revocation.go", "case replaced.Overlaps(x.At) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.At) &&"},
 	}},
 	{"stream-outlives-right", "an event stream is admitted only at its start", "follows the events, and receives", []edit{
 		{"httpapi/searchapi/event_stream.go", "st.rq.Gatekeeper().Readmit(&st.server.route); err != nil", "st.rq.Gatekeeper().Readmit(&st.server.route); !PLANTED && err != nil"},

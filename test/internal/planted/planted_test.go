@@ -7,8 +7,8 @@ import (
 
 func TestInvalidEditsAreRefused(t *testing.T) {
 	for _, c := range []struct{ file, old, replacement, want string }{
-		{"fsm/apply.go", "no such text", "PLANTED", "contains 0 times"},
-		{"fsm/apply.go", "package fsm\n", "package other\n", "does not test PLANTED"},
+		{"fsm/features.go", "no such text", "PLANTED", "contains 0 times"},
+		{"fsm/features.go", "package fsm\n", "package other\n", "does not test PLANTED"},
 		{"fsm/nowhere.go", "true", "PLANTED", "no such file"},
 	} {
 		o, err := NewOverlay()
