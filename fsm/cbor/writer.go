@@ -4,7 +4,7 @@
 // Contract: a Writer produces exactly the bytes of the library, the core deterministic form (RFC
 // 8949 §4.2.1). A Reader accepts only that form. Both report failure for anything that they do not
 // support, and the caller falls back to the library. FuzzFastCommands, FuzzFastResults and
-// FuzzTokenRow in package fsm compare both with the library.
+// FuzzTokenRow in package core compare both with the library.
 package cbor
 
 import (

@@ -64,7 +64,7 @@ func TestStateMachineNamesNoEngine(t *testing.T) {
 		t.Fatal("found no type of an engine")
 	}
 	for _, f := range load(t) {
-		if f.isTest() || !f.in("fsm") {
+		if !f.inMachine() {
 			continue
 		}
 		for _, n := range f.nodes {

@@ -15,7 +15,7 @@ import (
 type PreselectionRequest string
 
 const (
-	ForRevocation = "\x01"
+	ForRevocation = "\x01" // a revocation by filter
 	forLockedTree = "\x02"
 	ForParsing    = "\x03" // a lock or notice that needs no scan
 )
