@@ -21,6 +21,8 @@ const (
 	// A node is avoided for minPenalty, and for twice as long each time that its trouble soon returns.
 	minPenalty = time.Second
 	maxPenalty = 32 * time.Second
+	// A link that loses a fifth of its packets passes probationProbes probes in a row once in a hundred times.
+	probationProbes = 10
 )
 
 // balancer chooses the node for each attempt. It only ranks the nodes and excludes none, so trouble that all of
@@ -46,9 +48,13 @@ type nodeState struct {
 	lastSlow     time.Time // the end of the last one that has counted
 	// silent means that the node has answered nothing since an attempt was late or lost. A probe finds out when
 	// it is back, because a write without a key could not be repeated.
-	silent    bool
-	probing   bool
-	nextProbe time.Time
+	silent bool
+	// onProbation means that an attempt of lateKind was late. After its penalty, the node must answer a series
+	// of probes in time, because a link that loses packets still delivers most single answers.
+	onProbation bool
+	lateKind    requestKind
+	probing     bool
+	nextProbe   time.Time
 }
 
 // rank is lower for a better node.
@@ -56,7 +62,7 @@ func (n *nodeState) rank(now time.Time) int {
 	switch {
 	case n.silent:
 		return 2
-	case now.Before(n.avoidedUntil):
+	case n.onProbation, now.Before(n.avoidedUntil):
 		return 1
 	}
 	return 0
@@ -121,36 +127,66 @@ func (b *balancer) assign(kind requestKind, excluded []int) assignment {
 	b.nodes[a.node].attempts++
 	b.next = a.node + 1
 	if len(b.nodes) > 1 && !kind.waits {
-		a.patience = max(b.slowAfter[kind], minPatience)
+		a.patience = b.patience(kind)
 	}
 	return a
 }
 
-// probeSilentNodes starts a probe of each silent node that has had none recently.
-func (b *balancer) probeSilentNodes() {
+// probeNodes starts a probe of each node that is silent or due for its probation, and has had none recently.
+func (b *balancer) probeNodes() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for node := range b.nodes {
 		n := &b.nodes[node]
-		if !n.silent || n.probing || b.closed || len(b.nodes) == 1 || time.Now().Before(n.nextProbe) {
-			continue
+		due := n.silent || n.onProbation && !time.Now().Before(n.avoidedUntil)
+		if due && !n.probing && !b.closed && len(b.nodes) > 1 && !time.Now().Before(n.nextProbe) {
+			n.probing = true
+			b.probes.Go(func() { b.probe(node) })
 		}
-		n.probing = true
-		b.probes.Go(func() {
-			healthy := b.isHealthy(node)
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			n.silent, n.probing, n.nextProbe = n.silent && !healthy, false, time.Now().Add(retryPause)
-		})
 	}
+}
+
+// probe ends the silence of a healthy node, and then its probation if that is due. The first request is not
+// timed, because it may need a new connection.
+func (b *balancer) probe(node int) {
+	healthy := b.isHealthy(node)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := &b.nodes[node]
+	n.silent = n.silent && !healthy
+	if healthy && n.onProbation && !time.Now().Before(n.avoidedUntil) {
+		patience := b.patience(n.lateKind)
+		b.mu.Unlock()
+		passed := b.answersInTime(node, patience)
+		b.mu.Lock()
+		if n.onProbation = !passed; !passed {
+			n.avoid(time.Now())
+		}
+	}
+	n.probing, n.nextProbe = false, time.Now().Add(retryPause)
+}
+
+func (b *balancer) answersInTime(node int, patience time.Duration) bool {
+	for range probationProbes {
+		if sent := time.Now(); !b.isHealthy(node) || time.Since(sent) > patience {
+			return false
+		}
+	}
+	return true
+}
+
+// patience returns the time after which an attempt is late. b.mu is held.
+func (b *balancer) patience(kind requestKind) time.Duration {
+	return max(b.slowAfter[kind], minPatience)
 }
 
 // noteLate records that an attempt is late, and still under way.
 func (b *balancer) noteLate(a assignment) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.nodes[a.node].silent = true
-	b.nodes[a.node].avoid(time.Now())
+	n := &b.nodes[a.node]
+	n.silent, n.onProbation, n.lateKind = true, true, a.kind
+	n.avoid(time.Now())
 }
 
 // finish records the end of an attempt. The error of a canceled one says nothing about the node.

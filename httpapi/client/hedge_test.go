@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -151,6 +152,33 @@ func TestNoCallerWaitsForAPausedNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// lossyCluster delays every third request to node a.
+type lossyCluster struct {
+	timedCluster
+	requests atomic.Int32
+}
+
+func (lc *lossyCluster) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Host == "a" && lc.requests.Add(1)%3 == 1 {
+		pause(r.Context(), 200*time.Millisecond)
+	}
+	return lc.timedCluster.RoundTrip(r)
+}
+
+func TestNoWriteReturnsToANodeThatLosesPackets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := &lossyCluster{}
+		grove := nodes.client(t, false)
+		grove.transport = nodes
+		for start := time.Now(); time.Since(start) < 3*maxPenalty; {
+			grove.Write(t.Context(), "auth/token/create", nil, "")
+		}
+		if writes, all := nodes.received["a"], nodes.requests.Load(); writes != 1 || all > 50 {
+			t.Errorf("got %d writes among %d requests at the lossy node, want only the first, and few probes", writes, all)
+		}
+	})
 }
 
 func TestCallsUseAllNodesButASickOne(t *testing.T) {

@@ -62,7 +62,7 @@ func mayHaveApplied(err error) bool {
 
 // call tries the nodes until one of them decides the request.
 func (c *Client) call(ctx context.Context, rq request) (*Response, error) {
-	c.balancer.probeSilentNodes()
+	c.balancer.probeNodes()
 	o := c.tryNodes(ctx, &rq, lateAttempts{waiting: ctx})
 	err := o.err
 	if err == nil {
