@@ -138,12 +138,18 @@ func (o *observation) slowness() (d time.Duration) {
 	return d
 }
 
-// countFasterDisks counts the healthy voters whose disks are known to be much faster than a slow local one.
+// countFasterDisks counts the voters whose disks are known to be much faster than a slow local one, if clients
+// can go to one of them. A voter that cannot audit still stores entries.
 func (o *observation) countFasterDisks() (n int) {
+	serves := false
 	for _, in := range o.voters {
-		if d := max(in.Disk.Last, in.Disk.Pending); d > 0 && d*slowFactor < o.slowness() && !in.Problem.Exists() {
-			n++
+		d, healthy := max(in.Disk.Last, in.Disk.Pending), !in.Problem.Exists()
+		if d > 0 && d*slowFactor < o.slowness() && (healthy || in.Problem.Cause == fsm.CauseAudit) {
+			n, serves = n+1, serves || healthy
 		}
+	}
+	if !serves {
+		return 0
 	}
 	return n
 }

@@ -137,6 +137,14 @@ func TestVerdicts(t *testing.T) {
 		"a slow disk that the majority needs": {
 			fault: func(c *testCluster) { c.Disk, c.other = slowDisk, nil }, after: time.Minute,
 		},
+		"a slow disk beside a voter that cannot audit": {
+			fault: func(c *testCluster) { c.Disk, c.other.Problem = slowDisk, noAudit }, after: time.Second,
+			want: fsm.CauseDiskSlow,
+		},
+		"a slow disk on the only node that can audit": {
+			fault: func(c *testCluster) { c.Disk, c.leader.Problem, c.other.Problem = slowDisk, noAudit, noAudit },
+			after: time.Minute,
+		},
 		"a slow disk beside an earlier release": {
 			fault: func(c *testCluster) { c.Disk, c.other.Disk = slowDisk, raftlog.Latency{} }, after: time.Minute,
 		},
