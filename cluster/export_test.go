@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -324,6 +325,24 @@ func (n *Node) TransferThrough(ctx context.Context, link func(deliver func()) er
 		},
 	}
 	return lt.transferLeadership(ctx)
+}
+
+// AskToTakeOver sends the request of a slow leader of term to another node.
+func (n *Node) AskToTakeOver(ctx context.Context, id string, term uint64) error {
+	servers := n.raft.Servers()
+	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
+	return n.slowLeader.AskToTakeOver(ctx, servers[i], term)
+}
+
+// HandOverTo transfers the leadership as a slow leader does.
+func (n *Node) HandOverTo(ctx context.Context, id string) error {
+	return n.transfer.transferTo(ctx, raft.ServerID(id))
+}
+
+// RaftKnowsLeader reports whether Raft itself leads or follows a leader.
+func (n *Node) RaftKnowsLeader() bool {
+	_, id := n.raft.Get().LeaderWithID()
+	return id != ""
 }
 
 // FallBehind makes the replica lag for ever.

@@ -27,6 +27,8 @@ type leaderTransfer struct {
 	proposer *propose.Proposer
 	// askToCampaign is rafttransport.Transport.AskToCampaign.
 	askToCampaign func(context.Context, raft.Server) error
+	// askToTakeOver is slowleader.Monitor.AskToTakeOver.
+	askToTakeOver func(ctx context.Context, s raft.Server, term uint64) error
 
 	turn sync.Mutex // orders concurrent transfers
 	mu   sync.Mutex // held during a transfer, and by a restore that is not overdue
@@ -39,8 +41,12 @@ const (
 	delayStep = 25 * time.Millisecond
 	// maxSuccessorDelay limits how much longer a transfer waits for a slow successor.
 	maxSuccessorDelay = time.Second
-	// retransmissionTime is about what TCP needs to repeat a packet three times.
-	retransmissionTime = 1500 * time.Millisecond
+	// takeoverPause is how long a slow leader waits for its entries in flight.
+	takeoverPause = 50 * time.Millisecond
+	// takeoverTimeout is how long a slow leader waits for the result of the election that it has caused.
+	takeoverTimeout = 10 * time.Second
+	// firstContactTime is for how long it then follows its successor without a message from it.
+	firstContactTime = 5 * time.Second
 )
 
 // successor is a voter that may take over.
@@ -49,7 +55,6 @@ type successor struct {
 	info  nodeinfo.Info
 	delay time.Duration // of a round trip and a sync
 	late  bool          // it has not answered in time
-	named bool          // by a slow leader, whose own link may lose packets
 }
 
 func notTransferred(format string, args ...any) error {
@@ -77,18 +82,23 @@ func (lt *leaderTransfer) transferTo(ctx context.Context, id raft.ServerID) erro
 		return notTransferred("a restore is in progress")
 	}
 	defer lt.mu.Unlock()
-	to, err := lt.selectSuccessor(ctx, id)
-	if err != nil {
-		return err
-	}
-	to.named = id != ""
 	begin := time.Now()
-	if err := lt.handOver(ctx, term, to); err != nil && lt.raft.LeadsInTerm(term) {
+	var err error
+	if id != "" {
+		err = lt.awaitTakeover(ctx, term, id)
+	} else {
+		var to successor
+		if to, err = lt.selectSuccessor(ctx); err != nil {
+			return err
+		}
+		id, err = to.ID, lt.handOver(ctx, term, to)
+	}
+	if err != nil && lt.raft.LeadsInTerm(term) {
 		return err
 	}
 	// The caller must no longer see this node as the leader.
 	lt.leader.Update(lt.raft.Get(), time.Now())
-	lt.cfg.Logger.Info("another node is now the leader", "id", to.ID, "took", time.Since(begin))
+	lt.cfg.Logger.Info("another node is now the leader", "id", id, "took", time.Since(begin))
 	return nil
 }
 
@@ -102,9 +112,6 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	resume := lt.proposer.PauseWithin(ctx, time.After(timeout/2+2*to.delay))
 	defer resume()
 	patience := timeout + 4*to.delay
-	if to.named {
-		patience += lt.raft.Scale(retransmissionTime)
-	}
 	var last nodeinfo.Info
 	deposed := func(in nodeinfo.Info) bool { last = in; return in.LastTerm > term }
 	if !lt.pollSuccessor(ctx, term, to, patience, func(in nodeinfo.Info) bool {
@@ -114,7 +121,7 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	}
 	// A stalled Raft misses elections. The request to campaign has no term, and would depose the winner.
 	if deposed(last) {
-		lt.endTerm(term, last)
+		lt.raft.EndTerm(lt.successionOf(term, last))
 		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
@@ -125,18 +132,43 @@ func (lt *leaderTransfer) handOver(ctx context.Context, term uint64, to successo
 	if !lt.pollSuccessor(ctx, term, to, 2*patience, deposed) {
 		return notTransferred("%s has not won an election in time", to.ID)
 	}
-	lt.endTerm(term, last)
+	lt.raft.EndTerm(lt.successionOf(term, last))
 	return nil
 }
 
-// endTerm follows the leader that a voter reports, whose log has an entry of a later term.
-func (lt *leaderTransfer) endTerm(term uint64, in nodeinfo.Info) {
+// awaitTakeover replaces handOver for a slow leader, whose successor has just answered a survey.
+func (lt *leaderTransfer) awaitTakeover(ctx context.Context, term uint64, id raft.ServerID) error {
+	to, found := localraft.FindServer(lt.raft.Get(), id)
+	if !found || to.Suffrage != raft.Voter {
+		return notTransferred("%s is no longer a voter", id)
+	}
+	resume := lt.proposer.PauseWithin(ctx, time.After(lt.raft.Scale(takeoverPause)))
+	defer resume()
+	// The election can end ctx before the response arrives.
+	if err := lt.askToTakeOver(ctx, to, term); err != nil && lt.raft.LeadsInTerm(term) {
+		return notTransferred("%s has not taken over: %v", id, err)
+	}
+	var last nodeinfo.Info
+	deposed := func(in nodeinfo.Info) bool { last = in; return in.LastTerm > term }
+	s := localraft.Succession{Ended: term, Leader: to, Term: term + 1}
+	if lt.pollSuccessor(ctx, term, successor{Server: to}, lt.raft.Scale(takeoverTimeout), deposed) {
+		s = lt.successionOf(term, last)
+	} else if lt.raft.LeadsInTerm(term) {
+		return notTransferred("%s has not won an election in time", id)
+	}
+	s.ExpectedUntil = time.Now().Add(lt.raft.Scale(firstContactTime))
+	lt.raft.EndTerm(s)
+	return nil
+}
+
+// successionOf names the leader that a voter reports, whose log has an entry of a later term.
+func (lt *leaderTransfer) successionOf(term uint64, in nodeinfo.Info) localraft.Succession {
 	s := localraft.Succession{Ended: term, Term: in.LastTerm}
 	voters, _ := lt.raft.OtherVoters()
 	if i := slices.IndexFunc(voters, func(v raft.Server) bool { return string(v.Address) == in.Leader }); i >= 0 {
 		s.Leader = voters[i]
 	}
-	lt.raft.EndTerm(s)
+	return s
 }
 
 // pollSuccessor reports whether the successor meets a condition within the timeout. It gives up when
@@ -169,11 +201,9 @@ func compareSuccessors(a, b successor) int {
 	return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep), cmp.Compare(b.info.LastIndex, a.info.LastIndex))
 }
 
-// selectSuccessor returns the best eligible voter, or only considers id if that is not empty. A named voter has
-// just answered a survey, so a late answer is put down to this leader's own link. handOver asks it again.
-func (lt *leaderTransfer) selectSuccessor(ctx context.Context, id raft.ServerID) (successor, error) {
+// selectSuccessor returns the best eligible voter.
+func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (successor, error) {
 	voters, _ := lt.raft.OtherVoters()
-	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return id != "" && s.ID != id })
 	if len(voters) == 0 {
 		return successor{}, notTransferred("this node is the only voter")
 	}
@@ -187,9 +217,6 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context, id raft.ServerID)
 		slices.SortFunc(probed, compareSuccessors)
 		if i := slices.IndexFunc(probed, func(s successor) bool { return s.info.IneligibleReason == "" }); i >= 0 {
 			return probed[i], nil
-		}
-		if id != "" && probed[0].late {
-			return probed[0], nil
 		}
 		if !slices.ContainsFunc(probed, func(s successor) bool { return s.late }) {
 			break

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/test/harness"
@@ -63,5 +64,43 @@ func TestDeposedLeaderStartsNoElection(t *testing.T) {
 			return nil
 		})
 		return !stalled.Status().IsLeader
+	})
+}
+
+func TestLateRequestToTakeOverStartsNoElection(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	leader, followers := c.Lineup()
+	term := leader.Status().Term
+	err := followers[0].AskToTakeOver(ctx, followers[1].ID(), term-1)
+	create(c, followers[1], 0)
+	if got := followers[1].Status().Term; err != nil || got != term {
+		t.Errorf("got %v and the term %d, want no error and %d", err, got, term)
+	}
+}
+
+func TestVoterWithAShortLogDoesNotTakeOver(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1})
+	leader, followers := c.Lineup()
+	_, release := followers[0].StallDisk()
+	defer release()
+	awaitService(c, followers[1:])
+	harness.Await(t, "a refusal", func() bool {
+		err := leader.AskToTakeOver(ctx, followers[0].ID(), leader.Status().Term)
+		return err != nil && strings.Contains(err.Error(), "its log is behind")
+	})
+}
+
+func TestFormerLeaderFollowsASuccessorThatCannotDialIt(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	leader, followers := c.Lineup()
+	c.CutInbound(leader)
+	if err := leader.HandOverTo(ctx, followers[0].ID()); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "the former leader names its successor", func() bool {
+		return !leader.RaftKnowsLeader() && leader.Status().Leader.ID == followers[0].ID()
 	})
 }

@@ -24,6 +24,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallAuthority:  n.ca.serveAuthority,
 		rpc.CallLeaderDied: n.leaderDeath.serveReport,
 		rpc.CallSurvey:     n.slowLeader.ServeSurvey,
+		rpc.CallTakeOver:   n.slowLeader.ServeTakeOver,
 		rpc.CallTerm:       n.reads.serveTerm,
 		rpc.CallHash:       n.checker.ServeHash,
 		rpc.CallCheck:      n.checker.ServeCheck,

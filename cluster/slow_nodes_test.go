@@ -111,6 +111,14 @@ func TestBusyLeaderHandsOverToTheVoterThatReachesAll(t *testing.T) {
 	awaitService(c, c.Nodes)
 }
 
+func TestIdleLeaderThatNoFollowerCanDialHandsOver(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1})
+	leader, followers := c.Lineup()
+	c.CutInbound(leader)
+	awaitService(c, followers)
+}
+
 func TestLaggingVoterDoesNotRelieveASlowLeader(t *testing.T) {
 	t.Parallel()
 	n := startWith(t, harness.Options{Nodes: 1, Multiplier: 1}).Any()

@@ -183,12 +183,17 @@ func (n *Node) wireServices() {
 		askToCampaign: func(ctx context.Context, s raft.Server) error { return n.runner.transport.AskToCampaign(ctx, s) },
 	}
 	n.slowLeader = slowleader.New(slowleader.Config{
-		Logger: n.cfg.Logger, Raft: n.raft, RPC: n.peers.rpc, HandOver: n.transfer.transferTo,
+		Logger: n.cfg.Logger, Raft: n.raft, RPC: n.peers.rpc, Info: n.peers.info, HandOver: n.transfer.transferTo,
+		Campaign:       func(ctx context.Context, term uint64) { n.runner.transport.Campaign(ctx, term) },
 		HeartbeatDelay: func(id raft.ServerID) time.Duration { return n.runner.transport.HeartbeatDelay(id) },
+		CutOff: func(id raft.ServerID) bool {
+			return n.members.Reports().Problem(string(id)).Cause == fsm.CauseCutOff
+		},
 		Eligible: func() bool { // a new leader serves only after it has applied its whole log
 			return n.runner.votes.mayVote() && n.runner.votes.ineligibleReason() == "" && !n.replica.Lagging()
 		},
 	})
+	n.transfer.askToTakeOver = n.slowLeader.AskToTakeOver
 	n.uses = n.newUseCollector()
 	n.usage = usagecount.New(n.Propose)
 	n.preselect = preselect.New(preselect.Config{

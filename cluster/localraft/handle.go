@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -109,6 +110,9 @@ type Succession struct {
 	Ended  uint64      // the term in which this node has led
 	Leader raft.Server // empty if it is unknown
 	Term   uint64      // of Leader
+	// ExpectedUntil is the time up to which Leader counts although Raft has not heard from it. Its first message
+	// needs a new connection, which takes seconds if this node loses packets.
+	ExpectedUntil time.Time
 }
 
 // EndTerm records that another node has succeeded this leader. Raft does not notice that while it waits
@@ -122,7 +126,8 @@ func (h *Handle) LeaderTerm() uint64 { return max(h.CurrentTerm(), h.succession.
 func (h *Handle) Leader() (raft.ServerAddress, raft.ServerID) {
 	r := h.Get()
 	addr, id := r.LeaderWithID()
-	if s := h.succession.Load(); id != "" && r.CurrentTerm() <= s.Ended {
+	if s := h.succession.Load(); id != "" && r.CurrentTerm() <= s.Ended ||
+		id == "" && r.CurrentTerm() <= s.Term && time.Now().Before(s.ExpectedUntil) {
 		return s.Leader.Address, s.Leader.ID
 	}
 	return addr, id

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/fsm"
 )
 
 // memberReport is the latest report of a server.
@@ -55,6 +56,12 @@ func (rs *Reports) get(id string) (memberReport, bool) {
 func (rs *Reports) LastSeen(id string) time.Time {
 	r, _ := rs.get(id)
 	return r.receivedAt
+}
+
+// Problem returns the health problem in a server's last report, if any.
+func (rs *Reports) Problem(id string) fsm.HealthProblem {
+	r, _ := rs.get(id)
+	return r.info.Problem
 }
 
 // Positions returns the servers' furthest log ends, by incarnation.

@@ -18,23 +18,52 @@ import (
 // Call calls the peer at addr. After an error the outcome is unknown, unless NotApplied reports
 // true.
 func (c *Transport) Call(ctx context.Context, addr string, kind byte, arg []byte) ([]byte, error) {
-	var r reply
-	var err error
+	send := c.callOnStream
 	if len(arg) <= maxMuxPayload &&
 		(kind == CallPropose || kind == CallReadIndex || kind == CallTerm || kind == CallInfo) {
-		var p *peer
-		if p, err = c.peer(ctx, addr); err == nil {
-			r, err = p.mux.call(ctx, kind, arg)
-		} else {
-			err = NotSentError{err}
-		}
-	} else {
-		r, err = c.callOnStream(ctx, addr, kind, arg)
+		send = c.callOnMux
 	}
+	r, err := send(ctx, addr, kind, arg)
 	if err != nil {
 		return nil, fmt.Errorf("calling %s: %w", addr, err)
 	}
 	return r.outcome(addr)
+}
+
+// CallTwice sends a small, idempotent call on both connections to a peer, and returns the first response.
+// Lost packets can stall one connection for seconds, but rarely both. Without a response, the outcome is unknown.
+func (c *Transport) CallTwice(ctx context.Context, addr string, kind byte, arg []byte) (_ []byte, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	replies, failures := make(chan reply, 2), make(chan error, 2)
+	for _, send := range []func(context.Context, string, byte, []byte) (reply, error){c.callOnMux, c.callOnStream} {
+		if !c.cfg.Tasks.Go(func() {
+			if r, err := send(ctx, addr, kind, arg); err != nil {
+				failures <- err
+			} else {
+				replies <- r
+			}
+		}) {
+			failures <- net.ErrClosed
+		}
+	}
+	for range 2 {
+		select {
+		case r := <-replies:
+			return r.outcome(addr)
+		case err = <-failures:
+		}
+	}
+	return nil, fmt.Errorf("calling %s: %v", addr, err)
+}
+
+// callOnMux makes a call on the mux connection.
+func (c *Transport) callOnMux(ctx context.Context, addr string, kind byte, arg []byte) (reply, error) {
+	p, err := c.peer(ctx, addr)
+	if err != nil {
+		return reply{}, NotSentError{err}
+	}
+	return p.mux.call(ctx, kind, arg)
 }
 
 // callOnStream makes a call on a new yamux stream.

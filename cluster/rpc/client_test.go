@@ -144,3 +144,22 @@ func TestKeepAliveClosesSilentPeer(t *testing.T) {
 		t.Errorf("closed: session %v, mux connection %v, want both", p.session.IsClosed(), p.mux.closed())
 	}
 }
+
+func TestCallTwiceOutlastsAStalledConnection(t *testing.T) {
+	t.Parallel()
+	for _, stalled := range []string{peertls.ProtoMux, peertls.ProtoCalls} {
+		tr := newTestTransport(t)
+		dial := tr.cfg.Dial
+		tr.cfg.Dial = func(proto, addr string, timeout time.Duration) (net.Conn, error) {
+			if proto != stalled {
+				return dial(proto, addr, timeout)
+			}
+			client, server := net.Pipe()
+			go io.Copy(io.Discard, server)
+			return client, nil
+		}
+		if _, err := tr.CallTwice(t.Context(), "peer", CallTerm, nil); err != nil {
+			t.Errorf("%s is stalled: got %v, want a response", stalled, err)
+		}
+	}
+}

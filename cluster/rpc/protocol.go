@@ -40,6 +40,7 @@ const (
 
 	CallLeaderDied byte = 50
 	CallSurvey     byte = 51
+	CallTakeOver   byte = 52
 
 	CallArchiveStatus  byte = 55
 	CallFlushArchive   byte = 56

@@ -49,23 +49,31 @@ type nodeState struct {
 	// silent means that the node has answered nothing since an attempt was late or lost. A probe finds out when
 	// it is back, because a write without a key could not be repeated.
 	silent bool
-	// onProbation means that an attempt of lateKind was late. After its penalty, the node must answer a series
+	// onProbation means that an attempt of lateKind was late. The node must then answer a series
 	// of probes in time, because a link that loses packets still delivers most single answers.
-	onProbation bool
-	lateKind    requestKind
-	probing     bool
-	nextProbe   time.Time
+	onProbation, failedProbation bool
+	lateKind                     requestKind
+	probing                      bool
+	nextProbe                    time.Time
 }
 
 // rank is lower for a better node.
 func (n *nodeState) rank(now time.Time) int {
 	switch {
 	case n.silent:
+		return 3
+	case n.failedProbation:
 		return 2
 	case n.onProbation, now.Before(n.avoidedUntil):
 		return 1
 	}
 	return 0
+}
+
+// probationIsDue lets the first series start at once. A slow leader makes all nodes late, and only the probes
+// tell them apart.
+func (n *nodeState) probationIsDue() bool {
+	return n.onProbation && !(n.failedProbation && time.Now().Before(n.avoidedUntil))
 }
 
 func (n *nodeState) avoid(now time.Time) {
@@ -138,7 +146,7 @@ func (b *balancer) probeNodes() {
 	defer b.mu.Unlock()
 	for node := range b.nodes {
 		n := &b.nodes[node]
-		due := n.silent || n.onProbation && !time.Now().Before(n.avoidedUntil)
+		due := n.silent || n.probationIsDue()
 		if due && !n.probing && !b.closed && len(b.nodes) > 1 && !time.Now().Before(n.nextProbe) {
 			n.probing = true
 			b.probes.Go(func() { b.probe(node) })
@@ -154,12 +162,12 @@ func (b *balancer) probe(node int) {
 	defer b.mu.Unlock()
 	n := &b.nodes[node]
 	n.silent = n.silent && !healthy
-	if healthy && n.onProbation && !time.Now().Before(n.avoidedUntil) {
+	if healthy && n.probationIsDue() {
 		patience := b.patience(n.lateKind)
 		b.mu.Unlock()
 		passed := b.answersInTime(node, patience)
 		b.mu.Lock()
-		if n.onProbation = !passed; !passed {
+		if n.onProbation, n.failedProbation = !passed, !passed; !passed {
 			n.avoid(time.Now())
 		}
 	}

@@ -3,7 +3,7 @@
 //
 // The leader watches symptoms that cost no message: its own writes, its timers, and the answers to
 // its heartbeats. A symptom starts a survey, in which each voter measures a sync and its round trips
-// to the others. The leader hands over if the surveys of more than a second all find a much faster
+// to the others. The leader hands over if the surveys of more than a second find a much faster
 // majority without it. A wrong verdict costs an election but never safety.
 package slowleader
 
@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 )
@@ -42,18 +43,24 @@ type Config struct {
 	Logger hclog.Logger
 	Raft   *localraft.Handle
 	RPC    *rpc.Transport
+	Info   *nodeinfo.Client
 	// HeartbeatDelay returns how long a follower has recently taken to answer.
 	HeartbeatDelay func(raft.ServerID) time.Duration
+	// CutOff reports whether a follower has said that it cannot reach this leader.
+	CutOff func(raft.ServerID) bool
 	// Eligible reports whether this node may lead.
 	Eligible func() bool
+	// Campaign starts an election at once, unless term has passed.
+	Campaign func(ctx context.Context, term uint64)
 	// HandOver transfers the leadership.
 	HandOver func(ctx context.Context, to raft.ServerID) error
 }
 
 // Monitor judges this node while it leads, and answers the surveys of other leaders.
 type Monitor struct {
-	cfg  Config
-	rest atomic.Pointer[rest]
+	cfg      Config
+	rest     atomic.Pointer[rest]
+	takeover sync.Mutex // orders the two copies of a call to ServeTakeOver
 }
 
 // New returns a Monitor.
@@ -92,7 +99,7 @@ func (m *Monitor) Lead(ctx context.Context) {
 // handOverIfSlow surveys the voters. It pauses if this leader is fast enough.
 func (m *Monitor) handOverIfSlow(ctx context.Context) {
 	start := time.Now()
-	v, slow := confirm(m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), func() verdict { return m.survey(ctx) })
+	v, slow := confirm(ctx, m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), m.survey)
 	if !slow {
 		if time.Since(start) < m.cfg.Raft.Scale(surveyTimeout) { // the wait for a lost report is pause enough
 			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
@@ -116,19 +123,8 @@ func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string,
 	m.rest.Store(new(m.rest.Load().next(time.Now())))
 }
 
-// confirm repeats a survey until one finds the leader fast enough, or until one that began after
-// the given period still finds it slow. Shorter trouble cannot reach into that last survey.
-func confirm(period, least time.Duration, survey func() verdict) (v verdict, slow bool) {
-	for start := time.Now(); ; {
-		last := time.Since(start) >= period
-		v = survey()
-		if slow = v.leaderIsSlow(least); !slow || last {
-			return v, slow
-		}
-	}
-}
-
-// symptoms yields the longest delay of the disk or of a timer at each check, while this leader has requests.
+// symptoms yields the longest delay of the disk or of a timer at each check, while this leader has requests
+// or its followers cannot send it any.
 func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
 		active, index := time.Now(), m.cfg.Raft.LastIndex()
@@ -149,14 +145,27 @@ func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 			if m.cfg.Raft.TakeReadMark() || last != index || disk.Pending > 0 {
 				requested, active, index = true, time.Now(), last
 			}
-			if requested && !yield(symptom) {
+			if (requested || m.isUnreachable()) && !yield(symptom) {
 				return
 			}
 		}
 	}
 }
 
-// worthASurvey reports whether a local symptom or the delay of the heartbeats is long enough.
+// isUnreachable reports whether every majority includes a follower that cannot reach this leader.
+func (m *Monitor) isUnreachable() bool {
+	others, need := m.cfg.Raft.OtherVoters()
+	reaching := 0
+	for _, s := range others {
+		if !m.cfg.CutOff(s.ID) {
+			reaching++
+		}
+	}
+	return reaching < need
+}
+
+// worthASurvey reports whether a local symptom or the delay of the heartbeats is long enough, or this
+// leader is unreachable.
 func (m *Monitor) worthASurvey(symptom time.Duration) bool {
 	others, need := m.cfg.Raft.OtherVoters()
 	if len(others) <= need { // every majority includes this node
@@ -166,5 +175,5 @@ func (m *Monitor) worthASurvey(symptom time.Duration) bool {
 	for i, s := range others {
 		delays[i] = m.cfg.HeartbeatDelay(s.ID)
 	}
-	return max(symptom, slowestOfMajority(delays, need)) >= m.cfg.Raft.Scale(minCost)
+	return max(symptom, slowestOfMajority(delays, need)) >= m.cfg.Raft.Scale(minCost) || m.isUnreachable()
 }

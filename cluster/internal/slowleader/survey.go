@@ -63,7 +63,7 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 
 // fetchReport returns an empty report, which counts for nothing, if the call fails. Earlier releases refuse it.
 func (m *Monitor) fetchReport(ctx context.Context, s raft.Server) (r report) {
-	out, err := m.cfg.RPC.Call(ctx, string(s.Address), rpc.CallSurvey, nil)
+	out, err := m.cfg.RPC.CallTwice(ctx, string(s.Address), rpc.CallSurvey, nil)
 	if err != nil || json.Unmarshal(out, &r) != nil {
 		return report{}
 	}
@@ -91,6 +91,9 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 			trip, err := measureRoundTrip(ctx, m.cfg.Raft.Scale(window), func(ctx context.Context) error {
 				return m.ping(ctx, s)
 			})
+			if err != nil && string(s.ID) == rpc.CallerOf(ctx) { // the leader runs, so this counts like silence
+				trip, err = m.cfg.Raft.Scale(window), nil
+			}
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()

@@ -1,6 +1,7 @@
 package slowleader
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -67,13 +68,22 @@ func (s survey) judge() verdict {
 		if !r.Eligible || r.LastIndex < s.committed || r.Resting && v.own < graveCost {
 			continue
 		}
-		// Among three voters both followers need both disks, so the successor's own disk counts again.
 		cost := s.cost(id, r.Sync)
-		if cost != noMajority && (v.successor == "" || cost+r.Sync < v.their+s.reports[v.successor].Sync) {
+		if cost != noMajority && (v.successor == "" || s.compare(id, v.successor) < 0) {
 			v.successor, v.their = id, cost
 		}
 	}
 	return v
+}
+
+// compare orders two successors by their speed. If that is about the same, the longer log comes first, because
+// a slow leader may take long to send the missing entries.
+func (s survey) compare(a, b raft.ServerID) int {
+	const step = minCost / 2
+	ra, rb := s.reports[a], s.reports[b]
+	// Among three voters both followers need both disks, so the successor's own disk counts again.
+	costA, costB := s.cost(a, ra.Sync)+ra.Sync, s.cost(b, rb.Sync)+rb.Sync
+	return cmp.Or(cmp.Compare(costA/step, costB/step), cmp.Compare(rb.LastIndex, ra.LastIndex), cmp.Compare(costA, costB))
 }
 
 // leaderIsSlow takes minCost, scaled by the performance multiplier.

@@ -2,6 +2,7 @@ package slowleader
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ const ms = time.Millisecond
 type node struct {
 	sync, delay                       time.Duration
 	down, ineligible, behind, resting bool
+	uncommitted                       uint64
 }
 
 // surveyOf returns the survey of nodes named a, b, c and so on. The leader is a.
@@ -25,7 +27,7 @@ func surveyOf(nodes []node) survey {
 	for i, n := range nodes {
 		r := report{Sync: n.sync, Eligible: !n.ineligible, Resting: n.resting, RoundTrips: map[raft.ServerID]time.Duration{}}
 		if !n.behind {
-			r.LastIndex = s.committed
+			r.LastIndex = s.committed + n.uncommitted
 		}
 		for j, other := range nodes {
 			if j != i && !other.down {
@@ -49,6 +51,8 @@ func TestSuccessor(t *testing.T) {
 		"a slightly slower disk":   {[]node{{sync: 20 * ms}, {}, {}}, ""},
 		"a slow disk":              {[]node{slow, {sync: 5 * ms}, {}}, "c"},
 		"a slow link or processor": {[]node{far, {}, {sync: 5 * ms}}, "b"},
+		"a longer log":             {[]node{far, {}, {sync: 5 * ms, uncommitted: 1}}, "c"},
+		"a longer log, but slower": {[]node{slow, {}, {sync: 30 * ms, uncommitted: 1}}, "b"},
 		"all disks slow":           {[]node{{sync: 500 * ms}, slow, slow}, ""},
 		"all links slow":           {[]node{far, far, far}, ""},
 		"a slow follower":          {[]node{{}, slow, {}}, ""},
@@ -74,7 +78,7 @@ func TestShortTroubleMovesNothing(t *testing.T) {
 	for trouble, want := range map[time.Duration]bool{100 * ms: false, 999 * ms: false, time.Hour: true} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			_, slow := confirm(persistence, minCost, func() (v verdict) {
+			_, slow := confirm(t.Context(), persistence, minCost, func(context.Context) (v verdict) {
 				if time.Since(start) < trouble {
 					v.own = time.Second
 				}
@@ -83,6 +87,38 @@ func TestShortTroubleMovesNothing(t *testing.T) {
 			})
 			if took := time.Since(start); slow != want || took > 1500*ms {
 				t.Errorf("trouble of %v: slow is %t after %v, want %t", trouble, slow, took, want)
+			}
+		})
+	}
+}
+
+func TestConfirmationOverALossyLink(t *testing.T) {
+	slow, narrow, fast := verdict{own: 150 * ms}, verdict{own: 30 * ms}, verdict{own: ms}
+	shared := verdict{own: time.Second, their: time.Second}
+	for name, c := range map[string]struct {
+		verdicts    []verdict // the last one repeats
+		each, total time.Duration
+		want        bool
+	}{
+		"late reports":                  {[]verdict{slow}, 900 * ms, 1900 * ms, true},
+		"late reports of short trouble": {[]verdict{slow, slow, fast}, 900 * ms, 1900 * ms, false},
+		"a narrow miss":                 {[]verdict{slow, narrow, slow}, window, 4 * window, true},
+		"a narrow miss at the end":      {[]verdict{slow, slow, slow, narrow, slow}, window, 5 * window, true},
+		"two narrow misses":             {[]verdict{slow, narrow, slow, narrow, slow}, window, 4 * window, false},
+		"two short troubles":            {[]verdict{slow, fast, slow}, window, 2 * window, false},
+		"all are slow":                  {[]verdict{shared}, window, window, false},
+		"all become slow":               {[]verdict{slow, shared}, window, 3 * window, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var surveys atomic.Int32
+			start := time.Now()
+			_, got := confirm(t.Context(), persistence, minCost, func(ctx context.Context) verdict {
+				n := min(int(surveys.Add(1)), len(c.verdicts))
+				task.Sleep(ctx, c.each)
+				return c.verdicts[n-1]
+			})
+			if took := time.Since(start); got != c.want || took != c.total {
+				t.Errorf("%s: slow is %t after %v, want %t after %v", name, got, took, c.want, c.total)
 			}
 		})
 	}

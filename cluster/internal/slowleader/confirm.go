@@ -1,0 +1,51 @@
+package slowleader
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// maxOpenSurveys limits the surveys that wait for reports at the same time.
+const maxOpenSurveys = 3
+
+// confirm repeats a survey until the leader is fast enough, or until a survey that began after the
+// given period still finds it slow. Shorter trouble cannot reach into that last survey.
+//
+// Lost packets need two allowances. They delay reports, so a survey waits only half a period for the
+// previous one. And they strike at random, so one survey after the first may narrowly miss the limits.
+func confirm(
+	ctx context.Context, period, least time.Duration, survey func(context.Context) verdict,
+) (v verdict, slow bool) {
+	var surveying sync.WaitGroup
+	defer surveying.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type openSurvey struct {
+		decisive bool
+		verdict  chan verdict
+	}
+	var open []openSurvey // the oldest is the first
+	var overdue <-chan time.Time
+	start, judged, missed := time.Now(), 0, false
+	for {
+		if len(open) == 0 || overdue == nil && len(open) < maxOpenSurveys {
+			s := openSurvey{time.Since(start) >= period, make(chan verdict, 1)}
+			surveying.Go(func() { s.verdict <- survey(ctx) })
+			open, overdue = append(open, s), time.After(period/2)
+		}
+		select {
+		case <-overdue:
+			overdue = nil
+		case v = <-open[0].verdict:
+			slow = v.leaderIsSlow(least)
+			if slow && open[0].decisive {
+				return v, true
+			}
+			if !slow && (judged == 0 || missed || v.own < least/2) {
+				return v, false
+			}
+			open, judged, missed = open[1:], judged+1, missed || !slow
+		}
+	}
+}
