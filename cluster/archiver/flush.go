@@ -83,17 +83,19 @@ func (t *term) flush(ctx context.Context) error {
 }
 
 // FlushBeforeRestore ships the log of a leader that is about to delete it. Writes wait meanwhile, so it verifies
-// no earlier object.
-func (s *Service) FlushBeforeRestore(ctx context.Context) {
+// no earlier object. It returns false if the store has failed.
+func (s *Service) FlushBeforeRestore(ctx context.Context) bool {
 	t := s.term.Load()
 	if c := s.config(); t == nil || !c.Enabled() || c.Role.Follows() {
-		return
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreFlushTimeout)
 	defer cancel()
 	if err := t.exclusively(ctx, t.flush); err != nil {
 		s.cfg.Logger.Warn("the timeline before the restore will lack its last entries", "error", err)
+		return false
 	}
+	return true
 }
 
 // CatchUp returns when this node, the leader of a cluster that is not the primary, has reached the end of the archive.

@@ -76,6 +76,7 @@ func (svc *Service) install(
 	if err != nil {
 		return fsm.RestoreReport{}, err
 	}
+	storeWorks := svc.cfg.FlushArchive(ctx) // before the pause, so that no write waits for a store that is down
 	// A configuration entry written during the restore would be newer than the merged state. The
 	// lock is taken before the pause, because its holder may need to propose.
 	svc.cfg.MembershipLock.Lock()
@@ -99,7 +100,9 @@ func (svc *Service) install(
 	ctx = context.WithoutCancel(ctx)
 	resume := svc.cfg.Proposer.Pause(ctx)
 	defer resume()
-	svc.cfg.FlushArchive(ctx)
+	if storeWorks {
+		svc.cfg.FlushArchive(ctx)
+	}
 	if !svc.cfg.TransferLock.TryLock() { // only now, because the pause waits for the disk
 		return fsm.RestoreReport{}, rpc.ErrBusy
 	}

@@ -71,8 +71,9 @@ type Config struct {
 	// AdoptKeys makes the data keys of a snapshot readable in this cluster, if that is possible. It
 	// also tries the given seal keys.
 	AdoptKeys func(context.Context, *fsm.Machine, []seal.Key) error
-	// FlushArchive ships the rest of the log before a restore deletes it. It gives up after a few seconds.
-	FlushArchive func(context.Context)
+	// FlushArchive ships the rest of the log before a restore deletes it. It gives up after a few seconds,
+	// and then returns false.
+	FlushArchive func(context.Context) bool
 	// NoteRestore shows the archiver the state that is about to be restored, and the index that follows it.
 	NoteRestore func(image *fsm.Frozen, firstEntry uint64)
 	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
@@ -70,8 +69,10 @@ type raftReceiver struct {
 	diskWait   time.Duration // how long a heartbeat waits for the disk
 	heartbeats chan raft.RPC // from receiveHeartbeat
 
-	installing atomic.Bool  // set during installSnapshot
-	installed  sentSnapshot // the last one that succeeded
+	installing atomic.Bool   // set during installSnapshot
+	installed  sentSnapshot  // the last one that succeeded
+	silence    time.Duration // leaderSilence, scaled
+	answered   atomic.Uint64 // counts the leader's heartbeats during installations
 }
 
 // sentSnapshot identifies a snapshot and the leader that has sent it.
@@ -155,7 +156,7 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 		}
 		r.election.onRival(q)
 	case *raft.InstallSnapshotRequest:
-		r.installSnapshot(ctx, rpc, q)
+		r.installSnapshot(ctx, r.streamSnapshot(ctx, rpc), q)
 		return
 	}
 	r.forwardToRaft(ctx, rpc)
@@ -217,15 +218,17 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	end := raftlog.Position{Index: q.LastLogIndex, Term: q.LastLogTerm}
 	sent := sentSnapshot{q.Term, end}
 	if sent == r.installed && q.Term == r.currentTerm() && end.Index == r.lastIndex() {
-		io.Copy(io.Discard, rpc.Reader)
 		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: rpcHeader(), Term: q.Term, Success: true}, nil)
+		return
+	}
+	if term := r.currentTerm(); q.Term < term { // Raft would refuse it too, but only after the syncs of the mark
+		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: rpcHeader(), Term: term}, nil)
 		return
 	}
 	r.installed = sentSnapshot{}
 	r.installing.Store(true)
 	defer r.installing.Store(false)
 	if err := r.replica.MarkUncommitted(end.Index); err != nil {
-		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
 		rpc.Respond(nil, err)
 		return
 	}
@@ -277,6 +280,7 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 		rpc.Respond(nil, errInstalling)
 		return
 	}
+	r.answered.Add(1)
 	if r.disk != nil && r.disk.Latency(time.Now()).Pending >= raftlog.WriteDeadline {
 		rpc.Respond(nil, raftlog.ErrDiskStalled)
 		return

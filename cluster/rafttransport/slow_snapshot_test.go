@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
 // slowReplica takes a minute to prepare for a snapshot.
@@ -16,6 +18,8 @@ func (slowReplica) MarkUncommitted(uint64) error {
 	<-time.After(time.Minute)
 	return nil
 }
+
+func (slowReplica) OnRestoreRefused(raftlog.Position, []string) {}
 
 func TestSnapshotOnASlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,7 @@
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
 //   - repeats a request that has met a closed connection (stale_connections.go);
+//   - gives up a snapshot whose leader has vanished (snapshot_stream.go);
 //   - disables the unsafe heartbeat fast path;
 //   - holds back vote requests while the node must not lead.
 package rafttransport
@@ -86,7 +87,7 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 	t.TimeoutScale = snapshotTimeoutScale
 	in := &raftReceiver{
 		transport: t, toRaft: make(chan raft.RPC), campaigns: make(chan uint64), replica: cfg.Replica,
-		dataDir:    cfg.DataDir,
+		dataDir: cfg.DataDir, silence: max(leaderSilence, cfg.Raft.Scale(leaderSilence)),
 		firstIndex: cfg.FirstIndex, currentTerm: cfg.Raft.CurrentTerm, lastIndex: cfg.Raft.LastIndex,
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,

@@ -47,7 +47,7 @@ type observation struct {
 	Local
 	problem fsm.HealthProblem // the health according to Status
 	voters  []nodeinfo.Info   // the reports of the other voters that have answered
-	wasSlow bool              // the previous diagnosis was a slow disk
+	wasSlow bool              // the previous diagnosis was a slow disk, or its probation lasts
 }
 
 // symptom is a reason to refuse requests once it has lasted for patience. The zero value is none.
@@ -129,7 +129,7 @@ func (o *observation) slowness() (d time.Duration) {
 	usual := disk.Typical >= slowAppend && disk.Age < appendMemory
 	// The median follows only after several appends, which a slow disk takes long to make.
 	continued := disk.Age-disk.Pending < slowAppend && (o.wasSlow || disk.Pending >= slowAppend)
-	if disk.Last >= slowAppend && (usual || continued) {
+	if disk.Last >= slowAppend && (usual || continued || o.wasSlow && disk.Pending > 0) {
 		d = disk.Last
 	}
 	if disk.Pending >= stalledWrite {

@@ -131,7 +131,8 @@ func (m *Monitor) Refusal(ctx context.Context) fsm.HealthProblem {
 // examine publishes a new verdict.
 func (m *Monitor) examine() {
 	changed := m.cfg.LeaderChanged()
-	o := observation{Local: m.cfg.Local(), wasSlow: m.symptom.problem.Cause == fsm.CauseDiskSlow}
+	o := observation{Local: m.cfg.Local()}
+	o.wasSlow = m.symptom.problem.Cause == fsm.CauseDiskSlow || m.probation.problem.Exists()
 	o.problem = o.Status.Health(time.Now())
 	v := &Verdict{Health: o.problem, troubled: o.seemsTroubled(&m.previous)}
 	var found symptom
