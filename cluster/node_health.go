@@ -15,6 +15,7 @@ func (n *Node) newHealthMonitor() *health.Monitor {
 		Local: func() health.Local {
 			return health.Local{
 				Status: n.localStatus(), Disk: n.raft.Store().Latency(time.Now()), LastIndex: n.raft.LastIndex(),
+				OverdueWrites: n.forwarder.Overdue(),
 			}
 		},
 		LeaderChanged: func() <-chan struct{} {

@@ -40,6 +40,8 @@ const (
 	queueBytes = 128 << 20
 	// maxCommand is the API's largest request body plus room for the rest of a command.
 	maxCommand = 33 << 20
+	// overdueWait is the time from which Overdue counts a command.
+	overdueWait = 5 * time.Second
 )
 
 // proposal is one command that waits for its result. done has capacity 1.
@@ -78,9 +80,10 @@ type ForwarderConfig struct {
 type Forwarder struct {
 	cfg         ForwarderConfig
 	queue       chan *proposal
-	queuedBytes atomic.Int64 // bytes in queue
-	answered    atomic.Int64 // results delivered since the last batch began
-	window      task.Window  // used only by Run
+	queuedBytes atomic.Int64  // bytes in queue
+	answered    atomic.Int64  // results delivered since the last batch began
+	overdue     atomic.Uint64 // see Overdue
+	window      task.Window   // used only by Run
 	batchSlots  chan struct{}
 	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
@@ -129,6 +132,9 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result,
 			return f.abandon(p, "this node is shutting down")
 		case <-t.C:
 		}
+		if time.Since(p.start) > overdueWait {
+			f.overdue.Add(1)
+		}
 		if time.Since(p.start) > rpc.RequestTimeout {
 			return f.abandon(p, "not done within "+rpc.RequestTimeout.String())
 		}
@@ -138,6 +144,9 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result,
 		t.Reset(f.cfg.Raft.Scale(leadership.DefaultProbeTimeout))
 	}
 }
+
+// Overdue returns a number that grows while a command has been waiting for five seconds or more.
+func (f *Forwarder) Overdue() uint64 { return f.overdue.Load() }
 
 func (f *Forwarder) enqueue(p *proposal) bool {
 	size := int64(len(p.item.Body))

@@ -40,6 +40,8 @@ type Local struct {
 	Status    fsm.ClusterStatus
 	Disk      raftlog.Latency
 	LastIndex uint64 // of its log
+	// OverdueWrites grows while a write of this node waits for too long.
+	OverdueWrites uint64
 }
 
 // observation is the input of a diagnosis.

@@ -262,5 +262,9 @@ func TestASlowDiskIsHealthyOnlyAfterProgress(t *testing.T) {
 		if v := m.Verdict(); v.Health.Exists() {
 			t.Errorf("got %+v, want a healthy node", v)
 		}
+		c.change(func(c *testCluster) { c.OverdueWrites++ })
+		if pass(troubleInterval); m.Verdict().Health.Cause != fsm.CauseDiskSlow {
+			t.Errorf("with an overdue write: got %+v, want a slow disk", m.Verdict())
+		}
 	})
 }

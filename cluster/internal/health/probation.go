@@ -6,12 +6,12 @@ import "github.com/tokengrove/grove/fsm"
 // backlog, once for the entry in flight, and once for each request.
 const probationSteps = 5
 
-// probation keeps a node with a slow disk unhealthy until it makes progress. The node accepts requests as soon
+// probation keeps a node with a slow disk unhealthy unless it makes progress. The node accepts requests as soon
 // as the faster majority is gone. But that majority often returns before the first of them is done, so a load
 // balancer would have sent them in vain.
 type probation struct {
 	problem fsm.HealthProblem
-	steps   int
+	steps   int // since the last trouble
 }
 
 // update takes the fault of an examination, and returns the problem that the node has yet to disprove.
@@ -19,12 +19,15 @@ func (p *probation) update(fault fsm.HealthProblem, o *observation, previous *Lo
 	switch {
 	case fault.Cause == fsm.CauseDiskSlow:
 		*p = probation{problem: fault}
-	case fault.Exists():
+	case fault.Exists(), o.problem.Exists(), o.OverdueWrites != previous.OverdueWrites:
 		p.steps = 0
-	case p.steps >= probationSteps, o.slowness() == 0 && !o.problem.Exists():
+	case o.slowness() == 0:
 		*p = probation{}
 	case o.Status.Applied > previous.Status.Applied:
 		p.steps++
+	}
+	if p.steps >= probationSteps {
+		return fsm.HealthProblem{}
 	}
 	return p.problem
 }
