@@ -150,3 +150,23 @@ func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint6
 	case <-ctx.Done():
 	}
 }
+
+// forgetStaleLeader lets a candidate vote again. The library records the sender of a snapshot as the leader
+// even if it stays a candidate, and only a follower forgets a silent leader. If that leader dies, the node would
+// refuse every vote for ever. An append without a sender clears the leader.
+func (r *raftReceiver) forgetStaleLeader(ctx context.Context) {
+	if r.hasStaleLeader != nil && r.hasStaleLeader() {
+		r.forwardToRaft(ctx, raft.RPC{
+			Command:  &raft.AppendEntriesRequest{RPCHeader: rpcHeader(), Term: r.currentTerm()},
+			RespChan: make(chan raft.RPCResponse, 1),
+		})
+	}
+}
+
+func isCandidateWithLeader(r *raft.Raft) bool {
+	if r == nil {
+		return false
+	}
+	leader, _ := r.LeaderWithID()
+	return leader != "" && r.State() == raft.Candidate
+}

@@ -64,6 +64,8 @@ type raftReceiver struct {
 	compared <-chan struct{}
 	quiesced quiescedTimer
 	election *election
+	// hasStaleLeader reports whether Raft is a candidate that knows a leader. It may be nil.
+	hasStaleLeader func() bool
 
 	disk       Disk          // nil leaves votes and heartbeats to Raft
 	diskWait   time.Duration // how long a heartbeat waits for the disk
@@ -143,6 +145,7 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 			return
 		}
 	case *raft.RequestVoteRequest:
+		r.forgetStaleLeader(ctx)
 		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}
@@ -151,6 +154,7 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 			return
 		}
 	case *raft.RequestPreVoteRequest:
+		r.forgetStaleLeader(ctx)
 		if r.refusesCandidate(q.ID, raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}) {
 			q.LastLogTerm, q.LastLogIndex = 0, 0
 		}

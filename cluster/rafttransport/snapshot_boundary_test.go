@@ -74,6 +74,24 @@ func TestVoteAfterASnapshot(t *testing.T) {
 	}
 }
 
+func TestCandidateVotesAfterASnapshot(t *testing.T) {
+	t.Parallel()
+	f := newTestFollower(t, true, raftlog.Hooks{})
+	f.append(2, 0, leaderEntries(1, 10, 0), 10)
+	campaign := &raft.TimeoutNowRequest{RPCHeader: f.header()} // in term 3
+	if err := f.leader.TimeoutNow("f", f.at, campaign, new(raft.TimeoutNowResponse)); err != nil {
+		t.Fatal(err)
+	}
+	f.install(3, 15)
+	if !isCandidateWithLeader(f.raft.Load()) {
+		t.Fatal("the library no longer needs forgetStaleLeader")
+	}
+	f.leader = openTCP(t, time.Minute)
+	if !f.vote(4, 15, 2) {
+		t.Error("another node got no vote")
+	}
+}
+
 // leaderEntryTerm is the term of the leader's entries.
 func leaderEntryTerm(i uint64) uint64 {
 	switch {
@@ -175,6 +193,7 @@ type testFollower struct {
 	state  *recordingFSM
 	leader *raft.NetworkTransport
 	at     raft.ServerAddress
+	raft   atomic.Pointer[raft.Raft]
 }
 
 func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *testFollower {
@@ -197,12 +216,14 @@ func newTestFollower(t *testing.T, withBoundary bool, hooks raftlog.Hooks) *test
 	c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour // never campaigns
 	none := func() uint64 { return 0 }
 	in := &raftReceiver{transport: net, toRaft: make(chan raft.RPC), replica: rep, firstIndex: store.FirstIndex, currentTerm: func() uint64 { return 3 }, lastIndex: none, commitIndex: none, silence: raftTimeout}
+	in.hasStaleLeader = func() bool { return isCandidateWithLeader(f.raft.Load()) }
 	trans := Transport{NetworkTransport: net, receiver: in}
 	go in.forwardRequests(t.Context())
 	r, err := raft.NewRaft(c, state, logs, store, files, trans)
 	if err != nil {
 		t.Fatal(err)
 	}
+	f.raft.Store(r)
 	t.Cleanup(func() { r.Shutdown().Error() })
 	return f
 }

@@ -92,7 +92,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
 		disk: cfg.Disk, heartbeats: make(chan raft.RPC), diskWait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 4),
-		election: &election{raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout)},
+		election:       &election{raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout)},
+		hasStaleLeader: func() bool { return isCandidateWithLeader(cfg.Raft.Get()) },
 		quiesced: quiescedTimer{
 			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
 		},
