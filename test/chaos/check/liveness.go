@@ -75,13 +75,11 @@ func (c *probeChecker) checkCutLink(p history.Probe) {
 }
 
 // normalLatency returns the median of the healthy nodes between the spells, or 0 if there are too few probes.
-func (c *probeChecker) normalLatency() time.Duration {
+func (c *probeChecker) normalLatency(kind history.ProbeKind) time.Duration {
 	var normal []history.Probe
-	for node, n := range c.nodes {
-		for _, p := range n.service {
-			if p.Failure == "" && !c.inSpell(p.Invoke) && c.majority.Available(node, p.Invoke, p.Return) {
-				normal = append(normal, p)
-			}
+	for _, p := range c.h.Probes {
+		if p.Kind == kind && p.Failure == "" && !c.inSpell(p.Invoke) && c.majority.Available(p.Node, p.Invoke, p.Return) {
+			normal = append(normal, p)
 		}
 	}
 	if len(normal) < medianProbes {
@@ -91,21 +89,47 @@ func (c *probeChecker) normalLatency() time.Duration {
 }
 
 // checkSpeed checks the medians of a healthy node in the spells, from recoveryTime after each other change.
-func (c *probeChecker) checkSpeed(node int, normal time.Duration) {
+// normal and control are the usual medians of the service and of the health checks.
+func (c *probeChecker) checkSpeed(node int, normal, control time.Duration) {
 	n := c.nodes[node]
 	settled := slices.DeleteFunc(slices.Clone(n.service), func(p history.Probe) bool {
 		from, to := p.Invoke-recoveryTime, p.Invoke
 		changes := func(e *history.Event) bool { return max(e.From, e.Injected) > from || e.To < to }
 		return !c.inSpell(to) || !c.majority.Available(node, from, to) || !n.isObserved(from, to) ||
-			c.faultDuring(from, to, changes) || !c.noRestore.Available(0, to, to)
+			c.faultDuring(from, to, changes) || !c.noRestore.Available(0, to, to) || c.inSickRestore(to)
 	})
 	for ; normal > 0 && len(settled) >= medianProbes; settled = settled[medianProbes:] {
 		c.count(caseSpeed)
+		normal := time.Duration(float64(normal) * n.machineSlowdown(settled[:medianProbes], control))
 		if got := medianLatency(settled[:medianProbes]); got >= max(slowFactor*normal, normal+toleratedDelay) {
 			c.violate(caseSpeed, settled[medianProbes/2], "of a healthy majority had a median of %s, and normally has %s",
 				got.Round(time.Millisecond), normal.Round(100*time.Microsecond))
 		}
 	}
+}
+
+// machineSlowdown returns how much slower than usual the test machine was during some probes, and at least 1.
+// The health checks that began with them are the control: they need a processor, but no disk and no other node.
+func (n *nodeProbes) machineSlowdown(during []history.Probe, usual time.Duration) float64 {
+	var control []history.Probe
+	for _, h := range n.health {
+		beganWith := func(p history.Probe) bool { return (p.Invoke - h.Invoke).Abs() < history.ProbeInterval/2 }
+		if h.Failure == "" && slices.ContainsFunc(during, beganWith) {
+			control = append(control, h)
+		}
+	}
+	if usual == 0 || len(control) < len(during)/2 {
+		return 1
+	}
+	return max(1, float64(medianLatency(control))/float64(usual))
+}
+
+// inSickRestore reports whether a restore through a sick node is in progress. That node answers when it has
+// caught up, so the end of the attempt does not tell when the writes were stopped.
+func (c *probeChecker) inSickRestore(at time.Duration) bool {
+	return slices.ContainsFunc(c.restores, func(o *history.Operation) bool {
+		return o.Invoke <= at && at <= o.Return && !c.majority.Available(int(o.Node), at, at)
+	})
 }
 
 // medianLatency counts a failure as at least recoveryTime, so that quick refusals do not look fast.

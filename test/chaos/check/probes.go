@@ -73,9 +73,9 @@ func (n *nodeProbes) servesNothing(from, to time.Duration) bool {
 type probeChecker struct {
 	*index
 	nodes     []*nodeProbes
-	majority  Availability // of the nodes that belong to a healthy majority
-	noRestore Availability // of node 0
-	restores  []interval   // the attempts that may have had an effect
+	majority  Availability         // of the nodes that belong to a healthy majority
+	noRestore Availability         // of node 0
+	restores  []*history.Operation // the attempts that may have had an effect
 	found     []Violation
 	// lastBroken has the time of the last violation of each rule at each node.
 	lastBroken map[nodeRule]time.Duration
@@ -100,17 +100,17 @@ func (x *index) probeViolations(s Availability) []Violation {
 	for i := range x.h.Operations {
 		if o := &x.h.Operations[i]; o.Kind == history.Restore &&
 			(o.Outcome == history.Applied || o.Outcome == history.Unknown) {
-			c.restores = append(c.restores, interval{o.Invoke, o.Return})
+			c.restores = append(c.restores, o)
 		}
 	}
-	normal := c.normalLatency()
+	normal, control := c.normalLatency(history.ServiceProbe), c.normalLatency(history.HealthProbe)
 	for node, n := range c.nodes {
 		for _, p := range n.service {
 			c.checkHealthyMajority(p)
 			c.checkSlowMajority(p)
 			c.checkCutLink(p)
 		}
-		c.checkSpeed(node, normal)
+		c.checkSpeed(node, normal, control)
 		c.checkHealth(node)
 		for _, p := range n.tolerance {
 			c.checkTolerance(p)
@@ -165,7 +165,7 @@ func (c *probeChecker) patience(from, to time.Duration) (longest time.Duration) 
 	}
 	restores := 0
 	for _, r := range c.restores { // in order, because one client makes them
-		if longest > 0 && from <= r.to+fault.RestoreTime(sickness) && r.from <= from+longest {
+		if longest > 0 && from <= r.Return+fault.RestoreTime(sickness) && r.Invoke <= from+longest {
 			restores++
 			longest = max(longest, fault.FailoverTime(sickness, restores))
 		}
