@@ -1,0 +1,440 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest/toy"
+	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/fsm/role"
+	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
+)
+
+// contractTable collects the cases, and has the values that they share.
+type contractTable struct {
+	cases        []*contractCase
+	system, root Caller
+	db, auth     mount.Mount
+	bytes        []byte
+	soon         token.Instant
+}
+
+// contractCases returns the cases, and the state from which they start.
+func contractCases(t *testing.T, empty contractState) (base contractState, cases []*contractCase) {
+	s := &contractTable{bytes: []byte("{}"), soon: contractStart.Add(30 * time.Minute)}
+	s.db, s.auth = s.mount("db/", "database"), s.mount("auth/u/", "userpass")
+	root := s.record("root")
+	root.Policies, root.TTL = []string{policy.Root}, 0
+	initialize, upgrade := &Initialize{
+		ClusterID: "c", Root: root, Policies: []policy.Policy{{Name: policy.Default}},
+		Mounts: []mount.Mount{s.db, s.auth, s.mount("kv/", SecretsMountType), s.mount("auth/token/", "token")},
+	}, &SetClusterVersion{Version: ClusterVersion}
+	base = empty.after(t, initialize, upgrade, &AddKey{Key: s.key(1)}, s.archive(0, "/a"))
+	s.system.Epoch = base.frozen.Header().Epoch
+	s.root = s.caller("root")
+
+	s.changes("header.ClusterID", initialize).bare = true
+	s.changes("header.Version", initialize, upgrade).bare = true
+	s.changes("header.At", &Tick{}).exception = exceptLatest
+
+	s.addWrappers(t)
+	for _, add := range []func(){
+		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
+		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys,
+	} {
+		add()
+	}
+	s.grants("passes", &toy.PutPass{Mount: "db/"}, &toy.DeletePass{Mount: "db/"})
+	s.takes("passes", &toy.PutPass{Mount: "db/"}, &DisableMount{Path: "db/"})
+	return base, s.cases
+}
+
+func (s *contractTable) add(effect contractEffect, probe string, log ...Command) *contractCase {
+	c := &contractCase{effect: effect, probe: probe, log: log}
+	s.cases = append(s.cases, c)
+	return c
+}
+
+func (s *contractTable) changes(probe string, log ...Command) *contractCase {
+	return s.add(effectChanges, probe, log...)
+}
+
+func (s *contractTable) takes(probe string, log ...Command) *contractCase {
+	return s.add(effectTakes, probe, log...)
+}
+
+// eachChanges adds a case for each command of the log.
+func (s *contractTable) eachChanges(probe string, log ...Command) {
+	for i := range log {
+		s.changes(probe, log[:i+1]...)
+	}
+}
+
+// grants adds the cases for the last two commands. The first gives access, and the second takes it away.
+func (s *contractTable) grants(probe string, log ...Command) {
+	s.changes(probe, log[:len(log)-1]...)
+	s.takes(probe, log...)
+	s.add(effectGivesAgain, probe, append(slices.Clone(log), log[len(log)-2])...)
+}
+
+func (*contractTable) hash(name string) (h token.Hash) {
+	copy(h[:], name)
+	return h
+}
+
+func (s *contractTable) caller(name string) Caller {
+	return Caller{Token: s.hash(name), Epoch: s.system.Epoch}
+}
+
+func (s *contractTable) record(name string) token.Record {
+	return token.Record{
+		Hash: s.hash(name), Accessor: token.Accessor(name), Type: token.Service, Path: "auth/u/" + name,
+		Policies: []string{"a", "b"}, TTL: time.Hour, Renewable: true,
+	}
+}
+
+func (s *contractTable) create(name, parent string) *CreateToken {
+	c := &CreateToken{Caller: s.caller(parent), Token: s.record(name)}
+	c.Token.Parent = s.hash(parent)
+	return c
+}
+
+func (*contractTable) mount(path, typ string) mount.Mount {
+	return mount.Mount{Path: path, Type: typ, UUID: typ, Accessor: typ}
+}
+
+func (s *contractTable) step(mt mount.Mount, writes ...Write) Transact {
+	return Transact{Caller: s.root, Mount: mt.Path, UUID: mt.UUID, Writes: writes}
+}
+
+// role returns the transactions that write and delete a role of an engine.
+func (s *contractTable) role(mt mount.Mount) (put, remove Transact) {
+	return s.step(mt, Write{Kind: WritePut, Key: "r", Value: s.bytes}), s.step(mt, Write{Kind: WriteDelete, Key: "r"})
+}
+
+func (s *contractTable) key(term uint32) keyring.Key {
+	return keyring.Key{
+		Term: term, Cluster: "c", Installed: contractStart.Add(3 * time.Second), Seal: keyring.SealID{1}, Sealed: s.bytes,
+	}
+}
+
+func (*contractTable) archive(revision uint64, path string) *PutArchive {
+	return &PutArchive{Config: ArchiveConfig{
+		Revision: revision, Location: ArchiveLocation{PathPrefix: path}, Retention: time.Hour, BaseInterval: time.Hour,
+	}}
+}
+
+func (s *contractTable) addWrappers(t *testing.T) {
+	a, revoke := s.create("a", ""), &RevokeToken{Caller: s.root, Target: Target{Accessor: "a"}}
+	must := func(c Command, err error) Command {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	s.takes("tokens", a, must(NewForRequest("request", revoke)))
+	s.takes("tokens", a, must(NewOnce([32]byte{1}, [32]byte{1}, nil, revoke)))
+	batch := &BatchToken{Created: contractStart, TTL: time.Hour}
+	s.takes("tokens", a, must(NewByBatch(batch, &RevokeToken{Caller: s.system, Target: revoke.Target})))
+
+	wrap := Wrap{Hash: s.hash("w"), Accessor: "w", Path: "sys/wrapping/wrap", TTL: time.Hour, Content: s.bytes}
+	s.changes("tokens", &wrap)
+	s.takes("tokens", &wrap, &Unwrap{Token: wrap.Hash})
+	around := wrap
+	s.takes("roles", &PutRole{Role: role.Role{Name: "r"}}, must(&around, around.Around(&DeleteRole{Name: "r"})))
+	write := &WriteCubbyhole{Caller: s.root, Path: "p", Value: s.bytes}
+	s.changes("cubbyhole_entries", write)
+	s.takes("cubbyhole_entries", write, &DeleteCubbyhole{Caller: s.root, Path: "p"})
+}
+
+func (s *contractTable) addTokens() {
+	a, limited, brief, child := s.create("a", "root"), s.create("a", ""), s.create("a", ""), s.create("b", "a")
+	a.Token.TrackUsage, limited.Token.NumUses, brief.Token.TTL = true, 3, time.Second
+	child.Elevated, child.Token.Policies = true, []string{"a"}
+	s.eachChanges("tokens", a, &SettleTokens{Tokens: []token.Accessor{"a"}, Inherited: token.Inherited{DisplayName: "n"}})
+	s.changes("", &IssueBatch{Caller: s.root})
+	s.takes("tokens", limited, &UseToken{Caller: s.caller("a")})
+	s.takes("tokens", limited, &ChargeToken{Caller: s.caller("a"), Key: [32]byte{1}})
+	s.takes("tokens", a, &RenewToken{Target: Target{Accessor: "a"}, Increment: time.Minute, MaxTTL: 9 * time.Hour})
+	s.changes("tokens", a, &RenewToken{Target: Target{Accessor: "a"}, Increment: 2 * time.Hour, MaxTTL: 9 * time.Hour})
+	s.changes("tokens", brief, &ExpireTokens{Limit: 1}) // the time has ended the token
+	s.changes("tokens", a, &RecordUses{Uses: []Use{{Token: s.hash("a"), At: forest.UnixSeconds(s.soon.Time().Unix())}}})
+	s.changes("token_usage", a,
+		&RecordUsage{Reports: []usage.Report{{Token: s.hash("a"), Counts: usage.Counts{Allowed: 1}, Last: s.soon}}})
+	s.takes("tokens", a, child, &PutDelegation{}, &AddCeilings{Tokens: []token.Accessor{"b"}}).exception = exceptUnnamed
+	s.takes("token_rotations.Key", a, &RotateToken{Target: "a", Key: s.hash("next")})
+	template := s.create("a", "")
+	template.Token.Role = "r"
+	s.changes("imported_keys", &ImportKeys{Template: *template, Keys: []ImportedKey{{Hash: s.hash("k"), Accessor: "k"}}})
+}
+
+func (s *contractTable) addRevocations() {
+	a, target := s.create("a", "root"), Target{Accessor: "a"}
+	revoke := &RevokeToken{Target: target}
+	for _, c := range []Command{
+		revoke, &RevokeOrphan{Target: target}, &RevokeKey{Key: s.hash("a")},
+		&RevokePrefix{Prefix: "auth/u/a"}, &RevokeForce{Prefix: "auth/u/a"}, &RevokeByFilter{Filter: `path == "auth/u/a"`},
+		&RevokeOwn{Caller: s.root, Targets: []token.Accessor{"a"}, Selection: &OwnSelection{Target: target}},
+	} {
+		s.takes("tokens", a, c)
+		s.add(effectTakesAgain, "tokens", a, revoke, c)
+	}
+	s.add(effectTakesAgain, "tokens", a, revoke, &RecordSelfRevocation{Key: s.hash("a")})
+	s.add(effectTakesAgain, "tokens", a, revoke, &RevokeLease{ID: LeaseID("auth/u/a", s.hash("a"))})
+	s.changes("tokens", a, s.audit(), &PurgeDead{}, revoke, &PurgeDead{After: 1, Steps: 9})
+}
+
+// audit enables a device. After a first PurgeDead, dead tokens then stay in the state.
+func (*contractTable) audit() Command {
+	return &EnableAudit{Device: audit.Device{Path: "f/", Type: "file"}}
+}
+
+func (s *contractTable) addLocks() {
+	lock := &PutLock{Lock: Lock{Name: "l", Filter: `path == "auth/u/a"`}}
+	s.takes("locks", lock)
+	s.changes("locks", lock, &DeleteLock{Name: "l"})
+	a, own := s.create("a", "root"), &LockOwn{Caller: s.root, Targets: []token.Accessor{"a"}, Name: "l"}
+	s.takes("holder_locks", a, own)
+	s.changes("holder_locks", a, own, &UnlockOwn{Caller: s.root, Name: "l"})
+	s.changes("holder_locks", a, own, &DeleteHolderLocks{Target: "a"})
+	s.eachChanges("failed_logins",
+		&RecordLoginFailure{Mount: s.auth.Path, UUID: s.auth.UUID, Alias: "amy"}, &UnlockUser{UUID: s.auth.UUID, Alias: "amy"})
+	s.takes("settings", &PutDelegation{}, &PutDelegation{Enforce: true})
+	s.takes("settings", &PutSwitch{Switch: SwitchAPIKeys}, &PutSwitch{Switch: SwitchAPIKeys, Enforce: true})
+	s.changes("settings", &PutSwitch{Switch: SwitchAPIKeys}).exception = exceptSwitchedOff
+}
+
+func (s *contractTable) addRules() {
+	s.grants("policies", &PutPolicy{Policy: policy.Policy{Name: "p"}}, &DeletePolicy{Name: "p"})
+	s.grants("policies", &RecoverPolicy{Policy: policy.Policy{Name: "p"}}, &DeletePolicy{Name: "p"})
+	s.grants("roles", &PutRole{Role: role.Role{Name: "r"}}, &DeleteRole{Name: "r"})
+	s.grants("settings",
+		&PutSetting{Entry: setting.Entry{Key: "gateway/g", Value: s.bytes}}, &PutSetting{Entry: setting.Entry{Key: "gateway/g"}})
+	notice := &PutNotice{Notice: Notice{Name: "n", Before: time.Hour}}
+	s.grants("notices", notice, &DeleteNotice{Name: "n"})
+	s.changes("sent_notices", notice, &RecordNotices{Name: "n", Sent: []Expiry{{Accessor: "a", Deadline: s.soon}}})
+	rate := quota.Rate{Name: "q", ID: 1, Rate: "1", Interval: time.Second, GroupBy: quota.Groupings()[0]}
+	s.eachChanges("rate_quotas", &PutRateQuota{Quota: rate}, &DeleteRateQuota{Name: "q"})
+	s.changes("quota_config", &ConfigureQuotas{Config: quota.Config{Audit: true}})
+	s.eachChanges("lease_count_quotas", &PutLeaseQuota{Name: "q", Max: new(9)}, &DeleteLeaseQuota{Name: "q"})
+}
+
+func (s *contractTable) addMounts() {
+	enable, tuned := EnableMount{Mount: s.mount("pki/", "pki")}, s.db
+	tuned.MaxTTL = time.Hour
+	s.eachChanges("mounts", &enable, &TuneMount{Mount: tuned}, &PutMount{Mount: s.db}, &MoveMount{From: "db/", To: "sql/"})
+	s.changes("mounts", &ReplaceUnusedMount{Enable: enable, Unused: "kv/"})
+	s.grants("mounts", &RecoverMount{Enable: enable}, &DisableMount{Path: "pki/"})
+	s.takes("tokens", &MoveMount{From: "auth/u/", To: "auth/v/"})
+
+	put, remove := s.role(s.db)
+	s.changes("stored", &put)
+	for _, c := range []Command{&remove, &Prepare{Step: remove}, &BatchLogin{Transact: remove}} {
+		s.takes("stored", &put, c)
+	}
+}
+
+func (s *contractTable) addLeases() {
+	const id = "db/creds/1"
+	put, remove := s.role(s.db)
+	draft := LeaseDraft{ID: id, TTL: time.Hour, MaxTTL: time.Hour, Renewable: true}
+	issue, begin := &IssueLease{Step: remove, Draft: draft}, &BeginLease{Step: remove, Draft: draft}
+	renew, revoke := &RenewLease{Step: remove, ID: id, Expires: s.soon, MaxTTL: time.Hour}, &RevokeLease{ID: id}
+	s.takes("stored", &put, issue)
+	s.takes("stored", &put, begin)
+	s.takes("stored", issue, &put, renew)
+	s.changes("leases.ID", issue).exception = exceptProtection // it stays to be revoked
+	s.changes("leases", issue, renew).exception = exceptLeaseEnd
+	s.changes("leases", issue, revoke).exception = exceptLeaseEnd
+	s.changes("leases", begin, &CommitLease{Caller: s.root, ID: id})
+	s.changes("leases", begin, &AbandonLease{ID: id})
+	s.changes("leases", issue, revoke, &FinishRevocation{ID: id, Turn: 1}).exception = exceptLeaseEnd
+	s.changes("leases", issue, revoke, &FailRevocation{ID: id, Turn: 1, Error: "e"})
+	s.changes("leases", issue, revoke, &RetryRevocation{ID: id, Forced: true})
+	s.changes("leases", issue, s.audit(), &PurgeDead{},
+		&RevokeToken{Target: Target{Accessor: "root"}}, &EndLeases{Tokens: []token.Hash{s.root.Token}}).exception = exceptLeaseEnd
+
+	sign := &ChangeCertificates{Step: remove, Path: "db/issue", Added: []NewCertificate{
+		{Certificate: CertificateDescription{Serial: s.bytes, Issuer: "i", NotAfter: s.soon, Bytes: s.bytes}},
+	}}
+	s.takes("stored", &put, sign)
+	s.changes("certificates", sign).exception = exceptProtection
+}
+
+func (s *contractTable) addSecrets() {
+	const probe = "secrets_and_versions"
+	a := SecretPath{Mount: "kv/", UUID: SecretsMountType, Name: "a"}
+	b, binding := SecretPath{Mount: a.Mount, UUID: a.UUID, Name: "b"}, make([]byte, kv.BindingBytes)
+	settings := kv.SettingsChange{MaxVersions: new(uint32(3))}
+	s.changes("kv_configs", &ConfigureSecrets{Caller: s.root, Path: a, Settings: settings})
+	s.changes(probe, &PutSecretMetadata{Caller: s.root, Path: a, Settings: settings})
+	s.changes(probe, &ImportSecret{Caller: s.root, Path: a, Settings: settings})
+	write := &WriteSecret{Caller: s.root, Path: a, Sealed: s.bytes, First: 1, Bindings: binding}
+	s.eachChanges(probe, write, &DeleteSecret{Caller: s.root, Path: a})
+	s.takes(probe, write, &ChangeSecretVersions{Caller: s.root, Path: a, Action: kv.Destroy})
+
+	written := kv.Table{}.AddVersion("a", kv.Secret{},
+		&kv.Version{Created: contractStart.Add(5 * time.Second), Sealed: string(s.bytes), Binding: string(binding)})
+	sum := written.Summarize("a")
+	move := CopySecrets{Caller: s.root, From: a, To: b, Content: sum.Content, Bindings: binding, Move: true}
+	s.changes(probe, write, &DeleteSecrets{Caller: s.root, Path: a, Names: sum.Names})
+	s.changes(probe, write, &move)
+	s.changes(probe, &RecoverSecrets{Copy: move, Rows: RowsOfTable(written)})
+	s.add(effectTakesAgain, probe+".Payload", write, &move, &ChangeSecretVersions{Caller: s.root, Path: b, Action: kv.Destroy})
+}
+
+func (s *contractTable) addBudgets() {
+	a := s.create("a", "root")
+	a.Budgets = []budget.Limits{{Requests: 9}}
+	id := token.BudgetID(binary.BigEndian.Uint64(new(sha256.Sum256([]byte("a")))[:]))
+	s.takes("token_budgets", a, &SpendBudget{Caller: s.caller("a"), Cost: 1})
+	s.takes("token_budgets", a, &ResizeBudget{ID: id, Requests: new(uint64(5))})
+	plan, put := &PutPlan{Name: "p", Requests: new(uint64(9))}, &PutCustomer{ID: 7, Name: "c", Plan: "p"}
+	s.eachChanges("plans", plan, &DeletePlan{Name: "p"})
+	s.changes("customers.Name", plan, put).exception = exceptProtection
+	s.takes("customers", plan, put, &DeleteCustomer{ID: 7, Name: "c"})
+	key, join := s.create("a", ""), &JoinCustomer{Key: "a", ID: 7, Name: "c"}
+	revoke := &RevokeToken{Target: Target{Accessor: "a"}}
+	s.takes("tokens", plan, put, key, join).mistake = revoke
+	s.add(effectGivesAgain, "token_budgets.Spent", plan, put, key, join, &SpendBudget{Caller: s.caller("a"), Cost: 1},
+		revoke, &DeleteCustomer{ID: 7, Name: "c", EraseUsage: true}, put)
+}
+
+func (s *contractTable) addEntities() {
+	amy, bob, alias := identity.ID{1}, identity.ID{2}, identity.ID{3}
+	create := &PutEntity{Change: identity.EntityChange{ID: amy, Create: true}}
+	policies := func(names ...string) Command {
+		return &PutEntity{Change: identity.EntityChange{ID: amy, Policies: new(append([]string{}, names...))}}
+	}
+	s.grants("entities.Policies", create, policies("p"), policies())
+	s.takes("entities", create, &DeleteEntities{IDs: []identity.ID{amy}}).exception = exceptFinal
+	s.takes("entities.Disabled", create,
+		&PutEntity{Change: identity.EntityChange{ID: amy, Disabled: new(true)}}).exception = exceptDisabledEntity
+	link := &PutEntityAlias{Change: identity.AliasChange{ID: alias, Create: true, Mount: "userpass", Name: "amy", Entity: amy}}
+	s.grants("entities.Aliases", create, link, &DeleteEntityAlias{ID: alias})
+	s.add(effectTakesAgain, "entities.Aliases", create, link, &DeleteEntityAlias{ID: alias},
+		&PutEntityAlias{Change: identity.AliasChange{ID: alias}, Repeats: true})
+	s.takes("entities.Policies", create, policies("admin"), &PutEntity{Change: identity.EntityChange{ID: bob, Create: true}},
+		&MergeEntities{Merge: identity.Merge{To: bob, From: []identity.ID{amy}}})
+	s.eachChanges("entities", &ClaimEntity{Claim: identity.Claim{Mount: "token", Name: "amy", Entity: amy, NewAlias: alias}},
+		&PruneEntities{IDs: []identity.ID{amy}, Before: s.soon})
+
+	login := s.step(s.auth)
+	login.Login = &Login{Token: s.record("a")}
+	login.Login.Token.Login = token.Login{Mount: s.auth.UUID, Entity: amy.String()}
+	s.takes("tokens", create, &login, &Offboard{Entity: amy}).exception = exceptDisabledEntity
+}
+
+func (s *contractTable) addGroups() {
+	id, alias := identity.ID{4}, identity.ID{5}
+	create := &PutGroup{Change: identity.GroupChange{ID: id, Create: true, External: new(true)}}
+	s.grants("groups.Policies", create, &PutGroup{Change: identity.GroupChange{ID: id, Policies: &[]string{"p", "q"}}},
+		&PutGroup{Change: identity.GroupChange{ID: id, Policies: &[]string{"p"}}})
+	s.takes("groups", create, &DeleteGroup{ID: id})
+	link := &PutGroupAlias{Change: identity.GroupAliasChange{ID: alias, Create: true, Mount: "userpass", Name: "g", Group: id}}
+	s.grants("groups.Alias", create, link, &DeleteGroupAlias{ID: alias})
+	s.add(effectTakesAgain, "groups.Alias", create, link, &DeleteGroupAlias{ID: alias},
+		&PutGroupAlias{Change: identity.GroupAliasChange{ID: alias}, Repeats: true})
+
+	outside := identity.Claim{Mount: "userpass", Name: "amy", Entity: identity.ID{1}, NewAlias: identity.ID{3}}
+	inside := outside
+	inside.Groups = []string{"g"}
+	put, remove := s.role(s.auth)
+	renew := remove
+	renew.Renew = &Renewal{Target: Target{Accessor: "a"}, TTL: time.Hour, MaxTTL: 9 * time.Hour}
+	a, join := s.create("a", ""), &ImportLogin{Claim: inside}
+	s.takes("entities.Groups", create, link, join, &ImportLogin{Claim: outside})
+	for _, c := range []Command{&EntityLogin{Transact: remove, Claim: outside}, &EntityRenewal{Transact: renew, Claim: outside}} {
+		s.takes("entities.Groups", a, create, link, join, c)
+		s.takes("stored", a, &put, c).exception = exceptFinal
+	}
+}
+
+func (s *contractTable) addMFA() {
+	totp := mfa.Parameters{Algorithm: "SHA1", Digits: 6, Period: time.Minute}
+	method := &PutMFAMethod{Method: mfa.Method{
+		ID: "m", Issuer: "i", Parameters: totp, KeySize: 20, MaxAttempts: 5, SelfEnrollment: true,
+	}}
+	closed := *method
+	closed.Method.SelfEnrollment, closed.Method.Version = false, 1
+	s.grants("mfa_methods", method, &DeleteMFAMethod{ID: "m"})
+	s.takes("mfa_methods.SelfEnrollment", method, &closed)
+	enforce := &PutMFAEnforcement{Enforcement: mfa.Enforcement{
+		ID: "e", Name: "e", Methods: []string{"m"}, MountTypes: []string{"userpass"},
+	}}
+	s.grants("mfa_enforcements.Name", method, enforce, &DeleteMFAEnforcement{Name: "e"}, enforce)
+
+	create := &PutEntity{Change: identity.EntityChange{ID: identity.ID{1}, Create: true}}
+	amy := create.Change.ID.String()
+	add := &AddMFASecret{Secret: mfa.Secret{
+		Method: "m", Entity: amy, ID: "s", SealedKey: s.bytes, Parameters: totp, Lockout: mfa.Lockout{Failures: 1},
+	}}
+	deletion := &DeleteMFAMethod{ID: "m"}
+	s.changes("mfa_secrets", method, create, add).mistake = deletion
+	s.changes("mfa_secrets", method, create, add, &UnlockMFASecret{Method: "m", Entity: amy})
+	s.takes("mfa_secrets", method, create, add, &DestroyMFASecret{Method: "m", Entity: amy}).mistake = deletion
+	s.takes("mfa_secrets", method, create, add, &VerifyMFA{
+		Request: MFARequest{Deadline: s.soon}, Entity: amy, Constraints: [][]string{{"m"}},
+		Attempts: []MFAAttempt{{Method: "m", SecretID: "s", Step: 9}},
+	}).mistake = deletion
+}
+
+func (s *contractTable) addAdoption() {
+	configure := &ConfigureAdoption{Config: AdoptionConfig{Address: "https://old.example", Until: s.soon, SealedToken: "t"}}
+	adopt := &AdoptToken{Token: s.record("a")}
+	adopt.Token.Created, adopt.Token.Deadline = contractStart, s.soon
+	s.changes("adoption_status", configure)
+	s.changes("tokens", configure, adopt)
+	s.changes("adoptions", configure, adopt).exception = exceptProtection // no token is adopted twice
+	s.takes("tokens", configure, adopt, &UpdateAdopted{Changes: []AdoptionChange{{Accessor: "a"}}})
+}
+
+func (s *contractTable) addMembers() {
+	s.changes("members", &AnnounceMember{Member: Member{ID: "n"}})
+	s.eachChanges("births", &AdmitNode{Node: Incarnation{Node: "n", ID: "1"}}, &PutSuffrage{Node: "n", Suffrage: NonVoter})
+	s.eachChanges("join_tokens",
+		&PutJoinToken{Hash: JoinHash{1}, TTL: time.Hour}, &UseJoinToken{Hash: JoinHash{1}, Node: NodeKey{1}})
+	s.changes("trust", &PutTrust{Trust: Trust{Version: 1, Authorities: [][]byte{s.bytes}}})
+	s.changes("autopilot", &PutAutopilot{MinQuorum: new(uint64(3))})
+	s.changes("edge_sessions", &OpenSession{Session: SessionID{1}, Node: "n"})
+}
+
+func (s *contractTable) addSite() {
+	s.eachChanges("audit_devices", s.audit(), &DisableAudit{Path: "f/"})
+	s.eachChanges("audit_headers", &PutAuditHeader{Header: audit.Header{Name: "h"}}, &DeleteAuditHeader{Name: "h"})
+	s.eachChanges("memory_budget", &DeriveMemoryBudget{Bytes: 1 << 30, Node: "n"}, &PutMemoryBudget{Bytes: 1 << 31})
+	s.eachChanges("automatic_snapshots",
+		&PutSchedule{Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "/s", FilePrefix: "s"}},
+		&RecordSnapshot{Name: "s", Run: SnapshotRun{Error: "e"}}, &DeleteSchedule{Name: "s"})
+	s.changes("archive.Location", s.archive(1, "/b"))
+	s.changes("archive.Drills", &RecordDrill{Run: DrillRun{Error: "e"}})
+	s.changes("archive.Drills", &ScheduleDrills{Interval: time.Hour}).exception = exceptFromPrimary
+	s.eachChanges("", &Checkpoint{}, &ConfirmCheckpoint{Majority: StateHash{Index: 1}})
+}
+
+func (s *contractTable) addKeys() {
+	for _, c := range []Command{
+		&AddKey{Key: s.key(2)}, &PutKeyRotation{Disabled: new(true)},
+		&RotateSealKey{Keys: []keyring.Key{s.key(1)}, Next: s.key(2)},
+		&PutWrappedSealKey{Wrapped: keyring.WrappedKey{ID: keyring.SealID{1}, Type: "t", EnvelopeKey: s.bytes, Data: s.bytes}},
+	} {
+		s.changes("keyring", c).exception = exceptFromPrimary
+	}
+	keys := UnsealKeys{Threshold: 1, Fingerprints: []ShareFingerprint{{1}}, Applicant: JoinHash{1}, MemberKey: s.bytes}
+	s.changes("unseal_keys", &PutUnsealKeys{Keys: keys})
+	s.changes("unseal_keys", &AdoptUnsealKeys{Keys: keys})
+}
