@@ -16,7 +16,7 @@ import (
 // adopted again. name is its HMAC or its accessor.
 func (r *role) barKey(name string) string { return "barred/" + r.name + "/" + name }
 
-// barHMACKey returns the key that stores the HMAC key of a deleted role with bars. A new role of the
+// barHMACKey returns the key that stores the HMAC key of a role with bars beyond its end. A new role of the
 // same name takes it over, so that the bars still match.
 func (r *role) barHMACKey() string { return "barred_key/" + r.name }
 
@@ -38,6 +38,7 @@ func (r *role) bar(rq *engine.Request, name string) { rq.Storage.Put(r.barKey(na
 func (r *role) barForGood(rq *engine.Request, name string) {
 	if rq.Adoption() != engine.NeverAdopted {
 		r.bar(rq, name)
+		rq.Storage.Put(r.barHMACKey(), r.Key) // the restore may remove the role
 		rq.Storage.Put("destroyed/"+r.name+"/"+name, []byte{1})
 	}
 }

@@ -8,7 +8,7 @@
 //	secret_id/NAME/HMAC     a secret ID of a role
 //	accessor/NAME/ACCESSOR  the HMAC of the secret ID with that accessor
 //	barred/NAME/ID          marks an HMAC or an accessor that a migration must not adopt
-//	barred_key/NAME         the HMAC key of a deleted role that has such marks
+//	barred_key/NAME         the HMAC key of a role that has such marks, for its successor
 //	destroyed/NAME/ID       makes the mark of a destroyed secret ID hold after a restore to a moment
 //	deleted/NAME            when the role was deleted; a migration adopts only later secret IDs
 //

@@ -15,7 +15,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "barred/", Class: storage.Auxiliary},
 	{Prefix: "destroyed/", Class: storage.Revocation},
 	{Prefix: "barred_key/", Class: storage.Auxiliary},
-	{Prefix: "deleted/", Class: storage.Auxiliary},
+	{Prefix: "deleted/", Class: storage.Revocation},
 }, StoredNames: map[string]string{
 	"bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs", "role_id": "padded_role_id",
 }}

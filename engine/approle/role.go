@@ -104,12 +104,12 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if len(rq.Storage.List(r.barKey(""))) > 0 { // a migration may bring the role back
 		rq.Storage.Put(r.barHMACKey(), r.Key)
 	}
+	if rq.Adoption() != engine.NeverAdopted {
+		err = rq.Storage.Save(r.deletionKey(), rq.Now)
+	}
 	rq.Storage.Delete(roleIDKey(r.ID))
 	rq.Storage.Delete("role/" + r.name)
-	if rq.Adoption() != engine.NeverAdopted {
-		return nil, rq.Storage.Save(r.deletionKey(), rq.Now)
-	}
-	return nil, nil
+	return nil, err
 }
 
 // writeRole creates or updates a role.

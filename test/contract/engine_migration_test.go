@@ -47,4 +47,22 @@ func TestDestroyedSecretIDOfAnOldServerStaysDestroyed(t *testing.T) {
 			t.Errorf("%+v: the login gets %d", c, got)
 		}
 	}
+
+	// These roles are younger than the moment, so the operator copies them again after the restore.
+	for name, want := range map[string]int{"destroyed": 400, "deleted": 400, "untouched": 200} {
+		old.write("role/"+name, obj{"role_id": name})
+		login := obj{"role_id": name, "secret_id": old.write("role/"+name+"/secret-id", nil).Text("data.secret_id")}
+		m.markMoment()
+		switch m.write("role/"+name, obj{"role_id": name}); name {
+		case "destroyed":
+			m.write("role/"+name+"/secret-id/destroy", obj{"secret_id": login["secret_id"]})
+		case "deleted":
+			m.send("DELETE", "role/"+name, nil)
+		}
+		m.restoreMoment()
+		m.write("role/"+name, obj{"role_id": name})
+		if got := m.Post("", m.path+"login", login).Status; got != want {
+			t.Errorf("role %s: the login gets %d, want %d", name, got, want)
+		}
+	}
 }
