@@ -119,9 +119,19 @@ type Engines struct {
 func (c *Config) shareLayouts() {
 	l := storage.Layouts{Methods: layoutsOf(c.Engines.Methods), Secrets: layoutsOf(c.Engines.Secrets)}
 	maps.Copy(l.Secrets, layoutsOf(c.Engines.Leaseless))
+	shared := false
 	for _, part := range []any{c.Store, c.Cluster, c.Snapshots, c.History} {
 		if restorer, ok := part.(interface{ SetLayouts(storage.Layouts) }); ok {
 			restorer.SetLayouts(l)
+			shared = true
+		}
+	}
+	for _, layouts := range []map[string]storage.Layout{l.Methods, l.Secrets} {
+		for name, layout := range layouts {
+			if (c.Snapshots != nil || c.History != nil) && (!shared || layout.Objects == nil) {
+				c.Logger.Warn("restores lack the layout of an engine, and keep only its deletions: "+
+					"forward MountType of a wrapped engine, and SetLayouts of a wrapped node", "type", name)
+			}
 		}
 	}
 }
