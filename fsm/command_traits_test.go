@@ -33,3 +33,13 @@ func TestTraitsOfReleasedCommands(t *testing.T) {
 		}
 	}
 }
+
+// EncodeCommand does not decode a FastCommand again, so it would miss a bad body inside of one.
+func TestNoWrapperIsAFastCommand(t *testing.T) {
+	for _, k := range fsmtest.Kinds() {
+		c := fsmtest.Registry.NewCommand(k)
+		if _, isFast := c.(core.FastCommand); isFast && core.TraitsOf(c).Layer > 0 {
+			t.Errorf("%T wraps another command, and is a FastCommand", c)
+		}
+	}
+}

@@ -70,19 +70,9 @@ var (
 	exceptDisabledEntity = []contractWay{waySnapshot}
 )
 
-// contractCorrections has the true fates of the commands that declare another one.
-var contractCorrections = map[Kind]core.Fate{
-	KindWrap: core.AsInner, KindJoinCustomer: core.FromPresent, KindExpireTokens: core.Undone,
-	KindAbandonLease: core.Undone, KindFinishRevocation: core.Undone, KindFailRevocation: core.Undone,
-	KindRetryRevocation: core.Undone, KindEndLeases: core.Undone,
-}
-
 // contractFate returns the fate that a command declares, or its inner one.
 func contractFate(t *testing.T, m *core.Machine, c Command) core.Fate {
 	outcome, inner := c.GoingBack(m), core.Innermost(c)
-	if corrected := contractCorrections[c.Kind()]; corrected != "" && (corrected != core.AsInner || inner != c) {
-		outcome = corrected
-	}
 	switch {
 	case outcome == core.AsInner && inner != c:
 		return contractFate(t, m, inner)

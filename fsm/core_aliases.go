@@ -5,7 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/restore"
 )
 
-// The types of package core, which describes them.
+// The types of package [core]; see `go doc ./fsm/internal/core NAME`.
 type (
 	AddCeilings          = core.AddCeilings
 	AddKey               = core.AddKey
@@ -126,7 +126,7 @@ type (
 	WriteKind            = core.WriteKind
 )
 
-// The constants of package core, which describes them.
+// The constants of package [core]; see `go doc ./fsm/internal/core NAME`.
 const (
 	ArchiveVersion           = core.ArchiveVersion
 	BudgetHistoryVersion     = core.BudgetHistoryVersion
@@ -330,13 +330,13 @@ const (
 	WritePut                 = core.WritePut
 )
 
-// The errors of package core, which describes them.
+// The errors of package [core]; see `go doc ./fsm/internal/core NAME`.
 var (
 	ErrClusterVersion = core.ErrClusterVersion
 	ErrCorrupt        = core.ErrCorrupt
 )
 
-// The types of package restore, which describes them.
+// The types of package [restore]; see `go doc ./fsm/internal/restore NAME`.
 type (
 	ChangeName      = restore.ChangeName
 	LaterChange     = restore.LaterChange
@@ -350,7 +350,7 @@ type (
 	SnapshotKeys    = restore.SnapshotKeys
 )
 
-// The constants of package restore, which describes them.
+// The constants of package [restore]; see `go doc ./fsm/internal/restore NAME`.
 const (
 	LaterDeletion     = restore.LaterDeletion
 	LaterDestruction  = restore.LaterDestruction

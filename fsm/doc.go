@@ -23,18 +23,5 @@
 // This package has the list of features, and the names that other packages use. Package internal/core
 // is the token store, internal/restore takes a state back in time, and each folder of internal/feature
 // is one feature. Many names here are aliases. Their methods and fields that take or hold internal types
-// are for those packages only, and no release keeps them.
-//
-// # Adding a feature
-//
-// A feature is a package with a core.Feature, and one line in features.go. Package ratequota is a
-// complete example.
-//   - Its state is a core.Area, which declares whether it belongs to the data or to the site. Freezing,
-//     snapshots, checks, restores and the memory budget all iterate over the areas.
-//   - Each core.Command declares in GoingBack what a restore to an earlier moment does to it. Its other
-//     properties are optional methods; see core.Traits.
-//   - It learns of revocations, logins and mounts through core.Hooks.
-//
-// Below the cluster version that introduces an area, it must yield no rows, and the method Needs of each
-// of its commands must refuse it. The tests ask for a sample of each row and a case for each command.
+// are for those packages only, and no release keeps them. CONTRIBUTING.md explains how to add a feature.
 package fsm

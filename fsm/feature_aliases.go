@@ -20,7 +20,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 )
 
-// The types of package members, which describes them.
+// The types of package [members]; see `go doc ./fsm/internal/feature/members NAME`.
 type (
 	AdmissionStatus = members.AdmissionStatus
 	AdmitNode       = members.AdmitNode
@@ -56,7 +56,7 @@ type (
 	UseJoinToken    = members.UseJoinToken
 )
 
-// The constants of package members, which describes them.
+// The constants of package [members]; see `go doc ./fsm/internal/feature/members NAME`.
 const (
 	CauseArchive       = members.CauseArchive
 	CauseAudit         = members.CauseAudit
@@ -95,7 +95,7 @@ const (
 	Voter              = members.Voter
 )
 
-// The types of package site, which describes them.
+// The types of package [site]; see `go doc ./fsm/internal/feature/site NAME`.
 type (
 	AdoptUnsealKeys   = site.AdoptUnsealKeys
 	ArchiveAccess     = site.ArchiveAccess
@@ -140,7 +140,7 @@ type (
 	UnsealKeys        = site.UnsealKeys
 )
 
-// The constants of package site, which describes them.
+// The constants of package [site]; see `go doc ./fsm/internal/feature/site NAME`.
 const (
 	ArchiveClaimKeyContext = site.ArchiveClaimKeyContext
 	ArchiveSealKeysContext = site.ArchiveSealKeysContext
@@ -183,12 +183,12 @@ const (
 	VerifyTimeout          = site.VerifyTimeout
 )
 
-// The errors of package site, which describes them.
+// The errors of package [site]; see `go doc ./fsm/internal/feature/site NAME`.
 var (
 	ErrAwaitsUnsealKeys = site.ErrAwaitsUnsealKeys
 )
 
-// The types of package adoption, which describes them.
+// The types of package [adoption]; see `go doc ./fsm/internal/feature/adoption NAME`.
 type (
 	AdoptToken        = adoption.AdoptToken
 	Adoption          = adoption.Adoption
@@ -205,7 +205,7 @@ type (
 	UpdateAdopted     = adoption.UpdateAdopted
 )
 
-// The constants of package adoption, which describes them.
+// The constants of package [adoption]; see `go doc ./fsm/internal/feature/adoption NAME`.
 const (
 	AdoptionVersion       = adoption.AdoptionVersion
 	AllChildren           = adoption.AllChildren
@@ -225,7 +225,7 @@ const (
 	SweepRevoke           = adoption.SweepRevoke
 )
 
-// The types of package tokenusage, which describes them.
+// The types of package [tokenusage]; see `go doc ./fsm/internal/feature/tokenusage NAME`.
 type (
 	RecordUsage  = tokenusage.RecordUsage
 	TokenCounter = tokenusage.TokenCounter
@@ -233,21 +233,21 @@ type (
 	UsageRow     = tokenusage.UsageRow
 )
 
-// The constants of package tokenusage, which describes them.
+// The constants of package [tokenusage]; see `go doc ./fsm/internal/feature/tokenusage NAME`.
 const (
 	KindRecordUsage = tokenusage.KindRecordUsage
 	MaxUsageReports = tokenusage.MaxUsageReports
 	RowUsage        = tokenusage.RowUsage
 )
 
-// The types of package apikey, which describes them.
+// The types of package [apikey]; see `go doc ./fsm/internal/feature/apikey NAME`.
 type (
 	ImportKeys  = apikey.ImportKeys
 	ImportedKey = apikey.ImportedKey
 	RotateToken = apikey.RotateToken
 )
 
-// The constants of package apikey, which describes them.
+// The constants of package [apikey]; see `go doc ./fsm/internal/feature/apikey NAME`.
 const (
 	ImportVersion   = apikey.ImportVersion
 	KindImportKeys  = apikey.KindImportKeys
@@ -256,7 +256,7 @@ const (
 	RowImportedKey  = apikey.RowImportedKey
 )
 
-// The types of package kvstore, which describes them.
+// The types of package [kvstore]; see `go doc ./fsm/internal/feature/kvstore NAME`.
 type (
 	ChangeSecretVersions = kvstore.ChangeSecretVersions
 	CheckAndSet          = kvstore.CheckAndSet
@@ -277,7 +277,7 @@ type (
 	WriteSecret          = kvstore.WriteSecret
 )
 
-// The constants of package kvstore, which describes them.
+// The constants of package [kvstore]; see `go doc ./fsm/internal/feature/kvstore NAME`.
 const (
 	CopyWriterVersion        = kvstore.CopyWriterVersion
 	KindChangeSecretVersions = kvstore.KindChangeSecretVersions
@@ -295,21 +295,21 @@ const (
 	RowSecretsConfig         = kvstore.RowSecretsConfig
 )
 
-// The types of package failedlogin, which describes them.
+// The types of package [failedlogin]; see `go doc ./fsm/internal/feature/failedlogin NAME`.
 type (
 	Lockouts           = failedlogin.Lockouts
 	RecordLoginFailure = failedlogin.RecordLoginFailure
 	UnlockUser         = failedlogin.UnlockUser
 )
 
-// The constants of package failedlogin, which describes them.
+// The constants of package [failedlogin]; see `go doc ./fsm/internal/feature/failedlogin NAME`.
 const (
 	KindRecordLoginFailure = failedlogin.KindRecordLoginFailure
 	KindUnlockUser         = failedlogin.KindUnlockUser
 	RowFailures            = failedlogin.RowFailures
 )
 
-// The types of package ratequota, which describes them.
+// The types of package [ratequota]; see `go doc ./fsm/internal/feature/ratequota NAME`.
 type (
 	ConfigureQuotas = ratequota.ConfigureQuotas
 	DeleteRateQuota = ratequota.DeleteRateQuota
@@ -317,7 +317,7 @@ type (
 	RateQuotas      = ratequota.RateQuotas
 )
 
-// The constants of package ratequota, which describes them.
+// The constants of package [ratequota]; see `go doc ./fsm/internal/feature/ratequota NAME`.
 const (
 	KindConfigureQuotas = ratequota.KindConfigureQuotas
 	KindDeleteRateQuota = ratequota.KindDeleteRateQuota
@@ -326,7 +326,7 @@ const (
 	RowRateQuota        = ratequota.RowRateQuota
 )
 
-// The types of package loginmfa, which describes them.
+// The types of package [loginmfa]; see `go doc ./fsm/internal/feature/loginmfa NAME`.
 type (
 	AddMFASecret         = loginmfa.AddMFASecret
 	DeleteMFAEnforcement = loginmfa.DeleteMFAEnforcement
@@ -341,7 +341,7 @@ type (
 	VerifyMFA            = loginmfa.VerifyMFA
 )
 
-// The constants of package loginmfa, which describes them.
+// The constants of package [loginmfa]; see `go doc ./fsm/internal/feature/loginmfa NAME`.
 const (
 	KindAddMFASecret         = loginmfa.KindAddMFASecret
 	KindDeleteMFAEnforcement = loginmfa.KindDeleteMFAEnforcement
@@ -358,7 +358,7 @@ const (
 	RowMFASecret             = loginmfa.RowMFASecret
 )
 
-// The types of package wrapping, which describes them.
+// The types of package [wrapping]; see `go doc ./fsm/internal/feature/wrapping NAME`.
 type (
 	CubbyholeRow    = wrapping.CubbyholeRow
 	CubbyholeStore  = wrapping.CubbyholeStore
@@ -369,7 +369,7 @@ type (
 	WriteCubbyhole  = wrapping.WriteCubbyhole
 )
 
-// The constants of package wrapping, which describes them.
+// The constants of package [wrapping]; see `go doc ./fsm/internal/feature/wrapping NAME`.
 const (
 	KindDeleteCubbyhole = wrapping.KindDeleteCubbyhole
 	KindUnwrap          = wrapping.KindUnwrap
@@ -385,7 +385,7 @@ const (
 	WrappedResponseKey  = wrapping.WrappedResponseKey
 )
 
-// The types of package leases, which describes them.
+// The types of package [leases]; see `go doc ./fsm/internal/feature/leases NAME`.
 type (
 	AbandonLease           = leases.AbandonLease
 	BeginLease             = leases.BeginLease
@@ -415,7 +415,7 @@ type (
 	RevokeLease            = leases.RevokeLease
 )
 
-// The constants of package leases, which describes them.
+// The constants of package [leases]; see `go doc ./fsm/internal/feature/leases NAME`.
 const (
 	CertificateVersion       = leases.CertificateVersion
 	EndedIssuerPrefix        = leases.EndedIssuerPrefix
@@ -450,7 +450,7 @@ const (
 	RowRevocationList        = leases.RowRevocationList
 )
 
-// The types of package search, which describes them.
+// The types of package [search]; see `go doc ./fsm/internal/feature/search NAME`.
 type (
 	CertificatePage   = search.CertificatePage
 	CertificateQuery  = search.CertificateQuery
@@ -464,13 +464,13 @@ type (
 	TokenPage         = search.TokenPage
 )
 
-// The constants of package search, which describes them.
+// The constants of package [search]; see `go doc ./fsm/internal/feature/search NAME`.
 const (
 	KindRevokeByFilter = search.KindRevokeByFilter
 	MaxBranches        = search.MaxBranches
 )
 
-// The types of package notice, which describes them.
+// The types of package [notice]; see `go doc ./fsm/internal/feature/notice NAME`.
 type (
 	DeleteNotice       = notice.DeleteNotice
 	Expiry             = notice.Expiry
@@ -483,7 +483,7 @@ type (
 	SentExpiryRow      = notice.SentExpiryRow
 )
 
-// The constants of package notice, which describes them.
+// The constants of package [notice]; see `go doc ./fsm/internal/feature/notice NAME`.
 const (
 	KindDeleteNotice     = notice.KindDeleteNotice
 	KindPutNotice        = notice.KindPutNotice
@@ -498,7 +498,7 @@ const (
 	RowSentExpiry        = notice.RowSentExpiry
 )
 
-// The types of package entity, which describes them.
+// The types of package [entity]; see `go doc ./fsm/internal/feature/entity NAME`.
 type (
 	ClaimEntity       = entity.ClaimEntity
 	DeleteEntities    = entity.DeleteEntities
@@ -517,7 +517,7 @@ type (
 	PutGroupAlias     = entity.PutGroupAlias
 )
 
-// The constants of package entity, which describes them.
+// The constants of package [entity]; see `go doc ./fsm/internal/feature/entity NAME`.
 const (
 	KindClaimEntity       = entity.KindClaimEntity
 	KindDeleteEntities    = entity.KindDeleteEntities
@@ -537,7 +537,7 @@ const (
 	MinUnusedTime         = entity.MinUnusedTime
 )
 
-// The types of package customer, which describes them.
+// The types of package [customer]; see `go doc ./fsm/internal/feature/customer NAME`.
 type (
 	DeleteCustomer = customer.DeleteCustomer
 	DeletePlan     = customer.DeletePlan
@@ -546,7 +546,7 @@ type (
 	PutPlan        = customer.PutPlan
 )
 
-// The constants of package customer, which describes them.
+// The constants of package [customer]; see `go doc ./fsm/internal/feature/customer NAME`.
 const (
 	KindDeleteCustomer = customer.KindDeleteCustomer
 	KindDeletePlan     = customer.KindDeletePlan
@@ -555,7 +555,7 @@ const (
 	KindPutPlan        = customer.KindPutPlan
 )
 
-// The types of package holder, which describes them.
+// The types of package [holder]; see `go doc ./fsm/internal/feature/holder NAME`.
 type (
 	DeleteHolderLocks = holder.DeleteHolderLocks
 	LockOwn           = holder.LockOwn
@@ -564,7 +564,7 @@ type (
 	UnlockOwn         = holder.UnlockOwn
 )
 
-// The constants of package holder, which describes them.
+// The constants of package [holder]; see `go doc ./fsm/internal/feature/holder NAME`.
 const (
 	KindDeleteHolderLocks = holder.KindDeleteHolderLocks
 	KindLockOwn           = holder.KindLockOwn
@@ -572,13 +572,13 @@ const (
 	KindUnlockOwn         = holder.KindUnlockOwn
 )
 
-// The types of package recovery, which describes them.
+// The types of package [recovery]; see `go doc ./fsm/internal/feature/recovery NAME`.
 type (
 	RecoverMount  = recovery.RecoverMount
 	RecoverPolicy = recovery.RecoverPolicy
 )
 
-// The constants of package recovery, which describes them.
+// The constants of package [recovery]; see `go doc ./fsm/internal/feature/recovery NAME`.
 const (
 	KindRecoverMount      = recovery.KindRecoverMount
 	KindRecoverPolicy     = recovery.KindRecoverPolicy

@@ -17,7 +17,7 @@ func TestEveryCommandIsRegistered(t *testing.T) {
 	kindMethod := regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)\) Kind\(\) (?:core\.)?Kind\b`)
 	declared := map[string]bool{}
 	err := filepath.WalkDir("internal", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "fsmtest") {
 			return err
 		}
 		source, err := os.ReadFile(path)

@@ -30,7 +30,7 @@ type Class uint8
 const (
 	Definition Class = 0 // such as a role: a deletion holds, and a reverted edit is reported
 	Credential Class = 1 // an edit holds too, because others rely on the newest value
-	Auxiliary  Class = 2 // such as an index: no write holds by itself
+	Auxiliary  Class = 2 // such as an index: in a secrets engine, no write holds by itself
 	OneTime    Class = 3 // a deletion holds, as a use
 	UseMark    Class = 4 // a creation holds, as a use
 	Revocation Class = 5 // a creation holds

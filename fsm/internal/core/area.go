@@ -41,7 +41,8 @@ const (
 	// Data is what the clients have stored. It comes from the restored state. In a promotion, Merge
 	// sees an empty present, because a standby's own data are those of an earlier time as the primary.
 	Data Side = 1
-	// Site operates this cluster. Such an area is a Merger, and keeps its present state on each way back.
+	// Site operates this cluster. Such an area is a Merger, and sees the present state on each way back.
+	// It keeps that, except for what another cluster's data needs, such as its keys.
 	Site Side = 2
 )
 

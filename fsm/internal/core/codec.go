@@ -105,7 +105,8 @@ func checkLayer(outer uint8, inner Command) error {
 // InnerDecoder returns the command inside of a wrapper of the given layer.
 type InnerDecoder func(layer uint8, k Kind, body []byte) (Command, error)
 
-// Enclose puts inner into a wrapper, whose fields kind and body are.
+// Enclose puts inner into a wrapper, whose fields kind and body are. EncodeCommand checks the body later,
+// so no wrapper may be a FastCommand.
 func Enclose(outer AfterDecoder, kind *Kind, body *[]byte, inner Command) (err error) {
 	*kind = inner.Kind()
 	if *body, _, err = marshalCommand(inner); err != nil {

@@ -20,7 +20,8 @@ const (
 	// TokensHold keeps the tokens ended, used, shortened or rotated, as the events of the command name
 	// them. Its other effects are undone.
 	TokensHold Fate = "tokens"
-	// RemovalsHold keeps what the command takes away, unless a later command with this fate gives it again.
+	// RemovalsHold keeps what Outcome.Keep takes away, unless a later command with this fate gives it
+	// again. Without a Keep, the command can only give something again, and is otherwise undone.
 	RemovalsHold Fate = "removals"
 	// Repeated holds as far as Outcome.Keep repeats it.
 	Repeated Fate = "repeats"

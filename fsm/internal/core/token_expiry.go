@@ -7,7 +7,7 @@ type ExpireTokens struct {
 }
 
 func (*ExpireTokens) Kind() Kind                 { return KindExpireTokens }
-func (*ExpireTokens) GoingBack(*Machine) Outcome { return TokensHold }
+func (*ExpireTokens) GoingBack(*Machine) Outcome { return Undone }
 
 func (c *ExpireTokens) Apply(m *Machine, _ *ApplyContext) Result {
 	limit := int(c.Limit)

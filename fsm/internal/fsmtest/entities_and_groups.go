@@ -50,7 +50,7 @@ func (b *Fixture) NewAlias(n int, owner identity.ID, mt mount.Mount, name string
 	return &entity.PutEntityAlias{Caller: b.As(b.Root), Change: identity.AliasChange{ID: NthID(n), Create: true, Entity: owner, Mount: mt.Accessor, Name: name}}
 }
 
-// ExternalGroup returns the command that makes the alias nthID(n) for the new group idOf(name).
+// ExternalGroup returns the command that makes the alias NthID(n) for the new group IDOf(name).
 func (b *Fixture) ExternalGroup(n int, mt mount.Mount, name string) *entity.PutGroupAlias {
 	return &entity.PutGroupAlias{Caller: b.As(b.Root), Change: identity.GroupAliasChange{
 		ID: NthID(n), Create: true, Mount: mt.Accessor, Name: name, Group: IDOf(name), CreateGroup: true, Key: IDOf("key of " + name),

@@ -84,7 +84,7 @@ func (c *JoinCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 }
 
 func (c *JoinCustomer) GoingBack(*core.Machine) core.Outcome {
-	return restore.Keep(core.Repeated, func(rw *rewind) {
+	return restore.Keep(core.FromPresent, func(rw *rewind) {
 		rw.joined = ordered.Put(rw.joined, string(c.Key), c.ID, 0)
 	})
 }

@@ -102,7 +102,7 @@ type AbandonLease struct {
 }
 
 func (*AbandonLease) Kind() core.Kind                      { return KindAbandonLease }
-func (*AbandonLease) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (*AbandonLease) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 // Apply revokes the intent or lease. A missing or revoked one is no error.
 func (c *AbandonLease) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
@@ -194,7 +194,7 @@ type FinishRevocation struct {
 }
 
 func (*FinishRevocation) Kind() core.Kind                      { return KindFinishRevocation }
-func (*FinishRevocation) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (*FinishRevocation) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 func (c *FinishRevocation) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	l, ok := Of(m).Table.Row(c.ID)
@@ -219,7 +219,7 @@ type FailRevocation struct {
 }
 
 func (*FailRevocation) Kind() core.Kind                      { return KindFailRevocation }
-func (*FailRevocation) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (*FailRevocation) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 func (c *FailRevocation) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	l, ok := Of(m).Table.Row(c.ID)
@@ -239,7 +239,7 @@ type RetryRevocation struct {
 }
 
 func (*RetryRevocation) Kind() core.Kind                      { return KindRetryRevocation }
-func (*RetryRevocation) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (*RetryRevocation) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *RetryRevocation) Sender() core.Caller                { return c.Caller }
 
 func (c *RetryRevocation) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
@@ -261,7 +261,7 @@ type EndLeases struct {
 }
 
 func (*EndLeases) Kind() core.Kind                      { return KindEndLeases }
-func (*EndLeases) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+func (*EndLeases) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 // Apply has the same effect on the leases as removing the tokens.
 func (c *EndLeases) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {

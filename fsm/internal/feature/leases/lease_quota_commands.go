@@ -93,7 +93,7 @@ func (c *DeleteLeaseQuota) Apply(m *core.Machine, _ *core.ApplyContext) core.Res
 	return core.Result{}
 }
 
-// moveMount implements mountDependent.
+// moveQuotas is for core.MovingQuotas.
 func moveQuotas(m *core.Machine, from, to string) {
 	qs := QuotasOf(m)
 	before := qs.byName

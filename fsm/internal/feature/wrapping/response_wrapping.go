@@ -51,10 +51,9 @@ type WrapHolder struct {
 	Decided revokedpath.Version `cbor:"3,keyasint,omitzero"`
 }
 
-func (*Wrap) Kind() core.Kind                      { return KindWrap }
-func (*Wrap) GoingBack(*core.Machine) core.Outcome { return core.Undone }
-func (*Wrap) Traits() core.Traits                  { return core.Traits{Layer: core.ResponseLayer} }
-func (c *Wrap) Wrapped() core.Command              { return c.command }
+func (*Wrap) Kind() core.Kind         { return KindWrap }
+func (*Wrap) Traits() core.Traits     { return core.Traits{Layer: core.ResponseLayer} }
+func (c *Wrap) Wrapped() core.Command { return c.command }
 
 // Around sets the inner command.
 func (c *Wrap) Around(inner core.Command) error { return core.Enclose(c, &c.Inner, &c.Body, inner) }
@@ -83,6 +82,13 @@ func (c *Wrap) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		c.removeToken(m)
 	}
 	return r
+}
+
+func (c *Wrap) GoingBack(*core.Machine) core.Outcome {
+	if c.command == nil {
+		return core.Undone
+	}
+	return core.AsInner
 }
 
 // applyInner applies the inner command. The result is Stale if a policy that the response mentions has
