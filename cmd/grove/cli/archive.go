@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -65,10 +64,8 @@ func newArchiveDisable(env *process.Env) *cobra.Command {
 	var force bool
 	c := clientCommand(env, "disable", "Stop writing or following the archive, and keep its objects",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			if _, err := s.do(request{
-				action: "disabling the archive", method: http.MethodDelete, path: archivePath + "config",
-				query: url.Values{"force": {strconv.FormatBool(force)}},
-			}); err != nil {
+			query := url.Values{"force": {strconv.FormatBool(force)}}
+			if _, err := s.delete("disabling the archive", archivePath+"config", query); err != nil {
 				return err
 			}
 			return s.printLine("Success! The cluster has no archive any more.")

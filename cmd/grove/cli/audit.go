@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -56,9 +55,7 @@ func newAuditDisable(env *process.Env) *cobra.Command {
 	return clientCommand(env, "disable PATH", "Disable an audit device",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			at := s.mountPath(args[0])
-			if _, err := s.do(request{action: "disabling audit device", method: http.MethodDelete,
-				path: auditPath + "/" +
-					at}); err != nil {
+			if _, err := s.delete("disabling audit device", auditPath+"/"+at, nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Disabled audit device (if it was enabled) at: %s/", at)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"os"
 	"regexp"
 	"slices"
@@ -105,10 +104,8 @@ func (f *whoFlags) namesOf(s *session, accessor string) ([]string, error) {
 		devices = slices.Sorted(maps.Keys(a.Data()))
 	}
 	for _, device := range devices {
-		a, err := s.do(request{
-			action: "hashing the accessor", method: http.MethodPost, path: "sys/audit-hash/" + s.mountPath(device),
-			body: map[string]any{"input": accessor},
-		})
+		a, err := s.post("hashing the accessor", "sys/audit-hash/"+s.mountPath(device),
+			map[string]any{"input": accessor})
 		if err != nil {
 			return nil, err
 		}

@@ -108,6 +108,21 @@ func (s *session) get(what, path string) (*client.Response, error) {
 	return s.do(request{action: what, method: http.MethodGet, path: path})
 }
 
+// getWithQuery sends a GET request with parameters.
+func (s *session) getWithQuery(what, path string, query url.Values) (*client.Response, error) {
+	return s.do(request{action: what, method: http.MethodGet, path: path, query: query})
+}
+
+// post sends a POST request.
+func (s *session) post(what, path string, body map[string]any) (*client.Response, error) {
+	return s.do(request{action: what, method: http.MethodPost, path: path, body: body})
+}
+
+// delete sends a DELETE request.
+func (s *session) delete(what, path string, query url.Values) (*client.Response, error) {
+	return s.do(request{action: what, method: http.MethodDelete, path: path, query: query})
+}
+
 // write sends a request with a body.
 func (s *session) write(method, path string, body map[string]any) (*client.Response, error) {
 	return s.do(request{action: "writing data to " + path, method: method, path: path, body: body})
@@ -116,7 +131,7 @@ func (s *session) write(method, path string, body map[string]any) (*client.Respo
 // read sends a GET request for an object. A 404 with content is no error: the response for a
 // deleted version of a secret has its metadata.
 func (s *session) read(path string, query url.Values) (*client.Response, error) {
-	a, err := s.do(request{action: "reading " + path, method: http.MethodGet, path: path, query: query})
+	a, err := s.getWithQuery("reading "+path, path, query)
 	if !isNotFoundWithContent(a, err) {
 		return a, replaceNotFound(err, "no value found at %s", path)
 	}
@@ -130,7 +145,7 @@ func (s *session) read(path string, query url.Values) (*client.Response, error) 
 func (s *session) list(what, path string, query url.Values) (*client.Response, error) {
 	q := url.Values{"list": {"true"}}
 	maps.Copy(q, query)
-	return s.do(request{action: what, method: http.MethodGet, path: path, query: q})
+	return s.getWithQuery(what, path, q)
 }
 
 // printLine prints a message to standard output.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"net/url"
 	"path"
 
@@ -124,10 +123,7 @@ func newCustomerDelete(env *process.Env) *cobra.Command {
 	criteria.Bool("erase-usage", false, "also if it has recorded requests, which are then missing from all months")
 	c := clientCommand(env, "delete NAME", "Delete a customer without keys", nameArg(0),
 		func(s *session, args []string) error {
-			if _, err := s.do(request{
-				action: "deleting the customer", method: http.MethodDelete, path: customersPath + "/" + args[0],
-				query: queryOfFlags(criteria),
-			}); err != nil {
+			if _, err := s.delete("deleting the customer", customersPath+"/"+args[0], queryOfFlags(criteria)); err != nil {
 				return err
 			}
 			return s.printLine("Success! Deleted customer (if it existed): %s", args[0])
@@ -151,7 +147,7 @@ func showCustomerUsage(s *session, month string, csv bool) error {
 	if csv {
 		query.Set("format", "csv")
 	}
-	a, err := s.do(request{action: "reading the usage", method: http.MethodGet, path: customerUsagePath, query: query})
+	a, err := s.getWithQuery("reading the usage", customerUsagePath, query)
 	switch {
 	case err != nil:
 		return err
@@ -214,8 +210,7 @@ func newPlanWrite(env *process.Env) *cobra.Command {
 func newPlanDelete(env *process.Env) *cobra.Command {
 	return clientCommand(env, "delete NAME", "Delete a plan that no customer and no role has", nameArg(0),
 		func(s *session, args []string) error {
-			if _, err := s.do(
-				request{action: "deleting the plan", method: http.MethodDelete, path: plansPath + "/" + args[0]}); err != nil {
+			if _, err := s.delete("deleting the plan", plansPath+"/"+args[0], nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Deleted plan (if it existed): %s", args[0])

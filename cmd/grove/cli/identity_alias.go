@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -112,9 +111,7 @@ func newAliasRemove(env *process.Env) *cobra.Command {
 			if i < 0 {
 				return fmt.Errorf("the response for the entity %q lacks the alias", entity.Name)
 			}
-			a, err := s.do(request{
-				action: "removing the alias", method: http.MethodDelete, path: entityAliasPath + entity.Aliases[i].ID,
-			})
+			a, err := s.delete("removing the alias", entityAliasPath+entity.Aliases[i].ID, nil)
 			if err != nil {
 				return err
 			}
@@ -162,9 +159,7 @@ func newGroupUnlink(env *process.Env) *cobra.Command {
 			if g.Alias.ID == "" {
 				return process.Exit(2, fmt.Errorf("the group %q is not linked to a login method", g.Name))
 			}
-			a, err := s.do(request{
-				action: "unlinking the group", method: http.MethodDelete, path: groupAliasPath + g.Alias.ID,
-			})
+			a, err := s.delete("unlinking the group", groupAliasPath+g.Alias.ID, nil)
 			if err != nil {
 				return err
 			}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -142,9 +141,7 @@ func newIdentityDelete(env *process.Env, kind identityKind) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a, err := s.do(request{
-				action: "deleting the " + string(kind), method: http.MethodDelete, path: kind.path(o.ID),
-			})
+			a, err := s.delete("deleting the "+string(kind), kind.path(o.ID), nil)
 			if err != nil {
 				return err
 			}

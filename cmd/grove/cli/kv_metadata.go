@@ -137,9 +137,7 @@ func newKVMetadataDelete(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a, err := s.do(request{
-				action: "deleting " + p.route("metadata"), method: http.MethodDelete, path: p.route("metadata"),
-			})
+			a, err := s.delete("deleting "+p.route("metadata"), p.route("metadata"), nil)
 			if err != nil {
 				return err
 			}

@@ -162,7 +162,7 @@ func (b *browserLogin) finish(r *http.Request) (*client.Response, error) {
 			return nil, err
 		}
 	}
-	return b.s.do(request{action: "authenticating", method: http.MethodGet, path: b.mount + "/oidc/callback", query: q})
+	return b.s.getWithQuery("authenticating", b.mount+"/oidc/callback", q)
 }
 
 var browserPage = template.Must(template.New("page").Parse(`<!DOCTYPE html>

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -137,9 +136,7 @@ func newMFAMethodDelete(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := s.do(request{action: "deleting the MFA method", method: http.MethodDelete,
-				path: totpPath + "/" +
-					ids[0]}); err != nil {
+			if _, err := s.delete("deleting the MFA method", totpPath+"/"+ids[0], nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Deleted MFA method: %s", args[0])
@@ -227,9 +224,7 @@ func (s *session) authAccessors(paths []string) (accessors []string, err error) 
 func newEnforcementDelete(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "delete NAME", "Delete a login enforcement",
 		mfaNameArg(0), func(s *session, args []string) error {
-			if _, err := s.do(request{
-				action: "deleting the enforcement", method: http.MethodDelete, path: enforcementsPath + args[0],
-			}); err != nil {
+			if _, err := s.delete("deleting the enforcement", enforcementsPath+args[0], nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Deleted login enforcement (if it existed): %s", args[0])

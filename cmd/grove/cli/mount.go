@@ -104,8 +104,7 @@ func newMountDisable(env *process.Env, m mountClass) *cobra.Command {
 			if err := s.confirmAuthorityRequest(http.MethodDelete, m.route+"/"+at, nil); err != nil {
 				return err
 			}
-			if _, err := s.do(request{action: "disabling " + m.vaultName + " at " + at +
-				"/", method: http.MethodDelete, path: m.route + "/" + at}); err != nil {
+			if _, err := s.delete("disabling "+m.vaultName+" at "+at+"/", m.route+"/"+at, nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Disabled the %s (if it existed) at: %s/", m.vaultName, at)

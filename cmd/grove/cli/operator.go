@@ -211,9 +211,7 @@ func newOperatorJoinToken(env *process.Env) *cobra.Command {
 			if ttl != "" {
 				body["ttl"] = ttl
 			}
-			a, err := s.do(request{
-				action: "creating a join token", method: http.MethodPost, path: "sys/grove/join-token", body: body,
-			})
+			a, err := s.post("creating a join token", "sys/grove/join-token", body)
 			if err != nil {
 				return err
 			}

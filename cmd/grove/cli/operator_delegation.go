@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -51,10 +50,7 @@ func newDelegationAffected(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "affected", "List the tokens whose policies grant more than an ancestor has",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			query := url.Values{"limit": {strconv.Itoa(limit)}}
-			a, err := s.do(request{
-				action: "listing the affected tokens", method: http.MethodGet,
-				path: delegationPath + "/affected", query: query,
-			})
+			a, err := s.getWithQuery("listing the affected tokens", delegationPath+"/affected", query)
 			if err != nil {
 				return err
 			}

@@ -164,7 +164,7 @@ func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Ke
 }
 
 func (s *session) cancelRoot() error {
-	_, err := s.do(request{action: "canceling a root generation", method: http.MethodDelete, path: rootAttemptPath})
+	_, err := s.delete("canceling a root generation", rootAttemptPath, nil)
 	return err
 }
 

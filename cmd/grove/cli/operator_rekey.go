@@ -120,7 +120,7 @@ func (f *rekeyFlags) runStep(s *session, args []string) error {
 	case f.status:
 		return s.printRekey(s.get("reading the rekey", attempt))
 	case f.cancel:
-		_, err := s.do(request{action: "canceling the rekey", method: http.MethodDelete, path: attempt})
+		_, err := s.delete("canceling the rekey", attempt, nil)
 		if err != nil {
 			return err
 		}
@@ -253,10 +253,7 @@ func (s *session) awaitNewKeys() {
 }
 
 func (f *rekeyFlags) removeKeys(s *session) error {
-	_, err := s.do(request{
-		action: "removing the unseal keys", method: http.MethodDelete, path: "sys/grove/unseal-keys",
-		query: f.ignoreArchive.query(),
-	})
+	_, err := s.delete("removing the unseal keys", "sys/grove/unseal-keys", f.ignoreArchive.query())
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -78,9 +77,7 @@ func newOperatorRotateSealKey(env *process.Env) *cobra.Command {
 		cobra.NoArgs, func(s *session, _ []string) error {
 			s.allowReadBack()
 			body := ignoreArchive.addTo(map[string]any{"revoke_batch_tokens": revokeBatchTokens})
-			return s.printSeals(s.do(request{
-				action: "rotating the seal key", method: http.MethodPost, path: "sys/grove/rotate-seal-key", body: body,
-			}))
+			return s.printSeals(s.post("rotating the seal key", "sys/grove/rotate-seal-key", body))
 		})
 	ignoreArchive.register(c)
 	c.Flags().BoolVar(&revokeBatchTokens, "revoke-batch-tokens", false,

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -67,10 +66,7 @@ func newSwitchAffected(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "affected NAME", "List the tokens and roles for which a switch makes a difference",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			query := url.Values{"limit": {strconv.Itoa(limit)}}
-			a, err := s.do(request{
-				action: "listing the affected objects", method: http.MethodGet,
-				path: switchPath(args[0]) + "/affected", query: query,
-			})
+			a, err := s.getWithQuery("listing the affected objects", switchPath(args[0])+"/affected", query)
 			if err != nil {
 				return err
 			}

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -21,9 +20,7 @@ func (s *session) readPages(path, field string, query url.Values, all bool) (*cl
 	}
 	rows := []any{}
 	for {
-		a, err := s.do(request{
-			action: "listing " + field, method: http.MethodGet, path: path, query: query,
-		})
+		a, err := s.getWithQuery("listing "+field, path, query)
 		if err != nil || !all || a.Data() == nil {
 			return a, err
 		}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 
@@ -89,8 +88,7 @@ func newPolicyDelete(env *process.Env) *cobra.Command {
 	return clientCommand(env, "delete NAME", "Delete a policy",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			name := policyName(args[0])
-			if _, err := s.do(
-				request{action: "deleting " + name, method: http.MethodDelete, path: policyPath + name}); err != nil {
+			if _, err := s.delete("deleting "+name, policyPath+name, nil); err != nil {
 				return err
 			}
 			return s.printLine("Success! Deleted policy: %s", name)

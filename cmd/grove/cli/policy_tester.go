@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -54,7 +53,7 @@ func (f *policyTestFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	a, err := s.do(request{action: "testing the request", method: http.MethodPost, path: explainapi.Path, body: body})
+	a, err := s.post("testing the request", explainapi.Path, body)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"math"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -122,8 +121,7 @@ func (t quotaType) newWrite(env *process.Env) *cobra.Command {
 
 func (t quotaType) newDelete(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "delete NAME", "Delete a "+t.noun, quotaNameArg(0), func(s *session, args []string) error {
-		if _, err := s.do(
-			request{action: "deleting the quota", method: http.MethodDelete, path: t.path(args[0])}); err != nil {
+		if _, err := s.delete("deleting the quota", t.path(args[0]), nil); err != nil {
 			return err
 		}
 		return s.printLine("Success! Deleted %s (if it existed): %s", t.noun, args[0])

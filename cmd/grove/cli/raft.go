@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -89,10 +88,7 @@ func (f *joinFlags) run(s *session, args []string) error {
 	if f.retry {
 		body["retry"] = true
 	}
-	a, err := s.do(request{
-		action: "joining the node to the Raft cluster", method: http.MethodPost,
-		path: "sys/storage/raft/join", body: body,
-	})
+	a, err := s.post("joining the node to the Raft cluster", "sys/storage/raft/join", body)
 	if err != nil {
 		return err
 	}
@@ -103,10 +99,7 @@ func newRaftRemovePeer(env *process.Env) *cobra.Command {
 	return clientCommand(env, "remove-peer NODE-ID", "Remove a node from the cluster",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			body := map[string]any{"server_id": args[0]}
-			if _, err := s.do(request{
-				action: "removing the peer from raft cluster", method: http.MethodPost,
-				path: "sys/storage/raft/remove-peer", body: body,
-			}); err != nil {
+			if _, err := s.post("removing the peer from raft cluster", "sys/storage/raft/remove-peer", body); err != nil {
 				return err
 			}
 			return s.printLine("Peer removed successfully!")

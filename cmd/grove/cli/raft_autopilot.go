@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -84,10 +83,7 @@ func (f *autopilotFlags) run(s *session, c *cobra.Command) error {
 			body[strings.ReplaceAll(flag, "-", "_")] = v
 		}
 	}
-	_, err := s.do(request{
-		action: "changing the configuration of the autopilot", method: http.MethodPost,
-		path: autopilotConfig, body: body,
-	})
+	_, err := s.post("changing the configuration of the autopilot", autopilotConfig, body)
 	return err
 }
 

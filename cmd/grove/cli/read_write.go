@@ -181,7 +181,7 @@ func newDelete(env *process.Env) *cobra.Command {
 			if err := s.confirmAuthorityRequest(http.MethodDelete, path, nil); err != nil {
 				return err
 			}
-			a, err := s.do(request{action: "deleting " + path, method: http.MethodDelete, path: path, query: query})
+			a, err := s.delete("deleting "+path, path, query)
 			if err != nil {
 				return err
 			}

@@ -26,7 +26,7 @@ var policyFolders = map[string][]string{
 // none. It skips the object at the path except.
 func (s *session) findPolicyHolder(name, except string) (string, error) {
 	query := url.Values{"filter": {strconv.Quote(name) + " in policies"}, "limit": {"1"}}
-	a, err := s.do(request{action: "searching tokens", method: http.MethodGet, path: "sys/grove/tokens", query: query})
+	a, err := s.getWithQuery("searching tokens", "sys/grove/tokens", query)
 	if err != nil {
 		return "", err
 	}

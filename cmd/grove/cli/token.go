@@ -86,7 +86,7 @@ func newTokenCapabilities(env *process.Env) *cobra.Command {
 			case id != "":
 				path, body["token"] = "sys/capabilities", id
 			}
-			a, err := s.do(request{action: "listing capabilities", method: http.MethodPost, path: path, body: body})
+			a, err := s.post("listing capabilities", path, body)
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -71,7 +70,7 @@ func (f *createFlags) run(s *session, _ []string) error {
 	if s.print.ForHumans() && !s.client.PrintsOnly() {
 		s.client.SetHeader(wire.DescribeHeader, "limits")
 	}
-	a, err := s.do(request{action: "creating token", method: http.MethodPost, path: path, body: body})
+	a, err := s.post("creating token", path, body)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -118,8 +117,7 @@ func parseUntil(text string, now time.Time) (time.Time, error) {
 
 func newTokenUnlock(env *process.Env) *cobra.Command {
 	return clientCommand(env, "unlock NAME", "Remove a lock", lockNameArg, func(s *session, args []string) error {
-		if _, err := s.do(
-			request{action: "removing the lock", method: http.MethodDelete, path: locksPath + args[0]}); err != nil {
+		if _, err := s.delete("removing the lock", locksPath+args[0], nil); err != nil {
 			return err
 		}
 		return s.printLine("Success! Removed lock: %s", args[0])

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -92,9 +91,7 @@ func (f *treeFlags) run(s *session, args []string) error {
 			return err
 		}
 	}
-	a, err := s.do(request{
-		action: "reading the token trees", method: http.MethodGet, path: "sys/grove/forest", query: query,
-	})
+	a, err := s.getWithQuery("reading the token trees", "sys/grove/forest", query)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (f *policyTestFlags) askWhy(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	a, err := s.do(request{action: "asking why", method: http.MethodPost, path: explainapi.WhyPath, body: body})
+	a, err := s.post("asking why", explainapi.WhyPath, body)
 	if unexplainedRefusal(err) != nil {
 		return fmt.Errorf("%w\n\nThe token may not even ask. It is bound to other addresses, a rule denies %s, "+
 			"or the server is older than 0.6.0. Its creator can ask with -accessor", err, explainapi.WhyPath)
