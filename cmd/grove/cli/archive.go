@@ -132,21 +132,17 @@ func newArchiveTimelines(env *process.Env) *cobra.Command {
 			a, err := s.put("listing the timelines", archivePath+"timelines", fields)
 			if err != nil {
 				return err
-			} else if !s.print.ForHumans() {
-				return s.print.Object(a.Data(), nil)
 			}
-			var list wire.ArchiveTimelines
-			if err := a.DecodeData(&list); err != nil {
-				return err
-			}
-			var rows [][]string
-			for _, span := range list.Spans {
-				rows = append(rows, []string{
-					fmt.Sprint(span.From.Timeline), span.From.Time, span.To.Time,
-					fmt.Sprintf("%d-%d", span.From.Index, span.To.Index), span.ClusterID,
-				})
-			}
-			return output.WriteTable(s.env.Stdout, []string{"Timeline", "From", "To", "Indexes", "Cluster"}, rows)
+			return printDecodedData(s.print, a, func(list wire.ArchiveTimelines) error {
+				var rows [][]string
+				for _, span := range list.Spans {
+					rows = append(rows, []string{
+						fmt.Sprint(span.From.Timeline), span.From.Time, span.To.Time,
+						fmt.Sprintf("%d-%d", span.From.Index, span.To.Index), span.ClusterID,
+					})
+				}
+				return output.WriteTable(s.env.Stdout, []string{"Timeline", "From", "To", "Indexes", "Cluster"}, rows)
+			})
 		})
 	c.Long = "List the moments that can be restored. Two lines of one timeline have a gap between them. " +
 		"Without a location, the archive is that of this cluster. " + locationHelp

@@ -49,19 +49,15 @@ func listCertificates(s *session, query url.Values, all bool) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var page struct {
+	type listing struct {
 		Certificates []view.Certificate
 		Count        int64
 		Next         string
 	}
-	if err := a.DecodeData(&page); err != nil {
-		return err
-	}
-	return s.printPage(len(page.Certificates), pluralize(page.Count, "certificate"), page.Next, func() error {
-		return s.print.Lines(view.Certificates(page.Certificates, s.print.Width)...)
+	return printDecoded(s.print, a, func(page listing) error {
+		return s.printPage(len(page.Certificates), pluralize(page.Count, "certificate"), page.Next, func() error {
+			return s.print.Lines(view.Certificates(page.Certificates, s.print.Width)...)
+		})
 	})
 }
 

@@ -154,6 +154,35 @@ func (s *session) printLine(format string, args ...any) error {
 	return err
 }
 
+// printResponse prints the response of a request, unless the request has failed.
+func (s *session) printResponse(a *client.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	return s.print.Response(a)
+}
+
+// printDecoded lets show print the decoded data of a response for people. With -format or -field,
+// it prints the response itself.
+func printDecoded[T any](p *output.Printer, a *client.Response, show func(T) error) error {
+	if !p.ForHumans() {
+		return p.Response(a)
+	}
+	var data T
+	if err := a.DecodeData(&data); err != nil {
+		return err
+	}
+	return show(data)
+}
+
+// printDecodedData is printDecoded for commands whose JSON and YAML have only the data of the response.
+func printDecodedData[T any](p *output.Printer, a *client.Response, show func(T) error) error {
+	if !p.ForHumans() {
+		return p.Object(a.Data(), nil)
+	}
+	return printDecoded(p, a, show)
+}
+
 // warn prints a message to standard error.
 func (s *session) warn(format string, args ...any) {
 	fmt.Fprintln(s.env.Stderr, output.EscapeControls(fmt.Sprintf(format, args...)))

@@ -70,21 +70,17 @@ func listCustomers(s *session, query url.Values, all bool) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var page struct {
+	type listing struct {
 		Count int64
 		Next  string
 	}
-	if err := a.DecodeData(&page); err != nil {
-		return err
-	}
-	rows, _ := a.Data()["customers"].([]any)
-	return s.printPage(len(rows), pluralize(page.Count, "customer"), page.Next, func() error {
-		return s.printColumns(rows, []column{
-			{"Name", "name"}, {"Plan", "plan"}, {"Used", "used"}, {"Limit", "requests"}, {"Percent", "used_percent"},
-			{"Keys", "keys"},
+	return printDecoded(s.print, a, func(page listing) error {
+		rows, _ := a.Data()["customers"].([]any)
+		return s.printPage(len(rows), pluralize(page.Count, "customer"), page.Next, func() error {
+			return s.printColumns(rows, []column{
+				{"Name", "name"}, {"Plan", "plan"}, {"Used", "used"}, {"Limit", "requests"}, {"Percent", "used_percent"},
+				{"Keys", "keys"},
+			})
 		})
 	})
 }

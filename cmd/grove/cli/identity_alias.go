@@ -89,13 +89,9 @@ func newAliasCreate(env *process.Env) *cobra.Command {
 			if other != nil {
 				return process.Exit(2, fmt.Errorf("the alias exists already, and belongs to the entity %q", other.Name))
 			}
-			a, err := s.put("creating the alias", "identity/entity-alias", map[string]any{
+			return s.printResponse(s.put("creating the alias", "identity/entity-alias", map[string]any{
 				"mount_accessor": accessor, "name": args[1],
-			})
-			if err != nil {
-				return err
-			}
-			return s.print.Response(a)
+			}))
 		})
 }
 

@@ -48,24 +48,20 @@ func (f *identityListFlags) run(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var page struct {
+	type listing struct {
 		Entities []view.Entity
 		Groups   []view.Group
 		Count    int64
 		Next     string
 	}
-	if err := a.DecodeData(&page); err != nil {
-		return err
-	}
-	table, summary := view.Entities(page.Entities, time.Now(), s.print.Width), countEntities(page.Count)
-	if f.kind == groupKind {
-		table, summary = view.Groups(page.Groups, s.print.Width), pluralize(page.Count, "group")
-	}
-	shown := len(page.Entities) + len(page.Groups)
-	return s.printPage(shown, summary, page.Next, func() error { return s.print.Lines(table...) })
+	return printDecoded(s.print, a, func(page listing) error {
+		table, summary := view.Entities(page.Entities, time.Now(), s.print.Width), countEntities(page.Count)
+		if f.kind == groupKind {
+			table, summary = view.Groups(page.Groups, s.print.Width), pluralize(page.Count, "group")
+		}
+		shown := len(page.Entities) + len(page.Groups)
+		return s.printPage(shown, summary, page.Next, func() error { return s.print.Lines(table...) })
+	})
 }
 
 func countEntities(n int64) string {

@@ -76,11 +76,7 @@ func newIdentityCreate(env *process.Env, kind identityKind) *cobra.Command {
 			if body["name"] = args[0]; external {
 				body["type"] = "external"
 			}
-			a, err := s.put("creating the "+string(kind), "identity/"+string(kind), body)
-			if err != nil {
-				return err
-			}
-			return s.print.Response(a)
+			return s.printResponse(s.put("creating the "+string(kind), "identity/"+string(kind), body))
 		})
 	f.register(c, "policy to attach; repeatable", "metadata as key=value; repeatable")
 	if kind == groupKind {

@@ -29,18 +29,13 @@ func newIdentityShow(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !s.print.ForHumans() {
-				return s.print.Response(a)
-			}
-			var h view.Holdings
-			if err := a.DecodeData(&h); err != nil {
-				return err
-			}
-			summary := fmt.Sprintf("%s in %s, and %s", pluralize(h.Tokens, "token"), pluralize(h.Trees, "tree"),
-				pluralize(h.Leases, "lease"))
-			return s.print.Lines(append(h.Tables(time.Now(), s.print.Width), output.Line{
-				Text: summary, Style: output.Bold,
-			})...)
+			return printDecoded(s.print, a, func(h view.Holdings) error {
+				summary := fmt.Sprintf("%s in %s, and %s", pluralize(h.Tokens, "token"), pluralize(h.Trees, "tree"),
+					pluralize(h.Leases, "lease"))
+				return s.print.Lines(append(h.Tables(time.Now(), s.print.Width), output.Line{
+					Text: summary, Style: output.Bold,
+				})...)
+			})
 		})
 }
 
@@ -116,23 +111,18 @@ func (s *session) preview(
 }
 
 func (f *offboardFlags) print(p *output.Printer, a *client.Response) error {
-	if !p.ForHumans() {
-		return p.Response(a)
-	}
-	var r view.Report
-	if err := a.DecodeData(&r); err != nil {
-		return err
-	}
-	effect := pluralize(r.Tokens, "token") + leasesAndCertificates(&r)
-	if !r.DryRun {
-		if f.disable {
-			effect += ", and disabled the entity"
+	return printDecoded(p, a, func(r view.Report) error {
+		effect := pluralize(r.Tokens, "token") + leasesAndCertificates(&r)
+		if !r.DryRun {
+			if f.disable {
+				effect += ", and disabled the entity"
+			}
+			return p.Lines(output.Line{Text: "Success! Revoked " + effect})
 		}
-		return p.Lines(output.Line{Text: "Success! Revoked " + effect})
-	}
-	if f.disable {
-		effect += ", and disable the entity"
-	}
-	lines := append(r.Tables(time.Now(), p.Width), r.Detached.Table(time.Now(), p.Width)...)
-	return p.Lines(append(lines, output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
+		if f.disable {
+			effect += ", and disable the entity"
+		}
+		lines := append(r.Tables(time.Now(), p.Width), r.Detached.Table(time.Now(), p.Width)...)
+		return p.Lines(append(lines, output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
+	})
 }

@@ -63,25 +63,21 @@ func (f *pruneFlags) run(s *session, _ []string) (err error) {
 }
 
 func printPruning(p *output.Printer, a *client.Response) error {
-	if !p.ForHumans() {
-		return p.Response(a)
-	}
-	var r struct {
+	type pruning struct {
 		DryRun   bool `json:"dry_run"`
 		Entities int64
 		Sample   []view.Entity
 	}
-	if err := a.DecodeData(&r); err != nil {
-		return err
-	}
-	if !r.DryRun {
-		return p.Lines(output.Line{Text: "Success! Deleted " + countEntities(r.Entities)})
-	}
-	var lines []output.Line
-	if len(r.Sample) > 0 {
-		lines = append(view.Entities(r.Sample, time.Now(), p.Width), output.Line{})
-	}
-	return p.Lines(append(lines, output.Line{
-		Text: fmt.Sprint("Would delete ", countEntities(r.Entities)), Style: output.Bold,
-	})...)
+	return printDecoded(p, a, func(r pruning) error {
+		if !r.DryRun {
+			return p.Lines(output.Line{Text: "Success! Deleted " + countEntities(r.Entities)})
+		}
+		var lines []output.Line
+		if len(r.Sample) > 0 {
+			lines = append(view.Entities(r.Sample, time.Now(), p.Width), output.Line{})
+		}
+		return p.Lines(append(lines, output.Line{
+			Text: fmt.Sprint("Would delete ", countEntities(r.Entities)), Style: output.Bold,
+		})...)
+	})
 }

@@ -62,11 +62,7 @@ func versionsCommand(env *process.Env, verb, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a, err := s.write(http.MethodPut, p.route(verb), map[string]any{"versions": versions})
-		if err != nil {
-			return err
-		}
-		return s.printOutcome(a, writtenMessage, p.route(verb))
+		return s.writeAndPrint(http.MethodPut, p.route(verb), map[string]any{"versions": versions})
 	})
 	c.Flags().Var(&versions, "versions", "the versions to "+verb+", with commas")
 	return c

@@ -159,16 +159,11 @@ func (r folderResult) String() string {
 }
 
 func (o *folderOperation) print(s *kvSession, a *client.Response, paths []string) error {
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var r folderResult
-	if err := a.DecodeData(&r); err != nil {
-		return err
-	}
-	subject := output.SingleLine(fmt.Sprintf("%s from %s", r, strings.Join(paths, " to ")))
-	if !o.dryRun {
-		return s.printLine("Success! %s %s", o.done, subject)
-	}
-	return errors.Join(s.print.List(a.Data()["keys"], "Keys"), s.printLine("\nDry run: would %s %s", o.verb, subject))
+	return printDecoded(s.print, a, func(r folderResult) error {
+		subject := output.SingleLine(fmt.Sprintf("%s from %s", r, strings.Join(paths, " to ")))
+		if !o.dryRun {
+			return s.printLine("Success! %s %s", o.done, subject)
+		}
+		return errors.Join(s.print.List(a.Data()["keys"], "Keys"), s.printLine("\nDry run: would %s %s", o.verb, subject))
+	})
 }

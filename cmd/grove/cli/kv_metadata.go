@@ -78,11 +78,7 @@ func (f *metadataFlags) command(env *process.Env, method, use, short string) *co
 		if err != nil {
 			return err
 		}
-		a, err := s.write(method, p.route("metadata"), body)
-		if err != nil {
-			return err
-		}
-		return s.printOutcome(a, writtenMessage, p.route("metadata"))
+		return s.writeAndPrint(method, p.route("metadata"), body)
 	})
 	f.set = c.Flags()
 	f.set.IntVar(&f.maxVersions, "max-versions", -1, "number of versions to keep; 0: as the mount says; -1: unchanged")

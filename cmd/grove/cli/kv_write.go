@@ -80,6 +80,15 @@ func (s *kvSession) printOutcome(a *client.Response, message, path string) error
 	return nil
 }
 
+// writeAndPrint sends a request with a body, and prints its outcome.
+func (s *kvSession) writeAndPrint(method, path string, body map[string]any) error {
+	a, err := s.write(method, path, body)
+	if err != nil {
+		return err
+	}
+	return s.printOutcome(a, writtenMessage, path)
+}
+
 // kvPatch is a change of some values of a secret.
 type kvPatch struct {
 	method  string // "patch", "rw", or "" for the first that is allowed
@@ -242,9 +251,5 @@ func (s *kvSession) rollBack(p kvPath, version int) error {
 	case earlier.values == nil:
 		return process.Exit(2, errors.New("cannot roll back to a version that has been deleted"))
 	}
-	a, err := s.write(http.MethodPut, p.route("data"), versionBody(earlier.values, current.number))
-	if err != nil {
-		return err
-	}
-	return s.printOutcome(a, writtenMessage, p.route("data"))
+	return s.writeAndPrint(http.MethodPut, p.route("data"), versionBody(earlier.values, current.number))
 }

@@ -10,11 +10,8 @@ import (
 
 func newLeaseLookup(env *process.Env) *cobra.Command {
 	return clientCommand(env, "lookup ID", "Show a lease", cobra.ExactArgs(1), func(s *session, args []string) error {
-		a, err := s.put("looking up lease id "+args[0], "sys/leases/lookup", map[string]any{"lease_id": args[0]})
-		if err != nil {
-			return err
-		}
-		return s.print.Response(a)
+		body := map[string]any{"lease_id": args[0]}
+		return s.printResponse(s.put("looking up lease id "+args[0], "sys/leases/lookup", body))
 	})
 }
 
@@ -25,11 +22,7 @@ func newLeaseRenew(env *process.Env) *cobra.Command {
 		if increment != "" {
 			body["increment"] = increment
 		}
-		a, err := s.put("renewing "+args[0], "sys/leases/renew", body)
-		if err != nil {
-			return err
-		}
-		return s.print.Response(a)
+		return s.printResponse(s.put("renewing "+args[0], "sys/leases/renew", body))
 	})
 	c.Flags().StringVarP(&increment, "increment", "i", "", "requested TTL")
 	return c

@@ -68,11 +68,7 @@ func (f *adoptFlags) run(s *session, _ []string) error {
 }
 
 func showAdoption(s *session, _ []string) error {
-	a, err := s.get("reading the state of the adoption", adoptionPath)
-	if err != nil {
-		return err
-	}
-	return s.print.Response(a)
+	return s.printResponse(s.get("reading the state of the adoption", adoptionPath))
 }
 
 // stopFlags are the flags of `grove migrate stop`.

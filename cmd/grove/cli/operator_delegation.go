@@ -54,20 +54,13 @@ func newDelegationAffected(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !s.print.ForHumans() {
-				return s.print.Object(a.Data(), nil)
-			}
-			var list tokenapi.Affected
-			if err := a.DecodeData(&list); err != nil {
-				return err
-			}
-			return s.printAffected(&list)
+			return printDecodedData(s.print, a, s.printAffected)
 		})
 	c.Flags().IntVar(&limit, "limit", 1000, "largest number of tokens to show")
 	return c
 }
 
-func (s *session) printAffected(list *tokenapi.Affected) error {
+func (s *session) printAffected(list tokenapi.Affected) error {
 	if list.Count == 0 {
 		return s.printLine("No stored token has more rights than its ancestors.")
 	}

@@ -84,7 +84,7 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 		if f.ttl != "" {
 			fmt.Fprintln(s.env.Stderr, "WARNING! -ttl has no effect on a token that exists: give it with -init or KEY.")
 		}
-		return f.printDecoded(s)
+		return f.printToken(s)
 	case f.generateOTP:
 		return f.printOTP(s)
 	case f.cancel:
@@ -185,8 +185,8 @@ func (f *generateRootFlags) printOTP(s *session) error {
 	return s.printLine("%s", otp)
 }
 
-// printDecoded prints the token of -decode.
-func (f *generateRootFlags) printDecoded(s *session) error {
+// printToken prints the token of -decode.
+func (f *generateRootFlags) printToken(s *session) error {
 	token, err := decodeRoot(f.decode, f.otp)
 	if err != nil {
 		return err

@@ -31,18 +31,13 @@ func listSwitches(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Object(a.Data(), nil)
-	}
-	var list wire.SwitchList
-	if err := a.DecodeData(&list); err != nil {
-		return err
-	}
-	var rows [][]string
-	for _, sw := range list.Switches {
-		rows = append(rows, []string{sw.Name, onOrOff(sw.Enforce), sw.Rule()})
-	}
-	return output.WriteTable(s.env.Stdout, []string{"Name", "State", "What holds"}, rows)
+	return printDecodedData(s.print, a, func(list wire.SwitchList) error {
+		var rows [][]string
+		for _, sw := range list.Switches {
+			rows = append(rows, []string{sw.Name, onOrOff(sw.Enforce), sw.Rule()})
+		}
+		return output.WriteTable(s.env.Stdout, []string{"Name", "State", "What holds"}, rows)
+	})
 }
 
 func onOrOff(on bool) string {
@@ -70,20 +65,13 @@ func newSwitchAffected(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !s.print.ForHumans() {
-				return s.print.Object(a.Data(), nil)
-			}
-			var list wire.SwitchEffects
-			if err := a.DecodeData(&list); err != nil {
-				return err
-			}
-			return s.printSwitchEffects(&list)
+			return printDecodedData(s.print, a, s.printSwitchEffects)
 		})
 	c.Flags().IntVar(&limit, "limit", 1000, "largest number of objects to show")
 	return c
 }
 
-func (s *session) printSwitchEffects(list *wire.SwitchEffects) error {
+func (s *session) printSwitchEffects(list wire.SwitchEffects) error {
 	if list.Count == 0 {
 		return s.printLine("The switch makes no difference for any stored object.")
 	}

@@ -136,11 +136,7 @@ func newQuotaConfig(env *process.Env) *cobra.Command {
 			if len(args) > 0 {
 				return s.writeFields(quotasPath+"config", args, "Success! Changed the settings of rate limits")
 			}
-			a, err := s.get("reading the settings of rate limits", quotasPath+"config")
-			if err != nil {
-				return err
-			}
-			return s.print.Response(a)
+			return s.printResponse(s.get("reading the settings of rate limits", quotasPath+"config"))
 		})
 	c.Long = "Show the settings of all rate limit quotas, or change the given keys: " +
 		"enable_rate_limit_response_headers, " +

@@ -63,11 +63,7 @@ func newRead(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a, err := s.read(path, query)
-			if err != nil {
-				return err
-			}
-			return s.print.Response(a)
+			return s.printResponse(s.read(path, query))
 		})
 }
 

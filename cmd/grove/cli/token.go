@@ -61,11 +61,7 @@ func newTokenRenew(env *process.Env) *cobra.Command {
 			if increment != "" {
 				body["increment"] = increment
 			}
-			a, err := s.put("renewing token", path, body)
-			if err != nil {
-				return err
-			}
-			return s.print.Response(a)
+			return s.printResponse(s.put("renewing token", path, body))
 		})
 	c.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
 	c.Flags().StringVarP(&increment, "increment", "i", "", "requested TTL")

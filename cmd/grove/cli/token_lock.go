@@ -75,18 +75,13 @@ func (f *lockFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var l view.Lock
-	if err := a.DecodeData(&l); err != nil {
-		return err
-	}
-	end := "you run: grove token unlock " + args[0]
-	if !l.ExpireTime.IsZero() {
-		end = l.ExpireTime.Local().Format("Monday, 2006-01-02 15:04 MST")
-	}
-	return s.printLine("%s %s until %s", outcome, pluralize(l.Tokens, "token"), end)
+	return printDecoded(s.print, a, func(l view.Lock) error {
+		end := "you run: grove token unlock " + args[0]
+		if !l.ExpireTime.IsZero() {
+			end = l.ExpireTime.Local().Format("Monday, 2006-01-02 15:04 MST")
+		}
+		return s.printLine("%s %s until %s", outcome, pluralize(l.Tokens, "token"), end)
+	})
 }
 
 const untilForms = `a weekday, today, tomorrow or a date, with an optional time ("monday 09:00"), or RFC 3339`
@@ -130,15 +125,11 @@ func newTokenLocks(env *process.Env) *cobra.Command {
 		if err != nil {
 			return replaceNotFound(err, "no locks")
 		}
-		if !s.print.ForHumans() {
-			return s.print.Response(a)
-		}
-		var list struct {
+		type listing struct {
 			Locks map[string]view.Lock `json:"key_info"`
 		}
-		if err := a.DecodeData(&list); err != nil {
-			return err
-		}
-		return s.print.Lines(view.Locks(list.Locks, time.Now(), s.print.Width)...)
+		return printDecoded(s.print, a, func(list listing) error {
+			return s.print.Lines(view.Locks(list.Locks, time.Now(), s.print.Width)...)
+		})
 	})
 }

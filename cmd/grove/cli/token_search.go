@@ -85,27 +85,23 @@ func (f *listFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if !s.print.ForHumans() {
-		return s.print.Response(a)
-	}
-	var page struct {
+	type listing struct {
 		Tokens []view.Token
 		Count  int64
 		Next   string
 	}
-	if err := a.DecodeData(&page); err != nil {
+	return printDecoded(s.print, a, func(page listing) error {
+		summary := pluralize(page.Count, "token")
+		if len(page.Tokens) == 0 {
+			return s.printLine("%s", summary)
+		}
+		if page.Next != "" {
+			summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%s", len(page.Tokens), summary, page.Next)
+		}
+		err = s.print.Lines(view.TokensWithCounts(page.Tokens, f.filter+" "+f.sort, time.Now(), s.print.Width)...)
+		fmt.Fprintf(s.env.Stderr, "\n%s\n", output.SingleLine(summary))
 		return err
-	}
-	summary := pluralize(page.Count, "token")
-	if len(page.Tokens) == 0 {
-		return s.printLine("%s", summary)
-	}
-	if page.Next != "" {
-		summary = fmt.Sprintf("%d of %s. For more, add -all or -after=%s", len(page.Tokens), summary, page.Next)
-	}
-	err = s.print.Lines(view.TokensWithCounts(page.Tokens, f.filter+" "+f.sort, time.Now(), s.print.Width)...)
-	fmt.Fprintf(s.env.Stderr, "\n%s\n", output.SingleLine(summary))
-	return err
+	})
 }
 
 // readPages returns one page or, with -all, the last page with the tokens of all pages.
@@ -235,26 +231,21 @@ func (s *session) printDryRun(path string, body map[string]any) error {
 
 // printReport prints the response to a dry run or to a revocation by filter.
 func printReport(p *output.Printer, a *client.Response, withTables bool) error {
-	if !p.ForHumans() {
-		return p.Response(a)
-	}
-	var r view.Report
-	if err := a.DecodeData(&r); err != nil {
-		return err
-	}
-	effect := pluralize(r.Tokens, "token")
-	if r.Tokens > r.Matched {
-		effect += fmt.Sprintf(" (%d selected, %s)", r.Matched, pluralize(r.Tokens-r.Matched, "descendant"))
-	}
-	effect += leasesAndCertificates(&r)
-	summary := output.Line{Text: "Success! Revoked " + effect}
-	if r.DryRun {
-		summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}
-	} else if r.Tokens == 0 {
-		summary.Text = "No token matches: nothing was revoked"
-	}
-	if !withTables {
-		return p.Lines(summary)
-	}
-	return p.Lines(append(r.Tables(time.Now(), p.Width), summary)...)
+	return printDecoded(p, a, func(r view.Report) error {
+		effect := pluralize(r.Tokens, "token")
+		if r.Tokens > r.Matched {
+			effect += fmt.Sprintf(" (%d selected, %s)", r.Matched, pluralize(r.Tokens-r.Matched, "descendant"))
+		}
+		effect += leasesAndCertificates(&r)
+		summary := output.Line{Text: "Success! Revoked " + effect}
+		if r.DryRun {
+			summary = output.Line{Text: "Would revoke " + effect, Style: output.Bold}
+		} else if r.Tokens == 0 {
+			summary.Text = "No token matches: nothing was revoked"
+		}
+		if !withTables {
+			return p.Lines(summary)
+		}
+		return p.Lines(append(r.Tables(time.Now(), p.Width), summary)...)
+	})
 }

@@ -24,14 +24,7 @@ func newTokenUsage(env *process.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !s.print.ForHumans() {
-				return s.print.Response(a)
-			}
-			var u wire.Usage
-			if err := a.DecodeData(&u); err != nil {
-				return err
-			}
-			return s.printUsage(&u)
+			return printDecoded(s.print, a, s.printUsage)
 		})
 	c.Flags().BoolVar(&byAccessor, "accessor", false, "require an accessor; the argument is one in any case")
 	return c
@@ -57,7 +50,7 @@ func (s *session) readUsage(args []string, needsAccessor bool) (*client.Response
 	return a, err
 }
 
-func (s *session) printUsage(u *wire.Usage) error {
+func (s *session) printUsage(u wire.Usage) error {
 	if !u.Tracked {
 		return process.Exit(2,
 			errors.New("the token does not track its usage: create it with -track-usage, "+
