@@ -48,7 +48,7 @@ func (r recovery) command(env *process.Env) *cobra.Command {
 	c := clientCommand(env, r.kind+" "+strings.ToUpper(r.argument), r.short, cobra.ExactArgs(1),
 		func(s *session, args []string) error {
 			body := map[string]any{r.argument: args[0]}
-			if moment.addTo(body); moment.command.Flags().Changed("to") {
+			if moment.addTo(body); s.flags.Changed("to") {
 				body["to"] = to
 			}
 			for name, set := range flags {

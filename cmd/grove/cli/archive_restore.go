@@ -113,7 +113,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	f.moment.addTo(body)
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
 	body["revert_rules"], body["keep_unlisted"], body["hold_again"] = f.revertRules, f.keepUnlisted, f.holdAgain
-	if f.moment.command.Flags().Changed("list-from") {
+	if s.flags.Changed("list-from") {
 		body["list_from"] = f.listFrom
 	}
 	if len(f.undo) > 0 {
@@ -143,7 +143,7 @@ func newArchiveDrill(env *process.Env) *cobra.Command {
 				return err
 			}
 			moment.addTo(body)
-			schedules := moment.command.Flags().Changed("every")
+			schedules := s.flags.Changed("every")
 			switch {
 			case (status || schedules) && len(body) > 0, status && schedules:
 				return errors.New("-status and -every exclude each other, a moment and a location")

@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
@@ -22,6 +23,7 @@ type session struct {
 	client *client.Client
 	print  *output.Printer
 	scope  tokenScope
+	flags  *pflag.FlagSet
 
 	nonInteractive bool // never prompt
 	exactValues    bool // key=value arguments are stored as they are, not read as settings
@@ -50,7 +52,7 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 		}
 		return do(&session{
 			ctx: cmd.Context(), env: env, client: cl, print: p, scope: tokenScopeOf(cmd),
-			nonInteractive: *nonInteractive,
+			flags: cmd.Flags(), nonInteractive: *nonInteractive,
 		}, args)
 	}
 	return c

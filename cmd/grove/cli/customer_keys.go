@@ -16,7 +16,6 @@ import (
 // issueFlags are the flags of `grove customer issue`.
 type issueFlags struct {
 	role, plan, keyName string
-	command             *cobra.Command
 }
 
 func newCustomerIssue(env *process.Env) *cobra.Command {
@@ -29,7 +28,6 @@ func newCustomerIssue(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.role, "role", "", "token role of the keys (default: the only role that has a plan)")
 	fl.StringVar(&f.plan, "plan", "", "plan of the customers that do not exist yet (default: that of the role)")
 	fl.StringVar(&f.keyName, "display-name", "", "name of the keys")
-	f.command = c
 	return c
 }
 
@@ -45,7 +43,7 @@ func (f *issueFlags) run(s *session, customers []string) (err error) {
 			return err
 		}
 	}
-	if err := refuseEmptyFlags(f.command, "role", "plan"); err != nil {
+	if err := s.refuseEmptyFlags("role", "plan"); err != nil {
 		return err
 	}
 	if f.role, err = s.findKeyRole(f.role); err != nil {
@@ -72,9 +70,9 @@ func (f *issueFlags) run(s *session, customers []string) (err error) {
 }
 
 // refuseEmptyFlags refuses a flag that was given without a value, usually from an unset variable.
-func refuseEmptyFlags(c *cobra.Command, names ...string) error {
+func (s *session) refuseEmptyFlags(names ...string) error {
 	for _, name := range names {
-		if f := c.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
+		if f := s.flags.Lookup(name); f.Changed && f.Value.String() == "" {
 			return fmt.Errorf("-%s is empty", name)
 		}
 	}
@@ -159,7 +157,6 @@ func (s *session) printKeys(keys []any) error {
 type addKeysFlags struct {
 	filter, customer, plan string
 	trustMetadata          bool
-	command                *cobra.Command
 }
 
 func newCustomerAddKeys(env *process.Env) *cobra.Command {
@@ -175,12 +172,11 @@ func newCustomerAddKeys(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.trustMetadata, "trust-metadata", false,
 		"add each key to the customer in its metadata, which the creator of the key has chosen")
 	fl.StringVar(&f.plan, "plan", "", "plan of the customers that do not exist yet; without it, they are refused")
-	f.command = c
 	return c
 }
 
 func (f *addKeysFlags) run(s *session, accessors []string) (err error) {
-	if err := refuseEmptyFlags(f.command, "filter", "customer", "plan"); err != nil {
+	if err := s.refuseEmptyFlags("filter", "customer", "plan"); err != nil {
 		return err
 	}
 	if (f.filter == "") == (len(accessors) == 0) {

@@ -20,7 +20,6 @@ import (
 type customerSetupFlags struct {
 	plans, trusted []string
 	policy         string
-	command        *cobra.Command
 }
 
 func newCustomerSetup(env *process.Env) *cobra.Command {
@@ -36,7 +35,6 @@ func newCustomerSetup(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.policy, "policy", "", "give the keys this existing policy, instead of one for all of app/NAME/")
 	fl.StringArrayVar(&f.trusted, "trusted-address", []string{"127.0.0.1/32"},
 		"network from which nginx connects to Grove; repeatable")
-	f.command = c
 	return c
 }
 
@@ -50,7 +48,7 @@ func (f *customerSetupFlags) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := refuseEmptyFlags(f.command, "policy"); err != nil {
+	if err := s.refuseEmptyFlags("policy"); err != nil {
 		return err
 	}
 	if f.policy == "" {

@@ -43,7 +43,6 @@ func newIdentityShow(env *process.Env) *cobra.Command {
 type offboardFlags struct {
 	disable, dryRun, yes bool
 	expect               int
-	changed              func(flag string) bool
 }
 
 func newIdentityOffboard(env *process.Env) *cobra.Command {
@@ -54,13 +53,12 @@ func newIdentityOffboard(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	fl.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	fl.IntVar(&f.expect, "expect", 0, "with -yes: do nothing unless exactly this number of tokens would end")
-	f.changed = fl.Changed
 	return c
 }
 
 func (f *offboardFlags) run(s *session, args []string) error {
 	switch {
-	case f.changed("expect") && !f.yes:
+	case s.flags.Changed("expect") && !f.yes:
 		return errors.New("-expect needs -yes")
 	case !f.dryRun && !f.yes && !s.canConfirm():
 		return errNoTerminal
@@ -70,7 +68,7 @@ func (f *offboardFlags) run(s *session, args []string) error {
 		return err
 	}
 	path, body := ownersPath+id+"/offboard", map[string]any{"disable": f.disable}
-	if f.changed("expect") {
+	if s.flags.Changed("expect") {
 		body["expect"] = f.expect
 	}
 	if f.dryRun || !f.yes {

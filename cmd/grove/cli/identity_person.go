@@ -17,7 +17,6 @@ import (
 type personFlags struct {
 	person.Request
 	askPassword bool
-	command     *cobra.Command
 }
 
 func newIdentityAddPerson(env *process.Env) *cobra.Command {
@@ -33,7 +32,6 @@ func newIdentityAddPerson(env *process.Env) *cobra.Command {
 	fl.StringArrayVar(&f.Groups, "group", nil, "internal group to join; repeatable")
 	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method for which to generate a key")
 	fl.BoolVar(&f.askPassword, "ask-password", false, "read the password from the terminal or from standard input")
-	f.command = c
 	return c
 }
 
@@ -57,7 +55,7 @@ func (f *personFlags) run(s *session, args []string) error {
 // complete validates the flags before anything is written, and asks for the password.
 func (f *personFlags) complete(s *session, name string) error {
 	f.Name = name
-	if err := refuseEmptyFlags(f.command, "account", "method", "passcodes"); err != nil {
+	if err := s.refuseEmptyFlags("account", "method", "passcodes"); err != nil {
 		return err
 	}
 	switch {

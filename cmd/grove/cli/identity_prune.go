@@ -19,7 +19,6 @@ const prunePath = ownersPath + "prune"
 type pruneFlags struct {
 	unusedFor, method string
 	dryRun, yes       bool
-	changed           func(flag string) bool
 }
 
 func newIdentityPrune(env *process.Env) *cobra.Command {
@@ -30,7 +29,6 @@ func newIdentityPrune(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.method, "method", "", "only the entities of the login method with this path or accessor")
 	fl.BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	fl.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	f.changed = fl.Changed
 	return c
 }
 
@@ -42,7 +40,7 @@ func (f *pruneFlags) run(s *session, _ []string) (err error) {
 		return errNoTerminal
 	}
 	body := map[string]any{"unused_for": f.unusedFor}
-	if f.changed("method") {
+	if s.flags.Changed("method") {
 		if body["mount_accessor"], err = s.methodAccessor(f.method); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
@@ -61,25 +62,21 @@ func newMountList(env *process.Env, m mountClass) *cobra.Command {
 func newMountEnable(env *process.Env, m mountClass) *cobra.Command {
 	f := &mountFlags{}
 	var plugin string
-	var c *cobra.Command
-	c = clientCommand(env, "enable TYPE", "Enable a "+m.helpName,
+	c := clientCommand(env, "enable TYPE", "Enable a "+m.helpName,
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			kind := strings.TrimSpace(args[0])
 			if kind == "plugin" && plugin != "" {
 				kind = plugin
 			}
 			at := cmp.Or(s.mountPath(f.path), kind)
-			config, err := f.config(c)
-			if err != nil {
-				return err
-			}
+			config := f.config(s.flags)
 			body := map[string]any{"type": kind, "description": f.description, "config": config}
 			if options, ok := config["options"]; ok { // tune has them among the settings, enable beside them
 				body["options"] = options
 				delete(config, "options")
 			}
 			for _, name := range []string{"local", "seal-wrap"} {
-				if on, err := c.Flags().GetBool(name); err == nil && on {
+				if on, err := s.flags.GetBool(name); err == nil && on {
 					body[strings.ReplaceAll(name, "-", "_")] = true
 				}
 			}
@@ -117,10 +114,7 @@ func newMountTune(env *process.Env, m mountClass) *cobra.Command {
 	c = clientCommand(env, "tune PATH", "Change the settings of a "+m.helpName,
 		cobra.ExactArgs(1), func(s *session, args []string) error {
 			at := s.mountPath(args[0])
-			body, err := f.config(c)
-			if err != nil {
-				return err
-			}
+			body := f.config(s.flags)
 			if c.Flags().Changed("description") {
 				body["description"] = f.description
 			}
@@ -203,22 +197,15 @@ func (f *mountFlags) register(c *cobra.Command, m mountClass) {
 }
 
 // config returns the API fields for the tuning flags that were set.
-func (f *mountFlags) config(c *cobra.Command) (map[string]any, error) {
+func (f *mountFlags) config(fl *pflag.FlagSet) map[string]any {
 	config, lockout := map[string]any{}, map[string]any{}
-	fl := c.Flags()
-	var failed error
-	take := func(into map[string]any, field, flag string, read func(string) (any, error)) {
-		if fl.Changed(flag) && failed == nil {
-			into[field], failed = read(flag)
-		}
-	}
-	text := func(flag string) (any, error) { return fl.GetString(flag) }
 	for _, o := range mountOptions {
-		read := text
-		if o.list {
-			read = func(flag string) (any, error) { return fl.GetStringArray(flag) }
+		field := strings.ReplaceAll(o.name, "-", "_")
+		if fl.Changed(o.name) && o.list {
+			config[field], _ = fl.GetStringArray(o.name) // register has given it this type
+		} else if fl.Changed(o.name) {
+			config[field] = fl.Lookup(o.name).Value.String()
 		}
-		take(config, strings.ReplaceAll(o.name, "-", "_"), o.name, read)
 	}
 	options := map[string]string{}
 	maps.Copy(options, f.options)
@@ -229,10 +216,12 @@ func (f *mountFlags) config(c *cobra.Command) (map[string]any, error) {
 		config["options"] = options
 	}
 	for _, o := range lockoutOptions {
-		take(lockout, o.name, o.flag, text)
+		if fl.Changed(o.flag) {
+			lockout[o.name] = fl.Lookup(o.flag).Value.String()
+		}
 	}
 	if len(lockout) > 0 {
 		config["user_lockout_config"] = lockout
 	}
-	return config, failed
+	return config
 }

@@ -41,15 +41,9 @@ const rootAttemptPath = "sys/generate-root/attempt"
 // sends the key back.
 func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	f := &generateRootFlags{}
-	var c *cobra.Command
-	c = clientCommand(env, "generate-root [KEY]",
+	c := clientCommand(env, "generate-root [KEY]",
 		"Generate a root token with unseal keys, or with access to a node's data directory",
-		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			if f.dir == "" && len(f.config) == 0 && !c.Flags().Changed("ttl") {
-				f.ttl = "" // the node chooses, by the kind of key
-			}
-			return f.run(s, args, c.Flags().Changed("address"))
-		})
+		cobra.MaximumNArgs(1), f.run)
 	c.Long = "Generate a root token without logging in. Run the command on the machine of a running node, " +
 		"as root or as the node's user. " +
 		"The node's address is read from the data directory, unless -address is given. The token cannot be renewed. " +
@@ -73,12 +67,15 @@ func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	return c
 }
 
-func (f *generateRootFlags) run(s *session, args []string, addressed bool) error {
+func (f *generateRootFlags) run(s *session, args []string) error {
+	if f.dir == "" && len(f.config) == 0 && !s.flags.Changed("ttl") {
+		f.ttl = "" // the node chooses, by the kind of key
+	}
 	switch {
 	case f.dir != "" || len(f.config) > 0:
 		return server.UseSeal(f.config, s.env, func(keeper *seal.Keeper, configuredDir string) error {
 			f.dir = cmp.Or(f.dir, configuredDir)
-			return f.generate(s, addressed, keeper)
+			return f.generate(s, keeper)
 		})
 	case f.decode != "":
 		if f.ttl != "" {
@@ -110,13 +107,13 @@ func (f *generateRootFlags) run(s *session, args []string, addressed bool) error
 	return s.printRootStatus(s.updateRoot(nonce, key, f.ttl))
 }
 
-// generate runs all steps of a root generation. addressed is true if -address was given.
-func (f *generateRootFlags) generate(s *session, addressed bool, keeper *seal.Keeper) (err error) {
+// generate runs all steps of a root generation.
+func (f *generateRootFlags) generate(s *session, keeper *seal.Keeper) (err error) {
 	addr, err := cluster.APIAddr(f.dir)
 	if err != nil {
 		return explainPermissionError(err)
 	}
-	if !addressed && addr != "" {
+	if !s.flags.Changed("address") && addr != "" {
 		s.client.Addr = addr
 	}
 	if err := s.cancelRoot(); err != nil {

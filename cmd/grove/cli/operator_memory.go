@@ -18,10 +18,9 @@ const memoryPath = "sys/grove/memory"
 
 func newOperatorMemory(env *process.Env) *cobra.Command {
 	var budget string
-	var c *cobra.Command
-	c = clientCommand(env, "memory", "Show or set the memory budget of the cluster",
+	c := clientCommand(env, "memory", "Show or set the memory budget of the cluster",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			if c.Flags().Changed("budget") {
+			if s.flags.Changed("budget") {
 				if _, err := s.put("setting the memory budget",
 					memoryPath, map[string]any{"budget": budget}); err != nil {
 					return err

@@ -91,7 +91,7 @@ func (f *rekeyFlags) runRekey(s *session, args []string) error {
 // start one, so that needs Vault's flag -target, or keys that are the seal. Otherwise a stranger could
 // divert the rekey in one step.
 func (f *rekeyFlags) joinsAttempt(s *session) bool {
-	if !f.split.command.Flags().Changed("target") {
+	if !s.flags.Changed("target") {
 		node, err := s.get("reading the seal", "sys/grove/cluster")
 		if err != nil || node.Fields["seal"] != fsm.ShamirSeal {
 			return false

@@ -21,7 +21,6 @@ const exitDenied = 3
 type policyTestFlags struct {
 	policies []string
 	texts    map[string]*string
-	changed  func(flag string) bool
 }
 
 var policyTestTexts = []struct{ flag, field, usage string }{
@@ -44,7 +43,6 @@ func newPolicyTest(env *process.Env) *cobra.Command {
 	for _, t := range policyTestTexts {
 		f.texts[t.field] = c.Flags().String(t.flag, "", t.usage)
 	}
-	f.changed = c.Flags().Changed
 	return c
 }
 
@@ -76,7 +74,7 @@ func (f *policyTestFlags) run(s *session, args []string) error {
 func (f *policyTestFlags) body(s *session, args []string) (body map[string]any, err error) {
 	body = map[string]any{"capability": args[0], "path": strings.TrimPrefix(strings.TrimPrefix(args[1], "/v1/"), "/")}
 	for _, t := range policyTestTexts {
-		if f.changed(t.flag) {
+		if s.flags.Changed(t.flag) {
 			body[t.field] = *f.texts[t.field]
 		}
 	}

@@ -52,9 +52,8 @@ type autopilotFlags struct {
 
 func newAutopilotSet(env *process.Env) *cobra.Command {
 	f := &autopilotFlags{}
-	var c *cobra.Command
-	c = clientCommand(env, "set-config", "Change the configuration of the autopilot",
-		cobra.NoArgs, func(s *session, _ []string) error { return f.run(s, c) })
+	c := clientCommand(env, "set-config", "Change the configuration of the autopilot",
+		cobra.NoArgs, f.run)
 	c.Long = "Change the configuration of the autopilot, for all nodes. Omitted settings are unchanged."
 	fl := c.Flags()
 	fl.BoolVar(&f.cleanup, "cleanup-dead-servers", false,
@@ -71,7 +70,7 @@ func newAutopilotSet(env *process.Env) *cobra.Command {
 }
 
 // run sends the flags that were given.
-func (f *autopilotFlags) run(s *session, c *cobra.Command) error {
+func (f *autopilotFlags) run(s *session, _ []string) error {
 	body := map[string]any{}
 	for flag, v := range map[string]any{
 		"cleanup-dead-servers": f.cleanup, "last-contact-threshold": f.lastContact.String(),
@@ -79,7 +78,7 @@ func (f *autopilotFlags) run(s *session, c *cobra.Command) error {
 		"max-trailing-logs":                  f.trailing, "min-quorum": f.quorum,
 		"server-stabilization-time": f.stable.String(),
 	} {
-		if c.Flags().Changed(flag) {
+		if s.flags.Changed(flag) {
 			body[strings.ReplaceAll(flag, "-", "_")] = v
 		}
 	}

@@ -17,7 +17,6 @@ type revokeFlags struct {
 	mode, filter   string
 	dryRun, yes    bool
 	expect         uint64
-	changed        func(flag string) bool
 }
 
 func newTokenRevoke(env *process.Env) *cobra.Command {
@@ -25,10 +24,10 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "revoke [TOKEN | ACCESSOR]",
 		"Revoke a token, or all that match a filter, with their descendants",
 		cobra.MaximumNArgs(1), func(s *session, args []string) error {
-			if f.changed("filter") {
+			if s.flags.Changed("filter") {
 				return f.revokeByFilter(s, args)
 			}
-			path, body, err := f.request(args)
+			path, body, err := f.request(s, args)
 			if err != nil {
 				return err
 			}
@@ -54,15 +53,14 @@ children and leases. A dry run and -expect do not count those that are not adopt
 	fl.BoolVar(&f.yes, "yes", false, "with -filter: do not ask for confirmation")
 	fl.Uint64Var(&f.expect, "expect", 0,
 		"with -filter and -yes: revoke nothing unless this is the number of tokens, with descendants")
-	f.changed = fl.Changed
 	return c
 }
 
 // request returns the API path and body for the flags and arguments.
-func (f *revokeFlags) request(args []string) (string, map[string]any, error) {
+func (f *revokeFlags) request(s *session, args []string) (string, map[string]any, error) {
 	id := tokenArg(args)
 	switch {
-	case f.changed("expect"):
+	case s.flags.Changed("expect"):
 		return "", nil, errors.New("-expect needs -filter")
 	case f.self && (f.accessor || f.mode != ""):
 		return "", nil, errors.New("-self cannot be combined with -accessor or -mode")

@@ -19,7 +19,6 @@ const keysPath = "sys/grove/keys/"
 type tokenRotateFlags struct {
 	accessor, reissue bool
 	overlap           string
-	changed           func(flag string) bool
 }
 
 func newTokenRotate(env *process.Env) *cobra.Command {
@@ -32,7 +31,6 @@ func newTokenRotate(env *process.Env) *cobra.Command {
 		"time for which the previous key still works (default 1h); 0 ends it at once")
 	fl.BoolVar(&f.reissue, "reissue", false, "replace the lost new key of a rotation whose overlap is running")
 	c.MarkFlagsMutuallyExclusive("overlap", "reissue")
-	f.changed = fl.Changed
 	return c
 }
 
@@ -42,7 +40,7 @@ func (f *tokenRotateFlags) run(s *session, args []string) error {
 		return err
 	}
 	body := map[string]any{}
-	if f.changed("overlap") {
+	if s.flags.Changed("overlap") {
 		body["overlap"] = f.overlap
 	}
 	if f.reissue {

@@ -163,7 +163,7 @@ func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 			"is the filter in quotes?")
 	case strings.TrimSpace(f.filter) == "":
 		return errors.New("-filter is empty")
-	case f.changed("expect") && !f.yes:
+	case s.flags.Changed("expect") && !f.yes:
 		return errors.New("-expect needs -yes")
 	case !f.dryRun && !f.yes && !s.canConfirm():
 		return errors.New("cannot ask for confirmation without a terminal: preview with -dry-run, and revoke with -yes")
@@ -173,7 +173,7 @@ func (f *revokeFlags) revokeByFilter(s *session, args []string) error {
 		return err
 	}
 	body := map[string]any{"filter": text}
-	if f.changed("expect") {
+	if s.flags.Changed("expect") {
 		body["expect"] = f.expect
 	}
 	switch {

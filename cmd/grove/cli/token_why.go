@@ -25,7 +25,6 @@ func newTokenWhy(env *process.Env) *cobra.Command {
 	f.texts["accessor"] = c.Flags().String("accessor", "", "ask about the descendant with this accessor")
 	f.texts["wrap_ttl"] = c.Flags().String("request-wrap-ttl", "",
 		"the request in question asks for a wrapped response with this TTL")
-	f.changed = c.Flags().Changed
 	return c
 }
 
