@@ -2,10 +2,8 @@ package database
 
 import (
 	"context"
-	"errors"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm"
 )
 
 // database is a decrypted connection, loaded for one request.
@@ -82,10 +80,10 @@ func (db *database) currentPassword(ctx context.Context) (string, error) {
 		return db.Password, nil
 	}
 	err := db.withPassword(db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
-	switch e := new(fsm.Error); {
+	switch {
 	case err == nil:
 		return db.Next, nil
-	case errors.As(err, &e) && e.Code == fsm.Invalid:
+	case isInvalid(err):
 		return db.Password, nil
 	}
 	return "", err // either password may be valid

@@ -155,8 +155,7 @@ func (s *server) withSession(ctx context.Context, d *directory, servers int, f f
 		err = f(session)
 		session.conn.Close() // an error cannot change the result
 	}
-	var serverErr *serverError
-	if errors.As(err, &serverErr) && serverErr.failover {
+	if serverErr, ok := errors.AsType[*serverError](err); ok && serverErr.failover {
 		s.backoffUntil.Store(time.Now().Add(failureBackoff).UnixNano())
 	} else {
 		s.backoffUntil.Store(0)

@@ -69,8 +69,7 @@ func (s *session) bind(name, password string) (bool, error) {
 		return true, nil
 	}
 	f := s.classifyError(err)
-	var ldapErr *ldap.Error
-	if errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork {
+	if ldapErr, ok := errors.AsType[*ldap.Error](err); ok && ldapErr.ResultCode < ldap.ErrorNetwork {
 		if _, server := serverResultCodes[ldapErr.ResultCode]; !server {
 			return false, nil
 		}

@@ -85,8 +85,7 @@ func classifyError(err error) *failure {
 
 // classOf is the class of a failed request.
 func classOf(err error) string {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.class
 	}
 	return classMalformed

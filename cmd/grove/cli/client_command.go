@@ -84,8 +84,7 @@ type request struct {
 // cannot use its content: do then prints the wrapping token and returns an error with exit code 0.
 func (s *session) do(r request) (*client.Response, error) {
 	a, err := s.call(r)
-	var exit *process.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*process.ExitError](err); ok {
 		return a, process.Exit(exit.Code, fmt.Errorf("error %s: %w", r.action, exit.Err))
 	}
 	if err == nil {

@@ -137,8 +137,7 @@ func (s *session) expandExactly(v string) (string, error) {
 
 // withoutPath removes the file name from an error. The name may be a secret that starts with "@".
 func withoutPath(err error) error {
-	var at *fs.PathError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
 		return at.Err
 	}
 	return err

@@ -116,8 +116,7 @@ func initObject(response map[string]any, threshold, recoveryThreshold int) map[s
 // initStatus exits with 1 on errors, because 2 means "not initialized".
 func (s *session) initStatus() error {
 	a, err := s.get("checking init status", "sys/init")
-	var exit *process.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*process.ExitError](err); ok {
 		return process.Exit(1, exit.Err)
 	}
 	if err != nil {

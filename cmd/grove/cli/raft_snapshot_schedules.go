@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -39,7 +37,7 @@ func newSnapshotSchedules(env *process.Env) *cobra.Command {
 func (s *session) readSchedules() ([]any, error) {
 	rows := []any{}
 	a, err := s.client.Call(s.ctx, "LIST", schedulesPath+"config", nil, nil)
-	if api := new(client.APIError); errors.As(err, &api) && api.Status == http.StatusNotFound {
+	if hasStatus(err, http.StatusNotFound) {
 		return rows, nil
 	}
 	var list struct{ Keys []string }

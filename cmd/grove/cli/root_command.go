@@ -30,8 +30,7 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 		return 0
 	}
 	code := 1
-	var exit *process.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*process.ExitError](err); ok {
 		code = exit.Code
 	}
 	if file, ok := errors.AsType[*fs.PathError](err); ok && textfile.UnexpandedPath(file.Path) != "" {

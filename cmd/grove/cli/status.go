@@ -21,8 +21,7 @@ func newStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "status", "Show the status of the node and its cluster",
 		cobra.NoArgs, func(s *session, _ []string) error {
 			whole, rows, err := s.status()
-			var exit *process.ExitError
-			if errors.As(err, &exit) {
+			if exit, ok := errors.AsType[*process.ExitError](err); ok {
 				return process.Exit(1, exit.Err)
 			}
 			if err != nil {

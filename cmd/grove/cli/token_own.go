@@ -93,10 +93,7 @@ func (s *session) sendInScope(r request, send func(request) (*client.Response, e
 	return a, err
 }
 
-func isForbidden(err error) bool {
-	refusal, ok := errors.AsType[*client.APIError](err)
-	return ok && refusal.Status == http.StatusForbidden
-}
+func isForbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
 
 func revokedNothing(a *client.Response) bool {
 	var report struct{ Data struct{ Matched *int } }

@@ -148,7 +148,7 @@ func (s *session) listTokens(query url.Values) (*client.Response, error) {
 		r.body[name] = query.Get(name)
 	}
 	a, err := s.do(r)
-	if refusal, ok := errors.AsType[*client.APIError](err); ok && refusal.Status == http.StatusMethodNotAllowed {
+	if hasStatus(err, http.StatusMethodNotAllowed) {
 		return nil, process.Exit(2,
 			errors.New("the server is too old to search for a text: use -filter, or upgrade the server"))
 	}

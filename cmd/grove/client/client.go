@@ -182,8 +182,7 @@ func contentType(method string) string {
 // explainConnectionError wraps a connection error, with a hint if the server does not use TLS.
 func explainConnectionError(err error) error {
 	var record tls.RecordHeaderError
-	switch {
-	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
+	if errors.As(err, &record) || strings.Contains(err.Error(), "server gave HTTP response to HTTPS client") {
 		return fmt.Errorf("cannot reach the server: %w\n\nThe server uses plain HTTP: "+
 			"use -address=http://… or VAULT_ADDR=http://…", err)
 	}

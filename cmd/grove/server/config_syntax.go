@@ -78,8 +78,7 @@ func parseHCL(text string) (items []item, err error) {
 var anyPosition = regexp.MustCompile(`\bat (\d+):(\d+)\b`)
 
 func withPosition(err error) error {
-	var at *parser.PosError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*parser.PosError](err); ok {
 		return positionOf(at.Pos).errorf("%v", at.Err)
 	}
 	if m := anyPosition.FindStringSubmatch(err.Error()); m != nil {
@@ -168,8 +167,7 @@ func parseJSON(text string) ([]item, error) {
 	var at *positionError
 	if err != nil && !errors.As(err, &at) {
 		offset := r.d.InputOffset()
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			offset = max(offset, syntax.Offset-1)
 		}
 		err = r.position(offset).errorf("%v", err)

@@ -292,8 +292,7 @@ func (d *devCluster) checkRoot(ctx context.Context) error {
 		return nil
 	}
 	_, err := d.client().Call(ctx, http.MethodGet, "auth/token/lookup-self", nil, nil)
-	var api *client.APIError
-	if errors.As(err, &api) && api.Status == http.StatusForbidden {
+	if api, ok := errors.AsType[*client.APIError](err); ok && api.Status == http.StatusForbidden {
 		return fmt.Errorf("-dev-data=%s: the cluster in this folder does not know the given root token",
 			d.flags.devData)
 	}

@@ -160,8 +160,7 @@ func (in *instance) fillAdvertise(c *nodeConfig) {
 func ExplainStartError(err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		var op *net.OpError
-		if errors.As(err, &op) && op.Addr != nil {
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
 			return fmt.Errorf("%s is in use by another process", op.Addr)
 		}
 		return fmt.Errorf("the address is in use by another process: %w", err)
