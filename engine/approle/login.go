@@ -1,6 +1,7 @@
 package approle
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -187,11 +188,8 @@ func addressError(rq *engine.Request, owner string) error {
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	r, err := loadRole(rq.Storage, rec.Login.Data)
-	if err == nil && r == nil {
-		err = engine.Invalid("role %q does not exist during renewal", rec.Login.Data)
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if r == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.Invalid("role %q does not exist during renewal", rec.Login.Data))
 	}
 	return r.RenewalTTLs(), nil
 }

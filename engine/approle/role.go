@@ -68,11 +68,8 @@ func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
-	if err == nil && r == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	return &engine.Response{Data: r.show()}, nil
 }

@@ -1,6 +1,7 @@
 package approle
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -47,11 +48,8 @@ func (s fieldPath) ops() ops {
 
 func (s fieldPath) read(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
-	if err == nil && r == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	all, data := r.show(), map[string]any{}
 	// On these paths an empty CIDR list is rendered as null.
@@ -73,11 +71,8 @@ func (s fieldPath) read(_ context.Context, rq *engine.Request) (*engine.Response
 
 func (s fieldPath) write(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
-	if err == nil && r == nil {
-		err = engine.Missing("unsupported path: role %q does not exist", roleName(rq))
-	}
-	if err != nil {
-		return nil, err
+	if r == nil {
+		return nil, cmp.Or(err, engine.Missing("unsupported path: role %q does not exist", roleName(rq)))
 	}
 	if !slices.ContainsFunc(s.fields, rq.Has) {
 		if strings.Contains(s.name, "cidr") {

@@ -1,6 +1,7 @@
 package approle
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -70,12 +71,9 @@ func (r *role) deleteSecret(rq *engine.Request, sum string, s *secretEntry) {
 
 func listSecrets(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
-	if err == nil && r == nil {
+	if r == nil {
 		// Status 400, as in Vault. A 404 without a message means an empty list.
-		err = engine.Invalid("role %q does not exist", roleName(rq))
-	}
-	if err != nil {
-		return nil, err
+		return nil, cmp.Or(err, engine.Invalid("role %q does not exist", roleName(rq)))
 	}
 	return &engine.Response{Keys: rq.Storage.List("accessor/" + r.name + "/")}, nil
 }

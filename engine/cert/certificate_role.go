@@ -44,11 +44,8 @@ func deleteEntry(_ context.Context, rq *engine.Request) (*engine.Response, error
 
 func readEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	e, err := loadEntry(rq.Storage, nameOf(rq))
-	if err == nil && e == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if e == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{
 		"certificate": e.Certificate, "display_name": e.DisplayName, "required_extensions": nonNil(e.Required),

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -161,11 +162,8 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 // StoredTTLs returns the TTLs that a renewal would have, without asking another system.
 func (method) StoredTTLs(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	e, err := loadEntry(rq.Storage, rec.Login.Role())
-	if err == nil && e == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if e == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.ErrNotFound)
 	}
 	return e.RenewalTTLs(), nil
 }

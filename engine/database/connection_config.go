@@ -2,6 +2,7 @@ package database
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -38,13 +39,10 @@ func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plug
 
 // loadConfig loads and decrypts a connection. It fails if the connection does not exist.
 func loadConfig(rq *engine.Request, name string) (*config, *account, error) {
-	c := &config{}
-	ok, err := rq.Storage.Load(configPrefix+name, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !ok {
-		return nil, nil, engine.Invalid("there is no connection %q: write %sconfig/%s first", name, rq.Mount.Path, name)
+	c, err := engine.LoadOrNil(rq.Storage, configPrefix+name, &config{})
+	if c == nil {
+		return nil, nil, cmp.Or(err,
+			engine.Invalid("there is no connection %q: write %sconfig/%s first", name, rq.Mount.Path, name))
 	}
 	a, err := c.account(rq, name)
 	return c, a, err

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -28,12 +29,9 @@ func loadRole(rq *engine.Request, name string) (*role, error) {
 }
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if !existsIn(rolePrefix)(rq) {
-		return nil, engine.ErrNotFound
-	}
-	r, err := loadRole(rq, rq.Text("name"))
-	if err != nil {
-		return nil, err
+	r, err := engine.LoadOrNil(rq.Storage, rolePrefix+rq.Text("name"), &role{})
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	return &engine.Response{Data: map[string]any{
 		"db_name": r.DB, "creation_statements": engine.OrEmpty(r.Creation),

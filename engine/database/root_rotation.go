@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -17,12 +18,9 @@ const rotationTimeout = time.Minute
 // reset makes every node reconnect to the database.
 func reset(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
-	c := &config{}
-	switch ok, err := rq.Storage.Load(configPrefix+name, c); {
-	case err != nil:
-		return nil, err
-	case !ok:
-		return nil, engine.Invalid("there is no connection %q", name)
+	c, err := engine.LoadOrNil(rq.Storage, configPrefix+name, &config{})
+	if c == nil {
+		return nil, cmp.Or(err, engine.Invalid("there is no connection %q", name))
 	}
 	c.Resets++
 	return nil, rq.Storage.Save(configPrefix+name, c)

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -52,12 +53,9 @@ func loadStatic(rq *engine.Request, name string) (*staticRole, error) {
 }
 
 func readStatic(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if !existsIn(staticPrefix)(rq) {
-		return nil, engine.ErrNotFound
-	}
-	s, err := loadStatic(rq, rq.Text("name"))
-	if err != nil {
-		return nil, err
+	s, err := engine.LoadOrNil(rq.Storage, staticPrefix+rq.Text("name"), &staticRole{})
+	if s == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{
 		"db_name": s.DB, "username": s.Username, "rotation_period": int64(s.Period / time.Second),

@@ -1,6 +1,7 @@
 package github
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tokengrove/grove/engine"
@@ -29,11 +30,8 @@ func loadConfig(tx *engine.Tx) (*config, error) {
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq.Storage)
-	if err == nil && c == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if c == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{"organization": c.Organization, "organization_id": c.OrganizationID, "base_url": c.BaseURL}
 	c.Show(data)

@@ -1,6 +1,7 @@
 package github
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -57,10 +58,8 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 func (m *method) authenticate(ctx context.Context, rq *engine.Request, text string) (*member, error) {
 	c, err := loadConfig(rq.Storage)
 	switch {
-	case err != nil:
-		return nil, err
 	case c == nil:
-		return nil, engine.Invalid("configuration has not been set")
+		return nil, cmp.Or(err, engine.Invalid("configuration has not been set"))
 	case len(text) > maxToken, strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil, engine.ErrForbidden
 	}
@@ -160,11 +159,8 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 // StoredTTLs returns the TTLs that a renewal would have, without asking another system.
 func (*method) StoredTTLs(_ context.Context, rq *engine.Request, _ *token.Record) (engine.RenewalTTLs, error) {
 	c, err := loadConfig(rq.Storage)
-	if err == nil && c == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if c == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.ErrNotFound)
 	}
 	return c.RenewalTTLs(), nil
 }

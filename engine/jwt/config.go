@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -60,11 +61,8 @@ func loadConfig(rq *engine.Request) (*config, error) {
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
-	if err == nil && c == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if c == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	return &engine.Response{Data: map[string]any{
 		"oidc_discovery_url": c.Keys.DiscoveryURL, "oidc_discovery_ca_pem": c.Keys.DiscoveryCA,

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,8 @@ import (
 // without a token from a trusted issuer learns nothing about roles.
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
-	switch {
-	case err != nil:
-		return nil, err
-	case c == nil:
-		return nil, engine.Invalid("could not load configuration")
+	if c == nil {
+		return nil, cmp.Or(err, engine.Invalid("could not load configuration"))
 	}
 	name, text := requestedRole(rq, c), strings.TrimSpace(rq.Text("jwt"))
 	switch {
@@ -182,11 +180,8 @@ func (i *identity) groupSource() string {
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	r, err := loadRole(rq, rec.Login.Data)
-	if err == nil && r == nil {
-		err = engine.Invalid("role %s does not exist during renewal", rec.Login.Data)
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if r == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.Invalid("role %s does not exist during renewal", rec.Login.Data))
 	}
 	return r.RenewalTTLs(), nil
 }

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -22,10 +23,8 @@ const maxRedirectURI = 2048
 func (m *method) authURL(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	switch {
-	case err != nil:
-		return nil, err
 	case c == nil:
-		return nil, engine.Invalid("could not load configuration")
+		return nil, cmp.Or(err, engine.Invalid("could not load configuration"))
 	case !c.oidcEnabled():
 		return nil, engine.Invalid("OIDC login is not configured for this mount")
 	}

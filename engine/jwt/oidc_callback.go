@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -71,10 +72,8 @@ func (f *flow) reject(err error) (*engine.Response, error) {
 func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
 	switch {
-	case err != nil:
-		return nil, err
 	case c == nil:
-		return nil, engine.Invalid(loginFailed + " Could not load configuration.")
+		return nil, cmp.Or(err, engine.Invalid(loginFailed+" Could not load configuration."))
 	case c.Client.Mode != modeFormPost:
 		return &engine.Response{Status: 405}, nil
 	}
@@ -121,10 +120,8 @@ type flow struct {
 func (m *method) resumeFlow(ctx context.Context, rq *engine.Request) (*flow, error) {
 	c, err := loadConfig(rq)
 	switch {
-	case err != nil:
-		return nil, err
 	case c == nil:
-		return nil, engine.Invalid(loginFailed + " Could not load configuration.")
+		return nil, cmp.Or(err, engine.Invalid(loginFailed+" Could not load configuration."))
 	case !c.oidcEnabled():
 		return nil, engine.Invalid("OIDC login is not configured for this mount")
 	}

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -80,11 +81,8 @@ func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error)
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq, roleName(rq))
-	if err == nil && r == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{
 		"role_type": r.Type, "expiration_leeway": engine.Whole(r.Leeways.Expiration),

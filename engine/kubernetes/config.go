@@ -47,11 +47,8 @@ func loadConfig(rq *engine.Request) (*config, error) {
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq)
-	if err == nil && c == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if c == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	keys := c.Keys
 	if keys == nil {

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"maps"
 
@@ -22,11 +23,8 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 		return nil, engine.Invalid("missing jwt")
 	}
 	c, err := loadConfig(rq)
-	if err == nil && c == nil {
-		err = engine.Invalid("could not load backend configuration: write config first")
-	}
-	if err != nil {
-		return nil, err
+	if c == nil {
+		return nil, cmp.Or(err, engine.Invalid("could not load backend configuration: write config first"))
 	}
 	keys, err := c.publicKeys()
 	if err != nil {
@@ -114,11 +112,8 @@ func (r *role) newLogin(a *account, name string) *engine.Login {
 // Renew implements engine.Method. The role must still exist, and its current TTLs apply.
 func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	r, err := loadRole(rq.Storage, rec.Login.Data)
-	if err == nil && r == nil {
-		err = engine.Invalid("role %q does not exist during renewal", rec.Login.Data)
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if r == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.Invalid("role %q does not exist during renewal", rec.Login.Data))
 	}
 	return r.RenewalTTLs(), nil
 }

@@ -45,11 +45,8 @@ func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, rq.Text("name"))
-	if err == nil && r == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	if r == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{
 		"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces,

@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -27,10 +28,8 @@ const bindFailed = "ldap operation failed: failed to bind as user"
 func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	c, err := loadConfig(rq.Storage)
 	switch {
-	case err != nil:
-		return nil, err
 	case c == nil:
-		return nil, engine.Invalid("auth method not configured")
+		return nil, cmp.Or(err, engine.Invalid("auth method not configured"))
 	case !engine.AddressAllowed(c.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
@@ -205,11 +204,8 @@ func (s *session) loadGroups(user *member, name string) error {
 // policies.
 func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	c, err := loadConfig(rq.Storage)
-	if err == nil && c == nil {
-		err = engine.Invalid("auth method not configured")
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if c == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.Invalid("auth method not configured"))
 	}
 	d, err := c.open(rq)
 	switch {
@@ -247,11 +243,8 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 // StoredTTLs returns the TTLs that a renewal would have, without asking another system.
 func (*method) StoredTTLs(_ context.Context, rq *engine.Request, _ *token.Record) (engine.RenewalTTLs, error) {
 	c, err := loadConfig(rq.Storage)
-	if err == nil && c == nil {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return engine.RenewalTTLs{}, err
+	if c == nil {
+		return engine.RenewalTTLs{}, cmp.Or(err, engine.ErrNotFound)
 	}
 	return c.RenewalTTLs(), nil
 }

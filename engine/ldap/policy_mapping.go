@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -75,13 +76,9 @@ func (m mapping) read(_ context.Context, rq *engine.Request) (*engine.Response, 
 	if err != nil {
 		return nil, err
 	}
-	e := new(entry)
-	ok, err := rq.Storage.Load(key, e)
-	if err == nil && !ok {
-		err = engine.ErrNotFound
-	}
-	if err != nil {
-		return nil, err
+	e, err := engine.LoadOrNil(rq.Storage, key, new(entry))
+	if e == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{"policies": e.Policies}
 	if m == users {

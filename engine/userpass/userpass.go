@@ -5,6 +5,7 @@
 package userpass
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -93,11 +94,8 @@ func listUsers(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 
 func readUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	u, err := loadUser(rq, userName(rq))
-	if err != nil {
-		return nil, err
-	}
 	if u == nil {
-		return nil, engine.ErrNotFound
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{}
 	u.Show(data)

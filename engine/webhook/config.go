@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
@@ -86,25 +87,18 @@ func replacedConfigs(rq *engine.Request, l *engine.Lease) (found []*config) {
 
 // deliveryConfig returns the current configuration or, if there is none, the last deleted one.
 func deliveryConfig(rq *engine.Request) (*config, error) {
-	if configured(rq) {
-		return loadConfig(rq)
+	if !configured(rq) {
+		if c, err := engine.LoadOrNil(rq.Storage, retiredKey, &config{}); c != nil || err != nil {
+			return c, err
+		}
 	}
-	c := &config{}
-	ok, err := rq.Storage.Load(retiredKey, c)
-	if err == nil && !ok {
-		return loadConfig(rq)
-	}
-	return c, err
+	return loadConfig(rq)
 }
 
 func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	c := &config{}
-	ok, err := rq.Storage.Load(configKey, c)
-	switch {
-	case err != nil:
-		return nil, err
-	case !ok:
-		return nil, engine.ErrNotFound
+	c, err := engine.LoadOrNil(rq.Storage, configKey, &config{})
+	if c == nil {
+		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	return &engine.Response{Data: c.data()}, nil
 }
