@@ -40,6 +40,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
 )
 
 // Cache sizes per node.
@@ -60,13 +61,10 @@ type method struct {
 func New() engine.Method { return newMethod(time.Now) }
 
 func newMethod(clock func() time.Time) *method {
-	m := &method{clock: clock, timeout: requestTimeout}
+	m := &method{clock: clock, timeout: requestTimeout, exchanges: cache.NewLRU[digest, *exchange](maxExchanges)}
 	var err error
 	if m.sources, err = lru.NewWithEvict(maxSources,
 		func(_ digest, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
-		panic(err) // the size is positive
-	}
-	if m.exchanges, err = lru.New[digest, *exchange](maxExchanges); err != nil {
 		panic(err) // the size is positive
 	}
 	return m

@@ -24,6 +24,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
 )
 
 // method implements engine.Method.
@@ -32,13 +33,7 @@ type method struct {
 }
 
 // New returns the LDAP login method.
-func New() engine.Method {
-	servers, err := lru.New[string, *server](maxServers)
-	if err != nil {
-		panic(err) // the size is positive
-	}
-	return &method{servers}
-}
+func New() engine.Method { return &method{cache.NewLRU[string, *server](maxServers)} }
 
 type ops = map[engine.Operation]engine.Handler
 

@@ -145,7 +145,7 @@ var libraries = map[string][]string{
 	// How often keys are fetched.
 	"golang.org/x/time": {"cluster", "engine/jwt"},
 	// Bounded caches.
-	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal/transit", "engine/internal/pki"},
+	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal"},
 	// AES key wrap with padding, for the import of transit keys.
 	"github.com/tink-crypto/tink-go/v2/kwp": {"cmd", "engine/internal/transit"},
 	// Filters, DNs, BER.

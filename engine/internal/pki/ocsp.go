@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ocsp"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -143,7 +144,7 @@ type ocspLane struct {
 }
 
 func newOCSPLane(work engine.Work, responses int) ocspLane {
-	return ocspLane{work, newLRU[ocspStatement, signedOCSP](responses)}
+	return ocspLane{work, cache.NewLRU[ocspStatement, signedOCSP](responses)}
 }
 
 func (i *issuer) signOCSP(rq *engine.Request, s ocspStatement, lifetime time.Duration) ([]byte, error) {

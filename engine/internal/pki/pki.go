@@ -19,6 +19,7 @@ import (
 	"sync"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
 )
 
 //go:embed reference.yaml
@@ -26,8 +27,8 @@ var reference string
 
 // Engine is the PKI engine. Its fields are caches of one node.
 type Engine struct {
-	authorities entryCache[authority]
-	roles       entryCache[role]
+	authorities cache.Entries[authority]
+	roles       cache.Entries[role]
 
 	crlMu                   sync.Mutex // keeps an earlier CRL from replacing a later one
 	storedOCSP, unknownOCSP ocspLane
@@ -36,7 +37,7 @@ type Engine struct {
 // New returns the engine.
 func New() *Engine {
 	return &Engine{
-		authorities: newEntryCache[authority](256), roles: newEntryCache[role](1024),
+		authorities: cache.New[authority](256), roles: cache.New[role](1024),
 		storedOCSP: newOCSPLane(engine.PublicStatus, 8192), unknownOCSP: newOCSPLane(engine.PublicGuess, 1024),
 	}
 }

@@ -45,7 +45,7 @@ func decodeRole(stored []byte) (*role, error) {
 
 // role returns the role in the path for reading.
 func (e *Engine) role(rq *engine.Request) (*role, error) {
-	r, err := e.roles.load(rq, rolePrefix+rq.Text("role"), decodeRole)
+	r, err := e.roles.Load(rq, rolePrefix+rq.Text("role"), decodeRole)
 	if r == nil && err == nil {
 		err = engine.Invalid("unknown role: %s", rq.Text("role"))
 	}

@@ -47,7 +47,7 @@ func (k *key) entry() string { return keyPrefix + string(k.ID) }
 
 // authority returns the authority of a mount for reading.
 func (e *Engine) authority(rq *engine.Request) (*authority, error) {
-	return e.authorities.load(rq, authorityEntry, func([]byte) (*authority, error) {
+	return e.authorities.Load(rq, authorityEntry, func([]byte) (*authority, error) {
 		a, err := loadAuthority(rq.Storage)
 		if err == nil {
 			a.loaded = rq.Now

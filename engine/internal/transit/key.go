@@ -89,7 +89,7 @@ func (b *backend) findKey(rq *engine.Request, name string) (*key, error) {
 	k := &key{name: name, folder: string(folder), backend: b, rq: rq}
 	entry := settingsPrefix + k.folder
 	raw, _ := rq.Storage.Find(entry)
-	s, err := b.settings.get(idOf(rq, entry), raw, func() (s *settings, err error) {
+	s, err := b.settings.Decode(rq, entry, raw, func(raw []byte) (s *settings, err error) {
 		s = new(settings)
 		if err := json.Unmarshal(raw, s); err != nil {
 			return nil, fmt.Errorf("decoding %s: %w", entry, err)

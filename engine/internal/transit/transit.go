@@ -8,12 +8,16 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
 )
+
+// cacheSize is the number of values in each cache. An opened RSA key, the largest, takes about 10 kB.
+const cacheSize = 4096
 
 // backend implements engine.SecretsEngine for all transit mounts.
 type backend struct {
-	settings  *entryCache[settings]
-	versions  *entryCache[version]
+	settings  cache.Entries[settings]
+	versions  cache.Entries[version]
 	scans     *lru.Cache[string, scanTime] // by the UUID of the mount
 	newRSAKey func(random io.Reader, bits int) (*rsa.PrivateKey, error)
 }
@@ -21,8 +25,8 @@ type backend struct {
 // New returns the engine.
 func New() engine.SecretsEngine {
 	return &backend{
-		settings: newEntryCache[settings](), versions: newEntryCache[version](),
-		scans: newLRU[string, scanTime](), newRSAKey: rsa.GenerateKey,
+		settings: cache.New[settings](cacheSize), versions: cache.New[version](cacheSize),
+		scans: cache.NewLRU[string, scanTime](cacheSize), newRSAKey: rsa.GenerateKey,
 	}
 }
 

@@ -148,7 +148,7 @@ func (b *backend) openVersion(rq *engine.Request, entry string, t *keyType) (*ve
 	if !ok {
 		return nil, nil
 	}
-	return b.versions.get(idOf(rq, entry), raw, func() (*version, error) {
+	return b.versions.Decode(rq, entry, raw, func(raw []byte) (*version, error) {
 		var stored storedVersion
 		var s secrets
 		if err := json.Unmarshal(raw, &stored); err != nil {
