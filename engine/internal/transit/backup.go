@@ -17,11 +17,8 @@ var restoreFields = engine.Fields{"backup": engine.Text, "name": engine.Text, "f
 // safeBackupText is the size of a transaction, in which a restore must store all versions.
 const safeBackupText = 8 << 20
 
-func (b *backend) backUp(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
+func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	switch {
-	case err != nil:
-		return nil, err
 	case !k.Exportable:
 		return nil, &engine.ServerError{Text: "exporting is disallowed on the policy: the key lacks exportable"}
 	case !k.BackupAllowed:

@@ -68,11 +68,7 @@ func (b *backend) keyForEncryption(ctx context.Context, rq *engine.Request) (*ke
 	return b.generateKey(ctx, rq, settings{typ: t, Derived: derived, Convergent: rq.Boolean("convergent_encryption")})
 }
 
-func (b *backend) decrypt(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) decrypt(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	run := func(item engine.Values) (result, error) {
 		bound, err := k.bindingOf(item)
 		if err != nil {
@@ -84,11 +80,7 @@ func (b *backend) decrypt(ctx context.Context, rq *engine.Request) (*engine.Resp
 	return k.serve(ctx, operation{run: run, failed: result{"plaintext": ""}, refusesPartly: true})
 }
 
-func (b *backend) rewrap(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) rewrap(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	return k.serve(ctx, operation{run: func(item engine.Values) (result, error) {
 		bound, err := k.bindingOf(item)
 		if err != nil {

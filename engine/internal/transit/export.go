@@ -66,11 +66,7 @@ func (b *backend) export(ctx context.Context, rq *engine.Request) (*engine.Respo
 }
 
 // exportWrapped exports a key in the form that the import of another mount takes.
-func (b *backend) exportWrapped(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) exportWrapped(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	if !k.Exportable {
 		return nil, errNotExportable
 	}

@@ -41,11 +41,7 @@ func (b *backend) importKey(ctx context.Context, rq *engine.Request) (*engine.Re
 }
 
 // importVersion adds a version, or the private key of a version that has only its public key.
-func (b *backend) importVersion(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) importVersion(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	if !k.Imported {
 		return nil, engine.Invalid("import_version needs a key that was imported, and that Grove has not rotated")
 	}

@@ -2,6 +2,7 @@ package transit
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -115,6 +116,17 @@ func (b *backend) existingKey(rq *engine.Request) (*key, error) {
 		return nil, engine.Invalid("encryption key not found: there is no key %.256q", rq.Text("name"))
 	}
 	return k, err
+}
+
+// withKey returns a handler that calls h with the existing key that the request names.
+func (b *backend) withKey(h func(context.Context, *engine.Request, *key) (*engine.Response, error)) engine.Handler {
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		k, err := b.existingKey(rq)
+		if err != nil {
+			return nil, err
+		}
+		return h(ctx, rq, k)
+	}
 }
 
 var validName = regexp.MustCompile(`^\w([\w.-]*\w)?$`)

@@ -102,11 +102,7 @@ func (b *backend) generateKey(ctx context.Context, rq *engine.Request, s setting
 	return k, k.save()
 }
 
-func (b *backend) deleteKey(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) deleteKey(_ context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	if !k.DeletionAllowed {
 		return nil, engine.Invalid("deletion is not allowed for this key: set deletion_allowed in keys/%s/config", k.name)
 	}
@@ -116,11 +112,7 @@ func (b *backend) deleteKey(_ context.Context, rq *engine.Request) (*engine.Resp
 
 // changeKey returns a handler that changes an existing key, saves it and answers with its description.
 func (b *backend) changeKey(change func(context.Context, *key) error) engine.Handler {
-	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		k, err := b.existingKey(rq)
-		if err != nil {
-			return nil, err
-		}
+	return b.withKey(func(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 		if err := change(ctx, k); err != nil {
 			return nil, err
 		}
@@ -134,7 +126,7 @@ func (b *backend) changeKey(change func(context.Context, *key) error) engine.Han
 			}
 		}
 		return rs, err
-	}
+	})
 }
 
 // rotate adds a random version.

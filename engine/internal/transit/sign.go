@@ -24,11 +24,7 @@ var (
 	verifyFields = engine.Fields{"signature": engine.Text, "hmac": engine.Text}.With(inputFields, schemeFields)
 )
 
-func (b *backend) sign(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) sign(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	s, err := parseScheme(rq.Values, k.typ)
 	if err := cmp.Or(k.checkSigns(), err); err != nil {
 		return nil, err
@@ -121,11 +117,7 @@ func (k *key) pairFor(v *version, item engine.Values) (crypto.Signer, crypto.Pub
 	return private, private.Public(), nil
 }
 
-func (b *backend) verify(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) verify(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	items, _ := rq.Items()
 	s, err := parseScheme(rq.Values, k.typ)
 	op := operation{failed: result{"valid": false}}
@@ -181,11 +173,7 @@ func (k *key) verifySignature(s *scheme, item engine.Values) (bool, error) {
 	return err == nil && asInVault.verify(public, input, signature), nil
 }
 
-func (b *backend) hmac(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-	k, err := b.existingKey(rq)
-	if err != nil {
-		return nil, err
-	}
+func (b *backend) hmac(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	if _, err := engine.ParseHash(rq.Text("algorithm")); err != nil {
 		return nil, err
 	}

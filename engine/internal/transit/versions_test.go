@@ -176,7 +176,7 @@ func TestCachedVersionEndsWithARestore(t *testing.T) {
 	m.Sealer = nil // as after the restore of a foreign snapshot
 	rq := m.Request(engine.Write, "decrypt/k", values{"name": "k", "ciphertext": c})
 	rq.Mount.Restored = engine.Restore{At: m.Now, Foreign: true}
-	_, err := m.backend.decrypt(t.Context(), rq)
+	_, err := m.backend.withKey(m.backend.decrypt)(t.Context(), rq)
 	m.Fails(fsm.Unavailable, "no key", err)
 }
 
