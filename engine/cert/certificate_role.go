@@ -48,20 +48,17 @@ func readEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
 	data := map[string]any{
-		"certificate": e.Certificate, "display_name": e.DisplayName, "required_extensions": nonNil(e.Required),
-		"allowed_metadata_extensions": nonNil(e.Metadata),
+		"certificate": e.Certificate, "display_name": e.DisplayName, "required_extensions": engine.OrEmpty(e.Required),
+		"allowed_metadata_extensions": engine.OrEmpty(e.Metadata),
 	}
 	for field := range nameConstraints {
-		data[field] = nonNil(e.Allowed[field])
+		data[field] = engine.OrEmpty(e.Allowed[field])
 	}
 	e.Show(data)
 	e.Deprecated.Show(data)
 	e.OCSP.show(data)
 	return &engine.Response{Data: data}, nil
 }
-
-// nonNil returns a copy of l that JSON encodes as [] instead of null when it is empty.
-func nonNil(l []string) []string { return append([]string{}, l...) }
 
 // writeEntry creates or updates an entry.
 func writeEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {

@@ -103,10 +103,4 @@ func (e *entry) metadata(c *x509.Certificate) map[string]string {
 }
 
 // colonHex formats bytes as "0a:ff".
-func colonHex(b []byte) string {
-	parts := make([]string, len(b))
-	for i, x := range b {
-		parts[i] = hex.EncodeToString([]byte{x})
-	}
-	return strings.Join(parts, ":")
-}
+func colonHex(b []byte) string { return engine.Serial(b).String() }

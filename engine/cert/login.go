@@ -115,10 +115,8 @@ func matchEntry(rq *engine.Request, name string) (*entry, [][]*x509.Certificate,
 // aliasOf returns the name of the certificate's holder. It falls back to the SANs and then to the
 // fingerprint, because workload certificates often have no common name.
 func aliasOf(c *x509.Certificate) string {
-	for _, s := range slices.Concat(commonName(c), uris(c), c.DNSNames, c.EmailAddresses) {
-		if s != "" {
-			return s
-		}
+	if name := cmp.Or(slices.Concat(commonName(c), uris(c), c.DNSNames, c.EmailAddresses)...); name != "" {
+		return name
 	}
 	return fingerprint(c)
 }

@@ -49,7 +49,7 @@ type ocspConfig struct {
 
 func (s *ocspConfig) show(data map[string]any) {
 	data["ocsp_enabled"], data["ocsp_ca_certificates"], data["ocsp_servers_override"] = s.Enabled, s.Signers,
-		nonNil(s.Servers)
+		engine.OrEmpty(s.Servers)
 	data["ocsp_fail_open"], data["ocsp_query_all_servers"] = s.FailOpen, s.All
 	data["ocsp_this_update_max_age"], data["ocsp_max_retries"] = int64(s.MaxAge.Seconds()), s.Retries
 }

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -67,10 +68,8 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 
 // checkRoleAllowed returns an error unless role matches the connection's allowed_roles.
 func (db *database) checkRoleAllowed(role, name string) error {
-	for _, g := range db.config.AllowedRoles {
-		if engine.Glob(g, role) {
-			return nil
-		}
+	if slices.ContainsFunc(db.config.AllowedRoles, func(glob string) bool { return engine.Glob(glob, role) }) {
+		return nil
 	}
 	return engine.Invalid("%q is not an allowed role: allowed_roles of connection %q has to name it, or \"*\"",
 		role, name)

@@ -122,25 +122,14 @@ func (a *account) databaseID(c *config) string {
 // address returns the host and database from connection_url, without credentials and options.
 func (a *account) address() string {
 	var url string
-	if x, err := decodeAs[string](a.Values["connection_url"]); err == nil {
-		url = x.(string)
-	}
+	_ = json.Unmarshal(a.Values["connection_url"], &url) // not every plugin has one
 	_, rest, isURL := strings.Cut(url, "://")
 	if !isURL {
 		rest = url
 	}
-	if _, host, ok := cutLast(rest, "@"); ok {
-		rest = host
-	}
+	rest = rest[strings.LastIndex(rest, "@")+1:] // without the user and the password
 	if id, _, _ := strings.Cut(rest, "?"); strings.Trim(id, "/") != "" {
 		return id
 	}
 	return rest // the host is among the options
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }

@@ -115,10 +115,7 @@ func (s *staticRole) check(rq *engine.Request) error {
 	case s.Period < minPeriod:
 		return engine.Invalid("rotation_period %s is too short: %s or more is allowed", s.Period, minPeriod)
 	}
-	if err := checkCredentialType(rq); err != nil {
-		return err
-	}
-	return checkQuotable("username", s.Username)
+	return cmp.Or(checkCredentialType(rq), checkQuotable("username", s.Username))
 }
 
 // beginRotation stores the next password, or keeps the one of an unfinished rotation.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -110,14 +111,9 @@ func (c claims) checkBound(bound claims, globs bool) error {
 }
 
 func anyEqual(want, got []any, globs bool) bool {
-	for _, w := range want {
-		for _, g := range got {
-			if sameValue(w, g, globs) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(want, func(w any) bool {
+		return slices.ContainsFunc(got, func(g any) bool { return sameValue(w, g, globs) })
+	})
 }
 
 // sameValue reports whether two values have the same type and match. If globs is set, only strings

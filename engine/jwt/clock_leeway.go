@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -29,16 +30,10 @@ func leeway(d, fallback time.Duration) time.Duration {
 
 // validate checks the "exp", "nbf" and "iat" claims. At least one of them must be present.
 func (l leeways) validate(c claims, now time.Time) error {
-	issued, hasIssued, err := c.time("iat")
-	if err != nil {
-		return err
-	}
-	start, hasStart, err := c.time("nbf")
-	if err != nil {
-		return err
-	}
-	end, hasEnd, err := c.time("exp")
-	if err != nil {
+	issued, hasIssued, issuedErr := c.time("iat")
+	start, hasStart, startErr := c.time("nbf")
+	end, hasEnd, endErr := c.time("exp")
+	if err := cmp.Or(issuedErr, startErr, endErr); err != nil {
 		return err
 	}
 	if !hasIssued && !hasStart && !hasEnd {

@@ -67,18 +67,15 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	return &engine.Response{Data: map[string]any{
 		"oidc_discovery_url": c.Keys.DiscoveryURL, "oidc_discovery_ca_pem": c.Keys.DiscoveryCA,
 		"oidc_client_id":     c.Client.ID,
-		"oidc_response_mode": c.Client.Mode, "oidc_response_types": nonNil(c.Client.Types),
+		"oidc_response_mode": c.Client.Mode, "oidc_response_types": engine.OrEmpty(c.Client.Types),
 		"default_role":           c.DefaultRole,
-		"jwt_validation_pubkeys": nonNil(c.Keys.PublicKeys), "jwt_supported_algs": nonNil(c.Algorithms),
+		"jwt_validation_pubkeys": engine.OrEmpty(c.Keys.PublicKeys), "jwt_supported_algs": engine.OrEmpty(c.Algorithms),
 		"jwks_url":   c.Keys.JWKSURL,
 		"jwks_pairs": []string{}, "jwks_ca_pem": c.Keys.JWKSCA, "bound_issuer": c.BoundIssuer,
 		"provider_config":    map[string]any{},
 		"namespace_in_state": c.Client.NamespaceInState, "unsupported_critical_cert_extensions": []string{},
 	}}, nil
 }
-
-// nonNil returns a copy of s that JSON encodes as [] instead of null when it is empty.
-func nonNil(s []string) []string { return append([]string{}, s...) }
 
 // writeConfig replaces the configuration, so omitted fields are cleared. A JWKS or discovery URL is
 // accepted only if keys can be fetched from it.

@@ -70,10 +70,7 @@ func (*method) ResolveRole(rq *engine.Request) string {
 
 // requestedRole returns the role name of the request, or else the default role, which may be empty.
 func requestedRole(rq *engine.Request, c *config) string {
-	if name := rq.Text("role"); name != "" {
-		return strings.ToLower(name)
-	}
-	return c.DefaultRole
+	return cmp.Or(strings.ToLower(rq.Text("role")), c.DefaultRole)
 }
 
 // requireRole loads a role and fails if it does not exist.

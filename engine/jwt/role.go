@@ -140,11 +140,8 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 }
 
 func (r *role) applyType(v engine.Values) error {
-	switch r.Type = v.Text("role_type"); r.Type {
-	case "":
-		r.Type = typeOIDC
-	case typeJWT, typeOIDC:
-	default:
+	r.Type = cmp.Or(v.Text("role_type"), typeOIDC)
+	if r.Type != typeJWT && r.Type != typeOIDC {
 		return engine.Invalid("invalid 'role_type': %s: 'jwt' and 'oidc' are allowed", r.Type)
 	}
 	return nil
@@ -160,11 +157,8 @@ func (r *role) applyLeeways(v engine.Values) error {
 func (b *bounds) applyFields(v engine.Values) error {
 	engine.Set(v, "bound_audiences", &b.Audiences)
 	engine.Set(v, "bound_subject", &b.Subject)
-	switch b.Type = v.Text("bound_claims_type"); b.Type {
-	case "":
-		b.Type = boundString
-	case boundString, boundGlob:
-	default:
+	b.Type = cmp.Or(v.Text("bound_claims_type"), boundString)
+	if b.Type != boundString && b.Type != boundGlob {
 		return engine.Invalid("invalid 'bound_claims_type': %s: 'string' and 'glob' are allowed", b.Type)
 	}
 	if v.Has("bound_claims") {

@@ -50,13 +50,9 @@ func readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if c == nil {
 		return nil, cmp.Or(err, engine.ErrNotFound)
 	}
-	keys := c.Keys
-	if keys == nil {
-		keys = []string{}
-	}
 	return &engine.Response{Data: map[string]any{
 		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": len(c.Reviewer) > 0,
-		"pem_keys": keys, "issuer": c.Issuer,
+		"pem_keys": engine.OrEmpty(c.Keys), "issuer": c.Issuer,
 		"disable_iss_validation": !c.CheckIssuer, "disable_local_ca_jwt": c.DisableLocal,
 		"use_annotations_as_alias_metadata": false,
 	}}, nil

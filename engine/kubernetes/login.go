@@ -48,9 +48,7 @@ func (m *method) loginWithRole(
 	if err != nil {
 		return nil, err
 	}
-	if r == nil {
-		r = dummyRole
-	}
+	r = cmp.Or(r, dummyRole)
 	sa, err := m.authenticate(ctx, rq, c, r, text, tokenClaims)
 	switch {
 	case err != nil:

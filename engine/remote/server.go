@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,10 +105,7 @@ func (s *Server) request(ctx context.Context, c Call) (*http.Request, error) {
 	// connection.
 	rq.Header["Idempotency-Key"] = nil
 	rq.Header.Set("User-Agent", "grove")
-	rq.Header.Set("Accept", "application/json")
-	if c.Accept != "" {
-		rq.Header.Set("Accept", c.Accept)
-	}
+	rq.Header.Set("Accept", cmp.Or(c.Accept, "application/json"))
 	if c.Body != nil {
 		rq.Header.Set("Content-Type", "application/json")
 	}

@@ -112,10 +112,7 @@ func (c *config) data() map[string]any {
 }
 
 func (c *config) timeout() time.Duration {
-	if c.Timeout == 0 {
-		return defaultTimeout
-	}
-	return c.Timeout
+	return cmp.Or(c.Timeout, defaultTimeout)
 }
 
 // writeConfig creates or updates the configuration. If the first write has no secret, it generates

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -164,16 +165,9 @@ func (c *Config) validateShape() error {
 
 // withDefaults replaces zero values with their defaults.
 func (c Config) withDefaults() Config {
-	or := func(d *time.Duration, fallback time.Duration) {
-		if *d == 0 {
-			*d = fallback
-		}
-	}
-	if c.Load.Clients == 0 {
-		c.Load.Clients = defaultClients
-	}
-	or(&c.Load.Timeout, defaultTimeout)
-	or(&c.Tokens.TTL, defaultTTL)
+	c.Load.Clients = cmp.Or(c.Load.Clients, defaultClients)
+	c.Load.Timeout = cmp.Or(c.Load.Timeout, defaultTimeout)
+	c.Tokens.TTL = cmp.Or(c.Tokens.TTL, defaultTTL)
 	if c.Tree.Children == 0 && c.Tree.Depth == 0 {
 		c.Tree.Children = defaultPoolSize
 	}
@@ -189,9 +183,4 @@ func (l Load) bounded() Load {
 }
 
 // poolSize returns the number of tokens to create in advance.
-func (c *Config) poolSize() int {
-	if c.Tokens.PoolSize > 0 {
-		return c.Tokens.PoolSize
-	}
-	return defaultPoolSize
-}
+func (c *Config) poolSize() int { return cmp.Or(c.Tokens.PoolSize, defaultPoolSize) }

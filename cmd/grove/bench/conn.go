@@ -3,6 +3,7 @@ package bench
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -182,20 +183,15 @@ func newNode(address string, t *tls.Config) (*node, error) {
 		return nil, fmt.Errorf("address %q: want http://host:port or https://host:port", address)
 	}
 	n := &node{url: address, host: u.Host, base: strings.TrimRight(u.EscapedPath(), "/")}
-	port := u.Port()
 	if u.Scheme == "https" {
 		n.tls = &tls.Config{MinVersion: tls.VersionTLS12}
 		if t != nil {
 			n.tls = t.Clone()
 		}
-		if n.tls.ServerName == "" {
-			n.tls.ServerName = u.Hostname()
-		}
+		n.tls.ServerName = cmp.Or(n.tls.ServerName, u.Hostname())
 		n.tls.NextProtos = []string{"http/1.1"}
 	}
-	if port == "" {
-		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
-	}
+	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	n.dial = net.JoinHostPort(u.Hostname(), port)
 	return n, nil
 }

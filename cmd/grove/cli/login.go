@@ -145,9 +145,7 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 		at = text
 		delete(fields, "mount")
 	}
-	if at = strings.Trim(at, "/"); at == "" {
-		at = f.method
-	}
+	at = cmp.Or(strings.Trim(at, "/"), f.method)
 	s.client.Token = ""
 	a, err := login(s, "auth/"+at, fields)
 	if err == nil {

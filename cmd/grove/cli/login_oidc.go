@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -47,10 +48,8 @@ func loginOIDC(s *session, at string, fields map[string]any) (*client.Response, 
 		}
 	}
 	text := func(name, fallback string) string {
-		if v, ok := fields[name].(string); ok && v != "" {
-			return v
-		}
-		return fallback
+		v, _ := fields[name].(string)
+		return cmp.Or(v, fallback)
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(text("listenaddress", "localhost"), text("port", oidcPort)))
 	if err != nil {

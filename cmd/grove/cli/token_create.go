@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -74,10 +75,7 @@ func (f *createFlags) run(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	if err := refuseIgnoredNarrowing(a); err != nil {
-		return err
-	}
-	if err := refuseIgnoredBudget(a); err != nil {
+	if err := cmp.Or(refuseIgnoredNarrowing(a), refuseIgnoredBudget(a)); err != nil {
 		return err
 	}
 	return s.print.NewToken(a)

@@ -46,9 +46,7 @@ func (c *Client) preview(ctx context.Context, done string, send func(*Client) (*
 	if err := preview.checkIsGrove(ctx, done); err != nil {
 		return nil, err
 	}
-	preview.header = http.Header{}
-	maps.Copy(preview.header, c.header)
-	preview.header.Set(consistencyHeader, "dry-run")
+	preview.SetHeader(consistencyHeader, "dry-run")
 	a, err := send(preview)
 	switch {
 	case isRefusal(err) &&

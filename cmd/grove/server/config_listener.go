@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -93,16 +94,8 @@ func (l *listenerBlock) validate() error {
 			return fmt.Errorf("listener %s: %w", l.Address, err)
 		}
 	}
-	if err := l.Connections.validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.Proxies.Validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.ProxyProtocol.validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", l.Address, err)
-	}
-	if err := l.TLS.check(); err != nil {
+	err := cmp.Or(l.Connections.validate(), l.Proxies.Validate(), l.ProxyProtocol.validate(), l.TLS.check())
+	if err != nil {
 		return fmt.Errorf("listener %s: %w", l.Address, err)
 	}
 	return nil

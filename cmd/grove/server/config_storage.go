@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -39,9 +40,7 @@ func (t storageType) standalone() bool { return t == fileStorage || t == inmemSt
 // decodeStorage decodes a storage block, which replaces that of an earlier file.
 func (c *config) decodeStorage(it item, warnings *[]string) error {
 	s := &storageBlock{Type: storageType(it.label()), File: c.file, Position: it.position}
-	if alias, ok := storageAliases[s.Type]; ok {
-		s.Type = alias
-	}
+	s.Type = cmp.Or(storageAliases[s.Type], s.Type)
 	if old := c.Storage; old != nil && old.File == s.File {
 		return it.errorf("only one storage block is allowed")
 	} else if old != nil {

@@ -31,9 +31,7 @@ const devStartTimeout = 30 * time.Second
 // serveDev runs a development cluster: real nodes with real Raft, in one process on loopback.
 func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-chan os.Signal) error {
 	f.devRoot = env.Setting(f.devRoot, "DEV_ROOT_TOKEN_ID")
-	if f.devListen = env.Setting(f.devListen, "DEV_LISTEN_ADDRESS"); f.devListen == "" {
-		f.devListen = "127.0.0.1:8200"
-	}
+	f.devListen = cmp.Or(env.Setting(f.devListen, "DEV_LISTEN_ADDRESS"), "127.0.0.1:8200")
 	if f.devThreeNodes {
 		f.devNodes = 3
 	}

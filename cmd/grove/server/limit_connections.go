@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -38,12 +39,8 @@ func (c connectionLimits) validate() error {
 
 // withDefaults replaces zero values with their defaults.
 func (c connectionLimits) withDefaults() connectionLimits {
-	if c.Total == 0 {
-		c.Total = max(defaultMaxConnections, c.PerClient)
-	}
-	if c.PerClient == 0 {
-		c.PerClient = min(defaultMaxPerClient, c.Total)
-	}
+	c.Total = cmp.Or(c.Total, max(defaultMaxConnections, c.PerClient))
+	c.PerClient = cmp.Or(c.PerClient, min(defaultMaxPerClient, c.Total))
 	return c
 }
 

@@ -44,10 +44,7 @@ func (w tokenlessWriter) Write(line []byte) (int, error) {
 // logLevel parses the name of a log level.
 func logLevel(text string) (hclog.Level, error) {
 	name := strings.ToLower(strings.TrimSpace(text))
-	if other, ok := logLevels[name]; ok {
-		name = other
-	}
-	l := hclog.LevelFromString(name)
+	l := hclog.LevelFromString(cmp.Or(logLevels[name], name))
 	if l == hclog.NoLevel {
 		return l, fmt.Errorf("log level %q: trace, debug, info, warn and error are allowed", text)
 	}

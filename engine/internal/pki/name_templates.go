@@ -34,7 +34,7 @@ func (r *nameRules) uriList() patternList {
 // star, which would be a pattern or a wildcard name. It also drops all entries with a nested value, and
 // returns the first such value; see nestedValues.
 func (l patternList) expand(c *engine.Client) (patterns []pattern, nestedValue string) {
-	var expanded [][]engine.TemplatePart
+	var expanded []engine.Expansion
 	var nested []string
 	for _, text := range l.entries {
 		if !l.templates || !engine.HasTemplate(text) {
@@ -48,7 +48,7 @@ func (l patternList) expand(c *engine.Client) (patterns []pattern, nestedValue s
 	}
 	for _, parts := range expanded {
 		if !slices.ContainsFunc(parts, isUnsafe) {
-			patterns = append(patterns, pattern{joinParts(parts), true})
+			patterns = append(patterns, pattern{parts.String(), true})
 		}
 	}
 	if len(nested) > 0 {
@@ -57,19 +57,11 @@ func (l patternList) expand(c *engine.Client) (patterns []pattern, nestedValue s
 	return patterns, nestedValue
 }
 
-func joinParts(parts []engine.TemplatePart) string {
-	var text strings.Builder
-	for _, p := range parts {
-		text.WriteString(p.Text)
-	}
-	return text.String()
-}
-
 // nestedValues returns the values that would put the names of an entry among those of another caller,
 // as the names of ann.smith are subdomains for smith. Such a value contains the separator of the list,
 // or the character that parts it from a star at its own level, as the hyphen does in "{{…}}-*".
-func (l patternList) nestedValues(parts []engine.TemplatePart) (nested []string) {
-	text := joinParts(parts)
+func (l patternList) nestedValues(parts engine.Expansion) (nested []string) {
+	text := parts.String()
 	isGlob := l.globs && strings.Contains(text, "*")
 	if !isGlob && (!l.subdomains || strings.Contains(text, "@")) { // the entry allows one name
 		return nil
@@ -79,12 +71,12 @@ func (l patternList) nestedValues(parts []engine.TemplatePart) (nested []string)
 			continue
 		}
 		separators := l.separator
-		before := joinParts(parts[:i])
+		before := parts[:i].String()
 		before = before[strings.LastIndex(before, l.separator)+1:]
 		if isGlob && strings.Contains(before, "*") {
 			separators += before[len(before)-1:]
 		}
-		if after, _, _ := strings.Cut(joinParts(parts[i+1:]), l.separator); isGlob && strings.Contains(after, "*") {
+		if after, _, _ := strings.Cut(parts[i+1:].String(), l.separator); isGlob && strings.Contains(after, "*") {
 			separators += after[:1]
 		}
 		if strings.ContainsAny(strings.ToLower(p.Text), strings.ToLower(separators)) {
