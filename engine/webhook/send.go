@@ -51,21 +51,6 @@ func Sign(secret []byte, timestamp string, body []byte) string {
 	return "v1=" + hex.EncodeToString(m.Sum(nil))
 }
 
-// deliver calls the URL of a hook once.
-func (h *backend) deliver(
-	ctx context.Context, rq *engine.Request, c *config, k *hook, l *engine.Lease, to target,
-) error {
-	secret, err := rq.Open(configKey, c.Secret)
-	if err != nil {
-		return err
-	}
-	body := payload{
-		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(),
-		Attempt: l.Attempt,
-	}
-	return h.send(ctx, c, to, message{method: k.Method, id: l.ID, secret: secret, body: body})
-}
-
 // message is the content of one call.
 type message struct {
 	method, id string

@@ -145,7 +145,15 @@ func (h *backend) call(ctx context.Context, rq *engine.Request, c *config, l *en
 	if err != nil {
 		return err
 	}
-	return h.deliver(ctx, rq, c, &k, l, target)
+	secret, err := rq.Open(configKey, c.Secret)
+	if err != nil {
+		return err
+	}
+	body := payload{
+		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(),
+		Attempt: l.Attempt,
+	}
+	return h.send(ctx, c, target, message{method: k.Method, id: l.ID, secret: secret, body: body})
 }
 
 // Target implements engine.Targeted. It returns the scheme, host and port of the receiver.

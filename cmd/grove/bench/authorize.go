@@ -31,9 +31,8 @@ func runGateway(ctx context.Context, r *run) (Result, error) {
 		method: "GET", path: pathAuthorize + "/" + name,
 		headers: "\r\nX-Original-Method: GET\r\nX-Original-URI: /orders/7",
 	}
-	return r.withTemporary(ctx, pathGateways+name, []byte(`{"preset":"nginx"}`), func() (Result, error) {
-		return r.runChecks(ctx, "gateway", name, check)
-	})
+	measure := func(ctx context.Context, r *run) (Result, error) { return r.runChecks(ctx, "gateway", name, check) }
+	return r.withTemporary(ctx, pathGateways+name, []byte(`{"preset":"nginx"}`), measure)
 }
 
 // runChecks sends check with random tokens whose policy allows it.
@@ -54,14 +53,12 @@ func (r *run) runChecks(ctx context.Context, workload, name string, check reques
 		}}, err
 	}
 	policy := fmt.Appendf(nil, `{"policy":%q}`, `path "app/`+name+`/orders/*" { capabilities = ["read"] }`)
-	return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) {
-		return steady(workload, prepare)(ctx, r)
-	})
+	return r.withTemporary(ctx, pathPolicies+name, policy, steady(workload, prepare))
 }
 
 // withTemporary writes body to path, calls measure, and deletes path, also after an interruption.
 func (r *run) withTemporary(
-	ctx context.Context, path string, body []byte, measure func() (Result, error),
+	ctx context.Context, path string, body []byte, measure func(context.Context, *run) (Result, error),
 ) (Result, error) {
 	send := func(method string, body []byte) error {
 		ctx, cancel := cleanupContext(ctx)
@@ -76,6 +73,6 @@ func (r *run) withTemporary(
 	if err := send("POST", body); err != nil {
 		return Result{}, err
 	}
-	res, err := measure()
+	res, err := measure(ctx, r)
 	return res, errors.Join(err, send("DELETE", nil))
 }

@@ -21,9 +21,7 @@ func runLogin(ctx context.Context, r *run) (Result, error) {
 			return err
 		}}, err
 	})
-	return r.withTemporary(ctx, "/v1/sys/auth/"+mount, approleMountBody, func() (Result, error) {
-		return measure(ctx, r)
-	})
+	return r.withTemporary(ctx, "/v1/sys/auth/"+mount, approleMountBody, measure)
 }
 
 // addAppRole writes the role at path with one secret ID, and returns the body of its login.

@@ -26,9 +26,7 @@ func narrowedWorkload(workload string, depth int) func(context.Context, *run) (R
 			}}, err
 		}
 		policy := fmt.Appendf(nil, `{"policy":%q}`, `path "auth/token/create" { capabilities = ["update"] }`)
-		return r.withTemporary(ctx, pathPolicies+name, policy, func() (Result, error) {
-			return steady(workload, prepare)(ctx, r)
-		})
+		return r.withTemporary(ctx, pathPolicies+name, policy, steady(workload, prepare))
 	}
 }
 

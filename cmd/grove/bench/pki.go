@@ -39,5 +39,5 @@ func runIssue(ctx context.Context, r *run) (Result, error) {
 	measure := steady("issue", func(ctx context.Context, r *run, _ Load) (plan, error) {
 		return plan{op: issue}, r.forEach(ctx, 1, setUp)
 	})
-	return r.withTemporary(ctx, pathMounts+mount, pkiMountBody, func() (Result, error) { return measure(ctx, r) })
+	return r.withTemporary(ctx, pathMounts+mount, pkiMountBody, measure)
 }

@@ -12,43 +12,26 @@ import (
 
 // Result holds the measurements of one workload.
 type Result struct {
-	Workload    string
-	Nodes       []string // addresses
-	Clients     int      // concurrent clients
-	TargetRate  float64  // requests per second; 0: as fast as the servers respond
-	Started     time.Time
-	Interrupted bool // the load was canceled
-	Figures     Figures
-	Latency     Latency // successful requests only
-	Timeline    Timeline
-	Baseline    *Baseline
-	Tree        *TreeFigures
-	Search      *SearchFigures
-	Failover    *FailoverFigures
+	Workload    string    `json:"workload"`
+	Nodes       []string  `json:"nodes"`       // addresses
+	Clients     int       `json:"clients"`     // concurrent clients
+	TargetRate  float64   `json:"target_rate"` // requests per second; 0: as fast as the servers respond
+	Started     time.Time `json:"started"`
+	Interrupted bool      `json:"interrupted"` // the load was canceled
+	Figures
+	Search   *SearchFigures   `json:"search,omitempty"`
+	Latency  Latency          `json:"latency_ms"` // successful requests only
+	Timeline Timeline         `json:"timeline"`
+	Baseline *Baseline        `json:"null,omitempty"`
+	Tree     *TreeFigures     `json:"tree,omitempty"`
+	Failover *FailoverFigures `json:"failover,omitempty"`
 }
 
 // WriteJSON writes a result as one line of -format=json, with the figures at the top level.
 func WriteJSON(w io.Writer, r Result) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
-	return e.Encode(struct {
-		Workload    string    `json:"workload"`
-		Nodes       []string  `json:"nodes"`
-		Clients     int       `json:"clients"`
-		TargetRate  float64   `json:"target_rate"`
-		Started     time.Time `json:"started"`
-		Interrupted bool      `json:"interrupted"`
-		Figures
-		Search   *SearchFigures   `json:"search,omitempty"`
-		Latency  Latency          `json:"latency_ms"`
-		Timeline Timeline         `json:"timeline"`
-		Baseline *Baseline        `json:"null,omitempty"`
-		Tree     *TreeFigures     `json:"tree,omitempty"`
-		Failover *FailoverFigures `json:"failover,omitempty"`
-	}{
-		r.Workload, r.Nodes, r.Clients, r.TargetRate, r.Started, r.Interrupted,
-		r.Figures, r.Search, r.Latency, r.Timeline, r.Baseline, r.Tree, r.Failover,
-	})
+	return e.Encode(r)
 }
 
 // Figures are the counts of a load.

@@ -62,7 +62,7 @@ func secretsWorkload(name string, do secretOperation) func(context.Context, *run
 			return measure(ctx, r)
 		}
 		mount = temporaryName()
-		return r.withTemporary(ctx, pathMounts+mount, kvMountBody, func() (Result, error) { return measure(ctx, r) })
+		return r.withTemporary(ctx, pathMounts+mount, kvMountBody, measure)
 	}
 }
 

@@ -26,5 +26,5 @@ func runEncrypt(ctx context.Context, r *run) (Result, error) {
 		createKey := func(ctx context.Context, c *client, _ int) error { return encrypt(ctx, c) }
 		return plan{op: encrypt}, r.forEach(ctx, 1, createKey)
 	})
-	return r.withTemporary(ctx, pathMounts+mount, transitMountBody, func() (Result, error) { return measure(ctx, r) })
+	return r.withTemporary(ctx, pathMounts+mount, transitMountBody, measure)
 }

@@ -29,6 +29,12 @@ var (
 	secretClass = mountClass{"sys/mounts", "", "secrets engine", "secrets engine", "leases"}
 )
 
+func mountCommands(env *process.Env, m mountClass) []*cobra.Command {
+	return []*cobra.Command{
+		newMountList(env, m), newMountEnable(env, m), newMountDisable(env, m), newMountTune(env, m), newMountMove(env, m),
+	}
+}
+
 func newMountList(env *process.Env, m mountClass) *cobra.Command {
 	detailed := false
 	c := clientCommand(env, "list", "List the "+m.helpName+"s", cobra.NoArgs, func(s *session, _ []string) error {

@@ -243,7 +243,7 @@ func (f *rekeyFlags) replaceAtOnce(s *session) error {
 		return s.print.Response(a)
 	}
 	keys, _ := a.Data()["keys_base64"].([]any)
-	return s.printLine("%s", formatKeys("Unseal", keys, threshold, a.Data()["sealed_by_keys"] == true))
+	return s.printLine("%s\n%s", listKeys("Unseal", keys), explainKeys(threshold, a.Data()["sealed_by_keys"] == true))
 }
 
 // awaitNewKeys lets the next command rely on the new keys. A node activates them after its response, and

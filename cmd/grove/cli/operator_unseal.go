@@ -44,11 +44,6 @@ func (f *keySplitFlags) values() (shares, threshold int) {
 	return f.shares, f.threshold
 }
 
-// formatKeys returns one line for each key as Vault prints it, and what the keys are for.
-func formatKeys(kind string, keys []any, threshold int, sealing bool) string {
-	return listKeys(kind, keys) + "\n" + explainKeys(threshold, sealing)
-}
-
 // listKeys returns a numbered line for each key.
 func listKeys(kind string, keys []any) string {
 	var b strings.Builder

@@ -20,13 +20,6 @@ type quotaType struct {
 	keys    string   // explains the keys of a write
 }
 
-func quotaTypes() []quotaType {
-	return []quotaType{
-		rateLimitQuotas(),
-		leaseCountQuotas(),
-	}
-}
-
 func rateLimitQuotas() quotaType {
 	return quotaType{
 		name: "rate-limit", noun: "rate limit quota",
@@ -43,7 +36,7 @@ func rateLimitQuotas() quotaType {
 
 func newQuota(env *process.Env) *cobra.Command {
 	var commands []*cobra.Command
-	for _, t := range quotaTypes() {
+	for _, t := range []quotaType{rateLimitQuotas(), leaseCountQuotas()} {
 		commands = append(commands, group(t.name, "List, read, write and delete "+t.noun+"s",
 			t.newList(env), t.newRead(env), t.newWrite(env), t.newDelete(env)))
 	}

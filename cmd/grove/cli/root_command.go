@@ -175,21 +175,11 @@ func newPolicyGroup(env *process.Env) *cobra.Command {
 }
 
 func newAuthGroup(env *process.Env) *cobra.Command {
-	return group("auth", "List, enable, tune, move and disable login methods",
-		newMountList(env, authClass),
-		newMountEnable(env, authClass),
-		newMountDisable(env, authClass),
-		newMountTune(env, authClass),
-		newMountMove(env, authClass))
+	return group("auth", "List, enable, tune, move and disable login methods", mountCommands(env, authClass)...)
 }
 
 func newSecretsGroup(env *process.Env) *cobra.Command {
-	return group("secrets", "List, enable, tune, move and disable secrets engines",
-		newMountList(env, secretClass),
-		newMountEnable(env, secretClass),
-		newMountDisable(env, secretClass),
-		newMountTune(env, secretClass),
-		newMountMove(env, secretClass))
+	return group("secrets", "List, enable, tune, move and disable secrets engines", mountCommands(env, secretClass)...)
 }
 
 func newAuditGroup(env *process.Env) *cobra.Command {

@@ -30,12 +30,8 @@ func (c *Client) DryRun(ctx context.Context, path string, body map[string]any) (
 func (c *Client) DryRunUpload(
 	ctx context.Context, path string, body func() (io.ReadCloser, error), size int64,
 ) (*Response, error) {
-	target, err := c.url(path, url.Values{"dry_run": {"true"}})
-	if err != nil {
-		return nil, err
-	}
 	return c.preview(ctx, "restored", func(preview *Client) (*Response, error) {
-		return preview.uploadURL(ctx, target, body, size)
+		return preview.Upload(ctx, path, url.Values{"dry_run": {"true"}}, body, size)
 	})
 }
 

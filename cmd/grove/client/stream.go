@@ -61,12 +61,6 @@ func (c *Client) Upload(
 	if err != nil {
 		return nil, err
 	}
-	return c.uploadURL(ctx, target, body, size)
-}
-
-func (c *Client) uploadURL(
-	ctx context.Context, target string, body func() (io.ReadCloser, error), size int64,
-) (*Response, error) {
 	resp, err := c.streamURL(ctx, http.MethodPost, target, body, size)
 	if err != nil {
 		return nil, err

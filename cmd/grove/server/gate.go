@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync"
 )
@@ -86,7 +85,7 @@ func (g *gate) isSealed() bool {
 // the listeners close.
 func (g *gate) drain(ctx context.Context) error {
 	if !g.isSealed() {
-		return g.shutdown(ctx)
+		return g.front.stopServers(ctx)
 	}
 	drained, requests := make(chan struct{}), g.requests
 	g.front.running.Go(func() {
@@ -100,20 +99,11 @@ func (g *gate) drain(ctx context.Context) error {
 	return nil
 }
 
-func (g *gate) shutdown(ctx context.Context) (err error) {
-	for _, s := range g.front.servers {
-		if s.Shutdown(ctx) != nil { // timed out: drop the remaining connections
-			err = errors.Join(err, s.Close())
-		}
-	}
-	return err
-}
-
 // close stops the servers, and waits for their goroutines.
 func (g *gate) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	err := g.shutdown(ctx)
+	err := g.front.stopServers(ctx)
 	close(g.front.done)
 	g.front.running.Wait()
 	return err

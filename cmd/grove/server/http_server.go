@@ -94,3 +94,13 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		}
 	})
 }
+
+// stopServers closes the listeners, and waits for their requests until ctx ends.
+func (in *instance) stopServers(ctx context.Context) (err error) {
+	for _, s := range in.servers {
+		if s.Shutdown(ctx) != nil { // timed out: drop the remaining connections
+			err = errors.Join(err, s.Close())
+		}
+	}
+	return err
+}

@@ -130,11 +130,7 @@ func (u *unsealer) serveSealed(h http.Handler) (stop func(), err error) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		for _, s := range in.servers {
-			if s.Shutdown(ctx) != nil {
-				s.Close()
-			}
-		}
+		_ = in.stopServers(ctx) // a listener that stays open fails the start of the node
 		in.running.Wait()
 	}, nil
 }

@@ -94,12 +94,7 @@ func (in *instance) stop() error {
 	defer cancel()
 	close(in.done)
 	in.events.Close() // streams would delay the drain
-	var err error
-	for _, s := range in.servers {
-		if e := s.Shutdown(ctx); e != nil { // timed out: drop the remaining connections
-			err = errors.Join(err, s.Close())
-		}
-	}
+	err := in.stopServers(ctx)
 	if in.gate != nil {
 		err = errors.Join(err, in.gate.drain(ctx))
 	}

@@ -43,14 +43,12 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 	if conn.RuntimeParams["application_name"] == "" {
 		conn.RuntimeParams["application_name"] = "grove"
 	}
-	if err := configureLimits(conf, c); err != nil {
-		return nil, err
-	}
+	configureLimits(conf, c)
 	return conf, configureTLS(conf, c)
 }
 
 // configureLimits sets the size of the pool and the lifetime of its connections.
-func configureLimits(conf *pgxpool.Config, c *database.Connection) error {
+func configureLimits(conf *pgxpool.Config, c *database.Connection) {
 	switch n := c.Integer("max_open_connections"); {
 	case n < 0 || n > math.MaxInt32:
 		conf.MaxConns = math.MaxInt32 // no limit but the engine's on waiting requests
@@ -64,7 +62,6 @@ func configureLimits(conf *pgxpool.Config, c *database.Connection) error {
 	if life := c.Seconds("max_connection_lifetime"); life > 0 {
 		conf.MaxConnLifetime = life
 	}
-	return nil
 }
 
 // configureTLS adds the CAs and the client certificate to the TLS settings from the URL's sslmode.

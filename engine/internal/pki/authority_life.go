@@ -2,7 +2,6 @@ package pki
 
 import (
 	"bytes"
-	"context"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
@@ -35,18 +34,6 @@ func (a *authority) workingIssuers() (working certlife.Issuers) {
 		}
 	}
 	return working
-}
-
-// warningOfDependents makes h say what depends on the issuers that it ends or replaces.
-func warningOfDependents(h changeHandler) changeHandler {
-	return func(ctx context.Context, a *authority, rq *engine.Request) (*engine.Response, error) {
-		before := a.workingIssuers()
-		rs, err := h(ctx, a, rq)
-		if err != nil {
-			return nil, err
-		}
-		return certlife.WarnOfDependents(rq, before, a.workingIssuers(), rs), nil
-	}
 }
 
 // warnOfRevokedChain warns if any mount has revoked the issuer of a draft or a CA above it. A refusal

@@ -225,20 +225,12 @@ func (e *Engine) generateIntermediate(ctx context.Context, a *authority, rq *eng
 	return &engine.Response{Data: data, Warnings: n.warnings()}, err
 }
 
-func (e *Engine) newCADraft(rq *engine.Request) (*draft, error) {
-	a, err := e.authority(rq)
-	if err != nil {
-		return nil, err
-	}
-	return e.newDraft(a, rq, rq.Text("issuer_ref"))
-}
-
 func (e *Engine) signIntermediate(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	csr, _, err := requestedCSR(rq)
 	if err != nil {
 		return nil, err
 	}
-	d, err := e.newCADraft(rq)
+	d, err := e.newDraft(rq, rq.Text("issuer_ref"))
 	if err != nil {
 		return nil, err
 	}
@@ -297,7 +289,7 @@ func (e *Engine) signSelfIssued(ctx context.Context, rq *engine.Request) (*engin
 	if _, err := specOf(c.PublicKey); err != nil {
 		return nil, err
 	}
-	d, err := e.newCADraft(rq)
+	d, err := e.newDraft(rq, rq.Text("issuer_ref"))
 	switch {
 	case err != nil:
 		return nil, err

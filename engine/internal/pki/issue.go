@@ -33,11 +33,7 @@ type leaf struct {
 // newLeaf starts a certificate with the issuer and the lifetime of a role. Only the path can choose
 // another issuer, because the fields declare no issuer_ref.
 func (e *Engine) newLeaf(rq *engine.Request, r *role) (*leaf, error) {
-	a, err := e.authority(rq)
-	if err != nil {
-		return nil, err
-	}
-	d, err := e.newDraft(a, rq, cmp.Or(rq.Text("issuer_ref"), r.IssuerRef))
+	d, err := e.newDraft(rq, cmp.Or(rq.Text("issuer_ref"), r.IssuerRef))
 	if err != nil {
 		return nil, err
 	}

@@ -69,13 +69,6 @@ func (e *Engine) reading(h readHandler) engine.Handler {
 	}
 }
 
-func changing(h changeHandler) engine.Handler {
-	h = warningOfDependents(h)
-	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
-		return changeAuthority(rq, func(a *authority) (*engine.Response, error) { return h(ctx, a, rq) })
-	}
-}
-
 // Paths implements engine.SecretsEngine.
 func (e *Engine) Paths() []engine.Path {
 	return slices.Concat(e.certificatePaths(), e.publicPaths(), e.issuerPaths(), e.keyPaths(), e.configPaths())

@@ -79,8 +79,12 @@ type draft struct {
 }
 
 // newDraft starts a certificate of the referenced issuer.
-func (e *Engine) newDraft(a *authority, rq *engine.Request, issuerRef string) (d *draft, err error) {
-	d = &draft{authority: a, signature: requestedSignature(rq)}
+func (e *Engine) newDraft(rq *engine.Request, issuerRef string) (*draft, error) {
+	a, err := e.authority(rq)
+	if err != nil {
+		return nil, err
+	}
+	d := &draft{authority: a, signature: requestedSignature(rq)}
 	if d.format, err = requestedFormat(rq); err != nil {
 		return nil, err
 	}

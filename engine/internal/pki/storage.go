@@ -3,6 +3,7 @@ package pki
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 )
@@ -56,21 +58,25 @@ func (e *Engine) authority(rq *engine.Request) (*authority, error) {
 	})
 }
 
-// changeAuthority runs change on a private copy of the authority, and stores the result.
-func changeAuthority(rq *engine.Request, change func(*authority) (*engine.Response, error)) (*engine.Response, error) {
-	a, err := loadAuthority(rq.Storage)
-	if err != nil {
-		return nil, err
+// changing returns a handler that runs h on a private copy of the authority, and stores the result.
+// Its response says what depends on the issuers that h ends or replaces.
+func changing(h changeHandler) engine.Handler {
+	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		a, err := loadAuthority(rq.Storage)
+		if err != nil {
+			return nil, err
+		}
+		before, working := a.watchedCertificates(), a.workingIssuers()
+		rs, err := h(ctx, a, rq)
+		if err != nil {
+			return nil, err
+		}
+		rs = certlife.WarnOfDependents(rq, working, a.workingIssuers(), rs)
+		describeIssuers(rq, before, a.watchedCertificates())
+		a.Changes++
+		return rs, cmp.Or(saveFolder(rq.Storage, issuerPrefix, a.Issuers), saveFolder(rq.Storage, keyPrefix, a.Keys),
+			rq.Storage.Save(authorityEntry, a))
 	}
-	before := a.watchedCertificates()
-	rs, err := change(a)
-	if err != nil {
-		return nil, err
-	}
-	describeIssuers(rq, before, a.watchedCertificates())
-	a.Changes++
-	return rs, cmp.Or(saveFolder(rq.Storage, issuerPrefix, a.Issuers), saveFolder(rq.Storage, keyPrefix, a.Keys),
-		rq.Storage.Save(authorityEntry, a))
 }
 
 func loadAuthority(tx *engine.Tx) (a *authority, err error) {
