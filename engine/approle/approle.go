@@ -28,6 +28,7 @@ import (
 	"io"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/folder"
 )
 
 // method implements engine.Method. It has no state.
@@ -55,9 +56,9 @@ func (method) Paths() []engine.Path {
 			Pattern: "login", Login: true, Fields: engine.Fields{"role_id": engine.Text}.With(secretField),
 			Ops: ops{engine.Write: login},
 		},
-		{Pattern: "role", Ops: ops{engine.List: listRoles}},
+		{Pattern: "role", Ops: ops{engine.List: folder.List("role/")}},
 		{
-			Pattern: role, Schema: roleSchema, Exists: roleExists,
+			Pattern: role, Schema: roleSchema, Exists: folder.Exists("role/", roleName),
 			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
 		},
 		{

@@ -57,15 +57,6 @@ func (r *role) writtenID() string { return cmp.Or(r.PaddedID, r.ID) }
 
 func (r *role) save(rq *engine.Request) error { return rq.Storage.Save("role/"+r.name, r) }
 
-func roleExists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find("role/" + roleName(rq))
-	return ok
-}
-
-func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("role/")}, nil
-}
-
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq.Storage, roleName(rq))
 	if r == nil {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/remote"
 )
 
@@ -39,12 +40,12 @@ func (m method) Paths() []engine.Path {
 	return []engine.Path{
 		{Pattern: "login", Login: true, Fields: engine.Fields{"name": engine.Text}, Ops: ops{engine.Write: m.login}},
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: writeConfig}},
-		{Pattern: "certs", Ops: ops{engine.List: listEntries}},
+		{Pattern: "certs", Ops: ops{engine.List: folder.List("cert/")}},
 		{
 			Pattern: "certs/{name}", Name: engine.LowerCase, Schema: entrySchema,
-			Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: deleteEntry},
+			Ops: ops{engine.Read: readEntry, engine.Write: writeEntry, engine.Delete: folder.Delete("cert/", nameOf)},
 		},
-		{Pattern: "crls", Ops: ops{engine.List: listCRLs}},
+		{Pattern: "crls", Ops: ops{engine.List: folder.List("crl/")}},
 		{
 			Pattern: "crls/{name}", Name: engine.LowerCase, Schema: crlSchema,
 			Ops: ops{engine.Read: readCRL, engine.Write: writeCRL, engine.Delete: deleteCRL},

@@ -33,15 +33,6 @@ func loadEntry(tx *engine.Tx, name string) (*entry, error) {
 	return engine.LoadOrNil(tx, "cert/"+name, &entry{name: name})
 }
 
-func listEntries(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("cert/")}, nil
-}
-
-func deleteEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	rq.Storage.Delete("cert/" + nameOf(rq))
-	return nil, nil
-}
-
 func readEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	e, err := loadEntry(rq.Storage, nameOf(rq))
 	if e == nil {

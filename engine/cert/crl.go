@@ -21,10 +21,6 @@ const (
 	maxRevoked = storage.MaxValue / serialSize
 )
 
-func listCRLs(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("crl/")}, nil
-}
-
 // parseCRL returns the first CRL of a file.
 func parseCRL(text string) (*x509.RevocationList, error) {
 	blocks, err := pemfile.Decode(text)

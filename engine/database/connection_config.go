@@ -69,7 +69,7 @@ func (c *config) save(rq *engine.Request, name string, a *account) error {
 }
 
 func (d *backend) readConfig(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	if !existsIn(configPrefix)(rq) {
+	if _, exists := rq.Storage.Find(configPrefix + nameOf(rq)); !exists {
 		return nil, engine.ErrNotFound
 	}
 	c, a, err := loadConfig(rq, rq.Text("name"))
@@ -159,7 +159,7 @@ func maskPasswords(text string) string {
 func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
 	c, a := &config{}, &account{}
-	exists := existsIn(configPrefix)(rq)
+	_, exists := rq.Storage.Find(configPrefix + name)
 	if exists {
 		var err error
 		if c, a, err = loadConfig(rq, name); err != nil {

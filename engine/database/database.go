@@ -1,10 +1,10 @@
 package database
 
 import (
-	"context"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/remote"
 )
 
@@ -29,23 +29,23 @@ type ops = map[engine.Operation]engine.Handler
 func (d *backend) Paths() []engine.Path {
 	const read, write, remove, list = engine.Read, engine.Write, engine.Delete, engine.List
 	return []engine.Path{
-		{Pattern: "config", Ops: ops{list: listOf(configPrefix)}},
+		{Pattern: "config", Ops: ops{list: folder.List(configPrefix)}},
 		{
-			Pattern: "config/{name}", Schema: d.configSchema(), Exists: existsIn(configPrefix),
+			Pattern: "config/{name}", Schema: d.configSchema(), Exists: folder.Exists(configPrefix, nameOf),
 			Ops: ops{read: d.readConfig, write: d.writeConfig, remove: deleteConfig},
 		},
 		{Pattern: "reset/{name}", Ops: ops{write: reset}},
 		{Pattern: "rotate-root/{name}", Ops: ops{write: d.rotateRoot}},
-		{Pattern: "roles", Ops: ops{list: listOf(rolePrefix)}},
+		{Pattern: "roles", Ops: ops{list: folder.List(rolePrefix)}},
 		{
-			Pattern: "roles/{name}", Schema: roleSchema, Exists: existsIn(rolePrefix),
-			Ops: ops{read: readRole, write: writeRole, remove: removeFrom(rolePrefix)},
+			Pattern: "roles/{name}", Schema: roleSchema, Exists: folder.Exists(rolePrefix, nameOf),
+			Ops: ops{read: readRole, write: writeRole, remove: folder.Delete(rolePrefix, nameOf)},
 		},
 		{Pattern: "creds/{name}", Lends: true, Ops: ops{read: d.issue}},
-		{Pattern: "static-roles", Ops: ops{list: listOf(staticPrefix)}},
+		{Pattern: "static-roles", Ops: ops{list: folder.List(staticPrefix)}},
 		{
-			Pattern: "static-roles/{name}", Schema: staticSchema, Exists: existsIn(staticPrefix),
-			Ops: ops{read: readStatic, write: d.writeStatic, remove: removeFrom(staticPrefix)},
+			Pattern: "static-roles/{name}", Schema: staticSchema, Exists: folder.Exists(staticPrefix, nameOf),
+			Ops: ops{read: readStatic, write: d.writeStatic, remove: folder.Delete(staticPrefix, nameOf)},
 		},
 		{Pattern: "static-creds/{name}", Ops: ops{read: staticCreds}},
 		{Pattern: "rotate-role/{name}", Ops: ops{write: d.rotateRole}},
@@ -60,22 +60,4 @@ const (
 	retiredPrefix = "former/"
 )
 
-func listOf(prefix string) engine.Handler {
-	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-		return &engine.Response{Keys: rq.Storage.List(prefix)}, nil
-	}
-}
-
-func existsIn(prefix string) func(*engine.Request) bool {
-	return func(rq *engine.Request) bool {
-		_, ok := rq.Storage.Find(prefix + rq.Text("name"))
-		return ok
-	}
-}
-
-func removeFrom(prefix string) engine.Handler {
-	return func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-		rq.Storage.Delete(prefix + rq.Text("name"))
-		return nil, nil
-	}
-}
+func nameOf(rq *engine.Request) string { return rq.Text("name") }

@@ -41,6 +41,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/cache"
+	"github.com/tokengrove/grove/engine/internal/folder"
 )
 
 // Cache sizes per node.
@@ -80,10 +81,10 @@ func (m *method) Paths() []engine.Path {
 	}
 	return []engine.Path{
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
-		{Pattern: "role", Ops: ops{engine.List: listRoles}},
+		{Pattern: "role", Ops: ops{engine.List: folder.List("role/")}},
 		{
-			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists,
-			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
+			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: folder.Exists("role/", roleName),
+			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: folder.Delete("role/", roleName)},
 		},
 		{
 			Pattern: "login", Login: true, Fields: engine.Fields{"role": engine.Text, "jwt": engine.Text},

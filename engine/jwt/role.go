@@ -65,20 +65,6 @@ func loadRole(rq *engine.Request, name string) (*role, error) {
 	return engine.LoadOrNil(rq.Storage, "role/"+name, new(role))
 }
 
-func roleExists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find("role/" + roleName(rq))
-	return ok
-}
-
-func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("role/")}, nil
-}
-
-func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	rq.Storage.Delete("role/" + roleName(rq))
-	return nil, nil
-}
-
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, err := loadRole(rq, roleName(rq))
 	if r == nil {

@@ -20,6 +20,7 @@ import (
 	"os"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/detach"
 )
@@ -50,10 +51,10 @@ func (m *method) Paths() []engine.Path {
 			Ops: ops{engine.Write: m.login},
 		},
 		{Pattern: "config", Schema: configSchema, Ops: ops{engine.Read: readConfig, engine.Write: m.writeConfig}},
-		{Pattern: "role", Ops: ops{engine.List: listRoles}},
+		{Pattern: "role", Ops: ops{engine.List: folder.List("role/")}},
 		{
-			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: roleExists,
-			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: deleteRole},
+			Pattern: "role/{name}", Name: engine.LowerCase, Schema: roleSchema, Exists: folder.Exists("role/", roleName),
+			Ops: ops{engine.Read: readRole, engine.Write: writeRole, engine.Delete: folder.Delete("role/", roleName)},
 		},
 	}
 }

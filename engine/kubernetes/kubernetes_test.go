@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/test/testservices"
@@ -325,6 +326,7 @@ func TestRoles(t *testing.T) {
 	} {
 		w.Refused(fsm.Invalid, tt.text, engine.Write, "role/"+tt.role, tt.v)
 	}
+	roleExists := folder.Exists("role/", roleName)
 	if !roleExists(w.Request(engine.Write, "", values{"name": "WEB"})) || roleExists(w.Request(engine.Write, "", values{"name": "new"})) {
 		t.Error("roleExists: want true for WEB and false for new")
 	}

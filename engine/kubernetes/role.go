@@ -29,18 +29,11 @@ const (
 
 func roleKey(name string) string { return "role/" + strings.ToLower(name) }
 
+func roleName(rq *engine.Request) string { return strings.ToLower(rq.Text("name")) }
+
 // loadRole returns the named role, or nil if it does not exist.
 func loadRole(tx *engine.Tx, name string) (*role, error) {
 	return engine.LoadOrNil(tx, roleKey(name), new(role))
-}
-
-func roleExists(rq *engine.Request) bool {
-	_, ok := rq.Storage.Find(roleKey(rq.Text("name")))
-	return ok
-}
-
-func listRoles(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("role/")}, nil
 }
 
 func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -59,11 +52,6 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r.Show(data)
 	r.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
-}
-
-func deleteRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	rq.Storage.Delete(roleKey(rq.Text("name")))
-	return nil, nil
 }
 
 // writeRole creates or updates a role.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -57,7 +58,7 @@ func (m *method) Paths() []engine.Path {
 			Pattern: "login/{username}", Name: engine.LowerCase, Login: true,
 			Fields: engine.Fields{"password": engine.Text}, Ops: ops{engine.Write: m.login},
 		},
-		{Pattern: "users", Ops: ops{engine.List: listUsers}},
+		{Pattern: "users", Ops: ops{engine.List: folder.List("user/")}},
 		{
 			Pattern: "users/{username}", Name: engine.LowerCase, Alias: userName, Schema: userSchema,
 			Exists: userExists,
@@ -86,10 +87,6 @@ func loadUser(rq *engine.Request, name string) (*user, error) {
 func userExists(rq *engine.Request) bool {
 	_, ok := rq.Storage.Find("user/" + userName(rq))
 	return ok
-}
-
-func listUsers(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	return &engine.Response{Keys: rq.Storage.List("user/")}, nil
 }
 
 func readUser(_ context.Context, rq *engine.Request) (*engine.Response, error) {
