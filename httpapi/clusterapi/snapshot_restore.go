@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"strings"
 	"time"
 
@@ -164,16 +165,18 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 
 // warnOfTransitKeys explains the loss of key versions, which only a snapshot of another cluster causes.
 func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
+	_, versions, _ := transitFolders(rq.Node)
+	kind := "transit/" + path.Base(versions)
 	lost := 0
 	for _, c := range changes {
-		if c.Kind == "transit/version" && (c.Effect == fsm.RestoreRemoves || c.Effect == fsm.RestoreReverts) {
+		if c.Kind == kind && (c.Effect == fsm.RestoreRemoves || c.Effect == fsm.RestoreReverts) {
 			lost += c.Count
 		}
 	}
 	if lost > 0 {
 		rq.Warn("CIPHERTEXTS BECOME UNREADABLE: the restore deletes or replaces %d versions of transit keys, "+
-			"which are listed as transit/version. Only an earlier snapshot of this cluster with its keys, "+
-			"or a backup of the transit key, can then decrypt what they have encrypted", lost)
+			"which are listed as %s. Only an earlier snapshot of this cluster with its keys, "+
+			"or a backup of the transit key, can then decrypt what they have encrypted", lost, kind)
 	}
 }
 

@@ -11,3 +11,6 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: wrappingKeyEntry, Class: storage.Auxiliary},
 	{Prefix: cacheSizeEntry, Class: storage.Auxiliary},
 }}
+
+// KeyFolders returns the prefixes with one entry for each key, and for each version of a key.
+func (*backend) KeyFolders() (keys, versions string) { return namePrefix, versionPrefix }
