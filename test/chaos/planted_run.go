@@ -21,11 +21,20 @@ import (
 // tries are the durations of the successive runs that look for a planted bug.
 var tries = []time.Duration{12 * time.Second, 30 * time.Second, 60 * time.Second}
 
-// A try in containers lasts for spellTry. With sickLeaderSeed, its spell hits the leader.
-const (
-	spellTry       = 30 * time.Second
-	sickLeaderSeed = 3
-)
+// spellTry is the duration of a try in containers.
+const spellTry = 30 * time.Second
+
+// sickLeaderSeed returns the first seed from o.seed on whose first spell hits the leader.
+func sickLeaderSeed(o options) uint64 {
+	spells := fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)}
+	for seed := o.seed; ; seed++ {
+		s := fault.New(seed, o.compose.nodes, list(o.compose.faults)...).WithSpells(spells)
+		s.Next() // the warm-up
+		if s.Next().Spell.Leader {
+			return seed
+		}
+	}
+}
 
 // found is the result for one planted bug.
 type found struct {
@@ -188,7 +197,7 @@ func recordTry(ctx context.Context, o options, name string, i int, dir string) (
 	o.restoreInterval = min(o.restoreInterval, o.duration)
 	if o.target == "compose" {
 		o.compose = composeOptions{nodes: 3, faults: fault.Kill, spell: spellTry, sicknesses: fault.Sync250ms}
-		o.duration, o.seed, o.restoreInterval = spellTry, sickLeaderSeed, 0
+		o.duration, o.seed, o.restoreInterval = spellTry, sickLeaderSeed(o), 0
 	} else if i > 0 {
 		// Some bugs need a write in flight when the leader fails, which is rare at a low rate.
 		o.rate *= 5
