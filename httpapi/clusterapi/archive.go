@@ -340,7 +340,7 @@ func readArchive(rq *request.Context) (*wire.Response, error) {
 	if c.Location.S3 != nil {
 		addS3Fields(data, c.Location.S3)
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func locationURL(l fsm.ArchiveLocation) string {
@@ -367,7 +367,7 @@ func (a *API) listTimelines(rq *request.Context) (*wire.Response, error) {
 			})
 		}
 	}
-	return &wire.Response{Data: list, MountType: "system"}, nil
+	return wire.System(list), nil
 }
 
 func describeMoment(m fsm.ArchiveMoment) wire.ArchiveMoment {

@@ -81,7 +81,7 @@ func runDrill(rq *request.Context) (*wire.Response, error) {
 	if run.Error != "" {
 		rq.Warn("THE DRILL FAILED: %s", run.Error)
 	}
-	return &wire.Response{Data: showDrill(&run), MountType: "system"}, nil
+	return wire.System(showDrill(&run)), nil
 }
 
 // drillStatus is the schedule with the results.
@@ -108,7 +108,7 @@ func readDrills(rq *request.Context) (*wire.Response, error) {
 	if d.Interval != 0 {
 		s.Next = formatInstant(max(d.Next(), rq.State.Now))
 	}
-	return &wire.Response{Data: s, MountType: "system"}, nil
+	return wire.System(s), nil
 }
 
 // scheduleDrills writes or deletes the schedule.

@@ -71,7 +71,7 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if !ask.KeepUnlisted && c.Later != nil && c.Later.Unlisted > 0 {
 		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) {

@@ -23,14 +23,14 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the primary does not expect a standby, so after a promotion it would serve again if it cannot " +
 			"reach the archive: run `grove operator archive enable -has-standby` there")
 	}
-	return &wire.Response{MountType: "system", Data: wire.ArchiveStatus{
+	return wire.System(wire.ArchiveStatus{
 		Enabled: c.Enabled(), Location: locationURL(c.Location),
 		Role: c.Role.String(), RoleSince: formatInstant(c.RoleSince), Successor: c.Successor,
 		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(st.Last.At),
 		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
 		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
 		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
-	}}, nil
+	}), nil
 }
 
 // collectArchive yields the role of the cluster, and on the leader its progress.

@@ -26,14 +26,14 @@ var autopilotFields = engine.Fields{
 func readAutopilot(rq *request.Context) (*wire.Response, error) {
 	var a fsm.Autopilot
 	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
-	return &wire.Response{Data: map[string]any{
+	return wire.System(map[string]any{
 		"cleanup_dead_servers": a.CleanupDeadServers, "last_contact_threshold": a.LastContactThreshold.String(),
 		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(),
 		"max_trailing_logs":                  a.MaxTrailingLogs,
 		"min_quorum":                         a.MinQuorum,
 		"server_stabilization_time":          a.ServerStabilizationTime.String(),
 		"disable_upgrade_migration":          false,
-	}, MountType: "system"}, nil
+	}), nil
 }
 
 // writeAutopilot changes the fields that are sent.
@@ -102,9 +102,9 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 		describeProblem(server, s.Problem)
 		servers[s.ID] = server
 	}
-	return &wire.Response{Data: map[string]any{
+	return wire.System(map[string]any{
 		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
 		"cluster_version": clusterVersion(rq.Node),
 		"voters":          wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
-	}, MountType: "system"}, nil
+	}), nil
 }

@@ -212,7 +212,7 @@ func decodeToken(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("encoded_token and otp must be those of one root generation")
 	}
 	subtle.XORBytes(b, b, []byte(otp))
-	return &wire.Response{Data: map[string]any{"token": string(b)}, MountType: "system"}, nil
+	return wire.System(map[string]any{"token": string(b)}), nil
 }
 
 // admitRootGeneration checks that root generation is available and applies the rate limit.

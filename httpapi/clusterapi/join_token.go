@@ -47,7 +47,7 @@ func showJoinTokenText(text string, ttl time.Duration, r *fsm.Result, err error)
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{
+	return wire.System(map[string]any{
 		"join_token": text, "ttl": wire.Seconds(ttl), "expire_time": r.At.Add(ttl).Time().Format(time.RFC3339Nano),
-	}, MountType: "system"}, nil
+	}), nil
 }

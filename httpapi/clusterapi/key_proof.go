@@ -73,7 +73,7 @@ func inEnvelope(h handler) handler {
 		if err != nil || rs == nil {
 			return nil, err
 		}
-		return &wire.Response{Data: rs.PlainBody, MountType: "system"}, nil
+		return wire.System(rs.PlainBody), nil
 	}
 }
 

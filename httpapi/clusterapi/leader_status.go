@@ -46,5 +46,5 @@ func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {
 			"version":                           mb.Version, "upgrade_version": mb.Version, "node_id": mb.ID,
 		})
 	}
-	return &wire.Response{Data: map[string]any{"nodes": nodes}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(map[string]any{"nodes": nodes}), nil
 }

@@ -30,10 +30,7 @@ func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 			"version": releaseOf(rq.Node, s.ID),
 		})
 	}
-	return &wire.Response{
-		Data:      map[string]any{"config": map[string]any{"index": st.ConfigIndex, "servers": servers}},
-		MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"config": map[string]any{"index": st.ConfigIndex, "servers": servers}}), nil
 }
 
 // stepDown hands leadership to another node.

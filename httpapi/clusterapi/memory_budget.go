@@ -21,7 +21,7 @@ func readMemory(rq *request.Context) (*wire.Response, error) {
 	data := memorySummary(s)
 	data["areas"], data["automatic_bytes"], data["configured_bytes"], data["smallest_voter"] = areas, s.Automatic,
 		s.Configured, s.Node
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func memoryUsage(n *request.Node) (s fsm.MemoryStatus, areas map[string]int64) {

@@ -125,8 +125,5 @@ func countTokens(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{
-		Data:      map[string]any{"counters": map[string]any{"service_tokens": map[string]any{"total": n}}},
-		MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"counters": map[string]any{"service_tokens": map[string]any{"total": n}}}), nil
 }

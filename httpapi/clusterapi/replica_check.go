@@ -38,8 +38,7 @@ func showCheckReport(rq *request.Context, report fsm.CheckReport, err error) (*w
 			rq.Warn("node %s: %s: %s", n.ID, n.State, n.Error)
 		}
 	}
-	return &wire.Response{
-		Data:      map[string]any{"ok": report.OK(), "index": report.Index, "state_hash": report.Hash, "nodes": nodes},
-		MountType: "system",
-	}, nil
+	return wire.System(map[string]any{
+		"ok": report.OK(), "index": report.Index, "state_hash": report.Hash, "nodes": nodes,
+	}), nil
 }

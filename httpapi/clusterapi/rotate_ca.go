@@ -29,7 +29,7 @@ func (a *API) readCA(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: trustData(st), MountType: "system"}, nil
+	return wire.System(trustData(st)), nil
 }
 
 func trustData(st fsm.TrustStatus) map[string]any {

@@ -67,7 +67,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("if the old seal key may be known to others, also run `grove operator rekey -init`: " +
 			"until then, they can make a data directory that the unseal keys open")
 	}
-	return &wire.Response{Data: sealData(rq.Node, st), MountType: "system"}, nil
+	return wire.System(sealData(rq.Node, st)), nil
 }
 
 // readSeals describes the seal key, and how each member stores it.
@@ -100,7 +100,7 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the present keys may not restore the archive yet: keep the earlier seal and its keys, " +
 			"and see `grove operator archive status`")
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // sealKeyWarning is shown while nothing but the seal key decrypts the cluster's snapshots.

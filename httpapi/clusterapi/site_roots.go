@@ -36,7 +36,7 @@ func revokeSiteRoots(rq *request.Context) (*wire.Response, error) {
 		rq.Outcome.Decided, rq.Outcome.Index = true, max(rq.Outcome.Index, r.Index)
 		accessors = append(accessors, t.Accessor)
 	}
-	return &wire.Response{MountType: "system", Data: wire.RevokedRoots{Accessors: accessors}}, nil
+	return wire.System(wire.RevokedRoots{Accessors: accessors}), nil
 }
 
 func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) {

@@ -41,7 +41,7 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showRestore(rq, &c, "snapshot"), MountType: "system"}, nil
+	return wire.System(showRestore(rq, &c, "snapshot")), nil
 }
 
 // showRestore returns the data of a finished restore, and adds its warnings. They call the
@@ -78,7 +78,7 @@ func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, e
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showPreview(rq, &c, "snapshot"), MountType: "system"}, nil
+	return wire.System(showPreview(rq, &c, "snapshot")), nil
 }
 
 // showPreview is showRestore for a dry run.

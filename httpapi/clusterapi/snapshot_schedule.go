@@ -104,7 +104,7 @@ func readSchedule(rq *request.Context) (*wire.Response, error) {
 	if s.S3 != nil {
 		addS3Fields(data, s.S3)
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
@@ -118,7 +118,7 @@ func readScheduleStatus(rq *request.Context) (*wire.Response, error) {
 	if next == 0 {
 		next = token.InstantOf(rq.Node.Now()) // at once
 	}
-	return &wire.Response{Data: map[string]any{
+	return wire.System(map[string]any{
 		"consecutive_errors": s.Failures, "last_snapshot_error": s.Last.Error,
 		"next_snapshot_start": formatInstant(next),
 		"last_snapshot_start": formatInstant(s.Good.Start), "last_snapshot_end": formatInstant(s.Good.End),
@@ -126,7 +126,7 @@ func readScheduleStatus(rq *request.Context) (*wire.Response, error) {
 		"last_snapshot_index": s.Good.Index, "last_snapshot_node": s.Good.Node,
 		"snapshot_start": formatInstant(s.Last.Start), "snapshot_url": fileURL(s.Last.File),
 		"snapshot_node": s.Last.Node,
-	}, MountType: "system"}, nil
+	}), nil
 }
 
 // formatInstant returns i in RFC 3339 format, or "" if it is zero.

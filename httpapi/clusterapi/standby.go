@@ -159,9 +159,9 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
-	return &wire.Response{MountType: "system", Data: wire.Promotion{
+	return wire.System(wire.Promotion{
 		Replaced: p.Primary, Last: describeMoment(p.Last), Complete: p.Complete,
 		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
 		Tokens: p.Restore.Tokens, Index: p.Restore.Applied,
-	}}, nil
+	}), nil
 }

@@ -114,7 +114,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	a.addQuorum(data)
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func revocationsByState(f *fsm.Metrics) map[string]int {

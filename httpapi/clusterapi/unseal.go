@@ -324,7 +324,7 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if sealing {
 		data["note"], data["sealed_by_keys"] = sealingKeysNote, true
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func (a *API) sealedByKeys(rq *request.Context) bool {

@@ -33,10 +33,10 @@ func collectVersions(n *request.Node, release string, yield func(metric.Metric))
 // versionHistory lists only the running version. Earlier versions are not recorded.
 func (a *API) versionHistory(rq *request.Context) (*wire.Response, error) {
 	v := strings.TrimPrefix(a.Version, "v")
-	return &wire.Response{Data: map[string]any{
+	return wire.System(map[string]any{
 		"keys": []string{v},
 		"key_info": map[string]any{v: map[string]any{
 			"previous_version": nil, "build_date": nodestatus.BuildDate, "timestamp_installed": nodestatus.BuildDate,
 		}},
-	}, MountType: "system"}, nil
+	}), nil
 }

@@ -100,7 +100,7 @@ func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: e.decide(rq, s, rq.Fields.Text("capability")).answer, MountType: "system"}, nil
+	return wire.System(e.decide(rq, s, rq.Fields.Text("capability")).answer), nil
 }
 
 // decide returns the question with its answer.

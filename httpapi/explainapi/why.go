@@ -67,7 +67,7 @@ func (e *explainer) why(rq *request.Context) (*wire.Response, error) {
 	if isWrite {
 		q = e.decideWrite(q)
 	}
-	return &wire.Response{Data: q.answerHolder(), MountType: "system"}, nil
+	return wire.System(q.answerHolder()), nil
 }
 
 // decideWrite completes the question about an update. It never looks whether the object exists, so

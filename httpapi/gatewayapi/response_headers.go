@@ -79,7 +79,7 @@ func (c *Check) Response() *wire.Response {
 			d.Token.ExpireTime = new(rec.Deadline.Time())
 		}
 	}
-	return &wire.Response{Data: d, MountType: "system"}
+	return wire.System(d)
 }
 
 func (c *Check) briefDecision(form request.Brief) *briefDecision {

@@ -57,7 +57,7 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	data := &gatewayData{g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods)}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // writeGateway creates a gateway or changes the given fields.

@@ -109,7 +109,7 @@ func finishFolder(r *singleRequests, s *selection, sum *kv.Summary, c fsm.Comman
 	if err := countRates(&r.rates); err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(&wire.Response{Data: data, MountType: "system"})
+	rs, err := rq.Prerender(wire.System(data))
 	if err == nil && !data.DryRun {
 		_, err = rq.Propose(c)
 	}

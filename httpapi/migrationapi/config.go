@@ -195,11 +195,11 @@ func (a *API) readAdoption(rq *request.Context) (*wire.Response, error) {
 	}
 	var version uint32
 	rq.Node.Store.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
-	return &wire.Response{MountType: "system", Data: &statusData{
+	return wire.System(&statusData{
 		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(s.Config.Until),
 		CheckInterval: wire.Seconds(s.Config.CheckInterval),
 		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(s.Checked), CheckError: s.LastError,
 		IssuedAfter: wire.TimeOrNull(s.Floor), Hold: isHeld(s, now),
 		ClusterVersion: version, nodeStatus: a.nodeStatus(),
-	}}, nil
+	}), nil
 }

@@ -72,7 +72,7 @@ func (a *API) listDependents(rq *request.Context) (*wire.Response, error) {
 		}
 		d.askOldServer(rq.Ctx, old, state, f)
 	}
-	return &wire.Response{Data: d, MountType: "system"}, nil
+	return wire.System(d), nil
 }
 
 // addAdoptedTokens adds the living adopted tokens whose renewals need the old server, the suspects,

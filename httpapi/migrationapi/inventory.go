@@ -63,7 +63,7 @@ func readInventory(rq *request.Context) (*wire.Response, error) {
 	for _, names := range sources {
 		slices.Sort(names)
 	}
-	return &wire.Response{MountType: "system", Data: &inventoryData{sources}}, nil
+	return wire.System(&inventoryData{sources}), nil
 }
 
 func updateInventory(rq *request.Context) (*wire.Response, error) {

@@ -120,7 +120,7 @@ func isAppRoleMount(rq *request.Context, name string) bool {
 }
 
 func readClientMount(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{Data: map[string]any{"approle_mount": clientMount(rq)}, MountType: "system"}, nil
+	return wire.System(map[string]any{"approle_mount": clientMount(rq)}), nil
 }
 
 func writeClientMount(rq *request.Context) (*wire.Response, error) {

@@ -78,7 +78,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if !stored && d.Tokens == 0 {
 		return nil, errNoEntity
 	}
-	return &wire.Response{Data: d, MountType: "system"}, nil
+	return wire.System(d), nil
 }
 
 func newHoldingsData(h *fsm.Holdings) *holdingsData {

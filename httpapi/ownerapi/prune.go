@@ -112,12 +112,12 @@ func previewPruning(rq *request.Context, ids []identity.ID) (*wire.Response, err
 			}
 		}
 	})
-	return &wire.Response{Data: d, MountType: "system"}, nil
+	return wire.System(d), nil
 }
 
 func showPruned(_ *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: &pruneData{Entities: r.Count}, MountType: "system"}, nil
+	return wire.System(&pruneData{Entities: r.Count}), nil
 }

@@ -32,10 +32,7 @@ type configData struct {
 
 func readConfig(rq *request.Context) (*wire.Response, error) {
 	c := rateQuotas(rq.Node).Config()
-	return &wire.Response{
-		Data:      configData{c.Audit, c.Headers, wire.OrEmpty(c.Exempt), wire.OrEmpty(c.AbsoluteExempt)},
-		MountType: "system",
-	}, nil
+	return wire.System(configData{c.Audit, c.Headers, wire.OrEmpty(c.Exempt), wire.OrEmpty(c.AbsoluteExempt)}), nil
 }
 
 // writeConfig changes only the given fields, so that turning on headers keeps sys/health exempt.

@@ -69,7 +69,7 @@ func listCounts(rq *request.Context) (*wire.Response, error) {
 	if len(names) == 0 {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: map[string]any{"keys": names, "key_info": info}, MountType: "system"}, nil
+	return wire.System(map[string]any{"keys": names, "key_info": info}), nil
 }
 
 func readCount(rq *request.Context) (*wire.Response, error) {
@@ -91,7 +91,7 @@ func readCount(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("'entity_id' must be the ID of an entity, " +
 			"and needs a quota with 'max_leases_per_entity'")
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func deleteCount(rq *request.Context) (*wire.Response, error) {

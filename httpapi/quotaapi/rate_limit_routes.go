@@ -71,7 +71,7 @@ func listRates(rq *request.Context) (*wire.Response, error) {
 	if len(names) == 0 {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: map[string]any{"keys": names, "key_info": info}, MountType: "system"}, nil
+	return wire.System(map[string]any{"keys": names, "key_info": info}), nil
 }
 
 func readRate(rq *request.Context) (*wire.Response, error) {
@@ -79,7 +79,7 @@ func readRate(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: describeRate(&q), MountType: "system"}, nil
+	return wire.System(describeRate(&q)), nil
 }
 
 func deleteRate(rq *request.Context) (*wire.Response, error) {

@@ -84,9 +84,7 @@ func (s *eventServer) page(q *eventQuery) (rs *wire.Response, err error) {
 	for i, m := range found {
 		_, events[i] = m.Encoded()
 	}
-	return &wire.Response{
-		Data: map[string]any{"events": events, "next": next.String(), "index": head.Index}, MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"events": events, "next": next.String(), "index": head.Index}), nil
 }
 
 // recent returns the last n matching events up to head, oldest first.

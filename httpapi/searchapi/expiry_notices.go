@@ -65,7 +65,7 @@ func readNotice(rq *request.Context) (*wire.Response, error) {
 	if n.Filter != "" {
 		warnOfOriginalDialect(rq, "notice", n.Name, n.Dialect)
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func openReceiver(rq *request.Context, n *fsm.Notice) (*webhook.Receiver, error) {
@@ -87,8 +87,7 @@ func writeNotice(rq *request.Context) (rs *wire.Response, err error) {
 		rq.Warn("the notice has no url, and no audit device is enabled: nothing is announced until there is one")
 	}
 	if generated != "" {
-		if rs, err = rq.Prerender(
-			&wire.Response{Data: map[string]any{"secret": generated}, MountType: "system"}); err != nil {
+		if rs, err = rq.Prerender(wire.System(map[string]any{"secret": generated})); err != nil {
 			return nil, err
 		}
 	}

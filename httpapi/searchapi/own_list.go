@@ -47,10 +47,10 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	page, next := ownPage(rq, matches, q)
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	return wire.System(map[string]any{
 		"tokens": s.rows(page), "keys": accessorsOf(page), "count": len(matches),
 		"complete": s.complete, "next": encodeCursor(order, next),
-	}}, nil
+	}), nil
 }
 
 func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err error) {
@@ -121,7 +121,7 @@ func readOwnToken(rq *request.Context) (*wire.Response, error) {
 	}
 	row.Limits = rq.Node.ShownLimits(&top.record)
 	rq.KeyResolver().ShowRotation(row.TokenData, rq.State.Rotations.Of(top.Hash))
-	return &wire.Response{Data: row, MountType: "system"}, nil
+	return wire.System(row), nil
 }
 
 func readOwnForest(rq *request.Context) (*wire.Response, error) {
@@ -146,8 +146,8 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 			Tokens: uint64(t.size), FullName: d.FullName,
 		})
 	}
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	return wire.System(map[string]any{
 		"tokens": len(all), "trees": len(tops), "branches": branches, "complete": s.complete,
 		"filter": rq.Fields.Text("filter"),
-	}}, nil
+	}), nil
 }

@@ -53,7 +53,7 @@ func writeOwnLock(rq *request.Context) (*wire.Response, error) {
 	}
 	d := newOwnLockData(&l, accessorsOf(sel.tops))
 	d.Tokens, d.DryRun = new(len(sel.all)), new(rq.Fields.Boolean("dry_run"))
-	rs, _, err := commitOwn(rq, &wire.Response{Data: d, MountType: "system"}, &fsm.LockOwn{
+	rs, _, err := commitOwn(rq, wire.System(d), &fsm.LockOwn{
 		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: d.Accessors, Name: l.Name, Reason: l.Reason,
 		Until: l.Until,
 	})
@@ -83,9 +83,7 @@ func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 		}
 		info[l.Name].Accessors = append(info[l.Name].Accessors, l.Accessor)
 	}
-	return &wire.Response{
-		Data: map[string]any{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}, MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"keys": slices.Sorted(maps.Keys(info)), "key_info": info}), nil
 }
 
 func deleteOwnLock(rq *request.Context) (*wire.Response, error) {
@@ -115,7 +113,7 @@ func readHolderLocks(rq *request.Context) (*wire.Response, error) {
 		rows[i] = newOwnLockData(&l.HolderLock, []token.Accessor{l.Accessor})
 		rows[i].Holder, rows[i].Entity = l.Holder, l.Entity
 	}
-	return &wire.Response{Data: map[string]any{"locks": rows}, MountType: "system"}, nil
+	return wire.System(map[string]any{"locks": rows}), nil
 }
 
 func deleteHolderLocks(rq *request.Context) (*wire.Response, error) {

@@ -137,11 +137,11 @@ func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
 	}
 	byEngine, leases := countOwnLeases(rq, sel.all)
 	sample := sel.set.rows(sel.all[:min(len(sel.all), maxOwnReportSample)])
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	return wire.System(map[string]any{
 		"dry_run": rq.Fields.Boolean("dry_run"), "matched": sel.matched, "tokens": len(sel.all),
 		"by_path": mostFrequent(byPath), "by_policy": mostFrequent(byPolicy),
 		"leases": leases, "leases_by_engine": byEngine, "sample": sample,
-	}}
+	})
 }
 
 func mostFrequent(counts map[string]uint64) map[string]uint64 {

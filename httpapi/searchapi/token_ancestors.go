@@ -34,7 +34,7 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 	}
 	rows[0].Limits = rq.Node.ShownLimits(&tokens[0].Record)
 	rq.KeyResolver().ShowRotation(rows[0].TokenData, rq.State.Rotations.Of(tokens[0].Record.Hash))
-	return &wire.Response{Data: map[string]any{"tokens": rows}, MountType: "system"}, nil
+	return wire.System(map[string]any{"tokens": rows}), nil
 }
 
 func lookupLineage(m *fsm.Machine, a token.Accessor, now token.Instant) (tokens []fsm.ListedToken) {
@@ -73,7 +73,7 @@ func readToken(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: rows[0], MountType: "system"}, nil
+	return wire.System(rows[0]), nil
 }
 
 func readAncestors(rq *request.Context) (*wire.Response, error) {
@@ -84,5 +84,5 @@ func readAncestors(rq *request.Context) (*wire.Response, error) {
 	if last := rows[len(rows)-1]; last.Parent != "" {
 		rq.Warn("the list is incomplete: it continues with the ancestors of %s", last.Accessor)
 	}
-	return &wire.Response{Data: map[string]any{"tokens": rows[1:]}, MountType: "system"}, nil
+	return wire.System(map[string]any{"tokens": rows[1:]}), nil
 }

@@ -89,11 +89,11 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 	for i := range keys {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	return wire.System(map[string]any{
 		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count,
 		"index":    s.Index(),
 		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
-	}}, nil
+	}), nil
 }
 
 // oppositeCursor returns the cursor for paging in the opposite direction. That page must include
@@ -228,5 +228,5 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 			rows[i].LastRenewal = new(l.Renewed.Time())
 		}
 	}
-	return &wire.Response{Data: map[string]any{"leases": rows, "next": next}, MountType: "system"}, nil
+	return wire.System(map[string]any{"leases": rows, "next": next}), nil
 }

@@ -135,9 +135,7 @@ func listLocks(rq *request.Context) (*wire.Response, error) {
 		warnOfOriginalDialect(rq, "lock", l.Name, l.Dialect)
 		warnOfUnknownOwners(rq, &l)
 	}
-	return &wire.Response{
-		Data: map[string]any{"keys": fsm.LockNames(locks), "key_info": info}, MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"keys": fsm.LockNames(locks), "key_info": info}), nil
 }
 
 func readLock(rq *request.Context) (*wire.Response, error) {
@@ -152,7 +150,7 @@ func readLock(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: d, MountType: "system"}, nil
+	return wire.System(d), nil
 }
 
 func writeLock(rq *request.Context) (*wire.Response, error) {
@@ -169,7 +167,7 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 	}
 	dryRun := rq.Fields.Boolean("dry_run")
 	d.DryRun = &dryRun
-	rs := &wire.Response{Data: d, MountType: "system"}
+	rs := wire.System(d)
 	var command fsm.Command = &fsm.PutLock{Caller: rq.CommandCaller(), Lock: l}
 	switch {
 	case dryRun && rq.Idempotency == nil:

@@ -68,10 +68,10 @@ func listTrees(rq *request.Context) (*wire.Response, error) {
 	for i := range rows {
 		rows[i].TreeSize, keys[i] = o.Sizes[i], rows[i].Accessor
 	}
-	return &wire.Response{MountType: "system", Data: map[string]any{
+	return wire.System(map[string]any{
 		"tokens": rows, "keys": keys, "count": o.Matches, "index": s.Index(), "previous": "", "next": "",
 		"trees": summarizeTrees(rq, &o, groupBy),
-	}}, nil
+	}), nil
 }
 
 func decodeOutlineQuery(rq *request.Context) (q forest.OutlineQuery, groupBy filter.Field, err error) {

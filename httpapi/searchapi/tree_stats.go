@@ -58,7 +58,7 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Has("filter") {
 		data["filter"] = rq.Fields.Text("filter") // earlier releases ignore the field and omit this
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // tokenTreeStats measures the trees that the request selects.

@@ -43,9 +43,7 @@ func listOldPolicies(rq *request.Context) (*wire.Response, error) {
 	warnOfInactiveTemplates(rq)
 	adviseOfMissedSecrets(rq, "")
 	names := policyNames(rq)
-	return &wire.Response{
-		Data: map[string]any{"keys": names, "policies": names}, RepeatAtTopLevel: true, MountType: "system",
-	}, nil
+	return wire.LegacySystem(map[string]any{"keys": names, "policies": names}), nil
 }
 
 func findPolicy(rq *request.Context) (policy.Policy, error) {
@@ -83,7 +81,7 @@ func readPolicy(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showPolicy(rq, &p, "policy"), MountType: "system"}, nil
+	return wire.System(showPolicy(rq, &p, "policy")), nil
 }
 
 func readOldPolicy(rq *request.Context) (*wire.Response, error) {
@@ -91,7 +89,7 @@ func readOldPolicy(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: showPolicy(rq, &p, "rules"), RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(showPolicy(rq, &p, "rules")), nil
 }
 
 func writePolicy(rq *request.Context) (*wire.Response, error) {

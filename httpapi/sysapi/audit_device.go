@@ -33,7 +33,7 @@ func listAudit(rq *request.Context) (*wire.Response, error) {
 			"type": d.Type, "description": d.Description, "path": d.Path, "options": options, "local": d.Local,
 		}
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }
 
 // auditPath returns the device path from the request, with a trailing slash.
@@ -182,9 +182,7 @@ func auditHash(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest("unknown audit backend %q", path)
 	}
-	return &wire.Response{
-		Data: map[string]any{"hash": audit.Hash(d.Salt, input)}, RepeatAtTopLevel: true, MountType: "system",
-	}, nil
+	return wire.LegacySystem(map[string]any{"hash": audit.Hash(d.Salt, input)}), nil
 }
 
 func showHeader(h table.Header) map[string]any { return map[string]any{"hmac": h.HMAC} }
@@ -194,7 +192,7 @@ func listAuditHeaders(rq *request.Context) (*wire.Response, error) {
 	for _, h := range rq.Node.AuditTable().Headers {
 		headers[h.Name] = showHeader(h)
 	}
-	return &wire.Response{Data: map[string]any{"headers": headers}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(map[string]any{"headers": headers}), nil
 }
 
 func readAuditHeader(rq *request.Context) (*wire.Response, error) {
@@ -203,7 +201,7 @@ func readAuditHeader(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest("Could not find header in config")
 	}
-	return &wire.Response{Data: map[string]any{name: showHeader(h)}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(map[string]any{name: showHeader(h)}), nil
 }
 
 const maxHeaderName = 256

@@ -78,7 +78,7 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 			data["capabilities"] = cs
 		}
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }
 
 // maxLimitWarnings bounds the warnings of one request about capabilities.
@@ -103,5 +103,5 @@ func resultantACL(rq *request.Context) (*wire.Response, error) {
 	if !rq.Auth.Decision.Root {
 		data["exact_paths"], data["glob_paths"] = rq.Node.TokenACL(&rq.Caller, 0).Resultant()
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }

@@ -29,9 +29,9 @@ func keyStatus(rq *request.Context) (*wire.Response, error) {
 	if k.Term == 0 {
 		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet")
 	}
-	return &wire.Response{Data: map[string]any{
+	return wire.LegacySystem(map[string]any{
 		"term": k.Term, "install_time": k.Installed.Time().Format(time.RFC3339Nano), "encryptions": 0,
-	}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	}), nil
 }
 
 // rotateKey adds a data key for all future encryption. Older keys remain for decryption.
@@ -53,7 +53,7 @@ func readRotation(rq *request.Context) (*wire.Response, error) {
 	if r.Interval > 0 {
 		data["interval"] = r.Interval.String()
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }
 
 // writeRotation changes the fields that are sent.

@@ -71,7 +71,7 @@ func lookupLease(rq *request.Context) (*wire.Response, error) {
 	if l.Renewed != 0 {
 		data["last_renewal"] = l.Renewed.Time()
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func listLeases(rq *request.Context) (*wire.Response, error) {
@@ -165,9 +165,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 	for _, n := range counts {
 		total += n
 	}
-	return &wire.Response{
-		Data: map[string]any{"lease_count": total, "counts": counts}, RepeatAtTopLevel: true, MountType: "system",
-	}, nil
+	return wire.LegacySystem(map[string]any{"lease_count": total, "counts": counts}), nil
 }
 
 // maxIrrevocable is Vault's limit for the list of irrevocable leases.
@@ -189,8 +187,5 @@ func listIrrevocable(rq *request.Context) (*wire.Response, error) {
 			"lease_id": r.ID, "mount_id": r.Mount.Accessor, "error": r.Revocation.Error,
 		})
 	}
-	return &wire.Response{
-		Data: map[string]any{"lease_count": len(leases), "leases": leases}, RepeatAtTopLevel: true,
-		MountType: "system",
-	}, nil
+	return wire.LegacySystem(map[string]any{"lease_count": len(leases), "leases": leases}), nil
 }

@@ -37,9 +37,7 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 			"namespace_id": "root", "namespace_path": "", "counts": total, "mount_accessors": mounts,
 		})
 	}
-	return &wire.Response{
-		Data: map[string]any{"by_namespace": spaces, "total": total}, RepeatAtTopLevel: true, MountType: "system",
-	}, nil
+	return wire.LegacySystem(map[string]any{"by_namespace": spaces, "total": total}), nil
 }
 
 // unlockUser ends the lockout of a user.

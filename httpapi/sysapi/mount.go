@@ -75,7 +75,7 @@ var (
 func (c *mountClass) includes(mt *mount.Mount) bool { return mt.Auth() == (c.prefix == "auth/") }
 
 func listAuth(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{Data: showMounts(rq, &authMounts), RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(showMounts(rq, &authMounts)), nil
 }
 
 // listMounts lists the secrets engines and the built-in mounts, which clients expect to find.
@@ -84,7 +84,7 @@ func listMounts(rq *request.Context) (*wire.Response, error) {
 	for _, mt := range rq.Node.BuiltinMounts() {
 		data[mt.Path] = showMount(rq.Node, mt)
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }
 
 // showMounts renders the mounts of a class, keyed by path.
@@ -127,7 +127,7 @@ func readMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest(c.notFoundText, strings.TrimPrefix(mountPath(rq, c), c.prefix))
 	}
-	return &wire.Response{Data: showMount(rq.Node, mt), RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(showMount(rq.Node, mt)), nil
 }
 
 // enableAuth mounts a login method.

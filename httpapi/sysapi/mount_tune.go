@@ -76,7 +76,7 @@ func showTune(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	if mt.Tuning.Lockout != (mount.Lockout{}) {
 		maps.Copy(data, showLockout(mt.Tuning.Lockout))
 	}
-	return &wire.Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}, nil
+	return wire.LegacySystem(data), nil
 }
 
 func tuneAuth(rq *request.Context) (*wire.Response, error) { return tuneMount(rq, &authMounts) }

@@ -27,7 +27,7 @@ func readPasswordPolicy(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{"policy": p.Text}, MountType: "system"}, nil
+	return wire.System(map[string]any{"policy": p.Text}), nil
 }
 
 func generatePassword(rq *request.Context) (*wire.Response, error) {
@@ -39,7 +39,7 @@ func generatePassword(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: map[string]any{"password": text}, MountType: "system"}, nil
+	return wire.System(map[string]any{"password": text}), nil
 }
 
 // namedPasswordPolicy is the policy that the path names.

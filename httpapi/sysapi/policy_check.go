@@ -34,7 +34,7 @@ func policyCheckRoute() request.Route {
 			return nil, apierror.New(http.StatusTooManyRequests, "this node is busy with another check: try again")
 		}
 		problems := append([]acl.Diagnostic{}, acl.Diagnose(api, text)...)
-		return &wire.Response{Data: map[string]any{"problems": problems}, MountType: "system"}, nil
+		return wire.System(map[string]any{"problems": problems}), nil
 	}
 	return request.Route{Path: "sys/grove/policy-check", Entrance: request.ByToken, Ops: request.Ops{
 		acl.Update: request.Query(engine.Fields{"policy": engine.Text}, check),

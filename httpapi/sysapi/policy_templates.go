@@ -52,9 +52,7 @@ func inactivePolicies(rq *request.Context) (names []string) {
 }
 
 func listInactiveTemplates(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{
-		Data: map[string]any{"policies": wire.OrEmpty(inactivePolicies(rq))}, MountType: "system",
-	}, nil
+	return wire.System(map[string]any{"policies": wire.OrEmpty(inactivePolicies(rq))}), nil
 }
 
 // warnOfInactiveTemplates adds a warning to a list of all policies.

@@ -28,9 +28,7 @@ func remount(rq *request.Context) (*wire.Response, error) {
 	if from == to {
 		return nil, apierror.BadRequest("path already in use at %q", to)
 	}
-	rs, err := rq.Prerender(&wire.Response{
-		Data: map[string]any{"migration_id": migrationID(rq, from, to)}, RepeatAtTopLevel: true, MountType: "system",
-	})
+	rs, err := rq.Prerender(wire.LegacySystem(map[string]any{"migration_id": migrationID(rq, from, to)}))
 	if err != nil {
 		return nil, err
 	}
@@ -58,8 +56,8 @@ func remountStatus(rq *request.Context) (*wire.Response, error) {
 	if !hmac.Equal([]byte(id), []byte(migrationID(rq, from, to))) {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: map[string]any{
+	return wire.LegacySystem(map[string]any{
 		"migration_id":   id,
 		"migration_info": map[string]any{"source_mount": from, "target_mount": to, "status": "success"},
-	}, RepeatAtTopLevel: true, MountType: "system"}, nil
+	}), nil
 }

@@ -54,7 +54,7 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 	if len(rows) == limit {
 		data["next_after"] = rows[limit-1].ID
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 func readRevocation(rq *request.Context) (*wire.Response, error) {
@@ -62,7 +62,7 @@ func readRevocation(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: showRevocation(&r), MountType: "system"}, nil
+	return wire.System(showRevocation(&r)), nil
 }
 
 func revocationState(l *lease.Lease) string {

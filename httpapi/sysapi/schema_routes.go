@@ -53,7 +53,7 @@ func showSchema(rq *request.Context, find func(*request.Context) any) (*wire.Res
 	if data == nil {
 		return nil, apierror.ErrNotFound
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // findTableSchema returns the schema of a new entry of sys/auth, sys/mounts or sys/audit.

@@ -15,6 +15,6 @@ func toolOps(fields engine.Fields, h engine.Handler) request.Ops {
 			return nil, err
 		}
 		rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
-		return &wire.Response{Data: rs.Data, MountType: "system"}, nil
+		return wire.System(rs.Data), nil
 	})}
 }

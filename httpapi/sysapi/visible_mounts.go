@@ -29,7 +29,7 @@ func listVisibleMounts(rq *request.Context) (*wire.Response, error) {
 			secret[mt.Path] = data
 		}
 	}
-	return &wire.Response{Data: map[string]any{"auth": auth, "secret": secret}, MountType: "system"}, nil
+	return wire.System(map[string]any{"auth": auth, "secret": secret}), nil
 }
 
 // findVisibleMount shows the mount that serves a path.
@@ -47,5 +47,5 @@ func findVisibleMount(rq *request.Context) (*wire.Response, error) {
 	}
 	data := showMount(rq.Node, mt)
 	data["path"] = strings.TrimPrefix(mt.Path, authMounts.prefix)
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }

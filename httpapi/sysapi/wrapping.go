@@ -134,7 +134,7 @@ func wrapData(rq *request.Context) (*wire.Response, error) {
 		data = rq.Input.Data
 	}
 	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = nil, nil // all fields are data
-	rs, err := rq.Prerender(&wire.Response{Data: data, MountType: "system"})
+	rs, err := rq.Prerender(wire.System(data))
 	if err != nil {
 		return nil, err
 	}

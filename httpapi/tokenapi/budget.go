@@ -85,7 +85,7 @@ func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
 			d.Periods = append(d.Periods, wire.BudgetPeriod{End: p.End.Time(), Requests: p.Requests})
 		}
 	})
-	return &wire.Response{Data: d, MountType: "system"}
+	return wire.System(d)
 }
 
 func readBudget(rq *request.Context) (*wire.Response, error) {

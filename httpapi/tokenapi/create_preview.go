@@ -57,7 +57,7 @@ func previewToken(rq *request.Context) (*wire.Response, error) {
 	}
 	d.addPolicyWarnings(d.missingPolicies())
 	rq.Outcome.Warnings = creation.Outcome.Warnings
-	return &wire.Response{Data: d.preview(), MountType: "system"}, nil
+	return wire.System(d.preview()), nil
 }
 
 // authorizeCreation returns the request that would create the token, if the caller may send it.

@@ -36,7 +36,7 @@ type DelegationStatus struct {
 }
 
 func readDelegation(rq *request.Context) (*wire.Response, error) {
-	return &wire.Response{Data: DelegationStatus{rq.Node.EnforcesCeilings()}, MountType: "system"}, nil
+	return wire.System(DelegationStatus{rq.Node.EnforcesCeilings()}), nil
 }
 
 func writeDelegation(rq *request.Context) (*wire.Response, error) { return DelegationSwitch().Set(rq) }
@@ -175,7 +175,7 @@ func listAffected(rq *request.Context) (*wire.Response, error) {
 			list.Tokens = append(list.Tokens, t)
 		}
 	})
-	return &wire.Response{Data: list, MountType: "system"}, err
+	return wire.System(list), err
 }
 
 func visitAffected(rq *request.Context, visit func(AffectedToken)) error {

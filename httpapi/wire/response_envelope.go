@@ -36,6 +36,14 @@ type Response struct {
 	Raw          *engine.Raw // another content type, such as a web page
 }
 
+// System returns a response of the mount sys/.
+func System(data any) *Response { return &Response{Data: data, MountType: "system"} }
+
+// LegacySystem is System for the routes at which Vault repeats the data at the top level.
+func LegacySystem(data map[string]any) *Response {
+	return &Response{Data: data, RepeatAtTopLevel: true, MountType: "system"}
+}
+
 // HasEnvelope reports whether the response is sent in Vault's standard JSON envelope.
 func (rs *Response) HasEnvelope() bool {
 	return rs.Stream == nil && rs.Raw == nil && rs.RenderedBody == nil && rs.PlainBody == nil

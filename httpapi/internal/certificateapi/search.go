@@ -59,7 +59,7 @@ func search(rq *request.Context) (*wire.Response, error) {
 			data["dependents"] = d
 		}
 	}
-	return &wire.Response{MountType: "system", Data: data}, nil
+	return wire.System(data), nil
 }
 
 func describe(rq *request.Context, listed []fsm.ListedCertificate, withBytes bool) []*event.Certificate {

@@ -35,7 +35,7 @@ func readCustomer(rq *request.Context) (*wire.Response, error) {
 	case a.Name != name:
 		return nil, apierror.New(http.StatusNotFound, fmt.Sprintf("no customer has this name, but one is named %q", a.Name))
 	}
-	return respond(describeWithMonths(&a))
+	return wire.System(describeWithMonths(&a)), nil
 }
 
 func describeWithMonths(a *budget.Account) *wire.Customer {

@@ -47,7 +47,7 @@ func joinKey(rq *request.Context) (_ *wire.Response, err error) {
 		rq.Advise("Earlier orphan batch tokens have ended if they have a policy of an added key or name a customer, " +
 			"also those of other creators: issue new ones where they are needed")
 	}
-	return respond(&wire.JoinedKey{Customer: c.Name, Tokens: r.Count})
+	return wire.System(&wire.JoinedKey{Customer: c.Name, Tokens: r.Count}), nil
 }
 
 // adviseOfMaxCost names a limit that the key did not have before. Grove does not know the costs that an

@@ -119,5 +119,5 @@ func listCustomers(rq *request.Context) (*wire.Response, error) {
 	if next != nil {
 		d.Next = next.cursor()
 	}
-	return respond(d)
+	return wire.System(d), nil
 }

@@ -54,7 +54,7 @@ func requirePlan(rq *request.Context) error {
 }
 
 func listPlans(rq *request.Context) (*wire.Response, error) {
-	return respond(map[string]any{"plans": allPlans(rq.Node)})
+	return wire.System(map[string]any{"plans": allPlans(rq.Node)}), nil
 }
 
 func readPlan(rq *request.Context) (*wire.Response, error) {
@@ -62,7 +62,7 @@ func readPlan(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	return respond(&p)
+	return wire.System(&p), nil
 }
 
 func writePlan(rq *request.Context) (*wire.Response, error) {

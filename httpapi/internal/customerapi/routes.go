@@ -11,7 +11,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
-	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 var feature = request.Feature{Name: "plans and customers", Plural: true, Since: fsm.CustomerVersion}
@@ -51,10 +50,6 @@ func Routes() []request.Route {
 			Ops:         request.Ops{acl.Read: request.Query(usageFields, reportUsage).Strict()},
 		},
 	}
-}
-
-func respond(data any) (*wire.Response, error) {
-	return &wire.Response{Data: data, MountType: "system"}, nil
 }
 
 // refuseEmpty refuses an empty parameter. It usually comes from an unset variable, and would remove a

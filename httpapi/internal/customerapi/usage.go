@@ -47,7 +47,7 @@ func reportUsage(rq *request.Context) (*wire.Response, error) {
 	if format == "csv" {
 		return &wire.Response{Raw: &engine.Raw{ContentType: spreadsheet.ContentType, Body: formatCSV(usage)}}, nil
 	}
-	return respond(usage)
+	return wire.System(usage), nil
 }
 
 func parseMonth(text string, running budget.Month) (budget.Month, error) {

@@ -139,7 +139,7 @@ func Read(
 
 // Finish answers a recovery with data, and proposes c unless it is nil or the request is a dry run.
 func Finish[T any](rq *request.Context, data *T, c fsm.Command) (*wire.Response, error) {
-	rs := &wire.Response{Data: data, MountType: "system"}
+	rs := wire.System(data)
 	if c == nil || rq.Fields.Boolean("dry_run") {
 		return rs, nil
 	}

@@ -48,7 +48,7 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
 		}
 	}
-	return showReport(rq, &report, r.Index, r.At, false), nil
+	return wire.System(reportData(rq, &report, r.Index, r.At, false)), nil
 }
 
 // searchForLeases returns the state just before a revocation if apply will not count its leases,
@@ -71,7 +71,7 @@ func Replay(rq *request.Context, r *fsm.Result, err error) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return showReport(rq, &report, r.Index, r.At, false), nil
+	return wire.System(reportData(rq, &report, r.Index, r.At, false)), nil
 }
 
 func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.RevocationReport, error) {
@@ -115,7 +115,7 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 			}
 		}
 	}
-	return &wire.Response{Data: data, MountType: "system"}, nil
+	return wire.System(data), nil
 }
 
 // WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.
@@ -136,12 +136,6 @@ type detachedTokens struct {
 	Tokens uint64         `json:"tokens"`
 	Sample []tokenrow.Row `json:"sample"`
 	Filter string         `json:"filter"`
-}
-
-func showReport(
-	rq *request.Context, r *fsm.RevocationReport, index uint64, now token.Instant, dryRun bool,
-) *wire.Response {
-	return &wire.Response{Data: reportData(rq, r, index, now, dryRun), MountType: "system"}
 }
 
 func reportData(

@@ -58,7 +58,7 @@ func (t table) list(rq *request.Context) (*wire.Response, error) {
 	for _, s := range t {
 		list.Switches = append(list.Switches, describe(rq, s))
 	}
-	return &wire.Response{Data: list, MountType: "system"}, nil
+	return wire.System(list), nil
 }
 
 func (t table) read(rq *request.Context) (*wire.Response, error) {
@@ -66,7 +66,7 @@ func (t table) read(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Response{Data: describe(rq, s), MountType: "system"}, nil
+	return wire.System(describe(rq, s)), nil
 }
 
 func (t table) write(rq *request.Context) (*wire.Response, error) {
@@ -92,5 +92,5 @@ func (t table) listAffected(rq *request.Context) (*wire.Response, error) {
 			list.Objects = append(list.Objects, e)
 		}
 	})
-	return &wire.Response{Data: list, MountType: "system"}, err
+	return wire.System(list), err
 }
