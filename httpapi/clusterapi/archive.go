@@ -285,8 +285,7 @@ func confirmArchiveKeys(rq *request.Context, present fsm.ArchiveConfig) error {
 }
 
 func putArchive(rq *request.Context, c fsm.ArchiveConfig) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.PutArchive{Caller: rq.CommandCaller(), Config: c})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutArchive{Caller: rq.CommandCaller(), Config: c})
 }
 
 // deleteArchive stops writing or following the archive, and deletes no object.

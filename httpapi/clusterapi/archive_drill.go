@@ -119,8 +119,7 @@ func scheduleDrills(rq *request.Context) (*wire.Response, error) {
 	if rq.Op != acl.Delete && c.Interval <= 0 {
 		return nil, apierror.BadRequest("interval: want the time between two drills, such as 24h")
 	}
-	_, err := rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }
 
 // collectDrills yields the results of the drills, once there was one.

@@ -51,7 +51,7 @@ func writeAutopilot(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	count := func(name string) uint64 { return uint64(rq.Fields.Integer(name)) }
-	_, err = rq.Propose(&fsm.PutAutopilot{
+	return nil, rq.Commit(&fsm.PutAutopilot{
 		Caller:                         rq.CommandCaller(),
 		CleanupDeadServers:             field.IfSent(rq.Fields, "cleanup_dead_servers", rq.Fields.Boolean),
 		LastContactThreshold:           field.IfSent(rq.Fields, "last_contact_threshold", rq.Fields.Seconds),
@@ -60,7 +60,6 @@ func writeAutopilot(rq *request.Context) (*wire.Response, error) {
 		MinQuorum:                      field.IfSent(rq.Fields, "min_quorum", count),
 		ServerStabilizationTime:        field.IfSent(rq.Fields, "server_stabilization_time", rq.Fields.Seconds),
 	})
-	return nil, err
 }
 
 // deadServerThreshold returns the requested threshold, or nil. Without the clean-up, one that is too

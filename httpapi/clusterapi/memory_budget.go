@@ -50,8 +50,7 @@ func writeMemory(rq *request.Context) (*wire.Response, error) {
 	case bytes != 0 && bytes <= s.Used:
 		rq.Warn("The state already has %s, so the cluster now refuses new tokens and data.", fsm.FormatBytes(s.Used))
 	}
-	_, err = rq.Propose(&fsm.PutMemoryBudget{Caller: rq.CommandCaller(), Bytes: bytes})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutMemoryBudget{Caller: rq.CommandCaller(), Bytes: bytes})
 }
 
 // parseBudget returns the bytes of a size, or 0 for "auto".

@@ -68,8 +68,7 @@ func readFolderFields(rq *request.Context, s *fsm.Schedule) error {
 
 // deleteSchedule deletes a configuration but keeps its snapshot files.
 func deleteSchedule(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteSchedule{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteSchedule{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
 }
 
 func listSchedules(rq *request.Context) (*wire.Response, error) {

@@ -349,8 +349,7 @@ func (a *API) putUnsealKeys(rq *request.Context, next fsm.UnsealKeys, sealing bo
 		if err := checkEscrowMayEnd(rq); err != nil {
 			return err
 		}
-		_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: next})
-		return err
+		return rq.Commit(&fsm.PutUnsealKeys{Caller: rq.CommandCaller(), Keys: next})
 	}
 	if err := a.requireArchiveForKeys(rq); err != nil {
 		return err
@@ -392,8 +391,7 @@ func (a *API) deleteUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if err := checkEscrowMayEnd(rq); err != nil {
 		return nil, err
 	}
-	_, err := rq.Propose(&fsm.PutUnsealKeys{Caller: rq.CommandCaller()})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutUnsealKeys{Caller: rq.CommandCaller()})
 }
 
 func collectAdmission(st fsm.AdmissionStatus, yield func(metric.Metric)) {

@@ -37,16 +37,11 @@ func guardEntities(rq *request.Context, ids ...identity.ID) error {
 }
 
 // propose proposes c, and answers with data, or with 204 if data is nil.
-func propose(rq *request.Context, c fsm.Command, data map[string]any) (rs *wire.Response, err error) {
-	if data != nil {
-		if rs, err = rq.Prerender(&wire.Response{Data: data, MountType: mountType}); err != nil {
-			return nil, err
-		}
+func propose(rq *request.Context, c fsm.Command, data map[string]any) (*wire.Response, error) {
+	if data == nil {
+		return nil, rq.Commit(c)
 	}
-	if _, err := rq.Propose(c); err != nil {
-		return nil, err
-	}
-	return rs, nil
+	return rq.CommitAndRespond(c, &wire.Response{Data: data, MountType: mountType})
 }
 
 // requireBarrier starts the request again after a read barrier, unless it has passed one.

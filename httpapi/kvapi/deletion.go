@@ -17,8 +17,7 @@ import (
 var versionsFields = engine.Fields{"versions": engine.Strings}
 
 func deleteCurrentVersion(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: kv.Delete})
-	return nil, err
+	return nil, rq.Commit(&fsm.ChangeSecretVersions{Caller: callerOf(rq), Path: pathOf(rq), Action: kv.Delete})
 }
 
 // versionsPerStep is the number of changed versions that make a step of request.Pacer.Pace.
@@ -39,10 +38,9 @@ func changeVersions(action kv.Action) request.Handler {
 				return nil, err
 			}
 		}
-		_, err = rq.Propose(&fsm.ChangeSecretVersions{
+		return nil, rq.Commit(&fsm.ChangeSecretVersions{
 			Caller: callerOf(rq), Path: pathOf(rq), Action: action, Versions: numbers,
 		})
-		return nil, err
 	}
 }
 

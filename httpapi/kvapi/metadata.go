@@ -97,8 +97,7 @@ func writeMetadata(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	_, err = rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }
 
 // patchMetadata is writeMetadata for a secret that exists, and merges the custom metadata.
@@ -114,8 +113,7 @@ func (a *API) patchMetadata(rq *request.Context) (*wire.Response, error) {
 				return nil, err
 			}
 		}
-		_, err = rq.Propose(c)
-		return nil, err
+		return nil, rq.Commit(c)
 	})
 }
 

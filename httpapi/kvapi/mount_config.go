@@ -63,6 +63,5 @@ func writeConfig(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.ConfigureSecrets{Caller: callerOf(rq), Path: pathOf(rq), Settings: change})
-	return nil, err
+	return nil, rq.Commit(&fsm.ConfigureSecrets{Caller: callerOf(rq), Path: pathOf(rq), Settings: change})
 }

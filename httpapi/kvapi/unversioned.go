@@ -63,12 +63,10 @@ func writeUnversioned(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	c.Unversioned = true
-	_, err = rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }
 
 // deleteSecret removes a secret of either KV version, with its history.
 func deleteSecret(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteSecret{Caller: callerOf(rq), Path: pathOf(rq)})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteSecret{Caller: callerOf(rq), Path: pathOf(rq)})
 }

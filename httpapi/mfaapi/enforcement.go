@@ -127,6 +127,5 @@ func updateTargets(rq *request.Context, e *mfa.Enforcement) (err error) {
 }
 
 func deleteEnforcement(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteMFAEnforcement{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteMFAEnforcement{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
 }

@@ -102,14 +102,12 @@ func putMethod(rq *request.Context, old *mfa.Method) error {
 	if err := m.Check(); err != nil {
 		return apierror.BadRequest("%v", err)
 	}
-	_, err := rq.Propose(&fsm.PutMFAMethod{Caller: rq.CommandCaller(), Method: m})
-	return err
+	return rq.Commit(&fsm.PutMFAMethod{Caller: rq.CommandCaller(), Method: m})
 }
 
 func deleteMethod(rq *request.Context) (*wire.Response, error) {
 	if m, exists := methodInPath(rq); !exists && m.ID != "" {
 		return nil, apierror.BadRequest("the path needs the ID of the method %q, which is %s", m.Name, m.ID)
 	}
-	_, err := rq.Propose(&fsm.DeleteMFAMethod{Caller: rq.CommandCaller(), ID: rq.Fields.Text("method_id")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteMFAMethod{Caller: rq.CommandCaller(), ID: rq.Fields.Text("method_id")})
 }

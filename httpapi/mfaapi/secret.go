@@ -104,13 +104,10 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 		return nil, err
 	}
 	rs, err := passcode.Describe(rq, key, m, entity)
-	if err == nil {
-		rs, err = rq.Prerender(rs)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		_, err = rq.Propose(&fsm.AddMFASecret{Caller: rq.CommandCaller(), Secret: *secret})
-	}
-	return rs, err
+	return rq.CommitAndRespond(&fsm.AddMFASecret{Caller: rq.CommandCaller(), Secret: *secret}, rs)
 }
 
 func destroySecret(rq *request.Context) (*wire.Response, error) {

@@ -56,8 +56,7 @@ func importEntityAlias(rq *request.Context) (*wire.Response, error) {
 	if taken && c.Create { // the command would be stale in every attempt
 		return nil, apierror.BadRequest("another alias has the name %.64q at this login method", c.Name)
 	}
-	_, err = rq.Propose(&fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: c})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutEntityAlias{Caller: rq.CommandCaller(), Change: c})
 }
 
 // importGroupAlias creates the alias of a group with a given ID.

@@ -57,8 +57,7 @@ func startAdoption(rq *request.Context) (*wire.Response, error) {
 		rq.Advise("The revocations of many tokens that were made before this start end nothing at the old server. " +
 			"Their matches are barred, and tokens that may descend from them are held: see `grove migrate status`")
 	}
-	_, err = rq.Propose(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), Config: c})
-	return nil, err
+	return nil, rq.Commit(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), Config: c})
 }
 
 var (
@@ -82,8 +81,7 @@ func stopAdoption(rq *request.Context) (*wire.Response, error) {
 	if state.Hold.Suspects != 0 || state.Hold.HasFailedHolders() {
 		rq.Advise(suspectsStay)
 	}
-	_, err := rq.Propose(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), Detach: detach})
-	return nil, err
+	return nil, rq.Commit(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), Detach: detach})
 }
 
 func decodeConfig(rq *request.Context) (fsm.AdoptionConfig, error) {

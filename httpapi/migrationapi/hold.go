@@ -114,6 +114,5 @@ func isHeld(state fsm.Adoptions, now token.Instant) bool {
 }
 
 func releaseHold(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), ReleaseHold: true})
-	return nil, err
+	return nil, rq.Commit(&fsm.ConfigureAdoption{Caller: rq.CommandCaller(), ReleaseHold: true})
 }

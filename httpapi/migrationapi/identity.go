@@ -33,8 +33,7 @@ func importEntity(rq *request.Context) (*wire.Response, error) {
 	if change.Policies, err = decodePolicies(rq); err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.PutEntity{Caller: rq.CommandCaller(), Change: change})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutEntity{Caller: rq.CommandCaller(), Change: change})
 }
 
 // importGroup creates a group with a given ID.
@@ -49,8 +48,7 @@ func importGroup(rq *request.Context) (*wire.Response, error) {
 	if change.Policies, err = decodePolicies(rq); err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.PutGroup{Caller: rq.CommandCaller(), Change: change})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutGroup{Caller: rq.CommandCaller(), Change: change})
 }
 
 // decodePolicies returns the policies of a new entity or group, which so never exists without their denies.
@@ -100,6 +98,5 @@ func importLogin(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("no entity has the alias %.64q at the login method with the accessor %.64q",
 			c.Name, c.Mount)
 	}
-	_, err := rq.Propose(&fsm.ImportLogin{Caller: rq.CommandCaller(), Claim: c})
-	return nil, err
+	return nil, rq.Commit(&fsm.ImportLogin{Caller: rq.CommandCaller(), Claim: c})
 }

@@ -130,6 +130,5 @@ func deleteInventory(rq *request.Context) (*wire.Response, error) {
 
 func writeInventory(rq *request.Context, writes ...fsm.Write) error {
 	mt, _ := inventoryStorage(rq)
-	_, err := rq.Propose(&fsm.Transact{Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: writes})
-	return err
+	return rq.Commit(&fsm.Transact{Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: writes})
 }

@@ -35,13 +35,7 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 	if out != nil {
 		out.Lease = lease
 	}
-	if out, err = rq.Prerender(out); err != nil {
-		return nil, err
-	}
-	if _, err := rq.Propose(enginecall.CertificateChanges(rq, lease.ID)); err != nil {
-		return nil, err
-	}
-	return out, nil
+	return rq.CommitAndRespond(enginecall.CertificateChanges(rq, lease.ID), out)
 }
 
 // certificateLease returns the lease of the new certificate that asks for one. It is zero without one.

@@ -147,10 +147,5 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 	if err := rq.KeyResolver().RequireCurrentHash(id); err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(&wire.Response{PlainBody: struct{}{}})
-	if err != nil {
-		return nil, err
-	}
-	_, err = rq.Propose(rq.KeyResolver().RevocationOf(id))
-	return rs, err
+	return rq.CommitAndRespond(rq.KeyResolver().RevocationOf(id), &wire.Response{PlainBody: struct{}{}})
 }

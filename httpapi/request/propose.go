@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // CommandCaller returns the Caller field for a command. It omits a batch token, which Propose
@@ -32,6 +33,25 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 		passOn()
 	}
 	return r, err
+}
+
+// Commit is Propose for a handler that does not need the result.
+func (rq *Context) Commit(c fsm.Command) error {
+	_, err := rq.Propose(c)
+	return err
+}
+
+// CommitAndRespond commits a command whose response is known beforehand. The response is prerendered,
+// so the command stores it for a retry or in a wrapping token.
+func (rq *Context) CommitAndRespond(c fsm.Command, rs *wire.Response) (*wire.Response, error) {
+	rs, err := rq.Prerender(rs)
+	if err != nil {
+		return nil, err
+	}
+	if err := rq.Commit(c); err != nil {
+		return nil, err
+	}
+	return rs, nil
 }
 
 func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {

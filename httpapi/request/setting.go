@@ -17,8 +17,7 @@ func (rq *Context) PutSetting(key string, value []byte, reads ...setting.Read) e
 	if err := (Feature{Name: rq.Path, Since: fsm.FilterVersion}).Check(rq.Node); err != nil {
 		return err
 	}
-	_, err := rq.Propose(&fsm.PutSetting{
+	return rq.Commit(&fsm.PutSetting{
 		Caller: rq.CommandCaller(), Entry: setting.Entry{Key: key, Value: value}, Reads: reads,
 	})
-	return err
 }

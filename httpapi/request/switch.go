@@ -52,8 +52,7 @@ func (s Switch) Set(rq *Context) (*wire.Response, error) {
 	if !rq.Node.SupportsVersion(fsm.SwitchesVersion) {
 		c = &fsm.PutDelegation{Caller: rq.CommandCaller(), Enforce: enforce} // the only switch of that version
 	}
-	_, err := rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }
 
 // refusedAtOwnPath reports whether a rule of the caller covers OwnPath without admitting the request there.

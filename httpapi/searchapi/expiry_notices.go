@@ -163,6 +163,5 @@ func warnUnlessCertificateMount(rq *request.Context, path string) {
 }
 
 func deleteNotice(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteNotice{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteNotice{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
 }

@@ -87,17 +87,15 @@ func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteOwnLock(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.UnlockOwn{
+	return nil, rq.Commit(&fsm.UnlockOwn{
 		Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Name: rq.Fields.Text("name"),
 	})
-	return nil, err
 }
 
 func unlockOwnToken(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.UnlockOwn{
+	return nil, rq.Commit(&fsm.UnlockOwn{
 		Caller: rq.CommandCaller(), Entity: rq.Holder().Entity, Target: token.Accessor(rq.Fields.Text("accessor")),
 	})
-	return nil, err
 }
 
 // readHolderLocks shows an administrator the locks of holders that cover a token.
@@ -117,8 +115,7 @@ func readHolderLocks(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteHolderLocks(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteHolderLocks{
+	return nil, rq.Commit(&fsm.DeleteHolderLocks{
 		Caller: rq.CommandCaller(), Target: token.Accessor(rq.Fields.Text("accessor")),
 	})
-	return nil, err
 }

@@ -179,11 +179,7 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if rs, err = rq.Prerender(rs); err != nil {
-		return nil, err
-	}
-	_, err = rq.Propose(command)
-	return rs, err
+	return rq.CommitAndRespond(command, rs)
 }
 
 // decodeLock refuses unknown fields, because a misspelled ttl or dry_run would lock for ever.
@@ -236,6 +232,5 @@ func lockEnd(ttl, until string, now token.Instant) (token.Instant, error) {
 }
 
 func deleteLock(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteLock{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteLock{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")})
 }

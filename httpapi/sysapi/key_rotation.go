@@ -43,8 +43,7 @@ func rotateKey(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.AddKey{Caller: rq.CommandCaller(), Key: k})
-	return nil, err
+	return nil, rq.Commit(&fsm.AddKey{Caller: rq.CommandCaller(), Key: k})
 }
 
 func readRotation(rq *request.Context) (*wire.Response, error) {
@@ -73,6 +72,5 @@ func writeRotation(rq *request.Context) (*wire.Response, error) {
 		}
 		c.Operations = &n
 	}
-	_, err := rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }

@@ -22,8 +22,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	if rec, ok := findLeaseToken(rq, id); ok {
-		_, err = rq.Propose(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}})
-		return nil, err
+		return nil, rq.Commit(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}})
 	}
 	_, alive := findLease(rq, id)
 	_, queued := findRevocation(rq, id)
@@ -38,8 +37,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrStale
 	case rq.Caller.UseLimited(), ofToken && rq.Node.Archives():
 		// The command has no effect, but takes a use and no unit of a budget.
-		_, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id})
-		return nil, err
+		return nil, rq.Commit(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id})
 	}
 	rq.Outcome.Free = true
 	return nil, nil

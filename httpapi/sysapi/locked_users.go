@@ -52,6 +52,5 @@ func unlockUser(rq *request.Context) (*wire.Response, error) {
 	if !found {
 		return nil, apierror.BadRequest("no mount has the accessor %q", accessor)
 	}
-	_, err := rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }

@@ -263,8 +263,7 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 
 // disableAuth unmounts an auth method, which deletes its data and revokes its tokens.
 func disableAuth(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: mountPath(rq, &authMounts)})
-	return nil, err
+	return nil, rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: mountPath(rq, &authMounts)})
 }
 
 // disableSecret unmounts a secrets engine. Its leases end before the response; their external
@@ -280,8 +279,7 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	authority.AdviseOfDisabling(rq, path)
-	_, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
-	return nil, err
+	return nil, rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 }
 
 func adviseOfUnknownKeys(rq *request.Context, object string, keys []string) {

@@ -75,8 +75,7 @@ func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 func changePasswordPolicies(rq *request.Context, w fsm.Write) error {
 	var mt mount.Mount
 	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(password.Mount) })
-	_, err := rq.Propose(&fsm.Transact{
+	return rq.Commit(&fsm.Transact{
 		Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w},
 	})
-	return err
 }

@@ -28,15 +28,12 @@ func remount(rq *request.Context) (*wire.Response, error) {
 	if from == to {
 		return nil, apierror.BadRequest("path already in use at %q", to)
 	}
-	rs, err := rq.Prerender(wire.LegacySystem(map[string]any{"migration_id": migrationID(rq, from, to)}))
-	if err != nil {
-		return nil, err
+	rs, err := rq.CommitAndRespond(&fsm.MoveMount{Caller: rq.CommandCaller(), From: from, To: to},
+		wire.LegacySystem(map[string]any{"migration_id": migrationID(rq, from, to)}))
+	if err == nil {
+		adviseOfMissedSecrets(rq, to)
 	}
-	if _, err := rq.Propose(&fsm.MoveMount{Caller: rq.CommandCaller(), From: from, To: to}); err != nil {
-		return nil, err
-	}
-	adviseOfMissedSecrets(rq, to)
-	return rs, nil
+	return rs, err
 }
 
 // migrationID encodes both paths with a MAC that only this cluster can compute.

@@ -96,8 +96,7 @@ func retryRevocation(rq *request.Context) (*wire.Response, error) { return propo
 func forceRevocation(rq *request.Context) (*wire.Response, error) { return proposeRetry(rq, true) }
 
 func proposeRetry(rq *request.Context, forced bool) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.RetryRevocation{
+	return nil, rq.Commit(&fsm.RetryRevocation{
 		Caller: rq.CommandCaller(), ID: rq.Fields.Text("revocation"), Forced: forced,
 	})
-	return nil, err
 }

@@ -134,14 +134,7 @@ func wrapData(rq *request.Context) (*wire.Response, error) {
 		data = rq.Input.Data
 	}
 	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = nil, nil // all fields are data
-	rs, err := rq.Prerender(wire.System(data))
-	if err != nil {
-		return nil, err
-	}
-	if _, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()}); err != nil {
-		return nil, err
-	}
-	return rs, nil
+	return rq.CommitAndRespond(&fsm.UseToken{Caller: rq.CommandCaller()}, wire.System(data))
 }
 
 // unwrap returns a wrapped response exactly once.

@@ -25,6 +25,5 @@ func revokePrevious(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("this key has rotated itself, so a thief may hold the new one: " +
 			"let its holder end the overlap, or rotate it with the overlap 0, which ends both keys")
 	}
-	_, err = rq.Propose(&fsm.RevokeKey{Caller: rq.CommandCaller(), Key: last.Previous})
-	return nil, err
+	return nil, rq.Commit(&fsm.RevokeKey{Caller: rq.CommandCaller(), Key: last.Previous})
 }

@@ -85,11 +85,7 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 	if rq.Idempotency == nil {
 		return describeLimits(rq, rs, rec, 0), nil
 	}
-	if rs, err = rq.Prerender(rs); err != nil {
-		return nil, err
-	}
-	_, err = rq.Propose(&fsm.IssueBatch{Caller: rq.CommandCaller(), Role: rec.Role, Policies: rec.Policies})
-	return rs, err
+	return rq.CommitAndRespond(&fsm.IssueBatch{Caller: rq.CommandCaller(), Role: rec.Role, Policies: rec.Policies}, rs)
 }
 
 // refuseLiveBatchToken refuses to revoke a valid batch token, which is not stored and lasts until

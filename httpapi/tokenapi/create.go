@@ -123,14 +123,8 @@ func (d *tokenDraft) command() *fsm.CreateToken {
 // the rendered fields, and rejects the command as stale if a missing policy has been created.
 func (d *tokenDraft) createWrapped() (*wire.Response, error) {
 	d.addPolicyWarnings(d.missingPolicies())
-	rs, err := d.rq.Prerender(&wire.Response{Auth: d.rq.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := d.rq.Propose(d.command()); err != nil {
-		return nil, err
-	}
-	return rs, nil
+	rs := &wire.Response{Auth: d.rq.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"}
+	return d.rq.CommitAndRespond(d.command(), rs)
 }
 
 // createIdempotently adds the policy warnings before it proposes, so that the memo stores them.

@@ -69,10 +69,9 @@ func writeCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.WriteCubbyhole{
+	return nil, rq.Commit(&fsm.WriteCubbyhole{
 		Caller: rq.CommandCaller(), Path: name, Value: sealed, Replaces: rq.Auth.TargetExists,
 	})
-	return nil, err
 }
 
 func readCubbyhole(rq *request.Context) (*wire.Response, error) {
@@ -128,6 +127,5 @@ func deleteCubbyhole(rq *request.Context) (*wire.Response, error) {
 	case name == "":
 		return nil, apierror.BadRequest("missing path")
 	}
-	_, err := rq.Propose(&fsm.DeleteCubbyhole{Caller: rq.CommandCaller(), Path: name})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteCubbyhole{Caller: rq.CommandCaller(), Path: name})
 }

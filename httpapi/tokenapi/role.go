@@ -196,6 +196,5 @@ func setPolicies(rq *request.Context, ro *tokenRole) error {
 }
 
 func deleteRole(rq *request.Context) (*wire.Response, error) {
-	_, err := rq.Propose(&fsm.DeleteRole{Caller: rq.CommandCaller(), Name: rq.Fields.Text("role_name")})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeleteRole{Caller: rq.CommandCaller(), Name: rq.Fields.Text("role_name")})
 }

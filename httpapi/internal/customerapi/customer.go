@@ -56,8 +56,7 @@ func writeCustomer(rq *request.Context) (*wire.Response, error) {
 	if err := requirePlan(rq); err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.PutCustomer{Caller: rq.CommandCaller(), ID: id, Name: name, Plan: rq.Fields.Text("plan")})
-	return nil, err
+	return nil, rq.Commit(&fsm.PutCustomer{Caller: rq.CommandCaller(), ID: id, Name: name, Plan: rq.Fields.Text("plan")})
 }
 
 func deleteCustomer(rq *request.Context) (*wire.Response, error) {
@@ -65,8 +64,7 @@ func deleteCustomer(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = rq.Propose(&fsm.DeleteCustomer{
+	return nil, rq.Commit(&fsm.DeleteCustomer{
 		Caller: rq.CommandCaller(), ID: id, Name: name, EraseUsage: rq.Fields.Boolean("erase_usage"),
 	})
-	return nil, err
 }

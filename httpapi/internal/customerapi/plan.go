@@ -86,8 +86,7 @@ func writePlan(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Has("rate_interval") {
 		c.RateInterval = new(rq.Fields.Seconds("rate_interval"))
 	}
-	_, err := rq.Propose(c)
-	return nil, err
+	return nil, rq.Commit(c)
 }
 
 func deletePlan(rq *request.Context) (*wire.Response, error) {
@@ -104,6 +103,5 @@ func deletePlan(rq *request.Context) (*wire.Response, error) {
 			return nil, apierror.BadRequest("the token role %q has the plan %q: change its key_plan first", ro.Name, name)
 		}
 	}
-	_, err = rq.Propose(&fsm.DeletePlan{Caller: rq.CommandCaller(), Name: name})
-	return nil, err
+	return nil, rq.Commit(&fsm.DeletePlan{Caller: rq.CommandCaller(), Name: name})
 }

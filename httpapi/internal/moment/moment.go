@@ -143,9 +143,5 @@ func Finish[T any](rq *request.Context, data *T, c fsm.Command) (*wire.Response,
 	if c == nil || rq.Fields.Boolean("dry_run") {
 		return rs, nil
 	}
-	rs, err := rq.Prerender(rs)
-	if err == nil {
-		_, err = rq.Propose(c)
-	}
-	return rs, err
+	return rq.CommitAndRespond(c, rs)
 }
