@@ -38,14 +38,11 @@ func Family() page.Family {
 			Needs: page.Need(configPath+"/", "list", "sudo"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + listURL, Handle: showList},
-			{Pattern: "POST " + listURL + "/download", Handle: download},
-			{Pattern: "GET " + listURL + "/new", Handle: showNew},
-			{Pattern: "POST " + listURL + "/new", Handle: create},
-			{Pattern: "GET " + listURL + "/edit", Handle: edit},
-			{Pattern: "POST " + listURL + "/edit", Handle: edit},
-			{Pattern: "GET " + listURL + "/delete", Handle: confirmDeletion},
-			{Pattern: "POST " + listURL + "/delete", Handle: deleteSchedule},
+			{Path: listURL, Get: showList},
+			{Path: listURL + "/download", Post: download},
+			{Path: listURL + "/new", Get: showNew, Post: create},
+			{Path: listURL + "/edit", Get: edit, Post: edit},
+			{Path: listURL + "/delete", Get: confirmDeletion, Post: deleteSchedule},
 		},
 	}
 }

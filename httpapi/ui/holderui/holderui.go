@@ -47,16 +47,12 @@ func Family() page.Family {
 			{Label: "Credentials", URL: credentialsURL, Icon: "engine", OrIf: hasCredentials},
 		},
 		Routes: []page.Route{
-			{Pattern: "GET " + page.HolderHome, Handle: showHome},
-			{Pattern: "POST " + page.HolderHome, Handle: page.QueryForm(showHome)},
-			{Pattern: "GET " + page.HolderHome + "/lock", Handle: serveLock},
-			{Pattern: "POST " + page.HolderHome + "/lock", Handle: serveLock},
-			{Pattern: "POST " + page.HolderHome + "/unlock", Handle: unlock},
-			{Pattern: "GET " + createURL, Handle: showTokenForm},
-			{Pattern: "POST " + createURL, Handle: submitTokenForm},
-			{Pattern: "GET " + credentialsURL, Handle: showCredentials},
-			{Pattern: "GET " + credentialsURL + "/new", Handle: confirmCredential},
-			{Pattern: "POST " + credentialsURL + "/new", Handle: issueCredential},
+			{Path: page.HolderHome, Get: showHome, Post: page.QueryForm(showHome)},
+			{Path: page.HolderHome + "/lock", Get: serveLock, Post: serveLock},
+			{Path: page.HolderHome + "/unlock", Post: unlock},
+			{Path: createURL, Get: showTokenForm, Post: submitTokenForm},
+			{Path: credentialsURL, Get: showCredentials},
+			{Path: credentialsURL + "/new", Get: confirmCredential, Post: issueCredential},
 		},
 	}
 }

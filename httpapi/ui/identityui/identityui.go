@@ -67,38 +67,30 @@ func Family() page.Family {
 				Needs: page.Need(groups.searchPath(), "read"), Find: groups.findMatches,
 			},
 		},
-		Routes: slices.Concat(
-			entities.routes(), groups.routes(),
-			formRoutes(entities.URL+"/prune", prune),
-			formRoutes(personURL, addPerson),
-			formRoutes(entity+"/offboard", offboard),
-			formRoutes(entity+"/merge", merge),
-			[]page.Route{
-				{Pattern: "GET " + entity, Handle: showEntity},
-				{Pattern: "POST " + entity, Handle: changeEntity},
-				{Pattern: "GET " + group, Handle: showGroup},
-				{Pattern: "POST " + group, Handle: page.QueryFormOr(showGroup, changeGroup)},
-			}),
+		Routes: slices.Concat(entities.routes(), groups.routes(), []page.Route{
+			formRoute(entities.URL+"/prune", prune),
+			formRoute(personURL, addPerson),
+			formRoute(entity+"/offboard", offboard),
+			formRoute(entity+"/merge", merge),
+			{Path: entity, Get: showEntity, Post: changeEntity},
+			{Path: group, Get: showGroup, Post: page.QueryFormOr(showGroup, changeGroup)},
+		}),
 	}
 }
 
 func (k kind) routes() []page.Route {
-	return slices.Concat(
-		[]page.Route{
-			{Pattern: "GET " + k.URL, Handle: k.showList},
-			{Pattern: "POST " + k.URL, Handle: page.QueryForm(k.showList)},
-		},
-		formRoutes(k.URL+"/new", k.create),
-		formRoutes(k.URL+"/{id}/edit", k.edit),
-		formRoutes(k.URL+"/{id}/delete", k.delete))
+	return []page.Route{
+		{Path: k.URL, Get: k.showList, Post: page.QueryForm(k.showList)},
+		formRoute(k.URL+"/new", k.create),
+		formRoute(k.URL+"/{id}/edit", k.edit),
+		formRoute(k.URL+"/{id}/delete", k.delete),
+	}
 }
 
-// formRoutes returns the routes of a handler that shows a form and receives it. A query form does not
+// formRoute returns the route of a handler that shows a form and receives it. A query form does not
 // count as posted, so a preview changes nothing.
-func formRoutes(url string, handle func(*page.Context) error) []page.Route {
-	return []page.Route{
-		{Pattern: "GET " + url, Handle: handle}, {Pattern: "POST " + url, Handle: page.QueryFormOr(handle, handle)},
-	}
+func formRoute(url string, handle page.Handler) page.Route {
+	return page.Route{Path: url, Get: handle, Post: page.QueryFormOr(handle, handle)}
 }
 
 func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }

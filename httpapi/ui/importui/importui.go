@@ -31,8 +31,10 @@ func Family() page.Family {
 			Needs: page.Need(keyimport.Path, "update", "sudo"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + importURL, Handle: func(c *page.Context) error { return new(importPage).render(c) }},
-			{Pattern: "POST " + importURL, Handle: importFile, Upload: true},
+			{
+				Path: importURL, Get: func(c *page.Context) error { return new(importPage).render(c) },
+				Post: importFile, Upload: true,
+			},
 		},
 	}
 }

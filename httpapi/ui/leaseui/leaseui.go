@@ -46,16 +46,11 @@ func Family() page.Family {
 		Name: "leases", Files: files, Funcs: template.FuncMap{"folderURL": folderURL},
 		Links: []page.Link{{Group: page.SecretsGroup, Label: "Leases", URL: listURL, Icon: "lease", Needs: needList("")}},
 		Routes: []page.Route{
-			{Pattern: "GET " + listURL, Handle: showFolder},
-			{Pattern: "POST " + listURL, Handle: page.QueryForm(showFolder)},
-			{Pattern: "GET " + leaseURL, Handle: showLease},
-			{Pattern: "POST " + leaseURL, Handle: renewLease},
-			{Pattern: "GET " + revokeURL, Handle: revoke},
-			{Pattern: "POST " + revokeURL, Handle: revoke},
-			{Pattern: "GET " + cleanupURL, Handle: showCleanup},
-			{Pattern: "POST " + cleanupURL, Handle: retryCleanup},
-			{Pattern: "GET " + cleanupURL + "/force", Handle: confirmForce},
-			{Pattern: "POST " + cleanupURL + "/force", Handle: forceCleanup},
+			{Path: listURL, Get: showFolder, Post: page.QueryForm(showFolder)},
+			{Path: leaseURL, Get: showLease, Post: renewLease},
+			{Path: revokeURL, Get: revoke, Post: revoke},
+			{Path: cleanupURL, Get: showCleanup, Post: retryCleanup},
+			{Path: cleanupURL + "/force", Get: confirmForce, Post: forceCleanup},
 		},
 	}
 }

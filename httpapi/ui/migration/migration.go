@@ -26,7 +26,7 @@ func Family() page.Family {
 			Group: page.OperationsGroup, Label: "Migration", URL: statusURL, Icon: "refresh",
 			Needs: page.Need(statusPath, "read", "sudo"),
 		}},
-		Routes: []page.Route{{Pattern: "GET " + statusURL, Handle: showStatus}},
+		Routes: []page.Route{{Path: statusURL, Get: showStatus}},
 	}
 }
 

@@ -29,7 +29,7 @@ func Family() page.Family {
 			Group: page.OperationsGroup, Label: "Cluster", URL: page.Home, Icon: "cluster",
 			Needs: partNeeds[0], Or: partNeeds[1:],
 		}},
-		Routes: []page.Route{{Pattern: "GET /ui/{$}", Handle: showCluster, WithoutQuorum: true}},
+		Routes: []page.Route{{Path: "/ui/{$}", Get: showCluster, WithoutQuorum: true}},
 	}
 }
 

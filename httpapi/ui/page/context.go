@@ -26,7 +26,7 @@ type Context struct {
 }
 
 // serve runs the checks of a route and then its handler.
-func (c *Context) serve(route Route) error {
+func (c *Context) serve(route Route, handle Handler) error {
 	if !route.Public {
 		c.Cookies.Get(sessionCookie, &c.Session)
 	}
@@ -53,7 +53,7 @@ func (c *Context) serve(route Route) error {
 	if err := c.acquireSlot(route.needsLiveToken()); err != nil {
 		return err
 	}
-	return route.Handle(c)
+	return handle(c)
 }
 
 // Query returns a parameter of the URL, or a field of a QueryForm.

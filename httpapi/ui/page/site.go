@@ -44,10 +44,13 @@ type Family struct {
 	Routes []Route
 }
 
-// Route binds a handler to a pattern of http.ServeMux.
+// Handler serves a request for a page.
+type Handler = func(c *Context) error
+
+// Route binds the handlers of a page to its address.
 type Route struct {
-	Pattern string
-	Handle  func(c *Context) error
+	Path      string  // a pattern of http.ServeMux, without a method
+	Get, Post Handler // one of them may be nil
 
 	Public        bool // needs no session
 	WithoutQuorum bool // also runs while the node is cut off from its cluster, and on a standby
@@ -55,6 +58,17 @@ type Route struct {
 	EndsSession   bool // also runs if the token is dead, within the limits of a public route
 	CrossSite     bool // accepts forms from other sites, so it must verify them itself
 	Upload        bool // its form has a file
+}
+
+// With returns a handler that loads the object of a page, and passes it to handle.
+func With[T any](load func(*Context) (T, error), handle func(*Context, T) error) Handler {
+	return func(c *Context) error {
+		object, err := load(c)
+		if err != nil {
+			return err
+		}
+		return handle(c, object)
+	}
 }
 
 // needsLiveToken reports whether the token is checked before anything else.
@@ -97,11 +111,9 @@ func NewSite(api API, log hclog.Logger, families []Family) http.Handler {
 
 func newSite(api API, log hclog.Logger, families []Family) *site {
 	own := Family{Name: "page", Files: files, Routes: []Route{
-		{Pattern: "GET /ui/live", Handle: streamChanges},
-		{Pattern: "GET /ui/session", Handle: showSession},
-		{Pattern: "GET " + findURL, Handle: showMatches},
-		{Pattern: "POST " + findURL, Handle: showMatches},
-		{Pattern: Home, Handle: notFound},
+		{Path: "/ui/live", Get: streamChanges},
+		{Path: "/ui/session", Get: showSession},
+		{Path: findURL, Get: showMatches, Post: showMatches},
 	}}
 	s := &site{
 		api: api, log: log, mux: http.NewServeMux(), assets: loadAssets(append([]Family{own}, families...)),
@@ -110,6 +122,7 @@ func newSite(api API, log hclog.Logger, families []Family) *site {
 	s.mux.Handle("/{$}", http.RedirectHandler(Home, http.StatusTemporaryRedirect))
 	s.mux.Handle("GET /ui/assets/{version}/{name...}", s.assets)
 	s.shared = s.register(own)
+	s.mux.Handle(Home, s.handler(s.shared, Route{}, notFound))
 	for _, f := range families {
 		s.register(f)
 	}
@@ -120,19 +133,26 @@ func (s *site) register(f Family) *templates {
 	t := &templates{family: f, assets: s.assets}
 	s.links = append(s.links, f.Links...)
 	for _, route := range f.Routes {
-		if address, isPage := strings.CutPrefix(route.Pattern, "GET "); isPage && route.runsOnStandby() {
-			s.onStandby[strings.TrimSuffix(address, "{$}")] = true
+		if route.Get != nil {
+			s.mux.Handle("GET "+route.Path, s.handler(t, route, route.Get))
+			s.onStandby[strings.TrimSuffix(route.Path, "{$}")] = route.runsOnStandby()
 		}
-		s.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
-			c := &Context{Request: r, Cookies: Cookies{r, w}, writer: w, site: s, templates: t, start: time.Now()}
-			defer s.api.CountBody(r)()
-			defer c.releaseSlot()
-			if err := c.serve(route); err != nil {
-				c.fail(err)
-			}
-		})
+		if route.Post != nil {
+			s.mux.Handle("POST "+route.Path, s.handler(t, route, route.Post))
+		}
 	}
 	return t
+}
+
+func (s *site) handler(t *templates, route Route, handle Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		c := &Context{Request: r, Cookies: Cookies{r, w}, writer: w, site: s, templates: t, start: time.Now()}
+		defer s.api.CountBody(r)()
+		defer c.releaseSlot()
+		if err := c.serve(route, handle); err != nil {
+			c.fail(err)
+		}
+	}
 }
 
 func notFound(*Context) error {

@@ -53,23 +53,15 @@ func Family() page.Family {
 			Needs: page.Need(rateLimits.path().String()+"/", "list"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + listURL, Handle: showList},
-			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
-			{Pattern: "GET " + listURL + "/config", Handle: editConfig},
-			{Pattern: "POST " + listURL + "/config", Handle: editConfig},
+			{Path: listURL, Get: showList, Post: page.QueryForm(showList)},
+			{Path: listURL + "/config", Get: editConfig, Post: editConfig},
 		},
 	}
 	for _, t := range types {
 		f.Routes = append(f.Routes,
-			page.Route{Pattern: "GET " + t.URL() + "/new", Handle: t.showNew}, page.Route{
-				Pattern: "POST " + t.URL() + "/new", Handle: t.create,
-			},
-			page.Route{Pattern: "GET " + t.URL() + "/edit", Handle: t.edit}, page.Route{
-				Pattern: "POST " + t.URL() + "/edit", Handle: t.edit,
-			},
-			page.Route{Pattern: "GET " + t.URL() + "/delete", Handle: t.confirmDeletion}, page.Route{
-				Pattern: "POST " + t.URL() + "/delete", Handle: t.delete,
-			},
+			page.Route{Path: t.URL() + "/new", Get: t.showNew, Post: t.create},
+			page.Route{Path: t.URL() + "/edit", Get: t.edit, Post: t.edit},
+			page.Route{Path: t.URL() + "/delete", Get: t.confirmDeletion, Post: t.delete},
 		)
 	}
 	return f

@@ -32,20 +32,17 @@ func Family() page.Family {
 			Needs: page.Need("sys/mounts", "read"), OrIf: seesMount, Find: findSecrets,
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + homeURL, Handle: showPath},
-			{Pattern: "POST " + homeURL, Handle: page.QueryFormOr(showPath, openPath)},
-			route("GET", "/value", sendValue),
-			route("GET", "/compare", showComparison),
-			{Pattern: "POST " + homeURL + "/compare", Handle: page.QueryForm(located(showComparison))},
-			route("GET", "/new", showNew), route("POST", "/new", create),
-			route("GET", "/edit", showEditor), route("POST", "/edit", update),
-			route("GET", "/settings", editSettings), route("POST", "/settings", editSettings),
-			route("GET", "/change", previewFolderChange),
+			{Path: homeURL, Get: showPath, Post: page.QueryFormOr(showPath, openPath)},
+			{Path: homeURL + "/value", Get: located(sendValue)},
+			{Path: homeURL + "/compare", Get: located(showComparison), Post: page.QueryForm(located(showComparison))},
+			{Path: homeURL + "/new", Get: located(showNew), Post: located(create)},
+			{Path: homeURL + "/edit", Get: located(showEditor), Post: located(update)},
+			{Path: homeURL + "/settings", Get: located(editSettings), Post: located(editSettings)},
 			{
-				Pattern: "POST " + homeURL + "/change",
-				Handle:  page.QueryFormOr(located(previewFolderChange), located(runFolderChange)),
+				Path: homeURL + "/change", Get: located(previewFolderChange),
+				Post: page.QueryFormOr(located(previewFolderChange), located(runFolderChange)),
 			},
-			route("GET", "/action", confirmAction), route("POST", "/action", runAction),
+			{Path: homeURL + "/action", Get: located(confirmAction), Post: located(runAction)},
 		},
 	}
 }
@@ -54,19 +51,9 @@ func seesMount(c *page.Context) bool {
 	return slices.ContainsFunc(c.Access().Mounts, func(m page.Mount) bool { return m.IsKV() || m.Type == "transit" })
 }
 
-func route(method, verb string, handle func(*page.Context, location) error) page.Route {
-	return page.Route{Pattern: method + " " + homeURL + verb, Handle: located(handle)}
-}
-
 // located passes the location that the request names to a handler.
 func located(handle func(*page.Context, location) error) func(*page.Context) error {
-	return func(c *page.Context) error {
-		at, err := locate(c)
-		if err != nil {
-			return err
-		}
-		return handle(c, at)
-	}
+	return page.With(locate, handle)
 }
 
 // showPath shows the mounts, a folder or a secret.

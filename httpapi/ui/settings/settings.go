@@ -56,26 +56,22 @@ func Family() page.Family {
 		link := a.Link
 		link.Find = a.findObjects
 		f.Links = append(f.Links, link)
-		list := a.route("GET", "", showCollection)
+		list := page.With(a.findCollection, showCollection)
 		f.Routes = append(f.Routes,
-			list, page.Route{Pattern: "POST " + a.Link.URL, Handle: page.QueryForm(list.Handle)},
-			a.route("GET", "/new", showNew), a.route("POST", "/new", create),
-			a.route("GET", "/edit", showObject), a.route("POST", "/edit", update),
-			a.route("GET", "/delete", confirmDeletion), a.route("POST", "/delete", deleteObject),
-			a.route("GET", "/action", confirmAction), a.route("POST", "/action", runAction),
+			page.Route{Path: a.Link.URL, Get: list, Post: page.QueryForm(list)},
+			a.route("/new", showNew, create),
+			a.route("/edit", showObject, update),
+			a.route("/delete", confirmDeletion, deleteObject),
+			a.route("/action", confirmAction, runAction),
 		)
 	}
 	return f
 }
 
-func (a *area) route(method, verb string, handle func(*page.Context, *collection) error) page.Route {
-	return page.Route{Pattern: method + " " + a.Link.URL + verb, Handle: func(c *page.Context) error {
-		col, err := a.findCollection(c)
-		if err != nil {
-			return err
-		}
-		return handle(c, col)
-	}}
+func (a *area) route(verb string, get, post func(*page.Context, *collection) error) page.Route {
+	return page.Route{
+		Path: a.Link.URL + verb, Get: page.With(a.findCollection, get), Post: page.With(a.findCollection, post),
+	}
 }
 
 // tablePath returns the path that enables, tunes and disables the area's mounts or devices.

@@ -22,16 +22,12 @@ var files embed.FS
 // Family returns the pages of this package.
 func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
-		{Pattern: "GET " + page.SignIn, Handle: withForm(showForm), Public: true, OnStandby: true},
-		{Pattern: "POST " + page.SignIn, Handle: withForm(signIn), Public: true, OnStandby: true},
-		{Pattern: "POST " + passcodePath, Handle: withForm(checkPasscodes), Public: true},
-		{Pattern: "GET " + callbackPrefix + "{mount...}", Handle: withForm(finishOIDC), Public: true},
-		{Pattern: "GET " + vaultCallbackPrefix + "{mount...}", Handle: finishAtVaultCallback, Public: true},
-		{
-			Pattern: "POST " + callbackPrefix + "{mount...}", Handle: withForm(receiveOIDCForm),
-			Public: true, CrossSite: true,
-		},
-		{Pattern: "POST /ui/sign-out", Handle: signOut, WithoutQuorum: true, EndsSession: true},
+		{Path: page.SignIn, Get: withForm(showForm), Post: withForm(signIn), Public: true, OnStandby: true},
+		{Path: passcodePath, Post: withForm(checkPasscodes), Public: true},
+		{Path: callbackPrefix + "{mount...}", Get: withForm(finishOIDC), Public: true},
+		{Path: vaultCallbackPrefix + "{mount...}", Get: finishAtVaultCallback, Public: true},
+		{Path: callbackPrefix + "{mount...}", Post: withForm(receiveOIDCForm), Public: true, CrossSite: true},
+		{Path: "/ui/sign-out", Post: signOut, WithoutQuorum: true, EndsSession: true},
 	}}
 }
 

@@ -61,28 +61,24 @@ func Family() page.Family {
 }
 
 func routes() []page.Route {
+	revoke := withFilterForm(serveAction(revocation{}))
+	lock := withFilterForm(serveAction(lockCreation{}))
+	renew := withFilterForm(serveAction(renewal{}))
 	return []page.Route{
-		{Pattern: "GET /ui/tokens", Handle: withSearchForm(showTable)},
-		{Pattern: "POST /ui/tokens", Handle: withSearchForm(showTable)},
-		{Pattern: "GET /ui/tokens/export", Handle: withSearchForm(exportTokens)},
-		{Pattern: "POST /ui/tokens/selection", Handle: actOnSelection},
-		{Pattern: "GET /ui/tokens/{accessor}", Handle: showToken},
-		{Pattern: "GET /ui/tokens/revoke", Handle: withFilterForm(serveAction(revocation{}))},
-		{Pattern: "POST /ui/tokens/revoke", Handle: withFilterForm(serveAction(revocation{}))},
-		{Pattern: "GET /ui/tokens/lock", Handle: withFilterForm(serveAction(lockCreation{}))},
-		{Pattern: "POST /ui/tokens/lock", Handle: withFilterForm(serveAction(lockCreation{}))},
-		{Pattern: "GET /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
-		{Pattern: "POST /ui/tokens/renew", Handle: withFilterForm(serveAction(renewal{}))},
-		{Pattern: "GET " + rotateURL, Handle: serveRotation},
-		{Pattern: "POST " + rotateURL, Handle: serveRotation},
-		{Pattern: "GET /ui/trees", Handle: withSearchForm(showTrees)},
-		{Pattern: "POST /ui/trees", Handle: withSearchForm(showTrees)},
-		{Pattern: "GET /ui/trees/{accessor}", Handle: showTree},
-		{Pattern: "GET " + budgetsURL + "{id}", Handle: showBudget},
-		{Pattern: "POST " + budgetsURL + "{id}", Handle: changeBudget},
-		{Pattern: "GET /ui/locks", Handle: showLocks},
-		{Pattern: "GET /ui/locks/{name}", Handle: showLock},
-		{Pattern: "POST /ui/locks/{name}/remove", Handle: removeLock},
+		{Path: "/ui/tokens", Get: withSearchForm(showTable), Post: withSearchForm(showTable)},
+		{Path: "/ui/tokens/export", Get: withSearchForm(exportTokens)},
+		{Path: "/ui/tokens/selection", Post: actOnSelection},
+		{Path: "/ui/tokens/{accessor}", Get: showToken},
+		{Path: "/ui/tokens/revoke", Get: revoke, Post: revoke},
+		{Path: "/ui/tokens/lock", Get: lock, Post: lock},
+		{Path: "/ui/tokens/renew", Get: renew, Post: renew},
+		{Path: rotateURL, Get: serveRotation, Post: serveRotation},
+		{Path: "/ui/trees", Get: withSearchForm(showTrees), Post: withSearchForm(showTrees)},
+		{Path: "/ui/trees/{accessor}", Get: showTree},
+		{Path: budgetsURL + "{id}", Get: showBudget, Post: changeBudget},
+		{Path: "/ui/locks", Get: showLocks},
+		{Path: "/ui/locks/{name}", Get: showLock},
+		{Path: "/ui/locks/{name}/remove", Post: removeLock},
 	}
 }
 

@@ -38,10 +38,9 @@ func Family() page.Family {
 			Needs: page.Need(archivePath+"status", "read"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + statusURL, Handle: showStatus, WithoutQuorum: true},
-			{Pattern: "POST " + statusURL + "/drill", Handle: runDrill, OnStandby: true},
-			{Pattern: "GET " + statusURL + "/restore", Handle: showRestore},
-			{Pattern: "POST " + statusURL + "/restore", Handle: previewRestore},
+			{Path: statusURL, Get: showStatus, WithoutQuorum: true},
+			{Path: statusURL + "/drill", Post: runDrill, OnStandby: true},
+			{Path: statusURL + "/restore", Get: showRestore, Post: previewRestore},
 		},
 	}
 }

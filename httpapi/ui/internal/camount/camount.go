@@ -34,16 +34,23 @@ type Mount struct {
 }
 
 // Route returns the route of a page about the mount that the query names.
-func (e Engine) Route(method, verb string, handle func(*page.Context, Mount) error) page.Route {
-	return page.Route{Pattern: method + " " + enginesURL + "/" + e.Type + verb, Handle: func(c *page.Context) error {
-		name := c.Query("mount")
-		// A prepared link must not make a form write a private key to another engine, such as KV.
-		if !slices.ContainsFunc(c.Access().Mounts, func(m page.Mount) bool { return m.Path == name+"/" && m.Type == e.Type }) {
-			return page.Errorf(http.StatusNotFound,
-				"No %s engine that your token may use is enabled at %s/.", strings.ToUpper(e.Type), name)
-		}
-		return handle(c, Mount{e, name})
-	}}
+// A page without a form has a nil post.
+func (e Engine) Route(verb string, get, post func(*page.Context, Mount) error) page.Route {
+	route := page.Route{Path: enginesURL + "/" + e.Type + verb, Get: page.With(e.findMount, get)}
+	if post != nil {
+		route.Post = page.With(e.findMount, post)
+	}
+	return route
+}
+
+func (e Engine) findMount(c *page.Context) (Mount, error) {
+	name := c.Query("mount")
+	// A prepared link must not make a form write a private key to another engine, such as KV.
+	if !slices.ContainsFunc(c.Access().Mounts, func(m page.Mount) bool { return m.Path == name+"/" && m.Type == e.Type }) {
+		return Mount{}, page.Errorf(http.StatusNotFound,
+			"No %s engine that your token may use is enabled at %s/.", strings.ToUpper(e.Type), name)
+	}
+	return Mount{e, name}, nil
 }
 
 // URL returns the address of a page of Engine.Route.

@@ -14,8 +14,8 @@ var files embed.FS
 // Family returns the pages of this package.
 func Family() page.Family {
 	return page.Family{Name: "camount", Files: files, Routes: []page.Route{
-		PKI.Route("GET", "/default", confirmDefaultIssuer), PKI.Route("POST", "/default", setDefaultIssuer),
-		SSH.Route("GET", "/default", confirmDefaultIssuer), SSH.Route("POST", "/default", setDefaultIssuer),
+		PKI.Route("/default", confirmDefaultIssuer, setDefaultIssuer),
+		SSH.Route("/default", confirmDefaultIssuer, setDefaultIssuer),
 	}}
 }
 

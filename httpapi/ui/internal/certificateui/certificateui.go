@@ -35,11 +35,9 @@ func Family() page.Family {
 			Needs: page.Need(searchPath, "read", "sudo"),
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + listURL, Handle: showList},
-			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
-			{Pattern: "GET " + certificateURL, Handle: showCertificate},
-			{Pattern: "GET " + revokeURL, Handle: confirmRevocation},
-			{Pattern: "POST " + revokeURL, Handle: revoke},
+			{Path: listURL, Get: showList, Post: page.QueryForm(showList)},
+			{Path: certificateURL, Get: showCertificate},
+			{Path: revokeURL, Get: confirmRevocation, Post: revoke},
 		},
 	}
 }

@@ -39,36 +39,27 @@ const (
 
 // Family returns the pages of this package.
 func Family() page.Family {
-	f := page.Family{
+	return page.Family{
 		Name: "customerui", Files: files, Funcs: template.FuncMap{"customerURL": urlOfCustomer},
 		Links: []page.Link{{
 			Group: page.CustomersGroup, Label: "API keys", URL: listURL, Icon: "token",
 			Needs: page.Need(customersPath, "read", "sudo"), Find: findCustomers,
 		}},
 		Routes: []page.Route{
-			{Pattern: "GET " + listURL, Handle: showList},
-			{Pattern: "POST " + listURL, Handle: page.QueryForm(showList)},
-			{Pattern: "GET " + listURL + "/usage", Handle: exportUsage},
-			{Pattern: "GET " + customerURL, Handle: showCustomer},
-			{Pattern: "POST " + customerURL, Handle: changePlan},
-			{Pattern: "GET " + plansURL, Handle: showPlans},
-			{Pattern: "POST " + plansURL + "/delete", Handle: deletePlan},
+			{Path: listURL, Get: showList, Post: page.QueryForm(showList)},
+			{Path: listURL + "/usage", Get: exportUsage},
+			{Path: customerURL, Get: showCustomer, Post: changePlan},
+			{Path: plansURL, Get: showPlans},
+			{Path: plansURL + "/delete", Post: deletePlan},
+			{Path: listURL + "/issue", Get: issueKey, Post: issueKey},
+			{Path: customerURL + "/join", Get: addExistingKey, Post: addExistingKey},
+			{Path: customerURL + "/delete", Get: deleteCustomer, Post: deleteCustomer},
+			{Path: listURL + "/previous", Get: endPreviousKey, Post: endPreviousKey},
+			{Path: listURL + "/leak", Get: reportLeak, Post: reportLeak},
+			{Path: plansURL + "/edit", Get: editPlan, Post: editPlan},
+			{Path: plansURL + "/role", Get: createRole, Post: createRole},
 		},
 	}
-	for _, form := range []page.Route{
-		{Pattern: listURL + "/issue", Handle: issueKey},
-		{Pattern: customerURL + "/join", Handle: addExistingKey},
-		{Pattern: customerURL + "/delete", Handle: deleteCustomer},
-		{Pattern: listURL + "/previous", Handle: endPreviousKey},
-		{Pattern: listURL + "/leak", Handle: reportLeak},
-		{Pattern: plansURL + "/edit", Handle: editPlan},
-		{Pattern: plansURL + "/role", Handle: createRole},
-	} {
-		f.Routes = append(f.Routes,
-			page.Route{Pattern: "GET " + form.Pattern, Handle: form.Handle},
-			page.Route{Pattern: "POST " + form.Pattern, Handle: form.Handle})
-	}
-	return f
 }
 
 func urlOfCustomer(name string) string { return customerURL + "?name=" + url.QueryEscape(name) }

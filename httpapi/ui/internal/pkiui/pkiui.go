@@ -22,9 +22,9 @@ var files embed.FS
 // Family returns the pages of this package.
 func Family() page.Family {
 	route := camount.PKI.Route
-	routes := []page.Route{route("GET", "", showIssuers)}
+	routes := []page.Route{route("", showIssuers, nil)}
 	for _, t := range tasks {
-		routes = append(routes, route("GET", t.Verb, t.serve), route("POST", t.Verb, t.serve))
+		routes = append(routes, route(t.Verb, t.serve, t.serve))
 	}
 	return page.Family{Name: "pkiui", Files: files, Routes: routes}
 }

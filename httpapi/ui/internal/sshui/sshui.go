@@ -20,9 +20,9 @@ var files embed.FS
 func Family() page.Family {
 	route := camount.SSH.Route
 	return page.Family{Name: "sshui", Files: files, Routes: []page.Route{
-		route("GET", "", showIssuers),
-		route("GET", "/issuer", addIssuer), route("POST", "/issuer", addIssuer),
-		route("GET", "/sign", signKey), route("POST", "/sign", signKey),
+		route("", showIssuers, nil),
+		route("/issuer", addIssuer, addIssuer),
+		route("/sign", signKey, signKey),
 	}}
 }
 

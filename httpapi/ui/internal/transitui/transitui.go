@@ -25,19 +25,12 @@ const (
 
 // Family returns the pages of this package.
 func Family() page.Family {
-	route := func(method, verb string, handle func(*page.Context, location) error) page.Route {
-		return page.Route{Pattern: method + " " + keyURL + verb, Handle: func(c *page.Context) error {
-			at, err := locate(c)
-			if err != nil {
-				return err
-			}
-			return handle(c, at)
-		}}
-	}
 	return page.Family{Name: "transitui", Files: files, Routes: []page.Route{
-		route("GET", "", showKey), route("POST", "/encrypt", encrypt), route("POST", "/decrypt", decrypt),
-		route("GET", "/rotate", confirmRotation), route("POST", "/rotate", rotate),
-		route("GET", "/config", configure), route("POST", "/config", configure),
+		{Path: keyURL, Get: page.With(locate, showKey)},
+		{Path: keyURL + "/encrypt", Post: page.With(locate, encrypt)},
+		{Path: keyURL + "/decrypt", Post: page.With(locate, decrypt)},
+		{Path: keyURL + "/rotate", Get: page.With(locate, confirmRotation), Post: page.With(locate, rotate)},
+		{Path: keyURL + "/config", Get: page.With(locate, configure), Post: page.With(locate, configure)},
 	}}
 }
 
