@@ -78,11 +78,7 @@ var (
 	updateRootFields = engine.Fields{"nonce": engine.Text, "key": engine.Text, "ttl": engine.Seconds}
 )
 
-func (a *API) readRootGeneration(rq *request.Context) (*wire.Response, error) {
-	g, err := a.admitRootGeneration(rq)
-	if err != nil {
-		return nil, err
-	}
+func (a *API) readRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expire(rq.Node.Now())
@@ -97,11 +93,7 @@ func (g *RootGeneration) status(keys fsm.UnsealKeySet) rootStatus {
 	}
 }
 
-func (a *API) startRootGeneration(rq *request.Context) (*wire.Response, error) {
-	g, err := a.admitRootGeneration(rq)
-	if err != nil {
-		return nil, err
-	}
+func (a *API) startRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	ttl, err := parseRootTTL(rq)
 	if err != nil {
 		return nil, err
@@ -141,11 +133,7 @@ func parseRootTTL(rq *request.Context) (time.Duration, error) {
 	return ttl, nil
 }
 
-func (a *API) cancelRootGeneration(rq *request.Context) (*wire.Response, error) {
-	g, err := a.admitRootGeneration(rq)
-	if err != nil {
-		return nil, err
-	}
+func (a *API) cancelRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cancel()
@@ -154,11 +142,7 @@ func (a *API) cancelRootGeneration(rq *request.Context) (*wire.Response, error) 
 
 // updateRootGeneration creates the root token once the client has presented the key of the data
 // directory, or enough unseal keys.
-func (a *API) updateRootGeneration(rq *request.Context) (*wire.Response, error) {
-	g, err := a.admitRootGeneration(rq)
-	if err != nil {
-		return nil, err
-	}
+func (a *API) updateRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	ttl, err := parseRootTTL(rq)
 	if err != nil {
 		return nil, err

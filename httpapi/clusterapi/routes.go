@@ -21,6 +21,10 @@ func (a *API) Routes() []request.Route {
 }
 
 func (a *API) nodeRoutes() []request.Route {
+	readRoot := request.With(a.admitRootGeneration, a.readRootGeneration)
+	startRoot := request.With(a.admitRootGeneration, a.startRootGeneration)
+	updateRoot := request.With(a.admitRootGeneration, a.updateRootGeneration)
+	cancelRoot := request.With(a.admitRootGeneration, a.cancelRootGeneration)
 	return []request.Route{
 		{Path: "sys/health", Entrance: request.Status, Ops: request.Ops{
 			acl.Read:     request.Read(a.health),
@@ -31,20 +35,20 @@ func (a *API) nodeRoutes() []request.Route {
 			acl.Update: request.Query(initFields, a.initialize),
 		}},
 		{Path: "sys/generate-root/attempt", Entrance: request.Public, Ops: request.Ops{
-			acl.Read:   request.Read(a.readRootGeneration),
-			acl.Update: request.Query(startRootFields, a.startRootGeneration),
-			acl.Delete: request.Read(a.cancelRootGeneration),
+			acl.Read:   request.Read(readRoot),
+			acl.Update: request.Query(startRootFields, startRoot),
+			acl.Delete: request.Read(cancelRoot),
 		}},
 		{Path: "sys/generate-root/update", Entrance: request.Public, Ops: request.Ops{
-			acl.Update: request.Query(updateRootFields, a.updateRootGeneration),
+			acl.Update: request.Query(updateRootFields, updateRoot),
 		}},
 		{Path: "sys/generate-root-token/attempt", Ops: request.Ops{
-			acl.Read:   request.Read(inEnvelope(a.readRootGeneration)),
-			acl.Update: request.Query(startRootFields, inEnvelope(a.startRootGeneration)),
-			acl.Delete: request.Read(a.cancelRootGeneration),
+			acl.Read:   request.Read(inEnvelope(readRoot)),
+			acl.Update: request.Query(startRootFields, inEnvelope(startRoot)),
+			acl.Delete: request.Read(cancelRoot),
 		}},
 		{Path: "sys/generate-root-token/update", Ops: request.Ops{
-			acl.Update: request.Query(updateRootFields, inEnvelope(a.updateRootGeneration)),
+			acl.Update: request.Query(updateRootFields, inEnvelope(updateRoot)),
 		}},
 		{
 			Path: "sys/decode-token", Entrance: request.Public,
@@ -167,12 +171,12 @@ func (a *API) raftRoutes() []request.Route {
 				acl.List: request.Read(listSchedules),
 			}},
 		{Path: "sys/storage/raft/snapshot-auto/config/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Read:   request.Query(scheduleFields, readSchedule),
+			acl.Read:   request.Query(scheduleFields, request.With(findSchedule, readSchedule)),
 			acl.Update: request.Write(scheduleFields, writeSchedule),
 			acl.Delete: request.Write(scheduleFields, deleteSchedule),
 		}},
 		{Path: "sys/storage/raft/snapshot-auto/status/{name:[^/]+}", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Read: request.Read(readScheduleStatus),
+			acl.Read: request.Read(request.With(findSchedule, readScheduleStatus)),
 		}},
 		{Path: "sys/grove/check", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(a.lastCheck),

@@ -90,11 +90,7 @@ func findSchedule(rq *request.Context) (s fsm.Schedule, err error) {
 	return s, nil
 }
 
-func readSchedule(rq *request.Context) (*wire.Response, error) {
-	s, err := findSchedule(rq)
-	if err != nil {
-		return nil, err
-	}
+func readSchedule(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
 	data := map[string]any{
 		"interval": wire.Seconds(s.Interval), "retain": s.Retain, "path_prefix": s.PathPrefix,
 		"file_prefix":  s.FilePrefix,
@@ -108,11 +104,7 @@ func readSchedule(rq *request.Context) (*wire.Response, error) {
 
 // readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
 // (snapshot_*).
-func readScheduleStatus(rq *request.Context) (*wire.Response, error) {
-	s, err := findSchedule(rq)
-	if err != nil {
-		return nil, err
-	}
+func readScheduleStatus(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
 	next := s.Next()
 	if next == 0 {
 		next = token.InstantOf(rq.Node.Now()) // at once

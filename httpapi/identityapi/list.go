@@ -83,11 +83,7 @@ type entityInfo struct {
 	LastLogin *time.Time     `json:"last_login_time"`
 }
 
-func listEntities(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listEntities(rq *request.Context, l *listing) (*wire.Response, error) {
 	all := func(yield func(string, identity.Entity) bool) {
 		l.Entities(func(e identity.Entity) bool { return yield(e.ID.String(), e) })
 	}
@@ -102,11 +98,7 @@ func listEntities(rq *request.Context) (*wire.Response, error) {
 	})
 }
 
-func listEntityNames(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listEntityNames(rq *request.Context, l *listing) (*wire.Response, error) {
 	return showNames(rq, l.Entities, func(e identity.Entity) string { return e.Name })
 }
 
@@ -129,11 +121,7 @@ func (l *listing) describeAlias(a ownedAlias) *aliasInfo {
 	return &aliasInfo{a.Name, a.owner.String(), a.AllCustom().Map(), bool(mt.Local), newMountData(a.Mount, &mt)}
 }
 
-func listAliases(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listAliases(rq *request.Context, l *listing) (*wire.Response, error) {
 	return showPage(rq, func(yield func(string, ownedAlias) bool) {
 		for e := range l.Entities {
 			for a := range e.Aliases.All {
@@ -145,11 +133,7 @@ func listAliases(rq *request.Context) (*wire.Response, error) {
 	}, l.describeAlias)
 }
 
-func listGroupAliases(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listGroupAliases(rq *request.Context, l *listing) (*wire.Response, error) {
 	return showPage(rq, func(yield func(string, ownedAlias) bool) {
 		l.Groups(func(g *identity.Group) bool {
 			return g.Alias == nil || yield(g.Alias.ID.String(), ownedAlias{*aliasOf(g), g.ID})
@@ -164,11 +148,7 @@ type groupInfo struct {
 	Alias   *aliasSummary `json:"alias,omitempty"`
 }
 
-func listGroups(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listGroups(rq *request.Context, l *listing) (*wire.Response, error) {
 	all := func(yield func(string, *identity.Group) bool) {
 		l.Groups(func(g *identity.Group) bool { return yield(g.ID.String(), g) })
 	}
@@ -182,10 +162,6 @@ func listGroups(rq *request.Context) (*wire.Response, error) {
 	})
 }
 
-func listGroupNames(rq *request.Context) (*wire.Response, error) {
-	l, err := newListing(rq)
-	if err != nil {
-		return nil, err
-	}
+func listGroupNames(rq *request.Context, l *listing) (*wire.Response, error) {
 	return showNames(rq, l.Groups, func(g *identity.Group) string { return g.Name })
 }

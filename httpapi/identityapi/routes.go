@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Routes returns the routes of this package.
@@ -30,7 +31,8 @@ const nameVar = "{name:.+}"
 func canonicalName(_ *request.Context, name string) (string, int) { return strings.ToLower(name), 0 }
 
 // listRoute declares a list that reads a frozen copy of all entities or groups.
-func listRoute(path string, h request.Handler) request.Route {
+func listRoute(path string, list func(*request.Context, *listing) (*wire.Response, error)) request.Route {
+	h := request.With(newListing, list)
 	return request.Route{
 		Path: path, Workload: request.LargeList, Ops: request.Ops{acl.List: request.Query(engine.PageFields, h)},
 	}

@@ -13,6 +13,17 @@ import (
 // Handler serves an authorized request.
 type Handler func(rq *Context) (*wire.Response, error)
 
+// With returns a handler that loads the object of a request, and passes it to handle.
+func With[T any](load func(*Context) (T, error), handle func(*Context, T) (*wire.Response, error)) Handler {
+	return func(rq *Context) (*wire.Response, error) {
+		object, err := load(rq)
+		if err != nil {
+			return nil, err
+		}
+		return handle(rq, object)
+	}
+}
+
 // Renderer builds a response from the result of a command. It may use the request and its
 // idempotency memo, but not the current state, which may have changed since the command.
 type Renderer func(rq *Context, r *fsm.Result, err error) (*wire.Response, error)

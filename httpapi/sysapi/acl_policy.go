@@ -76,19 +76,11 @@ func showPolicy(rq *request.Context, p *policy.Policy, textField string) map[str
 	return data
 }
 
-func readPolicy(rq *request.Context) (*wire.Response, error) {
-	p, err := findPolicy(rq)
-	if err != nil {
-		return nil, err
-	}
+func readPolicy(rq *request.Context, p policy.Policy) (*wire.Response, error) {
 	return wire.System(showPolicy(rq, &p, "policy")), nil
 }
 
-func readOldPolicy(rq *request.Context) (*wire.Response, error) {
-	p, err := findPolicy(rq)
-	if err != nil {
-		return nil, err
-	}
+func readOldPolicy(rq *request.Context, p policy.Policy) (*wire.Response, error) {
 	return wire.LegacySystem(showPolicy(rq, &p, "rules")), nil
 }
 

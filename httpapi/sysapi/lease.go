@@ -48,11 +48,7 @@ func findLease(rq *request.Context, id string) (l lease.Lease, ok bool) {
 	return l, ok
 }
 
-func lookupLease(rq *request.Context) (*wire.Response, error) {
-	id, err := leaseID(rq)
-	if err != nil {
-		return nil, err
-	}
+func lookupLease(rq *request.Context, id string) (*wire.Response, error) {
 	l, ok := findLease(rq, id)
 	if !ok {
 		rec, known := findLeaseToken(rq, id)
@@ -88,11 +84,7 @@ func listLeases(rq *request.Context) (*wire.Response, error) {
 
 // renewLease renews a lease of a secrets engine. Like Vault, it refuses the leases of tokens:
 // otherwise the right to renew leases could keep any token alive.
-func renewLease(rq *request.Context) (*wire.Response, error) {
-	id, err := leaseID(rq)
-	if err != nil {
-		return nil, err
-	}
+func renewLease(rq *request.Context, id string) (*wire.Response, error) {
 	if l, ok := findLease(rq, id); ok {
 		return renewEngineLease(rq, &l)
 	}

@@ -16,11 +16,7 @@ import (
 
 // revokeLease revokes a secret's lease, or a token with its descendants. An unknown lease is not an
 // error, but counts as unknown only after a read barrier.
-func revokeLease(rq *request.Context) (*wire.Response, error) {
-	id, err := leaseID(rq)
-	if err != nil {
-		return nil, err
-	}
+func revokeLease(rq *request.Context, id string) (*wire.Response, error) {
 	if rec, ok := findLeaseToken(rq, id); ok {
 		return nil, rq.Commit(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}})
 	}
@@ -29,7 +25,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 	_, _, ofToken := fsm.ParseLeaseID(id)
 	switch {
 	case alive || queued:
-		if _, err = rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id}); err != nil {
+		if _, err := rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id}); err != nil {
 			return nil, err
 		}
 		return nil, awaitRevoked(rq, id, id)
@@ -44,11 +40,7 @@ func revokeLease(rq *request.Context) (*wire.Response, error) {
 }
 
 // revokePrefix revokes all tokens and leases issued at or below a prefix.
-func revokePrefix(rq *request.Context) (*wire.Response, error) {
-	prefix, err := revocationPrefix(rq)
-	if err != nil {
-		return nil, err
-	}
+func revokePrefix(rq *request.Context, prefix string) (*wire.Response, error) {
 	before := uint64(0)
 	// Stored tokens may have a creation path that is not canonical, so revoke both spellings.
 	if used, _ := canonicalPrefix(rq, prefix); used != prefix {
@@ -94,11 +86,7 @@ func warnNothingRevoked(rq *request.Context, prefix string) {
 }
 
 // revokeForce is like revokePrefix, but drops leases whose external revocation fails.
-func revokeForce(rq *request.Context) (*wire.Response, error) {
-	prefix, err := revocationPrefix(rq)
-	if err != nil {
-		return nil, err
-	}
+func revokeForce(rq *request.Context, prefix string) (*wire.Response, error) {
 	r, err := rq.Propose(&fsm.RevokeForce{Caller: rq.CommandCaller(), Prefix: prefix})
 	return showRevokedPrefix(rq, &r, err)
 }

@@ -22,19 +22,11 @@ func listPasswordPolicies(rq *request.Context) (*wire.Response, error) {
 	return wire.List(password.Names(rq.Node.Store), "system")
 }
 
-func readPasswordPolicy(rq *request.Context) (*wire.Response, error) {
-	p, err := namedPasswordPolicy(rq)
-	if err != nil {
-		return nil, err
-	}
+func readPasswordPolicy(rq *request.Context, p *password.Policy) (*wire.Response, error) {
 	return wire.System(map[string]any{"policy": p.Text}), nil
 }
 
-func generatePassword(rq *request.Context) (*wire.Response, error) {
-	p, err := namedPasswordPolicy(rq)
-	if err != nil {
-		return nil, err
-	}
+func generatePassword(rq *request.Context, p *password.Policy) (*wire.Response, error) {
 	text, err := p.Generate(rq.Node.Rand)
 	if err != nil {
 		return nil, err

@@ -46,11 +46,11 @@ func wrappingRoutes(slots *limit.Concurrency) []request.Route {
 		{Path: "sys/wrapping/wrap", Ops: request.Ops{acl.Update: request.Write(nil, wrapData)}},
 		{
 			Path: "sys/wrapping/unwrap", Entrance: request.ByWrappingToken,
-			Ops: request.Ops{acl.Update: request.Write(tokenField, unwrap)},
+			Ops: request.Ops{acl.Update: request.Write(tokenField, request.With(openWrapped, unwrap))},
 		},
 		{
 			Path: "sys/wrapping/rewrap", Entrance: request.ByWrappingToken,
-			Ops: request.Ops{acl.Update: request.Write(tokenField, rewrap)},
+			Ops: request.Ops{acl.Update: request.Write(tokenField, request.With(openWrapped, rewrap))},
 		},
 		{Path: "sys/wrapping/lookup", Entrance: request.Public, Ops: request.Ops{
 			acl.Read:   request.Query(tokenField, withSlot(slots, lookupWrapping)),
@@ -62,7 +62,7 @@ func wrappingRoutes(slots *limit.Concurrency) []request.Route {
 var policyRoutes = []request.Route{
 	{Path: "sys/policies/acl" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(listPolicies)}},
 	{Path: "sys/policies/acl/" + nameVar, Canonicalize: canonicalPolicyName, Ops: request.Ops{
-		acl.Read:   request.Query(policyFields, readPolicy),
+		acl.Read:   request.Query(policyFields, request.With(findPolicy, readPolicy)),
 		acl.Update: request.Write(policyFields, writePolicy),
 		acl.Delete: request.Write(policyFields, deletePolicy),
 	}},
@@ -73,7 +73,7 @@ var policyRoutes = []request.Route{
 	},
 	{
 		Path: "sys/policies/password/" + nameVar + "/generate",
-		Ops:  request.Ops{acl.Read: request.Read(generatePassword)},
+		Ops:  request.Ops{acl.Read: request.Read(request.With(namedPasswordPolicy, generatePassword))},
 	},
 	{Path: "sys/tools/hash", Ops: toolOps(engine.HashFields, engine.Hash)},
 	{Path: "sys/tools/hash/{algorithm}", Ops: toolOps(engine.HashFields, engine.Hash)},
@@ -81,7 +81,7 @@ var policyRoutes = []request.Route{
 	{Path: "sys/tools/random/{source}", Ops: toolOps(engine.RandomFields, engine.Random)},
 	{Path: "sys/tools/random/{source}/{bytes}", Ops: toolOps(engine.RandomFields, engine.Random)},
 	{Path: "sys/policies/password/" + nameVar, Ops: request.Ops{
-		acl.Read:   request.Query(passwordPolicyFields, readPasswordPolicy),
+		acl.Read:   request.Query(passwordPolicyFields, request.With(namedPasswordPolicy, readPasswordPolicy)),
 		acl.Update: request.Write(passwordPolicyFields, writePasswordPolicy),
 		acl.Delete: request.Write(passwordPolicyFields, deletePasswordPolicy),
 	}},
@@ -90,7 +90,7 @@ var policyRoutes = []request.Route{
 		acl.List: request.Read(listOldPolicies),
 	}},
 	{Path: "sys/policy/" + nameVar, Canonicalize: canonicalPolicyName, Ops: request.Ops{
-		acl.Read:   request.Query(oldPolicyFields, readOldPolicy),
+		acl.Read:   request.Query(oldPolicyFields, request.With(findPolicy, readOldPolicy)),
 		acl.Update: request.Write(oldPolicyFields, writeOldPolicy),
 		acl.Delete: request.Write(oldPolicyFields, deletePolicy),
 	}},
@@ -104,7 +104,9 @@ var policyRoutes = []request.Route{
 }
 
 var leaseRoutes = []request.Route{
-	{Path: "sys/leases/lookup", Ops: request.Ops{acl.Update: request.Query(leaseField, lookupLease)}},
+	{Path: "sys/leases/lookup", Ops: request.Ops{
+		acl.Update: request.Query(leaseField, request.With(leaseID, lookupLease)),
+	}},
 	{
 		Path: "sys/leases/lookup/", Entrance: request.BySudo, Workload: request.LargeList,
 		Ops: request.Ops{acl.List: request.Read(listLeases)},
@@ -115,26 +117,26 @@ var leaseRoutes = []request.Route{
 	},
 	{
 		Path: "sys/leases/renew",
-		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)},
+		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal)},
 	},
 	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
+		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
 	}},
 	{
 		Path: "sys/leases/revoke",
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
 	},
 	{
 		Path: "sys/leases/revoke/" + leaseIDVar,
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
 	},
 	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
+			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).WithDryRun(prefixScope),
 		}},
 	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
+			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).WithDryRun(forceScope),
 		}},
 	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
 	{
@@ -160,26 +162,26 @@ var leaseRoutes = []request.Route{
 	},
 	{
 		Path: "sys/renew",
-		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal)},
+		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal)},
 	},
 	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, renewLease, replayLeaseRenewal),
+		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
 	}},
 	{
 		Path: "sys/revoke",
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
 	},
 	{
 		Path: "sys/revoke/" + leaseIDVar,
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, revokeLease).WithDryRun(leaseScope)},
+		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
 	},
 	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, revokePrefix, showRevokedPrefix).WithDryRun(prefixScope),
+			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).WithDryRun(prefixScope),
 		}},
 	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, revokeForce, showRevokedPrefix).WithDryRun(forceScope),
+			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).WithDryRun(forceScope),
 		}},
 }
 

@@ -138,11 +138,7 @@ func wrapData(rq *request.Context) (*wire.Response, error) {
 }
 
 // unwrap returns a wrapped response exactly once.
-func unwrap(rq *request.Context) (*wire.Response, error) {
-	w, err := openWrapped(rq)
-	if err != nil {
-		return nil, err
-	}
+func unwrap(rq *request.Context, w *unwrappedResponse) (*wire.Response, error) {
 	if rq.Idempotency != nil && len(w.body) > idempotency.MaxBody {
 		return nil, apierror.BadRequest("the response has %d bytes, at most %d can be stored for an "+
 			"Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
@@ -161,11 +157,7 @@ func unwrap(rq *request.Context) (*wire.Response, error) {
 }
 
 // rewrap moves a response to a new wrapping token with at most the original TTL.
-func rewrap(rq *request.Context) (*wire.Response, error) {
-	w, err := openWrapped(rq)
-	if err != nil {
-		return nil, err
-	}
+func rewrap(rq *request.Context, w *unwrappedResponse) (*wire.Response, error) {
 	rs, err := rq.Wrapper().WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: w.rec.Path},
 		request.MinNonZero(w.rec.TTL, rq.Input.WrapTTL, rq.Node.MaxTTL))
 	if err != nil {

@@ -27,11 +27,13 @@ func Routes(rows []request.Switch) []request.Route {
 	return []request.Route{
 		{Path: basePath, Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(t.list)}},
 		{Path: basePath + "/{name}", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Read:   request.Query(engine.Fields{"name": engine.Text}, t.read),
-			acl.Update: request.Write(engine.Fields{"name": engine.Text, "enforce": engine.Boolean}, t.write),
+			acl.Read: request.Query(engine.Fields{"name": engine.Text}, request.With(t.find, read)),
+			acl.Update: request.Write(engine.Fields{"name": engine.Text, "enforce": engine.Boolean},
+				request.With(t.find, write)),
 		}},
 		{Path: basePath + "/{name}/affected", Entrance: request.BySudo, Workload: request.LargeList, Ops: request.Ops{
-			acl.Read: request.Query(engine.Fields{"name": engine.Text, "limit": engine.Integer}, t.listAffected),
+			acl.Read: request.Query(engine.Fields{"name": engine.Text, "limit": engine.Integer},
+				request.With(t.find, listAffected)),
 		}},
 	}
 }
@@ -61,27 +63,15 @@ func (t table) list(rq *request.Context) (*wire.Response, error) {
 	return wire.System(list), nil
 }
 
-func (t table) read(rq *request.Context) (*wire.Response, error) {
-	s, err := t.find(rq)
-	if err != nil {
-		return nil, err
-	}
+func read(rq *request.Context, s request.Switch) (*wire.Response, error) {
 	return wire.System(describe(rq, s)), nil
 }
 
-func (t table) write(rq *request.Context) (*wire.Response, error) {
-	s, err := t.find(rq)
-	if err != nil {
-		return nil, err
-	}
+func write(rq *request.Context, s request.Switch) (*wire.Response, error) {
 	return s.Set(rq)
 }
 
-func (t table) listAffected(rq *request.Context) (*wire.Response, error) {
-	s, err := t.find(rq)
-	if err != nil {
-		return nil, err
-	}
+func listAffected(rq *request.Context, s request.Switch) (*wire.Response, error) {
 	limit, err := paging.Affected("objects").Read(rq.Fields)
 	if err != nil {
 		return nil, err

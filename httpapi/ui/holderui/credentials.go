@@ -111,11 +111,7 @@ type credentialForm struct {
 	Err        error
 }
 
-func confirmCredential(c *page.Context) error {
-	cr, err := findCredential(c)
-	if err != nil {
-		return err
-	}
+func confirmCredential(c *page.Context, cr credential) error {
 	return cr.renderForm(c, nil)
 }
 
@@ -168,11 +164,7 @@ type issuedCredential struct {
 	}
 }
 
-func issueCredential(c *page.Context) error {
-	cr, err := findCredential(c)
-	if err != nil {
-		return err
-	}
+func issueCredential(c *page.Context, cr credential) error {
 	call := page.Call{Method: http.MethodGet, Path: cr.names().path(cr.Role)}
 	if cr.Kind == secretIDs {
 		call.Method = http.MethodPost

@@ -52,7 +52,10 @@ func Family() page.Family {
 			{Path: page.HolderHome + "/unlock", Post: unlock},
 			{Path: createURL, Get: showTokenForm, Post: submitTokenForm},
 			{Path: credentialsURL, Get: showCredentials},
-			{Path: credentialsURL + "/new", Get: confirmCredential, Post: issueCredential},
+			{
+				Path: credentialsURL + "/new",
+				Get:  page.With(findCredential, confirmCredential), Post: page.With(findCredential, issueCredential),
+			},
 		},
 	}
 }

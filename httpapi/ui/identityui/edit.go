@@ -35,11 +35,7 @@ func (k kind) create(c *page.Context) error {
 	return e.serve(c, page.View{Title: "Create " + k.Noun, Crumbs: k.crumbs(nil)})
 }
 
-func (k kind) edit(c *page.Context) error {
-	o, err := k.read(c)
-	if err != nil {
-		return err
-	}
+func (k kind) edit(c *page.Context, o *object) error {
 	metadata := map[string]any{}
 	for key, value := range o.Metadata {
 		metadata[key] = value
@@ -98,11 +94,7 @@ func (k kind) checkNameIsFree(c *page.Context, name string) error {
 	return err
 }
 
-func (k kind) delete(c *page.Context) error {
-	o, err := k.read(c)
-	if err != nil {
-		return err
-	}
+func (k kind) delete(c *page.Context, o *object) error {
 	if !isPosted(c) {
 		data := map[string]any{"Kind": k, "Object": o}
 		return c.Render(page.View{Template: "delete", Title: "Delete " + o.Name + "?", Crumbs: k.crumbs(o), Data: data})

@@ -90,11 +90,7 @@ func renderEntity(c *page.Context, o *object, refusal error) (err error) {
 }
 
 // changeEntity receives the small forms on the page of an entity.
-func changeEntity(c *page.Context) error {
-	o, err := entities.read(c)
-	if err != nil {
-		return err
-	}
+func changeEntity(c *page.Context, o *object) (err error) {
 	var done string
 	switch action := c.Form("action"); action {
 	case "disable":
@@ -118,11 +114,7 @@ func changeEntity(c *page.Context) error {
 const mergePath = "identity/entity/merge"
 
 // merge asks for another entity, shows it, and merges it into the entity of the address.
-func merge(c *page.Context) error {
-	into, err := entities.read(c)
-	if err != nil {
-		return err
-	}
+func merge(c *page.Context, into *object) (err error) {
 	var from *object
 	text := cmp.Or(c.Form("from"), c.Query("from"))
 	if text != "" {

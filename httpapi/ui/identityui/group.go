@@ -20,11 +20,7 @@ type groupPage struct {
 // EditsMembers reports whether the page offers to add and remove members.
 func (p *groupPage) EditsMembers() bool { return p.Can.Edit && !p.External() }
 
-func showGroup(c *page.Context) error {
-	g, err := groups.read(c)
-	if err != nil {
-		return err
-	}
+func showGroup(c *page.Context, g *object) error {
 	return renderGroup(c, g, nil)
 }
 
@@ -54,11 +50,7 @@ func renderGroup(c *page.Context, g *object, refusal error) (err error) {
 }
 
 // changeGroup receives the small forms on the page of a group.
-func changeGroup(c *page.Context) error {
-	g, err := groups.read(c)
-	if err != nil {
-		return err
-	}
+func changeGroup(c *page.Context, g *object) (err error) {
 	var done string
 	switch action := c.Form("action"); action {
 	case "add-entity":

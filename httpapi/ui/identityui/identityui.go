@@ -54,6 +54,7 @@ var (
 // Family returns the pages of this package.
 func Family() page.Family {
 	const entity, group = "/ui/entities/{id}", "/ui/groups/{id}"
+	viewGroup := page.With(groups.read, showGroup)
 	return page.Family{
 		Name: "identity", Files: files,
 		Funcs: map[string]any{"filter": func(field, id string) string { return fmt.Sprintf("%s == %q", field, id) }},
@@ -71,9 +72,9 @@ func Family() page.Family {
 			formRoute(entities.URL+"/prune", prune),
 			formRoute(personURL, addPerson),
 			formRoute(entity+"/offboard", offboard),
-			formRoute(entity+"/merge", merge),
-			{Path: entity, Get: showEntity, Post: changeEntity},
-			{Path: group, Get: showGroup, Post: page.QueryFormOr(showGroup, changeGroup)},
+			formRoute(entity+"/merge", page.With(entities.read, merge)),
+			{Path: entity, Get: showEntity, Post: page.With(entities.read, changeEntity)},
+			{Path: group, Get: viewGroup, Post: page.QueryFormOr(viewGroup, page.With(groups.read, changeGroup))},
 		}),
 	}
 }
@@ -82,8 +83,8 @@ func (k kind) routes() []page.Route {
 	return []page.Route{
 		{Path: k.URL, Get: k.showList, Post: page.QueryForm(k.showList)},
 		formRoute(k.URL+"/new", k.create),
-		formRoute(k.URL+"/{id}/edit", k.edit),
-		formRoute(k.URL+"/{id}/delete", k.delete),
+		formRoute(k.URL+"/{id}/edit", page.With(k.read, k.edit)),
+		formRoute(k.URL+"/{id}/delete", page.With(k.read, k.delete)),
 	}
 }
 

@@ -118,11 +118,7 @@ func refuseTakenName(c *page.Context, name string) error {
 	return nil
 }
 
-func confirmMethodDeletion(c *page.Context) error {
-	m, err := readMethod(c)
-	if err != nil {
-		return err
-	}
+func confirmMethodDeletion(c *page.Context, m method) error {
 	return confirm(c, "Delete the method "+m.Label()+"?", confirmation{
 		Consequences: "The secrets of all entities for this method are deleted with it. " +
 			"A method that an enforcement uses cannot be deleted.",

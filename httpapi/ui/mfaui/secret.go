@@ -113,11 +113,7 @@ func generateKey(c *page.Context, verb string, body map[string]string, next stri
 	})
 }
 
-func confirmDestruction(c *page.Context) error {
-	m, err := readMethod(c)
-	if err != nil {
-		return err
-	}
+func confirmDestruction(c *page.Context, m method) error {
 	consequences := "Its passcodes stop working at once. " +
 		"The entity cannot pass enforcements of this method until it has a new authenticator."
 	if m.SelfEnrollment {

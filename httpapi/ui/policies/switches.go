@@ -47,22 +47,14 @@ func readSwitch(c *page.Context) (*switchPage, error) {
 }
 
 // showSwitch shows one switch, and the objects for which it makes a difference.
-func showSwitch(c *page.Context) error {
-	p, err := readSwitch(c)
-	if err != nil {
-		return err
-	}
+func showSwitch(c *page.Context, p *switchPage) error {
 	return c.Render(page.View{
 		Template: "switch", Title: "Switch " + p.Name, Crumbs: []page.Crumb{switchesCrumb}, Data: p,
 	})
 }
 
 // confirmSwitchStop asks before tokens get back the rights that the switch withholds.
-func confirmSwitchStop(c *page.Context) error {
-	p, err := readSwitch(c)
-	if err != nil {
-		return err
-	}
+func confirmSwitchStop(c *page.Context, p *switchPage) error {
 	if !p.Enforce {
 		return c.Redirect(switchURL(p.Name))
 	}

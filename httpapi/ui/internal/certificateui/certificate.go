@@ -92,11 +92,7 @@ func find(c *page.Context) (*certificate, error) {
 
 var listCrumb = page.Crumb{Label: "Certificates", URL: listURL}
 
-func showCertificate(c *page.Context) error {
-	cert, err := find(c)
-	if err != nil {
-		return err
-	}
+func showCertificate(c *page.Context, cert *certificate) error {
 	canRevoke := cert.Revoked == nil && !cert.IsIssuer && c.Can(page.Need(revokePath, "update", "sudo"))
 	return c.Render(page.View{
 		Template: "certificate", Title: "Certificate", Crumbs: []page.Crumb{listCrumb},
@@ -107,11 +103,7 @@ func showCertificate(c *page.Context) error {
 	})
 }
 
-func confirmRevocation(c *page.Context) error {
-	cert, err := find(c)
-	if err != nil {
-		return err
-	}
+func confirmRevocation(c *page.Context, cert *certificate) error {
 	return c.Render(page.View{
 		Template: "revoke", Title: "Revoke certificate", Data: cert,
 		Crumbs: []page.Crumb{listCrumb, {Label: "Certificate", URL: cert.URL()}},

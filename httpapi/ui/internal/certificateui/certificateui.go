@@ -36,8 +36,8 @@ func Family() page.Family {
 		}},
 		Routes: []page.Route{
 			{Path: listURL, Get: showList, Post: page.QueryForm(showList)},
-			{Path: certificateURL, Get: showCertificate},
-			{Path: revokeURL, Get: confirmRevocation, Post: revoke},
+			{Path: certificateURL, Get: page.With(find, showCertificate)},
+			{Path: revokeURL, Get: page.With(find, confirmRevocation), Post: revoke},
 		},
 	}
 }
