@@ -24,6 +24,5 @@ func (a *API) changeSuffrage(change func(Voters, context.Context, string) error)
 		}
 		return nil, change(a.Voters, rq.Ctx, id)
 	})
-	op.IgnoresStale = true
 	return op.Needs(suffrageFeature)
 }

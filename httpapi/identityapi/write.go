@@ -16,11 +16,8 @@ import (
 
 // write declares an operation that proposes a command of fsm.IdentityVersion.
 func write(fields engine.Fields, h request.Handler) request.Operation {
-	return request.Write(fields, func(rq *request.Context) (*wire.Response, error) {
-		if err := rq.GuardCredentials(nil); err != nil { // see guardEntities for the writes that name one
-			return nil, err
-		}
-		return h(rq)
+	return request.Write(fields, h).Guarded(func(rq *request.Context) error {
+		return rq.GuardCredentials(nil) // see guardEntities for the writes that name one
 	}).Needs(request.Feature{Name: "entities and groups", Plural: true, Since: fsm.IdentityVersion})
 }
 

@@ -99,6 +99,18 @@ func (op Operation) AlsoByPost() Operation {
 	return op
 }
 
+// Guarded returns an operation that runs only if check returns nil.
+func (op Operation) Guarded(check func(rq *Context) error) Operation {
+	run := op.Run
+	op.Run = func(rq *Context) (*wire.Response, error) {
+		if err := check(rq); err != nil {
+			return nil, err
+		}
+		return run(rq)
+	}
+	return op
+}
+
 // WithDryRun adds the field dry_run to a revocation.
 func (op Operation) WithDryRun(scope func(rq *Context) (fsm.Scope, error)) Operation {
 	fields := engine.Fields{"dry_run": engine.Boolean}

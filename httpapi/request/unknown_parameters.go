@@ -10,20 +10,12 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Strict makes an operation refuse unknown parameters. If a misspelled "filter" were ignored, the
 // request would select all tokens.
 func (op Operation) Strict() Operation {
-	run := op.Run
-	op.Run = func(rq *Context) (*wire.Response, error) {
-		if err := CheckParameters(rq, op.Fields); err != nil {
-			return nil, err
-		}
-		return run(rq)
-	}
-	return op
+	return op.Guarded(func(rq *Context) error { return CheckParameters(rq, op.Fields) })
 }
 
 // CheckParameters refuses unknown parameters, and those in the query of a request with a body.

@@ -2,7 +2,6 @@ package request
 
 import (
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Feature is something that a request may use only when all servers support a cluster version.
@@ -15,14 +14,7 @@ type Feature struct {
 // Needs makes an operation refuse every request while the cluster lacks the feature. Its dry run, if
 // it has one, stays available. A feature that only some requests use is checked by their handler.
 func (op Operation) Needs(f Feature) Operation {
-	run := op.Run
-	op.Run = func(rq *Context) (*wire.Response, error) {
-		if err := f.Check(rq.Node); err != nil {
-			return nil, err
-		}
-		return run(rq)
-	}
-	return op
+	return op.Guarded(func(rq *Context) error { return f.Check(rq.Node) })
 }
 
 // Check returns Refusal while the cluster lacks the feature.

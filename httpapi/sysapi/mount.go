@@ -118,11 +118,7 @@ func findNamedMount(rq *request.Context, c *mountClass) (mt mount.Mount, ok bool
 	return mt, ok
 }
 
-func readAuth(rq *request.Context) (*wire.Response, error) { return readMount(rq, &authMounts) }
-
-func readSecret(rq *request.Context) (*wire.Response, error) { return readMount(rq, &secretMounts) }
-
-func readMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
+func (c *mountClass) readMount(rq *request.Context) (*wire.Response, error) {
 	mt, ok := findNamedMount(rq, c)
 	if !ok {
 		return nil, apierror.BadRequest(c.notFoundText, strings.TrimPrefix(mountPath(rq, c), c.prefix))

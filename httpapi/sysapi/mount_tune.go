@@ -53,11 +53,7 @@ func showLockout(l mount.Lockout) map[string]any {
 	}
 }
 
-func readTune(rq *request.Context) (*wire.Response, error) { return showTune(rq, &authMounts) }
-
-func readSecretTune(rq *request.Context) (*wire.Response, error) { return showTune(rq, &secretMounts) }
-
-func showTune(rq *request.Context, c *mountClass) (*wire.Response, error) {
+func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 	mt, ok := findNamedMount(rq, c)
 	if !ok {
 		return nil, apierror.BadRequest("cannot fetch sysview for path %q", mountPath(rq, c))
@@ -79,12 +75,8 @@ func showTune(rq *request.Context, c *mountClass) (*wire.Response, error) {
 	return wire.LegacySystem(data), nil
 }
 
-func tuneAuth(rq *request.Context) (*wire.Response, error) { return tuneMount(rq, &authMounts) }
-
-func tuneSecret(rq *request.Context) (*wire.Response, error) { return tuneMount(rq, &secretMounts) }
-
 // tuneMount changes the settings of a mount.
-func tuneMount(rq *request.Context, c *mountClass) (*wire.Response, error) {
+func (c *mountClass) tuneMount(rq *request.Context) (*wire.Response, error) {
 	path := mountPath(rq, c)
 	mt, ok := findNamedMount(rq, c)
 	switch {

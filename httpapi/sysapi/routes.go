@@ -115,29 +115,12 @@ var leaseRoutes = []request.Route{
 		Path: "sys/leases/lookup/" + request.PrefixVar, Entrance: request.BySudo,
 		Workload: request.LargeList, Ops: request.Ops{acl.List: request.Read(listLeases)},
 	},
-	{
-		Path: "sys/leases/renew",
-		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal)},
-	},
-	{Path: "sys/leases/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
-	}},
-	{
-		Path: "sys/leases/revoke",
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
-	},
-	{
-		Path: "sys/leases/revoke/" + leaseIDVar,
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
-	},
-	{Path: "sys/leases/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
-		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).WithDryRun(prefixScope),
-		}},
-	{Path: "sys/leases/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
-		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).WithDryRun(forceScope),
-		}},
+	{Path: "sys/leases/renew", Ops: renewOps},
+	{Path: "sys/leases/renew/" + leaseIDVar, Ops: renewOps},
+	{Path: "sys/leases/revoke", Ops: revokeOps},
+	{Path: "sys/leases/revoke/" + leaseIDVar, Ops: revokeOps},
+	prefixRoute("sys/leases/revoke-prefix/", revokePrefixOp),
+	prefixRoute("sys/leases/revoke-force/", revokeForceOp),
 	{Path: "sys/leases/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
 	{
 		Path: "sys/leases/count", Workload: request.LargeList,
@@ -160,29 +143,12 @@ var leaseRoutes = []request.Route{
 		Path: "sys/grove/revocations/" + revocationVar, Entrance: request.BySudo,
 		Ops: request.Ops{acl.Read: request.Read(readRevocation)},
 	},
-	{
-		Path: "sys/renew",
-		Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal)},
-	},
-	{Path: "sys/renew/" + leaseIDVar, Ops: request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
-	}},
-	{
-		Path: "sys/revoke",
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
-	},
-	{
-		Path: "sys/revoke/" + leaseIDVar,
-		Ops:  request.Ops{acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope)},
-	},
-	{Path: "sys/revoke-prefix/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
-		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).WithDryRun(prefixScope),
-		}},
-	{Path: "sys/revoke-force/" + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
-		Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).WithDryRun(forceScope),
-		}},
+	{Path: "sys/renew", Ops: renewOps},
+	{Path: "sys/renew/" + leaseIDVar, Ops: renewOps},
+	{Path: "sys/revoke", Ops: revokeOps},
+	{Path: "sys/revoke/" + leaseIDVar, Ops: revokeOps},
+	prefixRoute("sys/revoke-prefix/", revokePrefixOp),
+	prefixRoute("sys/revoke-force/", revokeForceOp),
 }
 
 var keyringRoutes = []request.Route{
@@ -220,11 +186,11 @@ var mountRoutes = []request.Route{
 	{Path: "sys/auth", Ops: request.Ops{acl.Read: request.Read(listAuth)}},
 	{Path: "sys/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Read:   request.Read(readTune),
-			acl.Update: request.Write(tuneFields, tuneAuth),
+			acl.Read:   request.Read(authMounts.showTune),
+			acl.Update: request.Write(tuneFields, authMounts.tuneMount),
 		}},
 	{Path: "sys/auth/" + mountPathVar, Canonicalize: canonicalMountPath, Entrance: request.BySudo, Ops: request.Ops{
-		acl.Read:   request.Query(enableFields, readAuth),
+		acl.Read:   request.Query(enableFields, authMounts.readMount),
 		acl.Update: request.Write(enableFields, enableAuth).WithImplied(impliedType),
 		acl.Delete: request.Write(enableFields, disableAuth),
 	}},
@@ -240,15 +206,15 @@ var mountRoutes = []request.Route{
 	{Path: "sys/mounts", Ops: request.Ops{acl.Read: request.Read(listMounts)}},
 	{Path: "sys/mounts/auth/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Entrance: request.BySudo,
 		Ops: request.Ops{
-			acl.Read:   request.Read(readTune),
-			acl.Update: request.Write(tuneFields, tuneAuth),
+			acl.Read:   request.Read(authMounts.showTune),
+			acl.Update: request.Write(tuneFields, authMounts.tuneMount),
 		}},
 	{Path: "sys/mounts/" + mountPathVar + "/tune", Canonicalize: canonicalMountPath, Ops: request.Ops{
-		acl.Read:   request.Read(readSecretTune),
-		acl.Update: request.Write(tuneFields, tuneSecret),
+		acl.Read:   request.Read(secretMounts.showTune),
+		acl.Update: request.Write(tuneFields, secretMounts.tuneMount),
 	}},
 	{Path: "sys/mounts/" + mountPathVar, Canonicalize: canonicalMountPath, Ops: request.Ops{
-		acl.Read:   request.Query(enableFields, readSecret),
+		acl.Read:   request.Query(enableFields, secretMounts.readMount),
 		acl.Update: request.Write(enableFields, enableSecret).WithImplied(impliedType),
 		acl.Delete: request.Write(enableFields, disableSecret),
 	}},
@@ -263,5 +229,27 @@ func visibleMountRoutes() []request.Route {
 		{Path: "sys/internal/ui/mounts/" + mountPathVar, Entrance: request.ByOptionalToken, Ops: request.Ops{
 			acl.Read: request.Query(engine.Fields{"path": engine.Text}, findVisibleMount),
 		}},
+	}
+}
+
+// These operations have several paths each.
+var (
+	renewOps = request.Ops{
+		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
+	}
+	revokeOps = request.Ops{
+		acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope),
+	}
+	revokePrefixOp = request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).
+			WithDryRun(prefixScope)
+	revokeForceOp = request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).
+			WithDryRun(forceScope)
+)
+
+// prefixRoute returns a route that revokes all leases below a prefix.
+func prefixRoute(path string, op request.Operation) request.Route {
+	return request.Route{
+		Path: path + request.PrefixVar, Canonicalize: canonicalPrefix, Entrance: request.BySudo,
+		Ops: request.Ops{acl.Update: op},
 	}
 }
