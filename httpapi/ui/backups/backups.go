@@ -128,7 +128,7 @@ func edit(c *page.Context) error {
 		return err
 	}
 	e := newEditor(c.Query("name"), stored)
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		return e.save(c, nil)
 	}
 	return e.render(c)

@@ -5,6 +5,7 @@ package catalog
 import (
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -40,14 +41,33 @@ func NewListing(c *page.Context, names []string) Listing {
 	return l
 }
 
+// PageLinks returns the addresses of the first and the next page of the list at path, or "" for a link
+// that the page does not need. The parameter cursor selects a page.
+func PageLinks(c *page.Context, path, cursor, next string) (firstURL, nextURL string) {
+	query := c.Request.URL.Query()
+	if query.Del(cursor); c.Query(cursor) != "" {
+		firstURL = path + "?" + query.Encode()
+	}
+	if query.Set(cursor, next); next != "" {
+		nextURL = path + "?" + query.Encode()
+	}
+	return firstURL, nextURL
+}
+
+// KeyInfo lists a path, and returns the description of each key.
+func KeyInfo[T any](c *page.Context, path page.APIPath, query url.Values) (map[string]T, error) {
+	var list struct {
+		Info map[string]T `json:"key_info"`
+	}
+	err := c.ReadList(path, query, &list)
+	return list.Info, err
+}
+
 // CanCreate reports whether the user can write to at least one name below parent. A policy may
 // allow only some names, such as team-*, so the check also asks for each pattern of the user's
 // rules.
 func CanCreate(c *page.Context, parent page.APIPath) bool {
-	var rules struct {
-		Exact    map[string]any `json:"exact_paths"`
-		Prefixes map[string]any `json:"glob_paths"`
-	}
+	var rules page.ResultantACL
 	if c.Read(page.Path("sys/internal/ui/resultant-acl"), nil, &rules) != nil {
 		return true // the API still authorizes the write
 	}

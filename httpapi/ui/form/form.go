@@ -153,7 +153,7 @@ func (in *Input) mentionIn(message string) int {
 	if match := regexp.MustCompile(name).FindStringIndex(message); match != nil {
 		return match[0]
 	}
-	for _, line := range lines(in.Text()) {
+	for _, line := range Split(in.Text(), "\n") {
 		if at := strings.Index(message, `"`+line+`"`); at >= 0 && in.Changed {
 			return at
 		}

@@ -147,7 +147,7 @@ func (in *Input) Control() string {
 // if they are not on offer, so that saving the form does not change them.
 func (in *Input) Choices() []string {
 	if in.Control() == "checkboxes" {
-		all := slices.AppendSeq(lines(in.Text()), maps.Keys(in.Labels))
+		all := slices.AppendSeq(Split(in.Text(), "\n"), maps.Keys(in.Labels))
 		slices.SortFunc(all, func(a, b string) int {
 			return cmp.Or(strings.Compare(in.LabelOf(a), in.LabelOf(b)), strings.Compare(a, b))
 		})
@@ -163,7 +163,7 @@ func (in *Input) Choices() []string {
 func (in *Input) LabelOf(choice string) string { return cmp.Or(in.Labels[choice], choice) }
 
 // Has reports whether the checkbox of a choice is checked.
-func (in *Input) Has(choice string) bool { return slices.Contains(lines(in.Text()), choice) }
+func (in *Input) Has(choice string) bool { return slices.Contains(Split(in.Text(), "\n"), choice) }
 
 // Placeholder returns the meaning or the syntax of an empty input.
 func (in *Input) Placeholder() string {

@@ -121,23 +121,23 @@ func parse(f *engine.Field, texts []string) (value any, problem string) {
 	return text, ""
 }
 
-func lines(text string) []string {
-	all := []string{}
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
-			all = append(all, line)
+// Split returns the parts of a text that are not blank, without their surrounding spaces.
+func Split(text, separator string) (parts []string) {
+	for part := range strings.SplitSeq(text, separator) {
+		if part = strings.TrimSpace(part); part != "" {
+			parts = append(parts, part)
 		}
 	}
-	return all
+	return parts
 }
 
 // parseList reads one element per line. Commas also separate elements, as on the command line. A
 // line in quotes is a single element.
 func parseList(text string) (list []string, problem string) {
 	list = []string{}
-	for _, line := range lines(text) {
+	for _, line := range Split(text, "\n") {
 		if !strings.HasPrefix(line, `"`) {
-			list = append(list, lines(strings.ReplaceAll(line, ",", "\n"))...)
+			list = append(list, Split(line, ",")...)
 			continue
 		}
 		element, err := strconv.Unquote(line)
@@ -191,7 +191,7 @@ func parsePairs(text string) (pairs map[string]string, problem string) {
 		}
 		return pairs, ""
 	}
-	for _, line := range lines(text) {
+	for _, line := range Split(text, "\n") {
 		key, value, ok := strings.Cut(line, "=")
 		if !ok || key == "" {
 			return nil, syntax

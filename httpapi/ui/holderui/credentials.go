@@ -51,7 +51,7 @@ func (cr credential) names() nameFamily {
 
 // URL returns the address of the page that issues the credential.
 func (cr credential) URL() string {
-	return link(credentialsURL+"/new", "kind", cr.Kind.Key, "mount", cr.Mount, "role", cr.Role)
+	return page.URL(credentialsURL+"/new", "kind", cr.Kind.Key, "mount", cr.Mount, "role", cr.Role)
 }
 
 // credentialSources returns the kinds of each mount that the user sees, without roles.

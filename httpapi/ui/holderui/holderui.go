@@ -8,7 +8,6 @@ package holderui
 import (
 	"embed"
 	"html/template"
-	"net/url"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -61,9 +60,3 @@ func Family() page.Family {
 }
 
 func seconds(n int64) string { return page.Duration(time.Duration(n) * time.Second) }
-
-// link returns the address of a page with parameters, given as names and values in turn. It omits
-// empty values.
-func link(path string, pairs ...string) string {
-	return (&url.URL{Path: path, RawQuery: page.Parameters(pairs...).Encode()}).String()
-}

@@ -99,7 +99,7 @@ func readTokenTable(c *page.Context, search, below string) (*tokenTable, error) 
 	}
 	t := &tokenTable{Rows: nestRows(list.Tokens), Count: list.Count, Complete: list.Complete}
 	if list.Next != "" {
-		t.Next = link(page.HolderHome, "search", search, "below", below, "after", list.Next)
+		t.Next = page.URL(page.HolderHome, "search", search, "below", below, "after", list.Next)
 	}
 	completeRows(c, t.Rows)
 	return t, nil

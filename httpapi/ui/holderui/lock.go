@@ -25,7 +25,7 @@ func serveLock(c *page.Context) error {
 	f := &lockForm{Reason: strings.TrimSpace(c.Form("reason")), TTL: strings.TrimSpace(c.Form("ttl"))}
 	// The locked tokens see the name, so it must not be a whole accessor.
 	path := page.Path(ownLocksPath, "lock-"+t.ShortAccessor())
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		if f.Err = c.Write(path, map[string]any{"accessor": t.Accessor, "reason": f.Reason, "ttl": f.TTL},
 			nil); f.Err == nil {
 			return c.RedirectWithFlash(page.HolderHome, "Locked "+t.Name()+".")
@@ -48,7 +48,7 @@ func unlock(c *page.Context) error {
 	path, next := page.Path(ownTokensPath, accessor, "locks"), page.HolderHome
 	if all := page.Path("sys/grove/tokens", accessor, "locks").
 		Sudo(); c.Can(page.Need(all.String(), "delete", "sudo")) {
-		path, next = all, link("/ui/tokens/"+accessor)
+		path, next = all, page.URL("/ui/tokens/"+accessor)
 	}
 	switch err := c.Delete(path); page.Status(err) {
 	case 0:

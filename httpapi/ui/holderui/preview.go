@@ -35,12 +35,9 @@ func readPreview(c *page.Context, role string, body map[string]any) (*preview, e
 	if role != "" {
 		body["role_name"] = role
 	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: page.Path("sys/grove/token-preview"), Body: body})
-	if err != nil {
-		return nil, err
-	}
-	p := &preview{Warnings: rs.Warnings}
-	if err := rs.Decode(p); err != nil {
+	p, call := new(preview), page.Call{Method: http.MethodPost, Path: page.Path("sys/grove/token-preview"), Body: body}
+	var err error
+	if p.Warnings, err = c.Fetch(call, p); err != nil {
 		return nil, err
 	}
 	if hasAlias {

@@ -33,7 +33,7 @@ func readableSecrets(c *page.Context) (secrets []readableSecret) {
 			if r.Prefix {
 				r.Path = r.Path[:strings.LastIndex(r.Path, "/")+1]
 			}
-			s.URL = link("/ui/secrets", "path", m.Path+r.Path)
+			s.URL = page.URL("/ui/secrets", "path", m.Path+r.Path)
 			known := slices.ContainsFunc(secrets, func(other readableSecret) bool { return other.Pattern == s.Pattern })
 			if r.Allows("read") && !known && len(secrets) < maxOffers {
 				secrets = append(secrets, s)

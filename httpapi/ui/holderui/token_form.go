@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -103,7 +104,7 @@ func (f *tokenForm) body() (map[string]any, error) {
 		}
 	}
 	for _, name := range listInputs {
-		if list := lines(f.Values.Get(name)); len(list) > 0 {
+		if list := form.Split(f.Values.Get(name), "\n"); len(list) > 0 {
 			body[name] = list
 		}
 	}
@@ -115,7 +116,7 @@ func (f *tokenForm) body() (map[string]any, error) {
 		body["track_usage"] = true
 	}
 	meta := map[string]string{}
-	for _, line := range lines(f.Values.Get("meta")) {
+	for _, line := range form.Split(f.Values.Get("meta"), "\n") {
 		key, value, ok := strings.Cut(line, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" {
 			return nil, page.Errorf(http.StatusBadRequest, "Each line of the metadata needs the form key=value.")
@@ -123,15 +124,6 @@ func (f *tokenForm) body() (map[string]any, error) {
 		meta[key], body["meta"] = strings.TrimSpace(value), meta
 	}
 	return body, nil
-}
-
-func lines(text string) (found []string) {
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
-			found = append(found, line)
-		}
-	}
-	return found
 }
 
 func (f *tokenForm) render(c *page.Context) error {

@@ -46,7 +46,7 @@ func (k kind) edit(c *page.Context, o *object) error {
 }
 
 func (e *editor) serve(c *page.Context, v page.View) error {
-	if isPosted(c) {
+	if c.Posted() {
 		e.Type = c.Form("type")
 		if e.Err = e.save(c); e.Err == nil {
 			return nil
@@ -95,7 +95,7 @@ func (k kind) checkNameIsFree(c *page.Context, name string) error {
 }
 
 func (k kind) delete(c *page.Context, o *object) error {
-	if !isPosted(c) {
+	if !c.Posted() {
 		data := map[string]any{"Kind": k, "Object": o}
 		return c.Render(page.View{Template: "delete", Title: "Delete " + o.Name + "?", Crumbs: k.crumbs(o), Data: data})
 	}

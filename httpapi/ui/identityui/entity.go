@@ -120,7 +120,7 @@ func merge(c *page.Context, into *object) (err error) {
 	if text != "" {
 		from, err = entities.find(c, text)
 	}
-	if from != nil && err == nil && isPosted(c) {
+	if from != nil && err == nil && c.Posted() {
 		if err = c.Write(page.Path(mergePath),
 			map[string]any{"to_entity_id": into.ID, "from_entity_ids": []string{from.ID}}, nil); err == nil {
 			return c.RedirectWithFlash(entities.URL+"/"+into.ID, "Merged "+from.Name+" into this entity.")

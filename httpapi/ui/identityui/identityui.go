@@ -94,8 +94,6 @@ func formRoute(url string, handle page.Handler) page.Route {
 	return page.Route{Path: url, Get: handle, Post: page.QueryFormOr(handle, handle)}
 }
 
-func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }
-
 var idPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // read returns the object that the address names.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
@@ -33,13 +34,7 @@ func (k kind) search(c *page.Context, query url.Values, cursor string) (l listin
 	if err := c.Read(page.Path(k.searchPath()), query, &l); err != nil {
 		return l, err
 	}
-	address := c.Request.URL.Query()
-	if address.Del(cursor); c.Query(cursor) != "" {
-		l.FirstURL = "?" + address.Encode()
-	}
-	if address.Set(cursor, l.Next); l.Next != "" {
-		l.NextURL = "?" + address.Encode()
-	}
+	l.FirstURL, l.NextURL = catalog.PageLinks(c, "", cursor, l.Next)
 	l.Search = query.Get("search")
 	return l, nil
 }

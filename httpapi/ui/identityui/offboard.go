@@ -38,7 +38,7 @@ func offboard(c *page.Context) (err error) {
 	if p.Entity, err = entities.read(c); err != nil {
 		return err
 	}
-	if isPosted(c) {
+	if c.Posted() {
 		p.Keep = c.Form("disable") == ""
 		if p.Err = p.apply(c); p.Err == nil {
 			return nil
@@ -48,17 +48,14 @@ func offboard(c *page.Context) (err error) {
 		}
 	}
 	// The form explains the choice to disable, so the dry run need not warn of it.
-	rs, err := c.Call(page.Call{
+	warnings, err := c.Fetch(page.Call{
 		Method: http.MethodPost, Path: offboardPath(p.Entity.ID),
 		Body: map[string]bool{"dry_run": true, "disable": true},
-	})
+	}, p)
 	if err != nil {
 		return err
 	}
-	if err := rs.Decode(p); err != nil {
-		return err
-	}
-	p.Warnings = rs.Warnings
+	p.Warnings = warnings
 	return c.Render(page.View{
 		Template: "offboard", Title: "Offboard " + p.Entity.Name, Crumbs: entities.crumbs(p.Entity), Data: p,
 		Status: page.Status(p.Err), Assets: assets,

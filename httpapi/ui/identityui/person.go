@@ -12,6 +12,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/ui/authenticator"
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -33,7 +35,7 @@ func (f *personForm) Joins(group string) bool { return slices.Contains(f.Groups,
 
 func addPerson(c *page.Context) error {
 	f := &personForm{Request: person.Request{Method: "userpass"}}
-	if isPosted(c) {
+	if c.Posted() {
 		f.read(c)
 		added, err := person.Add(personAPI(c), f.Request)
 		if refusal, ok := errors.AsType[person.Refusal](err); ok {
@@ -44,7 +46,7 @@ func addPerson(c *page.Context) error {
 		}
 	}
 	f.readChoices(c)
-	if !isPosted(c) && len(f.MFAMethods) == 1 {
+	if !c.Posted() && len(f.MFAMethods) == 1 {
 		f.Passcodes = f.MFAMethods[0]
 	}
 	return c.Render(page.View{
@@ -59,18 +61,13 @@ func (f *personForm) read(c *page.Context) {
 		Groups: c.Request.PostForm["group"],
 	}
 	f.OtherGroups = c.Form("other_groups")
-	for name := range strings.SplitSeq(f.OtherGroups, ",") {
-		if name = strings.TrimSpace(name); name != "" {
-			f.Groups = append(f.Groups, name)
-		}
-	}
+	f.Groups = append(f.Groups, form.Split(f.OtherGroups, ",")...)
 }
 
 // readChoices leaves a list empty if the user may not read it. Adding the person then names the right.
 func (f *personForm) readChoices(c *page.Context) {
-	api := personAPI(c)
 	var mounts map[string]struct{ Type string }
-	if api(http.MethodGet, "sys/auth", nil, &mounts) == nil {
+	if c.Read(page.Path("sys/auth"), nil, &mounts) == nil {
 		for _, path := range slices.Sorted(maps.Keys(mounts)) {
 			if t := mounts[path].Type; slices.Contains(request.MethodsOfPeople, t) || t == "oidc" || t == "jwt" {
 				f.Methods = append(f.Methods, strings.TrimSuffix(path, "/"))
@@ -85,11 +82,8 @@ func (f *personForm) readChoices(c *page.Context) {
 			}
 		}
 	}
-	var list struct {
-		Methods map[string]struct{ Name string } `json:"key_info"`
-	}
-	if api("LIST", "identity/mfa/method/totp", nil, &list) == nil {
-		for id, m := range list.Methods {
+	if methods, err := catalog.KeyInfo[struct{ Name string }](c, page.Path("identity/mfa/method/totp"), nil); err == nil {
+		for id, m := range methods {
 			f.MFAMethods = append(f.MFAMethods, cmp.Or(m.Name, id))
 		}
 		slices.Sort(f.MFAMethods)
@@ -103,14 +97,11 @@ func personAPI(c *page.Context) person.API {
 		if body != nil {
 			call.Body = body
 		}
-		rs, err := c.Call(call)
-		switch {
-		case page.Status(err) == http.StatusNotFound:
+		_, err := c.Fetch(call, out)
+		if page.Status(err) == http.StatusNotFound {
 			return person.ErrNotFound
-		case err != nil:
-			return err
 		}
-		return rs.Decode(out)
+		return err
 	}
 }
 

@@ -14,17 +14,14 @@ func prune(c *page.Context) error {
 		Sample   []object
 	}
 	unusedFor := cmp.Or(c.Form("unused_for"), c.Query("unused_for"), "90d")
-	rs, err := c.Call(page.Call{
+	warnings, err := c.Fetch(page.Call{
 		Method: http.MethodPost, Path: page.Path(needPrune.Path).Sudo(),
-		Body: map[string]any{"unused_for": unusedFor, "dry_run": !isPosted(c)},
-	})
-	if err == nil {
-		err = rs.Decode(&report)
-	}
+		Body: map[string]any{"unused_for": unusedFor, "dry_run": !c.Posted()},
+	}, &report)
 	switch {
-	case err == nil && isPosted(c):
+	case err == nil && c.Posted():
 		return c.RedirectWithFlash(entities.URL, "Deleted "+page.Count(report.Entities, "entity", "entities")+".",
-			rs.Warnings...)
+			warnings...)
 	case err != nil && page.Status(err) != http.StatusBadRequest:
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/keyimport"
+	"github.com/tokengrove/grove/httpapi/ui/form"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -76,7 +77,7 @@ func importFile(c *page.Context) error {
 }
 
 func (p *importPage) run(c *page.Context) error {
-	columns, err := keyimport.ParseColumns(splitList(p.Columns))
+	columns, err := keyimport.ParseColumns(form.Split(p.Columns, ","))
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (p *importPage) run(c *page.Context) error {
 	}
 	im := keyimport.Import{
 		Options: keyimport.Options{
-			Policies: splitList(p.Policies), NoDefaultPolicy: p.NoDefaultPolicy, TTL: p.TTL, Revive: p.Revive,
+			Policies: form.Split(p.Policies, ","), NoDefaultPolicy: p.NoDefaultPolicy, TTL: p.TTL, Revive: p.Revive,
 			DryRun: c.Form("action") != "import",
 		},
 		Send:   func(r keyimport.Request) (wire.Import, error) { return p.send(c, r) },
@@ -122,14 +123,4 @@ func (p *importPage) collectErrors(results []keyimport.Result, _ keyimport.Summa
 			p.Errors = append(p.Errors, r)
 		}
 	}
-}
-
-// splitList splits a text at its commas, and drops empty parts.
-func splitList(text string) (parts []string) {
-	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			parts = append(parts, part)
-		}
-	}
-	return parts
 }

@@ -8,7 +8,6 @@ package leaseui
 import (
 	"embed"
 	"html/template"
-	"net/url"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -59,10 +58,7 @@ func Family() page.Family {
 func needList(prefix string) page.Permission { return page.Need(lookupPath+"/"+prefix, "list", "sudo") }
 
 func folderURL(prefix string) string {
-	if prefix == "" {
-		return listURL
-	}
-	return listURL + "?" + url.Values{"prefix": {prefix}}.Encode()
+	return page.URL(listURL, "prefix", prefix)
 }
 
 // folderOf returns the prefix above a lease or another prefix.

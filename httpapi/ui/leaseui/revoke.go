@@ -42,13 +42,10 @@ func revoke(c *page.Context) error {
 		path, body = page.Path(revokePrefixPath).JoinNested(r.Subject).Sudo(), map[string]any{}
 	}
 	body["dry_run"] = true
-	rs, err := c.Call(page.Call{
+	warnings, err := c.Fetch(page.Call{
 		Method: http.MethodPost, Path: path, Body: body, Header: http.Header{"X-Grove-Consistency": {"dry-run"}},
-	})
+	}, r)
 	if err != nil {
-		return err
-	}
-	if err := rs.Decode(r); err != nil {
 		return err
 	}
 	crumbs, status := crumbsAbove(c, r.Subject), http.StatusOK
@@ -59,7 +56,7 @@ func revoke(c *page.Context) error {
 		}
 		return c.RedirectWithFlash(nearest(crumbs), fmt.Sprintf("Revoked %s.", r.Effect()))
 	}
-	if r.Warnings, r.Changed = rs.Warnings, c.Request.Method == http.MethodPost; r.Changed {
+	if r.Warnings, r.Changed = warnings, c.Posted(); r.Changed {
 		status = http.StatusConflict
 	}
 	return c.Render(page.View{

@@ -59,8 +59,8 @@ func editEnforcement(c *page.Context) error {
 	}
 	f.Form = form.New(enforcementSchema, "", stored)
 	f.Form.SetTitles(enforcementTitles)
-	if c.Request.Method == http.MethodPost {
-		if f.Err = f.save(c); !isRefusal(f.Err) {
+	if c.Posted() {
+		if f.Err = f.save(c); !page.IsRefusal(f.Err) {
 			return f.Err
 		}
 	}
@@ -77,7 +77,7 @@ func (f *enforcementForm) offerChoices(c *page.Context) error {
 		return err
 	}
 	var mounts map[string]struct{ Type, Accessor string }
-	if err := c.Read(page.Path("sys/auth"), nil, &mounts); err != nil && !isRefusal(err) {
+	if err := c.Read(page.Path("sys/auth"), nil, &mounts); err != nil && !page.IsRefusal(err) {
 		return err
 	}
 	names, paths, types := map[string]string{}, map[string]string{}, map[string]string{}

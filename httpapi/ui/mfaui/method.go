@@ -75,8 +75,8 @@ func editMethod(c *page.Context) error {
 	}
 	f.Form = form.New(methodSchema, "", stored)
 	f.Form.SetTitles(methodTitles)
-	if c.Request.Method == http.MethodPost {
-		if f.Err = f.save(c); !isRefusal(f.Err) {
+	if c.Posted() {
+		if f.Err = f.save(c); !page.IsRefusal(f.Err) {
 			return f.Err
 		}
 	} else if f.ID == "" {

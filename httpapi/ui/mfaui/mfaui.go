@@ -6,13 +6,13 @@ package mfaui
 
 import (
 	"embed"
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -83,7 +83,7 @@ func showOverview(c *page.Context) error {
 	o.Methods, o.MethodsErr = list[method](c, page.Path(totpPath), nil)
 	o.Enforcements, o.EnforcementsErr = list[enforcement](c, page.Path(enforcementPath), nil)
 	for _, err := range []error{o.OwnErr, o.MethodsErr, o.EnforcementsErr} {
-		if err != nil && !isRefusal(err) {
+		if err != nil && !page.IsRefusal(err) {
 			return err
 		}
 	}
@@ -95,26 +95,11 @@ func showOverview(c *page.Context) error {
 
 // list returns the key_info of a list, in the order of its keys.
 func list[T any](c *page.Context, path page.APIPath, query url.Values) (entries []T, err error) {
-	rs, err := c.Call(page.Call{Method: "LIST", Path: path, Query: query})
-	if page.Status(err) == http.StatusNotFound {
-		return nil, nil
-	}
-	var data struct {
-		Info map[string]T `json:"key_info"`
-	}
-	if err == nil {
-		err = rs.Decode(&data)
-	}
-	for _, key := range slices.Sorted(maps.Keys(data.Info)) {
-		entries = append(entries, data.Info[key])
+	info, err := catalog.KeyInfo[T](c, path, query)
+	for _, key := range slices.Sorted(maps.Keys(info)) {
+		entries = append(entries, info[key])
 	}
 	return entries, err
-}
-
-// isRefusal reports whether the user can do something about an error.
-func isRefusal(err error) bool {
-	e, ok := errors.AsType[*page.Error](err)
-	return ok && e.Status < http.StatusInternalServerError
 }
 
 // confirmation is the dot of confirm.html, whose form posts to the address of the page.

@@ -70,7 +70,7 @@ func enrollEntity(c *page.Context) error {
 		err = generateKey(c, "admin-generate", map[string]string{"method_id": c.Query("id"), "entity_id": id},
 			secretsURL(c))
 	}
-	if isRefusal(err) {
+	if page.IsRefusal(err) {
 		return renderSecrets(c, err)
 	}
 	return err

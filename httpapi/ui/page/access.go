@@ -48,9 +48,9 @@ func (a *ResultantACL) Rules() (rules []Rule) {
 
 // Mount is a login method or secrets engine that the user may use, or that is listed publicly.
 type Mount struct {
-	Path    string // as in policies, with a final slash
-	Type    string
-	Options struct{ Version string }
+	Path              string // as in policies, with a final slash
+	Type, Description string
+	Options           struct{ Version string }
 }
 
 // IsKV reports whether the mount stores secrets.

@@ -51,17 +51,21 @@ func (rs *Response) Advice() []string { return rs.Header[wire.WarningHeader] }
 
 // Read stores the data at a path in out.
 func (c *Context) Read(path APIPath, query url.Values, out any) error {
-	return c.callAndDecode(Call{Method: http.MethodGet, Path: path, Query: query}, out)
+	_, err := c.Fetch(Call{Method: http.MethodGet, Path: path, Query: query}, out)
+	return err
 }
 
 // List returns the keys below a path. The API's 404 for an empty list is no error.
 func (c *Context) List(path APIPath) ([]string, error) {
 	var list struct{ Keys []string }
-	err := c.callAndDecode(Call{Method: "LIST", Path: path}, &list)
-	if Status(err) == http.StatusNotFound {
-		return nil, nil
-	}
+	err := c.ReadList(path, nil, &list)
 	return list.Keys, err
+}
+
+// ReadList stores the data of a list in out, which stays unchanged if the list is empty.
+func (c *Context) ReadList(path APIPath, query url.Values, out any) error {
+	_, err := c.Fetch(Call{Method: "LIST", Path: path, Query: query}, out)
+	return Ignore(err, http.StatusNotFound)
 }
 
 // Write posts body to a path and stores the data of the response in out. Without out, it is Change.
@@ -70,7 +74,8 @@ func (c *Context) Write(path APIPath, body, out any) error {
 		_, err := c.Change(Call{Method: http.MethodPost, Path: path, Body: body})
 		return err
 	}
-	return c.callAndDecode(Call{Method: http.MethodPost, Path: path, Body: body}, out)
+	_, err := c.Fetch(Call{Method: http.MethodPost, Path: path, Body: body}, out)
+	return err
 }
 
 // Delete deletes the object at a path.
@@ -88,12 +93,13 @@ func (c *Context) Change(call Call) (*Response, error) {
 	return rs, err
 }
 
-func (c *Context) callAndDecode(call Call, out any) error {
+// Fetch sends a request, stores the data of the response in out, and returns its warnings.
+func (c *Context) Fetch(call Call, out any) (warnings []string, err error) {
 	rs, err := c.Call(call)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return rs.Decode(out)
+	return rs.Warnings, rs.Decode(out)
 }
 
 // Call sends a request as the user. A status other than 2xx gives an *Error.

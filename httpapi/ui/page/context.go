@@ -45,7 +45,7 @@ func (c *Context) serve(route Route, handle Handler) error {
 			return err
 		}
 	}
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		if err := c.readForm(route); err != nil {
 			return err
 		}
@@ -66,6 +66,9 @@ func (c *Context) Query(name string) string {
 
 // Form returns a field of the posted form.
 func (c *Context) Form(name string) string { return c.Request.PostForm.Get(name) }
+
+// Posted reports whether the request submits a form.
+func (c *Context) Posted() bool { return c.Request.Method == http.MethodPost }
 
 // AllowTime extends the deadlines of the browser's connection for a slow call.
 func (c *Context) AllowTime(d time.Duration) {

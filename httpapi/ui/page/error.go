@@ -35,6 +35,17 @@ func Status(err error) int {
 	return http.StatusInternalServerError
 }
 
+// Ignore returns nil if err has the status, and err otherwise.
+func Ignore(err error, status int) error {
+	if Status(err) == status {
+		return nil
+	}
+	return err
+}
+
+// IsRefusal reports whether err is a refusal that a page shows beside its form, and not a failure.
+func IsRefusal(err error) bool { return err != nil && Status(err) < http.StatusInternalServerError }
+
 // multiErrorHeading starts a message that lists several errors in Vault's format.
 var multiErrorHeading = regexp.MustCompile(`^\d+ errors? occurred:\n\t\* `)
 

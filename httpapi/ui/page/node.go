@@ -85,7 +85,7 @@ func (c *Context) renderUnavailable() error {
 	case c.Node.Leader != "":
 		title = "This node is catching up"
 	}
-	if c.wantsJSON() || c.Request.Method == http.MethodPost {
+	if c.wantsJSON() || c.Posted() {
 		return Errorf(http.StatusServiceUnavailable, "%s. Nothing was changed.", title)
 	}
 	return c.render(c.site.shared, View{

@@ -55,3 +55,8 @@ func Parameters(pairs ...string) url.Values {
 	}
 	return query
 }
+
+// URL returns an address with the Parameters of pairs.
+func URL(path string, pairs ...string) string {
+	return (&url.URL{Path: path, RawQuery: Parameters(pairs...).Encode()}).String()
+}

@@ -76,7 +76,7 @@ const formTokenMark = "<form-token>"
 
 func (c *Context) newLayout(family string, v View) (l *layout, err error) {
 	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Metered: c.Session.Metered}
-	l.Posted = c.typed != nil || c.Request.Method == http.MethodPost
+	l.Posted = c.typed != nil || c.Posted()
 	if c.isLiveUpdate() {
 		return l, nil // only the content is used
 	}

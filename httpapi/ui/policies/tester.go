@@ -43,7 +43,7 @@ func (t *tester) Selected(name string) bool { return slices.Contains(t.Values["p
 // showTester answers the question in the form or in the URL. A token is read only from the form.
 func showTester(c *page.Context) error {
 	t := &tester{Values: c.Request.URL.Query(), Subject: "policies"}
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		t.Values, t.Subject = c.Request.PostForm, c.Form("subject")
 	} else if t.Values.Has("accessor") {
 		t.Subject = "accessor"
@@ -62,7 +62,7 @@ func showTester(c *page.Context) error {
 	})
 }
 
-func (t *tester) ask(c *page.Context) error {
+func (t *tester) ask(c *page.Context) (err error) {
 	path := strings.TrimPrefix(strings.TrimSpace(t.Values.Get("path")), "/v1/")
 	body := map[string]any{
 		"path": strings.TrimPrefix(path, "/"), "capability": t.Capability(), "wrap_ttl": t.Values.Get("wrap_ttl"),
@@ -76,12 +76,8 @@ func (t *tester) ask(c *page.Context) error {
 	if err := t.addSubject(c, body); err != nil {
 		return err
 	}
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: page.Path(explainapi.Path), Body: body})
-	if err != nil {
-		return err
-	}
-	t.Warnings = rs.Warnings
-	return rs.Decode(&t.Answer)
+	t.Warnings, err = c.Fetch(page.Call{Method: http.MethodPost, Path: page.Path(explainapi.Path), Body: body}, &t.Answer)
+	return err
 }
 
 func (t *tester) addSubject(c *page.Context, body map[string]any) error {

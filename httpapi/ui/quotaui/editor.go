@@ -62,7 +62,7 @@ func (l *layout) openEditor(c *page.Context, path page.APIPath, title string) (*
 
 // serve shows the form of an existing object, or saves it.
 func (e *editor) serve(c *page.Context, path page.APIPath, success string) error {
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		return e.save(c, path, success, nil)
 	}
 	if e.ReadOnly = !c.Can(page.Need(path.String(), "update")); e.ReadOnly {

@@ -58,7 +58,7 @@ func startingPoints(c *page.Context) (points []location) {
 		if !m.IsKV() {
 			continue
 		}
-		top := location{Mount: mount{Path: m.Path, Type: m.Type, Options: m.Options}}
+		top := location{Mount: m}
 		points = append(points, top)
 		for _, r := range c.Access().RulesBelow(top.route("data").String() + "/") {
 			if r.Prefix {

@@ -89,30 +89,15 @@ func (f *folder) NextURL() string {
 
 // listNames returns the first names of a folder that sort after a name.
 func listNames(c *page.Context, at location, after string, limit int) ([]string, error) {
-	query := url.Values{"limit": {strconv.Itoa(limit)}}
-	if after != "" {
-		query.Set("after", after)
-	}
-	rs, err := c.Call(page.Call{Method: "LIST", Path: at.route("metadata"), Query: query})
-	if page.Status(err) == http.StatusNotFound {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
 	var list struct{ Keys []string }
-	err = rs.Decode(&list)
+	err := c.ReadList(at.route("metadata"), page.Parameters("limit", strconv.Itoa(limit), "after", after), &list)
 	return list.Keys, err
 }
 
 // namedByRules returns the secrets and folders below a folder that the user's policies allow to
 // read. They lead a user who may not list the folder to what they may open.
 func namedByRules(c *page.Context, at location) []location {
-	type rules map[string]struct{ Capabilities []string }
-	var acl struct {
-		Exact    rules `json:"exact_paths"`
-		Prefixes rules `json:"glob_paths"`
-	}
+	var acl page.ResultantACL
 	if c.Read(page.Path("sys/internal/ui/resultant-acl"), nil, &acl) != nil {
 		return nil // the user can still type a path
 	}

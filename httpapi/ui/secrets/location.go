@@ -11,17 +11,9 @@ import (
 
 var mountsPath = page.Path("sys/internal/ui/mounts")
 
-// mount is a secrets engine as the API describes it.
-type mount struct {
-	Path, Type, Description string // Path has a final slash
-	Options                 struct{ Version string }
-}
-
-func (m mount) isKV() bool { return m.Type == "kv" || m.Type == "generic" }
-
 // location names a secret or a folder.
 type location struct {
-	Mount mount
+	Mount page.Mount
 	Name  string // below the mount; "" or with a final slash for a folder
 }
 
@@ -34,7 +26,7 @@ func locate(c *page.Context) (location, error) {
 func locatePath(c *page.Context, path string) (at location, err error) {
 	path = strings.TrimLeft(path, "/")
 	err = c.Read(mountsPath.JoinNested(path), nil, &at.Mount)
-	if page.Status(err) == http.StatusForbidden || err == nil && !at.Mount.isKV() {
+	if page.Status(err) == http.StatusForbidden || err == nil && !at.Mount.IsKV() {
 		// The API gives the same answer for a missing mount and for one that the token may not use.
 		return at, page.Errorf(http.StatusForbidden, "The path %s lies in no KV mount that your token may use.", path)
 	}

@@ -72,13 +72,13 @@ func showPath(c *page.Context) error {
 }
 
 func showMounts(c *page.Context) error {
-	var visible struct{ Secret map[string]mount }
+	var visible struct{ Secret map[string]page.Mount }
 	if err := c.Read(mountsPath, nil, &visible); err != nil {
 		return err
 	}
 	var tops []location
 	for _, path := range slices.Sorted(maps.Keys(visible.Secret)) {
-		if m := visible.Secret[path]; m.isKV() {
+		if m := visible.Secret[path]; m.IsKV() {
 			m.Path = path
 			tops = append(tops, location{Mount: m})
 		}

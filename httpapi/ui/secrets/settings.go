@@ -61,7 +61,7 @@ func editSettings(c *page.Context, at location) error {
 	if err := at.requireMetadata(); err != nil {
 		return err
 	}
-	stored, posted := map[string]any{}, c.Request.Method == http.MethodPost
+	stored, posted := map[string]any{}, c.Posted()
 	if !posted { // saving needs no permission to read
 		if err := c.Read(at.route("metadata"), nil, &stored); err != nil {
 			return err

@@ -103,7 +103,7 @@ func (col *collection) showResult(c *page.Context, rs *page.Response, message, n
 		return c.RedirectWithFlash(next, message+".", rs.Advice()...)
 	}
 	r.Warnings = append(r.Warnings, rs.Advice()...)
-	if len(r.Data) > 0 && c.Request.Method == http.MethodPost { // the data cannot be read again
+	if len(r.Data) > 0 && c.Posted() { // the data cannot be read again
 		return c.RenderSecret(r.asSecret(message))
 	}
 	return col.render(c, page.View{Template: "result", Title: message, Data: r})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -65,13 +64,7 @@ func (col *collection) URL(verb string, params ...string) string {
 	if col.HasTabs() {
 		params = append(params, "mount", col.Mount.Name, "tab", col.Tab)
 	}
-	query := url.Values{}
-	for pair := range slices.Chunk(params, 2) {
-		if pair[1] != "" {
-			query.Set(pair[0], pair[1])
-		}
-	}
-	return (&url.URL{Path: col.Area.Link.URL + verb, RawQuery: query.Encode()}).String()
+	return page.URL(col.Area.Link.URL+verb, params...)
 }
 
 // ObjectURL returns the address of an object's page.

@@ -100,7 +100,7 @@ func selectMethod(c *page.Context, methods []method) (method, error) {
 		return slices.IndexFunc(methods, func(m method) bool { return m.Mount == mount })
 	}
 	mount := cmp.Or(c.Request.PathValue("mount"), c.Query("with"))
-	if mount == "" && c.Request.Method != http.MethodPost {
+	if mount == "" && !c.Posted() {
 		c.Cookies.Get(methodCookie, &mount)
 		return methods[max(0, indexOf(mount))], nil
 	}

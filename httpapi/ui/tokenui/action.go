@@ -41,9 +41,9 @@ func readTarget(c *page.Context) (target, error) {
 // URL returns the address of the page that shows the tokens.
 func (t target) URL() string {
 	if t.Token != nil {
-		return link(tokensURL + "/" + t.Token.Accessor)
+		return page.URL(tokensURL + "/" + t.Token.Accessor)
 	}
-	return link(tokensURL, "filter", t.Filter.Text)
+	return page.URL(tokensURL, "filter", t.Filter.Text)
 }
 
 // BackURL returns the address at which the user continues after an action.
@@ -57,9 +57,9 @@ func (t target) BackURL() string {
 // ActionURL returns the address of an action on the tokens.
 func (t target) ActionURL(name string) string {
 	if t.Token != nil {
-		return link(tokensURL+"/"+name, "accessor", t.Token.Accessor, "back", t.back)
+		return page.URL(tokensURL+"/"+name, "accessor", t.Token.Accessor, "back", t.back)
 	}
-	return link(tokensURL+"/"+name, "filter", t.Filter.Text, "back", t.back)
+	return page.URL(tokensURL+"/"+name, "filter", t.Filter.Text, "back", t.back)
 }
 
 // tokenRoute returns the path and body of the call that revokes or renews a single token.

@@ -42,7 +42,9 @@ func (cr criteria) pairs(more ...string) []string {
 }
 
 // URL returns the address of a page with these criteria and further parameters.
-func (cr criteria) URL(path string, more ...string) string { return link(path, cr.pairs(more...)...) }
+func (cr criteria) URL(path string, more ...string) string {
+	return page.URL(path, cr.pairs(more...)...)
+}
 
 // and returns the criteria with a further condition.
 func (cr criteria) and(condition string) criteria {

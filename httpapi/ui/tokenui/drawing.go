@@ -53,7 +53,7 @@ func linkOmitted(branches []*branch) []*branch {
 }
 
 func (b *branch) childrenURL(offset int) string {
-	return link(treesURL+"/"+b.Token.Accessor, "show", "children", "offset", strconv.Itoa(offset))
+	return page.URL(treesURL+"/"+b.Token.Accessor, "show", "children", "offset", strconv.Itoa(offset))
 }
 
 // subtree is the drawing of the descendants of one token.

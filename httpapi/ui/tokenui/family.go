@@ -9,7 +9,6 @@ import (
 	"embed"
 	"fmt"
 	"html/template"
-	"net/url"
 	"regexp"
 	"time"
 
@@ -100,9 +99,4 @@ func metaField(key string) string {
 // subtreeFilter selects a token and its descendants.
 func subtreeFilter(accessor string) string {
 	return condition("ancestor", "==", accessor) + " or " + condition("accessor", "==", accessor)
-}
-
-// link returns the address of a page with parameters.
-func link(path string, pairs ...string) string {
-	return (&url.URL{Path: path, RawQuery: page.Parameters(pairs...).Encode()}).String()
 }

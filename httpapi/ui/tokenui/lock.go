@@ -30,16 +30,7 @@ func lockPath(name string) page.APIPath { return page.Path(locksPath, name).Sudo
 
 // listLocks returns the locks by name. Unlike reading one, it needs no scan.
 func listLocks(c *page.Context) (map[string]lock, error) {
-	var list struct {
-		Locks map[string]lock `json:"key_info"`
-	}
-	rs, err := c.Call(page.Call{Method: "LIST", Path: page.Path(locksPath).Sudo()})
-	if page.Status(err) == http.StatusNotFound {
-		return nil, nil
-	} else if err == nil {
-		err = rs.Decode(&list)
-	}
-	return list.Locks, err
+	return catalog.KeyInfo[lock](c, page.Path(locksPath).Sudo(), nil)
 }
 
 // describeLocks returns the named locks. They have only names if the user may not list locks.

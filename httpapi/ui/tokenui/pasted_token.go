@@ -36,7 +36,7 @@ func withFilterForm(show func(*page.Context) error) func(*page.Context) error {
 		if err != nil {
 			return err
 		}
-		return c.Redirect(link(c.Request.URL.Path, "filter", strings.TrimSpace(text), "sort", c.Form("sort"),
+		return c.Redirect(page.URL(c.Request.URL.Path, "filter", strings.TrimSpace(text), "sort", c.Form("sort"),
 			"descendants", query.Get("descendants")))
 	}
 }

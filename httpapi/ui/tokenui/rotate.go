@@ -34,7 +34,7 @@ func rotationRoute(c *page.Context, accessor string) (need page.Permission, gran
 }
 
 // RotateURL returns the address of the form that rotates the token.
-func (t token) RotateURL() string { return link(rotateURL, "accessor", t.Accessor) }
+func (t token) RotateURL() string { return page.URL(rotateURL, "accessor", t.Accessor) }
 
 // choice is an option of the form.
 type choice struct{ Value, Label string }
@@ -74,7 +74,7 @@ func serveRotation(c *page.Context) (err error) {
 	if !granted {
 		return page.Errorf(http.StatusForbidden, "%s", need.Explain())
 	}
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		if p.Err = p.rotate(c, need); p.Err == nil {
 			return nil
 		}

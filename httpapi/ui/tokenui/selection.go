@@ -25,5 +25,5 @@ func actOnSelection(c *page.Context) error {
 	for i, accessor := range accessors {
 		conditions[i] = condition("accessor", "==", accessor)
 	}
-	return c.Redirect(link(tokensURL+"/"+action, "filter", strings.Join(conditions, " or "), "back", c.Form("back")))
+	return c.Redirect(page.URL(tokensURL+"/"+action, "filter", strings.Join(conditions, " or "), "back", c.Form("back")))
 }

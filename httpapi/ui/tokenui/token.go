@@ -158,10 +158,8 @@ func lookUp(c *page.Context, accessor string) (t token, err error) {
 		call.Method, call.Path = http.MethodPost, page.Path("auth/token/lookup-accessor")
 		call.Body = map[string]any{"accessor": accessor}
 	}
-	rs, err := c.Call(call)
-	if err == nil {
-		t.standing, err = standingIn(rs.Warnings), rs.Decode(&t)
-	}
+	warnings, err := c.Fetch(call, &t)
+	t.standing = standingIn(warnings)
 	if err != nil && err.Error() == "invalid accessor" {
 		err = page.Errorf(http.StatusNotFound, "No live token has this accessor.")
 	}

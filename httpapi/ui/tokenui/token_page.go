@@ -71,12 +71,7 @@ func (p *tokenPage) readRelations(c *page.Context) error {
 	query := page.Parameters("limit", leasesPerPage, "after", c.Query("leases"))
 	p.LeasesDenied = c.Read(page.Path(tokensPath, t.Accessor, "leases").Sudo(), query, &p.Leases)
 	p.CanSearchCertificates = p.LeasesDenied == nil && c.Can(page.Need("sys/grove/certificates", "read", "sudo"))
-	for _, err := range []error{p.SubtreeDenied, p.LeasesDenied} {
-		if err != nil && page.Status(err) != http.StatusForbidden {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(page.Ignore(p.SubtreeDenied, http.StatusForbidden), page.Ignore(p.LeasesDenied, http.StatusForbidden))
 }
 
 // searchLink is a value that links to the tokens that share it.
@@ -87,7 +82,7 @@ func (p *tokenPage) Similar(field, operator, value string) searchLink {
 	if !p.Offers.Search {
 		return searchLink{Value: value}
 	}
-	return searchLink{value, link(tokensURL, "filter", condition(field, operator, value))}
+	return searchLink{value, page.URL(tokensURL, "filter", condition(field, operator, value))}
 }
 
 // Complete reports whether the lineage reaches the top of its tree.

@@ -86,15 +86,12 @@ func (status) Time(text string) (time.Time, error) { return timeText(text).Time(
 
 func showStatus(c *page.Context) error {
 	var s status
-	rs, err := c.Call(page.Call{Method: "GET", Path: page.Path(archivePath + "status")})
+	warnings, err := c.Fetch(page.Call{Method: "GET", Path: page.Path(archivePath + "status")}, &s.ArchiveStatus)
 	if err != nil {
 		return err
 	}
-	if err := rs.Decode(&s.ArchiveStatus); err != nil {
-		return err
-	}
 	can := c.CanEach(needDrills, needDrill, needRestore)
-	s.Warnings, s.CanDrill, s.CanRestore = rs.Warnings, can[1], can[2] && c.Node.Serving()
+	s.Warnings, s.CanDrill, s.CanRestore = warnings, can[1], can[2] && c.Node.Serving()
 	if s.Enabled && can[0] && (c.Node.Serving() || c.Node.Standby()) { // otherwise the call would wait for a leader
 		s.Drills = new(drills)
 		if c.Read(page.Path(archivePath+"drill").Sudo(), nil, s.Drills) != nil {

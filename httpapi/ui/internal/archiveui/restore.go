@@ -81,14 +81,10 @@ func previewRestore(c *page.Context) error {
 		f.Undo = nil // the names belong to another moment
 	}
 	c.AllowTime(fsm.ReplayTimeout)
-	rs, err := c.Call(page.Call{Method: http.MethodPost, Path: page.Path(archivePath + "restore").Sudo(), Body: f.body()})
+	err := c.Write(page.Path(archivePath+"restore").Sudo(), f.body(), &f.Report)
 	if f.Err = err; page.Status(err) == http.StatusBadRequest {
 		return f.render(c)
 	} else if err != nil {
-		return err
-	}
-	f.Report = new(report)
-	if err := rs.Decode(f.Report); err != nil {
 		return err
 	}
 	f.Report.Tokens = f.Report.Tokens[:min(len(f.Report.Tokens), shownTokens)]

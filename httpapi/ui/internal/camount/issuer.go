@@ -2,7 +2,6 @@ package camount
 
 import (
 	"embed"
-	"net/http"
 
 	"github.com/tokengrove/grove/httpapi/ui/internal/dependents"
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -17,21 +16,6 @@ func Family() page.Family {
 		PKI.Route("/default", confirmDefaultIssuer, setDefaultIssuer),
 		SSH.Route("/default", confirmDefaultIssuer, setDefaultIssuer),
 	}}
-}
-
-// Issuers returns the issuers of a mount by their IDs.
-func Issuers[T any](c *page.Context, m Mount) (map[string]T, error) {
-	rs, err := c.Call(page.Call{Method: "LIST", Path: m.Path("issuers")})
-	if page.Status(err) == http.StatusNotFound {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	var data struct {
-		Info map[string]T `json:"key_info"`
-	}
-	err = rs.Decode(&data)
-	return data.Info, err
 }
 
 func confirmDefaultIssuer(c *page.Context, m Mount) error {

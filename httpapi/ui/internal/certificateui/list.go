@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -69,13 +70,7 @@ func showList(c *page.Context) error {
 	if p.Err != nil && page.Status(p.Err) != http.StatusBadRequest {
 		return p.Err
 	}
-	address := c.Request.URL.Query()
-	if address.Del("after"); c.Query("after") != "" {
-		p.FirstURL = listURL + "?" + address.Encode()
-	}
-	if address.Set("after", p.Next); p.Next != "" {
-		p.NextURL = listURL + "?" + address.Encode()
-	}
+	p.FirstURL, p.NextURL = catalog.PageLinks(c, listURL, "after", p.Next)
 	return c.Render(page.View{
 		Template: "list", Title: "Certificates", Data: p, Found: p.Count > 0, Status: page.Status(p.Err),
 	})

@@ -63,7 +63,8 @@ func showCustomer(c *page.Context) error {
 	p.KeysErr = c.Read(page.Path(tokensPath).Sudo(), url.Values{
 		"filter": {p.KeyFilter()}, "sort": {"-created"}, "limit": {pageSize}, "after": {c.Query("after")},
 	}, &list)
-	if err := unlessForbidden(plansErr, p.KeysErr); err != nil {
+	err := cmp.Or(page.Ignore(plansErr, http.StatusForbidden), page.Ignore(p.KeysErr, http.StatusForbidden))
+	if err != nil {
 		return err
 	}
 	p.Tokens, p.Pager = list.Tokens, newPager(c, len(list.Tokens), list.Count, list.Next)
@@ -101,7 +102,7 @@ func deleteCustomer(c *page.Context) error {
 	if err := c.Read(path, nil, &p.Customer); err != nil {
 		return err
 	}
-	if isPosted(c) {
+	if c.Posted() {
 		query := url.Values{"erase_usage": {fmt.Sprint(c.Form("erase_usage") != "")}}
 		if _, p.Err = c.Change(page.Call{Method: http.MethodDelete, Path: path, Query: query}); p.Err == nil {
 			return c.RedirectWithFlash(listURL, "The customer is deleted.")

@@ -6,12 +6,11 @@
 package customerui
 
 import (
-	"cmp"
 	"embed"
 	"html/template"
-	"net/http"
 	"net/url"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -64,8 +63,6 @@ func Family() page.Family {
 
 func urlOfCustomer(name string) string { return customerURL + "?name=" + url.QueryEscape(name) }
 
-func isPosted(c *page.Context) bool { return c.Request.Method == http.MethodPost }
-
 // render shows a page below the list of customers.
 func render(c *page.Context, v page.View) error {
 	if v.Assets = []string{"customers.css"}; v.Template != "list" && v.Template != "plans" {
@@ -82,22 +79,6 @@ type pager struct {
 
 // newPager takes the criteria from the address, which a posted search has not reached.
 func newPager(c *page.Context, shown, count int, next string) pager {
-	p, query := pager{Shown: shown, Count: count}, c.Request.URL.Query()
-	if query.Del("after"); c.Query("after") != "" {
-		p.FirstURL = c.Request.URL.Path + "?" + query.Encode()
-	}
-	if query.Set("after", next); next != "" {
-		p.NextURL = c.Request.URL.Path + "?" + query.Encode()
-	}
-	return p
-}
-
-// unlessForbidden returns nil for a refusal, after which a page omits a part.
-func unlessForbidden(errs ...error) error {
-	for i, err := range errs {
-		if page.Status(err) == http.StatusForbidden {
-			errs[i] = nil
-		}
-	}
-	return cmp.Or(errs...)
+	firstURL, nextURL := catalog.PageLinks(c, c.Request.URL.Path, "after", next)
+	return pager{shown, count, firstURL, nextURL}
 }

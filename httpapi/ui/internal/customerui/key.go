@@ -25,7 +25,7 @@ func canIssue(c *page.Context) bool { return catalog.CanCreate(c, page.Path(crea
 
 func issueKey(c *page.Context) error {
 	f := &issueForm{Customer: c.Query("customer")}
-	if isPosted(c) {
+	if c.Posted() {
 		f.Customer, f.Name = strings.TrimSpace(c.Form("customer")), strings.TrimSpace(c.Form("display_name"))
 		f.Role = strings.TrimSpace(c.Form("role"))
 		if f.Err = f.issue(c); f.Err == nil {
@@ -79,7 +79,7 @@ func (f *issueForm) issue(c *page.Context) error {
 func endPreviousKey(c *page.Context) error {
 	accessor, back := c.Query("accessor"), page.LocalURL(c.Query("back"))
 	var refusal error
-	if isPosted(c) {
+	if c.Posted() {
 		if refusal = c.Write(page.Path(previousPath).Sudo(), map[string]any{"accessor": accessor}, nil); refusal == nil {
 			return c.RedirectWithFlash(back, "The previous key has ended.")
 		}
@@ -98,7 +98,7 @@ func endPreviousKey(c *page.Context) error {
 // finds out whether the key has survived it.
 func reportLeak(c *page.Context) error {
 	var err error
-	if isPosted(c) {
+	if c.Posted() {
 		body := map[string]any{"token": strings.TrimSpace(c.Form("key"))}
 		if err = c.Write(page.Path("sys/grove/keys/report-leak"), body, nil); err == nil {
 			return showLeakOutcome(c, body)
@@ -131,7 +131,7 @@ type joinForm struct {
 // addExistingKey never sends the input back, because a user may paste the key instead of its accessor.
 func addExistingKey(c *page.Context) error {
 	f := &joinForm{Customer: c.Query("name")}
-	if isPosted(c) {
+	if c.Posted() {
 		body := map[string]any{"accessor": strings.TrimSpace(c.Form("accessor")), "customer": f.Customer}
 		if f.Err = c.Write(page.Path(joinPath).Sudo(), body, nil); f.Err == nil {
 			return c.RedirectWithFlash(urlOfCustomer(f.Customer), "The key belongs to this customer now. "+

@@ -49,12 +49,8 @@ func showList(c *page.Context) error {
 			{Value: "exhausted", Label: "Exhausted", query: url.Values{"exhausted": {"true"}}},
 		},
 	}
-	query := url.Values{"limit": {pageSize}, "after": {c.Query("after")}}
-	for name, value := range map[string]string{"search": p.Search, "plan": p.Plan, "sort": p.Sort} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
+	query := page.Parameters("limit", pageSize, "search", p.Search, "plan", p.Plan, "sort", p.Sort)
+	query.Set("after", c.Query("after"))
 	for _, s := range p.States {
 		if s.Value == p.State {
 			maps.Copy(query, s.query)

@@ -84,7 +84,7 @@ func editPlan(c *page.Context) error {
 	if f.Form.SetTitles(planTitles); f.ReadOnly {
 		f.Form.SetReadOnly()
 	}
-	if isPosted(c) {
+	if c.Posted() {
 		if f.Err = f.save(c); f.Err == nil {
 			return c.RedirectWithFlash(plansURL, fmt.Sprintf("Saved the plan %s.", f.Name))
 		}
@@ -108,14 +108,11 @@ func (f *planForm) save(c *page.Context) error {
 // checkFree refuses the name of an existing object, which the write would change.
 func checkFree(c *page.Context, parent, name string) error {
 	var stored map[string]any
-	switch err := c.Read(page.Path(parent, name), nil, &stored); {
-	case err == nil && stored != nil:
+	err := c.Read(page.Path(parent, name), nil, &stored)
+	if err == nil && stored != nil {
 		return catalog.ErrTaken
-	case page.Status(err) == http.StatusNotFound:
-		return nil
-	default:
-		return err
 	}
+	return page.Ignore(err, http.StatusNotFound)
 }
 
 func deletePlan(c *page.Context) error {

@@ -40,7 +40,7 @@ func listKeyRoles(c *page.Context) (roles []keyRole, complete bool, err error) {
 			roles = append(roles, role)
 		}
 	}
-	return roles, complete, unlessForbidden(err)
+	return roles, complete, page.Ignore(err, http.StatusForbidden)
 }
 
 // roleForm is the dot of role.html.
@@ -56,7 +56,7 @@ func createRole(c *page.Context) (err error) {
 		Name: strings.TrimSpace(c.Form("name")), Prefix: strings.TrimSpace(c.Form("key_prefix")),
 		Policy: strings.ToLower(strings.TrimSpace(c.Form("policy"))), Plan: c.Form("key_plan"),
 	}
-	if isPosted(c) {
+	if c.Posted() {
 		if f.Err = f.save(c); f.Err == nil {
 			return c.RedirectWithFlash(plansURL, fmt.Sprintf("Created the role %s.", f.Name))
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
@@ -81,7 +82,7 @@ func showIssuers(c *page.Context, m camount.Mount) (err error) {
 
 // listIssuers returns the default issuer first, and then the others by their end.
 func listIssuers(c *page.Context, m camount.Mount) (issuers []issuer, err error) {
-	byID, err := camount.Issuers[issuer](c, m)
+	byID, err := catalog.KeyInfo[issuer](c, m.Path("issuers"), nil)
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		i := byID[id]
 		i.ID, i.Expired = id, i.NotAfter.Before(time.Now())

@@ -100,7 +100,7 @@ type taskPage struct {
 func (t *task) serve(c *page.Context, m camount.Mount) error {
 	p := taskPage{task: t, Mount: m, Form: form.New(&engine.Schema{Groups: []engine.Group{{Fields: t.fields}}}, "", nil)}
 	p.Form.SetTitles(inputTitles)
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		var rs *page.Response
 		if rs, p.Err = t.send(c, m, p.Form); p.Err == nil {
 			return t.showResult(c, m, rs)

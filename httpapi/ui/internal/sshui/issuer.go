@@ -62,7 +62,7 @@ func showIssuers(c *page.Context, m camount.Mount) (err error) {
 
 // listIssuers returns the issuers, with the default one first.
 func listIssuers(c *page.Context, m camount.Mount) (issuers []issuer, err error) {
-	byID, err := camount.Issuers[issuer](c, m)
+	byID, err := catalog.KeyInfo[issuer](c, m.Path("issuers"), nil)
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		is, at := byID[id], len(issuers)
 		if is.ID = id; is.IsDefault {
@@ -76,10 +76,8 @@ func listIssuers(c *page.Context, m camount.Mount) (issuers []issuer, err error)
 // readDefaultIssuer needs no permission.
 func readDefaultIssuer(c *page.Context, m camount.Mount) ([]issuer, error) {
 	rs, err := c.Call(page.Call{Method: http.MethodGet, Path: m.Path("public_key")})
-	if page.Status(err) == http.StatusBadRequest {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, page.Ignore(err, http.StatusBadRequest)
 	}
 	return []issuer{{ID: "default", PublicKey: string(rs.Body), IsDefault: true}}, nil
 }
@@ -117,8 +115,8 @@ func addIssuer(c *page.Context, m camount.Mount) error {
 		Mount: m, Form: form.New(issuerSchema, "", nil), Button: "Add issuer",
 		Lead: "The first issuer becomes the default. A further one signs nothing until you or a role choose it.",
 	}
-	if c.Request.Method == http.MethodPost {
-		if p.Err = saveIssuer(c, m, p.Form); !isRefusal(p.Err) {
+	if c.Posted() {
+		if p.Err = saveIssuer(c, m, p.Form); !page.IsRefusal(p.Err) {
 			return p.Err
 		}
 	}

@@ -43,11 +43,11 @@ func signKey(c *page.Context, m camount.Mount) error {
 		Mount: m, Form: form.New(signSchema, "", nil), Button: "Sign key",
 		Lead: "If the role revokes certificates with their token, this one ends with the token of your session.",
 	}
-	if c.Request.Method != http.MethodPost {
+	if !c.Posted() {
 		p.Form.Prefill(map[string]any{"role": onlyRole(c, m)})
 	} else if s, err := requestSignature(c, m, p.Form); err == nil {
 		return m.Render(c, page.View{Template: "signed", Title: "Signed key", Data: s})
-	} else if p.Err = err; !isRefusal(err) {
+	} else if p.Err = err; !page.IsRefusal(err) {
 		return err
 	}
 	return m.Render(c, page.View{Template: "form", Title: "Sign a key", Data: p, Status: page.Status(p.Err)})

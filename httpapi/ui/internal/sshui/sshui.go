@@ -6,8 +6,6 @@ package sshui
 
 import (
 	"embed"
-	"errors"
-	"net/http"
 
 	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -24,10 +22,4 @@ func Family() page.Family {
 		route("/issuer", addIssuer, addIssuer),
 		route("/sign", signKey, signKey),
 	}}
-}
-
-// isRefusal reports whether the user can do something about an error.
-func isRefusal(err error) bool {
-	e, ok := errors.AsType[*page.Error](err)
-	return ok && e.Status < http.StatusInternalServerError
 }

@@ -36,7 +36,7 @@ func configure(c *page.Context, at location) error {
 		return err
 	}
 	v := configView{At: at, Form: form.New(configSchema, "", stored)}
-	if c.Request.Method == http.MethodPost {
+	if c.Posted() {
 		var body map[string]any
 		if body, v.Err = catalog.Submit(c, v.Form); v.Err == nil && len(body) == 0 {
 			return c.RedirectWithFlash(at.URL(""), catalog.NoChanges)
