@@ -21,15 +21,13 @@ func AsUnavailable(err error) error {
 // From maps an error to its response. An error of no known type is internal, and its text is
 // withheld from the client.
 func From(err error) *Error {
-	var f *Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*Error](err); ok {
 		return f
 	}
 	if errors.Is(err, limit.ErrUnauthenticatedBody) {
 		return New(http.StatusRequestEntityTooLarge, err.Error())
 	}
-	var denied *engine.Denied
-	if errors.As(err, &denied) {
+	if denied, ok := errors.AsType[*engine.Denied](err); ok {
 		return New(http.StatusBadRequest, denied.Text)
 	}
 	if e, ok := errors.AsType[*engine.ServerError](err); ok {

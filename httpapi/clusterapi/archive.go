@@ -246,13 +246,9 @@ func (a *API) awaitFirstBase(rq *request.Context) error {
 }
 
 func readArchiveSettings(f engine.Values, c *fsm.ArchiveConfig) {
-	for name, d := range map[string]*time.Duration{
-		"retention": &c.Retention, "base_interval": &c.BaseInterval, "stop_after": &c.StopAfter,
-	} { // order: each sets its own field
-		if f.Has(name) {
-			*d = f.Seconds(name)
-		}
-	}
+	engine.Set(f, "retention", &c.Retention)
+	engine.Set(f, "base_interval", &c.BaseInterval)
+	engine.Set(f, "stop_after", &c.StopAfter)
 	if f.Has("has_standby") {
 		if c.HasStandby = f.Boolean("has_standby"); !c.HasStandby && !f.Has("stop_after") {
 			c.StopAfter = 0

@@ -94,13 +94,8 @@ type drillStatus struct {
 	Good       *drillRun `json:"last_good_drill"`
 }
 
-func drillsOf(n *request.Node) (d fsm.Drills) {
-	n.Store.View(func(m *fsm.Machine) { d = m.Maintenance().Archive().Drills })
-	return d
-}
-
 func readDrills(rq *request.Context) (*wire.Response, error) {
-	d := drillsOf(rq.Node)
+	d := archiveConfig(rq.Node).Drills
 	s := &drillStatus{
 		Interval: wire.Seconds(d.Interval), AllObjects: d.AllObjects, Failures: d.Failures,
 		Last: showDrill(&d.Last), Good: showDrill(&d.Good),
@@ -124,7 +119,7 @@ func scheduleDrills(rq *request.Context) (*wire.Response, error) {
 
 // collectDrills yields the results of the drills, once there was one.
 func collectDrills(n *request.Node, yield func(metric.Metric)) {
-	d := drillsOf(n)
+	d := archiveConfig(n).Drills
 	if d.Last.Start != 0 {
 		yield(metric.Metric{ID: metric.DrillFailures, Value: float64(d.Failures)})
 	}

@@ -90,8 +90,7 @@ func (a *API) requireArchiveForKeys(rq *request.Context) error {
 	if a.Archive == nil || rq.Node.IsPrimary() || rq.Fields.Boolean(ignoreArchive) {
 		return requireArchive(rq, riskOfKeys)
 	}
-	var own string
-	rq.Node.Store.View(func(m *fsm.Machine) { own = m.ClusterIdentity().ClusterID })
+	own := rq.Node.ClusterIdentity().ClusterID
 	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err != nil || st.Primary == "" || st.Primary == own {
 		return apierror.BadRequest("nothing was changed, because this cluster is not the primary and knows of no "+
 			"other: %s. Promote a site, or wait until `grove operator standby status` names the primary, "+

@@ -92,8 +92,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return ask, err
 	}
-	var role fsm.ArchiveRole
-	rq.Node.Store.View(func(m *fsm.Machine) { role = m.Maintenance().Archive().Role })
+	role := archiveConfig(rq.Node).Role
 	switch atEnd := ask.Point == (fsm.RestorePoint{Timeline: ask.Point.Timeline}); {
 	case atEnd != f.Boolean("end"):
 		return ask, apierror.BadRequest("name the moment with exactly one of time, before, index and end=true")

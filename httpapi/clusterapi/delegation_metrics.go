@@ -10,10 +10,7 @@ import (
 func collectDelegationMetrics(n *request.Node, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.LimitRefusals, Value: float64(n.LimitRefusals())})
 	for _, s := range fsm.Switches() {
-		enforced := 0.0
-		if n.Enforces(s) {
-			enforced = 1
-		}
+		enforced := oneIf(n.Enforces(s))
 		yield(metric.Metric{ID: metric.SwitchEnforced, LabelValue: string(s), Value: enforced})
 		if s == fsm.SwitchDelegation {
 			yield(metric.Metric{ID: metric.AncestorsEnforced, Value: enforced})

@@ -223,7 +223,7 @@ func createRoot(rq *request.Context, ttl time.Duration) (token.ID, *token.Record
 	if isEmergency(rq) { // the token ends with a promotion, so nothing must depend on it for long
 		path, ttl = fsm.EmergencyRootPath, cmp.Or(ttl, defaultRootTTL)
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Cluster = m.ClusterIdentity() })
+	rq.State.Cluster = rq.Node.ClusterIdentity()
 	// The keys permit the token, so the command carries nothing of a caller that has sent them.
 	r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.CreateToken{Elevated: true, Token: token.Record{
 		Hash: rq.KeyResolver().TokenHash(id), Accessor: accessor, Type: token.Service, DisplayName: "generate-root",

@@ -42,8 +42,7 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 		body["replication_dr_mode"] = "secondary"
 	}
 	if st.Initialized {
-		var id fsm.ClusterIdentity // the replica may have caught up since the request began
-		rq.Node.Store.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+		id := rq.Node.ClusterIdentity() // the replica may have caught up since the request began
 		body["cluster_name"], body["cluster_id"] = id.ClusterName, id.ClusterID
 	}
 	return &wire.Response{Status: code, PlainBody: body}, nil
@@ -101,8 +100,7 @@ func (a *API) sealStatus(rq *request.Context) (*wire.Response, error) {
 	describeSeal(body, st.Seal)
 	describeAdmission(body, a.admissionStatus())
 	if st.Initialized {
-		var id fsm.ClusterIdentity // the node may have joined since the request began
-		rq.Node.Store.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+		id := rq.Node.ClusterIdentity() // the node may have joined since the request began
 		body["cluster_name"], body["cluster_id"] = id.ClusterName, id.ClusterID
 	}
 	return &wire.Response{PlainBody: body}, nil

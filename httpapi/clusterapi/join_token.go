@@ -25,9 +25,7 @@ func (a *API) makeJoinToken(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	ttl := joinTTL
-	if rq.Fields.Has("ttl") {
-		ttl = rq.Fields.Seconds("ttl")
-	}
+	engine.Set(rq.Fields, "ttl", &ttl)
 	text, hash, err := a.Trust.MintJoinToken()
 	if err != nil {
 		return nil, err

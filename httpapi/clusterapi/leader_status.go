@@ -15,12 +15,10 @@ func (a *API) leader(rq *request.Context) (*wire.Response, error) {
 		"ha_enabled": true, "is_self": st.IsLeader, "leader_address": st.Leader.APIAddr,
 		"leader_cluster_address": clusterURL(st.Leader.ClusterAddr), "performance_standby": false,
 		"performance_standby_last_remote_wal": 0, "raft_committed_index": st.Committed,
-		"raft_applied_index": st.Applied,
+		"raft_applied_index": st.Applied, "active_time": time.Time{},
 	}
 	if st.IsLeader {
 		body["active_time"] = st.LeaderSince.UTC()
-	} else {
-		body["active_time"] = time.Time{}
 	}
 	return &wire.Response{PlainBody: body}, nil
 }

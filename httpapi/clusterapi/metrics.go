@@ -68,11 +68,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	collectSeal(n, st.Seal, yield)
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)
-	leads := 0.0
-	if st.IsLeader {
-		leads = 1
-	}
-	gauge(metric.RaftLeader, leads)
+	gauge(metric.RaftLeader, oneIf(st.IsLeader))
 	gauge(metric.RaftTerm, float64(st.Term))
 	gauge(metric.RaftCommitIndex, float64(st.Committed))
 	gauge(metric.RaftAppliedIndex, float64(st.Applied))
@@ -89,6 +85,13 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 			yield(metric.Metric{ID: metric.AuditFailures, LabelValue: path, Value: float64(failures[path])})
 		}
 	}
+}
+
+func oneIf(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 func (a *API) collectSecrets(n *request.Node, gauge func(metric.ID, float64)) {

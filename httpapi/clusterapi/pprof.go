@@ -55,9 +55,7 @@ func readProfile(rq *request.Context) (*wire.Response, error) {
 // It stops early if the client disconnects, because a running profiler blocks the next one.
 func recordProfile(rq *request.Context, start func() error, stop func()) error {
 	d := defaultProfileTime
-	if rq.Fields.Has("seconds") {
-		d = rq.Fields.Seconds("seconds")
-	}
+	engine.Set(rq.Fields, "seconds", &d)
 	if d <= 0 || d > maxProfileTime {
 		return apierror.BadRequest("seconds: the duration must be positive and at most %s, not %s", maxProfileTime, d)
 	}

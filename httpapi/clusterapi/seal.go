@@ -172,13 +172,7 @@ func addWarning(body map[string]any, text string) {
 }
 
 func collectSeal(n *request.Node, s fsm.NodeSeal, yield func(metric.Metric)) {
-	flag := func(id metric.ID, set bool) {
-		m := metric.Metric{ID: id}
-		if set {
-			m.Value = 1
-		}
-		yield(m)
-	}
+	flag := func(id metric.ID, set bool) { yield(metric.Metric{ID: id, Value: oneIf(set)}) }
 	flag(metric.Sealed, false)
 	flag(metric.SealProtected, s.Stored != "")
 	flag(metric.SealPending, s.Pending != "")

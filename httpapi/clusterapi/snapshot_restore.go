@@ -142,10 +142,7 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 	if n := c.Effects.ExtendedCount; n > 0 {
 		rq.Warn("%d tokens regain uses that they have spent, or a lifetime that was shortened", n)
 	}
-	var otherArchive bool
-	if source == "moment" {
-		rq.Node.Store.View(func(m *fsm.Machine) { otherArchive = c.Cluster != m.ClusterIdentity().ClusterID })
-	}
+	otherArchive := source == "moment" && c.Cluster != rq.Node.ClusterIdentity().ClusterID
 	for _, w := range effectWarnings {
 		if otherArchive {
 			w.text = cmp.Or(w.otherArchive, w.text)

@@ -31,9 +31,7 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Has("retain") {
 		s.Retain = uint32(max(0, min(rq.Fields.Integer("retain"), fsm.MaxRetain+1)))
 	}
-	if rq.Fields.Has("file_prefix") {
-		s.FilePrefix = rq.Fields.Text("file_prefix")
-	}
+	engine.Set(rq.Fields, "file_prefix", &s.FilePrefix)
 	var err error
 	switch storage := rq.Fields.Text("storage_type"); {
 	case len(s.FilePrefix) > maxFilePrefix:

@@ -75,9 +75,7 @@ func (c *Check) Response() *wire.Response {
 			Owner:      c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec),
 			Budget: wire.NewBudget(c.rq.Auth.Status.Budgets),
 		}
-		if rec.Deadline != 0 {
-			d.Token.ExpireTime = new(rec.Deadline.Time())
-		}
+		d.Token.ExpireTime = wire.TimeOrNull(rec.Deadline)
 	}
 	return wire.System(d)
 }

@@ -79,10 +79,8 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	if g.needsOptionsVersion() && optionsFeature.Missing(rq.Node) {
 		return nil, optionsFeature.Refusal()
 	}
-	if slices.ContainsFunc(g.ResponseHeaders, isOwnerField) {
-		if err := ownerHeaderFeature.Check(rq.Node); err != nil {
-			return nil, err
-		}
+	if slices.ContainsFunc(g.ResponseHeaders, isOwnerField) && ownerHeaderFeature.Missing(rq.Node) {
+		return nil, ownerHeaderFeature.Refusal()
 	}
 	g.warnOfClientValues(rq)
 	value, err := json.Marshal(&g)

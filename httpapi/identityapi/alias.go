@@ -32,7 +32,7 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 	var changes bool
 	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = aliasChange(rq, m) })
 	if err == nil && !c.Create {
-		err = requireBarrier(rq)
+		err = rq.RequireBarrier()
 	}
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -62,9 +63,7 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	c := identity.EntityChange{ID: t.id, Create: t.created, Name: t.name, Metadata: pairsField(rq, "metadata")}
-	if rq.Fields.Has("disabled") {
-		c.Disabled = new(rq.Fields.Boolean("disabled"))
-	}
+	c.Disabled = field.IfSent(rq.Fields, "disabled", rq.Fields.Boolean)
 	c.Policies, err = policiesField(rq)
 	if err := cmp.Or(err, guardEntities(rq, t.id), checkMetadataKeys(rq), invalid(c.Check())); err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func deleteEntity(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteEntityByName(rq *request.Context) (*wire.Response, error) {
-	if err := requireBarrier(rq); err != nil {
+	if err := rq.RequireBarrier(); err != nil {
 		return nil, err
 	}
 	id, _ := entities.find(rq)

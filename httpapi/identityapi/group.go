@@ -93,7 +93,7 @@ func deleteGroup(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteGroupByName(rq *request.Context) (*wire.Response, error) {
-	if err := requireBarrier(rq); err != nil {
+	if err := rq.RequireBarrier(); err != nil {
 		return nil, err
 	}
 	id, _ := groups.find(rq)

@@ -34,7 +34,7 @@ func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 	var changes bool
 	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = groupAliasChange(rq, m) })
 	if err == nil && !c.Create {
-		err = requireBarrier(rq)
+		err = rq.RequireBarrier()
 	}
 	switch {
 	case err != nil || !changes && !rq.Node.Archives():

@@ -51,9 +51,7 @@ func readsLoginValues(template string) bool {
 }
 
 func visitPoliciesWithLoginValues(rq *request.Context, visit func(wire.SwitchEffect)) {
-	var policies []policy.Policy
-	rq.Node.Store.View(func(m *fsm.Machine) { policies = m.Rules().Policies() })
-	for _, p := range policies {
+	for _, p := range rq.Node.Policies() {
 		if p.TemplatesActive() &&
 			slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return readsLoginValues(r.Path) }) {
 			visit(wire.SwitchEffect{

@@ -41,14 +41,6 @@ func propose(rq *request.Context, c fsm.Command, data map[string]any) (*wire.Res
 	return rq.CommitAndRespond(c, &wire.Response{Data: data, MountType: mountType})
 }
 
-// requireBarrier starts the request again after a read barrier, unless it has passed one.
-func requireBarrier(rq *request.Context) error {
-	if !rq.State.BarrierPassed {
-		return apierror.ErrStale
-	}
-	return nil
-}
-
 // invalid turns the result of a validation into a 400.
 func invalid(err error) error {
 	if err == nil {
@@ -172,7 +164,7 @@ func (n *namespace) findTarget(rq *request.Context) (t target, err error) {
 		return t, nil
 	}
 	if id, exists := n.find(rq); exists {
-		return target{id: id}, requireBarrier(rq)
+		return target{id: id}, rq.RequireBarrier()
 	}
 	t.created = true
 	if t.id, err = identity.NewID(rq.Node.Rand); t.name == nil {

@@ -1,6 +1,7 @@
 package kvapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -53,9 +54,7 @@ func (r *singleRequests) proceed() bool {
 
 // fail keeps err unless it is nil or there is an earlier one.
 func (r *singleRequests) fail(err error) {
-	if r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, err)
 }
 
 func (r *singleRequests) allows(op acl.Operation, path string, data map[string]any) bool {

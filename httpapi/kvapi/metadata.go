@@ -125,7 +125,7 @@ func newMetadataWrite(rq *request.Context) (*fsm.PutSecretMetadata, error) {
 		return nil, err
 	}
 	if change == (kv.SettingsChange{}) && !rq.Fields.Has("custom_metadata") {
-		return nil, acceptNoOp(rq)
+		return nil, rq.RequireBarrier() // only a read barrier shows that the caller is alive
 	}
 	t, err := tableOf(rq)
 	if err != nil {

@@ -49,11 +49,3 @@ func tableOf(rq *request.Context) (t kv.Table, err error) {
 	})
 	return t, err
 }
-
-// acceptNoOp answers a write that changes nothing. Only a read barrier shows that its caller is alive.
-func acceptNoOp(rq *request.Context) error {
-	if !rq.State.BarrierPassed {
-		return apierror.ErrStale
-	}
-	return nil
-}

@@ -93,17 +93,11 @@ func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 		return nil
 	}
 	timeout := cmp.Or(rq.Fields.Seconds("wait"), defaultWait)
-	extendDeadlines(rq.Input.Writer, time.Now().Add(timeout+answerTime))
+	_ = rq.AllowTime(timeout + answerTime) // a failure leaves the usual deadlines
 	ctx, cancel := context.WithTimeout(rq.Input.HTTP.Context(), timeout)
 	defer cancel()
 	defer context.AfterFunc(a.closing, cancel)()
 	return a.awaitChange(ctx, rq, w)
-}
-
-// extendDeadlines overrides the time-outs of the listener. A writer without deadlines has none.
-func extendDeadlines(w http.ResponseWriter, until time.Time) {
-	c := http.NewResponseController(w)
-	_, _ = c.SetReadDeadline(until), c.SetWriteDeadline(until)
 }
 
 func (a *API) awaitChange(ctx context.Context, rq *request.Context, w *watch) error {

@@ -91,9 +91,7 @@ func decodeConfig(rq *request.Context) (fsm.AdoptionConfig, error) {
 		Until: rq.State.Now.Add(min(duration, maxDuration)), CheckInterval: defaultCheckInterval,
 		Namespace: strings.Trim(rq.Fields.Text("namespace"), "/"), ClientCert: rq.Fields.Text("client_cert"),
 	}
-	if rq.Fields.Has("check_interval") {
-		c.CheckInterval = rq.Fields.Seconds("check_interval")
-	}
+	engine.Set(rq.Fields, "check_interval", &c.CheckInterval)
 	switch {
 	case rq.Node.Keys == nil:
 		return c, request.ErrNoKeys

@@ -47,12 +47,11 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 		return nil, err
 	}
 	if s.Make == nil {
-		if _, err := rq.Propose(&fsm.IssueLease{Step: *enginecall.Transaction(rq), Draft: d}); err != nil {
-			return nil, err
-		}
-		return out, nil
+		err = rq.Commit(&fsm.IssueLease{Step: *enginecall.Transaction(rq), Draft: d})
+	} else {
+		err = createResource(rq, s, d)
 	}
-	if err := createResource(rq, s, d); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return out, nil

@@ -82,8 +82,7 @@ func countFailure(rq *request.Context, err error) error {
 // proposeLogin proposes a login or a login failure. It reports a lockout as a plain denial.
 func proposeLogin(rq *request.Context, c fsm.Command) (fsm.Result, error) {
 	r, err := rq.Propose(c)
-	var e *fsm.Error
-	if errors.As(err, &e) && e.Code == fsm.Forbidden {
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.Forbidden {
 		err = apierror.ErrPermissionDenied
 	}
 	return r, err

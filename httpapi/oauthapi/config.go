@@ -39,11 +39,6 @@ func configRoutes() []request.Route {
 	}
 }
 
-func textSetting(rq *request.Context, key string) string {
-	value, _ := rq.Node.Settings().Get(key)
-	return string(value)
-}
-
 // tokenConfig is the configuration of identity tokens. With the default subject, it is stored as
 // the plain issuer, which all releases read. Otherwise it is stored as JSON.
 type tokenConfig struct {
@@ -111,7 +106,10 @@ func baseURL(rq *request.Context) (string, error) {
 }
 
 // clientMount returns the path, below auth/, of the AppRole mount that authenticates clients.
-func clientMount(rq *request.Context) string { return cmp.Or(textSetting(rq, mountSetting), "approle") }
+func clientMount(rq *request.Context) string {
+	name, _ := rq.Node.Settings().Get(mountSetting)
+	return cmp.Or(string(name), "approle")
+}
 
 func isAppRoleMount(rq *request.Context, name string) bool {
 	mountPath := "auth/" + name + "/"

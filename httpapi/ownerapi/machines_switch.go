@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -21,9 +20,7 @@ func MachinesSwitch() request.Switch {
 }
 
 func visitMethodsOfMachines(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	var mounts []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { mounts = m.MountTable().All() })
-	for _, mt := range mounts {
+	for _, mt := range rq.Node.Mounts() {
 		if mt.Auth() && mt.Type != "token" && !slices.Contains(request.MethodsOfPeople, mt.Type) {
 			visit(wire.SwitchEffect{
 				Kind: "login method", ID: mt.Path, Name: mt.Type,

@@ -8,7 +8,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/leasecount"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -125,7 +124,7 @@ func countCommand(rq *request.Context) (c *fsm.PutLeaseQuota, err error) {
 	if c.MaxPerEntity, err = readLimit(rq.Fields, "max_leases_per_entity"); err != nil {
 		return nil, err
 	}
-	scope, err := readScope(rq, old.Scope, func(mt *mount.Mount) bool { return resolvesRoles(rq.Node, mt) })
+	scope, err := readScope(rq, old.Scope)
 	if rq.Fields.Has("path") || rq.Fields.Has("role") {
 		c.Scope = &scope
 	}

@@ -127,7 +127,7 @@ func updatedRate(rq *request.Context, old quota.Rate) (q quota.Rate, err error) 
 	if err := updateGrouping(f, &q); err != nil {
 		return q, err
 	}
-	q.Scope, err = readScope(rq, old.Scope, func(mt *mount.Mount) bool { return resolvesRoles(rq.Node, mt) })
+	q.Scope, err = readScope(rq, old.Scope)
 	return q, err
 }
 

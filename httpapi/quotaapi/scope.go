@@ -7,7 +7,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -45,7 +44,7 @@ func readName(rq *request.Context) (string, error) {
 
 // readScope returns the scope of a write. old is that of the stored quota. It stays without the
 // field path, and its role stays without the field role unless the path changes.
-func readScope(rq *request.Context, old quota.Scope, hasRoles func(*mount.Mount) bool) (s quota.Scope, err error) {
+func readScope(rq *request.Context, old quota.Scope) (s quota.Scope, err error) {
 	if s = old; rq.Fields.Has("path") {
 		if s, err = scopeOfPath(rq, rq.Fields.Text("path")); err != nil {
 			return s, err
@@ -56,7 +55,7 @@ func readScope(rq *request.Context, old quota.Scope, hasRoles func(*mount.Mount)
 	}
 	engine.Set(rq.Fields, "role", &s.Role)
 	if s.Role != "" {
-		if err := checkRole(rq, s, hasRoles); err != nil {
+		if err := checkRole(rq, s); err != nil {
 			return s, err
 		}
 	}
@@ -88,7 +87,7 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 	return s, nil
 }
 
-func checkRole(rq *request.Context, s quota.Scope, hasRoles func(*mount.Mount) bool) error {
+func checkRole(rq *request.Context, s quota.Scope) error {
 	mt := rq.Node.MountOf(s.Mount)
 	switch {
 	case s.Suffix != "":
@@ -97,7 +96,7 @@ func checkRole(rq *request.Context, s quota.Scope, hasRoles func(*mount.Mount) b
 	case !mt.Auth():
 		return apierror.BadRequest("Mount path %q is not a valid auth method and therefore unsuitable for use with "+
 			"role-based quotas", s.Mount)
-	case !hasRoles(&mt):
+	case !resolvesRoles(rq.Node, &mt):
 		return apierror.BadRequest("Mount path %q does not support use with role-based quotas", s.Mount)
 	case len(s.Role) > quota.MaxPath || strings.ContainsFunc(s.Role, unicode.IsControl):
 		return apierror.BadRequest("role %.64q: want at most %d bytes without control characters",

@@ -206,6 +206,15 @@ func (rq *Context) NeedsBarrier(err error) bool {
 	return !rq.State.BarrierPassed && !rq.Outcome.Decided && apierror.IsRefusal(err)
 }
 
+// RequireBarrier makes the request start over after a read barrier, unless it has passed one. A write
+// needs it if the local replica decides its target, or that there is nothing to do.
+func (rq *Context) RequireBarrier() error {
+	if !rq.State.BarrierPassed {
+		return apierror.ErrStale
+	}
+	return nil
+}
+
 // CallerIsRoot reports whether the caller is a root token that no creator has narrowed.
 func (rq *Context) CallerIsRoot() bool {
 	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""

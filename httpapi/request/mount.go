@@ -29,6 +29,12 @@ func (n *Node) MountOf(path string) (found mount.Mount) {
 	return found
 }
 
+// Mounts returns the stored mounts of the local replica, without the built-in ones.
+func (n *Node) Mounts() (all []mount.Mount) {
+	n.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
+	return all
+}
+
 // Mount is a request's snapshot of the mount that serves it. Package mounts fills it in.
 type Mount struct {
 	Entry     mount.Mount

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -117,6 +118,12 @@ func (n *Node) SupportsVersion(version uint32) (ok bool) {
 	return ok
 }
 
+// ClusterIdentity returns the identity that the local replica has now.
+func (n *Node) ClusterIdentity() (id fsm.ClusterIdentity) {
+	n.Store.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+	return id
+}
+
 // Archives reports whether the cluster has an archive. A revocation must then reach the log even if its
 // token is dead, because a restore to an earlier moment may bring that token back.
 func (n *Node) Archives() (ok bool) {
@@ -149,6 +156,12 @@ func (n *Node) IsSiteRoot(t *token.Record) (ok bool) {
 func (n *Node) AuditTable() (t *table.Table) {
 	n.Store.View(func(m *fsm.Machine) { t = m.Audit() })
 	return t
+}
+
+// Policies returns the stored policies of the local replica.
+func (n *Node) Policies() (all []policy.Policy) {
+	n.Store.View(func(m *fsm.Machine) { all = m.Rules().Policies() })
+	return all
 }
 
 // SyncAudit makes the broker load the current audit table, unless it already uses seen.

@@ -24,6 +24,15 @@ func (rq *Context) Advise(format string, args ...any) {
 // QuoteName returns the start of a name, quoted in ASCII.
 func QuoteName(name string) string { return fmt.Sprintf("%+.64q", name) }
 
+// QuoteNames is ListNames for names that need QuoteName.
+func QuoteNames(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = QuoteName(name)
+	}
+	return ListNames(quoted)
+}
+
 // ListNames joins the first items, and counts the others.
 func ListNames(items []string) string {
 	var shown []string
@@ -45,14 +54,11 @@ func (rq *Context) AdviseOfMissingPolicies(names []string) {
 		return
 	}
 	missing := rq.MissingPolicies(names)
-	for i, name := range missing {
-		missing[i] = QuoteName(name)
-	}
 	switch {
 	case len(missing) == 1:
-		rq.Advise("Policy %s does not exist, so it grants and denies nothing until it is written", missing[0])
+		rq.Advise("Policy %s does not exist, so it grants and denies nothing until it is written", QuoteNames(missing))
 	case len(missing) > 1:
-		rq.Advise("Policies %s do not exist, so they grant and deny nothing until they are written", ListNames(missing))
+		rq.Advise("Policies %s do not exist, so they grant and deny nothing until they are written", QuoteNames(missing))
 	}
 }
 

@@ -77,7 +77,7 @@ func openReceiver(rq *request.Context, n *fsm.Notice) (*webhook.Receiver, error)
 
 // writeNotice creates a notice or changes the given fields. It returns a generated secret this one
 // time.
-func writeNotice(rq *request.Context) (rs *wire.Response, err error) {
+func writeNotice(rq *request.Context) (*wire.Response, error) {
 	n, _ := currentNotices(rq).Get(rq.Fields.Text("name"))
 	generated, err := updateNotice(rq, &n.Notice)
 	if err != nil {
@@ -86,15 +86,11 @@ func writeNotice(rq *request.Context) (rs *wire.Response, err error) {
 	if n.Receiver == nil && !rq.IsAudited() {
 		rq.Warn("the notice has no url, and no audit device is enabled: nothing is announced until there is one")
 	}
-	if generated != "" {
-		if rs, err = rq.Prerender(wire.System(map[string]any{"secret": generated})); err != nil {
-			return nil, err
-		}
+	c := &fsm.PutNotice{Caller: rq.CommandCaller(), Notice: n.Notice}
+	if generated == "" {
+		return nil, rq.Commit(c)
 	}
-	if _, err := rq.Propose(&fsm.PutNotice{Caller: rq.CommandCaller(), Notice: n.Notice}); err != nil {
-		return nil, err
-	}
-	return rs, nil
+	return rq.CommitAndRespond(c, wire.System(map[string]any{"secret": generated}))
 }
 
 // updateNotice sets the fields of the request in n, and returns the secret if it generates one.

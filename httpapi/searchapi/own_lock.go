@@ -29,9 +29,7 @@ type ownLockData struct {
 
 func newOwnLockData(l *fsm.HolderLock, accessors []token.Accessor) *ownLockData {
 	d := &ownLockData{Name: l.Name, Reason: l.Reason, Created: l.Created.Time(), Accessors: accessors}
-	if l.Until != 0 {
-		d.ExpireTime = new(l.Until.Time())
-	}
+	d.ExpireTime = wire.TimeOrNull(l.Until)
 	return d
 }
 

@@ -224,9 +224,7 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 			ID: l.ID, IssueTime: l.Issued.Time(), ExpireTime: l.Expires.Time(), Renewable: l.Renewable,
 			TTL: wire.RemainingSeconds(l.Expires, now),
 		}
-		if l.Renewed != 0 {
-			rows[i].LastRenewal = new(l.Renewed.Time())
-		}
+		rows[i].LastRenewal = wire.TimeOrNull(l.Renewed)
 	}
 	return wire.System(map[string]any{"leases": rows, "next": next}), nil
 }

@@ -55,14 +55,10 @@ type lockData struct {
 }
 
 func newLockData(l *fsm.Lock) *lockData {
-	d := &lockData{
+	return &lockData{
 		Name: l.Name, Filter: l.Filter, Descendants: l.Descendants, Reason: l.Reason, Created: l.Created.Time(),
+		ExpireTime: wire.TimeOrNull(l.Until),
 	}
-	if l.Until != 0 {
-		until := l.Until.Time()
-		d.ExpireTime = &until
-	}
-	return d
 }
 
 // describeLock validates the lock and counts the service tokens that it suspends.
@@ -174,10 +170,8 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 		return rs, nil
 	case dryRun:
 		command = &fsm.UseToken{Caller: rq.CommandCaller()} // only stores the response for a retry
-	default:
-		if err := lockFeature.Check(rq.Node); err != nil {
-			return nil, err
-		}
+	case lockFeature.Missing(rq.Node):
+		return nil, lockFeature.Refusal()
 	}
 	return rq.CommitAndRespond(command, rs)
 }

@@ -25,12 +25,9 @@ var (
 func listAudit(rq *request.Context) (*wire.Response, error) {
 	data := map[string]any{}
 	for _, d := range rq.Node.AuditTable().Devices {
-		options := d.Options
-		if options == nil {
-			options = map[string]string{}
-		}
 		data[d.Path] = map[string]any{
-			"type": d.Type, "description": d.Description, "path": d.Path, "options": options, "local": d.Local,
+			"type": d.Type, "description": d.Description, "path": d.Path, "options": orEmptyMap(d.Options),
+			"local": d.Local,
 		}
 	}
 	return wire.LegacySystem(data), nil

@@ -57,12 +57,11 @@ func readRotation(rq *request.Context) (*wire.Response, error) {
 
 // writeRotation changes the fields that are sent.
 func writeRotation(rq *request.Context) (*wire.Response, error) {
-	disabled := !rq.Fields.Boolean("enabled")
 	c := &fsm.PutKeyRotation{
 		Caller: rq.CommandCaller(), Interval: field.IfSent(rq.Fields, "interval", rq.Fields.Seconds),
 	}
 	if rq.Fields.Has("enabled") {
-		c.Disabled = &disabled
+		c.Disabled = new(!rq.Fields.Boolean("enabled"))
 	}
 	if rq.Fields.Has("max_operations") {
 		n := rq.Fields.Integer("max_operations")

@@ -74,12 +74,10 @@ func showRevokedPrefix(rq *request.Context, r *fsm.Result, err error) (*wire.Res
 // overlaps a mount, where it may have revoked leases or batch tokens, which are not counted.
 func warnNothingRevoked(rq *request.Context, prefix string) {
 	mounted := false
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
-			mounted = mounted || mt.Path != request.TokenMount &&
-				(strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
-		}
-	})
+	for _, mt := range rq.Node.Mounts() {
+		mounted = mounted || mt.Path != request.TokenMount &&
+			(strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
+	}
 	if !mounted {
 		rq.Warn("no live service token was issued at %q or below it: is the path right?", prefix)
 	}

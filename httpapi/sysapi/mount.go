@@ -89,8 +89,7 @@ func listMounts(rq *request.Context) (*wire.Response, error) {
 
 // showMounts renders the mounts of a class, keyed by path.
 func showMounts(rq *request.Context, c *mountClass) map[string]any {
-	var all []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
+	all := rq.Node.Mounts()
 	data := map[string]any{}
 	for _, mt := range all {
 		if c.includes(&mt) {
@@ -279,11 +278,7 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 }
 
 func adviseOfUnknownKeys(rq *request.Context, object string, keys []string) {
-	var quoted []string
-	for _, key := range keys {
-		quoted = append(quoted, request.QuoteName(key))
-	}
-	if len(quoted) > 0 {
-		rq.Advise("unknown keys in %s are ignored: %s", object, request.ListNames(quoted))
+	if len(keys) > 0 {
+		rq.Advise("unknown keys in %s are ignored: %s", object, request.QuoteNames(keys))
 	}
 }

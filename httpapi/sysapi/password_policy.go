@@ -7,7 +7,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -65,8 +64,7 @@ func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 }
 
 func changePasswordPolicies(rq *request.Context, w fsm.Write) error {
-	var mt mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(password.Mount) })
+	mt := rq.Node.MountOf(password.Mount)
 	return rq.Commit(&fsm.Transact{
 		Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w},
 	})

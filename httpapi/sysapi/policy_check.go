@@ -4,8 +4,6 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -47,8 +45,7 @@ func adviseOfMissedSecrets(rq *request.Context, prefix string) {
 	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
-	var all []policy.Policy
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.Rules().Policies() })
+	all := rq.Node.Policies()
 	names, rights := acl.PoliciesMissingSecrets(rq.Node.LintAPI(), all, prefix), rq.Node.TokenACL(&rq.Caller, 0)
 	for i, name := range names {
 		names[i] = "one that you may not read"

@@ -41,9 +41,7 @@ func activateTemplates(rq *request.Context, p *policy.Policy) error {
 
 // inactivePolicies returns the sorted names of the policies with inactive templates.
 func inactivePolicies(rq *request.Context) (names []string) {
-	var all []policy.Policy
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.Rules().Policies() })
-	for _, p := range all {
+	for _, p := range rq.Node.Policies() {
 		if p.HasInactiveTemplates() {
 			names = append(names, p.Name)
 		}
@@ -58,12 +56,9 @@ func listInactiveTemplates(rq *request.Context) (*wire.Response, error) {
 // warnOfInactiveTemplates adds a warning to a list of all policies.
 func warnOfInactiveTemplates(rq *request.Context) {
 	names := inactivePolicies(rq)
-	for i, name := range names {
-		names[i] = request.QuoteName(name)
-	}
 	if len(names) > 0 {
 		rq.Warn("these policies are from a release without identities, "+
 			"so their templates match nothing until they are written again: %s",
-			request.ListNames(names))
+			request.QuoteNames(names))
 	}
 }

@@ -19,10 +19,8 @@ var remountFields = engine.Fields{"from": engine.Text, "to": engine.Text}
 // the status without stored state.
 func remount(rq *request.Context) (*wire.Response, error) {
 	from, to := rq.Fields.Text("from"), rq.Fields.Text("to")
-	for _, p := range []string{from, to} {
-		if strings.Trim(p, "/") == "" {
-			return nil, apierror.BadRequest("both 'from' and 'to' path must be specified as a string")
-		}
+	if strings.Trim(from, "/") == "" || strings.Trim(to, "/") == "" {
+		return nil, apierror.BadRequest("both 'from' and 'to' path must be specified as a string")
 	}
 	from, to = strings.Trim(from, "/")+"/", strings.Trim(to, "/")+"/"
 	if from == to {

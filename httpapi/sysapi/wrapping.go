@@ -117,8 +117,7 @@ func openWrapped(rq *request.Context) (*unwrappedResponse, error) {
 // response, but only the one that succeeds here may return it.
 func consumeWrappingToken(rq *request.Context, w *unwrappedResponse) error {
 	_, err := rq.Propose(&fsm.Unwrap{Caller: rq.CommandCaller(), Token: w.rec.Hash})
-	var e *fsm.Error
-	if errors.As(err, &e) && e.Code == fsm.Forbidden && w.rec.Hash == rq.Caller.Hash {
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.Forbidden && w.rec.Hash == rq.Caller.Hash {
 		return errNotWrapping // a concurrent request has unwrapped it
 	}
 	return err

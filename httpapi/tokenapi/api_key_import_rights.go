@@ -1,6 +1,7 @@
 package tokenapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -105,10 +106,7 @@ func (im *keyImport) countRates() error {
 
 // aliasOf returns the entity_alias that gives a token to an entity, and owner if it has none.
 func (im *keyImport) aliasOf(entity, owner string) string {
-	if alias := tokenAliasOf(im.rq, entity); alias != "" {
-		return alias
-	}
-	return owner
+	return cmp.Or(tokenAliasOf(im.rq, entity), owner)
 }
 
 // inSeconds spells a duration for a rule on parameters.

@@ -48,12 +48,7 @@ func claimAlias(rq *request.Context, alias string) (string, error) {
 	if err := new(identity.AliasChange{Name: alias}).Check(); err != nil {
 		return "", apierror.BadRequest("invalid 'entity_alias': %v", err)
 	}
-	c := identity.Claim{Name: alias}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ := m.MountTable().Get(request.TokenMount)
-		c.Mount = mt.Accessor
-	})
-	claim, err := rq.Entities().Claim(c)
+	claim, err := rq.Entities().Claim(identity.Claim{Name: alias, Mount: rq.Node.MountOf(request.TokenMount).Accessor})
 	switch {
 	case err != nil:
 		return "", err

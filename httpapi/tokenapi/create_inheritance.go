@@ -1,6 +1,8 @@
 package tokenapi
 
 import (
+	"cmp"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
@@ -110,10 +112,7 @@ func settle(rq *request.Context, children []forest.TokenCopy, parent request.Pro
 		return nil
 	}
 	r, err := rq.Node.Store.Propose(rq.Ctx, c)
-	if err == nil {
-		err = r.Err()
-	}
-	if err != nil {
+	if err := cmp.Or(err, r.Err()); err != nil {
 		return fsm.Errorf(fsm.Unavailable,
 			"nothing was revoked, because the children could not keep their parent's metadata: %v", err)
 	}

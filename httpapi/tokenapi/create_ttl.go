@@ -1,6 +1,7 @@
 package tokenapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -52,11 +53,8 @@ func parsePositiveDuration(name, v string) (time.Duration, error) {
 }
 
 func (d *tokenDraft) minWithRole(what string, own, roles time.Duration) time.Duration {
-	switch {
-	case roles == 0:
-		return own
-	case own == 0:
-		return roles
+	if own == 0 || roles == 0 {
+		return cmp.Or(own, roles)
 	}
 	own = min(own, roles)
 	d.rq.Warn("%s specified both during creation call and in role; using the lesser value of %d seconds",

@@ -22,7 +22,7 @@ func DelegationRoutes() []request.Route {
 	return []request.Route{
 		{Path: delegationPath, Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(readDelegation),
-			acl.Update: request.Write(engine.Fields{"enforce": engine.Boolean}, writeDelegation),
+			acl.Update: request.Write(engine.Fields{"enforce": engine.Boolean}, DelegationSwitch().Set),
 		}},
 		{Path: delegationPath + "/affected", Entrance: request.BySudo, Workload: request.LargeList, Ops: request.Ops{
 			acl.Read: request.Query(engine.Fields{"limit": engine.Integer}, listAffected),
@@ -38,8 +38,6 @@ type DelegationStatus struct {
 func readDelegation(rq *request.Context) (*wire.Response, error) {
 	return wire.System(DelegationStatus{rq.Node.EnforcesCeilings()}), nil
 }
-
-func writeDelegation(rq *request.Context) (*wire.Response, error) { return DelegationSwitch().Set(rq) }
 
 // DelegationSwitch returns the first row of the table of switches.
 func DelegationSwitch() request.Switch {

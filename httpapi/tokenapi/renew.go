@@ -159,9 +159,7 @@ func applyRoleTTLs(rq *request.Context, c *fsm.RenewToken, rec *token.Record) er
 	}
 	c.Period, c.ExplicitMax = ro.period(), ro.explicitMax()
 	c.DefaultTTL, c.MaxTTL = ro.ttls(rq)
-	if rec.Period > 0 && (c.Period == 0 || rec.Period < c.Period) {
-		c.Period = rec.Period
-	}
+	c.Period = request.MinNonZero(c.Period, rec.Period)
 	return nil
 }
 
@@ -188,8 +186,7 @@ func tokenID(rq *request.Context) (token.ID, error) {
 
 // asInvalid turns a NotFound result into the 400 that Vault returns.
 func asInvalid(err error) error {
-	var e *fsm.Error
-	if errors.As(err, &e) && e.Code == fsm.NotFound {
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.NotFound {
 		return apierror.New(http.StatusBadRequest, e.Message)
 	}
 	return err

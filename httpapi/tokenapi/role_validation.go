@@ -30,9 +30,7 @@ func setType(rq *request.Context, ro *tokenRole) error {
 }
 
 func setTokenFields(rq *request.Context, ro *tokenRole) error {
-	if rq.Fields.Has("token_no_default_policy") {
-		ro.TokenNoDefaultPolicy = rq.Fields.Boolean("token_no_default_policy")
-	}
+	engine.Set(rq.Fields, "token_no_default_policy", &ro.TokenNoDefaultPolicy)
 	if !rq.Fields.Has("token_num_uses") {
 		return nil
 	}
@@ -55,9 +53,7 @@ func checkStoredType(rq *request.Context, ro *tokenRole) error {
 		return nil
 	}
 	period := ro.TokenPeriod
-	if rq.Fields.Has("token_period") {
-		period = rq.Fields.Seconds("token_period")
-	}
+	engine.Set(rq.Fields, "token_period", &period)
 	const text = "error parsing role fields: 'token_type' cannot be 'batch' or 'default_batch' when set to generate "
 	switch {
 	case period != 0:

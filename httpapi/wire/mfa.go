@@ -1,5 +1,7 @@
 package wire
 
+import "cmp"
+
 // MFARequirement takes the place of a token in the response to a login that needs passcodes.
 type MFARequirement struct {
 	RequestID   string                   `json:"mfa_request_id"`
@@ -23,10 +25,7 @@ type MFAMethod struct {
 
 // Label returns the name of the method, or its ID if it has none.
 func (m MFAMethod) Label() string {
-	if m.Name == "" {
-		return m.ID
-	}
-	return m.Name
+	return cmp.Or(m.Name, m.ID)
 }
 
 // Choices returns the methods that the user can use: those with a secret or, if there are none, the

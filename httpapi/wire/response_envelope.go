@@ -88,12 +88,10 @@ type envelope struct {
 // flatten returns the envelope as a map that also has the keys of data at its top level.
 func (e envelope) flatten(data map[string]any) map[string]any {
 	out := maps.Clone(data)
-	for k, v := range map[string]any{
+	maps.Copy(out, map[string]any{
 		"request_id": e.RequestID, "lease_id": "", "renewable": false, "lease_duration": 0, "data": data,
 		"wrap_info": nil, "warnings": e.Warnings, "auth": nil, "mount_type": e.MountType,
-	} {
-		out[k] = v
-	}
+	})
 	return out
 }
 

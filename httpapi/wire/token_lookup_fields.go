@@ -62,16 +62,11 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
 	if rec.Path != RootTokenPath {
-		issued := rec.Created.Time()
-		d.IssueTime, d.Renewable = &issued, &rec.Renewable
+		d.IssueTime, d.Renewable = new(rec.Created.Time()), &rec.Renewable
 	}
-	if rec.Deadline != 0 {
-		expires := rec.Deadline.Time()
-		d.ExpireTime = &expires
-	}
-	if rec.Renewed != 0 {
-		renewed := rec.Renewed.Time()
-		d.LastRenewal, d.LastRenewalTime = &renewed, renewed.Unix()
+	d.ExpireTime, d.LastRenewal = TimeOrNull(rec.Deadline), TimeOrNull(rec.Renewed)
+	if d.LastRenewal != nil {
+		d.LastRenewalTime = d.LastRenewal.Unix()
 	}
 	return d
 }

@@ -2,6 +2,7 @@ package certificateapi
 
 import (
 	"encoding/base64"
+	"slices"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/event"
@@ -10,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -85,7 +87,8 @@ func decodeQuery(rq *request.Context) (q fsm.CertificateQuery, err error) {
 	}
 	q = fsm.CertificateQuery{
 		Name: f.Text("name"), Issuer: f.Text("issuer"), Role: f.Text("role"), Accessor: token.Accessor(f.Text("accessor")),
-		Revoked: optional(f, "revoked"), Tied: optional(f, "tied"), IsIssuer: optional(f, "is_issuer"),
+		Revoked: field.IfSent(f, "revoked", f.Boolean), Tied: field.IfSent(f, "tied", f.Boolean),
+		IsIssuer: field.IfSent(f, "is_issuer", f.Boolean),
 	}
 	if f.Has("mount") {
 		mt, err := findMount(rq)
@@ -114,22 +117,12 @@ func decodeQuery(rq *request.Context) (q fsm.CertificateQuery, err error) {
 	return q, err
 }
 
-func optional(f engine.Values, name string) *bool {
-	if !f.Has(name) {
-		return nil
-	}
-	return new(f.Boolean(name))
-}
-
 // ownerIDs returns the ID of an entity and those of the entities that were merged into it. A deleted
 // entity can still be named by its ID.
 func ownerIDs(rq *request.Context, nameOrID string) (ids []identity.ID, err error) {
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		if e, found := m.Identities().Find(nameOrID); found {
-			ids = append(ids, e.ID)
-			for merged := range e.Merged.All {
-				ids = append(ids, merged)
-			}
+			ids = slices.AppendSeq([]identity.ID{e.ID}, e.Merged.All)
 		}
 	})
 	if id, ok := identity.ParseID(nameOrID); ok && ids == nil && !id.IsZero() {

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -74,9 +75,7 @@ func decodeQuery(rq *request.Context) (q *query, err error) {
 		plan: f.Text("plan"), search: strings.ToLower(f.Text("search")), minPercent: f.Integer("min_used_percent"),
 		rank: ranks[cmp.Or(f.Text("sort"), "name")],
 	}
-	if f.Has("exhausted") {
-		q.exhausted = new(f.Boolean("exhausted"))
-	}
+	q.exhausted = field.IfSent(f, "exhausted", f.Boolean)
 	if q.rank == nil {
 		return nil, apierror.BadRequest("sort %.64q: want name, -used or -used_percent", f.Text("sort"))
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -83,9 +84,7 @@ func writePlan(rq *request.Context) (*wire.Response, error) {
 			*f.value = new(uint64(n))
 		}
 	}
-	if rq.Fields.Has("rate_interval") {
-		c.RateInterval = new(rq.Fields.Seconds("rate_interval"))
-	}
+	c.RateInterval = field.IfSent(rq.Fields, "rate_interval", rq.Fields.Seconds)
 	return nil, rq.Commit(c)
 }
 

@@ -3,7 +3,6 @@ package mountview
 import (
 	"slices"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -16,8 +15,7 @@ func IsVisible(rq *request.Context, mt *mount.Mount, known bool) bool {
 
 // Visible returns the mounts for which IsVisible holds.
 func Visible(rq *request.Context, known bool) []mount.Mount {
-	var all []mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
+	all := rq.Node.Mounts()
 	return slices.DeleteFunc(slices.Concat(all, rq.Node.BuiltinMounts()), func(mt mount.Mount) bool {
 		return !IsVisible(rq, &mt, known)
 	})

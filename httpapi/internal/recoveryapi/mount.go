@@ -117,17 +117,14 @@ func mountPaths(rq *request.Context) (from, to string, err error) {
 
 // checkDisabled refuses a mount that is still enabled, and a new path that is taken.
 func checkDisabled(rq *request.Context, mt *mount.Mount, to string) (err error) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, other := range m.MountTable().All() {
-			if other.UUID == mt.UUID {
-				err = fsm.Errorf(fsm.Conflict, "that mount is enabled at %s: recover its secrets or roles instead",
-					other.Path)
-				return
-			} else if mount.Conflict(other.Path, to) {
-				err = fsm.Errorf(fsm.Conflict, "another mount is at %s: name a free path with to", other.Path)
-			}
+	for _, other := range rq.Node.Mounts() {
+		if other.UUID == mt.UUID {
+			return fsm.Errorf(fsm.Conflict, "that mount is enabled at %s: recover its secrets or roles instead",
+				other.Path)
+		} else if mount.Conflict(other.Path, to) {
+			err = fsm.Errorf(fsm.Conflict, "another mount is at %s: name a free path with to", other.Path)
 		}
-	})
+	}
 	return err
 }
 

@@ -2,7 +2,6 @@ package holderui
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
@@ -30,10 +29,7 @@ func readableSecrets(c *page.Context) (secrets []readableSecret) {
 		}
 		for _, r := range c.Access().RulesBelow(data) {
 			s := readableSecret{Pattern: m.Path + r.Pattern(), Writable: r.Allows("update")}
-			if r.Prefix {
-				r.Path = r.Path[:strings.LastIndex(r.Path, "/")+1]
-			}
-			s.URL = page.URL("/ui/secrets", "path", m.Path+r.Path)
+			s.URL = page.URL("/ui/secrets", "path", m.Path+r.NamedPath())
 			known := slices.ContainsFunc(secrets, func(other readableSecret) bool { return other.Pattern == s.Pattern })
 			if r.Allows("read") && !known && len(secrets) < maxOffers {
 				secrets = append(secrets, s)

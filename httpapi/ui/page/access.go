@@ -21,6 +21,14 @@ func (r Rule) Pattern() string {
 	return r.Path
 }
 
+// NamedPath returns the path of an exact rule, and the innermost folder of a rule for a prefix.
+func (r Rule) NamedPath() string {
+	if r.Prefix {
+		return r.Path[:strings.LastIndex(r.Path, "/")+1]
+	}
+	return r.Path
+}
+
 // Denies reports whether the rule allows nothing.
 func (r Rule) Denies() bool { return len(r.Capabilities) == 0 || r.Allows("deny") }
 

@@ -61,10 +61,7 @@ func startingPoints(c *page.Context) (points []location) {
 		top := location{Mount: m}
 		points = append(points, top)
 		for _, r := range c.Access().RulesBelow(top.route("data").String() + "/") {
-			if r.Prefix {
-				r.Path = r.Path[:strings.LastIndex(r.Path, "/")+1]
-			}
-			if at := top.Child(r.Path); r.Allows("read") && !slices.Contains(points, at) {
+			if at := top.Child(r.NamedPath()); r.Allows("read") && !slices.Contains(points, at) {
 				points = append(points, at)
 			}
 		}

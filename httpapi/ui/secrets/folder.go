@@ -102,18 +102,11 @@ func namedByRules(c *page.Context, at location) []location {
 		return nil // the user can still type a path
 	}
 	names := map[string]bool{}
-	add := func(path string, capabilities []string) {
-		name, below := strings.CutPrefix(path, at.route("data").String()+"/")
-		if below && name != "" && slices.Contains(capabilities, "read") &&
-			!slices.Contains(strings.Split(name, "/"), "+") {
+	for _, rule := range acl.Rules() {
+		name, below := strings.CutPrefix(rule.NamedPath(), at.route("data").String()+"/")
+		if below && name != "" && rule.Allows("read") && !slices.Contains(strings.Split(name, "/"), "+") {
 			names[name] = true
 		}
-	}
-	for path, rule := range acl.Exact {
-		add(path, rule.Capabilities)
-	}
-	for prefix, rule := range acl.Prefixes {
-		add(prefix[:strings.LastIndex(prefix, "/")+1], rule.Capabilities)
 	}
 	var named []location
 	for _, name := range slices.Sorted(maps.Keys(names))[:min(len(names), pageSize)] {

@@ -67,13 +67,12 @@ type excerpt struct {
 	More  int
 }
 
-func newExcerpt(items []string) excerpt {
-	n := min(len(items), 2)
-	return excerpt{items[:n], len(items) - n}
-}
-
 // SomePolicies returns the first policies.
-func (t token) SomePolicies() excerpt { return newExcerpt(t.Limits.PolicyLabels(t.Policies)) }
+func (t token) SomePolicies() excerpt {
+	labels := t.Limits.PolicyLabels(t.Policies)
+	n := min(len(labels), 2)
+	return excerpt{labels[:n], len(labels) - n}
+}
 
 // Descendants returns the number of tokens below the token. Without the size of its tree, that is
 // the number of its children.
