@@ -72,12 +72,12 @@ var (
 func (a *API) archiveRoutes() []request.Route {
 	// These writes use the store before they propose, which a revoked token must not cause.
 	write := func(fields engine.Fields, h request.Handler) request.Operation {
-		op := request.Write(fields, a.withArchive(h)).Needs(archiveFeature)
+		op := request.Write(fields, needs(a.Archive, h)).Needs(archiveFeature)
 		op.BarrierFirst = true
 		return op
 	}
 	query := func(fields engine.Fields, h request.Handler) request.Operation {
-		return request.Query(fields, a.withArchive(h)).Needs(archiveFeature)
+		return request.Query(fields, needs(a.Archive, h)).Needs(archiveFeature)
 	}
 	return []request.Route{
 		{Path: "sys/storage/raft/archive/config", Entrance: request.BySudo, Ops: request.Ops{
@@ -86,7 +86,7 @@ func (a *API) archiveRoutes() []request.Route {
 			acl.Delete: write(forceFields, a.deleteArchive),
 		}},
 		{Path: "sys/storage/raft/archive/status", Workload: request.WithoutQuorum, Ops: request.Ops{
-			acl.Read: request.Read(a.withArchive(a.readArchiveStatus)),
+			acl.Read: request.Read(needs(a.Archive, a.readArchiveStatus)),
 		}},
 		{Path: "sys/storage/raft/archive/timelines", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   query(nil, a.listTimelines),
@@ -104,15 +104,6 @@ func (a *API) archiveRoutes() []request.Route {
 		{Path: "sys/storage/raft/standby/revoke-roots", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: query(revokeRootsFields, revokeSiteRoots),
 		}},
-	}
-}
-
-func (a *API) withArchive(h request.Handler) request.Handler {
-	return func(rq *request.Context) (*wire.Response, error) {
-		if a.Archive == nil {
-			return nil, apierror.ErrUnsupportedPath
-		}
-		return h(rq)
 	}
 }
 

@@ -81,9 +81,6 @@ func deadServerThreshold(rq *request.Context) (*time.Duration, error) {
 
 // autopilotState returns the leader's view of the members' health.
 func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
-	if a.Autopilot == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	st, err := a.Autopilot.AutopilotStatus(rq.Ctx)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -18,9 +17,6 @@ var joinTokenFields = engine.Fields{"ttl": engine.Seconds}
 // makeJoinToken creates a token that admits one node to the cluster. The token is returned once;
 // only the hash of a key derived from it is stored.
 func (a *API) makeJoinToken(rq *request.Context) (*wire.Response, error) {
-	if a.Trust == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}

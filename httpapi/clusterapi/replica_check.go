@@ -2,25 +2,18 @@ package clusterapi
 
 import (
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // checkReplicas compares and verifies the states of all nodes.
 func (a *API) checkReplicas(rq *request.Context) (*wire.Response, error) {
-	if a.Snapshots == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	report, err := a.Snapshots.CheckReplicas(rq.Ctx)
 	return showCheckReport(rq, report, err)
 }
 
 // lastCheck returns the result of the leader's last periodic replica check.
 func (a *API) lastCheck(rq *request.Context) (*wire.Response, error) {
-	if a.Snapshots == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	report, err := a.Snapshots.LastCheck(rq.Ctx)
 	return showCheckReport(rq, report, err)
 }

@@ -4,16 +4,12 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // rotateCA starts a rotation of the cluster's CA and reports its progress.
 func (a *API) rotateCA(rq *request.Context) (*wire.Response, error) {
-	if a.Trust == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	if err := a.Trust.RotateCA(rq.Ctx); err != nil {
 		return nil, err
 	}
@@ -22,9 +18,6 @@ func (a *API) rotateCA(rq *request.Context) (*wire.Response, error) {
 
 // readCA lists the trusted CAs and the nodes that a rotation is waiting for.
 func (a *API) readCA(rq *request.Context) (*wire.Response, error) {
-	if a.Trust == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	st, err := a.Trust.TrustStatus(rq.Ctx)
 	if err != nil {
 		return nil, err

@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Routes returns the routes of this package.
@@ -18,6 +20,14 @@ func (a *API) Routes() []request.Route {
 		}
 	}
 	return request.InAnyRole(routes)
+}
+
+// needs returns h, or a handler for an unsupported path if the node lacks the optional part that h uses.
+func needs(part any, h request.Handler) request.Handler {
+	if part == nil {
+		return func(*request.Context) (*wire.Response, error) { return nil, apierror.ErrUnsupportedPath }
+	}
+	return h
 }
 
 func (a *API) nodeRoutes() []request.Route {
@@ -66,7 +76,7 @@ func (a *API) nodeRoutes() []request.Route {
 			Ops: request.Ops{acl.Read: request.Read(a.readClusterInfo)},
 		},
 		{Path: "sys/grove/join-token", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(joinTokenFields, a.makeJoinToken, showJoinToken),
+			acl.Update: request.WriteWithReplay(joinTokenFields, needs(a.Trust, a.makeJoinToken), showJoinToken),
 		}},
 		{Path: "sys/grove/unseal-keys", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(unsealKeyFields, a.replaceUnsealKeys, refuseKeyReplay).
@@ -74,13 +84,15 @@ func (a *API) nodeRoutes() []request.Route {
 			acl.Delete: request.Write(removeKeyFields, a.deleteUnsealKeys).Needs(unsealKeyFeature),
 		}},
 		{Path: "sys/grove/rotate-ca", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Read:   request.Read(a.readCA),
-			acl.Update: request.Query(nil, a.rotateCA),
+			acl.Read:   request.Read(needs(a.Trust, a.readCA)),
+			acl.Update: request.Query(nil, needs(a.Trust, a.rotateCA)),
 		}},
-		{Path: "sys/grove/seal", Entrance: request.BySudo, Ops: request.Ops{acl.Read: request.Read(a.readSeals)}},
+		{Path: "sys/grove/seal", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Read: request.Read(needs(a.Seals, a.readSeals)),
+		}},
 		{
 			Path: "sys/grove/rotate-seal-key", Entrance: request.BySudo,
-			Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, a.rotateSealKey)},
+			Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, needs(a.Seals, a.rotateSealKey))},
 		},
 		{
 			Path: "sys/metrics", Workload: request.WithoutQuorum,
@@ -146,7 +158,7 @@ func (a *API) raftRoutes() []request.Route {
 		}},
 		{
 			Path: "sys/storage/raft/autopilot/state", Workload: request.WithoutQuorum,
-			Ops: request.Ops{acl.Read: request.Read(a.autopilotState)},
+			Ops: request.Ops{acl.Read: request.Read(needs(a.Autopilot, a.autopilotState))},
 		},
 		{
 			Path: "sys/storage/raft/join", Entrance: request.Public,
@@ -159,12 +171,12 @@ func (a *API) raftRoutes() []request.Route {
 		{Path: "sys/storage/raft/promote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.PromotePeer)}},
 		{Path: "sys/storage/raft/demote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.DemotePeer)}},
 		{Path: "sys/storage/raft/snapshot", Entrance: request.BySudo, Workload: request.Streamed, Ops: request.Ops{
-			acl.Read:   request.Read(a.saveSnapshot),
-			acl.Update: request.Query(restoreFields, a.restoreSnapshot),
+			acl.Read:   request.Read(needs(a.Snapshots, a.saveSnapshot)),
+			acl.Update: request.Query(restoreFields, needs(a.Snapshots, a.restoreSnapshot)),
 		}},
 		{Path: "sys/storage/raft/snapshot-force", Entrance: request.BySudo, Workload: request.Streamed,
 			Ops: request.Ops{
-				acl.Update: request.Query(restoreFields, a.forceSnapshot),
+				acl.Update: request.Query(restoreFields, needs(a.Snapshots, a.forceSnapshot)),
 			}},
 		{Path: "sys/storage/raft/snapshot-auto/config" + request.OptionalSlash, Entrance: request.BySudo,
 			Ops: request.Ops{
@@ -179,8 +191,8 @@ func (a *API) raftRoutes() []request.Route {
 			acl.Read: request.Read(request.With(findSchedule, readScheduleStatus)),
 		}},
 		{Path: "sys/grove/check", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Read:   request.Read(a.lastCheck),
-			acl.Update: request.Query(nil, a.checkReplicas),
+			acl.Read:   request.Read(needs(a.Snapshots, a.lastCheck)),
+			acl.Update: request.Query(nil, needs(a.Snapshots, a.checkReplicas)),
 		}},
 	}
 }

@@ -39,9 +39,6 @@ var rotateSealKeyFields = engine.Fields{"revoke_batch_tokens": engine.Boolean, i
 
 // rotateSealKey replaces the seal key and reports the new one's ID.
 func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
-	if a.Seals == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	if err := checkSealKeyMayEnd(rq); err != nil {
 		return nil, err
 	}
@@ -72,9 +69,6 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 
 // readSeals describes the seal key, and how each member stores it.
 func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
-	if a.Seals == nil {
-		return nil, apierror.ErrUnsupportedPath
-	}
 	st, err := a.Seals.SealStatus(rq.Ctx)
 	if err != nil {
 		return nil, err

@@ -4,17 +4,13 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // saveSnapshot sends the state as a file.
 func (a *API) saveSnapshot(rq *request.Context) (*wire.Response, error) {
-	switch {
-	case a.Snapshots == nil:
-		return nil, apierror.ErrUnsupportedPath
-	case rq.Input.WrapTTL > 0:
+	if rq.Input.WrapTTL > 0 {
 		return nil, request.ErrWrapStream // refuse before taking the snapshot
 	}
 	image, err := a.Snapshots.SaveSnapshot(rq.Ctx)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -28,10 +27,7 @@ func (a *API) forceSnapshot(rq *request.Context) (*wire.Response, error) {
 }
 
 func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, error) {
-	switch {
-	case a.Snapshots == nil:
-		return nil, apierror.ErrUnsupportedPath
-	case rq.Fields.Boolean("dry_run"):
+	if rq.Fields.Boolean("dry_run") {
 		return a.previewRestore(rq, force)
 	}
 	if err := requireArchive(rq, riskOfRestore); err != nil {
