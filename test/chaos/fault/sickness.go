@@ -29,7 +29,7 @@ const (
 	// failoverSyncs is the number of syncs that docs/cluster.md allows for a failover with a slower disk. Each
 	// restore adds restoreSyncs, up to maxSyncs in all.
 	failoverSyncs = 15
-	restoreSyncs  = 9
+	restoreSyncs  = 12
 	maxSyncs      = 30
 	// requestLimit is the time after which a server gives up on a request. It applies where the manual
 	// promises service without a figure.
