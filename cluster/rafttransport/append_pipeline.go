@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -222,7 +223,14 @@ func (p *appendPipeline) sendRequest(
 	p.inflight.requests = append(p.inflight.requests, f)
 	p.inflight.bytes += f.size
 	p.inflight.mu.Unlock()
-	return p.AppendPipeline.AppendEntries(args, resp)
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	if err != nil { // no response will come
+		p.inflight.mu.Lock()
+		defer p.inflight.mu.Unlock()
+		p.inflight.rejection = cmp.Or(p.inflight.rejection, new(raft.AppendEntriesResponse))
+		p.wakeWaiters()
+	}
+	return future, err
 }
 
 // respondWhenAcked completes f once the follower has acknowledged its last entry or rejected a
@@ -298,12 +306,17 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 			p.onAccepted(f.Request().Term, p.inflight.matchIndex)
 		}
 	}
+	p.wakeWaiters()
+	return flight.parallel
+}
+
+// wakeWaiters follows the end of a request. The caller holds p.inflight.mu.
+func (p *appendPipeline) wakeWaiters() {
 	p.deliverReady() // the next AppendEntries reports a failure
 	select {
 	case p.answered <- struct{}{}:
 	default:
 	}
-	return flight.parallel
 }
 
 // Consumer implements raft.AppendPipeline.

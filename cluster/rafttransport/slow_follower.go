@@ -26,7 +26,8 @@ func (in *inflightAppends) followerIsBusy() bool {
 	return slow && in.rejection == nil && (appends > 1 || appends == 1 && oldest < in.lastAppend*3/4)
 }
 
-// waitForFollower reports whether it had to wait. Every request is answered or fails within raftTimeout.
+// waitForFollower reports whether it had to wait. It gives up after raftTimeout without a response,
+// because it blocks the only goroutine that can replace the pipeline.
 func (p *appendPipeline) waitForFollower() (waited bool) {
 	for ; ; waited = true {
 		p.inflight.mu.Lock()
@@ -37,6 +38,8 @@ func (p *appendPipeline) waitForFollower() (waited bool) {
 		}
 		select {
 		case <-p.answered:
+		case <-time.After(raftTimeout):
+			return false
 		case <-p.closed:
 			return false
 		}

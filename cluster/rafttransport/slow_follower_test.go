@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,5 +37,26 @@ func TestSlowFollowerGetsOneAppendAtATime(t *testing.T) {
 		a.sendParallel(commandLogs(3, 15))
 		a.sendParallel(commandLogs(3, 16))
 		wantSent("after a fast append", 16)
+	})
+}
+
+type resetPipeline struct{ raft.AppendPipeline }
+
+func (resetPipeline) AppendEntries(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	return nil, net.ErrClosed
+}
+
+func TestRaftDoesNotWaitForAnAppendThatWasNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, w, p := newTestPipeline(t)
+		synctest.Wait()
+		p.AppendPipeline, p.inflight.lastAppend = resetPipeline{w}, time.Second
+		a.sendParallel(commandLogs(3, 11))
+		start := time.Now()
+		args := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 10, PrevLogTerm: 3, Entries: commandLogs(3, 11)}
+		f, _ := p.AppendEntries(args, new(raft.AppendEntriesResponse))
+		if waited := time.Since(start); waited > 0 || f.Response().Success {
+			t.Errorf("got %+v after %v, want a rejection at once", f.Response(), waited)
+		}
 	})
 }
