@@ -233,8 +233,7 @@ func (svc *Service) restoreInRaft(r *raft.Raft, file io.Reader, size int64, term
 	case err != nil && svc.cfg.Replica.WasReplaced():
 		// The next leader decides, as for any uncommitted entry. Until then this node shows the
 		// previous state.
-		return fmt.Errorf("the leader changed during the restore, "+
-			"and whether the cluster has the snapshot is unknown: %w", err)
+		return fmt.Errorf("the leader changed during the restore: %w", err)
 	case err != nil:
 		svc.cfg.Replica.UnpinView()
 		svc.cfg.Replica.OnRestoreRefused(end, nil)

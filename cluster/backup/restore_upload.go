@@ -85,7 +85,7 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force boo
 			return c, fsm.Errorf(fsm.Invalid, "%s", refused)
 		case !rpc.NotApplied(err):
 			return c, fsm.Errorf(fsm.OutcomeUnknown, "%v; whether the snapshot was restored is unknown. "+
-				"If it was, only the tokens of the snapshot work", err)
+				"If it was, only the tokens of the snapshot work. Repeat the restore to be sure", err)
 		}
 		if svc.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
 			task.Sleep(ctx, restoreRetryInterval)
