@@ -108,7 +108,7 @@ func (c *probeChecker) checkSpeed(node int, normal, control time.Duration) {
 	}
 }
 
-// machineSlowdown returns how much slower than usual the test machine was during some probes, and at least 1.
+// machineSlowdown returns how much slower than usual the test machine was during some probes, from 1 to 3.
 // The health checks that began with them are the control: they need a processor, but no disk and no other node.
 func (n *nodeProbes) machineSlowdown(during []history.Probe, usual time.Duration) float64 {
 	var control []history.Probe
@@ -121,7 +121,7 @@ func (n *nodeProbes) machineSlowdown(during []history.Probe, usual time.Duration
 	if usual == 0 || len(control) < len(during)/2 {
 		return 1
 	}
-	return max(1, float64(medianLatency(control))/float64(usual))
+	return min(3, max(1, float64(medianLatency(control))/float64(usual)))
 }
 
 // inSickRestore reports whether a restore through a sick node is in progress. That node answers when it has

@@ -134,8 +134,8 @@ func TestLivenessAndHealth(t *testing.T) {
 		{"a delay that moves no leader", []historyEdit{servesIn(44*ms, 1, 10, 90)}, ""},
 		{"a delay that moves a leader", []historyEdit{servesIn(45*ms, 1, 10, 90)}, slow},
 		{"a slow machine", []historyEdit{servesIn(99*ms, 1, 0, 100), servesIn(99*ms, 2, 0, 100), servesIn(250*ms, 1, 10, 90)}, ""},
-		{"a machine that is busy for a while", []historyEdit{allAnswerIn(25*ms, 20, 40), servesIn(70*ms, 1, 20, 40)}, ""},
-		{"a slow leader on a busy machine", []historyEdit{allAnswerIn(25*ms, 20, 40), servesIn(80*ms, 1, 20, 40)}, slow},
+		{"a machine that is busy for a while", []historyEdit{allAnswerIn(15*ms, 20, 40), servesIn(54*ms, 1, 20, 40)}, ""},
+		{"a slow leader on a busy machine", []historyEdit{allAnswerIn(25*ms, 20, 40), servesIn(55*ms, 1, 20, 40)}, slow},
 		{"a restore through the sick node", []historyEdit{servesIn(900*ms, 1, 20, 23), restoreAttempt(20, 30)}, ""},
 		{"quick refusals are not fast", []historyEdit{refuses(1, 15, 19)}, slow},
 
