@@ -62,26 +62,41 @@ func (b *Budget) Exhausted() bool {
 
 func (w *jsonWriter) budget(b *Budget) {
 	w.begin('{')
-	w.text("id", b.ID)
+	w.name("id")
+	w.text(b.ID)
 	w.limit("requests", b.Requests, "requests_left", b.RequestsLeft)
-	w.optionalText("refill", b.Refill)
+	if b.Refill != "" {
+		w.name("refill")
+		w.text(b.Refill)
+	}
 	if b.RefillTime != nil {
-		w.time("refill_time", b.RefillTime)
+		w.name("refill_time")
+		w.time(b.RefillTime)
 	}
 	w.limit("tokens", b.Tokens, "tokens_left", b.TokensLeft)
 	if b.Parent != nil {
 		w.name("parent")
 		w.budget(b.Parent)
 	}
-	w.optionalText("customer", b.Customer)
-	w.optionalText("plan", b.Plan)
+	if b.Customer != "" {
+		w.name("customer")
+		w.text(b.Customer)
+	}
+	if b.Plan != "" {
+		w.name("plan")
+		w.text(b.Plan)
+	}
 	w.end('}')
 }
 
 // limit writes one limit of a budget and its rest.
 func (w *jsonWriter) limit(name string, limit uint64, leftName string, left *uint64) {
-	w.optionalInt(name, int64(limit))
+	if limit != 0 {
+		w.name(name)
+		w.int(int64(limit))
+	}
 	if left != nil {
-		w.int(leftName, int64(*left))
+		w.name(leftName)
+		w.int(int64(*left))
 	}
 }

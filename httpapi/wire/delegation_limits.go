@@ -87,18 +87,30 @@ func NewLimits(packed token.PackedLimits, enforced bool) *Limits {
 func (w *jsonWriter) limits(l *Limits) {
 	w.begin('{')
 	if l.Addresses {
-		w.bool("addresses", true)
+		w.name("addresses")
+		w.bool(true)
 	}
 	writeObjects(w, "ancestors", l.Ancestors, func(a *Ancestor) {
-		w.optionalText("entity_id", a.EntityID)
-		w.texts("policies", a.Policies)
+		if a.EntityID != "" {
+			w.name("entity_id")
+			w.text(a.EntityID)
+		}
+		w.name("policies")
+		w.texts(a.Policies)
 	})
 	if l.MaxDepth != nil {
-		w.int("max_depth", int64(*l.MaxDepth))
+		w.name("max_depth")
+		w.int(int64(*l.MaxDepth))
 	}
 	writeObjects(w, "rules", l.Rules, func(r *InlineRules) {
-		w.optionalTexts("allow", r.Allow)
-		w.optionalTexts("deny", r.Deny)
+		if len(r.Allow) > 0 {
+			w.name("allow")
+			w.texts(r.Allow)
+		}
+		if len(r.Deny) > 0 {
+			w.name("deny")
+			w.texts(r.Deny)
+		}
 	})
 	w.end('}')
 }

@@ -34,8 +34,8 @@ func (w *jsonWriter) any(v any) {
 	w.b, w.err = append(w.b, b...), cmp.Or(w.err, err)
 }
 
-// quote writes a string. Strings that need escaping are passed to encoding/json.
-func (w *jsonWriter) quote(s string) {
+// text writes a string. Strings that need escaping are passed to encoding/json.
+func (w *jsonWriter) text(s string) {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
 			w.any(s)
@@ -47,21 +47,9 @@ func (w *jsonWriter) quote(s string) {
 	w.b = append(w.b, '"')
 }
 
-// text writes a member of the current object, as do all methods that take a name.
-func (w *jsonWriter) text(name, s string) {
-	w.name(name)
-	w.quote(s)
-}
+func (w *jsonWriter) int(n int64) { w.b = strconv.AppendInt(w.b, n, 10) }
 
-func (w *jsonWriter) int(name string, n int64) {
-	w.name(name)
-	w.b = strconv.AppendInt(w.b, n, 10)
-}
-
-func (w *jsonWriter) bool(name string, v bool) {
-	w.name(name)
-	w.b = strconv.AppendBool(w.b, v)
-}
+func (w *jsonWriter) bool(v bool) { w.b = strconv.AppendBool(w.b, v) }
 
 func (w *jsonWriter) null() { w.b = append(w.b, "null"...) }
 
@@ -70,8 +58,7 @@ func (w *jsonWriter) begin(c byte) { w.b = append(w.b, c) }
 func (w *jsonWriter) end(c byte) { w.b = append(w.b, c) }
 
 // time writes t, null if there is none.
-func (w *jsonWriter) time(name string, t *time.Time) {
-	w.name(name)
+func (w *jsonWriter) time(t *time.Time) {
 	if t == nil {
 		w.null()
 		return
@@ -81,8 +68,7 @@ func (w *jsonWriter) time(name string, t *time.Time) {
 	w.b = append(w.b, '"')
 }
 
-func (w *jsonWriter) texts(name string, list []string) {
-	w.name(name)
+func (w *jsonWriter) texts(list []string) {
 	if list == nil {
 		w.null()
 		return
@@ -92,25 +78,30 @@ func (w *jsonWriter) texts(name string, list []string) {
 		if i > 0 {
 			w.b = append(w.b, ',')
 		}
-		w.quote(s)
+		w.text(s)
 	}
 	w.end(']')
 }
 
-func (w *jsonWriter) pairs(name string, m map[string]string) {
-	w.name(name)
-	if m == nil {
-		w.null()
+func (w *jsonWriter) pairs(m map[string]string) {
+	switch len(m) {
+	case 0:
+		if m == nil {
+			w.null()
+		} else {
+			w.b = append(w.b, "{}"...)
+		}
 		return
-	} else if len(m) > 1 {
+	case 1:
+	default:
 		w.sortedPairs(m)
 		return
 	}
 	w.begin('{')
 	for k, v := range m {
-		w.quote(k)
+		w.text(k)
 		w.b = append(w.b, ':')
-		w.quote(v)
+		w.text(v)
 	}
 	w.end('}')
 }
@@ -121,30 +112,11 @@ func (w *jsonWriter) sortedPairs(m map[string]string) {
 		if i > 0 {
 			w.b = append(w.b, ',')
 		}
-		w.quote(k)
+		w.text(k)
 		w.b = append(w.b, ':')
-		w.quote(m[k])
+		w.text(m[k])
 	}
 	w.end('}')
-}
-
-// optionalText omits an empty member, as the tag omitempty does.
-func (w *jsonWriter) optionalText(name, s string) {
-	if s != "" {
-		w.text(name, s)
-	}
-}
-
-func (w *jsonWriter) optionalTexts(name string, list []string) {
-	if len(list) > 0 {
-		w.texts(name, list)
-	}
-}
-
-func (w *jsonWriter) optionalInt(name string, n int64) {
-	if n != 0 {
-		w.int(name, n)
-	}
 }
 
 // write grows the buffer once, up front. Regrowing a list of millions of keys would stall all
@@ -162,7 +134,7 @@ func (l keyList[T]) write(w *jsonWriter) {
 		if i > 0 {
 			w.b = append(w.b, ',')
 		}
-		w.quote(string(k))
+		w.text(string(k))
 	}
 	w.end(']')
 	w.end('}')
@@ -209,104 +181,182 @@ func (rs *Response) EncodeData() []byte {
 // envelope writes a complete response.
 func (w *jsonWriter) envelope(e *envelope) {
 	w.begin('{')
-	w.text("request_id", e.RequestID)
-	w.text("lease_id", e.LeaseID)
-	w.bool("renewable", e.Renewable)
-	w.int("lease_duration", e.LeaseDuration)
+	w.name("request_id")
+	w.text(e.RequestID)
+	w.name("lease_id")
+	w.text(e.LeaseID)
+	w.name("renewable")
+	w.bool(e.Renewable)
+	w.name("lease_duration")
+	w.int(e.LeaseDuration)
 	w.name("data")
 	w.data(e.Data)
 	w.name("wrap_info")
-	w.data(e.WrapInfo)
-	w.texts("warnings", e.Warnings)
+	if e.WrapInfo == nil {
+		w.null()
+	} else {
+		w.any(e.WrapInfo)
+	}
+	w.name("warnings")
+	w.texts(e.Warnings)
 	w.name("auth")
 	if e.Auth == nil {
 		w.null()
 	} else {
 		w.auth(e.Auth)
 	}
-	w.text("mount_type", e.MountType)
+	w.name("mount_type")
+	w.text(e.MountType)
 	w.end('}')
 }
 
 func (w *jsonWriter) auth(a *Auth) {
 	w.begin('{')
-	w.text("client_token", string(a.ClientToken))
-	w.text("accessor", string(a.Accessor))
-	w.texts("policies", a.Policies)
-	w.optionalTexts("token_policies", a.TokenPolicies)
-	w.optionalTexts("identity_policies", a.IdentityPolicies)
-	w.pairs("metadata", a.Metadata)
-	w.int("lease_duration", a.LeaseDuration)
-	w.bool("renewable", a.Renewable)
-	w.text("entity_id", a.EntityID)
-	w.text("token_type", a.TokenType)
-	w.bool("orphan", a.Orphan)
+	w.name("client_token")
+	w.text(string(a.ClientToken))
+	w.name("accessor")
+	w.text(string(a.Accessor))
+	w.name("policies")
+	w.texts(a.Policies)
+	if len(a.TokenPolicies) > 0 {
+		w.name("token_policies")
+		w.texts(a.TokenPolicies)
+	}
+	if len(a.IdentityPolicies) > 0 {
+		w.name("identity_policies")
+		w.texts(a.IdentityPolicies)
+	}
+	w.name("metadata")
+	w.pairs(a.Metadata)
+	w.name("lease_duration")
+	w.int(a.LeaseDuration)
+	w.name("renewable")
+	w.bool(a.Renewable)
+	w.name("entity_id")
+	w.text(a.EntityID)
+	w.name("token_type")
+	w.text(a.TokenType)
+	w.name("orphan")
+	w.bool(a.Orphan)
 	w.name("mfa_requirement")
 	if a.MFARequirement == nil {
 		w.null()
 	} else {
 		w.any(a.MFARequirement)
 	}
-	w.int("num_uses", int64(a.NumUses))
+	w.name("num_uses")
+	w.int(int64(a.NumUses))
 	w.end('}')
 }
 
 // token writes the data of a lookup. It must follow the omitempty tags of TokenData.
 func (w *jsonWriter) token(d *TokenData) {
 	w.begin('{')
-	w.text("accessor", string(d.Accessor))
-	w.optionalTexts("bound_cidrs", d.BoundCIDRs)
+	w.name("accessor")
+	w.text(string(d.Accessor))
+	if len(d.BoundCIDRs) > 0 {
+		w.name("bound_cidrs")
+		w.texts(d.BoundCIDRs)
+	}
 	if d.Budget != nil {
 		w.name("budget")
 		w.budget(d.Budget)
 	}
-	w.int("creation_time", d.CreationTime)
-	w.int("creation_ttl", d.CreationTTL)
-	w.optionalTexts("creators", d.Creators)
-	w.text("display_name", d.DisplayName)
-	w.text("entity_id", d.EntityID)
-	w.time("expire_time", d.ExpireTime)
-	w.int("explicit_max_ttl", d.ExplicitMaxTTL)
-	w.optionalText("full_name", d.FullName)
-	w.text("id", string(d.ID))
-	w.optionalTexts("identity_policies", d.IdentityPolicies)
+	w.name("creation_time")
+	w.int(d.CreationTime)
+	w.name("creation_ttl")
+	w.int(d.CreationTTL)
+	if len(d.Creators) > 0 {
+		w.name("creators")
+		w.texts(d.Creators)
+	}
+	w.name("display_name")
+	w.text(d.DisplayName)
+	w.name("entity_id")
+	w.text(d.EntityID)
+	w.name("expire_time")
+	w.time(d.ExpireTime)
+	w.name("explicit_max_ttl")
+	w.int(d.ExplicitMaxTTL)
+	if d.FullName != "" {
+		w.name("full_name")
+		w.text(d.FullName)
+	}
+	w.name("id")
+	w.text(string(d.ID))
+	if len(d.IdentityPolicies) > 0 {
+		w.name("identity_policies")
+		w.texts(d.IdentityPolicies)
+	}
 	if d.IssueTime != nil {
-		w.time("issue_time", d.IssueTime)
+		w.name("issue_time")
+		w.time(d.IssueTime)
 	}
-	w.optionalTexts("issuers", d.Issuers)
-	w.optionalText("key_hint", string(d.KeyHint))
+	if len(d.Issuers) > 0 {
+		w.name("issuers")
+		w.texts(d.Issuers)
+	}
+	if d.KeyHint != "" {
+		w.name("key_hint")
+		w.text(string(d.KeyHint))
+	}
 	if d.LastRenewal != nil {
-		w.time("last_renewal", d.LastRenewal)
+		w.name("last_renewal")
+		w.time(d.LastRenewal)
 	}
-	w.optionalInt("last_renewal_time", d.LastRenewalTime)
+	if d.LastRenewalTime != 0 {
+		w.name("last_renewal_time")
+		w.int(d.LastRenewalTime)
+	}
 	if !d.LastUsed.IsZero() {
-		w.time("last_used", &d.LastUsed)
+		w.name("last_used")
+		w.time(&d.LastUsed)
 	}
 	if d.Limits != nil {
 		w.name("limits")
 		w.limits(d.Limits)
 	}
-	w.optionalTexts("locks", d.Locks)
-	w.pairs("meta", d.Meta)
-	w.int("num_uses", int64(d.NumUses))
-	w.bool("orphan", d.Orphan)
-	w.text("path", d.Path)
-	w.optionalInt("period", d.Period)
-	w.texts("policies", d.Policies)
+	if len(d.Locks) > 0 {
+		w.name("locks")
+		w.texts(d.Locks)
+	}
+	w.name("meta")
+	w.pairs(d.Meta)
+	w.name("num_uses")
+	w.int(int64(d.NumUses))
+	w.name("orphan")
+	w.bool(d.Orphan)
+	w.name("path")
+	w.text(d.Path)
+	if d.Period != 0 {
+		w.name("period")
+		w.int(d.Period)
+	}
+	w.name("policies")
+	w.texts(d.Policies)
 	if !d.PreviousKeyEnd.IsZero() {
-		w.time("previous_key_expire_time", &d.PreviousKeyEnd)
+		w.name("previous_key_expire_time")
+		w.time(&d.PreviousKeyEnd)
 	}
 	if d.Renewable != nil {
-		w.bool("renewable", *d.Renewable)
+		w.name("renewable")
+		w.bool(*d.Renewable)
 	}
-	w.optionalText("role", d.Role)
+	if d.Role != "" {
+		w.name("role")
+		w.text(d.Role)
+	}
 	if !d.RotationTime.IsZero() {
-		w.time("rotation_time", &d.RotationTime)
+		w.name("rotation_time")
+		w.time(&d.RotationTime)
 	}
 	if d.TrackUsage {
-		w.bool("track_usage", true)
+		w.name("track_usage")
+		w.bool(true)
 	}
-	w.int("ttl", d.TTL)
-	w.text("type", d.Type)
+	w.name("ttl")
+	w.int(d.TTL)
+	w.name("type")
+	w.text(d.Type)
 	w.end('}')
 }
