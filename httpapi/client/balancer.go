@@ -49,6 +49,8 @@ type nodeState struct {
 	// silent means that the node has answered nothing since an attempt was late or lost. A probe finds out when
 	// it is back, because a write without a key could not be repeated.
 	silent bool
+	// failedProbe keeps a sick node last while a short pause makes the others silent.
+	failedProbe bool
 	// onProbation means that an attempt of lateKind was late. The node must then answer a series
 	// of probes in time, because a link that loses packets still delivers most single answers.
 	onProbation, failedProbation bool
@@ -60,6 +62,8 @@ type nodeState struct {
 // rank is lower for a better node.
 func (n *nodeState) rank(now time.Time) int {
 	switch {
+	case n.failedProbe:
+		return 4
 	case n.silent:
 		return 3
 	case n.failedProbation:
@@ -140,13 +144,13 @@ func (b *balancer) assign(kind requestKind, excluded []int) assignment {
 	return a
 }
 
-// probeNodes starts a probe of each node that is silent or due for its probation, and has had none recently.
+// probeNodes starts a probe of each node that is in doubt, and has had none recently.
 func (b *balancer) probeNodes() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for node := range b.nodes {
 		n := &b.nodes[node]
-		due := n.silent || n.probationIsDue()
+		due := n.silent || n.failedProbe || n.probationIsDue()
 		if due && !n.probing && !b.closed && len(b.nodes) > 1 && !time.Now().Before(n.nextProbe) {
 			n.probing = true
 			b.probes.Go(func() { b.probe(node) })
@@ -161,7 +165,7 @@ func (b *balancer) probe(node int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := &b.nodes[node]
-	n.silent = n.silent && !healthy
+	n.silent, n.failedProbe = n.silent && !healthy, !healthy
 	if healthy && n.probationIsDue() {
 		patience := b.patience(n.lateKind)
 		b.mu.Unlock()
@@ -205,7 +209,7 @@ func (b *balancer) finish(a assignment, err error, canceled bool) {
 	n := &b.nodes[a.node]
 	switch n.attempts--; {
 	case isDecided(err):
-		n.silent = false
+		n.silent, n.failedProbe = false, false
 		if took := now.Sub(a.began); a.patience > 0 {
 			if slow := b.recordLatency(a.kind, took); n.extendsSlowSeries(slow, a.began, now) || took > a.patience {
 				n.avoid(now)
