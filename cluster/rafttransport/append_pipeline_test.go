@@ -70,7 +70,7 @@ func appendAsRaft(t *testing.T, p *appendPipeline, prev, prevTerm uint64, logs .
 	t.Helper()
 	args := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("l")}, Term: 3, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
 	if _, err := p.AppendEntries(args, new(raft.AppendEntriesResponse)); err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 }
 
