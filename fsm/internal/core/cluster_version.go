@@ -53,7 +53,9 @@ import (
 //
 // Version 7 is that of release 0.6.0. It adds the table of switches, the customers and the archive,
 // and closes ways in which a holder escaped its limits.
-const ClusterVersion = 7
+//
+// Version 8 is that of release 0.7.0. It adds the undo of single requests, and the origins of credentials.
+const ClusterVersion = 8
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
 // option skip_test; the proposer checks both.

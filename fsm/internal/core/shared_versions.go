@@ -29,3 +29,9 @@ const RecoveryVersion = 7
 
 // RecoveryRequirement is that of the commands for drills and recoveries.
 var RecoveryRequirement = Since(RecoveryVersion, refusal.RecoveryUnsupported)
+
+// UndoVersion is the cluster version from which single requests can be undone.
+const UndoVersion = 8
+
+// OriginVersion is the cluster version from which credentials record their origin.
+const OriginVersion = 8
