@@ -89,7 +89,7 @@ routes:
       group_aliases: (integer) The number of external groups that get their alias back.
       entries: (map of integer) The number of its other stored entries by kind, such as `user`.
     errors:
-      400: The mount is [too large](../point-in-time.md#getting-one-thing-back) for one step.
+      400: The mount is [too large](../recover.md) for one step.
       404: There was no such mount at the moment.
       409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials` or
         `skip_groups`.
