@@ -111,6 +111,7 @@ func topLevelCommands() commandTable {
 		"delete":      newDelete,
 		"events":      newEvents,
 		"identity":    newIdentity,
+		"incident":    newIncident,
 		"kv":          newKV,
 		"lease":       newLeaseGroup,
 		"list":        newList,
