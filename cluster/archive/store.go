@@ -80,7 +80,7 @@ func (s bucketStore) Replace(ctx context.Context, name string, data []byte) erro
 }
 
 func (s bucketStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
-	return s.bucket.Upload(ctx, s.prefix+name, content)
+	return s.bucket.UploadIfMissing(ctx, s.prefix+name, content)
 }
 
 func (s bucketStore) Get(ctx context.Context, name string) ([]byte, error) {

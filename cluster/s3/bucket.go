@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -149,33 +148,6 @@ func (b *Bucket) List(ctx context.Context, prefix string) (all []Object, err err
 	return all, nil
 }
 
-// Upload stores the content of file, and verifies the object. It deletes an object that it could not
-// verify, so that nobody takes it for a backup.
-func (b *Bucket) Upload(ctx context.Context, key string, file *io.SectionReader) error {
-	want := sha256.New()
-	if _, err := io.Copy(want, io.NewSectionReader(file, 0, file.Size())); err != nil {
-		return err
-	}
-	putCtx, cancel := context.WithTimeout(ctx, detach.TransferTimeout(file.Size()))
-	defer cancel()
-	if _, err := b.client.PutObject(putCtx, b.name, key, io.NewSectionReader(file, 0, file.Size()), file.Size(),
-		b.putOptions()); err != nil {
-		return b.failure("uploading", key, err)
-	}
-	got := sha256.New()
-	err := b.Download(ctx, key, func(r io.Reader, _ int64) error {
-		_, err := io.Copy(got, io.LimitReader(r, file.Size()+1))
-		return err
-	})
-	if err == nil && !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
-		err = fmt.Errorf("%s differs from what was uploaded", b.URL(key))
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("verifying the upload: %w", err), b.Delete(ctx, key))
-	}
-	return nil
-}
-
 // Create stores data if the key is free, and reads it back. The error wraps fs.ErrExist if the key is
 // taken, which may be the result of an earlier attempt. Create never deletes the object, because others
 // may have read it.
@@ -195,8 +167,7 @@ func (b *Bucket) put(ctx context.Context, key string, data []byte, options minio
 	defer cancel()
 	options.DisableMultipart = true
 	_, err := b.client.PutObject(putCtx, b.name, key, bytes.NewReader(data), int64(len(data)), options)
-	if response := minio.ToErrorResponse(err); response.StatusCode == http.StatusPreconditionFailed ||
-		response.Code == "ConditionalRequestConflict" {
+	if isTaken(err) {
 		err = fs.ErrExist
 	}
 	if err != nil {
@@ -260,9 +231,22 @@ func IsMissing(err error) bool {
 	return errors.As(err, &response) && response.Code == "NoSuchKey"
 }
 
+func isTaken(err error) bool {
+	response := minio.ToErrorResponse(err)
+	return response.StatusCode == http.StatusPreconditionFailed || response.Code == "ConditionalRequestConflict"
+}
+
+func isDenied(err error) bool { return minio.ToErrorResponse(err).Code == "AccessDenied" }
+
+// remedies has advice for the error codes whose messages do not name the cause.
+var remedies = map[string]string{
+	"InvalidObjectState": " The object is in a storage class such as Glacier: restore it, and remove that lifecycle rule",
+	"NotImplemented":     " An archive needs a store with conditional writes (If-None-Match)",
+}
+
 func (b *Bucket) failure(action, key string, err error) error {
 	if code := minio.ToErrorResponse(err).Code; code != "" {
-		return fmt.Errorf("%s %s: %s: %w", action, b.URL(key), code, err)
+		return fmt.Errorf("%s %s: %s: %w%s", action, b.URL(key), code, err, remedies[code])
 	}
 	return fmt.Errorf("%s %s: %w", action, b.URL(key), err)
 }

@@ -1,8 +1,10 @@
 package s3_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -61,5 +63,41 @@ func TestFailedUploadLeavesNoObject(t *testing.T) {
 	}
 	if keys := store.Keys(); len(keys) > 0 {
 		t.Errorf("got the objects %q, want none", keys)
+	}
+}
+
+func TestUploadsMeetAPolicyThatDemandsConditions(t *testing.T) {
+	store := s3test.Start(t)
+	store.DemandsConditions.Store(true)
+	b := open(t, store, func(*fsm.S3Target) {})
+	for key, size := range map[string]int{"small": 1, "in parts": 17 << 20} {
+		if err := upload(t, b, key, strings.Repeat("x", size)); err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	if err := upload(t, b, "small", "x"); err != nil {
+		t.Errorf("repeating an upload: %v", err)
+	}
+	if err := upload(t, b, "small", "y"); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("other content for a taken key: got %v, want fs.ErrExist", err)
+	}
+	if got, err := b.Get(t.Context(), "small"); string(got) != "x" {
+		t.Errorf("got %q and the error %v, want the first content", got, err)
+	}
+}
+
+func TestErrorsOfUnsuitableStoresNameTheCause(t *testing.T) {
+	store := s3test.Start(t)
+	store.RejectsConditions.Store(true)
+	b := open(t, store, func(*fsm.S3Target) {})
+	if err := upload(t, b, "snapshot", "x"); err != nil {
+		t.Errorf("a snapshot needs no condition: %v", err)
+	}
+	if err := b.Create(t.Context(), "log", []byte("x")); !strings.Contains(fmt.Sprint(err), "conditional writes") {
+		t.Errorf("got %v, want an error about conditional writes", err)
+	}
+	store.Glacier.Store(true)
+	if _, err := b.Get(t.Context(), "snapshot"); !strings.Contains(fmt.Sprint(err), "Glacier") || s3.IsMissing(err) {
+		t.Errorf("got %v, want an error about Glacier", err)
 	}
 }

@@ -15,6 +15,11 @@ type Faults struct {
 	Forgetful atomic.Bool
 	// Unconditional ignores If-None-Match, as Ceph 16 does in a bucket with versions. It needs the store in memory.
 	Unconditional atomic.Bool
+	// DemandsConditions refuses to create an object without If-None-Match, as a bucket policy can.
+	// RejectsConditions answers that header with a 501.
+	DemandsConditions, RejectsConditions atomic.Bool
+	// Glacier makes every download fail, like that of an object in cold storage.
+	Glacier atomic.Bool
 	// RefusedUploads makes the uploads whose paths contain this text fail with a 403.
 	RefusedUploads atomic.Pointer[string]
 }
@@ -23,9 +28,17 @@ func (f *Faults) serveFrom(store http.Handler, w http.ResponseWriter, r *http.Re
 	if f.Unconditional.Load() {
 		r.Header.Del("If-None-Match")
 	}
+	conditional, multipart := r.Header.Get("If-None-Match") != "", r.URL.Query().Has("uploadId")
+	creates := r.Method == http.MethodPut && !multipart || r.Method == http.MethodPost && multipart
 	switch refused := f.RefusedUploads.Load(); {
 	case f.Down.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case f.DemandsConditions.Load() && creates && !conditional:
+		refuse(w, r, http.StatusForbidden, "AccessDenied")
+	case conditional && (f.RejectsConditions.Load() || !creates):
+		refuse(w, r, http.StatusNotImplemented, "NotImplemented")
+	case f.Glacier.Load() && r.Method == http.MethodGet && r.URL.RawQuery == "":
+		refuse(w, r, http.StatusForbidden, "InvalidObjectState")
 	case refused != nil && r.Method == http.MethodPut && strings.Contains(r.URL.Path, *refused):
 		w.WriteHeader(http.StatusForbidden)
 	case f.Forgetful.Load() && r.Method == http.MethodPut:
@@ -35,6 +48,12 @@ func (f *Faults) serveFrom(store http.Handler, w http.ResponseWriter, r *http.Re
 	default:
 		store.ServeHTTP(w, r)
 	}
+}
+
+func refuse(w http.ResponseWriter, r *http.Request, status int, code string) {
+	io.Copy(io.Discard, r.Body)
+	w.WriteHeader(status)
+	io.WriteString(w, "<Error><Code>"+code+"</Code><Message>Refused.</Message></Error>")
 }
 
 type corruptingWriter struct {

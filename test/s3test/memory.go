@@ -13,8 +13,7 @@ func newMemoryStore(backend *s3mem.Backend) http.Handler {
 	api := gofakes3.New(backend).Server()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Authorization"), "Credential="+AccessKeyID+"/") {
-			w.WriteHeader(http.StatusForbidden)
-			io.WriteString(w, "<Error><Code>InvalidAccessKeyId</Code><Message>unknown key</Message></Error>")
+			refuse(w, r, http.StatusForbidden, "InvalidAccessKeyId")
 			return
 		}
 		api.ServeHTTP(w, r)
