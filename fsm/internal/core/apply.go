@@ -125,6 +125,9 @@ func (m *Machine) applyProposal(c Command) Result {
 }
 
 func (m *Machine) applyObserved(c Command) Result {
+	for _, hook := range m.Hooks.BeforeCommand {
+		hook(m, c)
+	}
 	if m.Observer != nil {
 		return m.Observer(c)
 	}

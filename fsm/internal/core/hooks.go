@@ -17,6 +17,8 @@ func (h *Hook[F]) Add(f F) { *h = append(*h, f) }
 // areas. A hook that admits something returns a refusal and false, or else true.
 type Hooks struct {
 	AdmitProposal Hook[func(*Machine, Command) (Result, bool)] // before its caller is checked
+	// BeforeCommand gets each new command with its wrappers, also one that will be refused.
+	BeforeCommand Hook[func(*Machine, Command)]
 	// AdmitToken gets a new token, and the token that makes it without sudo, or 0.
 	AdmitToken Hook[func(m *Machine, rec *token.Record, holder forest.Ref) (Result, bool)]
 	AdmitMount Hook[func(*Machine, mount.Mount) (Result, bool)]
@@ -43,5 +45,6 @@ type Hooks struct {
 	Restoring Hook[func(*Machine)]
 	// A restore to a moment calls these hooks in this order. The last one follows the merge.
 	BeforeLaterCommand                           Hook[func(Past, Command)]
+	AfterLaterCommand                            Hook[func(Past, Command, *Result)] // unless it is stale
 	RemovalsApplied, DeathsApplied, MomentMerged Hook[func(Past)]
 }

@@ -62,6 +62,7 @@ const (
 	RewindForRestore  RewindMode = 0 // keeps all that take access away
 	RewindForRecovery RewindMode = 1 // the same, but disabled mounts stay in the copy
 	RewindExactly     RewindMode = 2 // keeps none
+	RewindForUndo     RewindMode = 3 // as for a restore, but no use, renewal or rotation of a token is undone
 )
 
 // RewindConfig describes a Rewind. With the zero value, the moment is the present state of the
@@ -112,7 +113,8 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 	}
 	rw.position++
 	request := requestOf(c)
-	if rw.Past == nil && rw.err == nil && request == rw.Config.Before {
+	first := rw.Past == nil && rw.err == nil && request == rw.Config.Before
+	if first {
 		rw.copyState()
 	}
 	if rw.Past == nil || rw.Config.Mode == RewindExactly {
@@ -123,9 +125,19 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 	r := h.ApplyCommand(c)
 	if !r.Stale {
 		rw.keepEffects(inner, &r)
+		for _, hook := range h.Hooks.AfterLaterCommand {
+			hook(rw, inner, &r)
+		}
 		rw.finishStep()
+	} else if first && rw.Config.Mode == RewindForUndo {
+		rw.Past, rw.parts = nil, nil // the request starts again on a later state
 	}
 	return r
+}
+
+// IsMistake reports whether the step is a command of the request RewindConfig.Before.
+func (rw *Rewind) IsMistake() bool {
+	return rw.Step.Request != "" && rw.Step.Request == rw.Config.Before
 }
 
 // requestOf returns the ID of the request that c carries, "" if it has none.

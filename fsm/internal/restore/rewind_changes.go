@@ -116,7 +116,7 @@ func (rw *Rewind) beginStep(c core.Command, request string) {
 	if ref := h.Tokens.Forest.Find(core.CallerOf(c).Token); ref != 0 {
 		s.Caller = new(h.Tokens.Forest.Token(ref).Copy()).Accessor()
 	}
-	s.Undone = request != "" && request == rw.Config.Before
+	s.Undone = rw.IsMistake()
 	if len(rw.undo) > 0 {
 		byName, byRequest, byCaller := rw.isNamed(rw.StepName().String()), rw.isNamed(request), rw.isNamed(string(s.Caller))
 		s.byCaller = byCaller && !(s.Undone || byName || byRequest)
@@ -229,10 +229,20 @@ func (rw *Rewind) keepEffects(c core.Command, r *core.Result) {
 	var expired bool // the copy has deadlines of its own, for a token and for the descendants that follow it
 	for _, e := range rw.History.Meta.Events.List[rw.Step.events:] {
 		if expired = e.Type == core.EventTokenExpired || expired && e.Cause == core.CauseParent; !expired {
-			rw.keepEvent(&e)
+			rw.keepForGood(e.Type != core.EventTokenRevoked, func() { rw.keepEvent(&e) })
 		}
 	}
 	if r.Caller != nil {
-		rw.keepUses(&token.Record{Accessor: r.Caller.Accessor, UsesLeft: r.Caller.UsesLeft}) // its deadline may be undone
+		uses := token.Record{Accessor: r.Caller.Accessor, UsesLeft: r.Caller.UsesLeft} // its deadline may be undone
+		rw.keepForGood(true, func() { rw.keepUses(&uses) })
 	}
+}
+
+// keepForGood calls keep. In an undo, a final effect holds although its step is undone.
+func (rw *Rewind) keepForGood(final bool, keep func()) {
+	if final && rw.Step.Undone && rw.Config.Mode == RewindForUndo {
+		rw.Step.Undone = false
+		defer func() { rw.Step.Undone = true }()
+	}
+	keep()
 }

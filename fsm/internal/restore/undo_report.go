@@ -1,0 +1,88 @@
+package restore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+)
+
+// Thing is an object that a request has ended, with the verdict of an undo.
+type Thing struct {
+	Kind, Name string
+	Away       Absence // "" if the thing returns
+	Detail     string  // explains Away to the operator
+	// Names put the steps off if a command ends one of them after the plan was made.
+	Names []string
+	// Steps are bounded commands without a caller. A returning thing without steps shares those of the
+	// last thing that has some.
+	Steps []core.Command
+}
+
+// Absence tells why an undo does not bring a thing back. The texts are part of the API.
+type Absence string
+
+// The reasons.
+const (
+	AwayExpired Absence = "expired"
+	AwayEnded   Absence = "ended" // a later command would have ended it too
+	AwayTaken   Absence = "name_taken"
+	AwayUnknown Absence = "unknown"
+	AwayRefused Absence = "refused" // by something present, such as a quota
+	AlreadyBack Absence = "already_back"
+	Outside     Absence = "outside" // the end has had its effect outside of the cluster
+)
+
+// UndoReport lists all that a request has ended. The JSON names are part of the API.
+type UndoReport struct {
+	Request     string      `json:"request_id"`
+	DryRun      bool        `json:"dry_run"`
+	Time        time.Time   `json:"time"` // of the request
+	Returned    []UndoGroup `json:"returned"`
+	AlreadyBack []UndoGroup `json:"already_back"`
+	StaysAway   []UndoGroup `json:"stays_away"`
+	Outside     []UndoGroup `json:"outside"`
+}
+
+// UndoGroup holds the things of one kind with the same verdict.
+type UndoGroup struct {
+	Kind   string   `json:"kind"`
+	Count  int      `json:"count"`
+	Names  []string `json:"names"`            // the first ones; accessors for tokens
+	Reason Absence  `json:"reason,omitempty"` // only in StaysAway
+	Detail string   `json:"detail,omitempty"`
+}
+
+// The bounds of one list of an UndoReport. Further groups have no Detail, and so are few.
+const (
+	maxGroupNames     = 1000
+	maxDetailedGroups = 32
+)
+
+// Add counts a thing in the list for its verdict.
+func (r *UndoReport) Add(t Thing) {
+	list, reason := &r.StaysAway, Absence("")
+	switch t.Away {
+	case "":
+		list = &r.Returned
+	case AlreadyBack:
+		list = &r.AlreadyBack
+	case Outside:
+		list = &r.Outside
+	default:
+		reason = t.Away
+	}
+	fits := func(g UndoGroup) bool { return g.Kind == t.Kind && g.Reason == reason && g.Detail == t.Detail }
+	i := slices.IndexFunc(*list, fits)
+	if i < 0 && len(*list) >= maxDetailedGroups {
+		t.Detail = ""
+		i = slices.IndexFunc(*list, fits)
+	}
+	if i < 0 {
+		i, *list = len(*list), append(*list, UndoGroup{Kind: t.Kind, Reason: reason, Detail: t.Detail})
+	}
+	g := &(*list)[i]
+	if g.Count++; g.Count <= maxGroupNames {
+		g.Names = append(g.Names, t.Name)
+	}
+}
