@@ -153,6 +153,9 @@ type Request struct {
 	// LeaseAlive reports whether a lease is alive and its token works. It sees every revocation and lock
 	// that was acknowledged before the request. It is nil outside of the requests of clients.
 	LeaseAlive func(id string) (bool, error)
+	// ChainRevoked reports whether any mount has revoked a certificate of a verified chain, which starts
+	// with the leaf. It reads the local replica, and is nil outside of the requests of clients.
+	ChainRevoked func([]CertificateRef) bool
 	// OldServer is that of a migration. It is nil outside of the requests of clients.
 	OldServer OldServer
 	// Certificates are those that the mount has issued. It is nil outside of the requests of clients.
@@ -185,6 +188,9 @@ type Client struct {
 	Identity Identity
 	TLS      *tls.ConnectionState
 	Header   func(name string) string
+	// MayObtainLogin reports whether a credential that the engine signs for the caller may log in at Grove.
+	// asOwner says that the credential names the caller's entity. Nil allows it.
+	MayObtainLogin func(asOwner bool) bool
 	// WaitForCPU admits ShortWork, and Schedule the other kinds. Engines use both through
 	// Request.AwaitCPU. If both are nil, there is no limit.
 	WaitForCPU func(ctx context.Context) (leave func(), err error)
@@ -253,6 +259,9 @@ type Login struct {
 	// Data is passed to Renew in token.Record.Login.Data. It is hidden from clients, but not
 	// encrypted. A method with roles starts it with the role's name; see token.Login.Role.
 	Data string
+	// Chain is the verified chain of a client certificate, which starts with the leaf. The server neither
+	// issues nor renews the token once a mount has revoked one of these certificates.
+	Chain []CertificateRef `json:",omitempty"`
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
 	// InDirectory reports that an external system holds the user. A login that has waited for MFA

@@ -260,6 +260,7 @@ const (
 	NotFound                 = core.NotFound
 	OutcomeUnknown           = core.OutcomeUnknown
 	OwnTreeVersion           = core.OwnTreeVersion
+	OriginVersion            = core.OriginVersion
 	ProofVersion             = core.ProofVersion
 	QuotaVersion             = core.QuotaVersion
 	RecoveryVersion          = core.RecoveryVersion

@@ -22,6 +22,9 @@ var (
 	errNoMatch       = engine.Invalid("no chain matching all constraints could be found for this login certificate")
 )
 
+var errNoLoginMark = engine.Invalid("this certificate cannot log in, because the login would escape the limits " +
+	"of the token that has obtained the certificate or its authority: request it with the token of a login")
+
 // login authenticates the client's certificate. It uses the entry that the client names, or else
 // the first entry that matches.
 func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -29,13 +32,13 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 	if err != nil {
 		return nil, err
 	}
-	e, c := a.entry, a.cert
+	e, c := a.entry, a.chain[0]
 	if !engine.AddressAllowed(e.BoundCIDRs, rq.Client.Address) {
 		return nil, engine.ErrForbidden
 	}
 	rs := &engine.Response{Login: &engine.Login{
 		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c),
-		Data: e.name + " " + fingerprint(c),
+		Data: e.name + " " + fingerprint(c), Chain: engine.CertificateRefs(a.chain),
 	}}
 	settings, err := loadConfig(rq.Storage)
 	if err != nil {
@@ -53,7 +56,7 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 // authResult is a verified client certificate and the entry that it matches.
 type authResult struct {
 	entry *entry
-	cert  *x509.Certificate
+	chain []*x509.Certificate // starts with the client's certificate
 	// ocspErr is the OCSP failure that was ignored because of ocsp_fail_open, if any.
 	ocspErr error
 }
@@ -61,30 +64,30 @@ type authResult struct {
 // authenticate verifies the client's certificate and its revocation status, and finds the entry that
 // matches it. If name is not empty, only that entry can match.
 func (m method) authenticate(ctx context.Context, rq *engine.Request, name string) (*authResult, error) {
-	e, chains, err := matchEntry(rq, name)
+	a, chains, err := matchEntry(rq, name)
 	if err != nil {
 		return nil, err
 	}
 	sent := rq.Client.TLS.PeerCertificates
-	ocspErr, err := m.checkOCSP(ctx, e, chains, sent, rq.Now.Time())
+	a.ocspErr, err = m.checkOCSP(ctx, a.entry, chains, sent, rq.Now.Time())
 	if err != nil {
 		return nil, err
 	}
-	return &authResult{e, sent[0], ocspErr}, nil
+	return a, nil
 }
 
 // ResolveRole implements engine.RoleResolver. The role is the entry that matches the certificate.
 func (method) ResolveRole(rq *engine.Request) string {
-	e, _, err := matchEntry(rq, nameOf(rq))
+	a, _, err := matchEntry(rq, nameOf(rq))
 	if err != nil {
 		return ""
 	}
-	return e.name
+	return a.entry.name
 }
 
 // matchEntry is authenticate without OCSP. The TLS handshake has already proven that the client
 // holds the private key.
-func matchEntry(rq *engine.Request, name string) (*entry, [][]*x509.Certificate, error) {
+func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certificate, error) {
 	switch {
 	case rq.Client.TLS == nil:
 		return nil, nil, errNoTLS
@@ -103,13 +106,32 @@ func matchEntry(rq *engine.Request, name string) (*entry, [][]*x509.Certificate,
 		return nil, nil, engine.Invalid("failed to verify client's certificate: %v", err)
 	}
 	chains = withoutRevoked(rq.Storage, chains)
-	i := slices.IndexFunc(all.entries, func(t *trustedEntry) bool {
-		return (name == "" || name == t.name) && t.matches(chains)
-	})
-	if i < 0 {
-		return nil, nil, errNoMatch
+	err = errNoMatch
+	for _, t := range all.entries {
+		for _, chain := range chains {
+			if name != "" && name != t.name || !t.matches(chain) {
+				continue
+			}
+			if err = t.checkOwnCertificates(rq, chain); err == nil {
+				return &authResult{entry: t.entry, chain: chain}, chains, nil
+			}
+		}
 	}
-	return all.entries[i].entry, chains, nil
+	return nil, nil, err
+}
+
+// checkOwnCertificates refuses a matching chain for what the PKI engine has done to its certificates.
+// An operator has chosen the certificate in the entry, so only the marks below it count.
+func (t *trustedEntry) checkOwnCertificates(rq *engine.Request, chain []*x509.Certificate) error {
+	if rq.ChainRevoked != nil && rq.ChainRevoked(engine.CertificateRefs(chain)) {
+		return engine.ErrCertificateRevoked
+	}
+	for _, c := range chain[:slices.IndexFunc(chain, t.contains)] {
+		if engine.SerialOf(c.SerialNumber).BarsLogin() {
+			return errNoLoginMark
+		}
+	}
+	return nil
 }
 
 // aliasOf returns the name of the certificate's holder. It falls back to the SANs and then to the
@@ -130,7 +152,8 @@ func fingerprint(c *x509.Certificate) string {
 // disable_binding is set, the client must also present the certificate of the login, and that
 // certificate must still match the entry.
 func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
-	name, loginFingerprint, _ := strings.Cut(rec.Login.Data, " ")
+	name, rest, _ := strings.Cut(rec.Login.Data, " ")
+	loginFingerprint, _, _ := strings.Cut(rest, " ") // the server appends Login.Chain
 	c, err := loadConfig(rq.Storage)
 	if err != nil {
 		return engine.RenewalTTLs{}, err
@@ -140,7 +163,7 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 		if err != nil {
 			return engine.RenewalTTLs{}, err
 		}
-		if fingerprint(a.cert) != loginFingerprint {
+		if fingerprint(a.chain[0]) != loginFingerprint {
 			return engine.RenewalTTLs{}, engine.Invalid(
 				"client identity during renewal not matching client identity used during login")
 		}

@@ -155,10 +155,8 @@ func (t *trustedEntry) contains(c *x509.Certificate) bool {
 	return slices.ContainsFunc(t.certs, c.Equal)
 }
 
-// matches reports whether one of the chains contains a certificate of the entry, and the client's
-// certificate satisfies the entry's constraints.
-func (t *trustedEntry) matches(chains [][]*x509.Certificate) bool {
-	return slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool {
-		return slices.ContainsFunc(chain, t.contains) && t.allows(chain[0])
-	})
+// matches reports whether the chain contains a certificate of the entry, and the client's certificate
+// satisfies the entry's constraints.
+func (t *trustedEntry) matches(chain []*x509.Certificate) bool {
+	return slices.ContainsFunc(chain, t.contains) && t.allows(chain[0])
 }

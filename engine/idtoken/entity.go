@@ -12,6 +12,9 @@ import (
 // token without a parent, and no other JWT has it.
 const AccessorClaim = "grove_accessor"
 
+// NoLoginClaim marks an identity token that must not log in at Grove.
+const NoLoginClaim = "grove_no_login"
+
 // OriginClaim holds the fsm.Machine.Origin of a JWT. Only those of release 0.5.0 and earlier lack it.
 const OriginClaim = "grove_origin"
 

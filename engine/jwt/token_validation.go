@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/tokengrove/grove/engine/idtoken"
 )
 
 // maxTime is the largest accepted time claim: the end of the year 9999 in Unix seconds.
@@ -52,6 +54,10 @@ func (c claims) text(name string) string {
 func (r *role) validateJWT(c claims, issuer string, now time.Time) error {
 	if issuer != "" && c.text("iss") != issuer {
 		return errors.New("invalid issuer (iss) claim")
+	}
+	if _, marked := c[idtoken.NoLoginClaim]; marked {
+		return errors.New("this identity token cannot log in, because the login would escape the limits of the " +
+			"token that has obtained it: request it with the token of a login")
 	}
 	if r.Bounds.Subject != "" && c.text("sub") != r.Bounds.Subject {
 		return errors.New("invalid subject (sub) claim")

@@ -25,6 +25,9 @@ const ephemeralTTL = time.Minute
 func issueLoginToken(
 	rq *request.Context, l *engine.Login, claim *request.EntityClaim, methods []string,
 ) (*wire.Response, error) {
+	if enginecall.ChainRevoked(rq, l.Chain) { // a barrier, OCSP or MFA may have followed the method's check
+		return nil, engine.ErrCertificateRevoked
+	}
 	rec, err := loginTokenRecord(rq, l)
 	if err != nil {
 		return nil, err
@@ -57,6 +60,7 @@ func finishServiceLogin(
 	if rec.Hash = rq.KeyResolver().TokenHash(id); m.Err != nil {
 		return nil, m.Err
 	}
+	rec.Login.Data = enginecall.LoginData(rq, l)
 	if len(rec.Meta) == 0 {
 		rec.Meta = nil
 	}
@@ -72,7 +76,28 @@ func finishServiceLogin(
 	if _, err := proposeLogin(rq, loginCommand(claim, c, l.CountedAs)); err != nil {
 		return nil, err
 	}
+	if err := confirmChain(rq, l, rec.Hash); err != nil {
+		return nil, err
+	}
 	return rs, nil
+}
+
+// confirmChain withholds a stored token if the revocation of its client certificate has overtaken the
+// login. Every token that a client receives therefore precedes that revocation in the log.
+func confirmChain(rq *request.Context, l *engine.Login, stored token.Hash) error {
+	if len(l.Chain) == 0 {
+		return nil
+	}
+	if err := rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
+		return apierror.AsUnavailable(err)
+	}
+	if !enginecall.ChainRevoked(rq, l.Chain) {
+		return nil
+	}
+	if _, err := rq.Node.Store.Propose(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: stored}}); err != nil {
+		rq.Node.Log.Warn("failed to revoke the token of a refused login; no client has received it", "error", err)
+	}
+	return engine.ErrCertificateRevoked
 }
 
 // loginTokenRecord builds the token record for a login, without hash, accessor and entity.

@@ -49,6 +49,9 @@ func callerClaims(
 	if err != nil {
 		return nil, err
 	}
+	if !rq.MayObtainLogin(true) {
+		claims[idtoken.NoLoginClaim] = true
+	}
 	rq.Node.Store.View(func(m *fsm.Machine) { claims[idtoken.OriginClaim] = m.Origin() })
 	if err := rq.AdmitUnloggedToken(); err != nil || !ofEntity {
 		return claims, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -21,18 +22,49 @@ var errOwnCredentials = apierror.New(http.StatusForbidden,
 // their own login. target runs under the lock of the state, and may be nil.
 func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entity, bool)) error {
 	c := &rq.Caller
-	confined := c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited()
 	switch {
-	case c.FromLogin() || !strings.HasPrefix(c.Path, TokenMount): // an adopted login has only its path
-	case c.Login.Entity == "" && c.Login.Creators == "" && c.Login.Issuers == "":
-	case rq.Auth.Decision.Sudo && !confined:
-	case (confined || c.Limits != "" || c.Role != "" && len(c.BoundCIDRs) > 0) && target != nil &&
-		rq.callerComesFrom(target):
+	case isLogin(c), !hasOwner(c):
+	case rq.Auth.Decision.Sudo && !isConfined(c):
+	case isLimited(c) && target != nil && rq.callerComesFrom(target):
 		return errOwnCredentials
-	case !rq.Node.TokenACL(c, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route)):
+	case rq.isGrantedByTemplate():
 		return errOwnCredentials
 	}
 	return nil
+}
+
+// MayObtainLogin is the rule of GuardCredentials for a certificate or a JWT that Grove signs. Such a
+// credential has other uses, so the request succeeds, and the credential is marked instead. Nobody knows yet
+// as whom it would log in, so a limited token obtains no login at all. asOwner says that the credential
+// names the caller's entity.
+func (rq *Context) MayObtainLogin(asOwner bool) bool {
+	switch c := &rq.Caller; {
+	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c):
+		return true
+	case isLimited(c):
+		return false
+	default:
+		return !hasOwner(c) || !asOwner && !rq.isGrantedByTemplate()
+	}
+}
+
+// isLogin includes an adopted login, which has only its path.
+func isLogin(c *token.Record) bool { return c.FromLogin() || !strings.HasPrefix(c.Path, TokenMount) }
+
+func hasOwner(c *token.Record) bool {
+	return c.Login.Entity != "" || c.Login.Creators != "" || c.Login.Issuers != ""
+}
+
+// isConfined reports whether a token has a limit that sudo does not lift.
+func isConfined(c *token.Record) bool { return c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited() }
+
+// isLimited also counts the rights of creators, and the addresses of a role.
+func isLimited(c *token.Record) bool {
+	return isConfined(c) || c.Limits != "" || c.Role != "" && len(c.BoundCIDRs) > 0
+}
+
+func (rq *Context) isGrantedByTemplate() bool {
+	return !rq.Node.TokenACL(&rq.Caller, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route))
 }
 
 // callerComesFrom includes the issuers of a detached token, because it has their limits too.

@@ -83,8 +83,9 @@ func (i *issuer) setCertificate(c *x509.Certificate) {
 
 // idOf derives an ID in the form of a UUID from DER values. An issuer that is deleted and imported
 // again therefore finds its revocations.
-func idOf(values ...[]byte) string {
-	h := sha256.Sum256(slices.Concat(values...))
+func idOf(values ...[]byte) string { return idOfDigest(sha256.Sum256(slices.Concat(values...))) }
+
+func idOfDigest(h [sha256.Size]byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:16])
 }
 

@@ -73,6 +73,7 @@ type draft struct {
 	signature signatureOptions
 	format    outputFormat
 	unstored  bool
+	noLogin   bool // the serial number gets engine.NoLoginMark
 	// strictEnd treats a CA like any other certificate if it would outlive its issuer.
 	strictEnd bool
 	warnings  []string
@@ -84,7 +85,7 @@ func (e *Engine) newDraft(rq *engine.Request, issuerRef string) (*draft, error) 
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{authority: a, signature: requestedSignature(rq)}
+	d := &draft{authority: a, signature: requestedSignature(rq), noLogin: barsLogin(rq, false)}
 	if d.format, err = requestedFormat(rq); err != nil {
 		return nil, err
 	}
@@ -108,6 +109,7 @@ func (d *draft) setNames(n *names, s subjectFields) error {
 
 // sign sets Raw to the certificate of a public key, signed by the issuer.
 func (d *draft) sign(ctx context.Context, rq *engine.Request, public crypto.PublicKey) error {
+	d.warnOfBarredLogin()
 	return d.signWith(ctx, rq, public, d.issuer.cert, d.issuer.key)
 }
 
@@ -141,7 +143,7 @@ func (d *draft) signWith(
 }
 
 // setSerial draws the serial number. That of a stored certificate has 6 bytes of the time before its
-// 112 random bits, so new certificates are neighbors in the indexes.
+// 112 random bits, so new certificates are neighbors in the indexes. A mark leaves 64 of them.
 func (d *draft) setSerial(random io.Reader, now time.Time) error {
 	serial := make([]byte, storedSerialBytes)
 	if d.unstored {
@@ -152,6 +154,9 @@ func (d *draft) setSerial(random io.Reader, now time.Time) error {
 	}
 	if !d.unstored {
 		copy(serial, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[2:])
+	}
+	if d.noLogin {
+		copy(serial[len(serial)-len(engine.NoLoginMark):], engine.NoLoginMark)
 	}
 	serial[0] = serial[0]&0x3f | 0x40 // positive, and of full length
 	d.SerialNumber = new(big.Int).SetBytes(serial)

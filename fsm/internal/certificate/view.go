@@ -60,6 +60,17 @@ func (v *View) ListedLen() int { return ordered.Weight(v.lists) }
 // Find returns a certificate, even if it has expired, or nil.
 func (v *View) Find(id ID) *Record { return ordered.At(v.byID, string(id)) }
 
+// Mounts yields the UUIDs of the mounts with certificates or issuers, also those of removed mounts.
+func (v *View) Mounts(yield func(uuid string) bool) {
+	for from, more := "", true; more; {
+		more = false
+		ordered.From(v.byID, from, func(_ string, c *Record) bool {
+			from, more = c.Mount()+"\x01", yield(c.Mount())
+			return false
+		})
+	}
+}
+
 // List returns the revocation list of an issuer.
 func (v *View) List(mount, issuer string) List {
 	return ordered.At(v.lists, string(IssuerID(mount, issuer)))

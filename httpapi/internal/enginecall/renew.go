@@ -47,6 +47,9 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 	if err != nil {
 		return nil, nil, Error(err)
 	}
+	if err := checkLoginChain(rq, rec); err != nil {
+		return nil, nil, err
+	}
 	c := Transaction(rq)
 	c.Renew = &fsm.Renewal{
 		Target: fsm.Target{Token: rec.Hash}, Increment: fields.Seconds("increment"), TTL: terms.TTL,
