@@ -1,6 +1,9 @@
 package audit
 
-import "github.com/tokengrove/grove/fsm"
+import (
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Entry is one line of an audit log. Field names and order match Vault's: the time comes first, and
 // the rest is alphabetical.
@@ -18,6 +21,7 @@ type Auth struct {
 	Accessor         string            `json:"accessor,omitempty"`
 	Budget           string            `json:"budget,omitempty"` // ID of the nearest token budget
 	ClientToken      string            `json:"client_token,omitempty"`
+	Creators         []string          `json:"creators,omitempty"` // the other entities for which the token counts
 	DisplayName      string            `json:"display_name,omitempty"`
 	EntityID         string            `json:"entity_id,omitempty"`
 	Groups           []string          `json:"groups,omitempty"`
@@ -27,6 +31,7 @@ type Auth struct {
 	Locks            []string          `json:"locks,omitempty"`
 	Metadata         map[string]string `json:"metadata,omitempty"`
 	NumUses          uint32            `json:"num_uses,omitempty"`
+	Origin           token.Trail       `json:"origin,omitempty"`
 	Owner            string            `json:"owner,omitempty"`
 	Policies         []string          `json:"policies,omitempty"`
 	PolicyResults    *PolicyResults    `json:"policy_results,omitempty"`
@@ -199,7 +204,7 @@ func (a *Auth) short() *Auth {
 	}
 	s := &Auth{
 		Accessor: a.Accessor, ClientToken: a.ClientToken, EntityID: a.EntityID, NumUses: a.NumUses,
-		RemainingUses: a.RemainingUses, Issue: a.Issue,
+		RemainingUses: a.RemainingUses, Issue: a.Issue, Creators: a.Creators, Origin: a.Origin,
 	}
 	s.Metadata = map[string]string{"left_out": "display name, metadata and policies: they are too long for this device"}
 	if a.PolicyResults != nil {

@@ -132,6 +132,7 @@ func (w *Writer) login(k byte, l *token.Login) {
 	w.Text(45, l.Issuers)
 	w.Text(46, string(l.Account))
 	w.Bool(47, l.Bound)
+	w.Text(48, string(l.Origin))
 	w.EndMap(outer)
 }
 
@@ -154,6 +155,8 @@ func (r *Reader) login(l *token.Login) {
 			l.Account = token.PackedAccount(r.Text())
 		case 47:
 			l.Bound = r.Bool()
+		case 48:
+			l.Origin = token.Origin(r.Text())
 		default:
 			r.ok = false
 		}

@@ -30,6 +30,9 @@ type Login struct {
 	// Bound marks a token without an entity that is refused while one of its Creators is not active.
 	// The orphans of earlier releases lack the mark, and depend on a switch.
 	Bound bool `cbor:"47,keyasint,omitempty"`
+	// Origin has the credentials that led to the token. It is empty if the parent tells them, and for a
+	// login with a credential that Grove has not issued.
+	Origin Origin `cbor:"48,keyasint,omitempty"`
 }
 
 // IsZero reports whether the token has neither a login nor an entity.

@@ -77,7 +77,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Record]():     {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName"},
 	reflect.TypeFor[core.BatchToken]():  {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
 
-	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound"},
+	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
 	reflect.TypeFor[site.ArchiveConfig](): {"Drills"},
 	reflect.TypeFor[site.Schedule]():      {"S3"},
