@@ -331,6 +331,28 @@ const (
 	WritePut                 = core.WritePut
 )
 
+// UndoVersion is the cluster version from which a request can be undone.
+const UndoVersion = core.UndoVersion
+
+// The description of a destructive request.
+type (
+	RequestNote    = core.RequestNote
+	RequestSubject = core.RequestSubject
+)
+
+// The values of RequestSubject.
+const (
+	EndsCaller      = core.EndsCaller
+	EndsTokens      = core.EndsTokens
+	EndsLeases      = core.EndsLeases
+	EndsRule        = core.EndsRule
+	EndsSecrets     = core.EndsSecrets
+	EndsObject      = core.EndsObject
+	EndsMount       = core.EndsMount
+	EndsOther       = core.EndsOther
+	EndsRuleVersion = core.EndsRuleVersion
+)
+
 // The errors of package [core]; see `go doc ./fsm/internal/core NAME`.
 var (
 	ErrClusterVersion = core.ErrClusterVersion

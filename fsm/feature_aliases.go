@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
@@ -93,6 +94,12 @@ const (
 	UnknownAge         = members.UnknownAge
 	UnknownJoinToken   = members.UnknownJoinToken
 	Voter              = members.Voter
+)
+
+// The types of package journal.
+type (
+	Journal      = journal.Journal
+	JournalEntry = journal.Entry
 )
 
 // The types of package [site]; see `go doc ./fsm/internal/feature/site NAME`.

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
@@ -40,6 +41,7 @@ var features = []core.Feature{
 	entity.Feature,
 	customer.Feature,
 	holder.Feature,
+	journal.Feature,
 	recovery.Feature,
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
+	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
@@ -44,6 +45,9 @@ func (m *Machine) SuspectsOf(rec *token.Record) token.Instant {
 
 // IsSuspect reports whether an adopted token is suspended, or will be by the end of the adoption.
 func (m *Machine) IsSuspect(rec *token.Record) bool { return adoption.IsSuspect(m.core, rec) }
+
+// Journal returns the recent destructive requests.
+func (m *Machine) Journal() Journal { return *journal.Of(m.core) }
 
 // ImportedKeys returns the keys that were ever imported.
 func (m *Machine) ImportedKeys() imported.Set { return apikey.ImportedKeys(m.core) }

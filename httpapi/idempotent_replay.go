@@ -75,6 +75,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	if old.Result.Caller != nil {
 		rq.Caller = *old.Result.Caller
 	}
+	rq.OfferUndoAgain()
 	rs, err = showReplay(rq, rt, &old.Result)
 	return rs, true, err
 }

@@ -36,6 +36,11 @@ func recordedPath(rq *request.Context) string {
 	return (&tokenMask{rq: rq}).text(rq.Path)
 }
 
+// maskTokens implements request.Node.MaskTokens. It also goes by the form, because a dead token may return.
+func maskTokens(rq *request.Context, text string) string {
+	return string(token.ReplaceIDs([]byte((&tokenMask{rq: rq}).text(text)), func(token.ID) string { return maskedToken }))
+}
+
 func isLiveToken(rq *request.Context, segment string) bool {
 	if rq.State.Now == 0 { // the request was refused before it read the state
 		rq.Node.Store.View(rq.ReadClock)

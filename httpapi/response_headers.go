@@ -28,10 +28,26 @@ func writeHeaders(w http.ResponseWriter, rq *request.Context) {
 	if rq.Outcome.RevokedTokens > 0 {
 		w.Header().Set("X-Grove-Revoked", strconv.FormatUint(rq.Outcome.RevokedTokens, 10))
 	}
+	writeUndoHeaders(w, rq)
 	if rq.Idempotency != nil && rq.Idempotency.Replayed {
 		w.Header().Set("Idempotency-Replayed", "true")
 	}
 	if rq.State.Staleness >= 0 {
 		w.Header().Set("X-Grove-Age-Ms", strconv.FormatInt(rq.State.Staleness.Milliseconds(), 10))
+	}
+}
+
+// writeUndoHeaders tells how a destructive request can be undone. A dry run tells only that there is no archive,
+// so that a client can say so before it asks for a confirmation.
+func writeUndoHeaders(w http.ResponseWriter, rq *request.Context) {
+	state := rq.Outcome.Undo
+	if rq.Input.Data["dry_run"] == true && rq.Auth.Decision.Allowed && !rq.Node.Archives() {
+		state = wire.UndoNoArchive
+	}
+	if state == "" {
+		return
+	}
+	if w.Header().Set(wire.UndoHeader, string(state)); state != wire.UndoNoArchive {
+		w.Header().Set(wire.RequestIDHeader, rq.ID())
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/journalapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
@@ -41,6 +42,7 @@ func routeTable(
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, tokenapi.BudgetRoutes()...)
+	routes = append(routes, journalapi.Routes()...)
 	routes = append(routes, customerapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, certificateapi.Routes()...)

@@ -112,6 +112,7 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
+	node.MaskTokens = maskTokens
 	node.LintRoutes = request.DescribeRoutes(routes)
 	ro.register(routes, cluster.Metrics)
 	if cfg.Audit != nil {

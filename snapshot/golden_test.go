@@ -90,6 +90,7 @@ func writeFixtures(t *testing.T) {
 
 		"token-controls":  sampleTokenControls(t),
 		"keys":            sampleKeys(t),
+		"journal":         sampleJournal(t),
 		"adoption-hold":   sampleAdoptionHold(t),
 		"suspension":      sampleSuspension(t),
 		"identities":      sampleIdentities(t),

@@ -329,6 +329,18 @@ func sampleCustomers(t testing.TB) *fsm.Machine {
 	return b.machine
 }
 
+// sampleJournal makes a machine with one destructive request.
+func sampleJournal(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.UndoVersion)
+	c, err := fsm.NewForRequest("request", &fsm.RevokeToken{Target: fsm.Target{Token: b.caller().Token}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Note = &fsm.RequestNote{Subject: fsm.EndsTokens, Action: "revoke", Caller: "a", CallerName: "amy", Holder: 7, Sudo: true}
+	b.applyEach(c)
+	return b.machine
+}
+
 // sampleArchive makes the machine of a standby that follows an archive in S3.
 func sampleArchive(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, fsm.ArchiveVersion)

@@ -140,6 +140,8 @@ type Outcome struct {
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
 	// EngineMemo outlasts the attempts at the request.
 	EngineMemo engine.Memo
+	// Undo is "" unless the request has ended something.
+	Undo wire.UndoState
 
 	// RateLimited reports that a rate limit quota has refused the request, which is not charged.
 	RateLimited     bool

@@ -96,6 +96,8 @@ type Node struct {
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
+	// MaskTokens replaces the tokens in a text that is stored in clear.
+	MaskTokens func(rq *Context, text string) string
 
 	acls           aclCache
 	memoryRefusals atomic.Uint64

@@ -61,7 +61,7 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	if err := rq.Wrapper().pay(c); err != nil {
 		return fsm.Result{}, err
 	}
-	needsID := rq.needsID(c)
+	inner, ends := c, rq.destructionOf(c)
 	c, err := rq.withBatchToken(c)
 	if err != nil {
 		return fsm.Result{}, err
@@ -75,10 +75,8 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if needsID {
-		if c, err = fsm.NewForRequest(rq.ID(), c); err != nil {
-			return fsm.Result{}, err
-		}
+	if c, err = rq.withRequestID(c, inner, ends); err != nil {
+		return fsm.Result{}, err
 	}
 	r, err := rq.proposeAsIs(c)
 	switch {
@@ -98,16 +96,11 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 		}
 	}
 	rq.Outcome.Decided, rq.Outcome.Index = true, r.Index
+	rq.offerUndo(c, ends, &r)
 	if wrapped != nil {
 		wrapped.info.CreationTime = r.At.Time()
 	}
 	return r, r.Err()
-}
-
-// needsID reports whether the log must tell the request of c. The audit records of dead tokens name it,
-// and a restore from an archive finds its moment by it.
-func (rq *Context) needsID(c fsm.Command) bool {
-	return rq.IsAudited() && (fsm.RevokesOtherTokens(c) || rq.Node.Archives())
 }
 
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
@@ -116,9 +109,10 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 	if err := rq.Meter().checkCommandCost(c); err != nil {
 		return fsm.Result{}, err
 	}
+	inner, ends := c, rq.destructionOf(c)
 	c, err := rq.withBatchToken(c)
-	if err == nil && rq.IsAudited() && rq.Node.Archives() {
-		c, err = fsm.NewForRequest(rq.ID(), c)
+	if err == nil {
+		c, err = rq.withRequestID(c, inner, ends)
 	}
 	if err != nil {
 		return fsm.Result{}, err
@@ -130,6 +124,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
+	rq.offerUndo(c, ends, &r)
 	return r, cmp.Or(rq.Meter().budgetError(&r), r.Err())
 }
 

@@ -10,6 +10,7 @@ import (
 // featureImports lists the features of the state machine that a feature may import.
 var featureImports = map[string][]string{
 	"site":     {"members"},
+	"journal":  {"kvstore"},
 	"search":   {"tokenusage", "leases"},
 	"notice":   {"leases", "search"},
 	"entity":   {"loginmfa", "leases", "search"},

@@ -91,6 +91,8 @@ type ForRequest struct {
 	Request string `cbor:"1,keyasint"`
 	Inner   Kind   `cbor:"2,keyasint"`
 	Body    []byte `cbor:"3,keyasint"`
+	// Note is set for a destructive request. Since UndoVersion.
+	Note *RequestNote `cbor:"4,keyasint,omitempty"`
 
 	command Command // the decoded Inner and Body
 }
@@ -118,5 +120,17 @@ func (c *ForRequest) AfterDecode(decode InnerDecoder) (err error) {
 func (c *ForRequest) Apply(m *Machine, _ *ApplyContext) Result {
 	m.Tokens.Forest.AttributeTo(c.Request)
 	defer m.Tokens.Forest.AttributeTo("")
-	return m.ApplyCommand(c.command)
+	var applied []func()
+	if c.Note != nil && m.Meta.Supports(UndoVersion) {
+		for _, hook := range m.Hooks.NotedRequest {
+			applied = append(applied, hook(m, c))
+		}
+	}
+	r := m.ApplyCommand(c.command)
+	if r.Code == 0 && !r.Stale {
+		for _, f := range applied {
+			f()
+		}
+	}
+	return r
 }

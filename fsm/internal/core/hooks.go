@@ -38,6 +38,8 @@ type Hooks struct {
 	RevokingUnknown Hook[func(*Machine, Target)]
 	RevokingMatches Hook[func(*Machine, RecentRevocation)]           // the tokens of a path or a filter
 	RevokingPrefix  Hook[func(m *Machine, path string, forced bool)] // all that was issued there
+	// NotedRequest precedes a request with a note. Its result is called if the request succeeds.
+	NotedRequest Hook[func(*Machine, *ForRequest) (applied func())]
 	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
 	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
 

@@ -82,6 +82,8 @@ intro: |
   |---|---|
   | `X-Vault-Index`, `X-Grove-Index` | The log index of the write. |
   | `X-Grove-Age-Ms` | The age of the state that answered a stale read, in milliseconds. |
+  | `X-Grove-Request-Id` | The ID of a destructive request in a cluster with an archive, for an [undo](../undo.md). |
+  | `X-Grove-Undo` | After a destructive request, one of `available`, `restore-only` and `no-archive`. A dry run can have only the last one. |
   | `X-Grove-Revoked` | The number of tokens that a revocation selected. Their descendants end too, but are not counted. If a prefix covers very many source paths, only the first ones count. |
   | `X-Grove-Warning` | A warning about a write whose status stays 204 for Vault's clients: a role or user names a policy that does not exist, a deleted policy was in use, or parameters were sent in the query of a write or in the body of a `DELETE`. |
   | `Idempotency-Replayed` | It is `true` if the response is the stored one of an earlier request. |

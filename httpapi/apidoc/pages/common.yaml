@@ -26,6 +26,7 @@ pages:
   - unseal
   - backup
   - archive
+  - undo
   - point-in-time
   - quotas
   - migration

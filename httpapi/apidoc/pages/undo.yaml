@@ -1,0 +1,32 @@
+title: Undo
+summary: List the recent destructive requests, and undo one of them.
+intro: |
+  The [guide](../undo.md) shows these routes at work. They need the [archive](../archive.md) and cluster
+  version 8. The response to a destructive request has its ID in the header `X-Grove-Request-Id`.
+routes:
+  - route: GET sys/grove/undo
+    summary: Lists the recent destructive requests.
+    description: If more requests match than `limit` allows, the list prefers the newest ones of each kind,
+      size and holder, so that routine does not hide a rare request.
+    parameters:
+      limit: The largest number of requests, up to 1,000. The default is 100.
+      search: Lists only the requests whose ID, caller or action contains this text, in any letter case.
+    data:
+      archive: (boolean) Whether the cluster has an archive. Without one, the list is empty.
+      requests: (list of destructive_request) The requests, newest first.
+      total: (integer) The number of all requests that match.
+
+objects:
+  - name: destructive_request
+    summary: A request that has ended something.
+    fields:
+      id: (string) The ID of the request, which is also `request.id` in its audit records.
+      time: (time) The time of its log entry.
+      caller: (string) The accessor of its token. It is empty for a batch token.
+      caller_name: (string) The display name of that token.
+      action: (string) What the request has done, in words.
+      tokens: (integer) The tokens that it has ended.
+      more_tokens: (boolean) Whether `tokens` may omit descendants.
+      secrets: (integer) The KV secrets that it has erased with all their versions.
+      undo: (string) One of `available`, `undone` and `restore-only`.
+      undone_time: (time or null) The time of its undo.
