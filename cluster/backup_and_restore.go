@@ -33,6 +33,11 @@ func (n *Node) RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fsm.R
 	return n.backup.RestoreMoment(ctx, ask)
 }
 
+// Undo copies what one request has ended from the cluster's archive into the present state.
+func (n *Node) Undo(ctx context.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
+	return n.backup.Undo(ctx, ask)
+}
+
 // ReadMoment calls read with the state at a moment of the cluster's archive.
 func (n *Node) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error {
 	return n.backup.ReadMoment(ctx, ask, read)

@@ -29,6 +29,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -224,6 +225,30 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{customer.KindDeleteCustomer, func(c *largeState) core.Command {
 		return &customer.DeleteCustomer{Caller: c.As(c.Root), ID: 1, Name: "acme"}
+	}},
+	{undo.KindBeginUndo, func(*largeState) core.Command { return &undo.BeginUndo{} }},
+	{undo.KindUndoStep, func(c *largeState) core.Command {
+		step, _ := undo.NewUndoStep(undo.Basis{Seen: c.M.StateVersion()}, nil, &core.Tick{})
+		return step
+	}},
+	{undo.KindReturnTokens, func(c *largeState) core.Command {
+		step := &undo.ReturnTokens{Basis: undo.Basis{Seen: c.M.StateVersion()}}
+		for i, name := range fsmtest.Numbered("returned", undo.MaxStepTokens) {
+			step.Tokens = append(step.Tokens, undo.ReturningToken{Record: token.Record{
+				Hash: fsmtest.NthHash(9*fsmtest.Million + i), Accessor: token.Accessor(name), Type: token.Service, Path: "auth/returned/" + name,
+			}})
+		}
+		return step
+	}},
+	{undo.KindFinishUndo, func(c *largeState) core.Command {
+		c.ApplyEntry(&core.RevokePrefix{Prefix: "auth/returned"})
+		return &undo.FinishUndo{Request: "r"}
+	}},
+	{undo.KindReturnCustomer, func(c *largeState) core.Command {
+		a, _ := c.M.TokenBudgets().Account(2, 0)
+		deleted := &undo.ReturnCustomer{Budget: a.Budget, Plan: "pro"}
+		deleted.Customer.ID, deleted.Customer.Name = 1, "acme"
+		return deleted
 	}},
 	{core.KindRenewToken, func(c *largeState) core.Command {
 		return &core.RenewToken{Caller: c.As(c.Root), Target: core.Target{Token: fsmtest.NthHash(1)}, DefaultTTL: time.Hour, MaxTTL: 2 * time.Hour}

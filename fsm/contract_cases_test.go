@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest/toy"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -52,6 +53,7 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.changes("header.At", &Tick{}).exception = exceptLatest
 
 	s.addWrappers(t)
+	s.addUndo(t)
 	for _, add := range []func(){
 		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
 		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys,
@@ -61,6 +63,25 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.grants("passes", &toy.PutPass{Mount: "db/"}, &toy.DeletePass{Mount: "db/"})
 	s.takes("passes", &toy.PutPass{Mount: "db/"}, &DisableMount{Path: "db/"})
 	return base, s.cases
+}
+
+func (s *contractTable) addUndo(t *testing.T) {
+	basis := undo.Basis{Run: "run"}
+	basis.Seen.Index = 100 // after all commands
+	step, err := undo.NewUndoStep(basis, nil, &PutRole{Role: role.Role{Name: "r"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.changes("undo_watch", &BeginUndo{}).exception = []contractWay{wayAtPrimary} // no plan outlasts a promotion
+	s.changes("undone_requests", &FinishUndo{Request: "r"})
+	s.grants("roles", &BeginUndo{}, step, &DeleteRole{Name: "r"})
+	s.add(effectGivesAgain, "tokens.Record.Accessor", &BeginUndo{}, s.create("a", ""), &RevokeToken{Target: Target{Accessor: "a"}},
+		&ReturnTokens{Basis: basis, Ended: s.soon, Tokens: []undo.ReturningToken{{Record: s.record("a")}}})
+
+	s.add(effectGivesAgain, "customers.Name", &PutPlan{Name: "p"}, &PutCustomer{ID: 7, Name: "c", Plan: "p"},
+		&DeleteCustomer{ID: 7, Name: "c"}, &undo.ReturnCustomer{
+			Customer: budget.Customer{ID: 7, Name: "c"}, Budget: budget.Budget{RefillAt: budget.Monthly.After(s.soon)}, Plan: "p",
+		})
 }
 
 func (s *contractTable) add(effect contractEffect, probe string, log ...Command) *contractCase {

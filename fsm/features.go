@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 )
 
@@ -43,6 +44,7 @@ var features = []core.Feature{
 	holder.Feature,
 	journal.Feature,
 	recovery.Feature,
+	undo.Feature,
 }
 
 var registry = core.NewRegistry(features...)

@@ -1,9 +1,29 @@
 package fsm
 
-import "github.com/tokengrove/grove/fsm/internal/restore"
+import (
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+)
 
 // The types of an undo.
 type (
-	UndoReport = restore.UndoReport
-	UndoGroup  = restore.UndoGroup
+	Undo        = undo.Undo
+	UndoRequest = undo.Request
+	UndoCluster = undo.Cluster
+	BrokenLog   = undo.BrokenLog
+	UndoReport  = restore.UndoReport
+	UndoGroup   = restore.UndoGroup
+
+	BeginUndo    = undo.BeginUndo
+	FinishUndo   = undo.FinishUndo
+	ReturnTokens = undo.ReturnTokens
 )
+
+// NewUndo observes history, a private machine before the first entry of the request. undone comes from
+// UndoneRequests of the present state.
+func NewUndo(history *Machine, ask UndoRequest, undone []string) (*Undo, error) {
+	return undo.New(history.core, ask, undone)
+}
+
+// UndoneRequests returns the IDs of the last undone requests. They must not be modified.
+func (m *Machine) UndoneRequests() []string { return *undo.Undone(m.core) }

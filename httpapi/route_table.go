@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
+	"github.com/tokengrove/grove/httpapi/internal/undoapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/mfaapi"
@@ -43,6 +44,7 @@ func routeTable(
 	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, tokenapi.BudgetRoutes()...)
 	routes = append(routes, journalapi.Routes()...)
+	routes = append(routes, undoapi.Routes()...)
 	routes = append(routes, customerapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
 	routes = append(routes, certificateapi.Routes()...)

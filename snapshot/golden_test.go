@@ -88,6 +88,7 @@ func writeFixtures(t *testing.T) {
 		"restored":   sampleRestored(t),
 		"burials":    samplePendingDeaths(t).machine,
 
+		"undo":            sampleUndo(t),
 		"token-controls":  sampleTokenControls(t),
 		"keys":            sampleKeys(t),
 		"journal":         sampleJournal(t),

@@ -329,6 +329,14 @@ func sampleCustomers(t testing.TB) *fsm.Machine {
 	return b.machine
 }
 
+// sampleUndo makes a machine that has seen two revocations during an undo.
+func sampleUndo(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.UndoVersion)
+	b.applyEach(&fsm.BeginUndo{}, &fsm.RevokeToken{Target: fsm.Target{Accessor: "gone"}},
+		&fsm.RevokeByFilter{Filter: `meta.team == "gone"`, Dialect: b.machine.FilterDialect()}, &fsm.FinishUndo{Request: "request"})
+	return b.machine
+}
+
 // sampleJournal makes a machine with one destructive request.
 func sampleJournal(t testing.TB) *fsm.Machine {
 	b := sampleAt(t, fsm.UndoVersion)

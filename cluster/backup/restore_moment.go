@@ -55,14 +55,8 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	// A restore is urgent, and other tokens than root tokens can start drills and dry runs.
-	if interrupt := svc.interruptDrill.Load(); interrupt != nil {
-		(*interrupt)()
-	}
-	select {
-	case svc.previewSem <- struct{}{}:
-	case <-ctx.Done():
-		return nil, refusal(errSecondState)
+	if err := svc.acquireReplay(ctx); err != nil {
+		return nil, refusal(err)
 	}
 	defer svc.previewSem.Release()
 	r, present, err := svc.replayToPresent(ctx, ask.ArchiveRewind)

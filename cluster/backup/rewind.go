@@ -47,8 +47,22 @@ func (svc *Service) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read 
 	return read(r.rewind)
 }
 
+// acquireReplay waits for previewSem. It serves urgent work, and so interrupts a drill, which less trusted
+// tokens can start.
+func (svc *Service) acquireReplay(ctx context.Context) error {
+	if interrupt := svc.interruptDrill.Load(); interrupt != nil {
+		(*interrupt)()
+	}
+	select {
+	case svc.previewSem <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return errSecondState
+	}
+}
+
 var errSecondState = fsm.Errorf(fsm.Unavailable,
-	"a restore, a dry run, a recovery or a drill is running on this node: try again when it has finished")
+	"a restore, a dry run, a recovery, an undo or a drill is running on this node: try again when it has finished")
 
 // replayToPresent returns a finished replay, and a state of this node that it includes.
 func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) (*replay, *fsm.Frozen, error) {
@@ -93,7 +107,7 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity, layouts sto
 	p := r.ask.Point
 	target := archive.Target{Timeline: p.Timeline, Index: p.Index, At: p.At}
 	if p.Before != "" {
-		if target, err = r.findRequest(ctx); err != nil {
+		if target, err = r.findMoment(ctx); err != nil {
 			return err
 		}
 	}
@@ -118,18 +132,24 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity, layouts sto
 	return nil
 }
 
-// findRequest returns the moment before the first entry with a command of the request.
-func (r *replay) findRequest(ctx context.Context) (archive.Target, error) {
+// findMoment returns the moment before the first entry with a command of the request.
+func (r *replay) findMoment(ctx context.Context) (archive.Target, error) {
 	id := r.ask.Point.Before
-	at, found, err := r.archive.FindFirst(ctx, r.ask.Point.Timeline, requestSpan, func(e archive.Entry) bool {
-		return bytes.Contains(e.Data, []byte(id)) && fsm.EntryHasRequest(e.Data, id)
-	})
+	target, found, err := findRequest(ctx, r.archive, r.ask.Point.Timeline, id)
 	if err == nil && !found {
 		err = fsm.Errorf(fsm.Invalid, "the archive has no write of the request %.80q: "+
 			"it must be the request.id of an audit record, and that request must have changed something "+
 			"while the archive was enabled", id)
 	}
-	return archive.Target{Timeline: at.Timeline, Index: at.Index - 1}, err
+	return target, err
+}
+
+// findRequest searches one timeline or, with 0, all.
+func findRequest(ctx context.Context, a *archive.Archive, timeline uint32, id string) (archive.Target, bool, error) {
+	at, found, err := a.FindFirst(ctx, timeline, requestSpan, func(e archive.Entry) bool {
+		return bytes.Contains(e.Data, []byte(id)) && fsm.EntryHasRequest(e.Data, id)
+	})
+	return archive.Target{Timeline: at.Timeline, Index: at.Index - 1}, found, err
 }
 
 // catchUp applies the rest of the archive, through all later timelines.

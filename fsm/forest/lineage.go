@@ -1,6 +1,7 @@
 package forest
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -57,6 +58,12 @@ func (c *LiveView) end(n *node) token.Instant {
 // End returns the real end of a token: the earliest deadline of it and its ancestors, 0 if none has
 // one.
 func (c *LiveView) End(r Ref) token.Instant { return c.end(c.nodes.at(uint32(r))) }
+
+// SortByCreation sorts tokens in place, so that parents precede their children, and returns them.
+func (z *Frozen) SortByCreation(refs []Ref) []Ref {
+	slices.SortFunc(refs, func(a, b Ref) int { return cmp.Compare(z.nodes.at(uint32(a)).seq, z.nodes.at(uint32(b)).seq) })
+	return refs
+}
 
 // Depth returns the number of ancestors of a token.
 func (c *LiveView) Depth(r Ref) int {

@@ -21,6 +21,13 @@ type TokenSet struct {
 	pages []refSet // nil if a page has no member
 	// nextSeq tells the members from later tokens that reuse their slots.
 	nextSeq uint64
+	late    []uint64 // the ascending creation numbers of members that were added later; only appended to
+}
+
+// Covering returns a lock that also covers t, the newest token. It replaces l.
+func (l Lock) Covering(t Token) Lock {
+	l.Covered.late = append(l.Covered.late, t.forest.nodes.get(t.ref).seq)
+	return l
 }
 
 // TokenSet returns the members of a revocation that was selected in a LiveView of f.
@@ -44,11 +51,20 @@ func (s *TokenSet) word(first Ref) uint64 {
 	return 0
 }
 
-func (s *TokenSet) has(r Ref, n *node) bool { return n.seq < s.nextSeq && s.word(r)&(1<<(r%64)) != 0 }
+func (s *TokenSet) has(r Ref, n *node) bool {
+	if n.seq < s.nextSeq {
+		return s.word(r)&(1<<(r%64)) != 0
+	}
+	_, found := slices.BinarySearch(s.late, n.seq)
+	return found
+}
 
 // among returns the members among the candidates of a block.
 func (s *TokenSet) among(b block, candidates uint64) uint64 {
-	return b.where(candidates&s.word(b.first), s.has)
+	if len(s.late) == 0 {
+		candidates &= s.word(b.first)
+	}
+	return b.where(candidates, s.has)
 }
 
 // Covers reports whether r is one of the covered tokens of a lock.

@@ -18,6 +18,11 @@ func (t Token) Hash() token.Hash { return t.forest.nodes.detail(t.ref).hash }
 // Deadline returns the token's own deadline, 0 if it has none.
 func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).deadline }
 
+// IsLate reports whether the token was inserted after the first n ones, and created by the given time.
+func (t Token) IsLate(n uint64, createdBy token.Instant) bool {
+	return t.forest.nodes.get(t.ref).seq > n && t.forest.nodes.detail(t.ref).terms.created <= createdBy
+}
+
 // UseLimited reports whether the token was created with a number of uses.
 func (t Token) UseLimited() bool { return t.forest.nodes.get(t.ref).flags.limited }
 

@@ -208,6 +208,7 @@ const (
 	ScheduleNotFound            Reason = 931
 	S3Unsupported               Reason = 1230
 	InvalidS3Target             Reason = 1231
+	UndoUnsupported             Reason = 1800
 	ArchiveUnsupported          Reason = 1232
 	InvalidArchive              Reason = 1233
 	ArchiveInterval             Reason = 1234

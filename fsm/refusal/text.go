@@ -281,6 +281,7 @@ var texts = map[Reason]string{
 	ScheduleFilePrefix: "file_prefix %q: a name without slashes, *, ? and [ is needed",
 	TooManySchedules:   "there are %d configurations of automatic snapshots: delete one first",
 	S3Unsupported:      "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
+	UndoUnsupported:    "an undo needs cluster version %d: finish the upgrade of all servers first",
 	ArchiveUnsupported: "an archive needs cluster version %d: finish the upgrade of all servers first",
 	InvalidArchive: "an archive needs a folder or a bucket, texts of at most %d bytes, " +
 		"and a certificate, credentials and keys of at most %d bytes",

@@ -158,7 +158,7 @@ func (a *ACL) ruleFor(path string, list bool) match {
 		return m
 	}
 	if !folder {
-		return a.findWildcard(path, templates)
+		return a.findWildcard(path, templates).ifNamed(path)
 	}
 	if m := a.findExact(bare, templates[withSlash:]); m.permission != nil {
 		return m

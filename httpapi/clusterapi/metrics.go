@@ -44,6 +44,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	gauge(metric.Groups, float64(f.Groups))
 	collectMemoryMetrics(n, yield)
 	collectDelegationMetrics(n, yield)
+	collectUndoMetrics(&n.Undos, yield)
 	collectTokenBudgetMetrics(n, yield)
 	collectMFAMetrics(n, yield)
 	collectKeyMetrics(n, yield)

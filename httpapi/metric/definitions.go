@@ -92,6 +92,8 @@ const (
 	MemoryUsed
 	MemoryByArea
 	MemoryRefusals
+	Undos
+	UndoneThings
 	LimitRefusals
 	AncestorsEnforced
 	SwitchEnforced
@@ -525,6 +527,14 @@ var definitions = [numberOfIDs]Definition{
 	MemoryByArea: {
 		Name: "grove_memory_area_bytes", Type: Gauge, Labels: []string{"area"},
 		Help: "Used memory by area of the state.",
+	},
+	Undos: {
+		Name: "grove_undos_total", Type: Counter, Labels: []string{"result"},
+		Help: "Undos that this node has run, without dry runs. The result is finished or failed.",
+	},
+	UndoneThings: {
+		Name: "grove_undo_things_total", Type: Counter, Labels: []string{"verdict"},
+		Help: "Tokens and objects in the undos of this node. The verdict is returned or stays_away.",
 	},
 	LimitRefusals: {
 		Name: "grove_token_limit_refusals_total", Type: Counter,

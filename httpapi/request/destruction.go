@@ -44,7 +44,7 @@ func (rq *Context) destructionOf(c fsm.Command) destruction {
 		return destruction{fsm.EndsRule, "delete policy", c.Name}
 	case *fsm.DeleteRole:
 		return destruction{fsm.EndsRule, "delete token role", c.Name}
-	case *fsm.DeleteRateQuota, *fsm.DeleteLeaseQuota:
+	case *fsm.DeleteRateQuota, *fsm.DeleteLeaseQuota, *fsm.DeleteCustomer:
 		return destruction{fsm.EndsRule, "delete", rq.Path}
 	case *fsm.PutPolicy, *fsm.PutRole:
 		return rq.ruleDestruction(c)
@@ -70,7 +70,7 @@ func (rq *Context) destructionOf(c fsm.Command) destruction {
 	case *fsm.MoveMount:
 		return destruction{fsm.EndsOther, "move mount", c.From}
 	case *fsm.DeleteEntities, *fsm.PruneEntities, *fsm.DeleteEntityAlias, *fsm.DeleteGroup, *fsm.DeleteGroupAlias,
-		*fsm.DeleteCustomer, *fsm.DeletePlan, *fsm.DeleteMFAMethod, *fsm.DeleteMFAEnforcement, *fsm.DeleteNotice:
+		*fsm.DeletePlan, *fsm.DeleteMFAMethod, *fsm.DeleteMFAEnforcement, *fsm.DeleteNotice:
 		return destruction{fsm.EndsOther, "delete", rq.Path}
 	case *fsm.PutSetting:
 		if rq.Op == acl.Delete {

@@ -49,6 +49,12 @@ type Keys interface {
 	Check() error
 }
 
+// Undoer is a History that can undo single requests.
+type Undoer interface {
+	// Undo brings back what a request has ended. It can be repeated after any error.
+	Undo(ctx context.Context, ask fsm.UndoRequest) (fsm.UndoReport, error)
+}
+
 // History reads earlier states from an archive. Its errors are *fsm.Error.
 type History interface {
 	// ReadMoment calls read with the finished Rewind. A node holds one such state at a time.
@@ -98,6 +104,9 @@ type Node struct {
 	KeyCounts          KeyCounts
 	// MaskTokens replaces the tokens in a text that is stored in clear.
 	MaskTokens func(rq *Context, text string) string
+
+	// Undos counts the undos of this node.
+	Undos UndoCounts
 
 	acls           aclCache
 	memoryRefusals atomic.Uint64

@@ -11,6 +11,7 @@ import (
 var featureImports = map[string][]string{
 	"site":     {"members"},
 	"journal":  {"kvstore"},
+	"undo":     {"adoption", "wrapping", "leases", "search", "entity", "customer", "holder", "recovery", "journal"},
 	"search":   {"tokenusage", "leases"},
 	"notice":   {"leases", "search"},
 	"entity":   {"loginmfa", "leases", "search"},

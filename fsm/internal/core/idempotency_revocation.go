@@ -29,7 +29,7 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 	var selected []token.Hash
 	for _, u := range d.Answers.UsedUpFrom("") {
 		// A token that was used up before the upgrade has left no record that could clear it.
-		if u.Token == nil || d.tokens.Detach(u.Token, u.Parent, d.meta.At).matches(f) {
+		if u.Token == nil || d.tokens.Detach(u.Token, u.Parent, d.meta.At).Matches(f) {
 			selected = append(selected, u.Hash)
 		}
 	}
@@ -54,7 +54,7 @@ func (d *Deduplication) OwnUsedUp(
 		if visited++; visited > usedUpPage {
 			return selected, position
 		}
-		if ownsUsedUp(owned, u) && ownsUsedUp(tree, u) && ts.Detach(u.Token, u.Parent, d.meta.Now(now)).matches(f) {
+		if ownsUsedUp(owned, u) && ownsUsedUp(tree, u) && ts.Detach(u.Token, u.Parent, d.meta.Now(now)).Matches(f) {
 			selected = append(selected, u.Token.Accessor)
 		}
 	}

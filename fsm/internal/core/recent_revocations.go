@@ -83,7 +83,7 @@ func (rs RecentRevocations) Revokes(t *detachedToken, usedUp token.Instant) bool
 		}
 		then := *t
 		then.now, then.LastUsed = r.At, usedUp
-		return then.matches(r.Bounded)
+		return then.Matches(r.Bounded)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // Four commands return more than the plain fields of a Result hold. Each has a constructor and an
-// accessor here, and no other code reads or writes Result.Report. The encodings are in the state and
+// accessor here, and only package undo has another use for Result.Report. The encodings are in the state and
 // on the wire between releases: never change one.
 //
 //	command                   payload            Result.Report

@@ -130,8 +130,8 @@ func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Ins
 	return t
 }
 
-// matches evaluates a bounded filter.
-func (t *detachedToken) matches(f *filter.Filter) bool {
+// Matches evaluates a bounded filter.
+func (t *detachedToken) Matches(f *filter.Filter) bool {
 	if t.parent != nil && (f.Uses(filter.Ancestor) || f.Uses(filter.Expires)) {
 		if t.TooDeep = t.parent.Depth(filter.DepthLimit) == filter.DepthLimit; !t.TooDeep {
 			t.InheritedDeadline = t.parent.End()
@@ -141,5 +141,5 @@ func (t *detachedToken) matches(f *filter.Filter) bool {
 }
 
 func (t *detachedToken) lockedBy(l *CompiledLock) bool {
-	return t.matches(l.Selector.Filter) || l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector)
+	return t.Matches(l.Selector.Filter) || l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector)
 }

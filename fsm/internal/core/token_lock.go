@@ -267,7 +267,7 @@ func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
 // nil.
 func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, now token.Instant) bool {
 	if batch != nil {
-		return ts.Detach(new(ts.batchRecord(batch, token.Hash{})), batch.Parent, now).matches(f)
+		return ts.Detach(new(ts.batchRecord(batch, token.Hash{})), batch.Parent, now).Matches(f)
 	}
 	ref := ts.Forest.Find(h)
 	return ref != 0 && new(ts.subject(ref, now)).Matches(f)

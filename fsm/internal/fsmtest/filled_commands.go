@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -35,7 +36,7 @@ func Fill(v reflect.Value, n *int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if !slices.Contains(laterFields[v.Type()], v.Type().Field(i).Name) {
+			if f := v.Type().Field(i); f.Tag.Get("cbor") != "-" && !slices.Contains(laterFields[v.Type()], f.Name) {
 				Fill(v.Field(i), n)
 			}
 		}
@@ -136,6 +137,12 @@ func Filled(k core.Kind) core.Command {
 		return filledWrap()
 	case core.KindSetClusterVersion:
 		return &core.SetClusterVersion{Version: 1}
+	case undo.KindUndoStep:
+		c, err := undo.NewUndoStep(undo.Basis{Run: "run"}, []string{"name"}, Filled(core.KindPutRole))
+		if err != nil {
+			panic(err)
+		}
+		return c
 	case core.KindForRequest:
 		c, err := core.NewForRequest("request", Filled(core.KindRevokePrefix))
 		if err != nil {

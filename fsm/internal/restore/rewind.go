@@ -47,6 +47,8 @@ type Rewind struct {
 
 	// Revived has the tokens of the copy whose end or new key in the history is undone.
 	Revived map[token.Hash]revival
+	// Lost collects the revived tokens of the request in an undo, which takes them from here.
+	Lost []token.Hash
 	// formerKeys leads to a key of the copy from the hash that the history gives it after an undone
 	// rotation, and from the new key of that rotation.
 	formerKeys map[token.Hash]token.Hash
@@ -227,6 +229,9 @@ func (rw *Rewind) Result() (*core.Machine, error) {
 	}
 	return rw.Past, nil
 }
+
+// Err returns the error of making the copy.
+func (rw *Rewind) Err() error { return rw.err }
 
 // Moment returns the index and the time of the moment.
 func (rw *Rewind) Moment() (index uint64, at token.Instant) { return rw.moment.Index, rw.moment.At }

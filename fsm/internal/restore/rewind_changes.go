@@ -140,6 +140,9 @@ func (rw *Rewind) StepName() ChangeName {
 	return ChangeName{rw.History.Restores.Last.StoreEpoch, rw.entry, uint64(rw.position)}
 }
 
+// StepEvents returns the events of the step in the history.
+func (rw *Rewind) StepEvents() []core.Event { return rw.History.Meta.Events.List[rw.Step.events:] }
+
 // isNamed reports whether the operator undoes the changes with that name.
 func (rw *Rewind) isNamed(name string) bool {
 	if _, named := rw.undo[name]; !named || name == "" {
@@ -227,7 +230,7 @@ func (rw *Rewind) keepEffects(c core.Command, r *core.Result) {
 		rw.confirmRemovals()
 	}
 	var expired bool // the copy has deadlines of its own, for a token and for the descendants that follow it
-	for _, e := range rw.History.Meta.Events.List[rw.Step.events:] {
+	for _, e := range rw.StepEvents() {
 		if expired = e.Type == core.EventTokenExpired || expired && e.Cause == core.CauseParent; !expired {
 			rw.keepForGood(e.Type != core.EventTokenRevoked, func() { rw.keepEvent(&e) })
 		}

@@ -83,20 +83,23 @@ func (rw *Rewind) undoes(ref forest.Ref) bool {
 // the history has audited their deaths.
 func (rw *Rewind) CountEnded(revoke func()) (n uint64) {
 	f := rw.Past.Tokens.Forest
-	reclaim := func() {
-		for f.PrefixRevocationPending() || f.SetRevocations().Pending() || f.Pending() {
-			f.ApplyPrefixRevocations(core.ReclaimStep)
-			f.SetRevocations().Apply(core.ReclaimStep)
-			f.Reclaim(core.ReclaimStep)
-		}
-	}
-	reclaim()
+	RemoveDeadTokens(rw.Past)
 	before := f.Len()
 	revoke()
-	reclaim()
+	RemoveDeadTokens(rw.Past)
 	n = uint64(before - f.Len())
 	rw.Step.Tokens += n
 	return n
+}
+
+// RemoveDeadTokens removes all revoked tokens of a private machine.
+func RemoveDeadTokens(m *core.Machine) {
+	f := m.Tokens.Forest
+	for f.PrefixRevocationPending() || f.SetRevocations().Pending() || f.Pending() {
+		f.ApplyPrefixRevocations(core.ReclaimStep)
+		f.SetRevocations().Apply(core.ReclaimStep)
+		f.Reclaim(core.ReclaimStep)
+	}
 }
 
 // EndTrees repeats or undoes the end of live tokens of the copy, with their descendants.
@@ -131,6 +134,9 @@ func (rw *Rewind) revive(t forest.Token) {
 	if rw.Revived[at.Token] != revivedToken && rw.History.Tokens.FindLive(at) == 0 && rw.Past.Tokens.FindLive(at) != 0 {
 		rw.Step.Tokens++
 		rw.reviveFrom(&rw.History.Tokens, t)
+		if rw.Config.Mode == RewindForUndo && rw.IsMistake() {
+			rw.Lost = append(rw.Lost, at.Token)
+		}
 	}
 }
 

@@ -16,7 +16,38 @@ routes:
       requests: (list of destructive_request) The requests, newest first.
       total: (integer) The number of all requests that match.
 
+  - route: POST sys/grove/undo/{id}
+    summary: Brings back what one request has ended.
+    description: The cluster keeps serving. A repeat is safe, and continues an undo that was interrupted.
+    permission: The rule must spell out `sys/grove/undo`; a wider pattern such as `sys/*` does not grant this
+      route. The grant amounts to root.
+    parameters:
+      id: The ID of the request.
+      dry_run: Only reports what would return.
+    data:
+      request_id: (string) The ID of the undone request.
+      dry_run: (boolean) Whether nothing was changed.
+      time: (time) The time of that request.
+      returned: (list of undo_group) The things that this undo has brought back.
+      already_back: (list of undo_group) The things that were back before.
+      stays_away: (list of undo_group) The things that do not return.
+      outside: (list of undo_group) The effects that no undo takes back, such as revoked leases.
+    errors:
+      400: The cluster has no archive, or the ID is malformed.
+      404: The archive has no such request.
+      503: The archive lacks the last writes, or the ended tokens still wait for their audit records.
+    example: {id: <mistake>}
+
 objects:
+  - name: undo_group
+    summary: The things of one kind with the same verdict.
+    fields:
+      kind: (string) The kind, such as `token`, `policy` or `lease`.
+      count: (integer) The number of things.
+      names: (list of string) The first 1,000 names. Tokens have their accessors here.
+      reason: (string; optional) In `stays_away`, one of `expired`, `ended`, `name_taken`, `refused` and `unknown`.
+      detail: (string; optional) The reason in words.
+
   - name: destructive_request
     summary: A request that has ended something.
     fields:

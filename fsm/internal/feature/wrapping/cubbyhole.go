@@ -59,6 +59,22 @@ func (h *CubbyholeStore) Get(t token.Hash, now token.Instant) (storage.Store, bo
 	return h.table.Visible(t), true
 }
 
+// Export returns the keys and values of a token's cubbyhole.
+func (h *CubbyholeStore) Export(t token.Hash) (rows []core.StorageRow) {
+	h.table.Of(t).Walk("", func(key string, e storage.Entry) bool {
+		rows = append(rows, core.StorageRow{Key: key, Value: e.Value})
+		return true
+	})
+	return rows
+}
+
+// Import gives a token the cubbyhole that Export has returned.
+func (h *CubbyholeStore) Import(t token.Hash, rows []core.StorageRow) {
+	for _, row := range rows {
+		h.table.Set(t, h.table.Of(t).Put(row.Key, storage.Entry{Value: row.Value, Version: h.meta.Index}))
+	}
+}
+
 // Usage returns the number of tokens with a cubbyhole and the approximate memory of all
 // cubbyholes.
 func (h *CubbyholeStore) Usage() (tokens, bytes int) {

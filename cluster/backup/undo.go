@@ -1,0 +1,112 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/revokedpath"
+)
+
+// undoPause is the time between two rounds of an undo.
+const undoPause = 100 * time.Millisecond
+
+// Undo copies what one request has ended from the archive into the present state. It works on any member,
+// and can be repeated after any error.
+func (svc *Service) Undo(ctx context.Context, ask fsm.UndoRequest) (report fsm.UndoReport, err error) {
+	if err := svc.acquireReplay(ctx); err != nil {
+		return report, err
+	}
+	defer svc.previewSem.Release()
+	c := &undoCluster{ctx: ctx, cfg: &svc.cfg}
+	if err := c.flush(); err != nil {
+		return report, archiveError(err)
+	}
+	a, err := svc.cfg.Node.OpenArchive(ctx, fsm.ArchiveAccess{})
+	if err != nil {
+		return report, archiveError(err)
+	}
+	defer a.Close()
+	if c.cursor, err = replayToRequest(ctx, a, ask.ID); err != nil {
+		return report, archiveError(err)
+	}
+	c.cursor.Machine().SetLayouts(svc.layouts())
+	u, err := fsm.NewUndo(c.cursor.Machine(), ask, c.undone)
+	if err != nil {
+		return report, err
+	}
+	return u.Run(c)
+}
+
+// replayToRequest returns a cursor before the first entry of a request.
+func replayToRequest(ctx context.Context, a *archive.Archive, id string) (*archive.Cursor, error) {
+	target, found, err := findRequest(ctx, a, 0, id)
+	if err != nil {
+		return nil, err
+	} else if !found {
+		return nil, fsm.Errorf(fsm.NotFound, "the archive has no request %.80q: it has ended nothing, is older than "+
+			"the retention, or came while the archive was off. `grove undo` lists the recent ones", id)
+	}
+	return a.Replay(ctx, target)
+}
+
+// undoCluster implements fsm.UndoCluster for one call of Undo.
+type undoCluster struct {
+	ctx    context.Context
+	cfg    *Config
+	cursor *archive.Cursor
+
+	// These fields describe the replica at the last flush.
+	cluster fsm.ClusterIdentity
+	version revokedpath.Version
+	undone  []string
+}
+
+// flush returns when the archive has all acknowledged entries.
+func (c *undoCluster) flush() error {
+	if err := c.cfg.Node.Barrier(c.ctx); err != nil {
+		return err
+	}
+	c.cfg.Replica.View(func(m *fsm.Machine) {
+		c.cluster, c.version, c.undone = m.ClusterIdentity(), m.StateVersion(), m.UndoneRequests()
+	})
+	if err := c.cfg.Node.FlushArchive(c.ctx); err != nil {
+		return fsm.Errorf(fsm.Unavailable, "an undo needs all writes since its request: %v", err)
+	}
+	return nil
+}
+
+func (c *undoCluster) CatchUp() error {
+	err := c.flush()
+	if err == nil {
+		err = c.cursor.Advance(c.ctx, archive.Target{}, archive.Hooks{})
+	}
+	m := c.cursor.Machine()
+	switch _, damaged := errors.AsType[*archive.DamageError](err); {
+	case damaged:
+		return fsm.BrokenLog(fmt.Sprintf("the writes since the request are unknown: %v", err))
+	case err != nil:
+		return archiveError(err)
+	case m.ClusterIdentity() != c.cluster || m.StateVersion().Restores != c.version.Restores:
+		return fsm.BrokenLog("a restore or a promotion has replaced the state since the request")
+	case m.Index() < c.version.Index:
+		return fsm.BrokenLog(fmt.Sprintf("the archive lacks writes after %v", c.cursor.Moment()))
+	}
+	return nil
+}
+
+func (c *undoCluster) Propose(command fsm.Command) (fsm.Result, error) {
+	return c.cfg.Node.Propose(c.ctx, command)
+}
+
+func (c *undoCluster) Pause() error {
+	select {
+	case <-time.After(undoPause):
+		return nil
+	case <-c.ctx.Done():
+		return fsm.Errorf(fsm.Unavailable, "the undo has not finished in time: repeat it")
+	}
+}

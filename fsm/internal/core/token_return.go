@@ -1,0 +1,53 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// ReleaseKeys makes the hash and the keys of a returning token available. It returns false if a living
+// token has one of them. keys may be nil.
+func (ts *Tokens) ReleaseKeys(h token.Hash, keys *Rotation) bool {
+	release := func(h token.Hash) bool {
+		ts.releaseDeadHash(h, "")
+		return ts.Forest.Find(h) == 0 && ts.releaseKey(h)
+	}
+	return release(h) && (keys == nil || release(keys.Key) && release(keys.Previous) && !ts.Rotations.LineageTaken(keys))
+}
+
+// ReturnToken is InsertToken for a token that has lived before, after ReleaseKeys. Unlike a new token, it
+// can enter a locked tree, so the locks of its ancestors must learn of it.
+func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotation, own []HolderLock) (forest.Ref, Result) {
+	ts := &m.Tokens
+	if r, ok := ts.CheckRoom(rec); !ok {
+		return 0, r
+	}
+	ref, r := m.InsertToken(rec, parent, 0)
+	if r.Code != 0 {
+		return 0, r
+	}
+	if m.Dedup.Answers.Len() > 0 {
+		m.Dedup.Answers.Drop(rec.Hash)
+	}
+	if keys != nil {
+		current := *keys
+		current.Epoch = m.Rules.Epoch
+		ts.Rotations.Put(current)
+	}
+	for _, l := range own {
+		l.Ref = ref
+		ts.HolderLocks.Put(&l)
+	}
+	if refs := []forest.Ref{ref}; len(own) > 0 || ts.Forest.MayBeCovered(parent) {
+		ts.Forest.HintLock(refs, refs)
+	}
+	for i, l := range ts.FilterLocks {
+		if l.Descendants && parent != 0 && new(ts.subject(parent, ts.Meta.At)).LockedBy(&l.Selector) {
+			ts.FilterLocks = slices.Clone(ts.FilterLocks)
+			ts.FilterLocks[i] = &CompiledLock{l.Lock, l.Selector.Covering(ts.Forest.Token(ref))}
+		}
+	}
+	return ref, Result{}
+}

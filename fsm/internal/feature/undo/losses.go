@@ -1,0 +1,164 @@
+package undo
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
+	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// losses follows what the request of an undo has ended through the later log. Package recovery does that
+// for policies, roles, secrets and mounts.
+type losses struct {
+	restore.Part
+	commands int           // of the request so far
+	ended    token.Instant // the time of the last one
+	tokens   []*lostToken  // parents before their children
+	byHash   map[token.Hash]*lostToken
+	owners   []lostOwner
+	outside  ordered.Tree[restore.Thing] // by kind and name
+	// ceilingsAdded reports that the children of earlier releases have got their ceilings since.
+	ceilingsAdded bool
+}
+
+// lostToken is a token that the request has ended. The copy has it as long as it may return.
+type lostToken struct {
+	hash      token.Hash
+	accessor  token.Accessor
+	unsettled bool    // it reads its inherited metadata from its parent
+	seen      uint64  // the index of the plan of its last step
+	verdict   verdict // zero while that is open
+}
+
+func (l *losses) beforeCommand(c core.Command) {
+	if l.Config.Mode != restore.RewindForUndo || !l.IsMistake() {
+		return
+	}
+	if l.commands++; l.commands == 1 {
+		l.observeRemovals()
+	} else if core.RevokesOtherTokens(c) {
+		l.copyYoungTokens()
+	}
+}
+
+// observeRemovals notes the request that ends a lost token in the copy. It also takes the last figures of
+// each budget from the history, where other tokens may spend from it until it ends.
+func (l *losses) observeRemovals() {
+	l.byHash = map[token.Hash]*lostToken{}
+	l.Past.Tokens.Forest.OnRemove(func(h token.Hash) {
+		l.Past.Areas.RemoveToken(h)
+		if t := l.byHash[h]; t != nil && t.verdict.isOpen() {
+			t.verdict = endedBy(l.Step.Request)
+		}
+	})
+	past, present := &l.Past.Tokens.Budgets.Table, &l.History.Tokens.Budgets.Table
+	l.History.Tokens.Forest.OnBudget(func(id token.BudgetID, delta int) {
+		if delta < 0 {
+			for _, b := range present.AppendChain(nil, id, 0) {
+				past.KeepChain(present, b.ID)
+			}
+		}
+		present.CountTokens(id, delta)
+	})
+}
+
+// copyYoungTokens adds the tokens to the copy that are younger than the first command of the request.
+func (l *losses) copyYoungTokens() {
+	view := l.History.Tokens.Forest.LiveView(l.History.Meta.At)
+	young := slices.DeleteFunc(slices.Collect(view.Tokens), func(ref forest.Ref) bool {
+		return l.Past.Tokens.FindLive(core.Target{Token: view.Hash(ref)}) != 0
+	})
+	for _, ref := range view.SortByCreation(young) {
+		new(CopyToken(l.History, ref, l.Past.Tokens.Budgets.Table.Has)).insert(l.Past)
+	}
+}
+
+func (l *losses) afterCommand(c core.Command, r *core.Result) {
+	if r.Code != 0 {
+		return
+	}
+	if step, ok := c.(*ReturnTokens); ok {
+		l.followReturn(step, []outcome(r.Report))
+	}
+	if l.Config.Mode != restore.RewindForUndo {
+		return
+	}
+	if l.IsMistake() {
+		l.ended = l.History.Meta.At
+		l.addLostTokens()
+		l.addLostOwner(c)
+		l.addOutside(c)
+	} else {
+		l.followOwners(c)
+	}
+	l.followLimits(c)
+}
+
+func (l *losses) addLostTokens() {
+	f := l.Past.Tokens.Forest
+	var refs []forest.Ref
+	for _, h := range l.Lost {
+		if ref := f.Find(h); ref != 0 { // the request may have spent the last use of its caller
+			refs = append(refs, ref)
+		}
+	}
+	l.Lost = nil
+	adopted := adoption.Of(l.History)
+	for _, ref := range f.LiveView(0).SortByCreation(refs) {
+		rec := f.Record(ref)
+		t := &lostToken{hash: rec.Hash, accessor: rec.Accessor, unsettled: rec.DependsOnParent()}
+		if adopted.Has(rec.Accessor) && (adopted.Active(l.ended) || adopted.IsAttached(rec.Accessor)) {
+			t.verdict = revokedAtOldServer
+		}
+		l.tokens, l.byHash[t.hash] = append(l.tokens, t), t
+	}
+}
+
+// followLimits gives the copy the later deadlines and locks. They decide how long the children of a
+// surviving token live, and what later revocations select.
+func (l *losses) followLimits(c core.Command) {
+	past := l.Past
+	for _, e := range l.StepEvents() {
+		if e.Type != core.EventTokenRenewed {
+			continue
+		}
+		if ref := past.Tokens.FindLive(core.Target{Accessor: e.Token.Accessor()}); ref != 0 {
+			rec := e.Token.Record()
+			past.Tokens.Forest.Renew(ref, rec.Deadline, rec.Renewed, rec.LeaseTTL)
+		}
+	}
+	switch c.(type) {
+	case *core.PutLock, *core.DeleteLock, *holder.LockOwn, *holder.UnlockOwn, *holder.DeleteHolderLocks:
+		past.Tokens.FilterLocks.Sweep(past)
+		caller := past.Tokens.FindLive(core.Target{Token: core.CallerOf(c).Token})
+		c.Apply(past, &core.ApplyContext{Index: past.Index(), At: past.Meta.At, Caller: caller})
+	case *core.AddCeilings:
+		l.ceilingsAdded = true
+	}
+}
+
+// followReturn handles a step of an earlier undo. Its tokens live in the history again, which tells their
+// further fate. A restore to a moment before their end keeps them, although it repeats that end.
+func (l *losses) followReturn(step *ReturnTokens, outcomes []outcome) {
+	_, at := l.Moment()
+	for i, o := range outcomes {
+		rec := &step.Tokens[i].Record
+		if o != returned {
+			continue
+		}
+		if t := l.byHash[rec.Hash]; t != nil && t.accessor == rec.Accessor && t.verdict.isOpen() {
+			t.verdict = alreadyBack
+		}
+		if l.Past.Tokens.Forest.FindAccessor(rec.Accessor) != 0 {
+			delete(l.Revived, rec.Hash)
+		} else if l.Config.Mode == restore.RewindForRestore && !l.Step.Undone && rec.Created <= at && at <= step.Ended {
+			ref := l.History.Tokens.Forest.Find(rec.Hash)
+			new(CopyToken(l.History, ref, l.Past.Tokens.Budgets.Table.Has)).insert(l.Past)
+		}
+	}
+}

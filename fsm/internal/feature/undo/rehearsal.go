@@ -1,0 +1,35 @@
+package undo
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// rehearsal is the Cluster of a dry run. It applies the steps to the private machine, so that a dry run
+// meets the same quotas and budgets as the undo.
+type rehearsal struct {
+	machine *core.Machine
+	now     token.Instant
+}
+
+func (rehearsal) CatchUp() error { return nil }
+
+func (r rehearsal) Propose(c core.Command) (core.Result, error) {
+	kind, body, err := r.machine.Registry.EncodeCommand(c)
+	if err != nil {
+		return core.Result{}, err
+	}
+	entry := core.Entry{At: r.now, Groups: []core.Group{{Items: []core.Item{{Kind: kind, Body: body}}}}}
+	results, err := r.machine.Apply(r.machine.Index()+1, core.AppendEntry(nil, entry))
+	if err != nil {
+		return core.Result{}, err
+	}
+	return results[0], nil
+}
+
+// Pause removes the dead tokens, as the leader would.
+func (r rehearsal) Pause() error {
+	restore.RemoveDeadTokens(r.machine)
+	return nil
+}

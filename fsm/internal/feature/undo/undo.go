@@ -1,0 +1,209 @@
+package undo
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Request asks for an undo.
+type Request struct {
+	ID     string // of the request to undo
+	Run    string // unique for this undo, such as the ID of its own request
+	DryRun bool
+	Now    token.Instant // at which a dry run judges
+	// Admit, unless it is nil, can stop the undo before each round. A replay may outlast the rights of its caller.
+	Admit func() error
+}
+
+// Cluster connects an Undo with the present. An error ends the undo, which may then be repeated.
+type Cluster interface {
+	// CatchUp applies all acknowledged entries to the machine of the Undo. It returns a BrokenLog if the
+	// log does not lead there.
+	CatchUp() error
+	Propose(core.Command) (core.Result, error)
+	// Pause gives the cluster a moment for its housekeeping.
+	Pause() error
+}
+
+// BrokenLog tells an operator why the commands since a request are unknown.
+type BrokenLog string
+
+func (b BrokenLog) Error() string { return string(b) }
+
+// maxIdleRounds is the number of rounds without progress after which the open things stay away.
+const maxIdleRounds = 100
+
+// Undo undoes one request.
+type Undo struct {
+	ask     Request
+	rewind  *restore.Rewind
+	cluster Cluster
+
+	objects []restore.Thing    // of the last round
+	back    map[[2]string]bool // the kinds and names of the objects that have returned
+}
+
+// New observes history, a private machine before the first entry of the request. undone is that of the present.
+func New(history *core.Machine, ask Request, undone UndoneRequests) (*Undo, error) {
+	rw, err := restore.NewRewind(history, restore.RewindConfig{Before: ask.ID, Undo: undone, Mode: restore.RewindForUndo})
+	return &Undo{ask: ask, rewind: rw, back: map[[2]string]bool{}}, err
+}
+
+// Run brings back all that may return. It is called once.
+func (u *Undo) Run(c Cluster) (restore.UndoReport, error) {
+	u.cluster = c
+	err := c.CatchUp()
+	if u.rewind.Past == nil {
+		return restore.UndoReport{}, cmp.Or(err, u.rewind.Err(),
+			error(core.Errorf(core.NotFound, "the request %.80q has changed nothing", u.ask.ID)))
+	}
+	if u.ask.DryRun {
+		u.cluster = rehearsal{u.rewind.History, u.ask.Now}
+	}
+	if err == nil {
+		err = u.playRounds()
+	}
+	if err == nil {
+		err = u.commit(&FinishUndo{Request: u.ask.ID})
+	}
+	broken, isBroken := errors.AsType[BrokenLog](err)
+	if !isBroken {
+		return u.report(contended), err
+	}
+	u.planObjects()
+	return u.report(away(restore.AwayUnknown, string(broken))), nil
+}
+
+func (u *Undo) losses() *losses { return restore.PartOf[losses](u.rewind) }
+
+func (u *Undo) playRounds() error {
+	for fewest, idle := math.MaxInt, 0; ; idle++ {
+		open, err := u.playRound()
+		if open < fewest {
+			fewest, idle = open, 0
+		}
+		switch {
+		case err != nil || open == 0:
+			return err
+		case idle == maxIdleRounds && u.losses().countStored() > 0:
+			return core.Errorf(core.Unavailable, "the ended tokens still wait for their audit records: "+
+				"check the audit devices, and repeat the undo")
+		case idle == maxIdleRounds:
+			return nil
+		}
+		if err := u.cluster.Pause(); err != nil {
+			return err
+		}
+	}
+}
+
+// playRound returns a measure of the work that is left.
+func (u *Undo) playRound() (open int, err error) {
+	if err := u.begin(); err != nil {
+		return 0, err
+	}
+	if err := u.cluster.CatchUp(); err != nil {
+		return 0, err
+	}
+	l, basis := u.losses(), Basis{Run: u.ask.Run, Seen: u.rewind.History.StateVersion()}
+	u.planObjects()
+	if stored := l.countStored(); stored > 0 { // they occupy their accessors, quotas and budgets
+		return stored + len(u.objects) + len(l.tokens), nil
+	}
+	if open, err = u.returnObjects(basis); err != nil || open > 0 { // tokens need their login method
+		return open + len(l.tokens), err
+	}
+	return returnTokens(l, basis, u.cluster)
+}
+
+func (u *Undo) begin() error {
+	if u.ask.Admit != nil {
+		if err := u.ask.Admit(); err != nil {
+			return err
+		}
+	}
+	return u.commit(&BeginUndo{})
+}
+
+func (u *Undo) commit(c core.Command) error {
+	r, err := u.cluster.Propose(c)
+	return cmp.Or(err, r.Err())
+}
+
+func (u *Undo) planObjects() {
+	u.objects = append(recovery.PlanUndo(u.rewind), u.losses().planOwners()...)
+}
+
+func (u *Undo) returnObjects(basis Basis) (open int, err error) {
+	var r core.Result
+	for i := range u.objects {
+		t := &u.objects[i]
+		if t.Away != "" {
+			continue
+		}
+		if len(t.Steps) > 0 {
+			if r, err = u.proposeSteps(basis, t); err != nil {
+				return 0, err
+			}
+		}
+		if r.Stale || r.Code == core.Unavailable {
+			open++
+		}
+		if r.Code != 0 {
+			t.Away, t.Detail = restore.AwayRefused, r.Message
+		} else if !r.Stale {
+			u.back[[2]string{t.Kind, t.Name}] = true
+		}
+	}
+	return open, nil
+}
+
+// proposeSteps returns the result of the first step that fails, or else of the last one.
+func (u *Undo) proposeSteps(basis Basis, t *restore.Thing) (r core.Result, _ error) {
+	for _, c := range t.Steps {
+		step, err := NewUndoStep(basis, t.Names, c)
+		if err == nil {
+			r, err = u.cluster.Propose(step)
+		}
+		if err != nil || r.Stale || r.Code != 0 {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+// report gives the verdict ifOpen to the things that have none.
+func (u *Undo) report(ifOpen verdict) restore.UndoReport {
+	_, at := u.rewind.Moment()
+	l, none := u.losses(), []restore.UndoGroup{}
+	r := restore.UndoReport{
+		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: at.Time().UTC(),
+		Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
+	}
+	for _, t := range u.objects {
+		if back := u.back[[2]string{t.Kind, t.Name}]; back && t.Away != "" {
+			t = cameBack.about(t.Kind, t.Name)
+		} else if !back && t.Away == "" {
+			t = ifOpen.about(t.Kind, t.Name)
+		}
+		r.Add(t)
+	}
+	for _, t := range l.tokens {
+		v := cmp.Or(t.verdict, ifOpen)
+		if v == alreadyBack && l.History.Tokens.FindLive(core.Target{Accessor: t.accessor}) == 0 {
+			v = endedAgain
+		}
+		r.Add(v.about("token", string(t.accessor)))
+	}
+	for _, t := range ordered.All(l.outside) {
+		r.Add(t)
+	}
+	return r
+}

@@ -1,0 +1,53 @@
+package undo
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/restore"
+)
+
+// verdict is the decision about one thing. The zero value leaves it open.
+type verdict struct {
+	back   bool // this undo has returned it
+	away   restore.Absence
+	detail string
+}
+
+func (v verdict) isOpen() bool { return v == verdict{} }
+
+func (v verdict) about(kind, name string) restore.Thing {
+	return restore.Thing{Kind: kind, Name: name, Away: v.away, Detail: v.detail}
+}
+
+func away(reason restore.Absence, detail string) verdict {
+	return verdict{away: reason, detail: detail}
+}
+
+var (
+	cameBack    = verdict{back: true}
+	alreadyBack = away(restore.AlreadyBack, "")
+	expired     = away(restore.AwayExpired, "its lifetime or that of an ancestor is over")
+	endedAgain  = away(restore.AwayEnded, "an earlier undo has returned it, and it has ended since")
+	parentEnded = away(restore.AwayEnded, "its parent has ended")
+	contended   = away(restore.AwayUnknown, "other requests that may concern it kept arriving: repeat the undo")
+	unsettled   = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits")
+	noCeilings  = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
+
+	revokedAtOldServer = away(restore.Outside, "it was adopted, and its revocation is passed on to the old server")
+)
+
+// verdicts has those of the final outcomes.
+var verdicts = map[outcome]verdict{
+	returned:      cameBack,
+	idTaken:       away(restore.AwayTaken, "another token has its ID"),
+	mountMissing:  away(restore.AwayEnded, "its login method is disabled or has another path"),
+	otherCustomer: away(restore.AwayRefused, "its customer was deleted, or its tree has joined a customer"),
+	notAdmitted: away(restore.AwayRefused,
+		"a quota, a budget or an incident refuses it: repeat the undo when that has changed"),
+}
+
+// endedBy takes the ID of a later request, which may be "".
+func endedBy(id string) verdict {
+	if id == "" {
+		return away(restore.AwayEnded, "a later request would have ended it too")
+	}
+	return away(restore.AwayEnded, "the later request "+id+" would have ended it too")
+}
