@@ -56,6 +56,9 @@ func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), e
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
 }
 
+// OffersUndo reports whether a destructive request could be undone afterwards.
+func (h Handler) OffersUndo() bool { return h.router.node.OffersUndo() }
+
 // ScheduleBackground waits until the node's scheduler admits costly work that belongs to no request. Unless it
 // fails, the caller must call release.
 func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (release func(), err error) {

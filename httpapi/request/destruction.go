@@ -109,6 +109,9 @@ func (rq *Context) engineDestruction(c *fsm.Transact) destruction {
 	return destruction{}
 }
 
+// OffersUndo reports whether destructive requests reach an archive with their IDs.
+func (n *Node) OffersUndo() bool { return n.Archives() && n.SupportsVersion(fsm.UndoVersion) }
+
 // UndoStateOf returns the state of a request that the archive has.
 func UndoStateOf(s fsm.RequestSubject) wire.UndoState {
 	if s == fsm.EndsOther {
@@ -124,7 +127,7 @@ const maxNotedText = 4 << 10
 // withRequestID attaches the ID of the request to c if the log must tell it. The audit records of dead tokens
 // name the ID, and an undo or a restore finds the request by it. inner is c without its attachments.
 func (rq *Context) withRequestID(c, inner fsm.Command, d destruction) (fsm.Command, error) {
-	noted := d.subject != 0 && rq.Node.Archives() && rq.Node.SupportsVersion(fsm.UndoVersion)
+	noted := d.subject != 0 && rq.Node.OffersUndo()
 	if !noted && !(rq.IsAudited() && (fsm.RevokesOtherTokens(inner) || rq.Node.Archives())) {
 		return c, nil
 	}

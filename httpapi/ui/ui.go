@@ -24,6 +24,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/undoui"
 	"github.com/tokengrove/grove/httpapi/ui/leaseui"
 	"github.com/tokengrove/grove/httpapi/ui/mfaui"
 	"github.com/tokengrove/grove/httpapi/ui/migration"
@@ -55,6 +56,7 @@ func families() []page.Family {
 		transitui.Family(),
 		mfaui.Family(),
 		quotaui.Family(),
+		undoui.Family(),
 		backups.Family(),
 		archiveui.Family(),
 		migration.Family(),

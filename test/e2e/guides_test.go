@@ -34,6 +34,7 @@ func TestGuides(t *testing.T) {
 		"docs/upgrading.md":         nil,
 		"docs/troubleshooting.md":   {"jq"},
 		"docs/ui.md":                nil,
+		"docs/undo.md":              nil,
 		"docs/usage.md":             nil,
 		"docs/why.md":               nil,
 		"docs/key-import.md":        nil,

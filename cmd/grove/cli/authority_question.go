@@ -120,7 +120,7 @@ func (s *session) dependents(of authorityChange) string {
 
 func (s *session) askAboutAuthority(change authorityChange, dependents string) error {
 	s.warn("This concerns a certificate authority of %s/. %s", change.mount, dependents)
-	if !s.confirm(change.verb + " the certificate authority?") {
+	if !s.confirmDestruction(change.verb + " the certificate authority?") {
 		return errors.New("nothing was changed: a script skips this question with -non-interactive")
 	}
 	return nil

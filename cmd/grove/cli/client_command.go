@@ -24,6 +24,7 @@ type session struct {
 	print  *output.Printer
 	scope  tokenScope
 	flags  *pflag.FlagSet
+	undo   *undoNotices
 
 	nonInteractive bool // never prompt
 	exactValues    bool // key=value arguments are stored as they are, not read as settings
@@ -50,10 +51,12 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 		if err != nil {
 			return err
 		}
-		return do(&session{
+		s := &session{
 			ctx: cmd.Context(), env: env, client: cl, print: p, scope: tokenScopeOf(cmd),
-			flags: cmd.Flags(), nonInteractive: *nonInteractive,
-		}, args)
+			flags: cmd.Flags(), nonInteractive: *nonInteractive, undo: &undoNotices{offers: cl.CollectUndoOffers()},
+		}
+		defer s.printUndoNotices()
+		return do(s, args)
 	}
 	return c
 }

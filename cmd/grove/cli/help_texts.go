@@ -25,7 +25,7 @@ var descriptions = map[string]string{
 	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
 		"The path token stands for the tokens that `grove token create` issues.",
 
-	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets for good. " +
+	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets. " +
 		"A transit mount loses its keys, so that nothing decrypts their ciphertexts. " +
 		"A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +
 		"The leases of a lease engine end at once, and their resources are removed in the background.",
@@ -36,6 +36,12 @@ var descriptions = map[string]string{
 	"secrets move": "Move a secrets engine to another path. It keeps its configuration and its secrets, " +
 		"but all its leases are revoked. Policies are not rewritten.",
 	"secrets tune": "Change the settings of a secrets engine. Omitted settings are unchanged.",
+
+	"undo": "Without an argument, list the recent destructive requests. With the ID of one, bring back what it has " +
+		"ended, and change nothing else. A thing stays away if it has expired, if anything since would have ended it " +
+		"too, or if its name is taken. At a terminal, the command shows its plan and asks once. " +
+		"It needs an archive, and is safe to repeat. " +
+		"The exit code is 2 if nothing could return, or if a thing is refused or uncertain.",
 
 	"migrate": "Show a plan, then copy the policies, token roles, login methods, " +
 		"identities and KV secrets of the server at -from. " +
@@ -58,20 +64,20 @@ var descriptions = map[string]string{
 		"TO is the new path, in a mount of the same KV version. If any secret exists there or a right is missing, " +
 		"nothing is copied.",
 	"kv delete": "Delete the current version of a secret, or the versions in -versions. They can be undeleted. " +
-		"On a mount of KV version 1, the secret is gone for good.",
+		"On a mount of KV version 1, the secret is erased.",
 	"kv destroy": "Erase the values of versions of a secret. " +
 		"The history still lists the versions as destroyed.",
 	"kv enable-versioning": "Upgrade a KV mount to version 2. Each secret becomes its first version. " +
 		"The API paths change, so policies and clients must change too.",
 	"kv erase": "Erase a secret, or with -recursive a folder, with all versions and settings in one atomic step. " +
-		"This cannot be undone. " +
+		"Without an archive, there is no undo. " +
 		"Without -yes, the command shows the effect and asks first. " +
 		"Erasing all secrets of a mount with -yes also needs -expect.",
 	"kv get": "Print a secret with the metadata of its version. With -field, print exactly one value, " +
 		"and no line break unless the output is a terminal.",
 	"kv list": "List the names in a folder. The name of a folder ends with a slash. Without an argument, " +
 		"list the top of the mount in -mount.",
-	"kv metadata delete": "Erase a secret with all its versions and settings. This cannot be undone.",
+	"kv metadata delete": "Erase a secret with all its versions and settings. Without an archive, there is no undo.",
 	"kv metadata get": "Show the settings of a secret, and for each version its time, " +
 		"its state and the token that wrote it. The command shows no values.",
 	"kv metadata patch": "Change settings of a secret that exists. " +

@@ -76,7 +76,7 @@ func (f *offboardFlags) run(s *session, args []string) error {
 		if err != nil || f.dryRun {
 			return err
 		}
-		if !s.confirm("Offboard " + output.SingleLine(args[0]) + "?") {
+		if !s.confirmDestruction("Offboard " + output.SingleLine(args[0]) + "?") {
 			return errors.New("nothing was changed")
 		}
 		body["expect"] = preview.Data()["tokens"]

@@ -49,7 +49,7 @@ func (f *pruneFlags) run(s *session, _ []string) (err error) {
 		if _, err := s.preview(prunePath, body, !f.dryRun, printPruning); err != nil || f.dryRun {
 			return err
 		}
-		if !s.confirm("Delete these entities?") {
+		if !s.confirmDestruction("Delete these entities?") {
 			return errors.New("nothing was deleted")
 		}
 	}

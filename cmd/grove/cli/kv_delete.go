@@ -45,7 +45,7 @@ func newKVUndelete(env *process.Env) *cobra.Command {
 }
 
 func newKVDestroy(env *process.Env) *cobra.Command {
-	return versionsCommand(env, "destroy", "Erase the values of versions of a secret for good")
+	return versionsCommand(env, "destroy", "Erase the values of versions of a secret")
 }
 
 // versionsCommand returns a command that sends version numbers to the route of the same name.

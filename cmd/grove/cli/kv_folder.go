@@ -49,7 +49,7 @@ func newKVErase(env *process.Env) *cobra.Command {
 	o := &folderOperation{
 		route: "delete", verb: "erase", doing: "erasing", done: "Erased", parameters: []string{"path"}, asksFirst: true,
 	}
-	c := o.command(env, "erase PATH", "Erase a secret or a folder with its history for good")
+	c := o.command(env, "erase PATH", "Erase a secret or a folder with its history")
 	c.Flags().BoolVar(&o.confirmed, "yes", false, "do not ask for confirmation")
 	return c
 }
@@ -121,7 +121,7 @@ func (o *folderOperation) path(s *kvSession, arg string) (string, error) {
 // confirm shows a dry run, and returns the number of secrets that the user has confirmed.
 func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 	if !s.canConfirm() {
-		return 0, fmt.Errorf("this cannot be undone: check it with -dry-run, and add -yes to %s %s", o.verb, paths[0])
+		return 0, fmt.Errorf("without an archive there is no undo: check it with -dry-run, and add -yes to %s %s", o.verb, paths[0])
 	}
 	a, err := s.client.Preparatory().Call(s.ctx, http.MethodPut, "sys/grove/kv/"+o.route, nil, map[string]any{
 		"path": paths[0], "dry_run": true,
@@ -144,7 +144,7 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 	if len(r.Keys) > shown {
 		s.warn("  and %d more", len(r.Keys)-shown)
 	}
-	if !s.confirm(fmt.Sprintf("Erase %s at %s for good?", r, output.SingleLine(paths[0]))) {
+	if !s.confirmDestruction(fmt.Sprintf("Erase %s at %s?", r, output.SingleLine(paths[0]))) {
 		return 0, errors.New("nothing was erased")
 	}
 	return r.Secrets, nil

@@ -124,7 +124,7 @@ func (f *metadataFlags) body() (map[string]any, error) {
 }
 
 func newKVMetadataDelete(env *process.Env) *cobra.Command {
-	return kvCommand(env, "delete PATH", "Erase a secret with all its versions for good",
+	return kvCommand(env, "delete PATH", "Erase a secret with all its versions",
 		cobra.ExactArgs(1), func(s *kvSession, args []string) error {
 			if err := refuseFolder(args[0]); err != nil {
 				return err

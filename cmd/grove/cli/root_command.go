@@ -134,6 +134,7 @@ func topLevelCommands() commandTable {
 		"token":       newTokenGroup,
 		"top":         newTop,
 		"transit":     newTransit,
+		"undo":        newUndo,
 		"unwrap":      newUnwrap,
 		"validate":    server.NewValidateCommand,
 		"version":     newVersion,

@@ -214,7 +214,7 @@ func (s *session) confirmRevocation(body map[string]any) (int64, error) {
 	if err := errors.Join(printReport(p, a, true), p.Warnings(a.Fields)); err != nil {
 		return 0, err
 	}
-	if !s.confirm("Revoke " + pluralize(r.Tokens, "token") + "?") {
+	if !s.confirmDestruction("Revoke " + pluralize(r.Tokens, "token") + "?") {
 		return 0, errors.New("nothing was revoked")
 	}
 	return r.Tokens, nil

@@ -38,6 +38,7 @@ type Client struct {
 	noRedirects    bool
 	timeoutIsSet   bool // by the user
 	maxAttempts    int  // 0: DefaultRetries+1
+	offers         *undoOffers
 }
 
 // New returns a client with default settings for the server at the URL addr.

@@ -19,6 +19,7 @@ func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) 
 			return nil, process.Exit(2, explainConnectionError(err))
 		}
 		if rs.StatusCode < 300 || rs.StatusCode >= 400 {
+			c.offers.add(rs.Header)
 			return rs, nil
 		}
 		rs.Body.Close()

@@ -123,6 +123,7 @@ func (c *Context) roundTrip(call Call) (*Response, error) {
 	}
 	rs := &Response{Status: http.StatusOK, Header: http.Header{}}
 	c.site.api.ServeHTTP(recorder{rs}, r)
+	c.undo.read(rs.Header)
 	return rs, nil
 }
 

@@ -25,6 +25,8 @@ type Limiter interface {
 type API interface {
 	http.Handler
 	Limiter
+	// OffersUndo reports whether a destructive request could be undone afterwards.
+	OffersUndo() bool
 }
 
 // requireLiveToken ends a session whose token is dead or locked, before the page reads or evaluates anything

@@ -23,6 +23,7 @@ type Context struct {
 	releases  []func()   // of the slots that the page holds
 	typed     url.Values // nil unless the request is a query form
 	warnings  []string   // of the page's changes, for RedirectWithFlash
+	undo      undoOffer  // of its last destructive request, likewise
 }
 
 // serve runs the checks of a route and then its handler.

@@ -74,10 +74,13 @@ func (c *Context) Origin() string {
 }
 
 // flash is a message for the next page. It travels in a cookie, so a link cannot forge it.
-type flash struct{ Kind, Message string }
+type flash struct {
+	Kind, Message string
+	Undo          undoOffer
+}
 
-func (c Cookies) setFlash(kind, message string) {
-	c.Set(flashCookie, flash{kind, truncate(message, maxFlashLength)}, time.Minute)
+func (c Cookies) setFlash(kind, message string, undo undoOffer) {
+	c.Set(flashCookie, flash{kind, truncate(message, maxFlashLength), undo}, time.Minute)
 }
 
 func (c Cookies) takeFlash() (f flash) {

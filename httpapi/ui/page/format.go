@@ -26,6 +26,7 @@ func sharedFuncs(a *assets) template.FuncMap {
 		"count":    Count,
 		"segment":  func(v any) string { return url.PathEscape(fmt.Sprint(v)) },
 		"csrf":     func() template.HTML { return formTokenMark },
+		"undoNote": func() template.HTML { return undoNoteMark },
 		"asset":    a.url,
 		"icon": func(name string) template.HTML {
 			return markup(`<svg class="icon" aria-hidden="true"><use href="%s#%s"/></svg>`,

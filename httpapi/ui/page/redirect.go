@@ -18,9 +18,9 @@ func (c *Context) Redirect(target string) error {
 // those of the changes that this request has made.
 func (c *Context) RedirectWithFlash(target, message string, warnings ...string) error {
 	if warnings = slices.Concat(c.warnings, warnings); len(warnings) == 0 {
-		c.Cookies.setFlash("ok", message)
+		c.Cookies.setFlash("ok", message, c.undo)
 	} else {
-		c.Cookies.setFlash("warn", message+" "+asSentences(warnings))
+		c.Cookies.setFlash("warn", message+" "+asSentences(warnings), c.undo)
 	}
 	return c.Redirect(target)
 }

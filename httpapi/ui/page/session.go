@@ -119,7 +119,7 @@ func (c *Context) redirectToSignIn(reason string) error {
 		return c.sendJSON(http.StatusUnauthorized, map[string]string{"error": "The session has ended."})
 	}
 	if reason != "" {
-		c.Cookies.setFlash("warn", reason)
+		c.Cookies.setFlash("warn", reason, c.undo)
 	}
 	if here := c.Request.URL.RequestURI(); c.Request.Method == http.MethodGet && here != Home {
 		return c.Redirect(SignIn + "?next=" + url.QueryEscape(here))

@@ -17,6 +17,7 @@ type confirmation struct {
 	Typed        string
 	Button, Back string
 	Destructive  bool
+	Undoable     bool // with an archive
 	Err          error
 }
 
@@ -33,6 +34,7 @@ func renderDeletion(c *page.Context, col *collection, failure error) error {
 	v := confirmation{
 		Consequences: col.Schema.Deletion, Button: col.DeleteVerb() + " " + col.Schema.Noun, Back: col.ObjectURL(name),
 		Typed: c.Form("confirm"), Destructive: true, Err: failure,
+		Undoable: col.Mount != nil || col.holdsMounts() || col.Schema.Noun == "token role",
 	}
 	if col.IsTable() {
 		if err := v.addTableEffects(c, col, name); err != nil {

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+const (
+	undoPath = "sys/grove/undo"
+	// undoPatience is the time after its first failure for which an undo is repeated.
+	undoPatience = time.Minute
+	undoPause    = 500 * time.Millisecond
+	// These bounds keep a report on one screen.
+	undoRows, undoNames = 9, 2
+)
+
+var requestIDForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+func newUndo(env *process.Env) *cobra.Command {
+	var list undoListFlags
+	var dryRun, yes bool
+	c := clientCommand(env, "undo [ID]", "List the recent destructive requests, or undo one", cobra.MaximumNArgs(1),
+		func(s *session, args []string) error {
+			switch {
+			case len(args) == 0 && (dryRun || yes):
+				return errors.New("-dry-run and -yes need the ID of a request: `grove undo` lists them")
+			case len(args) == 0:
+				return list.print(s)
+			case s.flags.Changed("search") || s.flags.Changed("limit"):
+				return errors.New("-search and -limit belong to the list: an undo always takes the whole request")
+			}
+			return s.undoRequest(strings.ToLower(strings.TrimSpace(args[0])), dryRun, yes)
+		})
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would return, but change nothing")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask at a terminal")
+	c.Flags().StringVar(&list.search, "search", "", "list only the requests whose ID, caller or action has this text")
+	c.Flags().IntVar(&list.limit, "limit", 20, "list at most this many requests, up to 1000")
+	return c
+}
+
+func (s *session) undoRequest(id string, dryRun, yes bool) error {
+	if !requestIDForm.MatchString(id) { // the error omits the argument, which may be a token
+		return errors.New("want the ID of a request, such as 3f2b8c1e-7a4d-4e9b-b0c6-5d1f2a3e4b5c: `grove undo` lists them")
+	}
+	s.client.ExtendDefaultTimeout(fsm.ReplayTimeout)
+	if !dryRun && !yes && s.canConfirm() && !s.client.PrintsOnly() {
+		if err := s.confirmUndo(id); err != nil {
+			return err
+		}
+	}
+	a, report, err := s.sendUndo(id, dryRun)
+	if err != nil {
+		return err
+	}
+	if s.print.ForHumans() {
+		err = s.printLine("%s", formatUndo(report))
+	} else {
+		err = s.print.Response(a)
+	}
+	if text := report.Shortfall(); err == nil && text != "" && !dryRun {
+		return process.Exit(2, errors.New(text))
+	}
+	return err
+}
+
+// confirmUndo shows the plan and asks, unless nothing would return.
+func (s *session) confirmUndo(id string) error {
+	preview := *s
+	preview.client = s.client.ForPreparation()
+	_, plan, err := preview.sendUndo(id, true)
+	if err != nil || len(plan.Returned) == 0 {
+		return err
+	}
+	if s.warn("%s", formatUndo(plan)); !s.confirm("Undo this request?") {
+		return errors.New("nothing was undone")
+	}
+	return nil
+}
+
+// sendUndo repeats an interrupted undo, which then goes on where it has stopped.
+func (s *session) sendUndo(id string, dryRun bool) (*client.Response, *wire.UndoReport, error) {
+	var giveUp time.Time
+	for {
+		a, err := s.post("undoing the request", undoPath+"/"+id, map[string]any{"dry_run": dryRun})
+		switch {
+		case err == nil:
+			report := new(wire.UndoReport)
+			return a, report, a.DecodeData(report)
+		case !isInterruption(err, !giveUp.IsZero()):
+			return nil, nil, err
+		case giveUp.IsZero():
+			giveUp = time.Now().Add(undoPatience)
+			s.warn("%s\n\nTrying again for up to a minute.", capitalized(err.Error()))
+		case time.Now().After(giveUp):
+			return nil, nil, fmt.Errorf("%w\n\n%s", err, "It is safe to repeat this command, also at another node.")
+		}
+		select {
+		case <-time.After(undoPause):
+		case <-s.ctx.Done():
+			return nil, nil, err
+		}
+	}
+}
+
+// isInterruption reports whether a repeat may succeed. An address that has never been reached is probably wrong.
+func isInterruption(err error, reached bool) bool {
+	if api, ok := errors.AsType[*client.APIError](err); ok {
+		return api.Status >= http.StatusInternalServerError && api.Status != http.StatusNotImplemented
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return reached || op.Op == "read" || op.Op == "write"
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// formatUndo returns a report or a plan for people.
+func formatUndo(r *wire.UndoReport) string {
+	lines := []string{fmt.Sprintf("Request %s of %s", r.Request, r.Time.UTC().Format(time.RFC3339))}
+	rows := r.Rows(undoNames)
+	for _, row := range rows[:min(len(rows), undoRows)] {
+		names := output.Truncate(strings.Join(row.Names, ", "), 100)
+		if more := row.Count - len(row.Names); more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s (%d): %s", row.Verdict, row.Kind, row.Count, names))
+		if row.Reason != "" {
+			lines = append(lines, "    "+row.Reason)
+		}
+	}
+	if more := len(rows) - undoRows; more > 0 {
+		lines = append(lines, fmt.Sprintf("-dry-run -format=json shows the further groups (%d).", more))
+	}
+	switch {
+	case r.DryRun:
+		lines = append(lines, "Dry run: "+cmp.Or(r.Shortfall(), "nothing was changed")+".")
+	case r.Shortfall() != "":
+	case len(r.StaysAway)+len(r.Outside) > 0:
+		lines = append(lines, "Success! The request is undone, except for what stays.")
+	default:
+		lines = append(lines, "Success! The request is undone.")
+	}
+	for i := range lines {
+		lines[i] = output.SingleLine(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// undoListFlags select among the recent destructive requests.
+type undoListFlags struct {
+	search string
+	limit  int
+}
+
+func (f *undoListFlags) print(s *session) error {
+	a, err := s.getWithQuery("listing the destructive requests", undoPath,
+		url.Values{"search": {f.search}, "limit": {strconv.Itoa(f.limit)}})
+	if err != nil {
+		return err
+	}
+	if a.Data()["archive"] == false {
+		return process.Exit(2, errors.New("there is no undo, because this cluster has no archive: "+
+			"`grove operator archive enable` starts one for later requests"))
+	}
+	return printDecoded(s.print, a, func(list wire.DestructiveRequests) error {
+		if list.Total == 0 {
+			return s.printLine("No destructive request was found.")
+		}
+		advice := "`grove undo ID` undoes a request."
+		if len(list.Requests) < list.Total {
+			advice += fmt.Sprintf(" These are %d of %d; -search and -limit show others.", len(list.Requests), list.Total)
+		}
+		return s.print.Lines(append(undoTable(list.Requests), output.Line{}, output.Line{Text: advice})...)
+	})
+}
+
+// undoTable ignores the width of the terminal, because the operator needs both the ID and the action.
+func undoTable(requests []wire.DestructiveRequest) []output.Line {
+	var rows [][]string
+	for _, r := range requests {
+		rows = append(rows, []string{
+			r.ID, r.Time.UTC().Format(time.RFC3339), output.Truncate(r.CallerName, 20), r.Ended(), string(r.Undo), r.Action,
+		})
+	}
+	return output.FitTable(0, []string{"ID", "Time", "Caller", "Ended", "Undo", "Action"}, rows)
+}

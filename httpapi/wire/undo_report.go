@@ -1,0 +1,60 @@
+package wire
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+// UndoReport words the report of an undo for the command line and the pages.
+type UndoReport fsm.UndoReport
+
+// UndoRow is one group of a report.
+type UndoRow struct {
+	Verdict, Kind, Reason string
+	Count                 int
+	Names                 []string // the first ones
+}
+
+var absenceTexts = map[string]string{
+	"expired": "expired since", "ended": "ended by a later request", "name_taken": "the name is taken",
+	"unknown": "Grove cannot tell what has happened since", "refused": "refused by the present state",
+}
+
+// Rows returns the groups, each with at most that many names.
+func (r *UndoReport) Rows(names int) (rows []UndoRow) {
+	add := func(verdict string, groups []fsm.UndoGroup) {
+		for _, g := range groups {
+			rows = append(rows, UndoRow{
+				Verdict: verdict, Kind: strings.ReplaceAll(g.Kind, "_", " "), Count: g.Count,
+				Reason: cmp.Or(g.Detail, absenceTexts[string(g.Reason)], string(g.Reason)),
+				Names:  g.Names[:min(len(g.Names), names)],
+			})
+		}
+	}
+	if r.DryRun {
+		add("Returns", r.Returned)
+	} else {
+		add("Returned", r.Returned)
+	}
+	add("Already back", r.AlreadyBack)
+	add("Stays away", r.StaysAway)
+	add("Stays ended outside", r.Outside)
+	return rows
+}
+
+// Shortfall says why the undo is no success, or is "". Things that the rule keeps away are no shortfall, unless
+// nothing else is back.
+func (r *UndoReport) Shortfall() string {
+	switch {
+	case len(r.Returned)+len(r.AlreadyBack)+len(r.StaysAway)+len(r.Outside) == 0:
+		return "the request has ended nothing"
+	case len(r.Returned)+len(r.AlreadyBack) == 0:
+		return "nothing of this request can return"
+	case slices.ContainsFunc(r.StaysAway, func(g fsm.UndoGroup) bool { return g.Reason == "refused" || g.Reason == "unknown" }):
+		return "the undo is incomplete, because some things are refused or uncertain"
+	}
+	return ""
+}
