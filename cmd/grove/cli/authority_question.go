@@ -120,7 +120,8 @@ func (s *session) dependents(of authorityChange) string {
 
 func (s *session) askAboutAuthority(change authorityChange, dependents string) error {
 	s.warn("This concerns a certificate authority of %s/. %s", change.mount, dependents)
-	if !s.confirmDestruction(change.verb + " the certificate authority?") {
+	s.warn("A revocation is final. Without an archive, there is no undo of a deletion either.")
+	if !s.confirm(change.verb + " the certificate authority?") {
 		return errors.New("nothing was changed: a script skips this question with -non-interactive")
 	}
 	return nil

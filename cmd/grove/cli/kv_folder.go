@@ -164,6 +164,9 @@ func (o *folderOperation) print(s *kvSession, a *client.Response, paths []string
 		if !o.dryRun {
 			return s.printLine("Success! %s %s", o.done, subject)
 		}
+		if o.asksFirst {
+			defer s.warnOfNoUndo()
+		}
 		return errors.Join(s.print.List(a.Data()["keys"], "Keys"), s.printLine("\nDry run: would %s %s", o.verb, subject))
 	})
 }

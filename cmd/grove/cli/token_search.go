@@ -226,6 +226,9 @@ func (s *session) printDryRun(path string, body map[string]any) error {
 	if err != nil {
 		return err
 	}
+	if s.print.ForHumans() {
+		defer s.warnOfNoUndo()
+	}
 	return errors.Join(printReport(s.print, a, true), s.print.Warnings(a.Fields))
 }
 

@@ -34,7 +34,7 @@ func (s *session) warnOfNoUndo() {
 // printUndoNotices ends each client command, also one that has failed after some of its requests. Scripts
 // of a cluster without an archive get no notice, so their output stays that of Vault.
 func (s *session) printUndoNotices() {
-	if s.canConfirm() {
+	if s.canConfirm() && !s.flags.Changed("dry-run") {
 		s.warnOfNoUndo()
 	}
 	offers := s.undo.offers()

@@ -22,7 +22,7 @@ func TestCommandsShowTheIDOnStandardError(t *testing.T) {
 		})
 		for _, args := range []string{"token revoke x", "delete a/b", "write -f a/b", "policy delete p"} {
 			got := runAt(t, f.URL, strings.Fields(args)...)
-			if strings.Contains(got.out, mistakeID) || strings.Contains(got.err, mistakeID) != shown || !shown && got.err != "" {
+			if strings.Contains(got.out, mistakeID) || strings.Contains(got.errOut, mistakeID) != shown || !shown && got.errOut != "" {
 				t.Errorf("%s, %s: got %+v, want the ID on standard error: %v", args, state, got, shown)
 			}
 		}
@@ -63,7 +63,7 @@ func TestUndoRefusesBadArguments(t *testing.T) {
 	for _, args := range [][]string{
 		{"undo", ""}, {"undo", "../check"}, {"undo", "hvs.secret"}, {"undo", "-yes"}, {"undo", "-limit=1", mistakeID},
 	} {
-		if got := runAt(t, f.URL, args...); got.code != 1 || strings.Contains(got.err, "hvs.") {
+		if got := runAt(t, f.URL, args...); got.code != 1 || strings.Contains(got.errOut, "hvs.") {
 			t.Errorf("%q: got %+v, want the code 1 without the argument", args, got)
 		}
 	}

@@ -8,8 +8,8 @@ intro: |
 parameters:
   time: The moment, in the format of RFC 3339. It is that after the last log entry that is not later.
   before: The moment is just before the request with this ID, which is `request.id` in its audit record.
-    The request itself is undone. It must have written something while an audit device and the
-    archive were enabled.
+    The request itself is undone. It must be [destructive](../undo.md), or have written something while
+    an audit device was enabled.
   index: The moment is just after the log entry with this index.
   timeline: The timeline of the moment. By default, it is the newest one that has the moment.
   dry_run: Only reports what would change.

@@ -17,6 +17,7 @@
 //	P12  a token budget admitted more than its limit, or refused a request that it could pay for
 //	P15  a lease count quota was exceeded, or refused a login while it had room
 //	P18  a tied certificate was good after the revocation of its token, or revoked before it
+//	P21  an undo left a token of the mistake away, or changed what had happened since
 //	P20  a majority served too late or too slowly, a node misreported its health or the failure
 //	     tolerance, or a run with sick spells has not judged these
 //

@@ -19,6 +19,8 @@ var promises = map[history.Topic]string{
 	history.TiedCertificate: "P18",
 	history.StoredBackups:   "backup",
 	history.ArchivedMoment:  "archive",
+	history.UndoneTree:      "P21",
+	history.Bystander:       "P21",
 	history.OldToken:        "adoption",
 	history.OldPassword:     "adoption",
 	history.OldSecretID:     "adoption",

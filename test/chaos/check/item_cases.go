@@ -65,6 +65,11 @@ var itemCases = []itemCase{
 	{history.ArchivedMoment, itemValid, afterRestore, "archive:   of them, in a timeline that a restore has left"},
 	{history.ArchivedMoment, itemValid, followsKill, "archive:   of them, within five seconds after a kill"},
 
+	{history.UndoneTree, itemValid, nil, "undo: requests with a token that an undo has brought back"},
+	{history.UndoneTree, itemValid, afterKill, "undo:   of them, at a node that was killed since"},
+	{history.Bystander, itemValid, nil, "undo: requests with a token that was created after the mistake"},
+	{history.Bystander, itemEnded, nil, "undo: requests with a token that was then revoked on purpose"},
+
 	{history.OldToken, itemValid, nil, "adoption: requests with an adopted token"},
 	{history.OldToken, itemValid, inOutage, "adoption:   of them, while the old server was away"},
 	{history.OldToken, itemEnded, nil, "adoption: requests with a revoked token of the old server"},

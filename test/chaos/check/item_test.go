@@ -66,6 +66,19 @@ func TestDelegation(t *testing.T) {
 	})
 }
 
+func TestUndo(t *testing.T) {
+	t.Parallel()
+	undone := func() *itemHistory { return newItem(history.UndoneTree, 0).op(issue, yes, 10, 15) }
+	leaked := func() *itemHistory { return newItem(history.Bystander, 0).op(issue, yes, 0, 5).op(end, yes, 6, 8) }
+	checkHistories(t, map[string]judgedHistory{
+		"the tree returns":             undone().op(use, yes, 20, 25).keeps(),
+		"the tree stays away":          undone().op(use, no, 20, 25).breaks("P21"),
+		"a restore drops the undo":     undone().restored(0, 20).op(use, no, 30, 35).keeps(),
+		"a later revocation holds":     leaked().op(use, no, 20, 25).keeps(),
+		"a later revocation is undone": leaked().op(use, yes, 20, 25).breaks("P21"),
+	})
+}
+
 func TestImports(t *testing.T) {
 	t.Parallel()
 	created := history.Answer{Created: true, Accessor: "a"}

@@ -31,6 +31,10 @@ const (
 	// ArchivedMoment is a log index with the state hash that a majority of the nodes had there. A use
 	// restores that moment from the archive, and must get the same hash. No restore undoes it.
 	ArchivedMoment Topic = "archived-moment"
+	// UndoneTree is a tree of tokens that was revoked by mistake. Its issue is the undo of that request.
+	UndoneTree Topic = "undone-tree"
+	// Bystander is a token that was created, or revoked on purpose, between a mistake and its undo.
+	Bystander Topic = "bystander"
 
 	// The items of an adoption have no IssueItem: their first successful use adopts them.
 

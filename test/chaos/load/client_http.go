@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/adoption"
+	"github.com/tokengrove/grove/httpapi/wire"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 	"github.com/tokengrove/grove/test/combined"
@@ -76,10 +77,11 @@ func post(path string, body map[string]any) request {
 
 // response is the outcome of a request and its decoded answer.
 type response struct {
-	outcome history.Outcome
-	answer  history.Answer
-	body    body
-	raw     []byte // the body of a success that is not JSON
+	outcome   history.Outcome
+	answer    history.Answer
+	body      body
+	raw       []byte // the body of a success that is not JSON
+	requestID string // of a destructive request
 }
 
 // listedKeys are the names of a list. A transit key has an object in that field, which is skipped.
@@ -195,6 +197,7 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	}
 	r := parseResponse(resp.StatusCode, text)
 	r.answer.Shared = resp.Header.Get(combined.SharedHeader) != ""
+	r.requestID = resp.Header.Get(wire.RequestIDHeader)
 	return r
 }
 

@@ -215,6 +215,7 @@ func (l *Load) Run(ctx context.Context) {
 	if l.cfg.Moments > 0 {
 		start(func(c *client, ctx context.Context) { l.moments = c.recordMoments(ctx) })
 		start((*client).interruptArchive)
+		start(func(c *client, ctx context.Context) { c.playRounds(ctx, (*client).undoMistake) })
 	}
 	start((*client).rotateSealKeys)
 	start(func(c *client, ctx context.Context) { l.sealedReads = c.playRounds(ctx, (*client).sealSecret) })
