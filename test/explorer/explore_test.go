@@ -72,6 +72,7 @@ func required(steps int) (admitted, refused []string) {
 		"change a group", "change a policy", "delete", "delete a policy", "disable", "enable", "lock a group", "lock a tree", "lock an owner",
 		"offboard", "restore", "revoke", "revoke a mount's tokens", "revoke alone", "rotate the key of a mount", "unlock",
 		"change a plan", "add a key", "end a previous key", "go back to a moment",
+		"undo a request", "undo at once",
 		"revoke on purpose", "undo a mistake", "recover a policy", "recover a mount", "switch sites",
 	} {
 		admitted = append(admitted, "administrator: "+name)

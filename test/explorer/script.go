@@ -51,7 +51,7 @@ var stepKinds = []stepKind{
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
 	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep},
 	{14, administratorStep}, {1, saveStep}, {4, restoreStep}, {3, rewindStep},
-	{6, mistakeStep}, {2, recoveryStep}, {2, switchStep},
+	{8, mistakeStep}, {2, slipStep}, {2, recoveryStep}, {2, switchStep},
 }
 
 // generator draws steps that fit the present state of a world. Each script has a few accounts, and

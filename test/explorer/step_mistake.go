@@ -13,7 +13,9 @@ func mistakeStep(g *generator) step {
 			return saveStep(g)
 		}
 		return tokenStep("revoke by mistake", "revokes "+target+" by mistake", target, (*world).revokeByMistake)
-	} else if g.percent(55) {
+	} else if g.percent(30) {
+		return adminStep("undo a request", "undoes the mistaken request", (*world).undoRequest)
+	} else if g.percent(45) {
 		return adminStep("undo a mistake", "goes back to the moment of the backup, and undoes the mistake", (*world).undoMistake)
 	}
 	target := g.key(func(k *key) bool { return isPlainKey(k) && !k.token.batch && k.token.descendsFrom(g.w.mistake) })
@@ -31,8 +33,7 @@ func (w *world) revokeByMistake(t *token) bool {
 	if w.moment == nil || w.mistake != nil {
 		return false
 	}
-	w.mustAdminister(post("auth/token/revoke-accessor", object{"accessor": t.accessor}))
-	t.mistaken, w.mistake = true, t
+	w.makeMistake(t, post("auth/token/revoke-accessor", object{"accessor": t.accessor}))
 	return true
 }
 

@@ -33,6 +33,8 @@ type world struct {
 	moment   *backup // of the archive; nil after a restore
 	standby  state   // the own state of the other site
 	mistake  *token  // revoked by mistake since the moment, or nil
+	// mistakeID is the ID of that revocation.
+	mistakeID string
 
 	ciphertexts  []string
 	certificates []*certificate

@@ -272,7 +272,7 @@ var examples = map[string]string{
 	"read":    "grove read auth/ci/role/deploy/role-id",
 	"server":  "grove server -dev -dev-nodes=3",
 	"status":  "grove status -format=json",
-	"undo":    "grove undo\ngrove undo 3f2b8c1e-7a4d-4e9b-b0c6-5d1f2a3e4b5c",
+	"undo":    "grove undo 3f2b8c1e-7a4d-4e9b-b0c6-5d1f2a3e4b5c",
 	"top":     "grove top -interval=2s",
 	"unwrap":  "grove unwrap hvs.fSFDDbwrfN8BL0mbLMd8Evxl",
 	"version": "grove version",

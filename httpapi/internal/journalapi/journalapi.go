@@ -34,31 +34,41 @@ func list(rq *request.Context) (*wire.Response, error) {
 	}
 	var journal fsm.Journal
 	var archive fsm.ArchiveConfig
-	rq.Node.Store.View(func(m *fsm.Machine) { journal, archive = m.Journal(), m.Maintenance().Archive() })
+	var restores uint64
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		journal, archive, restores = m.Journal(), m.Maintenance().Archive(), m.StateVersion().Restores
+	})
 	search := strings.ToLower(rq.Fields.Text("search"))
 	entries, total := journal.Select(limit, func(e *fsm.JournalEntry) bool {
 		return archive.Enabled() && e.At.Add(archive.Retention) > rq.State.Now && (search == "" || mentions(e, search))
 	})
 	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total}
 	for i := range entries {
-		data.Requests = append(data.Requests, describe(&entries[i]))
+		data.Requests = append(data.Requests, describe(&entries[i], restores))
 	}
 	return &wire.Response{Data: data}, nil
 }
 
 // mentions reports whether an entry contains a text, which is in lower case.
 func mentions(e *fsm.JournalEntry, text string) bool {
-	r := describe(e)
-	return strings.Contains(strings.ToLower(fmt.Sprintln(r.ID, r.Caller, r.CallerName, r.Action)), text)
+	return strings.Contains(strings.ToLower(fmt.Sprintln(e.ID, e.Note.Caller, e.Note.CallerName, action(e))), text)
 }
 
-func describe(e *fsm.JournalEntry) wire.DestructiveRequest {
+func action(e *fsm.JournalEntry) string {
+	if e.Token == "" || e.Note.Subject != fsm.EndsTokens {
+		return e.Note.Action
+	}
+	return fmt.Sprintf("%s %s (%s)", e.Note.Action, e.TokenName, e.Token)
+}
+
+// describe needs the present number of restores, because no undo reaches across one.
+func describe(e *fsm.JournalEntry, restores uint64) wire.DestructiveRequest {
 	r := wire.DestructiveRequest{
-		ID: e.ID, Time: e.At.Time().UTC(), Caller: e.Note.Caller, CallerName: e.Note.CallerName, Action: e.Note.Action,
+		ID: e.ID, Time: e.At.Time().UTC(), Caller: e.Note.Caller, CallerName: e.Note.CallerName, Action: action(e),
 		Tokens: e.Tokens, MoreTokens: e.MoreTokens, Secrets: e.Secrets, Undo: request.UndoStateOf(e.Note.Subject),
 	}
-	if e.Token != "" && e.Note.Subject == fsm.EndsTokens {
-		r.Action += fmt.Sprintf(" %s (%s)", e.TokenName, e.Token)
+	if e.StoreEpoch != restores {
+		r.Undo = wire.UndoRestoreOnly
 	}
 	if e.Undone != 0 {
 		r.Undo, r.UndoneTime = wire.UndoDone, new(e.Undone.Time().UTC())
