@@ -156,6 +156,9 @@ type Request struct {
 	// ChainRevoked reports whether any mount has revoked a certificate of a verified chain, which starts
 	// with the leaf. It reads the local replica, and is nil outside of the requests of clients.
 	ChainRevoked func([]CertificateRef) bool
+	// Makers returns the trail of the caller for a credential that the engine stores itself, or nil while the
+	// cluster records no origins. It is nil outside of the requests of clients.
+	Makers func(kind token.StepKind) (token.Trail, error)
 	// OldServer is that of a migration. It is nil outside of the requests of clients.
 	OldServer OldServer
 	// Certificates are those that the mount has issued. It is nil outside of the requests of clients.
@@ -262,6 +265,8 @@ type Login struct {
 	// Chain is the verified chain of a client certificate, which starts with the leaf. The server neither
 	// issues nor renews the token once a mount has revoked one of these certificates.
 	Chain []CertificateRef `json:",omitempty"`
+	// Origin is the trail of the credential of the login, if the method has issued it; see Request.Makers.
+	Origin token.Origin `json:",omitempty"`
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
 	// InDirectory reports that an external system holds the user. A login that has waited for MFA

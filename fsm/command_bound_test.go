@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
@@ -351,6 +352,18 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{leases.KindDeleteLeaseQuota, func(c *largeState) core.Command {
 		c.ApplyEntry(c.LeaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*fsmtest.Million, 0))
 		return &leases.DeleteLeaseQuota{Caller: c.As(c.Root), Name: "few"}
+	}},
+	{incident.KindPutIncident, func(c *largeState) core.Command {
+		return &incident.PutIncident{Caller: c.As(c.Root), Name: "all", Source: token.Source{Method: "auth/crowded"}}
+	}},
+	{incident.KindReleaseIncident, func(c *largeState) core.Command { return &incident.ReleaseIncident{Name: "all"} }},
+	{incident.KindEndCredentials, func(c *largeState) core.Command {
+		step, source := &incident.EndCredentials{Name: "chains", Revision: 1, Tokens: c.ownChains(256, 2)}, token.Source{}
+		for _, a := range step.Tokens {
+			source.Tokens = append(source.Tokens, token.StepIDOf(a))
+		}
+		c.M.ApplyCommand(&incident.PutIncident{Name: step.Name, Source: source, End: true})
+		return step
 	}},
 	{ratequota.KindPutRateQuota, func(c *largeState) core.Command {
 		return &ratequota.PutRateQuota{Caller: c.As(c.Root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}

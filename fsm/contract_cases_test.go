@@ -225,6 +225,12 @@ func (*contractTable) audit() Command {
 }
 
 func (s *contractTable) addLocks() {
+	contain := PutIncident{Name: "i", Source: token.Source{Path: "auth/u/a"}}
+	end := contain
+	end.End = true
+	s.takes("incidents", &contain)
+	s.changes("incidents", &contain, &ReleaseIncident{Name: "i"})
+	s.takes("tokens", s.create("a", "root"), &end, &EndCredentials{Name: "i", Revision: 1, Tokens: []token.Accessor{"a"}})
 	lock := &PutLock{Lock: Lock{Name: "l", Filter: `path == "auth/u/a"`}}
 	s.takes("locks", lock)
 	s.changes("locks", lock, &DeleteLock{Name: "l"})

@@ -11,5 +11,6 @@ func EventTypes() []EventType {
 		EventCertificateIssued, EventCertificateRevoked,
 		EventPolicyChanged, EventLeaderChanged,
 		EventQuotaChanged, EventQuotaExceeded,
+		EventIncidentChanged,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
@@ -45,6 +46,7 @@ var features = []core.Feature{
 	journal.Feature,
 	recovery.Feature,
 	undo.Feature,
+	incident.Feature,
 }
 
 var registry = core.NewRegistry(features...)

@@ -38,7 +38,9 @@ entity disabled      | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A -
 entity deleted       | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 locked               | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 locked by holder     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+contained            | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 batch, locked parent | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+batch, contained     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 policy withdrawn     | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
 narrowed             | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
 over rate            | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
@@ -68,7 +70,9 @@ entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A 
 entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 locked by holder     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
+contained            | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 batch, locked parent | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
+batch, contained     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
 policy withdrawn     | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | =          | =         | =          | =         | no - - -  | no - - -
 narrowed             | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | .          | =         | =          | .         | no - - -  | no - - -
 over rate            | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
@@ -95,6 +99,7 @@ var (
 	unlimited = []string{
 		"GET sys/quotas/", "LIST sys/quotas/", "POST sys/quotas/", "DELETE sys/quotas/", "POST sys/grove/locks/",
 		"POST sys/grove/own/locks/", "POST sys/grove/keys/report-leak", "POST sys/storage/raft/standby/revoke-roots",
+		"POST sys/grove/incidents/",
 	}
 	// aboutItself are the requests that inline rules allow unless they deny them.
 	aboutItself = []string{
@@ -152,7 +157,7 @@ func (m matrix) expected(state string, r *routeRequest, status int) outcome {
 	}
 	column, gate := columnOf[r.entrance], m[state]["gate"]
 	want, exempt := parseOutcome(m[state][column]), is(revocations) || is(unlimited) || r.endsCredentials
-	if gate == "lock" && is(lockRemovals) {
+	if gate == "lock" && is(lockRemovals) && !strings.HasSuffix(state, "contained") {
 		if want = parseOutcome(m["valid"][column]); !strings.HasPrefix(r.line, "DELETE") {
 			want.charge = "-"
 		} else if strings.HasPrefix(state, "batch") {
@@ -246,7 +251,7 @@ func TestOrderOfGates(t *testing.T) {
 	// Each further defect is one that an earlier gate refuses.
 	s := newMatrixServer(t, "empty budget")
 	for _, step := range []struct{ state, gate string }{
-		{"valid", "budget"}, {"policy withdrawn", "policy"}, {"locked", "lock"}, {"entity disabled", "entity"},
+		{"valid", "budget"}, {"policy withdrawn", "policy"}, {"locked", "lock"}, {"contained", "lock"}, {"entity disabled", "entity"},
 		{"wrong address", "address"}, {"revoked", "token"},
 	} {
 		s.enter(step.state)

@@ -65,6 +65,8 @@ var tokenStates = map[string]tokenState{
 		s.Post(s.parent, "sys/grove/own/locks/a", obj{"accessor": s.accessor}).Want(200)
 	}},
 	"batch, locked parent": {fields: batchFields, enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
+	"contained":            {enter: (*matrixServer).containParent},
+	"batch, contained":     {fields: batchFields, enter: (*matrixServer).containParent},
 	"policy withdrawn":     {enter: func(s *matrixServer) { s.Delete(rootID, "sys/policies/acl/all").Want(204) }},
 	"narrowed":             {fields: obj{"allow": "read:nothing"}},
 	"over rate":            {enter: (*matrixServer).exhaustRate},
@@ -424,4 +426,8 @@ func (s *matrixServer) ask(path string, body obj, verdict string) observation {
 	}
 	o.rate, o.audit = "-", "-"
 	return o
+}
+
+func (s *matrixServer) containParent() {
+	s.Post(rootID, "sys/grove/incidents/leak", obj{"token": s.parent}).Want(200)
 }

@@ -69,6 +69,7 @@ func TestWaitsAreAdmittedAgain(t *testing.T) {
 		"revoked":          {status: "403"},
 		"locked":           {status: "403"},
 		"locked by holder": {status: "403"},
+		"contained":        {status: "403"},
 		"entity disabled":  {status: "403"},
 		"replaced key":     {status: "403"},
 		"policy withdrawn": {status: "403"},

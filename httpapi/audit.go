@@ -132,7 +132,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
-		known.PolicyResults, r.Auth = r.Auth.PolicyResults, &known
+		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, rq.Origins().Caller(), &known
 	}
 	if e := rq.Node.Audit.Write(r); e != nil {
 		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq), "error", e)
@@ -231,7 +231,8 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	}
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL),
 		c.Type.String()
-	out.SetOwner(rq.Node.Owner(c.Login.Entity).Brief())
+	out.Origin, out.Creators = rq.Origins().Caller(), strings.Fields(c.Login.Creators)
+	out.SetOwner(rq.Node.Owner(c.Login.Owner()).Brief())
 	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
 		rq.Auth.Decision.RefusedByLimits && !allowed
 	if allowed {

@@ -115,8 +115,9 @@ type Engines struct {
 	SampleMount string
 }
 
-// shareLayouts passes the layouts of the engines to those parts of the node that restore states.
-func (c *Config) shareLayouts() {
+// shareLayouts passes the layouts of the engines to those parts of the node that restore states, and
+// returns them.
+func (c *Config) shareLayouts() storage.Layouts {
 	l := storage.Layouts{Methods: layoutsOf(c.Engines.Methods), Secrets: layoutsOf(c.Engines.Secrets)}
 	maps.Copy(l.Secrets, layoutsOf(c.Engines.Leaseless))
 	shared := false
@@ -134,6 +135,7 @@ func (c *Config) shareLayouts() {
 			}
 		}
 	}
+	return l
 }
 
 func layoutsOf[E engine.SecretsEngine](engines map[string]E) map[string]storage.Layout {

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
@@ -68,3 +69,7 @@ func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (rele
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler
 // calls it once in each history.Interval.
 func (h Handler) SampleActivity() { h.router.clusterAPI.SampleActivity(h.router.node) }
+
+// FinishEndings removes the credentials of ended incidents until ctx ends. The leader must run it, so that an
+// ending goes on after a failover or a restore.
+func (h Handler) FinishEndings(ctx context.Context) { incidentapi.FinishEndings(ctx, h.router.node) }

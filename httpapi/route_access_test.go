@@ -103,6 +103,13 @@ var accesses = []access{
 	// Certificates.
 	{"GET sys/grove/certificates", ``, 403, 403, 403},
 	{"POST sys/grove/certificates/revoke", `{}`, 403, 403, 403},
+	{"POST sys/grove/descendants", `{}`, 403, 403, 403},
+	{"LIST sys/grove/incidents", ``, 403, 403, 403},
+	{"GET sys/grove/incidents", ``, 403, 403, 403},
+	{"GET sys/grove/incidents/x", ``, 403, 403, 403},
+	{"POST sys/grove/incidents/x", `{}`, 403, 403, 403},
+	{"POST sys/grove/incidents/x/end", `{}`, 403, 403, 403},
+	{"POST sys/grove/incidents/x/release", `{}`, 403, 403, 403},
 
 	// MFA. The second phase of a login needs no token.
 	{"LIST identity/mfa/method", ``, 403, 403, 404},

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
@@ -47,6 +48,7 @@ func routeTable(
 	routes = append(routes, undoapi.Routes()...)
 	routes = append(routes, customerapi.Routes()...)
 	routes = append(routes, ownerapi.Routes()...)
+	routes = append(routes, incidentapi.Routes()...)
 	routes = append(routes, certificateapi.Routes()...)
 	routes = append(routes, recoveryapi.Routes()...)
 	routes = append(routes, usageapi.Routes()...)

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -89,11 +90,12 @@ func New(cfg Config) (http.Handler, error) {
 		collectGateMetrics(node, yield)
 		quotaapi.CollectLeaseCountMetrics(node, yield)
 		usageapi.CollectMetrics(node, yield)
+		incidentapi.CollectMetrics(node, yield)
 		customerapi.CollectMetrics(node, yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler
-	cfg.shareLayouts()
+	node.Engines.Layouts = cfg.shareLayouts()
 	mounts.SetLockouts(&node.Engines, cfg.Engines.Lockouts)
 
 	closing := context.Background()

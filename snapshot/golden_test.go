@@ -99,6 +99,7 @@ func writeFixtures(t *testing.T) {
 		"operations":      sampleOperations(t).machine,
 		"certificates":    sampleCertificates(t),
 		"archive":         sampleArchive(t),
+		"incidents":       sampleIncidents(t),
 		"customers":       sampleCustomers(t),
 		"foreign-keys":    sampleForeignKeys(t),
 		"unfinished-work": sampleUnfinishedWork(t),

@@ -385,3 +385,15 @@ func sampleCertificates(t testing.TB) *fsm.Machine {
 	)
 	return b.machine
 }
+
+// sampleIncidents makes a machine with the origin of an orphan, and an incident whose ending has begun.
+func sampleIncidents(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.OriginVersion)
+	b.applyEach(&fsm.CreateToken{Caller: b.caller(), Token: token.Record{
+		Hash: token.Hash{0xee}, Accessor: "orphan", Type: token.Service, Path: "auth/token/create-orphan", TTL: time.Hour,
+	}}, &fsm.PutIncident{
+		Name: "leak", SourceName: "orphan", Reason: "stolen", End: true,
+		Source: token.Source{Tokens: []token.StepID{token.StepIDOf("orphan")}, Since: 1, Spared: []token.StepID{7}},
+	})
+	return b.machine
+}

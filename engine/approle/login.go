@@ -107,6 +107,7 @@ func (r *role) loginResponse(s *secretEntry, generated bool) (*engine.Response, 
 	meta["role_name"] = r.name
 	return &engine.Response{Login: &engine.Login{
 		TokenParams: params, Alias: r.ID, Unguessable: generated, Metadata: meta, AliasData: meta, Data: r.name,
+		Origin: s.origin(),
 	}}, nil
 }
 

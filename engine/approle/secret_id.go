@@ -26,6 +26,7 @@ type secretEntry struct {
 	CIDRs      []string          `json:"cidr_list,omitempty"`
 	TokenCIDRs []string          `json:"token_bound_cidrs,omitempty"`
 	Generated  bool              `json:"generated,omitempty"` // by this mount, so no other server has it
+	Origin     token.Origin      `json:"origin,omitempty"`    // ends with the secret ID itself
 
 	// Unmoved counts those of Uses that are still at the old server of a migration. MoveEnds is the
 	// deadline of the login that is moving them, or 0. Immovable uses are never tried again.
@@ -113,6 +114,9 @@ func createSecret(rq *engine.Request, id string, generated bool) (*engine.Respon
 		return nil, err
 	}
 	s.Generated = generated
+	if err := s.recordOrigin(rq); err != nil {
+		return nil, err
+	}
 	sum := r.hashSecret(id)
 	var old secretEntry
 	switch ok, err := rq.Storage.Load(r.secretKey(sum), &old); {

@@ -204,7 +204,7 @@ func (a *Auth) short() *Auth {
 	}
 	s := &Auth{
 		Accessor: a.Accessor, ClientToken: a.ClientToken, EntityID: a.EntityID, NumUses: a.NumUses,
-		RemainingUses: a.RemainingUses, Issue: a.Issue, Creators: a.Creators, Origin: a.Origin,
+		RemainingUses: a.RemainingUses, Issue: a.Issue, Creators: a.Creators, Origin: a.Origin.Condensed(),
 	}
 	s.Metadata = map[string]string{"left_out": "display name, metadata and policies: they are too long for this device"}
 	if a.PolicyResults != nil {

@@ -30,6 +30,7 @@ type batchRow struct {
 
 	accessor token.Accessor
 	path     string
+	origin   token.Origin
 	parent   token.Hash // or the former parent
 	orphan   bool       // parent is the former parent
 
@@ -78,7 +79,7 @@ func (b *Batch) Append(row *TokenRow, repeated bool) error {
 	if r.node.flags.ttlOmitted = b.properties[r.node.properties].ttlOmitted; r.node.flags.ttlOmitted {
 		r.ttlOffset = rec.TTL - rec.LeaseTTL
 	}
-	r.accessor, r.path, r.parent = rec.Accessor, rec.Path, rec.Parent
+	r.accessor, r.path, r.parent, r.origin = rec.Accessor, rec.Path, rec.Parent, rec.Login.Origin
 	if r.orphan = !row.FormerParent.IsZero(); r.orphan {
 		r.parent = row.FormerParent
 	}

@@ -49,5 +49,5 @@
 //   - Request IDs belong to entries of the reclaim queue.
 //   - An active token with an entity that its parent lacks is in the list of that entity.
 //   - A dead token gets no children.
-//   - Properties and paths exist as long as something refers to them.
+//   - Properties, origins and paths exist as long as something refers to them.
 package forest

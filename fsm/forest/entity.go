@@ -2,7 +2,7 @@ package forest
 
 import "github.com/tokengrove/grove/fsm/token"
 
-// Login returns the login and the entities of the token.
+// Login returns the login and the entities of the token, without the origin; see Trail.
 func (t Token) Login() token.Login {
 	d := t.forest.properties.at(t.forest.nodes.get(t.ref).properties).login()
 	return d.login()

@@ -26,6 +26,7 @@ const maxTokens = 1<<31 - 2*pageSize
 type Forest struct {
 	nodes      nodeTable
 	properties propertyTable
+	origins    originTable
 	paths      pathTable
 	index      tokenIndex
 	owners     entityIndex
@@ -48,6 +49,7 @@ type Forest struct {
 func New() *Forest {
 	f := &Forest{nodes: nodeTable{newArena[node](), newArena[detail]()}, nextSeq: 1}
 	f.properties.init()
+	f.origins.texts.init()
 	f.paths.init(&f.nodes)
 	f.index.init(&f.nodes, &f.properties)
 	f.owners.init(f)
@@ -70,6 +72,7 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	r, n, d := f.nodes.add()
 	n.copyFrom(rec, d, f.nextSeq, Active)
 	f.setProperties(r, rec)
+	f.SetOrigin(r, rec.Login.Origin)
 	f.index.add(r)
 	f.paths.addToken(f.paths.acquire(rec.Path), r)
 	f.deadlines.set(r, rec.Deadline)
@@ -143,6 +146,7 @@ func (f *Forest) remove(r Ref) {
 	f.revoked.remove(r)
 	f.countInBudget(r, -1)
 	f.properties.release(n.properties)
+	f.SetOrigin(r, "")
 	setSparse(&f.lastUses, r, 0)
 	setSparse(&f.ttlOffsets, r, 0)
 	f.nodes.remove(r)

@@ -36,6 +36,7 @@ type TokenRow struct {
 type Frozen struct {
 	nodes             frozenNodes
 	properties        frozenArena[properties]
+	origins           frozenOrigins
 	paths             frozenArena[path]
 	lastUses          frozenArena[UnixSeconds]
 	ttlOffsets        frozenArena[time.Duration]
@@ -52,6 +53,7 @@ func (f *Forest) Freeze() *Frozen {
 	return &Frozen{
 		nodes:             f.nodes.freeze(),
 		properties:        freezeArena(&f.properties.arena),
+		origins:           f.origins.freeze(),
 		paths:             freezeArena(&f.paths.arena),
 		lastUses:          freezeArena(&f.lastUses.arena),
 		ttlOffsets:        freezeArena(&f.ttlOffsets.arena),
@@ -139,6 +141,7 @@ func (z *rowBuilder) row(ref uint32) TokenRow {
 		row.QueuePosition = z.positions[queueItem(ref)]
 	}
 	rec := &row.Record
+	rec.Login.Origin = z.origins.of(Ref(ref))
 	n.copyTo(rec, z.detail(Ref(ref)), z.paths.at(n.path), sparseAt(z.ttlOffsets.pages, Ref(ref)))
 	if n.parent != 0 {
 		if z.nodes.at(uint32(n.parent)).state == Orphaning {

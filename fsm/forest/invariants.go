@@ -32,6 +32,7 @@ func (f *Forest) structureChecks() []func() error {
 		{"deadlines", f.checkDeadlines},
 		{"creation numbers", f.checkNumbers},
 		{"properties", f.checkProperties},
+		{"origins", f.checkOrigins},
 		{"reclaim queue", f.queue.check},
 		{"memory", f.checkMemory},
 	})

@@ -25,11 +25,14 @@ func (z *Frozen) LiveView(now token.Instant) *LiveView {
 }
 
 // LiveView returns a view of f without freezing it. The view is valid until f changes.
-func (f *Forest) LiveView(now token.Instant) *LiveView {
-	z := &Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked}
+func (f *Forest) LiveView(now token.Instant) *LiveView { return new(f.unfrozen()).LiveView(now) }
+
+// unfrozen returns a Frozen that is valid until f changes.
+func (f *Forest) unfrozen() Frozen {
+	z := Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked, origins: f.origins.view()}
 	z.nodes.pages, z.nodes.details.pages, z.properties.pages = f.nodes.pages, f.nodes.details.pages, f.properties.pages
 	z.paths.pages, z.lastUses.pages, z.ttlOffsets.pages = f.paths.pages, f.lastUses.pages, f.ttlOffsets.pages
-	return z.LiveView(now)
+	return z
 }
 
 // Alive is Forest.Alive for a token of the frozen copy.

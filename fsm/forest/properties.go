@@ -73,7 +73,7 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 }
 
 // intern returns the properties with that encoding, and adds them if necessary. The caller increments
-// their reference count.
+// their reference count. labels is nil for a text that no filter reads, such as an origin.
 func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
 	if hasItem(&t.arena, t.last) && t.at(t.last).text == string(text) { // neighbors often share them
 		return t.last
@@ -83,8 +83,10 @@ func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
 	if i == 0 {
 		i = allocItem(&t.arena)
 		p := t.edit(i)
-		*p = properties{text: string(text), labels: labels()}
-		p.index = newPropertyIndex(p)
+		if *p = (properties{text: string(text)}); labels != nil {
+			p.labels = labels()
+			p.index = newPropertyIndex(p)
+		}
 		t.textBytes += len(text) + p.index.size()
 		t.excess += excess(len(text))
 		t.byText.add(h, i)
@@ -160,7 +162,7 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	if rec.FullName != "" {
 		b = appendText(b, rec.FullName)
 	}
-	if rec.Login.IsZero() {
+	if rec.Login == (token.Login{Origin: rec.Login.Origin}) { // see originTable
 		return b
 	}
 	return appendLogin(b, &rec.Login)

@@ -6,8 +6,9 @@ func (f *Forest) Pending() bool { return f.queue.first != 0 }
 // Reclaim removes dead tokens in at most limit steps and returns their number. Each step is O(1)
 // for any shape of tree. n tokens need at most n steps, so Reclaim(Len()) empties the queue.
 func (f *Forest) Reclaim(limit int) (done int) {
+	var siblings siblingOrigin
 	for ; limit > 0 && f.queue.first != 0; limit-- {
-		done += f.reclaimStep()
+		done += f.reclaimStep(&siblings)
 	}
 	return done
 }
@@ -19,17 +20,19 @@ func (f *Forest) Reclaim(limit int) (done int) {
 // Each token costs at most one step. A step either removes a token without edges, or cuts the edge
 // to a child. That child needs no further step of its own: it is removed immediately, or in the
 // step that detaches its last child.
-func (f *Forest) reclaimStep() (removed int) {
+func (f *Forest) reclaimStep(siblings *siblingOrigin) (removed int) {
 	l := f.queue.first
 	r := l.ref()
 	if l.isPath() {
 		r = f.paths.at(l.path()).first
 	}
 	if child := f.nodes.detail(r).links.child; child != 0 {
-		f.nodes.detach(child)
 		if f.nodes.get(r).state != Orphaning {
+			f.nodes.detach(child)
 			removed += f.removeOrRequeueFirst(child, f.queue.requestOf(r, f.queue.requests.of[l]))
 		} else {
+			f.keepOrigin(child, siblings)
+			f.nodes.detach(child)
 			f.owners.update(child, f.owners.entityOf(child))
 		}
 		if f.nodes.detail(r).links.child != 0 {

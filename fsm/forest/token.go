@@ -107,6 +107,7 @@ func (f *Forest) Record(r Ref) token.Record {
 		rec.Parent = f.nodes.detail(parent).hash
 	}
 	f.properties.at(n.properties).copyTo(&rec)
+	rec.Login.Origin = f.origins.of(r)
 	n.copyTo(&rec, f.nodes.detail(r), f.paths.at(n.path), sparseAt(f.ttlOffsets.pages, r))
 	return rec
 }

@@ -72,7 +72,7 @@ func (c *TokenCopy) Parent() token.Accessor { return c.parent.accessor() }
 func (c *TokenCopy) SameProperties(other *TokenCopy) bool { return c.properties == other.properties }
 
 // Record decodes the token. The copy has no hashes: Hash is zero, and Parent only tells whether
-// there is a parent.
+// there is a parent. It has no origin either.
 func (c *TokenCopy) Record() (rec token.Record) {
 	(&properties{text: c.properties}).copyTo(&rec)
 	n := node{deadline: c.deadline, flags: c.flags}

@@ -431,6 +431,20 @@ const (
 	MFAMergeConflict            Reason = 1218
 )
 
+// The reasons of origins and incidents.
+const (
+	OriginsUnsupported    Reason = 1900
+	InvalidIncidentName   Reason = 1901
+	InvalidIncidentReason Reason = 1902
+	InvalidIncidentSource Reason = 1903
+	TooManyIncidents      Reason = 1904
+	IncidentNotFound      Reason = 1905
+	IncidentEnded         Reason = 1906
+	IncidentCoversCaller  Reason = 1907
+	SourceContained       Reason = 1908
+	InvalidEndingStep     Reason = 1909
+)
+
 // The reasons of certificates.
 const (
 	CertificatesUnsupported   Reason = 1700

@@ -407,6 +407,19 @@ var texts = map[Reason]string{
 
 	CreatorUnsupported: "the creator of a wrapping token needs cluster version %d: " +
 		"finish the upgrade of all servers first",
+
+	OriginsUnsupported:    "origins and incidents need cluster version %d: finish the upgrade of all servers first",
+	InvalidIncidentName:   "the name of an incident has 1 to 64 letters, digits, dots, dashes and underscores",
+	InvalidIncidentReason: "the reason of an incident has at most %d bytes, without control characters",
+	InvalidIncidentSource: "an incident needs a source of at most %d bytes, and spares at most %d branches",
+	TooManyIncidents:      "%d incidents are open: release one first",
+	IncidentNotFound:      "no incident has this name",
+	IncidentEnded:         "the incident %q was ended, which is final: give a further incident another name",
+	IncidentCoversCaller: "your own token descends from this source and would stop working: " +
+		"spare it, or use a token from another source",
+	SourceContained:   "permission denied: the source of this credential is locked by %q",
+	InvalidEndingStep: "a step needs an incident that was ended, and has at most %d credentials",
+
 	CreatorNotActive: "permission denied: the token cannot create tokens, " +
 		"because the entity of its creator is disabled or deleted",
 	LeaseQuotaReserved: "request path %q: lease count quota exceeded: the quota %q keeps its places above %d for " +

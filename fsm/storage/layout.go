@@ -55,6 +55,16 @@ type Object struct {
 	IndexKey func(name string, entry []byte) string
 	// Retire adds a Retired copy of a present entry that a restore replaces while the mount has leases.
 	Retire func(restored Store, name string, e Entry, now token.Instant) Store
+	// SecretID is set if the entries are credentials for logins that tokens obtain. Incidents list and delete them.
+	SecretID func(name string, entry []byte) SecretID
+}
+
+// SecretID describes a stored credential with which its holder logs in.
+type SecretID struct {
+	Accessor, Role string
+	Expires        token.Instant // 0: never
+	Trail          token.Trail
+	IndexKey       string // the result of Object.IndexKey
 }
 
 // Find returns the object that a key belongs to. Its Prefix is empty if the layout omits the key.

@@ -59,6 +59,15 @@ func (l Login) Entities(yield func(id string) bool) {
 	}
 }
 
+// Owner returns the first of Entities, "" if there is none.
+func (l Login) Owner() string {
+	if l.Entity != "" {
+		return l.Entity
+	}
+	creator, _, _ := strings.Cut(l.Creators, " ")
+	return creator
+}
+
 // CountEntities returns the number of Entities.
 func (l Login) CountEntities() (n int) {
 	for range l.Entities {

@@ -50,6 +50,18 @@ func (t Trail) RotatedBy(holder Trail, target StepID, at Instant) Trail {
 	return next
 }
 
+// Condensed returns a trail that fits into a datagram. Every source that covers t covers it, too.
+func (t Trail) Condensed() Trail {
+	if len(slices.Concat(t...)) <= headSteps {
+		return t
+	}
+	short := make(Trail, len(t))
+	for i, l := range t {
+		short[i] = Line{gapOf(l[:len(l)-1]), l[len(l)-1]}
+	}
+	return short
+}
+
 // Last returns the credential that the trail leads to, the zero Step for an empty trail.
 func (t Trail) Last() Step {
 	if len(t) == 0 || len(t[0]) == 0 {

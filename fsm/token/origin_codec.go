@@ -64,13 +64,8 @@ func (o Origin) Unpack() (t Trail) {
 	return t
 }
 
-// Makers is Unpack for a credential that always has a maker, and so is too old if o is empty.
-func (o Origin) Makers() Trail {
-	if o == "" {
-		return UnknownMakers()
-	}
-	return o.Unpack()
-}
+// HasOneLine reports whether nobody else has rotated the credential or one of its makers.
+func (o Origin) HasOneLine() bool { return !strings.Contains(string(o), "\f") }
 
 func unpackStep(rest string) Step {
 	text := func() (field string) {
@@ -101,14 +96,39 @@ type stepJSON struct {
 	Latest time.Time `json:"latest,omitzero"`
 }
 
+// MarshalJSON writes a stepJSON without reflection, because every audited request has several steps.
 func (s Step) MarshalJSON() ([]byte, error) {
-	timeOf := func(i Instant) (t time.Time) {
-		if i != 0 {
-			t = i.Time().UTC()
-		}
-		return t
+	b := appendJSONText(append(make([]byte, 0, 256), `{"kind":`...), string(s.Kind))
+	if s.ID != 0 {
+		b = append(s.ID.appendTo(append(b, `,"id":"`...)), '"')
 	}
-	return json.Marshal(&stepJSON{s.Kind, s.ID, timeOf(s.At), s.Path, s.Owner, s.Mount, s.Digest, timeOf(s.Latest)})
+	instant := func(name string, i Instant) {
+		if i != 0 {
+			b = append(i.Time().UTC().AppendFormat(append(b, name...), time.RFC3339Nano), '"')
+		}
+	}
+	text := func(name, value string) {
+		if value != "" {
+			b = appendJSONText(append(b, name...), value)
+		}
+	}
+	instant(`,"time":"`, s.At)
+	text(`,"path":`, s.Path)
+	text(`,"owner":`, s.Owner)
+	text(`,"mount":`, s.Mount)
+	text(`,"digest":`, s.Digest)
+	instant(`,"latest":"`, s.Latest)
+	return append(b, '}'), nil
+}
+
+func appendJSONText(b []byte, text string) []byte {
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			quoted, _ := json.Marshal(text) // a text cannot fail
+			return append(b, quoted...)
+		}
+	}
+	return append(append(append(b, '"'), text...), '"')
 }
 
 func (s *Step) UnmarshalJSON(text []byte) error {

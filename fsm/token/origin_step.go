@@ -95,9 +95,7 @@ func cutPath(path string) string {
 // Step returns the step of a service token with this Login.
 func (l *Login) Step(id StepID, created Instant, path string, hasPolicy func(string) bool) Step {
 	s := NewStep(TokenStep, id, created, path)
-	if s.Mount, s.Owner = l.Mount, l.Entity; s.Owner == "" {
-		s.Owner, _, _ = strings.Cut(l.Creators, " ")
-	}
+	s.Mount, s.Owner = l.Mount, l.Owner()
 	switch {
 	case l.Mount != "":
 		s.Kind = LoginStep

@@ -29,6 +29,7 @@ var reference = map[string]string{
 	"auth.limits.*": "any", "response.auth.limits.*": "any", "auth.policy_results.refused_by_limits": "flag",
 
 	// Grove adds the owner of a token.
+	"auth.origin": "lists", "auth.creators": "texts",
 	"auth.owner": "text", "auth.groups": "texts", "auth.groups_omitted": "number",
 	"response.auth.owner": "text", "response.auth.groups": "texts", "response.auth.groups_omitted": "number",
 
@@ -95,6 +96,9 @@ func typeOf(v any) string {
 	case []any:
 		if !slices.ContainsFunc(v, func(e any) bool { _, ok := e.(string); return !ok }) {
 			return "texts"
+		}
+		if _, nested := v[0].([]any); nested {
+			return "lists"
 		}
 		for _, e := range v {
 			p, _ := e.(map[string]any)

@@ -53,6 +53,8 @@ const (
 	LeaseQuotaRefusals
 	UsageTokens
 	UsageLost
+	IncidentsOpen
+	IncidentsEnding
 	ImportedKeys
 	RaftLeader
 	RaftTerm
@@ -302,6 +304,16 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_usage_lost_requests_total", Type: Counter,
 		Help:    "Requests to this node that may be missing in the usage of their tokens.",
 		Details: "It rises if the node could not write its counts, or if the memory budget is full.",
+	},
+	IncidentsOpen: {
+		Name: "grove_incidents_open", Type: Gauge,
+		Help:    "Incidents that were not released.",
+		Details: "The source of such an [incident](../incident.md) issues no credentials.",
+	},
+	IncidentsEnding: {
+		Name: "grove_incidents_ending", Type: Gauge,
+		Help:    "Ended incidents whose credentials are still being removed.",
+		Details: "If it stays above 0, leases and certificates are not yet revoked: see the log of the leader.",
 	},
 	MFASecrets: {
 		Name: "grove_mfa_secrets", Type: Gauge,

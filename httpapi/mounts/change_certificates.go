@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -35,7 +36,15 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 	if out != nil {
 		out.Lease = lease
 	}
-	return rq.CommitAndRespond(enginecall.CertificateChanges(rq, lease.ID), out)
+	c := enginecall.CertificateChanges(rq, lease.ID)
+	if len(c.Added) > 0 {
+		makers, err := rq.Origins().Makers(token.CertificateStep)
+		if err != nil {
+			return nil, err
+		}
+		c.Origin = makers.Pack()
+	}
+	return rq.CommitAndRespond(c, out)
 }
 
 // certificateLease returns the lease of the new certificate that asks for one. It is zero without one.

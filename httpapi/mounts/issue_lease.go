@@ -31,6 +31,9 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 	if rq.Caller.Type == token.Batch {
 		return nil, errBatchLease
 	}
+	if _, err := rq.Origins().Makers(token.LeaseStep); err != nil {
+		return nil, err
+	}
 	s := rs.Secret
 	d, err := newLeaseDraft(rq, s)
 	if err != nil {

@@ -42,9 +42,9 @@ func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 var errClaimOutdated = errors.New("the entity of the login has changed")
 
 // claimAndIssue makes one attempt to issue the token. A batch token may need no log entry, so its
-// entity must be read after a read barrier.
+// entity must be read after a read barrier. So must the origin of a client certificate.
 func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error) {
-	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq)) {
+	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq) || len(l.Chain) > 0) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}

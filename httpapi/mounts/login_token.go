@@ -32,7 +32,7 @@ func issueLoginToken(
 	if err != nil {
 		return nil, err
 	}
-	rec.Login.Entity = entityID(rq, l, claim)
+	rec.Login.Entity, rec.Login.Origin = entityID(rq, l, claim), loginOrigin(rq, l)
 	if rq.Input.EphemeralLogin {
 		rec.Type, rec.NumUses, rec.TTL = token.Batch, 0, ephemeralTTL
 		if claim != nil && !claim.Claim.NewAlias.IsZero() { // an introspection creates no entity
@@ -64,6 +64,7 @@ func finishServiceLogin(
 	if len(rec.Meta) == 0 {
 		rec.Meta = nil
 	}
+	rq.Origins().NoteLogin(&rec)
 	rs, err := rq.Prerender(&wire.Response{
 		Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, &rec)),
 	})
@@ -187,6 +188,9 @@ func finishBatchLogin(
 	})
 	rq.BatchTokens().CapTTL(rec)
 	rec.Created, rec.Renewable, rec.Period, rec.ExplicitMax = rq.State.Now, false, 0, 0
+	if rq.Origins().NoteLogin(rec); rq.Origins().Admit(rq.Origins().Caller()) != nil {
+		return nil, apierror.ErrPermissionDenied
+	}
 	id, err := rq.BatchTokens().Seal(rec, "", at)
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 		Waived: SetOf(WrappingGate), // its policy confines a wrapping token
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
-	if len(a.Status.Locks) > 0 && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
+	if len(a.Status.Locks) > 0 && !a.Status.Contained() && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
 		a.Status.OnlyHeld() && rq.RevokesCaller(rt) {
 		a.Waived |= SetOf(LockGate)
 	}
@@ -135,7 +135,7 @@ func (g Gatekeeper) Readmit(rt *Route) error {
 // authorized, counted and paid for when it first ran.
 func (g Gatekeeper) AdmitRepeat(rt *Route, caller *InspectedToken) bool {
 	a := caller.Admission(g.rq, WrappingGate, PolicyGate)
-	if rt.IgnoresLocks(g.rq.Op) {
+	if rt.IgnoresLocks(g.rq.Op) && (caller == nil || !caller.Status.Contained()) {
 		a.Waived |= SetOf(LockGate)
 	}
 	gate, _ := a.Pass()

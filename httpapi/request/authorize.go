@@ -32,6 +32,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 			return
 		}
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
+		rq.Origins().noteCaller(m, &rq.Caller, rq.BatchTokens().ParentOfCaller())
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 		rq.Auth.rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(m, rt)

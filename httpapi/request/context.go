@@ -99,6 +99,7 @@ type Authorization struct {
 	// adoptionFailed reports that the last token that the cluster lacks may be one of the old server.
 	adoptionFailed bool
 	batch          *fsm.BatchToken // the caller's decrypted batch token
+	trail          token.Trail     // see Origins.Caller
 	entity         EntityValues    // for the templates of the caller's policies
 	hash           token.Hash      // cached hash of Input.Token
 	hashSalt       token.Salt      // salt of hash; an empty replica has none yet

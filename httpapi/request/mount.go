@@ -50,6 +50,7 @@ type Mount struct {
 // Engines holds the mountable engine types by name, and the resources that they share.
 type Engines struct {
 	Methods, Secrets map[string]*EngineType
+	Layouts          storage.Layouts
 	Sealer           engine.Sealer
 	Scheduler        *limit.Scheduler // for expensive work such as password hashing
 	Version          string           // reported as the running plugin version

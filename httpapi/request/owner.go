@@ -1,8 +1,11 @@
 package request
 
 import (
+	"strings"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
@@ -18,6 +21,19 @@ func (n *Node) Owner(entity string) (o fsm.Owner) {
 		n.Store.View(func(m *fsm.Machine) { o = m.Owner(entity) })
 	}
 	return o
+}
+
+// FindEntity resolves an ID, a name, or METHOD:NAME for an alias. METHOD is the path of a login method, with
+// or without auth/, or its accessor.
+func FindEntity(m *fsm.Machine, text string) (identity.Entity, bool) {
+	method, name, isAlias := strings.Cut(text, ":")
+	if e, found := m.Identities().Find(text); found || !isAlias {
+		return e, found
+	}
+	if mt, ok := m.MountTable().Get("auth/" + strings.TrimPrefix(strings.Trim(method, "/"), "auth/") + "/"); ok {
+		method = mt.Accessor
+	}
+	return m.Identities().EntityByAlias(method, name)
 }
 
 // UnknownOwners returns the conditions of a filter that name no entity or group.

@@ -14,7 +14,7 @@ import (
 // revocations and lockings are parts of the patterns of the routes whose updates do that.
 var (
 	revocations = []string{"/revoke", "/offboard", "/report-leak"}
-	lockings    = []string{"sys/grove/locks/", OwnPrefix + "locks/"}
+	lockings    = []string{"sys/grove/locks/", OwnPrefix + "locks/", "sys/grove/incidents/{name}"}
 )
 
 func (rt *Route) hasAnyOf(parts []string) bool {

@@ -48,6 +48,9 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 			t.Record, t.alive = m.LookupAccessor(accessor, now)
 		}
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
+		if isCaller && t.alive {
+			rq.Origins().noteCaller(m, &t.Record, t.BatchParent)
+		}
 	})
 	if err != nil {
 		return nil, err

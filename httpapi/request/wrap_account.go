@@ -14,6 +14,7 @@ func (w Wrapper) countsFor() fsm.WrapHolder {
 		return fsm.WrapHolder{}
 	}
 	h := fsm.WrapHolder{Login: rq.Caller.Login.ForWrapping(), Budget: rq.Caller.Budget, Decided: rq.State.Version}
+	h.Login.Origin = rq.Origins().stored(rq.Origins().Caller())
 	if !rq.Auth.Decision.Sudo {
 		account := rq.Node.RateLimits.AccountOf(rq)
 		h.Login.Account = token.Account{Token: account.Token, Tree: account.Tree}.Pack()
@@ -30,6 +31,7 @@ func (w Wrapper) Subject() leasecount.Subject {
 func (w Wrapper) CountAs(replaced *token.Record) {
 	if c := &w.pending.command; c.CountsFor != (fsm.WrapHolder{}) {
 		c.CountsFor.Login, c.CountsFor.Budget = replaced.Login, replaced.Budget
+		c.CountsFor.Login.Origin = w.rq.Origins().stored(w.rq.Origins().rewrapped(replaced))
 	}
 }
 
@@ -42,4 +44,5 @@ func (w Wrapper) countFor(entity string) {
 			}
 		}
 	})
+	w.pending.command.CountsFor.Login.Origin = w.rq.Origins().stored(w.rq.Origins().Caller())
 }

@@ -76,6 +76,13 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 	if !rec.Orphan() {
 		parent = rq.Caller.Accessor
 	}
+	makers, err := rq.Origins().Makers(token.BatchStep)
+	if err != nil {
+		return nil, err
+	}
+	if rec.Orphan() || len(makers) > 1 { // a parent tells only its first line
+		rec.Login.Origin = makers.Pack()
+	}
 	id, err := rq.BatchTokens().Seal(rec, parent, rq.State.Version)
 	if err != nil {
 		return nil, err

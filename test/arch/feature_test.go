@@ -13,6 +13,7 @@ var featureImports = map[string][]string{
 	"journal":  {"kvstore"},
 	"undo":     {"adoption", "wrapping", "leases", "search", "entity", "customer", "holder", "recovery", "journal"},
 	"search":   {"tokenusage", "leases"},
+	"incident": {"leases"},
 	"notice":   {"leases", "search"},
 	"entity":   {"loginmfa", "leases", "search"},
 	"recovery": {"kvstore", "leases"},

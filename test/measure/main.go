@@ -55,6 +55,7 @@ var experiments = []experiment{
 	{"interference", performancePage, measureInterference},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
+	{"incident", performancePage, measureIncident},
 	{"delegation", performancePage, measureDelegation},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},

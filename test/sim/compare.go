@@ -30,6 +30,7 @@ func compare(want outcome, got fsm.Result) error {
 }
 
 func sameRecord(want, got token.Record) error {
+	got.Login.Origin = "" // compareIncident checks its meaning
 	if len(want.Policies) == 0 {
 		want.Policies = nil
 	}
@@ -66,6 +67,7 @@ func (r *run) compareState() error {
 		r.model.compareNotice(state, r.machine.Notices()),
 		r.model.compareUsage(r.machine),
 		r.model.compareImported(r.machine.ImportedKeys()),
+		r.compareIncident(),
 		r.compareReplica(),
 	)
 }

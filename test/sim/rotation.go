@@ -86,6 +86,7 @@ func (m *model) rotate(c *fsm.RotateToken, caller *modelToken) fsm.Code {
 	m.config.epoch++
 	k.all, k.epoch = append(k.all, c.Key), m.config.epoch
 	n.rec.Hint, n.cubbyhole = c.Hint, nil
+	m.noteMaker(n, caller)
 	if caller != nil {
 		n.rec.Login.Issuers = n.rec.Login.IssuersWith(caller.rec.Login)
 	}

@@ -23,6 +23,8 @@ type modelToken struct {
 	epoch      uint64 // at its creation
 	cubbyhole  map[string]string
 	keys       modelKeys
+	// makers has all tokens that led to this one. The value is false if a hop came before the upgrade.
+	makers map[*modelToken]bool
 	// chargedDeadline is the deadline before the last charged request, which may be a renewal.
 	chargedDeadline token.Instant
 }
@@ -75,6 +77,7 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 		return fsm.Invalid, nil
 	}
 	n := &modelToken{rec: c.Token}
+	m.noteMaker(n, caller)
 	if !c.Token.Orphan() {
 		n.parent = caller
 	}

@@ -55,6 +55,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		tasks.Go(func() { checker.Run(ctx) })
 		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now, Schedule: schedule}
 		tasks.Go(func() { rotator.Run(ctx) })
+		tasks.Go(func() { in.api.FinishEndings(ctx) })
 		periodicTasks.Run(ctx, n)
 		tasks.Wait()
 	}

@@ -64,6 +64,8 @@ type Row struct {
 	Listed token.Instant `cbor:"18,keyasint,omitempty"`
 	// Account is the token for which a request without an Owner counts, if that is not Accessor.
 	Account token.Accessor `cbor:"20,keyasint,omitempty"`
+	// Origin is the trail of the token that requested the certificate.
+	Origin token.Origin `cbor:"30,keyasint,omitempty"`
 }
 
 // ID names a certificate among all mounts.
@@ -101,6 +103,7 @@ func (r *Row) ID() ID {
 type Record struct {
 	data       string
 	idEnd, end uint32 // end is that of the texts
+	origin     token.Origin
 }
 
 // The order of the texts of a Record. The other names follow the common name.
@@ -131,7 +134,7 @@ func pack(r *Row) *Record {
 	for _, text := range append(texts, r.Names...) {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
-	return &Record{data: string(append(b, r.Bytes...)), idEnd: uint32(idEnd), end: uint32(len(b))}
+	return &Record{data: string(append(b, r.Bytes...)), idEnd: uint32(idEnd), end: uint32(len(b)), origin: r.Origin}
 }
 
 func appendNumber(b []byte, n uint64) []byte { return binary.BigEndian.AppendUint64(b, n) }
@@ -194,6 +197,9 @@ func (c *Record) requester() Requester {
 // Lease returns Row.Lease.
 func (c *Record) Lease() string { return c.text(leaseText) }
 
+// CommonName returns Row.CommonName.
+func (c *Record) CommonName() string { return c.text(commonNameText) }
+
 // Names yields the common name, and then the other names.
 func (c *Record) Names(yield func(string) bool) { c.textsFrom(commonNameText, yield) }
 
@@ -231,12 +237,14 @@ func (c *Record) Row() Row {
 		},
 		Mount: c.Mount(), IsIssuer: c.IsIssuer(), Stored: token.Instant(numberAt(c.data[c.idEnd:])),
 		Path: texts[pathText], Accessor: token.Accessor(texts[accessorText]), Owner: c.Owner(),
-		Holder: c.Holder(), Lease: texts[leaseText], Account: token.Accessor(texts[accountText]),
+		Holder: c.Holder(), Lease: texts[leaseText], Account: token.Accessor(texts[accountText]), Origin: c.origin,
 	}
 }
 
 // footprint includes a third index entry, for the tie or the revocation, so that revoking needs no room.
-func (c *Record) footprint() int { return footprint.Text(len(c.data)) + 3*indexBytes + recordBytes }
+func (c *Record) footprint() int {
+	return footprint.Text(len(c.data)+len(c.origin)) + 3*indexBytes + recordBytes
+}
 
 // The memory of an entry of an index whose key and value are shared, and that of a Record.
 const indexBytes, recordBytes = 80, 24

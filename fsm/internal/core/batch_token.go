@@ -18,7 +18,7 @@ const MaxBatchTTL = 365 * 24 * time.Hour
 
 // Bounds of the content of a batch token, which is sent with every request.
 const (
-	MaxBatchBytes = 4096                // encoded content
+	MaxBatchBytes = 4096                // encoded content, without the origin
 	MaxBatchPath  = revokedpath.MaxPath // source path
 )
 
@@ -60,7 +60,7 @@ func EncodeBatchToken(b *BatchToken) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("encoding a batch token: %w", err)
-	case len(out) > MaxBatchBytes:
+	case len(out) > MaxBatchBytes+min(len(b.Login.Origin), token.MaxOrigin):
 		return nil, Errorf(Invalid, "a batch token holds at most %d bytes of policies, metadata, names and paths, "+
 			"this one would hold %d: use fewer, or a service token", MaxBatchBytes, len(out))
 	}
@@ -70,8 +70,8 @@ func EncodeBatchToken(b *BatchToken) ([]byte, error) {
 // DecodeBatchToken is the inverse of EncodeBatchToken.
 func DecodeBatchToken(body []byte) (*BatchToken, error) {
 	b := new(BatchToken)
-	if len(body) > MaxBatchBytes {
-		return nil, fmt.Errorf("a batch token of %d bytes, at most %d", len(body), MaxBatchBytes)
+	if len(body) > MaxBatchBytes+token.MaxOrigin {
+		return nil, fmt.Errorf("a batch token of %d bytes, at most %d", len(body), MaxBatchBytes+token.MaxOrigin)
 	}
 	if err := DecMode.Unmarshal(body, b); err != nil {
 		return nil, fmt.Errorf("decoding a batch token: %w", err)

@@ -63,6 +63,7 @@ type EventDetail struct {
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
 
+	Incident string `json:"incident,omitempty"`
 	Customer string `json:"customer,omitempty"`
 	Plan     string `json:"plan,omitempty"`
 

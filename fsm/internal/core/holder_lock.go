@@ -59,9 +59,9 @@ func (l *HolderLock) asLock() Lock {
 // Validate checks the texts of the lock.
 func (l *HolderLock) Validate() error {
 	switch {
-	case l.Name == "" || !isTextLine(l.Name, maxLockName):
+	case l.Name == "" || !IsTextLine(l.Name, maxLockName):
 		return fmt.Errorf("the name of a lock has 1 to %d bytes, without control characters", maxLockName)
-	case !isTextLine(l.Reason, maxLockReason):
+	case !IsTextLine(l.Reason, maxLockReason):
 		return fmt.Errorf("the reason of a lock has at most %d bytes, without control characters", maxLockReason)
 	}
 	return nil

@@ -43,6 +43,8 @@ type Hooks struct {
 	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
 	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
 
+	Revived Hook[func(*Machine)] // see Machine.Revived
+
 	// Restoring gets a state before it is merged with the present one.
 	Restoring Hook[func(*Machine)]
 	// A restore to a moment calls these hooks in this order. The last one follows the merge.

@@ -81,6 +81,7 @@ func (c *CreateToken) Apply(m *Machine, x *ApplyContext) Result {
 		return r
 	}
 	m.Tokens.assignProof(&create.Token, x)
+	m.Tokens.assignOrigin(&create.Token, x)
 	return m.createInBudgets(&create, x)
 }
 
@@ -101,6 +102,9 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	}
 	if rec.TrackUsage && !m.Meta.Supports(UsageVersion) {
 		return Refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
+	}
+	if rec.Login.Origin != "" && !m.Meta.Supports(OriginVersion) {
+		return Refuse(Invalid, refusal.OriginsUnsupported, OriginVersion)
 	}
 	if !m.Meta.Supports(FullNameVersion) {
 		rec.FullName = ""

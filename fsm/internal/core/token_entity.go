@@ -76,6 +76,7 @@ func (ts *Tokens) batchLogin(b *BatchToken) token.Login {
 func (ts *Tokens) batchRecord(b *BatchToken, h token.Hash) token.Record {
 	rec := b.Record(h)
 	rec.Login, rec.Limits = ts.batchLogin(b), ts.batchLimits(b)
+	rec.Login.Origin = b.Login.Origin
 	ts.inheritBatchProof(&rec, b.Parent)
 	return rec
 }

@@ -57,9 +57,9 @@ func (l *Lock) Compile() (*filter.Filter, error) { return l.compile(&Preselectio
 
 func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 	switch {
-	case l.Name == "" || !isTextLine(l.Name, maxLockName):
+	case l.Name == "" || !IsTextLine(l.Name, maxLockName):
 		return nil, fmt.Errorf("the name of a lock has 1 to %d bytes, without control characters", maxLockName)
-	case !isTextLine(l.Reason, maxLockReason):
+	case !IsTextLine(l.Reason, maxLockReason):
 		return nil, fmt.Errorf("the reason of a lock has at most %d bytes, without control characters", maxLockReason)
 	}
 	f, err := prepared.Parse(l.Filter, l.Dialect)
@@ -83,9 +83,9 @@ func (l *Lock) compile(prepared *Preselection) (*filter.Filter, error) {
 	return f.Bounded(), nil
 }
 
-// isTextLine reports whether s is safe to print. It avoids unicode.IsPrint, whose result depends on
+// IsTextLine reports whether s is safe to print. It avoids unicode.IsPrint, whose result depends on
 // the release of Go and could differ between replicas.
-func isTextLine(s string, maxBytes int) bool {
+func IsTextLine(s string, maxBytes int) bool {
 	return len(s) <= maxBytes && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
@@ -201,7 +201,7 @@ func (l *Lock) eventDetail() *EventDetail {
 
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
-	Locks    []Lock            // that suspend the token, sorted by name; those of holders come last
+	Locks    []Lock            // that suspend the token, sorted by name; containments come first, locks of holders last
 	Rotation *Rotation         // nil if the token has its first key
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
@@ -241,8 +241,8 @@ func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
 	})
 }
 
-// LocksOf returns the locks that suspend a token at now.
-func (ts *Tokens) LocksOf(ref forest.Ref, now token.Instant) []Lock {
+// plainLocksOf is LocksOf without the containments.
+func (ts *Tokens) plainLocksOf(ref forest.Ref, now token.Instant) []Lock {
 	if len(ts.FilterLocks) == 0 {
 		return ts.withHolderLocks(nil, ref, now)
 	}
@@ -252,8 +252,8 @@ func (ts *Tokens) LocksOf(ref forest.Ref, now token.Instant) []Lock {
 		ref, now)
 }
 
-// BatchLocks returns the locks that suspend a batch token.
-func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
+// plainBatchLocks is BatchLocks without the containments.
+func (ts *Tokens) plainBatchLocks(b *BatchToken, now token.Instant) []Lock {
 	inherited := ts.inheritedHolderLocks(b.Parent, now)
 	if len(ts.FilterLocks) == 0 {
 		return inherited
@@ -277,7 +277,7 @@ func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, n
 // know them, so the result must be Stale: nothing is charged or remembered, and the proposer refuses
 // the request after a read barrier.
 func isSuspended(c Command, locks []Lock, entity identity.Standing) bool {
-	return entity != identity.Active || len(locks) > 0 && !TraitsOf(c).AllowsLocked
+	return entity != identity.Active || len(locks) > 0 && !TraitsOf(c).AllowsLocked || isContained(locks)
 }
 
 // PutLock creates or replaces a lock.

@@ -38,7 +38,7 @@ func (ts *Tokens) coverDescendants() {
 
 // CheckOrphaning returns a refusal and false if a lock covers the descendants of the token.
 func (ts *Tokens) CheckOrphaning(ref forest.Ref) (r Result, ok bool) {
-	for _, l := range ts.LocksOf(ref, ts.Meta.At) {
+	for _, l := range ts.plainLocksOf(ref, ts.Meta.At) {
 		if l.Descendants {
 			return Refuse(Invalid, refusal.OrphansEscapeLock, l.Name), false
 		}

@@ -85,7 +85,8 @@ func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 // wouldBeSuspended reports whether a lock or the state of an entity would stop a used-up token.
 func (ts *Tokens) wouldBeSuspended(rec *token.Record, parent token.Accessor, now token.Instant) bool {
 	return ts.Identities.Standing(rec.Login) != identity.Active || len(ts.inheritedHolderLocks(parent, now)) > 0 ||
-		len(ts.FilterLocks.Matching(now, ts.Detach(rec, parent, now).lockedBy)) > 0
+		len(ts.FilterLocks.Matching(now, ts.Detach(rec, parent, now).lockedBy)) > 0 ||
+		len(ts.Containments.All) > 0 && len(ts.ContainmentsOf(ts.TrailOf(rec, parent))) > 0
 }
 
 // receiptTable holds the receipts of recent charges.

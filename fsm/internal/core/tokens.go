@@ -20,6 +20,7 @@ type Tokens struct {
 	trackedSince  token.Instant
 	FilterLocks   LockTable
 	HolderLocks   HolderLocks
+	Containments  Containments
 	Receipts      receiptTable
 	Recent        RecentRevocations
 	Budgets       TokenBudgets
@@ -45,6 +46,7 @@ func (ts *Tokens) Init(m *Machine) {
 func (ts *Tokens) setForest(m *Machine, f *forest.Forest) {
 	ts.Forest = f
 	f.OnRemove(m.Areas.RemoveToken)
+	f.KeepOrigins(func() bool { return m.Meta.Supports(OriginVersion) })
 	f.OnBudget(ts.Budgets.Table.CountTokens)
 }
 

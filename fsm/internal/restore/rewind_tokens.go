@@ -252,6 +252,9 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	}
 	past.Rotations.Put(kept)
 	past.Forest.SetRotated(ref, rec.Hint, rec.Login.Issuers)
+	if rec.Login.Origin != "" {
+		past.Forest.SetOrigin(ref, rec.Login.Origin)
+	}
 	if r.Key != key {
 		for _, hook := range rw.Past.Hooks.KeyReplaced {
 			hook(rw.Past, h)

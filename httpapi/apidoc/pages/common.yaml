@@ -17,6 +17,7 @@ pages:
   - mfa
   - audit
   - search
+  - incidents
   - own-tokens
   - gateways
   - combined

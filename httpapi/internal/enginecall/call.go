@@ -41,7 +41,7 @@ func Request(rq *request.Context) *engine.Request {
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
-			ChainRevoked: h.chainRevoked,
+			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers,
 		}
 	}
 	s.Request.Op, s.Request.Values, s.Request.Now = engineOperations[rq.Op], rq.Fields, rq.State.Now

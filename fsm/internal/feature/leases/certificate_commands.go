@@ -29,6 +29,8 @@ type ChangeCertificates struct {
 
 	// Account is the token for which rate limits count a caller without an Owner, if that is another one.
 	Account token.Accessor `cbor:"8,keyasint,omitempty"`
+	// Origin is the trail of the caller, which may be a batch token, from core.OriginVersion on.
+	Origin token.Origin `cbor:"30,keyasint,omitempty"`
 }
 
 // NewCertificate is a certificate that an engine has issued.
@@ -123,6 +125,8 @@ func (c *ChangeCertificates) validate(m *core.Machine) (core.Result, bool) {
 	switch {
 	case len(c.Added)+len(c.Revoked)+len(c.Issuers)+len(c.RemovedIssuers) > maxCertificateChanges:
 		return core.Refuse(core.Invalid, refusal.TooManyCertificateChanges, maxCertificateChanges), false
+	case c.Origin != "" && !m.Meta.Supports(core.OriginVersion):
+		return core.Refuse(core.Invalid, refusal.OriginsUnsupported, core.OriginVersion), false
 	case c.Step.Login != nil || c.Step.Renew != nil:
 		return core.Refuse(core.Invalid, refusal.SeveralEffects), false
 	}
@@ -214,7 +218,7 @@ func (c *ChangeCertificates) change(m *core.Machine, x *core.ApplyContext, origi
 	table := &CertificatesOf(m).Table
 	for _, n := range c.Added {
 		row := origin
-		if row.Description, row.Lease = n.Certificate, n.Lease; n.isTied() {
+		if row.Description, row.Lease, row.Origin = n.Certificate, n.Lease, c.Origin; n.isTied() {
 			login := m.Tokens.Forest.Token(x.Caller).Login()
 			table.AddTied(row, c.Step.Caller.Token, leasecount.OfLease(c.Path, login).Entity)
 		} else {

@@ -1,0 +1,102 @@
+package forest
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// originTable holds token.Login.Origin. It is apart from the properties, so the keys of one issuer share
+// their origin although their metadata differ, and orphaning a child never copies its metadata.
+type originTable struct {
+	texts   propertyTable       // interns the origins
+	ofToken sparseTable[uint32] // indexes of texts
+	// kept reports whether the children of an orphaning token store their origin. It may be nil.
+	kept func() bool
+}
+
+// frozenOrigins is an immutable copy of an originTable.
+type frozenOrigins struct {
+	texts   frozenArena[properties]
+	ofToken frozenArena[uint32]
+}
+
+func (t *originTable) freeze() frozenOrigins {
+	return frozenOrigins{freezeArena(&t.texts.arena), freezeArena(&t.ofToken.arena)}
+}
+
+// view returns a copy that is valid until t changes.
+func (t *originTable) view() (z frozenOrigins) {
+	z.texts.pages, z.ofToken.pages = t.texts.pages, t.ofToken.pages
+	return z
+}
+
+func (z *frozenOrigins) of(r Ref) token.Origin {
+	if i := sparseAt(z.ofToken.pages, r); i != 0 {
+		return token.Origin(z.texts.at(i).text)
+	}
+	return ""
+}
+
+func (t *originTable) of(r Ref) token.Origin {
+	z := t.view()
+	return z.of(r)
+}
+
+// SetOrigin replaces the origin that a token stores.
+func (f *Forest) SetOrigin(r Ref, o token.Origin) {
+	t := &f.origins
+	former, next := sparseAt(t.ofToken.pages, r), uint32(0)
+	if o != "" {
+		t.texts.scratch = append(t.texts.scratch[:0], o...)
+		next = t.texts.intern(t.texts.scratch, nil)
+		t.texts.edit(next).tokens++
+	}
+	if setSparse(&t.ofToken, r, next); former != 0 {
+		t.texts.release(former)
+	}
+}
+
+// KeepOrigins makes Reclaim store the origin of each child that it turns into an orphan, whenever
+// enabled reports true.
+func (f *Forest) KeepOrigins(enabled func() bool) { f.origins.kept = enabled }
+
+// siblingOrigin caches the origin of the children of one token during one Reclaim.
+type siblingOrigin struct {
+	parent Ref
+	origin token.Origin
+}
+
+// keepOrigin must precede the detachment of a child from its orphaning parent. The ancestors of that parent
+// are still stored, because they were alive when it entered the reclaim queue.
+func (f *Forest) keepOrigin(child Ref, cache *siblingOrigin) {
+	if f.origins.kept == nil || !f.origins.kept() || f.origins.of(child) != "" {
+		return
+	}
+	if parent := f.nodes.get(child).parent; cache.parent != parent {
+		*cache = siblingOrigin{parent, f.Token(child).Makers().Pack()}
+	}
+	f.SetOrigin(child, cache.origin)
+}
+
+func (f *Forest) checkOrigins() error {
+	t := &f.origins.texts
+	refs, bytes := make([]uint32, arenaSize(&t.arena)), 0
+	for r := range f.Walk {
+		if i := sparseAt(f.origins.ofToken.pages, r); i != 0 && !hasItem(&t.arena, i) {
+			return fmt.Errorf("token %s has lost its origin", f.nodes.detail(r).hash)
+		} else if i != 0 {
+			refs[i]++
+		}
+	}
+	for i := range allItems(&t.arena) {
+		if o := t.at(i); refs[i] == 0 || refs[i] != o.tokens {
+			return fmt.Errorf("%q has %d tokens and counts %d", o.text, refs[i], o.tokens)
+		}
+		bytes += len(t.at(i).text)
+	}
+	if bytes != t.textBytes || t.byText.count != t.count {
+		return fmt.Errorf("%d origins of %d bytes, counted %d of %d", t.count, bytes, t.byText.count, t.textBytes)
+	}
+	return t.byText.check()
+}

@@ -1,0 +1,95 @@
+package forest
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// maxTrailWalk is the number of ancestors that the trail of a child may need. A deeper child stores its
+// origin, so a holder cannot choose the cost of a request.
+const maxTrailWalk = 32
+
+// Trail returns the trail of the token, which must be alive.
+func (t Token) Trail() token.Trail {
+	z := t.forest.unfrozen()
+	return z.Trail(t.ref)
+}
+
+// Makers returns the trail of the token's makers. The token must be alive.
+func (t Token) Makers() token.Trail {
+	z := t.forest.unfrozen()
+	return z.trailWith(t.ref)
+}
+
+// TellsOrigin reports whether a new child of the token needs no origin of its own. A child derives only
+// the first line from its parent, because a later rotation of the parent does not concern it.
+func (t Token) TellsOrigin() bool {
+	f, r := t.forest, t.ref
+	for range maxTrailWalk {
+		if origin := f.origins.of(r); origin != "" {
+			return r != t.ref || origin.HasOneLine()
+		}
+		if r = f.nodes.get(r).parent; r == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// HasChildren reports whether other tokens, dead or alive, are linked below the token.
+func (t Token) HasChildren() bool { return t.forest.nodes.detail(t.ref).links.child != 0 }
+
+// Trail is Token.Trail for a token of the frozen copy.
+func (z *Frozen) Trail(r Ref) token.Trail { return z.trailWith(r, z.step(r)) }
+
+// DisplayName returns the token's display name.
+func (z *Frozen) DisplayName(r Ref) string {
+	d := z.properties.at(z.nodes.at(uint32(r)).properties).afterPolicies()
+	return d.text()
+}
+
+// trailWith returns the makers of r, followed by own.
+func (z *Frozen) trailWith(r Ref, own ...token.Step) token.Trail {
+	steps, top := append(make([]token.Step, 0, 4), own...), r
+	for z.derivesOrigin(top) && len(steps) < len(own)+maxTrailWalk {
+		top = z.nodes.at(uint32(top)).parent
+		steps = append(steps, z.step(top))
+	}
+	slices.Reverse(steps)
+	if len(steps) == 0 {
+		return z.storedMakers(r, z.step(r).Kind)
+	}
+	makers := z.storedMakers(top, steps[0].Kind)
+	if top != r {
+		makers = makers[:min(1, len(makers))]
+	}
+	return makers.Then(steps...)
+}
+
+// derivesOrigin reports whether the parent of r, which may be orphaning, tells its origin.
+func (z *Frozen) derivesOrigin(r Ref) bool {
+	return z.nodes.at(uint32(r)).parent != 0 && sparseAt(z.origins.ofToken.pages, r) == 0
+}
+
+func (z *Frozen) storedMakers(r Ref, kind token.StepKind) token.Trail {
+	login := z.properties.at(z.nodes.at(uint32(r)).properties).decodeLogin()
+	login.Origin = z.origins.of(r)
+	return login.Makers(kind)
+}
+
+// step is token.Record.Step without decoding the record.
+func (z *Frozen) step(r Ref) token.Step {
+	n := z.nodes.at(uint32(r))
+	p := z.properties.at(n.properties)
+	login := p.decodeLogin()
+	return login.Step(z.stepID(r), z.detail(r).terms.created, z.paths.at(n.path).name, p.hasPolicy)
+}
+
+func (z *Frozen) stepID(r Ref) token.StepID {
+	n := z.nodes.at(uint32(r))
+	if n.accessLen == longAccessor {
+		return token.StepIDOf(z.properties.at(n.properties).longAccessor())
+	}
+	return token.StepIDOf(z.detail(r).accessor[:n.accessLen])
+}

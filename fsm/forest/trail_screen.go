@@ -1,0 +1,88 @@
+package forest
+
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// TrailScreen tells which tokens a source cannot cover, without building their trails. It reads each token
+// and each stored origin once.
+type TrailScreen struct {
+	frozen          *Frozen
+	source          *token.Source
+	tokens, origins []Screening // caches, by index
+	unknown         []Ref
+	// step is that of the last token, and node that token. Neighbors often differ only in their IDs.
+	step token.Step
+	node node
+}
+
+// Screening is the result of a TrailScreen for one token.
+type Screening struct {
+	Suspect    bool // the source may cover the token
+	Incomplete bool // see token.Trail.IsComplete
+	Wrapping   bool
+
+	known bool
+	walk  uint8 // the number of ancestors that its trail needs
+}
+
+// NewTrailScreen returns a screen for a source.
+func (z *Frozen) NewTrailScreen(s *token.Source) *TrailScreen {
+	return &TrailScreen{
+		frozen: z, source: s, tokens: make([]Screening, len(z.nodes.pages)*pageSize),
+		origins: make([]Screening, len(z.origins.texts.pages)*pageSize),
+	}
+}
+
+// Screen returns the result for a live token.
+func (s *TrailScreen) Screen(r Ref) Screening {
+	s.unknown = s.unknown[:0]
+	for top := r; !s.tokens[top].known; top = s.frozen.nodes.at(uint32(top)).parent {
+		if s.unknown = append(s.unknown, top); !s.frozen.derivesOrigin(top) {
+			break
+		}
+	}
+	for _, next := range slices.Backward(s.unknown) {
+		s.readStep(next)
+		result := s.screenMakers(next)
+		result.Suspect, result.Wrapping = result.Suspect || s.source.Names(&s.step), s.step.Kind == token.WrappingStep
+		s.tokens[next] = result
+	}
+	return s.tokens[r]
+}
+
+func (s *TrailScreen) readStep(r Ref) {
+	if n := s.frozen.nodes.at(uint32(r)); n.properties != s.node.properties || n.path != s.node.path {
+		s.step, s.node = s.frozen.step(r), *n
+	} else if len(s.source.Tokens) > 0 {
+		s.step.ID = s.frozen.stepID(r)
+	}
+}
+
+// screenMakers needs the step of r, and the result of a parent that tells its origin.
+func (s *TrailScreen) screenMakers(r Ref) Screening {
+	z := s.frozen
+	if z.derivesOrigin(r) {
+		result := s.tokens[z.nodes.at(uint32(r)).parent]
+		result.walk++
+		result.Incomplete = result.Incomplete || result.walk > maxTrailWalk
+		return result
+	}
+	origin := sparseAt(z.origins.ofToken.pages, r)
+	if origin != 0 && s.origins[origin].known {
+		return s.origins[origin]
+	}
+	makers := z.storedMakers(r, s.step.Kind)
+	result := Screening{known: true, Incomplete: makers.Last().Kind != "" && !makers.IsComplete()}
+	for _, line := range makers {
+		for i := range line {
+			result.Suspect = result.Suspect || s.source.Names(&line[i])
+		}
+	}
+	if origin != 0 {
+		s.origins[origin] = result
+	}
+	return result
+}

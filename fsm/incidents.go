@@ -1,0 +1,45 @@
+package fsm
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
+	"github.com/tokengrove/grove/fsm/storage"
+)
+
+// The types of package [incident]; see `go doc ./fsm/internal/feature/incident NAME`.
+type (
+	Credential       = incident.Credential
+	CredentialCounts = incident.CredentialCounts
+	DescendantQuery  = incident.Query
+	Descendants      = incident.Descendants
+	EndCredentials   = incident.EndCredentials
+	Incident         = incident.Incident
+	IncidentState    = incident.State
+	Incidents        = incident.Incidents
+	PutIncident      = incident.PutIncident
+	ReleaseIncident  = incident.ReleaseIncident
+)
+
+// The constants of package [incident].
+const (
+	EventIncidentChanged = incident.EventIncidentChanged
+	IncidentClosed       = incident.Closed
+	IncidentContained    = incident.Contained
+	IncidentEnded        = incident.Ended
+	IncidentEnding       = incident.Ending
+	IncidentReleased     = incident.Released
+	MaxSpared            = incident.MaxSpared
+	RowIncident          = incident.RowIncident
+)
+
+// Incidents returns the incidents, sorted by name. They must not be modified.
+func (m *Machine) Incidents() Incidents { return *incident.Of(m.core) }
+
+// Descendants finds the stored credentials that descend from a source and have not ended.
+func (f *Frozen) Descendants(q DescendantQuery) *Descendants {
+	return incident.FindDescendants(f.core, q)
+}
+
+// PlanEnding returns the next steps that remove the credentials of an ended incident, none if it is finished.
+func (f *Frozen) PlanEnding(name string, layouts storage.Layouts) []*EndCredentials {
+	return incident.PlanEnding(f.core, name, layouts)
+}

@@ -1,0 +1,99 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// assignOrigin records the makers of a token that its caller creates, unless its parent tells them.
+func (ts *Tokens) assignOrigin(rec *token.Record, x *ApplyContext) {
+	if maker := ts.Forest.Token(x.Caller); x.Caller != 0 && ts.Meta.Supports(OriginVersion) &&
+		(rec.Orphan() || !maker.TellsOrigin()) {
+		rec.Login.Origin = maker.Trail().Pack()
+	}
+}
+
+// TrailOf returns the trail of a token that need not be stored. parent is the accessor of the parent of a
+// batch token. The result is nil for a child that has ended together with the parent that told its origin.
+func (ts *Tokens) TrailOf(rec *token.Record, parent token.Accessor) token.Trail {
+	if ref := ts.FindLive(Target{Accessor: rec.Accessor}); ref != 0 {
+		return ts.Forest.Token(ref).Trail()
+	}
+	own, maker := rec.Step(), Target{Accessor: parent}
+	if rec.Orphan() || rec.Login.Origin != "" {
+		return rec.Login.Makers(own.Kind).Then(own)
+	}
+	if parent == "" {
+		maker.Token = rec.Parent
+	}
+	if ref := ts.FindLive(maker); ref != 0 {
+		return ts.Forest.Token(ref).Trail()[:1].Then(own)
+	}
+	return nil
+}
+
+// ContainmentPrefix starts the name of the lock as which a token sees a Containment. The name of an
+// administrator's lock has no slash.
+const ContainmentPrefix = "incident/"
+
+// Containment suspends the credentials that a source covers. Unlike a lock, it has no exemptions.
+type Containment struct {
+	Lock   Lock
+	Source *token.Source
+}
+
+// Containments is derived from the state of a feature, because every request consults it.
+type Containments struct {
+	All []Containment
+	// Stored omits those that can cover no stored token any more, so a past incident costs these nothing.
+	Stored []Containment
+}
+
+// withContainments puts those of among that cover a trail before the locks.
+func withContainments(locks []Lock, among []Containment, t token.Trail) []Lock {
+	for _, c := range slices.Backward(among) {
+		if c.Source.Covers(t) {
+			locks = slices.Insert(locks, 0, c.Lock)
+		}
+	}
+	return locks
+}
+
+// ContainmentsOf returns the containments that cover the credential with a trail.
+func (ts *Tokens) ContainmentsOf(t token.Trail) []Lock {
+	return withContainments(nil, ts.Containments.All, t)
+}
+
+// LocksOf returns the containments and the locks that suspend a token at now.
+func (ts *Tokens) LocksOf(ref forest.Ref, now token.Instant) []Lock {
+	if len(ts.Containments.Stored) == 0 {
+		return ts.plainLocksOf(ref, now)
+	}
+	return withContainments(ts.plainLocksOf(ref, now), ts.Containments.Stored, ts.Forest.Token(ref).Trail())
+}
+
+// BatchLocks returns the containments and the locks that suspend a batch token.
+func (ts *Tokens) BatchLocks(b *BatchToken, now token.Instant) []Lock {
+	if len(ts.Containments.All) == 0 {
+		return ts.plainBatchLocks(b, now)
+	}
+	trail := ts.TrailOf(new(ts.batchRecord(b, token.Hash{})), b.Parent)
+	return withContainments(ts.plainBatchLocks(b, now), ts.Containments.All, trail)
+}
+
+func isContained(locks []Lock) bool {
+	return len(locks) > 0 && strings.HasPrefix(locks[0].Name, ContainmentPrefix)
+}
+
+// Contained reports whether one of the locks is a Containment.
+func (s *TokenStatus) Contained() bool { return isContained(s.Locks) }
+
+// Revived must follow the return of credentials from an earlier state, other than by a restore.
+func (m *Machine) Revived() {
+	for _, hook := range m.Hooks.Revived {
+		hook(m)
+	}
+}

@@ -1,0 +1,192 @@
+package incident
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/internal/certificate"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Query asks for the stored credentials that descend from a source and have not ended.
+type Query struct {
+	Source  token.Source
+	Now     token.Instant   // 0: the time of the last entry
+	Layouts storage.Layouts // tell where login methods store credentials
+	// Visit, if set, receives each credential, in an order that differs between replicas.
+	Visit func(*Credential)
+}
+
+// Credential is a result of a Query.
+type Credential struct {
+	Kind        token.StepKind // token.TokenStep for all tokens but wrapping tokens
+	Name        string         // the accessor, the serial number or the ID of the lease
+	DisplayName string
+	Expires     token.Instant // 0: never
+	Trail       token.Trail
+
+	endsWithParent bool
+	certificate    certificate.ID
+	entry          StoredEntry
+}
+
+// Descendants sums up the results of a Query.
+type Descendants struct {
+	Counts CredentialCounts
+	Spared uint64
+	// Roots counts the certificates of root authorities, which no revocation list can end.
+	Roots uint64
+	// Issuers counts those of Counts.Certificates with which a mount of this cluster signs.
+	Issuers uint64
+	// WithoutOrigin counts the other credentials that are too old to tell whether they descend from the source.
+	WithoutOrigin CredentialCounts
+}
+
+// Total returns the number of results.
+func (d *Descendants) Total() uint64 { return d.Counts.Total() }
+
+// search is the state of FindDescendants.
+type search struct {
+	Query
+	Descendants
+	unspared     token.Source
+	tokens       *forest.LiveView
+	leases       *lease.Frozen
+	certificates certificate.View
+	// holders has the tokens with leases or tied certificates. The value is 0 for a dead one.
+	holders map[token.Hash]forest.Ref
+}
+
+// FindDescendants answers a query. It reads all credentials.
+func FindDescendants(f *core.Frozen, q Query) *Descendants {
+	q.Now = max(q.Now, f.Header().At)
+	s := &search{
+		Query: q, unspared: q.Source, tokens: f.Forest().LiveView(q.Now), holders: map[token.Hash]forest.Ref{},
+		leases: core.FrozenOf[leases.FrozenLeases](f).Table, certificates: core.FrozenOf[leases.FrozenCertificates](f).View,
+	}
+	s.unspared.Spared = nil
+	for h := range s.leases.Owners() { // order: a set
+		s.holders[h] = 0
+	}
+	for h := range s.certificates.Holders {
+		s.holders[h.Token] = 0
+	}
+	s.findTokens()
+	s.findLeases()
+	s.findCertificates(f)
+	for mt, store := range f.Mounts {
+		s.findSecretIDs(&mt, store)
+	}
+	return new(s.Descendants)
+}
+
+// consider counts a credential, and visits it if it is a result. holder is the token with which it ends, or 0.
+func (s *search) consider(c Credential, holder forest.Ref) (isResult bool) {
+	switch {
+	case s.Source.Covers(c.Trail), holder != 0 && s.Source.Covers(s.tokens.Trail(holder)):
+		if s.Counts.add(c.Kind); s.Visit != nil {
+			s.Visit(new(c))
+		}
+		return true
+	case s.unspared.Covers(c.Trail):
+		s.Spared++
+	case !c.Trail.IsComplete():
+		s.WithoutOrigin.add(c.Kind)
+	}
+	return false
+}
+
+func (s *search) findTokens() {
+	view, screen := s.tokens, s.tokens.NewTrailScreen(&s.Source)
+	trees := map[forest.Ref]bool{} // the results so far that end with all their descendants
+	for ref := range view.Tokens {
+		if len(s.holders) > 0 {
+			if _, holds := s.holders[view.Hash(ref)]; holds {
+				s.holders[view.Hash(ref)] = ref
+			}
+		}
+		screening, kind := screen.Screen(ref), token.TokenStep
+		if screening.Wrapping {
+			kind = token.WrappingStep
+		}
+		if screening.Suspect {
+			c := Credential{
+				Kind: kind, Name: string(view.Accessor(ref)), DisplayName: view.DisplayName(ref), Expires: view.End(ref),
+				Trail: view.Trail(ref), endsWithParent: trees[view.Parent(ref)],
+			}
+			if s.consider(c, 0) && coversTree(&s.Source, c.Trail) {
+				trees[ref] = true
+			}
+		} else if screening.Incomplete {
+			s.WithoutOrigin.add(kind)
+		}
+	}
+}
+
+// findLeases omits the leases of certificates. A lease stores no origin, because it never outlives its token.
+func (s *search) findLeases() {
+	s.leases.Walk("", "", func(l *lease.Lease) bool {
+		if holder := s.holders[l.Owner]; holder != 0 && l.Certificate == nil && s.leases.Holds(l, s.Now) {
+			own := token.NewStep(token.LeaseStep, token.StepIDOf(l.ID), l.Issued, l.Path())
+			s.consider(Credential{Kind: own.Kind, Name: l.ID, Expires: l.Expires, Trail: s.tokens.Trail(holder).Then(own)}, holder)
+		}
+		return true
+	})
+}
+
+func (s *search) findCertificates(f *core.Frozen) {
+	view, roots, issuers := &s.certificates, map[*certificate.Record]bool{}, map[string]bool{}
+	for mt := range f.Mounts {
+		for root := range view.Roots(mt.UUID) {
+			roots[root] = true
+		}
+	}
+	for c := range view.Records {
+		if c.IsIssuer() {
+			issuers[c.Serial()] = true
+		}
+	}
+	status := leases.CertificateStatus{
+		View: view, Leases: s.leases, Now: s.Now, Alive: func(h token.Hash) bool { return s.holders[h] != 0 },
+	}
+	for c := range view.Records {
+		switch {
+		case c.IsIssuer() || c.Expired(s.Now) || view.IsRemoved(c.Mount()) || status.RevokedAt(c) != 0:
+		case roots[c]:
+			if s.Source.Covers(c.Trail()) {
+				s.Roots++
+			}
+		case s.consider(describeCertificate(c), s.holders[view.Holder(c.Holder()).Token]) && issuers[c.Serial()]:
+			s.Issuers++
+		}
+	}
+}
+
+func describeCertificate(c *certificate.Record) Credential {
+	return Credential{
+		Kind: token.CertificateStep, Name: leases.SerialText(c.Serial()), DisplayName: c.CommonName(),
+		Expires: c.NotAfter(), Trail: c.Trail(), certificate: c.ID(),
+	}
+}
+
+func (s *search) findSecretIDs(mt *mount.Mount, store storage.Store) {
+	for _, o := range core.LayoutOf(s.Layouts, mt).Objects {
+		if o.SecretID == nil {
+			continue
+		}
+		store.Walk(o.Prefix, func(key string, e storage.Entry) bool {
+			if id := o.SecretID(strings.TrimPrefix(key, o.Prefix), e.Value); id.Expires == 0 || id.Expires > s.Now {
+				s.consider(Credential{
+					Kind: token.SecretIDStep, Name: id.Accessor, DisplayName: id.Role, Expires: id.Expires, Trail: id.Trail,
+					entry: StoredEntry{mt.UUID, key, e.Version, id.IndexKey},
+				}, 0)
+			}
+			return true
+		})
+	}
+}

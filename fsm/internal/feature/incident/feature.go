@@ -1,0 +1,34 @@
+// Package incident contains and ends all credentials that descend from a source (P22).
+//
+// Contract: an incident is a rule about trails, not a list of credentials. One log entry therefore stops
+// any number of them, including batch tokens and those that a restore or an undo brings back. An ending
+// also removes the stored ones: a node finds them in a frozen copy, and proposes them in bounded steps.
+// The rule stays afterwards, so no credential works while it waits for its step.
+package incident
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// The kinds of the commands; see core.Kind.
+const (
+	KindPutIncident     core.Kind = 540
+	KindReleaseIncident core.Kind = 541
+	KindEndCredentials  core.Kind = 542
+)
+
+// EventIncidentChanged has the new State as its cause.
+const EventIncidentChanged core.EventType = "incident.changed"
+
+var needsOrigins = core.Since(core.OriginVersion, refusal.OriginsUnsupported)
+
+// Feature describes this package to the core.
+var Feature = core.Feature{
+	Commands: []core.Command{new(PutIncident), new(ReleaseIncident), new(EndCredentials)},
+	Areas:    func() []core.Area { return []core.Area{new(Incidents)} },
+	AddHooks: func(h *core.Hooks) {
+		h.AdmitToken.Add(admitToken)
+		h.Revived.Add(func(m *core.Machine) { Of(m).repeatEndings(m) })
+	},
+}

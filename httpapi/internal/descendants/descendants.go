@@ -1,0 +1,49 @@
+// Package descendants names the sources of credentials, and finds what descends from them.
+//
+// Contract: a search reads every credential of a frozen copy. It delays no other request, but is too costly
+// for routes that any holder may call.
+package descendants
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// Find counts the stored credentials that descend from a source and have not ended.
+func Find(rq *request.Context, source token.Source) (*fsm.Descendants, error) {
+	return Visit(rq, source, nil)
+}
+
+// Visit is Find, and passes each credential to visit.
+func Visit(rq *request.Context, source token.Source, visit func(*fsm.Credential)) (*fsm.Descendants, error) {
+	state, err := rq.Node.Store.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	q := fsm.DescendantQuery{Source: source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Visit: visit}
+	return state.Descendants(q), nil
+}
+
+// OfMethod returns the source for the login method that is or was at a path, such as "github" or "auth/github/".
+func OfMethod(rq *request.Context, path string) token.Source {
+	s := token.Source{Method: "auth/" + strings.TrimPrefix(strings.Trim(path, "/"), "auth/")}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		mt, _ := m.MountTable().Get(s.Method + "/")
+		s.Mount = mt.UUID
+	})
+	return s
+}
+
+// OfOwner returns the source for the entity with an ID, which may be deleted, and for those merged into it.
+func OfOwner(rq *request.Context, id string) token.Source {
+	s := token.Source{Owners: []string{id}}
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if e, stored := m.Identities().OfToken(id); stored {
+			s.Owners = append([]string{e.ID.String()}, e.Merged.Strings()...)
+		}
+	})
+	return s
+}

@@ -1,0 +1,144 @@
+package incidentapi
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/paging"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxShownName bounds the characters of a display name, which a holder chooses.
+const maxShownName = 128
+
+var listedKinds = []token.StepKind{
+	token.TokenStep, token.WrappingStep, token.SecretIDStep, token.CertificateStep, token.LeaseStep,
+}
+
+// cursor orders the credentials, the oldest first.
+type cursor struct {
+	at token.Instant
+	id token.StepID
+}
+
+func (c cursor) compare(other cursor) int {
+	return cmp.Or(cmp.Compare(c.at, other.at), cmp.Compare(c.id, other.id))
+}
+func (c cursor) String() string { return strconv.FormatInt(int64(c.at), 10) + "-" + c.id.String() }
+
+func parseCursor(text string) (*cursor, error) {
+	at, id, _ := strings.Cut(text, "-")
+	n, err := strconv.ParseInt(at, 10, 64)
+	c := &cursor{at: token.Instant(n)}
+	if err != nil || c.id.UnmarshalText([]byte(id)) != nil {
+		return nil, apierror.BadRequest("after %.64q: want the field next of the previous page", text)
+	}
+	return c, nil
+}
+
+// listing collects what a response shows of the descendants of a source.
+type listing struct {
+	source   source
+	kind     token.StepKind // of the page; "" for all
+	page     paging.Collector[cursor, *fsm.Credential]
+	branches branchSet
+	presumed uint64
+}
+
+func showDescendants(rq *request.Context) (*wire.Response, error) {
+	l, err := newListing(rq)
+	if err != nil {
+		return nil, err
+	}
+	found, err := descendants.Visit(rq, l.source.Source, l.add)
+	if err != nil {
+		return nil, err
+	}
+	l.warn(rq, found)
+	return wire.System(l.describe(rq, found)), nil
+}
+
+func newListing(rq *request.Context) (l *listing, err error) {
+	l = &listing{kind: token.StepKind(rq.Fields.Text("kind")), branches: branchSet{}}
+	in, found := incidentsOf(rq.Node).Get(rq.Fields.Text("incident"))
+	switch {
+	case rq.Fields.Has("incident") && !found:
+		return nil, errNotFound
+	case l.kind != "" && !slices.Contains(listedKinds, l.kind):
+		return nil, apierror.BadRequest("kind %.32q: want one of %q", l.kind, listedKinds)
+	}
+	if l.source, err = readSource(rq, sourceOf(&in)); err != nil {
+		return nil, err
+	}
+	l.page.Compare = cursor.compare
+	if l.page.Limit, err = paging.Standard.Read(rq.Fields); err == nil && rq.Fields.Text("after") != "" {
+		l.page.After, err = parseCursor(rq.Fields.Text("after"))
+	}
+	return l, err
+}
+
+func (l *listing) add(c *fsm.Credential) {
+	if own := c.Trail.Last(); l.kind == "" || l.kind == c.Kind {
+		l.page.Add(cursor{own.At, own.ID}, c)
+	}
+	if l.isPresumed(c) {
+		l.presumed++
+	}
+	l.branches.add(c, &l.source.Source)
+}
+
+func (l *listing) isPresumed(c *fsm.Credential) bool {
+	line, i := l.source.Match(c.Trail)
+	return line != nil && line[i].Kind == token.GapStep
+}
+
+func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
+	if l.presumed > 0 {
+		rq.Warn("credentials that are only presumed to descend from the source, because their origins are too long "+
+			"to be kept whole: %d", l.presumed)
+	}
+	if found.Issuers > 0 {
+		rq.Warn("certificates of intermediate authorities with which this cluster signs: %d; unless you spare them, "+
+			"an ending invalidates all that they have signed", found.Issuers)
+	}
+	if len(l.source.Spared) > 0 && found.Spared == 0 {
+		rq.Warn("the spared branches have no stored credential that descends from the source")
+	}
+}
+
+func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.Descendants {
+	d := &wire.Descendants{
+		Source: l.source.describe(), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
+		IncludesCaller: l.source.Covers(rq.Origins().Caller()), Credentials: []wire.Credential{},
+		Branches: l.branches.largest(rq.Node), BeyondReach: beyondReach(rq, found), WithoutOrigin: found.WithoutOrigin,
+	}
+	page, next := l.page.Values()
+	for _, c := range page {
+		names := namesOf(rq.Node, c.Trail[0], c.Name, c.DisplayName)
+		names.Kind = c.Kind
+		d.Credentials = append(d.Credentials, wire.Credential{
+			CredentialNames: names, Expires: timeOf(c.Expires), Presumed: l.isPresumed(c), Origin: c.Trail,
+		})
+	}
+	if next != nil {
+		d.Next = next.String()
+	}
+	return d
+}
+
+// namesOf describes the last step of a line.
+func namesOf(n *request.Node, line token.Line, name, displayName string) wire.CredentialNames {
+	own, owner := line[len(line)-1], n.Owner(line.Owner())
+	return wire.CredentialNames{
+		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,
+		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(own.At),
+	}
+}

@@ -1,0 +1,124 @@
+package incidentapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// endingWait is the time for which a request works on its ending. The leader does the rest.
+const endingWait = 10 * time.Second
+
+var errNotFound = fsm.Errorf(fsm.NotFound, "%v", refusal.New(refusal.IncidentNotFound))
+
+func incidentsOf(n *request.Node) (all fsm.Incidents) {
+	n.Store.View(func(m *fsm.Machine) { all = m.Incidents() })
+	return all
+}
+
+func sourceOf(in *fsm.Incident) source { return source{in.Source, in.SourceName} }
+
+func describe(in *fsm.Incident) wire.Incident {
+	return wire.Incident{
+		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(), Ended: in.Ended,
+		ContainedAt: timeOf(in.ContainedAt), EndedAt: timeOf(in.EndedAt), ReleasedAt: timeOf(in.ReleasedAt),
+	}
+}
+
+func listIncidents(rq *request.Context) (*wire.Response, error) {
+	list := &wire.IncidentList{Keys: []string{}, KeyInfo: map[string]wire.Incident{}}
+	for _, in := range incidentsOf(rq.Node) {
+		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(in)
+	}
+	return wire.System(list), nil
+}
+
+func readIncident(rq *request.Context) (*wire.Response, error) {
+	in, found := incidentsOf(rq.Node).Get(rq.Fields.Text("name"))
+	if !found {
+		return nil, errNotFound
+	}
+	return wire.System(new(describe(&in))), nil
+}
+
+// replay answers a repeated write with the present state, because an ending goes on after its command.
+func replay(rq *request.Context, _ *fsm.Result, err error) (*wire.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	return readIncident(rq)
+}
+
+func contain(rq *request.Context) (*wire.Response, error) {
+	c, _, err := readCommand(rq)
+	if err == nil {
+		err = commit(rq, c)
+	}
+	return replay(rq, nil, err)
+}
+
+func end(rq *request.Context) (*wire.Response, error) {
+	c, old, err := readCommand(rq)
+	if err != nil {
+		return nil, err
+	}
+	if c.End = true; !repeatsEnding(c, &old) {
+		if err := commit(rq, c); err != nil {
+			return nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(rq.Ctx, endingWait)
+	defer cancel()
+	if finishEnding(ctx, rq.Node, c.Name) != nil {
+		rq.Warn("the credentials are refused, and the leader goes on removing them: read the incident until its state is %q",
+			fsm.IncidentEnded)
+	}
+	return readIncident(rq)
+}
+
+// repeatsEnding is false for a closed incident, whose source may have issued further credentials.
+func repeatsEnding(c *fsm.PutIncident, old *fsm.Incident) bool {
+	return old.EndedAt != 0 && old.ReleasedAt == 0 && c.Source.Since == old.Source.Since &&
+		slices.Equal(c.Source.Spared, old.Source.Spared)
+}
+
+func release(rq *request.Context) (*wire.Response, error) {
+	return replay(rq, nil, commit(rq, &fsm.ReleaseIncident{Caller: rq.CommandCaller(), Name: rq.Fields.Text("name")}))
+}
+
+// readCommand returns the command that a request describes, and the incident that it replaces, or zero.
+func readCommand(rq *request.Context) (*fsm.PutIncident, fsm.Incident, error) {
+	name := rq.Fields.Text("name")
+	old, found := incidentsOf(rq.Node).Get(name)
+	s, err := readSource(rq, sourceOf(&old))
+	switch {
+	case err == errOneSource && !found:
+		err = apierror.BadRequest("no incident is named %.64q yet: name its source with exactly one of "+
+			"method, path, owner, accessor and token", name)
+	case err == nil && s.Covers(rq.Origins().Caller()): // Apply does not see a batch token
+		err = apierror.BadRequest("%v", refusal.New(refusal.IncidentCoversCaller))
+	}
+	return &fsm.PutIncident{
+		Caller: rq.CommandCaller(), Name: name, Source: s.Source, SourceName: s.name, Replaces: old.Revision,
+		Reason: cmp.Or(rq.Node.MaskTokens(rq, rq.Fields.Text("reason")), old.Reason),
+	}, old, err
+}
+
+// commit returns when the local replica has applied the command.
+func commit(rq *request.Context, c fsm.Command) error {
+	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
+		return err
+	}
+	r, err := rq.Propose(c)
+	if err == nil && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) != nil {
+		return fsm.Errorf(fsm.OutcomeUnknown, "the change was applied, but this node lags: read the incident at another one")
+	}
+	return err
+}

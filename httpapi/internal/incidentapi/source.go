@@ -1,0 +1,217 @@
+package incidentapi
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// source is a token.Source with its name for people. The zero value means none.
+type source struct {
+	token.Source
+	name string
+}
+
+// sourceFields are the fields of which a request names one.
+var sourceFields = []struct {
+	name    string
+	resolve func(rq *request.Context, value string) (source, error)
+}{
+	{"method", ofMethod}, {"path", ofPath}, {"owner", ofOwner}, {"accessor", ofAccessor}, {"token", ofToken},
+}
+
+var errOneSource = apierror.BadRequest("name the source with exactly one of method, path, owner, accessor and token")
+
+// readSource returns the source of a request. stored is that of an incident, or zero. A request may repeat it,
+// and replaces only the time and the branches that it sends.
+func readSource(rq *request.Context, stored source) (source, error) {
+	s, err := namedSource(rq)
+	switch {
+	case err != nil:
+		return s, err
+	case s.name == "" && stored.name == "":
+		return s, errOneSource
+	case s.name == "", s.sameAs(&stored):
+		s = stored
+	case stored.name != "":
+		return s, apierror.BadRequest("the source of this incident is the %s %q: give a further incident another name",
+			stored.kind(), stored.name)
+	}
+	if rq.Fields.Has("since") {
+		if s.Since, err = parseSince(rq.Fields.Text("since"), rq.State.Now); err != nil {
+			return s, err
+		}
+	}
+	if rq.Fields.Has("spare") {
+		s.Spared, err = parseSpared(rq.Fields.Strings("spare"))
+	}
+	return s, err
+}
+
+// namedSource resolves the one of sourceFields that the request has, if any.
+func namedSource(rq *request.Context) (s source, err error) {
+	for _, f := range sourceFields {
+		switch value := strings.TrimSpace(rq.Fields.Text(f.name)); {
+		case !rq.Fields.Has(f.name):
+		case s.name != "":
+			return s, errOneSource
+		case strings.Trim(value, "/") == "" || !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl):
+			return s, apierror.BadRequest("field %s: want a text that is not empty and has no control characters", f.name)
+		default:
+			if s, err = f.resolve(rq, value); err != nil {
+				return s, err
+			}
+		}
+	}
+	return s, nil
+}
+
+func (s *source) sameAs(other *source) bool {
+	return s.Mount != "" && s.Mount == other.Mount || len(s.Owners) > 0 && slices.Contains(other.Owners, s.Owners[0]) ||
+		len(s.Owners) == 0 && s.Method == other.Method && s.Path == other.Path && slices.Equal(s.Tokens, other.Tokens)
+}
+
+func ofMethod(rq *request.Context, path string) (source, error) {
+	s := descendants.OfMethod(rq, path)
+	if s.Mount == "" && s.Method != "auth/token" {
+		rq.Warn("no login method is enabled at %.128q: only logins that were made at this path match", s.Method+"/")
+	}
+	return source{s, s.Method + "/"}, refusePattern("method", path)
+}
+
+func ofPath(rq *request.Context, path string) (source, error) {
+	if path = strings.Trim(path, "/"); path != "auth" && rq.Node.MountOf(path+"/").Path == "" {
+		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match", path)
+	}
+	return source{token.Source{Path: path}, path}, refusePattern("path", path)
+}
+
+func refusePattern(name, path string) error {
+	if strings.Contains(path, "*") {
+		return apierror.BadRequest("field %s: want whole segments without *; all paths below them are included", name)
+	}
+	return nil
+}
+
+func ofOwner(rq *request.Context, name string) (source, error) {
+	var e identity.Entity
+	var found bool
+	rq.Node.Store.View(func(m *fsm.Machine) { e, found = request.FindEntity(m, name) })
+	if found {
+		return source{descendants.OfOwner(rq, e.ID.String()), e.Name}, nil
+	}
+	id, isID := identity.ParseID(name)
+	if !isID {
+		return source{}, apierror.BadRequest("owner %.64q: want the name or the ID of an entity, or METHOD:NAME of "+
+			"one of its aliases; a deleted entity needs its ID", name)
+	}
+	rq.Warn("no entity has the ID %s: only the credentials of a deleted one match", id)
+	return source{descendants.OfOwner(rq, id.String()), id.String()}, nil
+}
+
+func ofAccessor(rq *request.Context, accessor string) (source, error) {
+	if rec, alive := rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(accessor)}); alive {
+		return ofRecord(rq, &rec, ""), nil
+	}
+	id, ok := parseStepID(accessor)
+	if !ok || rq.Tokens().IsLive(accessor) { // the error omits the text, which may be a token
+		return source{}, apierror.BadRequest("field accessor: want %s; the value of a token belongs in the field token", stepNames)
+	}
+	if len(accessor) == token.AccessorLength {
+		rq.Warn("no live token has this accessor: only the credentials that an ended one has made match")
+	}
+	return source{token.Source{Tokens: []token.StepID{id}}, accessor}, nil
+}
+
+func ofToken(rq *request.Context, value string) (source, error) {
+	rec, alive, err := rq.Tokens().FindByID(token.ID(value))
+	if err != nil || !alive && rec.Type != token.Batch {
+		return source{}, cmp.Or(err, apierror.BadRequest("field token: no live token has this value; "+
+			"name one that has ended by its accessor, or by the last id of auth.origin in one of its audit records"))
+	}
+	return ofRecord(rq, &rec, token.ID(value)), nil
+}
+
+func ofRecord(rq *request.Context, rec *token.Record, value token.ID) source {
+	s := token.SourceOf(rq.Origins().Of(rec, value))
+	s.Tokens = []token.StepID{rec.Step().ID} // the trail is empty if the token has ended
+	return source{s, cmp.Or(string(rec.Accessor), s.Tokens[0].String())}
+}
+
+const stepNames = "the accessor of a token or of a secret ID, or an id of 16 hexadecimal digits from an origin"
+
+// accessorFormat matches the accessors of tokens, with the namespace of an adopted one, and of secret IDs.
+var accessorFormat = regexp.MustCompile(`^([0-9A-Za-z]{24}(\.[0-9A-Za-z]{1,16})?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+
+func parseStepID(text string) (id token.StepID, ok bool) {
+	if accessorFormat.MatchString(text) {
+		return token.StepIDOf(text), true
+	}
+	err := id.UnmarshalText([]byte(text))
+	return id, err == nil && id != 0
+}
+
+func parseSpared(texts []string) (ids []token.StepID, _ error) {
+	if len(texts) > fsm.MaxSpared {
+		return nil, apierror.BadRequest("field spare: want at most %d branches, got %d", fsm.MaxSpared, len(texts))
+	}
+	for i, text := range texts {
+		id, ok := parseStepID(text)
+		if !ok {
+			return nil, apierror.BadRequest("field spare, entry %d: want %s", i+1, stepNames)
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}
+
+func parseSince(text string, now token.Instant) (token.Instant, error) {
+	at, err := time.Parse(time.RFC3339Nano, text)
+	if ago, notDuration := field.ParseDuration(text); notDuration == nil && ago > 0 {
+		at, err = now.Time().Add(-ago), nil
+	}
+	if err != nil || at.After(now.Time()) || at.Unix() < 0 {
+		return 0, apierror.BadRequest("since %.64q: want a past time such as 2026-03-01T09:00:00Z, or a duration such as 2h", text)
+	}
+	return token.InstantOf(at), nil
+}
+
+func (s *source) kind() string {
+	switch {
+	case s.Method != "":
+		return "method"
+	case s.Path != "":
+		return "path"
+	case len(s.Owners) > 0:
+		return "owner"
+	}
+	return "token"
+}
+
+func (s *source) describe() wire.IncidentSource {
+	return wire.IncidentSource{
+		Kind: s.kind(), Name: s.name, Since: timeOf(s.Since), Spare: append([]token.StepID{}, s.Spared...), Selector: s.Source,
+	}
+}
+
+// timeOf returns the zero time for the zero instant.
+func timeOf(at token.Instant) (t time.Time) {
+	if at != 0 {
+		t = at.Time().UTC()
+	}
+	return t
+}

@@ -1,0 +1,100 @@
+package request
+
+import (
+	"net/http"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Origins tells where the caller came from, and passes that on to the credentials that it obtains.
+type Origins struct{ rq *Context }
+
+// Origins returns the Origins of the request.
+func (rq *Context) Origins() Origins { return Origins{rq} }
+
+// noteCaller reads the trail of a live caller if the request needs it after its effect, which may end that token.
+func (o Origins) noteCaller(m *fsm.Machine, caller *token.Record, batchParent token.Accessor) {
+	rq := o.rq
+	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
+		rq.Auth.trail = m.Tokens().TrailOf(caller, batchParent)
+	}
+}
+
+// NoteLogin lets the token of a login stand for the caller.
+func (o Origins) NoteLogin(rec *token.Record) {
+	own := rec.Step()
+	if own.At == 0 { // Apply will set a slightly later time
+		own.At = o.rq.State.Now
+	}
+	o.rq.Auth.trail = rec.Login.Makers(own.Kind).Then(own)
+}
+
+// Caller returns the trail of the caller. It is nil without one, and may be nil if the caller has ended.
+func (o Origins) Caller() token.Trail {
+	rq := o.rq
+	if rq.Auth.trail == nil && rq.HasToken() && rq.BatchTokens().openCaller() == nil {
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			rq.Auth.trail = m.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller())
+		})
+	}
+	return rq.Auth.trail
+}
+
+// Of returns the trail of another token, whose value is id. It may be nil if that token has ended.
+func (o Origins) Of(rec *token.Record, id token.ID) (t token.Trail) {
+	parent := o.rq.Tokens().ParentAccessor(rec, id)
+	o.rq.Node.Store.View(func(m *fsm.Machine) { t = m.Tokens().TrailOf(rec, parent) })
+	return t
+}
+
+// Makers returns the makers of a credential of that kind which this request issues, nil below
+// fsm.OriginVersion. It refuses a credential that an incident would contain.
+func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
+	rq := o.rq
+	if !rq.Node.SupportsVersion(fsm.OriginVersion) {
+		return nil, nil
+	}
+	// The record of a token that has ended meanwhile need not tell its whole trail.
+	makers := o.Caller()
+	if makers == nil || !makers.IsComplete() && !o.callerLives() {
+		return nil, apierror.ErrPermissionDenied
+	}
+	return makers, o.Admit(makers.Then(token.NewStep(kind, 0, rq.State.Now, rq.Path)))
+}
+
+func (o Origins) callerLives() (alive bool) {
+	rq := o.rq
+	rq.Node.Store.View(func(m *fsm.Machine) { alive = m.Tokens().IsAlive(rq.Caller.Hash, 0) })
+	return alive || rq.Caller.Type == token.Batch
+}
+
+// Admit refuses a new credential with that trail if an incident would contain it.
+func (o Origins) Admit(t token.Trail) error {
+	var locks []fsm.Lock
+	o.rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().ContainmentsOf(t) })
+	if len(locks) > 0 {
+		return apierror.New(http.StatusForbidden, refusal.New(refusal.SourceContained, locks[0].Name).Error())
+	}
+	return nil
+}
+
+// stored returns the form in which a command carries a trail, "" below fsm.OriginVersion.
+func (o Origins) stored(t token.Trail) token.Origin {
+	if !o.rq.Node.SupportsVersion(fsm.OriginVersion) {
+		return ""
+	}
+	return t.Pack()
+}
+
+// rewrapped returns the makers of the wrapping token that replaces another one.
+func (o Origins) rewrapped(replaced *token.Record) token.Trail {
+	own := replaced.Step()
+	makers := replaced.Login.Makers(own.Kind).Then(own)
+	if o.rq.Caller.Hash == replaced.Hash {
+		return makers
+	}
+	return makers.RotatedBy(o.Caller(), own.ID, o.rq.State.Now)
+}

@@ -1,0 +1,86 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// IncidentSource describes where credentials came from.
+type IncidentSource struct {
+	Kind  string         `json:"kind"` // method, path, owner or token
+	Name  string         `json:"name"`
+	Since time.Time      `json:"since,omitzero"`
+	Spare []token.StepID `json:"spare"`
+	// Selector decides whether the origin in an audit record descends from the source.
+	Selector token.Source `json:"selector"`
+}
+
+// Incident is the data of sys/grove/incidents/NAME.
+type Incident struct {
+	Name        string               `json:"name"`
+	State       fsm.IncidentState    `json:"state"`
+	Reason      string               `json:"reason"`
+	Source      IncidentSource       `json:"source"`
+	ContainedAt time.Time            `json:"contained_at"`
+	EndedAt     time.Time            `json:"ended_at,omitzero"`
+	ReleasedAt  time.Time            `json:"released_at,omitzero"`
+	Ended       fsm.CredentialCounts `json:"ended"`
+}
+
+// IncidentList is the data of sys/grove/incidents.
+type IncidentList struct {
+	Keys    []string            `json:"keys"`
+	KeyInfo map[string]Incident `json:"key_info"`
+}
+
+// Descendants is the data of sys/grove/descendants.
+type Descendants struct {
+	Source         IncidentSource       `json:"source"`
+	Total          uint64               `json:"total"`
+	Counts         fsm.CredentialCounts `json:"counts"`
+	Spared         uint64               `json:"spared"`
+	IncludesCaller bool                 `json:"includes_caller"`
+	Credentials    []Credential         `json:"credentials"`
+	Next           string               `json:"next"`
+	Branches       []Branch             `json:"branches"`
+	BeyondReach    []BeyondReach        `json:"beyond_reach"`
+	WithoutOrigin  fsm.CredentialCounts `json:"without_origin"`
+}
+
+// CredentialNames identifies a credential for people.
+type CredentialNames struct {
+	Kind token.StepKind `json:"kind"`
+	ID   token.StepID   `json:"id"`
+	// Name is the accessor, the serial number or the ID of the lease. Both names are empty for a branch
+	// whose first credential has ended.
+	Name        string    `json:"name"`
+	DisplayName string    `json:"display_name"`
+	Path        string    `json:"path"`
+	Owner       string    `json:"owner"` // the name of the nearest entity in its origin, or else its ID
+	Created     time.Time `json:"created,omitzero"`
+}
+
+// Credential is a descendant of a source.
+type Credential struct {
+	CredentialNames
+	Expires time.Time `json:"expires,omitzero"`
+	// Presumed reports that only the digest of a very long origin matches the source.
+	Presumed bool        `json:"presumed,omitempty"`
+	Origin   token.Trail `json:"origin"`
+}
+
+// Branch is a credential with all that descends from it.
+type Branch struct {
+	CredentialNames
+	Parent      token.StepID `json:"parent,omitzero"`
+	Credentials uint64       `json:"credentials"`
+}
+
+// BeyondReach describes something that neither a containment nor an ending stops.
+type BeyondReach struct {
+	Kind  string `json:"kind"`
+	Count uint64 `json:"count,omitempty"` // 0 if Grove does not know it
+	Text  string `json:"text"`
+}
