@@ -417,6 +417,26 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{site.KindRecordDrill, func(*largeState) core.Command { return &site.RecordDrill{} }},
 	{kvstore.KindRecoverSecrets, func(c *largeState) core.Command { return c.LargestSecretsRecovery(320, 1) }},
 	{recovery.KindRecoverMount, func(c *largeState) core.Command { return c.LargestMountRecovery(320) }},
+	{recovery.KindStageContent, func(c *largeState) core.Command {
+		return &recovery.StageContent{Mount: "staged", Accessor: "staged", Digest: recovery.Digest{1}, Entries: c.LargestMountRecovery(320).Entries}
+	}},
+	{recovery.KindReturnGroups, func(*largeState) core.Command {
+		return &recovery.ReturnGroups{Mount: "staged", Stage: recovery.Digest{1}, First: true}
+	}},
+	{recovery.KindReturnMount, func(*largeState) core.Command {
+		mt := mount.Mount{Path: "staged/", Type: "t", UUID: "staged", Accessor: "staged"}
+		return &recovery.ReturnMount{Enable: core.EnableMount{Mount: mt}, Stage: recovery.Digest{1}}
+	}},
+	{recovery.KindReturnEntries, func(c *largeState) core.Command {
+		step := c.Transaction(c.M.Mounts.MountByUUID("staged"))
+		for _, e := range c.LargestMountRecovery(320).Entries {
+			step.Writes = append(step.Writes, fsmtest.Put("more/"+e.Key, string(e.Value)))
+		}
+		return &recovery.ReturnEntries{Step: *step}
+	}},
+	{kvstore.KindReturnSecrets, func(c *largeState) core.Command {
+		return &kvstore.ReturnSecrets{Caller: c.As(c.Root), Path: fsmtest.SecretAt(""), Rows: c.LargestSecretsRecovery(320, 1).Rows}
+	}},
 	{kvstore.KindCopySecrets, func(c *largeState) core.Command { return c.MoveSecrets("big/", "moved/") }},
 	{kvstore.KindDeleteSecrets, func(c *largeState) core.Command { return c.DeleteSecrets("moved/") }},
 	{kvstore.KindReplaceUnusedMount, func(c *largeState) core.Command {

@@ -266,11 +266,16 @@ func (s *contractTable) addMounts() {
 	s.eachChanges("mounts", &enable, &TuneMount{Mount: tuned}, &PutMount{Mount: s.db}, &MoveMount{From: "db/", To: "sql/"})
 	s.changes("mounts", &ReplaceUnusedMount{Enable: enable, Unused: "kv/"})
 	s.grants("mounts", &RecoverMount{Enable: enable}, &DisableMount{Path: "pki/"})
+	stage := &StageContent{Mount: enable.Mount.UUID, Accessor: enable.Mount.Accessor, Digest: [32]byte{1}}
+	s.changes("recovery_stages", stage).exception = exceptAbandoned
+	s.changes("", stage, &ReturnGroups{Mount: stage.Mount, Stage: stage.Digest})
+	s.changes("mounts", stage, &ReturnMount{Enable: enable, Stage: stage.Digest})
+	s.add(effectGivesAgain, "mounts", &enable, &DisableMount{Path: "pki/"}, stage, &ReturnMount{Enable: enable, Stage: stage.Digest}).prepared = 1
 	s.takes("tokens", &MoveMount{From: "auth/u/", To: "auth/v/"})
 
 	put, remove := s.role(s.db)
 	s.changes("stored", &put)
-	for _, c := range []Command{&remove, &Prepare{Step: remove}, &BatchLogin{Transact: remove}} {
+	for _, c := range []Command{&remove, &Prepare{Step: remove}, &ReturnEntries{Step: remove}, &BatchLogin{Transact: remove}} {
 		s.takes("stored", &put, c)
 	}
 }
@@ -320,6 +325,7 @@ func (s *contractTable) addSecrets() {
 	move := CopySecrets{Caller: s.root, From: a, To: b, Content: sum.Content, Bindings: binding, Move: true}
 	s.changes(probe, write, &DeleteSecrets{Caller: s.root, Path: a, Names: sum.Names})
 	s.changes(probe, write, &move)
+	s.changes(probe, &ReturnSecrets{Caller: s.root, Path: a, Rows: RowsOfTable(written)})
 	s.changes(probe, &RecoverSecrets{Copy: move, Rows: RowsOfTable(written)})
 	s.add(effectTakesAgain, probe+".Payload", write, &move, &ChangeSecretVersions{Caller: s.root, Path: b, Action: kv.Destroy})
 }

@@ -23,6 +23,7 @@ type contractCase struct {
 	log       []Command // the set-up, and then the command
 	bare      bool      // the log starts on an empty machine
 	mistake   Command   // follows the command in wayMistake, and erases its effect from the present
+	prepared  int       // counts the commands between one that takes and one that gives again
 	exception []contractWay
 }
 
@@ -54,6 +55,8 @@ const (
 var (
 	// Sealed data are useless without their keys, and the settings of the archive are those of both sites.
 	exceptFromPrimary = []contractWay{wayAtStandby, wayAtPrimary}
+	// No way back continues an unfinished recovery.
+	exceptAbandoned = []contractWay{wayAtPrimary}
 	// Time never goes back.
 	exceptLatest = []contractWay{wayAtPrimary, wayRecovery}
 	// Some effects of a command are protections, which a Merger keeps whatever the fate of the others is.
@@ -142,7 +145,7 @@ func TestGoingBackContract(t *testing.T) {
 func (c contractCase) run(t *testing.T, base contractState, fate core.Fate) {
 	later := c.log[len(c.log)-1:]
 	if c.effect == effectGivesAgain || c.effect == effectTakesAgain {
-		later = c.log[len(c.log)-2:]
+		later = c.log[len(c.log)-2-c.prepared:]
 	}
 	moment := base.after(t, c.log[:len(c.log)-len(later)]...)
 	m := moment.thaw(t)

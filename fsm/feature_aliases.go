@@ -277,6 +277,7 @@ type (
 	PutSecretMetadata    = kvstore.PutSecretMetadata
 	RecoverSecrets       = kvstore.RecoverSecrets
 	ReplaceUnusedMount   = kvstore.ReplaceUnusedMount
+	ReturnSecrets        = kvstore.ReturnSecrets
 	SecretPath           = kvstore.SecretPath
 	SecretRow            = kvstore.SecretRow
 	Secrets              = kvstore.Secrets
@@ -581,6 +582,11 @@ const (
 
 // The types of package [recovery]; see `go doc ./fsm/internal/feature/recovery NAME`.
 type (
+	MountPlan     = recovery.MountPlan
+	ReturnEntries = recovery.ReturnEntries
+	ReturnGroups  = recovery.ReturnGroups
+	ReturnMount   = recovery.ReturnMount
+	StageContent  = recovery.StageContent
 	RecoverMount  = recovery.RecoverMount
 	RecoverPolicy = recovery.RecoverPolicy
 )

@@ -136,6 +136,11 @@ func MFALockoutError(l mfa.Lockout, now token.Instant) error { return loginmfa.M
 // DefaultAutopilot returns the settings that apply until PutAutopilot changes them.
 func DefaultAutopilot() Autopilot { return members.DefaultAutopilot() }
 
+// VersionSteps returns the commands that put versions back into the secret at p, whose complete history s describes.
+func VersionSteps(caller Caller, p SecretPath, s kv.Secret, versions []kv.Version) []Command {
+	return recovery.VersionSteps(caller, p, s, versions)
+}
+
 // RecoveredSize weighs the content of a command.
 func RecoveredSize(bytes, rows int) int { return recovery.RecoveredSize(bytes, rows) }
 

@@ -44,7 +44,12 @@ func (rw *Rewind) NoteGap(atEnd bool) { rw.core.NoteGap(atEnd) }
 // Moment returns the index and the time of the moment.
 func (rw *Rewind) Moment() (index uint64, at token.Instant) { return rw.core.Moment() }
 
-// MountRecovery returns the command that brings back a mount of Rewind.Past.
+// PlanMount plans the recovery of a mount of Rewind.Past.
+func (rw *Rewind) PlanMount(mt mount.Mount) *MountPlan { return recovery.PlanMount(rw.core, mt) }
+
+// MountRecovery returns the command that brings back a small mount of Rewind.Past.
+//
+// Deprecated: use PlanMount, which takes a mount of any size.
 func (rw *Rewind) MountRecovery(mt mount.Mount) (*RecoverMount, bool) {
 	return recovery.MountRecovery(rw.core, mt)
 }

@@ -100,6 +100,7 @@ func writeFixtures(t *testing.T) {
 		"certificates":    sampleCertificates(t),
 		"archive":         sampleArchive(t),
 		"incidents":       sampleIncidents(t),
+		"stages":          sampleStages(t),
 		"customers":       sampleCustomers(t),
 		"foreign-keys":    sampleForeignKeys(t),
 		"unfinished-work": sampleUnfinishedWork(t),

@@ -10,12 +10,15 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
-	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret},
+	{
+		Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex,
+		SecretID: describeSecret, DeadlineField: "deadline",
+	},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
 	{Prefix: "destroyed/", Class: storage.Revocation},
 	{Prefix: "barred_key/", Class: storage.Auxiliary},
-	{Prefix: "deleted/", Class: storage.Revocation},
+	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true},
 }, StoredNames: map[string]string{
 	"bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs", "role_id": "padded_role_id",
 }}

@@ -10,9 +10,9 @@ import (
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configPrefix, Class: storage.Credential, Retire: retireReplaced},
-	{Prefix: staticPrefix, Class: storage.Credential}, // the database accepts only the newest password
+	{Prefix: staticPrefix, Class: storage.Credential, AccountField: "username"}, // the database accepts only the newest password
 	{Prefix: rolePrefix, Class: storage.Definition, RolePath: "roles/"},
-	{Prefix: retiredPrefix, Class: storage.Retired},
+	{Prefix: retiredPrefix, Class: storage.Retired, Tombstone: true},
 }, StoredNames: map[string]string{
 	"plugin_name": "plugin", "verify_connection": "unverified", "rotation_period": "period",
 	"rotation_statements": "rotation", "root_rotation_statements": "rotation",

@@ -10,7 +10,7 @@ import (
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configKey, Class: storage.Credential, Retire: retireReplaced},
-	{Prefix: retiredKey, Class: storage.Retired}, // and replacedPrefix
+	{Prefix: retiredKey, Class: storage.Retired, Tombstone: true}, // and replacedPrefix
 }}
 
 // retireReplaced stores a configuration for replacedConfigs, under a key that no later restore overwrites.

@@ -75,7 +75,7 @@ type groupTable struct {
 	byID, byKey, byAliasID map[ID]*Group
 	byName                 map[string]*Group
 	byAlias                map[mountedName]*Group
-	members                map[ID]map[slot]struct{} // by key
+	members                map[ID]map[slot]struct{} // by key, also a dropped one: an undo can bring it back
 	subgroups              map[ID]map[ID]struct{}
 }
 
@@ -94,7 +94,7 @@ func (t *groupTable) put(g *Group) {
 	if old := t.byID[g.ID]; old != nil {
 		t.unindex(old)
 		if old.key() != g.key() {
-			t.dropKey(old.key(), g.Epoch)
+			t.keyDropped = g.Epoch
 		}
 	}
 	t.sorted = ordered.Put(t.sorted, g.ID.key(), g, g.footprint())
@@ -110,13 +110,8 @@ func (t *groupTable) put(g *Group) {
 // remove deletes a group that has no subgroups.
 func (t *groupTable) remove(g *Group, epoch uint64) {
 	t.unindex(g)
-	t.dropKey(g.key(), epoch)
-	t.sorted = ordered.Delete(t.sorted, g.ID.key())
-}
-
-func (t *groupTable) dropKey(key ID, epoch uint64) {
-	delete(t.members, key)
 	t.keyDropped = epoch
+	t.sorted = ordered.Delete(t.sorted, g.ID.key())
 }
 
 func (t *groupTable) unindex(g *Group) {
@@ -141,9 +136,7 @@ func (t *groupTable) moveMember(at slot, before, after IDs) {
 		deleteFromSet(t.members, key, at)
 	}
 	for key := range after.All {
-		if t.byKey[key] != nil {
-			addToSet(t.members, key, at)
-		}
+		addToSet(t.members, key, at)
 	}
 }
 

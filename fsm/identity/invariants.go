@@ -26,11 +26,10 @@ func (s *Store) checkEntities(epoch uint64) error {
 			}
 		}
 		for key := range e.groups.All {
-			if _, listed := s.groups.members[key][at]; listed != (s.groups.byKey[key] != nil) {
+			if _, listed := s.groups.members[key][at]; !listed {
 				return fmt.Errorf("entity %s and the group with the key %s disagree about its membership", e.ID, key)
-			} else if listed {
-				memberships++
 			}
+			memberships++
 		}
 		if max(e.epoch, e.loginEpoch) > epoch || s.isRetired(e.ID) {
 			return fmt.Errorf("entity %s is retired, or has changed after epoch %d", e.ID, epoch)

@@ -97,6 +97,12 @@ func splitKey(key string) (name, number string) {
 	return name, number
 }
 
+// Name returns the name of the secret that the row belongs to.
+func (r Row) Name() string {
+	name, _ := splitKey(r.Key)
+	return name
+}
+
 func flag(set bool, value uint64) uint64 {
 	if set {
 		return value

@@ -74,11 +74,16 @@ func (c *checker) add(r *Row) error {
 	switch {
 	case name != c.name || v.Number != c.next || !c.incomplete():
 		return fmt.Errorf("version %d of secret %q is unexpected", v.Number, name)
-	case v.row(name) != *r || v.Destroyed != (v.Sealed == "") || v.Destroyed != (len(v.Binding) != BindingBytes):
+	case !v.isCanonical(name, r):
 		return fmt.Errorf("version %d of secret %q is damaged", v.Number, name)
 	}
 	c.next = max(c.next+1, c.secret.first())
 	return nil
+}
+
+// isCanonical reports whether v is valid, and r is its row.
+func (v *Version) isCanonical(name string, r *Row) bool {
+	return v.row(name) == *r && v.Destroyed == (v.Sealed == "") && v.Destroyed == (len(v.Binding) != BindingBytes)
 }
 
 func (c *checker) addSecret(name string, r *Row) error {

@@ -53,6 +53,16 @@ func (s *RateSet) Put(q Rate) error {
 	return nil
 }
 
+// AddAll adds quotas whose names and scopes are free.
+func (s *RateSet) AddAll(all []Rate) {
+	for _, q := range all {
+		s.put(q)
+	}
+	if len(all) > 0 {
+		s.RebuildTable()
+	}
+}
+
 func (s *RateSet) put(q Rate) { s.byName = ordered.Put(s.byName, q.Name, q, q.footprint()) }
 
 // Delete deletes a quota, and reports whether it existed.

@@ -403,6 +403,9 @@ const (
 	InvalidRecovery      Reason = 1951
 	MountStillEnding     Reason = 1952
 	DrillsWithoutArchive Reason = 1953
+	TooManyStages        Reason = 1820
+	OwnerNotReturned     Reason = 1821
+	StageExceedsBudget   Reason = 1822
 )
 
 // The proofs of logins.

@@ -455,6 +455,9 @@ var texts = map[Reason]string{
 
 	RecoveryUnsupported:  "recovering from an archive needs cluster version %d",
 	DrillsWithoutArchive: "this cluster has no archive: enable one before you schedule its drills",
+	TooManyStages:        "%d recoveries are unfinished: repeat them, or wait until they have expired",
+	StageExceedsBudget:   "the content does not fit into the memory budget: raise the budget, and try again",
+	OwnerNotReturned:     "the object to which these entries belong has not returned",
 	InvalidRecovery:      "the content of the recovered object is invalid",
 	MountStillEnding: "the leases or certificates of the disabled mount are still being revoked: " +
 		"try again when sys/grove/revocations no longer lists them",

@@ -48,6 +48,12 @@ type Object struct {
 	Policies  bool // the entries name policies; see engine.AssignedPolicies
 	Restricts bool // a new entry can take access away, so a restore to a moment reports its removal
 	Issued    bool // a new entry never holds, not even with another write
+	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
+	// the entry, or empties it if it is Kept.
+	Tombstone bool
+	// An undo reads these JSON fields. DeadlineField has the token.Instant at which an entry expires.
+	// AccountField names an outside account whose password Grove sets. CounterField grows with every write.
+	DeadlineField, AccountField, CounterField string
 	// NameField is a JSON field with a second name, by which the engine deletes a missing entry.
 	NameField string
 	// IndexKey returns the key that leads to an entry, "" for none. The value at that key is the last

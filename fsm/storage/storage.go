@@ -86,6 +86,9 @@ func (s Store) Walk(prefix string, yield func(key string, e Entry) bool) {
 	ordered.From(s.entries, prefix, func(key string, e Entry) bool { return strings.HasPrefix(key, prefix) && yield(key, e) })
 }
 
+// All yields all entries, sorted by key.
+func (s Store) All(yield func(key string, e Entry) bool) { s.Walk("", yield) }
+
 // List returns at most limit sorted names directly below prefix that are greater than after: keys,
 // and, with a trailing slash, path segments with keys below them.
 func (s Store) List(prefix, after string, limit int) []string {

@@ -25,14 +25,17 @@ type recoveredSecrets struct {
 	Recovered   []string `json:"recovered"`   // were missing, and return with their history
 	Overwritten []string `json:"overwritten"` // get their former value as a new version
 	Skipped     []string `json:"skipped"`     // have another value, and keep it
-	Unchanged   int      `json:"unchanged"`
+	// Unreadable have a former value that is destroyed or deleted. A missing one returns all the same.
+	Unreadable []string `json:"unreadable"`
+	Unchanged  int      `json:"unchanged"`
 }
 
 // recoverer is a copier whose source is a mount at an earlier moment.
 type recoverer struct {
 	copier
 	data          recoveredSecrets
-	steps         []*fsm.RecoverSecrets
+	steps         []fsm.Command
+	olderVersions []fsm.Command // follow the steps
 	secretsOfStep []int
 	size          int      // of the last step
 	displaced     int      // counts the overwritten secrets that keep only one version
@@ -45,7 +48,8 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := r.from.summarize(r.singleRequests, func(string) {}); err != nil {
+	// The bound of a selection is that of one step, and a recovery takes as many as it needs.
+	if sum, err := r.from.summarize(r.singleRequests, func(string) {}); err != nil && !sum.TooLarge {
 		return nil, err
 	}
 	if r.from.table.Names(r.from.selected(), r.addSecret); r.err != nil {
@@ -54,6 +58,10 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 	if n := len(r.data.Skipped); n > 0 {
 		rq.Warn("secrets that have another value by now keep it (%d): "+
 			"write the former values over them with overwrite=true, or beside them with to", n)
+	}
+	if n := len(r.data.Unreadable); n > 0 {
+		rq.Warn("former values that are destroyed or deleted stay so (%d, such as %s): "+
+			"`grove undo` takes a mistaken destruction back", n, r.data.Unreadable[0])
 	}
 	if r.displaced > 0 {
 		rq.Warn("secrets that keep only one version lose their present values: %d in %s", r.displaced, r.to.Mount)
@@ -66,7 +74,7 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 }
 
 func (r *recoverer) proposeSteps() (rs *wire.Response, err error) {
-	if len(r.steps) == 0 || r.data.DryRun {
+	if r.steps = append(r.steps, r.olderVersions...); len(r.steps) == 0 || r.data.DryRun {
 		return moment.Finish(r.rq, &r.data, nil)
 	}
 	for i, step := range r.steps {
@@ -91,7 +99,7 @@ func (r *recoverer) failureOfStep(step int, err error) error {
 		return err
 	}
 	done, when := 0, "the same moment"
-	for _, n := range r.secretsOfStep[:step] {
+	for _, n := range r.secretsOfStep[:min(step, len(r.secretsOfStep))] {
 		done += n
 	}
 	if r.rq.Fields.Has("time") { // an age would name a later moment by now
@@ -110,11 +118,13 @@ func (r *recoverer) stepFor(size int) *fsm.RecoverSecrets {
 		r.secretsOfStep = append(r.secretsOfStep, 0)
 	}
 	r.secretsOfStep[len(r.steps)-1]++
-	return r.steps[len(r.steps)-1]
+	return r.steps[len(r.steps)-1].(*fsm.RecoverSecrets)
 }
 
 func newRecoverer(rq *request.Context) (r *recoverer, err error) {
-	r = &recoverer{data: recoveredSecrets{Recovered: []string{}, Overwritten: []string{}, Skipped: []string{}}}
+	r = &recoverer{data: recoveredSecrets{
+		Recovered: []string{}, Overwritten: []string{}, Skipped: []string{}, Unreadable: []string{},
+	}}
 	path, destination := strings.TrimPrefix(rq.Fields.Text("path"), "/"), "path"
 	if rq.Fields.Has("to") {
 		if destination = "to"; rq.Fields.Text("to") == "" {
@@ -166,14 +176,23 @@ func (r *recoverer) checkPaths(path string) error {
 func (r *recoverer) addSecret(name string) (ok bool) {
 	to := r.to.secret(r.newName(name))
 	present, exists := r.to.table.Secret(to.Name)
+	s, _ := r.from.table.Secret(name)
+	old, _ := r.from.table.Version(name, s.Current)
+	unreadable := s.Current > 0 && !old.Readable(r.rq.State.Now)
+	if unreadable {
+		r.data.Unreadable = append(r.data.Unreadable, to.Mount+to.Name)
+	}
 	if !exists {
 		r.addMissing(name)
 		return r.err == nil
 	}
-	s, _ := r.from.table.Secret(name)
-	old, stored := r.from.table.Version(name, s.Current)
-	if !r.proceed() || !stored || s.Current == 0 || !old.Readable(r.rq.State.Now) {
+	if present.Current == s.Current { // an earlier recovery may have stopped within the history
+		r.addOlderVersions(name, present)
+	}
+	if s.Current == 0 {
 		r.data.Unchanged++
+	}
+	if !r.proceed() || s.Current == 0 || unreadable {
 		return r.err == nil
 	}
 	value, key, err := open(r.rq.Node, r.from.secret(name), &old)
@@ -189,17 +208,15 @@ func (r *recoverer) addSecret(name string) (ok bool) {
 	return r.err == nil
 }
 
-// addMissing brings back a secret with as many of its newest versions as fit into one step.
+// addMissing brings back a secret with as many of its newest versions as fit into one step, and then the others.
 func (r *recoverer) addMissing(name string) {
 	path := r.to.Mount + r.newName(name)
 	t := r.from.table.Only(kv.Selection(name), func(string) bool { return true })
-	versions := t.Usage().Versions
 	for r.sizeOf(t) > fsm.MaxRecoveredBytes && t.Usage().Versions > 1 {
 		t = t.DropOldest(name)
 	}
-	if t.Usage().Versions < versions {
-		r.shortened = append(r.shortened, path)
-	}
+	newest, _ := t.Secret(name)
+	r.addOlderVersions(name, newest)
 	r.bindings = r.bindings[:0]
 	if custom, ok := t.Version(name, kv.CustomMetadata); ok {
 		r.rebind(name, &custom)
@@ -213,6 +230,24 @@ func (r *recoverer) addMissing(name string) {
 	step := r.stepFor(r.sizeOf(t))
 	step.Rows, step.Copy.Bindings = append(step.Rows, fsm.RowsOfTable(t)...), append(step.Copy.Bindings, r.bindings...)
 	r.data.Recovered = append(r.data.Recovered, path)
+}
+
+// addOlderVersions completes the history of a secret whose newest versions are at the destination.
+func (r *recoverer) addOlderVersions(name string, partial kv.Secret) {
+	to, older := r.to.secret(r.newName(name)), r.from.table.OlderVersions(name, partial, r.to.table.Config)
+	if len(older) > 0 && !r.rq.Node.SupportsVersion(fsm.UndoVersion) {
+		r.shortened = append(r.shortened, to.Mount+to.Name)
+		return
+	}
+	for i := range older {
+		if v := &older[i]; !v.Destroyed {
+			r.bindings = r.bindings[:0]
+			r.rebind(name, v)
+			v.Binding = string(r.bindings)
+		}
+	}
+	s, _ := r.from.table.Secret(name)
+	r.olderVersions = append(r.olderVersions, fsm.VersionSteps(r.rq.CommandCaller(), *to, s, older)...)
 }
 
 // sizeOf returns the fsm.RecoveredSize of some secrets under their new names.

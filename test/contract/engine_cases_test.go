@@ -168,6 +168,8 @@ func pkiCase(m *engineMount) {
 	m.write("issuer/revoked/revoke", nil)
 	m.delete("issuer/deleted")
 	m.delete("key/deleted")
+	m.write("keys/generate/internal", obj{"key_name": "unused", "key_type": "ec"})
+	m.hasObjects("issuer/added", "issuer/revoked", "key/unused", "root", "config/issuers")
 }
 
 func sshCase(m *engineMount) {
@@ -184,11 +186,13 @@ func sshCase(m *engineMount) {
 	generate("added")
 	m.delete("issuer/deleted")
 	m.delete("config/zeroaddress")
+	m.hasObjects("issuer/added", "config/ca")
 	m.write("config/issuers", obj{"default": "added", "disable_replacement": true})
 }
 
 func transitCase(m *engineMount) {
 	m.write("keys/rotated", nil)
+	m.write("keys/rotated/config", obj{"deletion_allowed": true})
 	m.write("keys/deleted", nil)
 	m.write("keys/deleted/rotate", nil)
 	m.write("keys/deleted/config", obj{"deletion_allowed": true})

@@ -26,6 +26,7 @@ type engineMount struct {
 	written map[string]bool // the keys that the mount has had before any command
 	moment  *fsm.Frozen     // Store.Log has the later commands
 	later   []func()        // run right after the moment
+	objects []string        // the paths at which a DELETE may remove something
 	deleted []objectDeletion
 	// holds are checks of a client, which pass after every way back but the restore of a snapshot.
 	holds []func()
@@ -93,7 +94,23 @@ func (m *engineMount) send(method, path string, body any) *apitest.Response {
 
 func (m *engineMount) write(path string, body any) *apitest.Response {
 	m.Helper()
+	m.hasObjects(path)
 	return m.send("POST", path, body)
+}
+
+// hasObjects adds paths to objects.
+func (m *engineMount) hasObjects(paths ...string) {
+	for _, path := range paths {
+		m.objects = append(m.objects, m.path+path)
+	}
+}
+
+func (m *engineMount) finishRevocations() {
+	m.Apply(&fsm.Tick{})
+	for _, id := range m.RevocationQueue() {
+		r, _ := m.Store.Leader.Leases().Revocation(id)
+		m.Apply(&fsm.FinishRevocation{ID: id, Turn: r.Revocation.Turn})
+	}
 }
 
 // delete deletes an object of the moment.
@@ -127,7 +144,12 @@ func (m *engineMount) replay(mode fsm.RewindMode, undo ...string) *fsm.Rewind {
 	history := m.thaw(m.moment)
 	rw, err := fsm.NewRewind(history, fsm.RewindConfig{Mode: mode, Undo: undo})
 	m.check(err)
-	for _, c := range m.Store.Log {
+	m.applyLog(history, m.Store.Log)
+	return rw
+}
+
+func (m *engineMount) applyLog(history *fsm.Machine, log []fsm.Command) {
+	for _, c := range log {
 		kind, body, err := fsm.EncodeCommand(c)
 		m.check(err)
 		_, err = history.Apply(history.Index()+1, fsm.AppendEntry(nil, fsm.Entry{
@@ -135,7 +157,6 @@ func (m *engineMount) replay(mode fsm.RewindMode, undo ...string) *fsm.Rewind {
 		}))
 		m.check(err)
 	}
-	return rw
 }
 
 func (m *engineMount) restoreMoment(undo ...string) {

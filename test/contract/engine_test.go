@@ -150,11 +150,7 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 	})
 	fromPresent("recovery of the mount", func() {
 		m.Delete(apitest.RootID, m.sysPath).Want(204)
-		m.Apply(&fsm.Tick{})
-		for _, id := range m.RevocationQueue() {
-			r, _ := m.Store.Leader.Leases().Revocation(id)
-			m.Apply(&fsm.FinishRevocation{ID: id, Turn: r.Revocation.Turn})
-		}
+		m.finishRevocations()
 		m.recover("mount", obj{"path": m.path})
 		m.checkEntries(then, now, m.entryAfterMoment)
 		m.checkAsClient()

@@ -26,6 +26,7 @@ func TestGuides(t *testing.T) {
 		"docs/login/userpass.md":    {"openssl"},
 		"docs/login/approle.md":     nil,
 		"docs/kv.md":                {"openssl"},
+		"docs/recover.md":           {"openssl"},
 		"docs/backups.md":           nil,
 		"docs/point-in-time.md":     {"jq", "openssl"},
 		"docs/audit.md":             nil,

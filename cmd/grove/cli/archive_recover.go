@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -82,7 +83,7 @@ func (r recovery) command(env *process.Env) *cobra.Command {
 func (s *session) printRecoveredSecrets(data map[string]any) error {
 	var rows []any
 	counts := map[string]int{}
-	for _, effect := range []string{"recovered", "overwritten", "skipped"} {
+	for _, effect := range []string{"recovered", "overwritten", "skipped", "unreadable"} {
 		paths, _ := data[effect].([]any)
 		counts[effect] = len(paths)
 		for _, path := range paths {
@@ -98,6 +99,10 @@ func (s *session) printRecoveredSecrets(data map[string]any) error {
 	if data["dry_run"] == true {
 		verdict = "Dry run, nothing was changed."
 	}
-	return s.printLine("\n%s From the state of %v: %d recovered, %d overwritten, %d skipped, %v unchanged.",
-		verdict, data["time"], counts["recovered"], counts["overwritten"], counts["skipped"], data["unchanged"])
+	unreadable := ""
+	if n := counts["unreadable"]; n > 0 {
+		unreadable = fmt.Sprintf(" Former values that stay destroyed or deleted: %d.", n)
+	}
+	return s.printLine("\n%s From the state of %v: %d recovered, %d overwritten, %d skipped, %v unchanged.%s",
+		verdict, data["time"], counts["recovered"], counts["overwritten"], counts["skipped"], data["unchanged"], unreadable)
 }

@@ -41,7 +41,11 @@ func TestRecoverSecretsInSeveralSteps(t *testing.T) {
 	for secret, n := range map[string]string{"secret/big/a": "0", "secret/big/c": "2", "-version=2 secret/big/long": "4"} {
 		l.prints("kv get -field=n "+secret, n)
 	}
-	l.refuses("o value found", "kv get -version=1 secret/big/long")
+	l.prints("kv get -field=n -version=1 secret/big/long", "3")
+
+	l.run("secrets disable secret")
+	l.prints(strings.Replace(recovery, "secrets", "mount", 1)+"secret", "secrets +4")
+	l.prints("kv get -field=n -version=1 secret/big/long", "3")
 	l.prints("write -f sys/grove/check", "ok +true")
 }
 
@@ -72,7 +76,7 @@ func TestRecoverSecrets(t *testing.T) {
 	l.prints("kv get -version=1 secret/team/erased", "value +1", "owner:amy")
 	l.prints("kv metadata get secret/team/leaked", "destroyed +true")
 	l.prints("kv get -field=value secret/team/changed", "2")
-	l.prints(recovery+"-overwrite secret/team/", "0 recovered, 1 overwritten, 0 skipped, 3 unchanged")
+	l.prints(recovery+"-overwrite secret/team/", "0 recovered, 1 overwritten, 0 skipped, 2 unchanged", "leaked +unreadable")
 	l.prints("kv get secret/team/changed", "value +1", "version +3")
 	l.prints("kv get -field=value secret/team/later", "1")
 
@@ -153,6 +157,8 @@ func TestRecoverMounts(t *testing.T) {
 	l.refuses("is enabled at secret/", recovery+"secret")
 	later := l.run("write -field=serial_number pki/issue/web common_name=b")
 	for _, command := range []string{
+		"write pki/roles/web allowed_domains=shop.example", "secrets tune -max-lease-ttl=2h pki",
+		"write sys/quotas/rate-limit/issuing path=pki rate=1000",
 		"write pki/revoke serial_number=" + revoked, "write auth/userpass/users/amy/password password=second",
 		"delete auth/userpass/users/bob", "secrets disable secret", "secrets disable pki", "auth disable userpass",
 		"secrets enable -path=secret kv",
@@ -170,7 +176,8 @@ func TestRecoverMounts(t *testing.T) {
 	l.refuses("invalid", "write auth/userpass/login/amy password=first")
 	l.run("write auth/userpass/login/amy password=second")
 
-	l.run(recovery + "pki")
+	l.prints(recovery+"pki", "reverted .*sys/mounts/pki/tune pki/roles/web")
+	l.prints("read sys/quotas/rate-limit/issuing", "path +pki/")
 	l.prints("read -field=revocation_time pki/cert/"+revoked, "^[1-9]")
 	l.run("write pki/revoke serial_number=" + later)
 	l.run("write pki/issue/web common_name=c")

@@ -7,6 +7,6 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: issuerPrefix, Class: storage.Kept, NameField: "issuer_name"},
 	{Prefix: keyPrefix, Class: storage.Kept, NameField: "name"},
 	{Prefix: revokedPrefix, Class: storage.Kept},
-	{Prefix: authorityEntry, Class: storage.Auxiliary},
+	{Prefix: authorityEntry, Class: storage.Auxiliary, CounterField: "changes"},
 	{Prefix: autoTidyEntry, Class: storage.Auxiliary},
 }}

@@ -289,6 +289,8 @@ func deleteIssuer(_ context.Context, rq *engine.Request) (*engine.Response, erro
 	a, err := loadAuthority(rq)
 	is := a.find(rq.Text("issuer_ref"))
 	if err != nil || is == nil {
+		// The deletion has to reach the log: an undo may bring the issuer back.
+		rq.Storage.Delete(issuerPrefix + rq.Text("issuer_ref"))
 		return nil, err
 	}
 	a.remove(rq, is)
@@ -301,6 +303,7 @@ func deleteIssuer(_ context.Context, rq *engine.Request) (*engine.Response, erro
 
 func deleteAllIssuers(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	a, err := loadAuthority(rq)
+	rq.Storage.DeletePrefix(issuerPrefix) // for the reason in deleteIssuer
 	if err != nil || len(a.Issuers) == 0 {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: namePrefix, Class: storage.Kept},
 	{Prefix: settingsPrefix, Class: storage.Kept},
 	{Prefix: versionPrefix, Class: storage.Kept},
-	{Prefix: deletedPrefix, Class: storage.Kept},
+	{Prefix: deletedPrefix, Class: storage.Kept, Tombstone: true},
 	{Prefix: configEntry, Class: storage.Kept},
 	{Prefix: wrappingKeyEntry, Class: storage.Auxiliary},
 	{Prefix: cacheSizeEntry, Class: storage.Auxiliary},

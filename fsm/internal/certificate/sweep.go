@@ -113,6 +113,21 @@ func (v *View) IsRemoved(uuid string) bool {
 	return removed || swept
 }
 
+// IsSweeping reports whether Reclaim has not finished RemoveMount.
+func (v *View) IsSweeping(uuid string) bool {
+	_, removed := ordered.Get(v.removedMounts, uuid)
+	return removed
+}
+
+// AddHidden adds a missing certificate to a removed mount whose sweep has ended. KeepMount makes it visible,
+// and RemoveMount deletes it again.
+func (t *Table) AddHidden(r Row) {
+	if t.Find(r.ID()) == nil {
+		t.Add(r)
+		t.sweptMounts = ordered.Put(t.sweptMounts, r.Mount, struct{}{}, 0)
+	}
+}
+
 // sweepMounts continues RemoveMount.
 func (t *Table) sweepMounts(now token.Instant, visits int) {
 	for uuid := range ordered.All(t.removedMounts) {

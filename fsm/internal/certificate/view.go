@@ -128,6 +128,9 @@ func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) 
 // Lists yields the revocation lists of a mount.
 func (v *View) Lists(mount string) iter.Seq[List] { return below(v.lists, mount+ofIssuer, "") }
 
+// OfMount yields the certificates and issuers of a mount, sorted by ID.
+func (v *View) OfMount(mount string) iter.Seq[*Record] { return below(v.byID, mount+"\x00", "") }
+
 // HasMount reports whether a mount has certificates, issuers or lists.
 func (v *View) HasMount(mount string) bool {
 	return hasPrefix(v.byID, mount+"\x00") || hasPrefix(v.lists, mount+"\x00")

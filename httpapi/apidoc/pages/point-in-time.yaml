@@ -21,8 +21,7 @@ routes:
   - route: POST sys/storage/raft/archive/recover/secrets
     summary: Brings back a KV secret or a folder.
     description: Missing secrets return with their history, except for versions that were destroyed
-      since. Secrets that were created later stay. A large folder returns in several steps, and a secret
-      brings about 2 MiB of its newest versions.
+      since. Secrets that were created later stay. A large folder or history returns in several steps.
     permission: It needs a root token.
     parameters:
       path: (required) The secret, or with a final slash the folder, as it was named at the moment.
@@ -34,9 +33,11 @@ routes:
       recovered: (list of string) The secrets that were missing.
       overwritten: (list of string) The secrets that get their former value.
       skipped: (list of string) The secrets that keep another value, for lack of `overwrite`.
+      unreadable: (list of string) The secrets whose value of the moment is destroyed or deleted, and stays so.
+        A missing one is also in `recovered`.
       unchanged: (integer) The number of the other secrets of the moment.
     errors:
-      400: The archive lacks the moment, or the selection has more than 50,000 secrets and versions.
+      400: The archive lacks the moment.
       404: There was no such secret at the moment.
     example: {path: shop/payments/, time: <time>}
 
@@ -71,7 +72,7 @@ routes:
     example: {path: auth/token/roles/shop, time: <time>}
 
   - route: POST sys/storage/raft/archive/recover/mount
-    summary: Enables a disabled mount again, with its settings and its content.
+    summary: Enables a disabled mount again, with its settings, its content and its quotas.
     description: The later changes that [hold after a restore](../point-in-time.md#what-still-holds)
       hold here too. The tokens and leases of the mount stay revoked.
     permission: It needs a root token.
@@ -88,8 +89,9 @@ routes:
       certificates: (integer) The number of its valid certificates.
       group_aliases: (integer) The number of external groups that get their alias back.
       entries: (map of integer) The number of its other stored entries by kind, such as `user`.
+      reverted: (list of string) The roles and settings that were edited after the moment, and lose those edits.
     errors:
-      400: The mount is [too large](../recover.md) for one step.
+      400: The mount needs [several steps](../recover.md#large-things), and the cluster version is below 8.
       404: There was no such mount at the moment.
       409: The mount is still enabled, its path is taken, or the request lacks `revive_credentials` or
         `skip_groups`.

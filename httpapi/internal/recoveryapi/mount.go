@@ -27,6 +27,8 @@ type recoveredMount struct {
 	GroupAliases int    `json:"group_aliases"`
 	// Entries counts the stored entries by the first segment of their keys, such as "user".
 	Entries map[string]int `json:"entries"`
+	// Reverted names the later edits that the recovery undoes.
+	Reverted []string `json:"reverted"`
 }
 
 func recoverMount(rq *request.Context) (*wire.Response, error) {
@@ -35,45 +37,75 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	data := &recoveredMount{recovered: recovered{Path: to, Effect: returns}, Entries: map[string]int{}}
-	var c *fsm.RecoverMount
-	var groups []*identity.Group // of the moment
-	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(rw *fsm.Rewind, past *fsm.Machine) error {
-		mt, existed := past.MountTable().Get(from)
-		if !existed {
-			return nil
-		}
-		data.Secrets, groups = past.Secrets().Table(mt.UUID).Usage().Secrets, past.Identities().GroupsOfMount(mt.Accessor)
-		err := checkDisabled(rq, &mt, to)
-		if mt.Path = to; err == nil {
-			c, err = recoveryOf(rw, mt)
+	var steps []fsm.Command
+	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(rw *fsm.Rewind, past *fsm.Machine) (err error) {
+		if mt, existed := past.MountTable().Get(from); existed {
+			steps, err = data.plan(rq, rw, mt, past.Identities().GroupsOfMount(mt.Accessor))
 		}
 		return err
 	}); err != nil {
 		return nil, err
-	} else if c == nil {
+	} else if len(steps) == 0 {
 		return nil, errMissing("mount "+from, &data.Recovery)
 	}
-	mt := &c.Enable.Mount
-	c.Enable.Caller, data.Type, data.Accessor, data.Certificates = rq.CommandCaller(), mt.Type, mt.Accessor,
-		len(c.Certificates)
-	for _, e := range c.Entries {
-		segment, _, _ := strings.Cut(strings.TrimPrefix(e.Key, storage.KeptPrefix), "/")
-		data.Entries[segment]++
+	for ; len(steps) > 1 && !data.DryRun; steps = steps[1:] {
+		if _, err := rq.ProposeFirstStep(steps[0]); err != nil {
+			return nil, err // the mount is still disabled, and a repeat continues its stage
+		}
 	}
-	rq.Warn("the tokens and leases of %s stay revoked, and its quotas do not return", from)
-	if mt.Auth() {
-		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+from+" can log in again")
-	}
-	if err := cmp.Or(err, completeGroupAliases(rq, c, groups)); err != nil {
+	return moment.Finish(rq, data, steps[0])
+}
+
+// plan returns the steps for a mount of the moment, which had these groups.
+func (data *recoveredMount) plan(
+	rq *request.Context, rw *fsm.Rewind, mt mount.Mount, groups []*identity.Group,
+) ([]fsm.Command, error) {
+	err := checkDisabled(rq, &mt, data.Path)
+	if err != nil {
 		return nil, err
 	}
-	data.GroupAliases = len(c.GroupAliases)
-	return moment.Finish(rq, data, c)
+	rq.Warn("the tokens and leases of %s stay revoked", mt.Path)
+	if mt.Auth() {
+		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+mt.Path+" can log in again")
+	}
+	mt.Path = data.Path
+	p := rw.PlanMount(mt)
+	if err := cmp.Or(err, completeGroupAliases(rq, p, groups)); err != nil {
+		return nil, err
+	}
+	data.describe(rq, p)
+	steps := p.Steps(rq.CommandCaller())
+	if len(steps) == 0 {
+		return nil, apierror.BadRequest("the mount has more than the %d KiB that one step carries, and nothing was done: "+
+			"a recovery in several steps needs cluster version %d, so upgrade all nodes", fsm.MaxRecoveredBytes>>10, fsm.UndoVersion)
+	}
+	return steps, nil
+}
+
+func (data *recoveredMount) describe(rq *request.Context, p *fsm.MountPlan) {
+	data.Type, data.Accessor, data.Reverted = p.Mount.Type, p.Mount.Accessor, append([]string{}, p.Reverted...)
+	data.Secrets, data.Certificates, data.GroupAliases = p.Secrets.Usage().Secrets, len(p.Certificates), len(p.GroupAliases)
+	for key := range p.Entries.All {
+		segment, _, _ := strings.Cut(strings.TrimPrefix(key, storage.KeptPrefix), "/")
+		data.Entries[segment]++
+	}
+	if len(p.Reverted) > 0 {
+		rq.Warn("the recovery reverts later %s, which may have taken access away: to keep them, "+
+			"undo the request that disabled the mount, or take the moment just before it", summary("edits of", p.Reverted))
+	}
+	if len(p.SkippedQuotas) > 0 {
+		rq.Warn("the mount returns without its %s: write its limits again", summary("quotas", p.SkippedQuotas))
+	}
+}
+
+// summary returns a text with the first few names.
+func summary(kind string, names []string) string {
+	return fsm.RestoreChange{Kind: kind, Count: len(names), Names: names}.Summary()
 }
 
 // completeGroupAliases gives the aliases of c their keys, and drops those whose group is deleted or
 // has another alias by now. The operator must confirm each group that is then left out.
-func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount, atMoment []*identity.Group) error {
+func completeGroupAliases(rq *request.Context, c *fsm.MountPlan, atMoment []*identity.Group) error {
 	skipped := map[identity.ID]string{}
 	for _, g := range atMoment {
 		skipped[g.ID] = g.Name
@@ -81,7 +113,7 @@ func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount, atMoment []*
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		c.GroupAliases = slices.DeleteFunc(c.GroupAliases, func(a identity.GroupAliasChange) bool {
 			g := m.Identities().Group(a.Group)
-			if g != nil && g.Alias == nil {
+			if m.Identities().CanReturn(&a) {
 				delete(skipped, g.ID)
 				return false
 			} else if g != nil {
@@ -97,9 +129,8 @@ func completeGroupAliases(rq *request.Context, c *fsm.RecoverMount, atMoment []*
 	if random.Err != nil || len(skipped) == 0 {
 		return random.Err
 	}
-	groups := fsm.RestoreChange{Kind: "group", Count: len(skipped), Names: slices.Sorted(maps.Values(skipped))}
 	return confirm(rq, "skip_groups", "logins at this mount escape the deny rules and the MFA of the groups that "+
-		"were deleted, unlinked or linked elsewhere since ("+groups.Summary()+")")
+		"were deleted, unlinked or linked elsewhere since ("+summary("group", slices.Sorted(maps.Values(skipped)))+")")
 }
 
 // mountPaths returns the former and the new path of the mount.
@@ -126,18 +157,4 @@ func checkDisabled(rq *request.Context, mt *mount.Mount, to string) (err error) 
 		}
 	}
 	return err
-}
-
-func recoveryOf(rw *fsm.Rewind, mt mount.Mount) (*fsm.RecoverMount, error) {
-	c, fits := rw.MountRecovery(mt)
-	if fits {
-		return c, nil
-	}
-	advice := "it can return only with a restore of the whole cluster, which loses all later writes: " +
-		"see what that changes with `grove operator archive restore -dry-run` and the same moment"
-	if mt.Type == fsm.SecretsMountType {
-		advice = "enable a new KV mount, and run `grove operator archive recover secrets -to=NEW/ FORMER/`"
-	}
-	return nil, apierror.BadRequest("the mount has more than the %d KiB that one recovery carries, "+
-		"and nothing was done; %s", fsm.MaxRecoveredBytes>>10, advice)
 }

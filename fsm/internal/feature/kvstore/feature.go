@@ -21,6 +21,7 @@ const (
 	KindReplaceUnusedMount   core.Kind = 207
 	KindImportSecret         core.Kind = 470
 	KindRecoverSecrets       core.Kind = 491
+	KindReturnSecrets        core.Kind = 514
 )
 
 // Feature describes this package to the core.
@@ -28,7 +29,7 @@ var Feature = core.Feature{
 	Commands: []core.Command{
 		new(WriteSecret), new(ChangeSecretVersions), new(DeleteSecret), new(PutSecretMetadata),
 		new(ConfigureSecrets), new(DeleteSecrets), new(CopySecrets), new(ReplaceUnusedMount),
-		new(ImportSecret), new(RecoverSecrets),
+		new(ImportSecret), new(RecoverSecrets), new(ReturnSecrets),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Secrets)} },
 	AddHooks: func(h *core.Hooks) {

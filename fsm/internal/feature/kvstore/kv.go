@@ -93,6 +93,16 @@ type SecretRow struct {
 	Payload []byte `cbor:"4,keyasint,omitempty"`
 }
 
+// NewSecretRow returns the stored form of a row. Commands leave the UUID of its mount empty.
+func NewSecretRow(uuid string, r kv.Row) SecretRow {
+	return SecretRow{uuid, []byte(r.Key), []byte(r.Header), []byte(r.Payload)}
+}
+
+// Row is the inverse of NewSecretRow.
+func (r SecretRow) Row() kv.Row {
+	return kv.Row{Key: string(r.Key), Header: string(r.Header), Payload: string(r.Payload)}
+}
+
 func (s *Secrets) RowTypes(*core.Restorer) []core.RowType {
 	return []core.RowType{
 		core.NewRowType(RowSecretsConfig, "kv_configs", func(row SecretsConfigRow) error {
@@ -100,9 +110,7 @@ func (s *Secrets) RowTypes(*core.Restorer) []core.RowType {
 			return nil
 		}),
 		core.NewRowType(RowSecret, "secrets_and_versions", func(row SecretRow) error {
-			return s.builder(row.Mount).Add(kv.Row{
-				Key: string(row.Key), Header: string(row.Header), Payload: string(row.Payload),
-			})
+			return s.builder(row.Mount).Add(row.Row())
 		}),
 	}
 }
@@ -141,7 +149,7 @@ func (f frozenSecrets) configs(yield func(SecretsConfigRow) bool) {
 func (f frozenSecrets) secretRows(yield func(SecretRow) bool) {
 	for uuid, t := range ordered.All(f.tables) {
 		for r := range t.Rows {
-			if !yield(SecretRow{uuid, []byte(r.Key), []byte(r.Header), []byte(r.Payload)}) {
+			if !yield(NewSecretRow(uuid, r)) {
 				return
 			}
 		}

@@ -55,19 +55,24 @@ func (c *RecoverSecrets) GoingBack(m *core.Machine) core.Outcome { return c.Copy
 // RowsOfTable returns the secrets of a table for RecoverSecrets and RecoverMount.
 func RowsOfTable(t kv.Table) (rows []SecretRow) {
 	for r := range t.Rows {
-		rows = append(rows, SecretRow{Key: []byte(r.Key), Header: []byte(r.Header), Payload: []byte(r.Payload)})
+		rows = append(rows, NewSecretRow("", r))
 	}
 	return rows
 }
 
 // TableOfRows is the inverse of RowsOfTable. It returns false for rows that no table has.
 func TableOfRows(rows []SecretRow) (kv.Table, bool) {
-	var b kv.Builder
-	for _, r := range rows {
-		if b.Add(kv.Row{Key: string(r.Key), Header: string(r.Header), Payload: string(r.Payload)}) != nil {
-			return kv.Table{}, false
+	t, ok := AddRows(kv.Table{}, rows)
+	return t, ok && t.Check() == nil
+}
+
+// AddRows is kv.Table.AddRows for the rows of a command.
+func AddRows(t kv.Table, rows []SecretRow) (kv.Table, bool) {
+	return t.AddRows(func(yield func(kv.Row) bool) {
+		for _, r := range rows {
+			if !yield(r.Row()) {
+				return
+			}
 		}
-	}
-	t := b.Table()
-	return t, t.Check() == nil
+	})
 }

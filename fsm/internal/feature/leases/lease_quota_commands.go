@@ -112,3 +112,14 @@ func moveQuotas(m *core.Machine, from, to string) {
 		qs.changed()
 	}
 }
+
+// AddQuotasOfMount adds the valid quotas of a returning mount, whose names are free.
+func AddQuotasOfMount(m *core.Machine, all []leasecount.Quota) {
+	for _, q := range all {
+		core.PutCounted(&QuotasOf(m).byName, q.Name, q, leasecount.Quota.Footprint)
+		m.Meta.Events.AddQuota(core.CauseWritten, quota.LeaseCount, q.Name)
+	}
+	if len(all) > 0 {
+		QuotasOf(m).changed()
+	}
+}

@@ -111,6 +111,14 @@ func (c *ConfigureQuotas) Apply(m *core.Machine, _ *core.ApplyContext) core.Resu
 	return core.Result{}
 }
 
+// AddOfMount adds the valid quotas of a returning mount, whose names are free.
+func AddOfMount(m *core.Machine, all []quota.Rate) {
+	Of(m).set.AddAll(all)
+	for _, q := range all {
+		m.Meta.Events.AddQuota(core.CauseWritten, quota.RateLimit, q.Name)
+	}
+}
+
 func moveQuotas(m *core.Machine, from, to string) {
 	for _, name := range Of(m).set.MoveMount(from, to) {
 		m.Meta.Events.AddQuota(core.CauseMount, quota.RateLimit, name)

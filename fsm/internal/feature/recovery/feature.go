@@ -1,16 +1,43 @@
-// Package recovery brings one policy or mount back from an earlier state, as an ordinary log entry.
+// Package recovery brings objects back from an earlier state, as ordinary bounded log entries. A recovery
+// takes one object from a moment. An undo takes all that one request has ended, except for tokens.
+//
+// # Contract
+//
+// The commands carry their content, because only their proposer has read the archive. Content that exceeds
+// one command and must appear at once is collected in a stage first; see Stages. No command of an undo
+// replaces what its proposer has not seen.
+//
+// The files undo*.go only plan. They run on the private machines of a Rewind, except for EndedNames.
 package recovery
 
-import "github.com/tokengrove/grove/fsm/internal/core"
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
 
 // The kinds of the commands; see core.Kind.
 const (
 	KindRecoverPolicy core.Kind = 490
 	KindRecoverMount  core.Kind = 492
+	KindStageContent  core.Kind = 510
+	KindReturnGroups  core.Kind = 511
+	KindReturnMount   core.Kind = 512
+	KindReturnEntries core.Kind = 513
 )
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
-	Commands: []core.Command{new(RecoverPolicy), new(RecoverMount)},
-	AddHooks: func(h *core.Hooks) { h.BeforeLaterCommand.Add(noteDisabling) },
+	Commands: []core.Command{
+		new(RecoverPolicy), new(RecoverMount), new(StageContent), new(ReturnGroups), new(ReturnMount), new(ReturnEntries),
+	},
+	Areas: func() []core.Area { return []core.Area{new(Stages)} },
+	AddHooks: func(h *core.Hooks) {
+		h.MountLeft.Add(func(m *core.Machine, mt mount.Mount, _ string) { stagesOf(m).remove(mt.UUID) })
+		h.BeforeLaterCommand.Add(noteDisabling)
+		h.BeforeLaterCommand.Add(beforeCommand)
+		h.AfterLaterCommand.Add(afterCommand)
+	},
 }
+
+var needsUndo = core.Since(core.UndoVersion, refusal.RecoveryUnsupported)

@@ -1,0 +1,130 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/mount"
+)
+
+// mountLoss is a disabled mount.
+type mountLoss struct {
+	content  MountContent
+	ended    map[string]bool // of the later commands, as EndedNames spells them
+	accounts laterAccounts
+}
+
+func newMountLoss(u *undoNotes) loss {
+	if u.disabled.Path == "" {
+		return nil
+	}
+	l := &mountLoss{content: contentOf(u.History, u.disabled), ended: map[string]bool{}, accounts: laterAccounts{}}
+	l.content.members = u.History.Identities().MembershipsAt(u.disabled.Accessor)
+	return l
+}
+
+func (*mountLoss) settle(*undoNotes) {}
+
+func (l *mountLoss) follow(u *undoNotes, c core.Command) {
+	mt := &l.content.Mount
+	if l.accounts.follow(u, mt, c); u.Step.Undone {
+		return
+	}
+	switch c := c.(type) {
+	case *core.DisableMount:
+		// As in a restore, disabling the replacement of a KV mount takes no access away from the former secrets.
+		if u.disabled.UUID == mt.UUID || c.Path == mt.Path && (u.disabled.UUID == "" || mt.Type != core.SecretsMountType) {
+			l.ended[mountName(mt.Path)] = true
+		}
+	case *entity.DeleteGroupAlias, *ratequota.DeleteRateQuota, *leases.DeleteLeaseQuota:
+		l.ended[EndedNames(u.History, c)[0]] = true
+	}
+}
+
+func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
+	p := mountReturn{mountLoss: l, u: u, MountContent: l.content}
+	mt := &p.Mount
+	switch {
+	case isEnabled(u.History, mt.UUID):
+		p.verdict = alreadyBack
+	case l.ended[mountName(mt.Path)]:
+		p.verdict = verdict{restore.AwayEnded, "A later request has disabled this path too. Recover the mount instead."}
+	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:
+		p.verdict = verdict{restore.AwayTaken, "Another mount is at its path. Move that one away, and undo again."}
+	default:
+		p.judgeData()
+		p.dropQuotas(p.judgeQuota)
+		p.GroupAliases = slices.DeleteFunc(slices.Clone(p.GroupAliases), p.judgeGroupAlias)
+	}
+	things := []restore.Thing{p.verdict.on("mount", mt.Path)}
+	if p.verdict != returns {
+		return things
+	}
+	return append(withSteps(things, append(p.names, mountName(mt.Path)), p.steps(u.History, u.caller())...), p.lost...)
+}
+
+// mountReturn reduces the content of a mount to what returns. The mount stays away rather than return
+// without one of its limits.
+type mountReturn struct {
+	*mountLoss
+	MountContent
+	u       *undoNotes
+	verdict verdict
+	names   []string
+	lost    []restore.Thing // the parts that do not return
+}
+
+// judgeData takes the data from the Rewind, which has repeated the deletions in a replacement of the mount.
+func (p *mountReturn) judgeData() {
+	p.takeData(p.u.Past)
+	layout := core.LayoutOf(p.u.History.Mounts.Layouts, &p.Mount)
+	for key, e := range p.content.Entries.All {
+		o, v := layout.Find(key), deletedAgain
+		if p.Entries.Find(key).Version != 0 {
+			v = cmp.Or(p.accounts.judge(o, e.Value), judgeDeadline(p.u, o, e.Value))
+		}
+		if v != returns {
+			p.lost = append(p.lost, v.on(entryKind(&p.Mount, key), entryName(&p.Mount, o, key)))
+		}
+		if v != returns && v != expired { // the engine removes those, and the stage of an earlier attempt stays valid
+			p.Entries = p.Entries.Delete(key)
+		}
+	}
+	p.Secrets.Differences(p.content.Secrets, func(name string, _, _ bool) {
+		p.lost = append(p.lost, destroyedAgain.on(kindVersion, p.Mount.Path+name))
+	})
+}
+
+func (p *mountReturn) judgeQuota(kind *namedKind, name string) (drop bool) {
+	if p.ended[kind.endedName(name)] {
+		p.lost = append(p.lost, deletedAgain.on(kind.name, name))
+		return true
+	}
+	if kind.exists(p.u.History, name) {
+		p.verdict = verdict{restore.AwayTaken, fmt.Sprintf("Another quota has the name of its quota %q. "+
+			"Recover the mount to get it without that quota.", name)}
+	}
+	p.names = append(p.names, kind.endedName(name))
+	return false
+}
+
+func (p *mountReturn) judgeGroupAlias(a identity.GroupAliasChange) (drop bool) {
+	g := p.u.History.Identities().Group(a.Group)
+	if g == nil || p.ended[groupAliasName(a.ID)] {
+		p.lost = append(p.lost, deletedAgain.on("group_alias", a.Name))
+		return true
+	}
+	if !p.u.History.Identities().CanReturn(&a) {
+		p.verdict = verdict{restore.AwayTaken, fmt.Sprintf("Its group %q is linked to another login method by now, "+
+			"so logins would escape the deny rules and the MFA of that group. Unlink the group, and undo again.", g.Name)}
+	}
+	p.names = append(p.names, groupAliasName(a.ID))
+	return false
+}
