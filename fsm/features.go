@@ -44,9 +44,9 @@ var features = []core.Feature{
 	customer.Feature,
 	holder.Feature,
 	journal.Feature,
+	incident.Feature,
 	recovery.Feature,
 	undo.Feature,
-	incident.Feature,
 }
 
 var registry = core.NewRegistry(features...)

@@ -10,10 +10,7 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
-	{
-		Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex,
-		SecretID: describeSecret, DeadlineField: "deadline",
-	},
+	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
 	{Prefix: "destroyed/", Class: storage.Revocation},

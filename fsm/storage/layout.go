@@ -51,9 +51,9 @@ type Object struct {
 	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
 	// the entry, or empties it if it is Kept.
 	Tombstone bool
-	// An undo reads these JSON fields. DeadlineField has the token.Instant at which an entry expires.
-	// AccountField names an outside account whose password Grove sets. CounterField grows with every write.
-	DeadlineField, AccountField, CounterField string
+	// An undo reads these JSON fields. AccountField names an outside account whose password Grove sets.
+	// CounterField grows with every write of the entry.
+	AccountField, CounterField string
 	// NameField is a JSON field with a second name, by which the engine deletes a missing entry.
 	NameField string
 	// IndexKey returns the key that leads to an entry, "" for none. The value at that key is the last

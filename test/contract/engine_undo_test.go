@@ -88,6 +88,24 @@ func TestUndoOfAnAppRoleJudgesEachSecretID(t *testing.T) {
 	m.Post("", m.path+"login", login).Want(400)
 }
 
+func TestASecretIDWithAnEndedOriginStaysAway(t *testing.T) {
+	for _, path := range []string{"auth/m/role/web", "sys/auth/m"} {
+		m := newEngineMount(t, "approle", registeredEngines()["approle"])
+		m.write("role/web", obj{"role_id": "id"})
+		m.write("role/web/custom-secret-id", obj{"secret_id": "honest"})
+		thief := m.Post(apitest.RootID, "auth/token/create", nil).Text("auth.client_token")
+		m.Post(thief, m.path+"role/web/custom-secret-id", obj{"secret_id": "stolen"}).Want(200)
+		id := m.mistake("DELETE", path, nil)
+		m.Post(apitest.RootID, "sys/grove/incidents/theft/end", obj{"token": thief}).Want(200)
+		if r := m.undo(id); len(r.StaysAway) != 1 || r.StaysAway[0].Reason != "ended" {
+			t.Errorf("%s: got %+v, want one ended secret ID", path, r)
+		}
+		m.checkIndexes()
+		m.write("login", obj{"role_id": "id", "secret_id": "honest"})
+		m.Post("", m.path+"login", obj{"role_id": "id", "secret_id": "stolen"}).Want(400)
+	}
+}
+
 func TestUndoOfAnIssuerKeepsALaterDefault(t *testing.T) {
 	m := newEngineMount(t, "pki", registeredEngines()["pki"])
 	generate := func() string {

@@ -65,6 +65,7 @@ func (c *ReturnEntries) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 	}
 	m.Mounts.SetStorage(uuid, s)
 	addCertificates(m, c.Issuers)
+	m.Revived()
 	return core.Result{}
 }
 

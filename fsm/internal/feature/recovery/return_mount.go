@@ -84,6 +84,7 @@ func installContent(m *core.Machine, x *core.ApplyContext, uuid string, s storag
 	}))
 	m.Mounts.SetStorage(uuid, s)
 	kvstore.Of(m).SetTable(uuid, t)
+	m.Revived()
 }
 
 func validCertificates(rows []certificate.Row, uuid string) bool {

@@ -28,7 +28,7 @@ func sizeOfTable(t kv.Table) int {
 }
 
 func sizeOfCertificate(r *certificate.Row) int {
-	return RecoveredSize(len(r.Bytes), rowsPerRecoveredCertificate)
+	return RecoveredSize(len(r.Bytes)+len(r.Origin), rowsPerRecoveredCertificate)
 }
 
 // batches divides content among commands of type T.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -153,10 +154,23 @@ func entryName(mt *mount.Mount, o storage.Object, key string) string {
 	return mt.Path + strings.TrimPrefix(key, storage.KeptPrefix)
 }
 
-func judgeDeadline(u *undoNotes, o storage.Object, entry []byte) verdict {
-	if o.DeadlineField != "" {
-		if end := storage.Field[token.Instant](entry, o.DeadlineField); end != 0 && end <= u.History.Meta.At {
-			return expired
+// judgeCredential judges an entry that has a deadline and an origin.
+func judgeCredential(u *undoNotes, o storage.Object, key string, entry []byte) verdict {
+	if o.SecretID == nil {
+		return returns
+	}
+	s := o.SecretID(key[len(o.Prefix):], entry)
+	if s.Expires != 0 && s.Expires <= u.History.Meta.At {
+		return expired
+	}
+	return judgeOrigin(u, s.Trail)
+}
+
+// judgeOrigin ignores a mere containment: the credential returns, and is contained.
+func judgeOrigin(u *undoNotes, t token.Trail) verdict {
+	for _, l := range u.History.Tokens.ContainmentsOf(t) {
+		if in, _ := incident.Of(u.History).Get(strings.TrimPrefix(l.Name, core.ContainmentPrefix)); in.EndedAt != 0 {
+			return verdict{restore.AwayEnded, "The incident " + in.Name + " has ended its origin."}
 		}
 	}
 	return returns

@@ -93,7 +93,7 @@ func (p *entryPlan) judgeEntry(key string) verdict {
 	case p.later[key] != returns || p.later[p.secondKey(key)] != returns: // nothing returns twice
 		return deletedAgain
 	}
-	return cmp.Or(judgeDeadline(p.u, o, value), p.accounts.judge(o, value))
+	return cmp.Or(judgeCredential(p.u, o, key, value), p.accounts.judge(o, value))
 }
 
 // reverted returns an edited entry without the edit, or nil if it stays as it is. complete is false if a

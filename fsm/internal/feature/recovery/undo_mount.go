@@ -60,6 +60,7 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 		p.verdict = verdict{restore.AwayTaken, "Another mount is at its path. Move that one away, and undo again."}
 	default:
 		p.judgeData()
+		p.listEndedCertificates()
 		p.dropQuotas(p.judgeQuota)
 		p.GroupAliases = slices.DeleteFunc(slices.Clone(p.GroupAliases), p.judgeGroupAlias)
 	}
@@ -87,19 +88,37 @@ func (p *mountReturn) judgeData() {
 	layout := core.LayoutOf(p.u.History.Mounts.Layouts, &p.Mount)
 	for key, e := range p.content.Entries.All {
 		o, v := layout.Find(key), deletedAgain
-		if p.Entries.Find(key).Version != 0 {
-			v = cmp.Or(p.accounts.judge(o, e.Value), judgeDeadline(p.u, o, e.Value))
+		if p.u.Past.Mounts.Storage(p.Mount.UUID).Find(key).Version != 0 {
+			v = cmp.Or(p.accounts.judge(o, e.Value), judgeCredential(p.u, o, key, e.Value))
 		}
 		if v != returns {
-			p.lost = append(p.lost, v.on(entryKind(&p.Mount, key), entryName(&p.Mount, o, key)))
+			name := key
+			if o.Issued { // as in planIssued
+				name = cmp.Or(o.IndexOf(key, e.Value), key)
+			}
+			p.lost = append(p.lost, v.on(entryKind(&p.Mount, key), entryName(&p.Mount, o, name)))
 		}
 		if v != returns && v != expired { // the engine removes those, and the stage of an earlier attempt stays valid
-			p.Entries = p.Entries.Delete(key)
+			p.Entries = p.Entries.Delete(key).Delete(o.IndexOf(key, e.Value))
 		}
 	}
 	p.Secrets.Differences(p.content.Secrets, func(name string, _, _ bool) {
 		p.lost = append(p.lost, destroyedAgain.on(kindVersion, p.Mount.Path+name))
 	})
+}
+
+// listEndedCertificates leaves their rows in the content. Their holders still have them, so the repeated
+// ending of the incident must find and revoke them.
+func (p *mountReturn) listEndedCertificates() {
+	view := leases.CertificatesOf(p.u.Past).Table.View
+	roots := slices.Collect(view.Roots(p.Mount.UUID))
+	for _, row := range p.Certificates {
+		if r := view.Find(row.ID()); r != nil && !r.IsIssuer() && !slices.Contains(roots, r) {
+			if v := judgeOrigin(p.u, r.Trail()); v != returns {
+				p.lost = append(p.lost, v.on("certificate", leases.SerialText(r.Serial())))
+			}
+		}
+	}
 }
 
 func (p *mountReturn) judgeQuota(kind *namedKind, name string) (drop bool) {
