@@ -41,7 +41,7 @@ func (r *UndoReport) Rows(names int) (rows []UndoRow) {
 	}
 	add("Already back", r.AlreadyBack)
 	add("Stays away", r.StaysAway)
-	add("Stays ended outside", r.Outside)
+	add("Stays as it is", r.Outside)
 	return rows
 }
 
@@ -50,7 +50,7 @@ func (r *UndoReport) Rows(names int) (rows []UndoRow) {
 func (r *UndoReport) Shortfall() string {
 	switch {
 	case len(r.Returned)+len(r.AlreadyBack)+len(r.StaysAway)+len(r.Outside) == 0:
-		return "the request has ended nothing"
+		return "the request has ended nothing; once undone, it keeps nothing of an earlier request away"
 	case len(r.Returned)+len(r.AlreadyBack) == 0:
 		return "nothing of this request can return"
 	case slices.ContainsFunc(r.StaysAway, func(g fsm.UndoGroup) bool { return g.Reason == "refused" || g.Reason == "unknown" }):

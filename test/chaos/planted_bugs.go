@@ -182,6 +182,9 @@ var bugs = []bug{
 	}
 	l := inherited.Narrow(`},
 	}},
+	{"undo-forgets-revocation", "an undo revives a token that was then revoked on purpose", []string{"P21"}, []edit{
+		{"fsm/internal/restore/rewind_tokens.go", "revokeRevived(ref forest.Ref) {\n", "revokeRevived(ref forest.Ref) {\n\tif PLANTED {\n\t\treturn\n\t}\n"},
+	}},
 	{"import-revives", "a repeated import brings revoked keys back", []string{"import"}, []edit{
 		{"fsm/internal/feature/apikey/api_key_import.go", "case !revive && ", "case !PLANTED && !revive && "},
 	}},

@@ -90,6 +90,9 @@ var plantedBugs = []plantedBug{
 	{"undo-forgets-revocation", "undoing a mistake revives a token that was then revoked on purpose", "undoes the mistake", []edit{
 		{"fsm/internal/restore/rewind_tokens.go", "revokeRevived(ref forest.Ref) {\n", "revokeRevived(ref forest.Ref) {\n\tif PLANTED {\n\t\treturn\n\t}\n"},
 	}},
+	{"undo-omits-children", "an undo brings back only orphans", "undoes that at once", []edit{
+		{"fsm/internal/feature/undo/losses.go", "if ref := f.Find(h); ref != 0 {", "if ref := f.Find(h); ref != 0 && !(PLANTED && f.Parent(ref) != 0) {"},
+	}},
 	{"previous-key-survives", "ending the previous key has no effect", "ends the previous key", []edit{
 		{"fsm/internal/core/key_revocation.go", "case replaced.Overlaps(x.At) &&", "case !(PLANTED && !c.Leaked && !replaced.BySelf && c.Caller.Token != replaced.Token) && replaced.Overlaps(x.At) &&"},
 	}},

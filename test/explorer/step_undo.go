@@ -91,5 +91,6 @@ func (c *undoCluster) Pause() error {
 	if c.pauses++; c.pauses > 10 {
 		return errors.New("the undo makes no progress")
 	}
-	return nil
+	_, err := c.Propose(&fsm.Tick{})
+	return err
 }

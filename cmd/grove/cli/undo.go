@@ -78,12 +78,13 @@ func (s *session) undoRequest(id string, dryRun, yes bool) error {
 	return err
 }
 
-// confirmUndo shows the plan and asks, unless nothing would return.
+// confirmUndo shows the plan and asks. It does so even if nothing would return, because an undone
+// revocation no longer holds against the undo of an earlier one.
 func (s *session) confirmUndo(id string) error {
 	preview := *s
 	preview.client = s.client.ForPreparation()
 	_, plan, err := preview.sendUndo(id, true)
-	if err != nil || len(plan.Returned) == 0 {
+	if err != nil {
 		return err
 	}
 	if s.warn("%s", formatUndo(plan)); !s.confirm("Undo this request?") {

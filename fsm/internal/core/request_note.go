@@ -22,7 +22,7 @@ const (
 	EndsCaller      RequestSubject = 1 // the token that sends the request
 	EndsTokens      RequestSubject = 2
 	EndsLeases      RequestSubject = 3 // with the service and batch tokens, of a path or an entity
-	EndsRule        RequestSubject = 4 // a policy, a token role or a quota
+	EndsRule        RequestSubject = 4 // a policy, a token role, a quota or a customer
 	EndsSecrets     RequestSubject = 5
 	EndsObject      RequestSubject = 6 // of an engine, such as a role or a key
 	EndsMount       RequestSubject = 7
