@@ -125,6 +125,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	}
 	r := t.responseRecord(err)
 	r.Response = auditResponse(rq, rs, err, &r.Request.Mount)
+	r.Response.Outcome = t.outcome(rs, err)
 	if rs != nil && err == nil && rs.Wrap == nil {
 		r.ResponseJSON = rs.EncodeData()
 	}
@@ -174,7 +175,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 		ClientID: clientID(rq), ClientToken: string(rq.Input.Token), ClientTokenAccessor: string(rq.Caller.Accessor),
 		Data: rq.Input.Data,
 		ID:   rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
-		Operation: auditOperation(rq.Op), Path: recordedPath(rq),
+		Operation: auditOperation(rq.Op), Path: recordedPath(rq), KVVersion: auditedKVVersion(&mt),
 	}
 	if t.route != nil && t.route.PlainFields != nil {
 		r.PlainRequest = slices.Concat(t.route.PlainFields, r.PlainRequest)

@@ -193,7 +193,7 @@ func maskEach(texts []string, mask func(string) string) []string {
 
 // request masks the parts of a record that the request record and the response record share.
 func (m *tokenMask) request(r *audit.Record) {
-	m.names = nil
+	m.names, r.SecretNames = nil, strayNames(m.rq, r.KnownField)
 	r.Request.Data, _ = m.object(r.Request.Data, func(name string) string {
 		switch {
 		case r.KnownField(name):
@@ -218,7 +218,7 @@ func (m *tokenMask) request(r *audit.Record) {
 // response masks the other parts of a response record.
 func (m *tokenMask) response(r *audit.Record) {
 	p := r.Response
-	p.Warnings = maskEach(p.Warnings, m.message)
+	p.Warnings = maskEach(p.Warnings, func(text string) string { return m.message(hideStrayNames(m.rq, text)) })
 	m.auth(p.Auth)
 	if p.WrapInfo != nil {
 		p.WrapInfo.CreationPath = m.text(p.WrapInfo.CreationPath)

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type Broker struct {
 	mu      sync.Mutex // serializes Sync
 	current atomic.Pointer[deviceSet]
 	mask    atomic.Pointer[func(*Auth)] // see MaskStoredTokens
+	node    atomic.Pointer[[]byte]      // see SetNode
 	checks  detach.Detacher             // of Config.Permissions
 
 	enabling   sync.Mutex  // serializes the proposals of EnableDeclared
@@ -50,6 +52,7 @@ type Broker struct {
 type deviceSet struct {
 	table   *table.Table
 	devices []*device
+	series  *series // nil without devices
 	broken  []error // errors of devices that this build cannot open
 }
 
@@ -65,6 +68,7 @@ func New(c Config) *Broker {
 		c.Now = time.Now
 	}
 	b := &Broker{cfg: c}
+	b.SetNode("")
 	b.current.Store(&deviceSet{table: &table.Table{}})
 	return b
 }
@@ -90,6 +94,9 @@ func (b *Broker) replaceDevices(read func() *table.Table) (unused []*device) {
 		return nil
 	}
 	next := &deviceSet{table: want}
+	if len(want.Devices) > 0 {
+		next.series = cmp.Or(old.series, newSeries(b.cfg.Now()))
+	}
 	kept := map[*device]bool{}
 	for _, d := range want.Devices {
 		if own, ok := b.Declared(d.Path); ok {
@@ -252,6 +259,7 @@ func (b *Broker) write(s *deviceSet, r *Record) error {
 	}
 	stamped, begin := *r, time.Now()
 	stamped.Time = b.cfg.Now().UTC().Format(time.RFC3339Nano)
+	stamped.position = b.reserve(s, 1)
 	ls, submitted := make([]line, len(s.devices)), make([]bool, len(s.devices))
 	for i, d := range s.devices {
 		var err error
@@ -298,9 +306,9 @@ func (b *Broker) WriteAll(rs []*Record) error {
 		b.maskStored(r)
 	}
 	s, now := b.current.Load(), b.cfg.Now().UTC().Format(time.RFC3339Nano)
-	all, done := errors.Join(s.broken...), false
+	all, done, first := errors.Join(s.broken...), false, b.reserve(s, len(rs))
 	for _, d := range s.devices {
-		if err := d.writeAll(rs, now, s.table.Headers); err != nil {
+		if err := d.writeAll(rs, now, first, s.table.Headers); err != nil {
 			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {
 			done = true

@@ -53,11 +53,12 @@ func (d *device) encodeRecord(r *Record, hs []table.Header) (l line, err error) 
 }
 
 // writeAll submits one batch at a time, so that records of requests can be written in between.
-func (d *device) writeAll(rs []*Record, now string, hs []table.Header) error {
+func (d *device) writeAll(rs []*Record, now string, next position, hs []table.Header) error {
 	var batch []byte
 	for i, r := range rs {
 		stamped := *r
-		stamped.Time = now
+		stamped.Time, stamped.position = now, next
+		next.sequence++
 		l, err := d.encodeRecord(&stamped, hs)
 		if err != nil {
 			return err

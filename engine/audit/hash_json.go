@@ -20,10 +20,13 @@ func (h *hasher) appendHashedJSON(out, data []byte, limit int) ([]byte, error) {
 		switch c := data[0]; {
 		case c == '"':
 			token = data[:stringEnd(data)]
-			if isKey := len(data) > len(token) && data[len(token)] == ':'; !isKey {
+			if isKey := len(data) > len(token) && data[len(token)] == ':'; !isKey || len(token) >= minKeyText {
 				var err error
 				if value, err = unquote(token); err != nil {
 					return nil, err
+				}
+				if isKey && !IsKeyText(string(value)) {
+					value = nil
 				}
 			}
 		case c == '-' || '0' <= c && c <= '9':

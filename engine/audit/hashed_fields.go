@@ -44,13 +44,17 @@ func (k *keyedHash) text(s string) string {
 // hasher replaces secrets with their HMACs.
 type hasher struct {
 	salt      table.Salt
+	saltID    string     // see Trail.Device
 	raw       bool       // log_raw: disables hashing
 	accessors bool       // hmac_accessor: also hash accessors
 	keyed     *sync.Pool // of *keyedHash; resetting one is cheaper than creating one
 }
 
 func newHasher(salt table.Salt) hasher {
-	return hasher{salt: salt, accessors: true, keyed: &sync.Pool{New: func() any { return newKeyedHash(salt) }}}
+	return hasher{
+		salt: salt, saltID: Hash(salt, "")[len(hashPrefix):][:8], accessors: true,
+		keyed: &sync.Pool{New: func() any { return newKeyedHash(salt) }},
+	}
 }
 
 // text hashes s unless it is empty.
@@ -90,14 +94,14 @@ func (h *hasher) data(m map[string]any, plain []string) map[string]any {
 		if slices.Contains(plain, k) {
 			out[k] = e
 		} else {
-			out[k] = h.value(e)
+			out[h.name(k)] = h.value(e)
 		}
 	}
 	return out
 }
 
 // value hashes the strings in e. It also hashes each json.Number, because a password may be
-// numeric. Booleans, map keys and the counts from elideList stay readable.
+// numeric. Booleans, usual map keys and the counts from elideList stay readable.
 func (h *hasher) value(e any) any {
 	switch e := e.(type) {
 	case string:
@@ -124,7 +128,7 @@ func (h *hasher) value(e any) any {
 	case map[string]string:
 		out := make(map[string]string, len(e))
 		for k, s := range e { // order: fills a map
-			out[k] = h.text(s)
+			out[h.name(k)] = h.text(s)
 		}
 		return out
 	}

@@ -69,6 +69,7 @@ func (f *format) line(r *Record, hs []table.Header) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding an audit record: %w", err)
 	}
+	out = f.appendTrail(out, r.position)
 	return append(append(append(out, `,"type":"`...), r.Type...), "\"}\n"...), nil
 }
 
@@ -101,6 +102,7 @@ func (f *format) request(r *Record, hs []table.Header) *Request {
 	q := *r.Request
 	q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
 	q.Data, q.Headers = f.data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
+	f.hashNames(q.Data, r.SecretNames)
 	boundRequest(&q, r)
 	return &q
 }
@@ -160,6 +162,7 @@ func (f *format) response(r *Record, data map[string]any) *Response {
 		data = elideList(data)
 	}
 	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)
+	p.Outcome = f.outcome(p.Outcome)
 	boundResponse(&p, r)
 	return &p
 }

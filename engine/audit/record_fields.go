@@ -13,6 +13,7 @@ type Entry struct {
 	Error    string    `json:"error,omitempty"`
 	Request  *Request  `json:"request,omitempty"`
 	Response *Response `json:"response,omitempty"`
+	Trail    *Trail    `json:"trail,omitempty"` // set by the devices
 	Type     string    `json:"type,omitempty"`
 }
 
@@ -92,6 +93,7 @@ type Request struct {
 	Data                          map[string]any      `json:"data,omitempty"`
 	Headers                       map[string][]string `json:"headers,omitempty"`
 	ID                            string              `json:"id,omitempty"`
+	KVVersion                     int                 `json:"kv_version,omitempty"` // of a KV mount: 1 or 2
 	Mount
 	Namespace *Namespace `json:"namespace,omitempty"`
 	Operation string     `json:"operation,omitempty"`
@@ -119,6 +121,7 @@ type Response struct {
 	Headers map[string][]string `json:"headers,omitempty"`
 	MFA     *MFA                `json:"mfa,omitempty"`
 	Served
+	Outcome  *Outcome  `json:"outcome,omitempty"`
 	Secret   *Secret   `json:"secret,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`
 	WrapInfo *WrapInfo `json:"wrap_info,omitempty"`
@@ -169,8 +172,11 @@ type Record struct {
 	// KnownField, if set, reports whether the operation uses a field of the request's data. Data
 	// that is too large loses the other fields first.
 	KnownField func(name string) bool `json:"-"`
+	// SecretNames lists the fields of the request's data whose names are hashed too.
+	SecretNames []string
 
-	heads *heads // allocated on the first write
+	position position
+	heads    *heads // allocated on the first write
 }
 
 // heads caches the head of a request for each device.

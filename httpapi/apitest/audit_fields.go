@@ -25,6 +25,10 @@ var reference = map[string]string{
 	"auth.budget":                           "text", "auth.remaining_uses": "number", "auth.token_issue_time": "text",
 	"auth.token_policies": "texts", "auth.token_ttl": "number", "auth.token_type": "text",
 
+	// Grove adds the place of a record, and the outcome of its request.
+	"trail.device": "text", "trail.node": "text", "trail.sequence": "number", "trail.start": "text",
+	"request.kv_version": "number", "response.outcome.*": "any",
+
 	// Grove adds the limits of a token.
 	"auth.limits.*": "any", "response.auth.limits.*": "any", "auth.policy_results.refused_by_limits": "flag",
 

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/tokengrove/grove/httpapi/internal/spreadsheet"
+	"github.com/tokengrove/grove/internal/spreadsheet"
 )
 
 var (

@@ -80,5 +80,6 @@ func readVersion(rq *request.Context, field string, show func(value []byte) ([]b
 	if err != nil {
 		return nil, err
 	}
+	rq.Outcome.Secret = request.AuditedSecret{Version: number, Old: number != s.Current, Value: value}
 	return versionResponse(field, value, &v, custom), nil
 }

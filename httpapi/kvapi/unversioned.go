@@ -26,6 +26,7 @@ func readUnversioned(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	rq.Outcome.Secret.Value = value
 	rs := dataResponse(wire.Encoded(value))
 	rs.Lease.TTL, err = refreshHint(rq, value)
 	return rs, err

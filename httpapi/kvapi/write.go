@@ -102,6 +102,7 @@ func showWritten(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 		return nil, err
 	}
 	v, sealed := r.WrittenSecret()
+	rq.Outcome.Secret.Version = v.Number
 	custom := null
 	if p := pathOf(rq); sealed.Sealed != "" {
 		// The write has happened, so metadata that this node cannot open must not make it look failed.

@@ -126,6 +126,13 @@ type State struct {
 	Staleness time.Duration
 }
 
+// AuditedSecret describes the KV secret that a request has read or written, for its audit record.
+type AuditedSecret struct {
+	Version uint64 // 0 in KV version 1
+	Old     bool   // a later version existed
+	Value   []byte // the JSON that was read
+}
+
 // Outcome collects the effects of a request, and the parts of its response other than data.
 type Outcome struct {
 	// Decided reports that the request's command was applied. Its result is final, and the caller
@@ -139,6 +146,7 @@ type Outcome struct {
 	OverriddenFields []string   // replaced by path variables
 	UsedCPUSlot      bool       // an engine has done expensive work, such as hashing a password
 	MFA              *audit.MFA // nil unless the request belongs to a login with a second factor
+	Secret           AuditedSecret
 	// EngineMemo outlasts the attempts at the request.
 	EngineMemo engine.Memo
 	// Undo is "" unless the request has ended something.

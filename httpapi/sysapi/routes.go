@@ -66,6 +66,10 @@ var policyRoutes = []request.Route{
 		acl.Update: request.Write(policyFields, writePolicy),
 		acl.Delete: request.Write(policyFields, deletePolicy),
 	}},
+	{
+		Path: "sys/grove/policy-holders/" + nameVar, Canonicalize: canonicalPolicyName, Entrance: request.BySudo,
+		Workload: request.LargeList, Ops: request.Ops{acl.Read: request.Read(readPolicyHolders)},
+	},
 	{Path: "sys/grove/inactive-templates", Ops: request.Ops{acl.Read: request.Read(listInactiveTemplates)}},
 	{
 		Path: "sys/policies/password" + request.OptionalSlash,
@@ -195,7 +199,7 @@ var mountRoutes = []request.Route{
 		acl.Delete: request.Write(enableFields, disableAuth),
 	}},
 	{
-		Path: "sys/remount", Entrance: request.BySudo,
+		Path: "sys/remount", Entrance: request.BySudo, PlainFields: []string{"from", "to"},
 		Ops: request.Ops{acl.Update: request.Write(remountFields, remount)},
 	},
 	{Path: "sys/remount/status/{migration_id:.+}", Ops: request.Ops{acl.Read: request.Read(remountStatus)}},

@@ -15,7 +15,7 @@ import (
 // without an entry may import nothing of the module.
 var layers = map[string][]string{
 	"cmd":      {"httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*", "internal"},
-	"httpapi":  {"engine", "fsm", "fsm/*"},
+	"httpapi":  {"engine", "fsm", "fsm/*", "internal"},
 	"engine":   {"fsm", "fsm/*", "internal"},
 	"cluster":  {"snapshot", "fsm", "fsm/*", "internal"},
 	"snapshot": {"fsm", "fsm/*"},
@@ -103,7 +103,7 @@ var libraries = map[string][]string{
 	// The filter syntax of Consul and Nomad.
 	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
 	// Zstd without cgo.
-	"github.com/klauspost/compress": {"snapshot"},
+	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog"},
 	// Metrics and their text format.
 	"github.com/prometheus": {"httpapi/metric"},
 	// The memory limit of a container or a systemd unit.

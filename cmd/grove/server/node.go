@@ -112,6 +112,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	in.events = event.NewBuffer(event.DefaultCapacity)
 	in.events.LimitBytes(cmp.Or(c.eventBytes, event.DefaultBytes))
 	in.node.SetEventSink(in.events)
+	in.auditBroker.SetNode(in.node.ID())
 	in.node.SetAuditProbe(in.auditBroker)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Voters, c.api.History, c.api.Health = in.node, in.node, in.node

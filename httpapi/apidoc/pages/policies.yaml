@@ -56,6 +56,23 @@ routes:
     data:
       policies: (list of string) Their names.
 
+  - route: GET sys/grove/policy-holders/{name}
+    summary: Tells who has a policy, also through entities and groups.
+    description: The policy need not exist. Batch tokens are not counted, and each list of holders has at
+      most 1,000 names.
+    parameters:
+      name: The name of the policy.
+    data:
+      tokens: (integer) The number of tokens that list the policy.
+      identity_tokens: (integer) The number of further tokens whose entity has the policy, itself or through a group.
+      groups: (object) The `count` and the `names` of the groups that list the policy.
+      entities: (object) The same for the entities that list it.
+      members: (object) The same for the further members of those groups and of their subgroups.
+      roles: (object) The same for token roles, and for the roles and users of login methods.
+      held_with: (list of string) The other policies of all these holders.
+      incomplete: (boolean) The cluster has more than 1,048,576 tokens or entities, or more than 65,536 roles
+        and users, so holders may be missing.
+
   - route: DELETE sys/policies/acl/{name}
     summary: Deletes a policy.
     description: Tokens keep its name, which grants nothing until a policy with that name is written

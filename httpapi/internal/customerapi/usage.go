@@ -13,9 +13,9 @@ import (
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/spreadsheet"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/spreadsheet"
 )
 
 var usageFields = engine.Fields{"month": engine.Text, "format": engine.Text}

@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/explainapi"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 //go:embed templates assets
@@ -128,10 +129,15 @@ func showList(c *page.Context) error {
 
 // deletion is the data of delete.html.
 type deletion struct {
-	Name     string
-	Tokens   struct{ Count uint64 }
-	CountErr error
-	Self     struct{ Policies []string }
+	Name       string
+	Tokens     struct{ Count uint64 }
+	CountErr   error
+	Holders    wire.PolicyHolders
+	HoldersErr error
+	Self       struct {
+		Policies         []string
+		IdentityPolicies []string `json:"identity_policies"`
+	}
 }
 
 func confirmDeletion(c *page.Context) error {
@@ -144,6 +150,8 @@ func confirmDeletion(c *page.Context) error {
 	}
 	d.CountErr = c.Read(page.Path(needTokens.Path).Sudo(),
 		url.Values{"filter": {tokenFilter(d.Name)}, "limit": {"0"}}, &d.Tokens)
+	d.HoldersErr = c.Read(page.Path("sys/grove/policy-holders").JoinNested(d.Name).Sudo(), nil, &d.Holders)
+	d.Self.Policies = wire.Union(d.Self.Policies, d.Self.IdentityPolicies)
 	return c.Render(page.View{Template: "delete", Title: "Delete policy " + d.Name + "?", Crumbs: crumbs, Data: d})
 }
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/filter"
-	"github.com/tokengrove/grove/httpapi/internal/spreadsheet"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/internal/spreadsheet"
 )
 
 // The bounds of an export, which is built in memory so that a failure never leaves half a file.

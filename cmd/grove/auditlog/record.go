@@ -1,0 +1,153 @@
+package auditlog
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/auditlog/internal/jsonwalk"
+	"github.com/tokengrove/grove/engine/audit"
+)
+
+// Record is a record whose main members are located. It is valid until the visitor returns.
+type Record struct {
+	File string
+	Line int
+	Text []byte
+	Time time.Time
+	// Repeated reports that the scan has already met this record, possibly from another device.
+	Repeated bool
+
+	Type, ID, Operation, Path, Mount, MountType []byte
+	// Policies, Limits and Origin are the JSON of those members of "auth".
+	Policies, Limits, Origin []byte
+	// HasCaller reports that the request had a valid token, and Wrapped that it asked for wrapping.
+	HasCaller, Wrapped bool
+
+	node, start []byte // see audit.Trail
+	sequence    uint64
+	message     []byte // the line in the envelope of a log collector
+}
+
+// ErrDamaged is the error of Decode. A scan counts it, and goes on.
+var ErrDamaged = errors.New("the record is damaged")
+
+// Decode decodes the text of a record. The result has a Request and an Auth.
+func Decode(text []byte) (*audit.Entry, error) {
+	e, d := new(audit.Entry), json.NewDecoder(bytes.NewReader(text))
+	if d.UseNumber(); d.Decode(e) != nil || e.Request == nil {
+		return nil, ErrDamaged
+	}
+	if e.Auth == nil {
+		e.Auth = audit.Anonymous()
+	}
+	return e, nil
+}
+
+// IsResponse reports whether r is the record of a response.
+func (r *Record) IsResponse() bool { return string(r.Type) == "response" }
+
+// locate reads the object at the start of text, and reports whether it is a whole record.
+func (r *Record) locate(text []byte) bool {
+	c, hasRequest := &jsonwalk.Cursor{Text: text}, false
+	var when []byte
+	c.Object(func(name []byte) {
+		switch string(name) {
+		case "time":
+			when = c.Unquoted()
+		case "type":
+			r.Type = c.Unquoted()
+		case "auth":
+			r.locateAuth(c)
+		case "request":
+			hasRequest = true
+			r.locateRequest(c)
+		case "trail":
+			r.locateTrail(c)
+		case "log", "message", "MESSAGE":
+			r.message = c.Unquoted()
+		default:
+			c.Value()
+		}
+	})
+	r.Text = text[:c.At]
+	return !c.Failed && hasRequest && len(r.Type) > 0 && r.Time.UnmarshalText(when) == nil
+}
+
+func (r *Record) locateAuth(c *jsonwalk.Cursor) {
+	c.Object(func(name []byte) {
+		switch value := c.Value(); string(name) {
+		case "policies":
+			r.Policies = value
+		case "limits":
+			r.Limits = value
+		case "origin":
+			r.Origin = value
+		}
+	})
+}
+
+func (r *Record) locateRequest(c *jsonwalk.Cursor) {
+	c.Object(func(name []byte) {
+		switch string(name) {
+		case "id":
+			r.ID = c.Unquoted()
+		case "operation":
+			r.Operation = c.Unquoted()
+		case "path":
+			r.Path = c.Unquoted()
+		case "mount_point":
+			r.Mount = c.Unquoted()
+		case "mount_type":
+			r.MountType = c.Unquoted()
+		case "client_id":
+			r.HasCaller = len(c.Value()) > 0
+		case "wrap_ttl":
+			r.Wrapped = len(c.Value()) > 0
+		default:
+			c.Value()
+		}
+	})
+}
+
+func (r *Record) locateTrail(c *jsonwalk.Cursor) {
+	c.Object(func(name []byte) {
+		switch string(name) {
+		case "node":
+			r.node = c.Unquoted()
+		case "start":
+			r.start = c.Unquoted()
+		case "sequence":
+			r.sequence, _ = strconv.ParseUint(string(c.Value()), 10, 63) // 0 counts as unnumbered
+		default:
+			c.Value()
+		}
+	})
+}
+
+// Outcome returns the outcome in a record, and infers the status for records of earlier releases. The
+// status is 0 for a request that was admitted.
+func Outcome(e *audit.Entry) audit.Outcome {
+	switch p := e.Response; {
+	case p != nil && p.Outcome != nil:
+		return *p.Outcome
+	case e.Error != "":
+		return audit.Outcome{Status: http.StatusForbidden}
+	case p == nil:
+		return audit.Outcome{}
+	case len(p.Data) == 1 && p.Data["error"] != nil:
+		return audit.Outcome{Status: http.StatusBadRequest}
+	case e.Request.Mount.Type == "kv" && e.Request.Operation == "read" && p.Data == nil && p.WrapInfo == nil:
+		return audit.Outcome{Status: http.StatusNotFound}
+	}
+	return audit.Outcome{Status: http.StatusOK}
+}
+
+// IsAuthorizationCheck reports whether the data of a request holds the questions of a gateway or a service.
+func IsAuthorizationCheck(path string) bool {
+	return strings.HasPrefix(path+"/", "sys/grove/authorize/")
+}

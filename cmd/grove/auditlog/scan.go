@@ -1,0 +1,221 @@
+package auditlog
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+const (
+	maxLine       = 16 << 20 // far above the size of a record, which devices bound
+	maxStarts     = 64       // failed attempts to read a record from one line, each of which may read all of it
+	maxNamedLines = 5
+)
+
+// Visitor receives the contents of the files.
+type Visitor struct {
+	// Record gets each record. An error other than ErrDamaged ends the scan.
+	Record func(*Record) error
+	// Fragment, if set, gets the text that belongs to no whole record.
+	Fragment func(file string, line int, text []byte)
+	// Wants, if set, selects the lines to parse. The summary is then meaningless.
+	Wants func(line []byte) bool
+}
+
+// Summary describes the files of a scan.
+type Summary struct {
+	Files []FileSummary
+	Coverage
+}
+
+// FileSummary counts the contents of one file.
+type FileSummary struct {
+	Name    string `json:"name"`
+	Records int    `json:"records"`
+	// Unreadable counts the lines that are cut, too long or no records. Lines has the first of them.
+	Unreadable int   `json:"unreadable_lines"`
+	Lines      []int `json:"first_unreadable_lines,omitempty"`
+	// Error tells why the file could not be read to its end.
+	Error string `json:"error,omitempty"`
+}
+
+// Problems describes the damage of the files, one sentence each.
+func Problems(files []FileSummary) (all []string) {
+	for _, f := range files {
+		switch {
+		case f.Error != "":
+			all = append(all, fmt.Sprintf("%s is incomplete or damaged (%s): the records after the first %d are missing",
+				f.Name, f.Error, f.Records))
+		case f.Records == 0:
+			all = append(all, f.Name+" has no audit records")
+		}
+		if f.Records > 0 && f.Unreadable > 0 {
+			all = append(all, fmt.Sprintf("%s has lines that are cut, longer than %d MiB or no audit records: %d, "+
+				"first at %v", f.Name, maxLine>>20, f.Unreadable, f.Lines))
+		}
+	}
+	return all
+}
+
+// RequireRecords returns an error if no file has a record, because an empty result would look like good news.
+func (s *Summary) RequireRecords() error {
+	for _, f := range s.Files {
+		if f.Records > 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("no file has audit records, which are lines of JSON: %s", Problems(s.Files)[0])
+}
+
+// scanner is the state of one scan.
+type scanner struct {
+	Visitor
+	coverage *Coverage
+	buffer   []byte
+	record   Record
+	err      error // of the visitor
+
+	file *FileSummary
+	line int
+	// indented collects a record that a tool such as jq has spread over lines, up to the line closing.
+	indented, closing []byte
+}
+
+// Scan passes all records to v, in the order of the files.
+func (f *Files) Scan(ctx context.Context, v Visitor) (*Summary, error) {
+	sum := &Summary{Files: make([]FileSummary, len(f.files))}
+	s := &scanner{Visitor: v, coverage: &sum.Coverage, buffer: make([]byte, 256<<10)}
+	in := &progressReader{report: f.Progress, total: f.size()}
+	for i, file := range f.files {
+		s.file, s.line, in.Reader = &sum.Files[i], 0, file.reader()
+		s.file.Name = file.name
+		switch err := s.scanFile(ctx, in); {
+		case s.err != nil:
+			return nil, s.err
+		case errors.Is(err, errFormat):
+			return nil, fmt.Errorf("%s: %w", file.name, err)
+		case err != nil:
+			s.file.Error = err.Error()
+		}
+	}
+	return sum, nil
+}
+
+func (s *scanner) scanFile(ctx context.Context, in io.Reader) error {
+	text, err := plainText(in)
+	if err != nil {
+		return err
+	}
+	lines, continues := bufio.NewScanner(text), false
+	lines.Buffer(s.buffer, maxLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		n, line, _ := bufio.ScanLines(data, atEOF)
+		if continues = n == 0 && len(data) == maxLine; continues { // pass the line on in parts
+			if n = bytes.LastIndex(data, recordStart); n <= 0 {
+				n = len(data) - len(recordStart)
+			}
+			line = data[:n]
+		}
+		return n, line, nil
+	})
+	for s.line = 1; s.err == nil && lines.Scan(); {
+		if s.err = ctx.Err(); !s.collectIndented(lines.Bytes()) {
+			s.scanLine(lines.Bytes())
+		}
+		if !continues {
+			s.line++
+		}
+	}
+	s.flushIndented()
+	return lines.Err()
+}
+
+// collectIndented reports whether a line belongs to a record of several lines.
+func (s *scanner) collectIndented(line []byte) bool {
+	line = bytes.TrimPrefix(line, []byte("\ufeff"))
+	content := bytes.TrimLeft(line, " \t")
+	indent := line[:len(line)-len(content)]
+	if len(s.indented) > 0 && (len(s.indented) > maxLine || bytes.Contains(line, recordStart) ||
+		len(indent) < len(s.closing) && bytes.HasPrefix(content, []byte("{"))) {
+		s.flushIndented() // the record was cut
+	}
+	if len(s.indented) == 0 {
+		if string(bytes.TrimSpace(content)) != "{" {
+			return false
+		}
+		s.closing = append(append(s.closing[:0], indent...), '}')
+	}
+	if s.indented = append(s.indented, content...); bytes.HasPrefix(line, s.closing) {
+		s.flushIndented()
+	}
+	return true
+}
+
+func (s *scanner) flushIndented() {
+	s.scanLine(s.indented)
+	s.indented = s.indented[:0]
+}
+
+// recordStart begins every record that a device writes.
+var recordStart = []byte(`{"time":`)
+
+// scanLine visits the records of a line. After a crash or a full disk, a line can hold a cut record and
+// then a whole one.
+func (s *scanner) scanLine(line []byte) {
+	if s.Wants != nil && !s.Wants(line) {
+		return
+	}
+	r := &s.record
+	for at, failures := bytes.IndexByte(line, '{'), 0; at >= 0 && s.err == nil; {
+		*r = Record{File: s.file.Name, Line: s.line}
+		whole := r.locate(line[at:])
+		if !whole && !bytes.Contains(r.message, recordStart) {
+			find := bytes.Index
+			if failures++; failures >= maxStarts {
+				find = bytes.LastIndex
+			}
+			next := find(line[at+1:], recordStart)
+			if at += next + 1; next < 0 {
+				break
+			}
+			continue
+		}
+		if before := line[:at]; bytes.Contains(before, []byte(`":`)) { // other text is a prefix
+			s.addFragment(before)
+		}
+		if line = line[at+len(r.Text):]; whole {
+			s.visit(r)
+		} else {
+			s.scanLine(r.message)
+		}
+		at = bytes.IndexByte(line, '{')
+	}
+	if len(line) > 0 && len(bytes.Trim(line, " \t\r\n[],\x00\x1a\ufeff")) > 0 {
+		s.addFragment(line)
+	}
+}
+
+func (s *scanner) visit(r *Record) {
+	r.Repeated = s.Wants == nil && !s.coverage.add(r)
+	if err := s.Record(r); errors.Is(err, ErrDamaged) {
+		s.addFragment(r.Text)
+	} else {
+		s.file.Records, s.err = s.file.Records+1, err
+	}
+}
+
+func (s *scanner) addFragment(text []byte) {
+	f := s.file
+	if s.Fragment != nil {
+		s.Fragment(f.Name, s.line, text)
+	}
+	if n := len(f.Lines); n > 0 && f.Lines[n-1] == s.line {
+		return
+	}
+	if f.Unreadable++; len(f.Lines) < maxNamedLines {
+		f.Lines = append(f.Lines, s.line)
+	}
+}

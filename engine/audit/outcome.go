@@ -1,0 +1,46 @@
+package audit
+
+import "encoding/json"
+
+// Outcome holds the facts about a response that its hashed data does not show. The node sets them, so
+// a client cannot disguise a success as a failure or a dry run.
+type Outcome struct {
+	Access Access `json:"access,omitempty"`
+	// CaseInsensitiveFrom is the segment of the path from which policies have ignored case, or 0.
+	CaseInsensitiveFrom int  `json:"case_insensitive_from,omitempty"`
+	DryRun              bool `json:"dry_run,omitempty"`
+	// Index is the log entry of a write. A read has seen at least this entry.
+	Index uint64 `json:"index,omitempty"`
+	// Object is the entity, group or alias that a write names in its body.
+	Object string `json:"object,omitempty"`
+	// OldVersion reports that Version was not the current one when it was read.
+	OldVersion bool `json:"old_version,omitempty"`
+	// Replayed marks the stored response to an earlier request with the same idempotency key.
+	Replayed bool   `json:"replayed,omitempty"`
+	Status   int    `json:"status"`
+	Version  uint64 `json:"version,omitempty"` // of a secret in KV version 2
+	// WrappedValue is the hashed KV secret in a wrapped response. A device with log_raw omits it.
+	WrappedValue json.RawMessage `json:"wrapped_value,omitempty"`
+}
+
+// Access is the demand of a route on policies. It is empty if the route needs just the capability of
+// its operation.
+type Access string
+
+// The other kinds of access.
+const (
+	BySudo  Access = "sudo"  // the route needs sudo too
+	ByToken Access = "token" // the route needs no grant, but a rule can forbid it
+	Open    Access = "open"  // policies do not apply to the route
+)
+
+func (h *hasher) outcome(o *Outcome) *Outcome {
+	if o == nil || o.WrappedValue == nil {
+		return o
+	}
+	out := *o
+	if out.WrappedValue = nil; !h.raw {
+		out.WrappedValue, _ = h.appendHashedJSON(nil, o.WrappedValue, maxData) // nil if it is too long
+	}
+	return &out
+}

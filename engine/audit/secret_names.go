@@ -1,0 +1,61 @@
+package audit
+
+import (
+	"regexp"
+	"strings"
+)
+
+// A body such as that of `curl --data @key.pem` is a form, and its text becomes the name of a field.
+// Names are readable in records, so devices hash those that may be secrets.
+
+// minKeyText is the length of 24 bytes in base64.
+const minKeyText = 32
+
+// IsKeyText reports whether a name has a part of a PEM file, or a long run of base64. A form has spaces
+// for the plus signs.
+func IsKeyText(name string) bool {
+	if len(name) < minKeyText {
+		return false
+	}
+	run, capitals, lower := 0, 0, 0
+	for _, c := range []byte(name) {
+		switch run++; {
+		case 'A' <= c && c <= 'Z':
+			capitals++
+		case 'a' <= c && c <= 'z':
+			lower++
+		case (c < '0' || c > '9') && c != '+' && c != '/' && c != ' ':
+			run, capitals, lower = 0, 0, 0
+		}
+		if run >= minKeyText && 5*min(capitals, lower) >= run {
+			return true
+		}
+	}
+	return strings.Contains(name, "-----")
+}
+
+var usualName = regexp.MustCompile(`^[\pL\d_.\[\]-]{1,64}$`)
+
+// IsStrayText reports whether a field of a form or query was probably not meant as one: its name is
+// unusual, or its value is at most the padding of base64.
+func IsStrayText(name string, value any) bool {
+	text, isText := value.(string)
+	return isText && (strings.Trim(text, "=\r\n") == "" || !usualName.MatchString(name))
+}
+
+func (h *hasher) name(name string) string {
+	if IsKeyText(name) {
+		return h.text(name)
+	}
+	return name
+}
+
+// hashNames replaces some names in the result of hasher.data.
+func (h *hasher) hashNames(data map[string]any, names []string) {
+	for _, name := range names {
+		if v, ok := data[name]; ok && !h.raw {
+			delete(data, name)
+			data[h.text(name)] = v
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// outcome describes the result of the request for `grove incident report` and `grove policy usage`.
+func (t *auditTrail) outcome(rs *wire.Response, err error) *audit.Outcome {
+	rq := t.rq
+	if err != nil {
+		return &audit.Outcome{Access: auditedAccess(t.route), Status: apierror.From(err).Status,
+			CaseInsensitiveFrom: rq.Auth.CaseInsensitiveFrom}
+	}
+	o := &audit.Outcome{
+		Access: auditedAccess(t.route), CaseInsensitiveFrom: rq.Auth.CaseInsensitiveFrom,
+		DryRun: rq.Fields.Boolean("dry_run"), Replayed: rq.Idempotency != nil && rq.Idempotency.Replayed,
+		Index: rq.State.Index, Status: http.StatusNoContent,
+		Version: rq.Outcome.Secret.Version, OldVersion: rq.Outcome.Secret.Old,
+	}
+	if rq.Op != acl.Read {
+		o.Index, o.Object = cmp.Or(rq.Outcome.Index, o.Index), t.mask.text(namedIdentity(rq))
+	}
+	if rs != nil {
+		if o.Status = cmp.Or(rs.Status, http.StatusOK); rs.Wrap != nil {
+			o.WrappedValue = rq.Outcome.Secret.Value
+		}
+	}
+	return o
+}
+
+func auditedAccess(rt *request.Route) audit.Access {
+	switch {
+	case rt == nil:
+	case rt.Enters(request.BySudo):
+		return audit.BySudo
+	case rt.Enters(request.ByToken):
+		return audit.ByToken
+	case rt.Entrance.IsOpen() || rt.Entrance.TakesCredentials():
+		return audit.Open
+	}
+	return ""
+}
+
+// namedIdentity returns the entity or group of a write whose path does not name it.
+func namedIdentity(rq *request.Context) string {
+	var name string
+	switch f := rq.Fields; {
+	case rq.Path == "identity/entity" || rq.Path == "identity/group":
+		name = cmp.Or(f.Text("id"), f.Text("name"))
+	case strings.HasPrefix(rq.Path, "identity/"):
+		name = cmp.Or(f.Text("canonical_id"), f.Text("entity_id"), f.Text("to_entity_id"))
+	}
+	return name[:min(len(name), request.MaxNameBytes)]
+}
+
+// auditedKVVersion returns 0 for a mount of another type.
+func auditedKVVersion(mt *mount.Mount) int {
+	switch {
+	case mt.Type != fsm.SecretsMountType:
+		return 0
+	case request.IsVersionedKV(mt):
+		return 2
+	}
+	return 1
+}

@@ -1,0 +1,208 @@
+package sysapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// Bounds of the search for the users of a policy. It reads immutable copies, so it delays no other
+// request.
+const (
+	maxUsageTokens  = 1 << 20  // and entities
+	maxUsageEntries = 1 << 16  // mounts, token roles and entries of login methods
+	maxUsageBytes   = 16 << 20 // of those roles and entries
+)
+
+// policyUsage collects the tokens, entities, groups, roles and users that have a policy.
+type policyUsage struct {
+	wire.PolicyHolders
+	policy         string
+	users          []string // descriptions for a warning
+	heldWith       map[string]bool
+	entries, bytes int // read so far
+}
+
+func findPolicyHolders(rq *request.Context, name string) (*policyUsage, error) {
+	u := &policyUsage{policy: name, heldWith: map[string]bool{}}
+	state, err := rq.Node.Store.Freeze()
+	if u.Incomplete = err != nil; err == nil {
+		u.addTokens(state, rq.State.Now, u.addIdentities(state.Identities()))
+		u.addTokenRoles(state)
+		u.addLoginMethods(rq, state)
+	}
+	return u, err
+}
+
+func readPolicyHolders(rq *request.Context) (*wire.Response, error) {
+	u, err := findPolicyHolders(rq, policyName(rq))
+	if err != nil {
+		return nil, err
+	}
+	delete(u.heldWith, u.policy)
+	u.HeldWith = wire.OrEmpty(slices.Sorted(maps.Keys(u.heldWith)))
+	for _, list := range []*wire.CountedNames{&u.Groups, &u.Entities, &u.Members, &u.Roles} {
+		list.Names = wire.OrEmpty(slices.Sorted(slices.Values(list.Names)))
+	}
+	return wire.System(&u.PolicyHolders), nil
+}
+
+// adviseOfPolicyUsage warns if the deleted policy is still assigned.
+func adviseOfPolicyUsage(rq *request.Context, name string) {
+	u, _ := findPolicyHolders(rq, name) // after an error, the result is incomplete
+	if len(u.users) > 0 {
+		rq.Advise("Policy %s was in use by %s. Its rules no longer apply, including those that deny, "+
+			"and a new policy of this name would apply to them",
+			request.QuoteName(name), request.ListNames(u.users))
+	}
+	if u.Incomplete {
+		rq.Advise("There are too many tokens, roles or users to check all of them for the policy %s",
+			request.QuoteName(name))
+	}
+}
+
+// spend counts an entry, and reports whether it is within the bounds.
+func (u *policyUsage) spend(size int) bool {
+	u.entries, u.bytes = u.entries+1, u.bytes+size
+	within := u.entries <= maxUsageEntries && u.bytes <= maxUsageBytes
+	u.Incomplete = u.Incomplete || !within
+	return within
+}
+
+// holds reports whether a list has the policy, and then notes its other policies.
+func (u *policyUsage) holds(policies []string) bool {
+	found := slices.Contains(policies, u.policy)
+	if found {
+		u.addHeldWith(policies)
+	}
+	return found
+}
+
+func (u *policyUsage) addHeldWith(policies []string) {
+	for _, name := range policies {
+		u.heldWith[name] = true
+	}
+}
+
+// addTokens counts the tokens that list the policy, or belong to one of the owners.
+func (u *policyUsage) addTokens(state *fsm.Frozen, now token.Instant, owners map[identity.ID]bool) {
+	if state.Header().Forest.Tokens > maxUsageTokens {
+		u.Incomplete = true
+		return
+	}
+	related := maps.Clone(owners)
+	for rec := range state.TokensWithLogin(now, func(token.Login) bool { return true }) {
+		var owner identity.ID
+		if rec.Login.Entity != "" {
+			owner, _ = identity.ParseID(rec.Login.Entity)
+		}
+		switch {
+		case u.holds(rec.Policies):
+			u.Tokens, related[owner] = u.Tokens+1, true
+		case owners[owner] && !rec.HasPolicy(policy.Root):
+			u.IdentityTokens++
+			u.addHeldWith(rec.Policies)
+		}
+	}
+	u.addIdentityPolicies(state.Identities(), related)
+	if n := u.Tokens + u.IdentityTokens; n == 1 {
+		u.users = slices.Insert(u.users, 0, "1 token")
+	} else if n > 1 {
+		u.users = slices.Insert(u.users, 0, fmt.Sprintf("%d tokens", n))
+	}
+}
+
+// addIdentityPolicies notes the policies of some entities and of their groups.
+func (u *policyUsage) addIdentityPolicies(state *identity.Frozen, entities map[identity.ID]bool) {
+	if state.Len() <= maxUsageTokens {
+		u.addHeldWith(state.PoliciesOf(entities))
+	}
+}
+
+// addIdentities returns the present and former IDs of the entities that have the policy in any way.
+func (u *policyUsage) addIdentities(state *identity.Frozen) map[identity.ID]bool {
+	var groups []*identity.Group
+	for g := range state.Groups {
+		if u.holds(g.Policies) {
+			groups, u.users = append(groups, g), append(u.users, "the group "+request.QuoteName(g.Name))
+			u.Groups.Add(g.Name)
+		}
+	}
+	owners, granting := map[identity.ID]bool{}, state.WithSubgroups(groups...)
+	if state.Len() > maxUsageTokens {
+		u.Incomplete = true
+		return owners
+	}
+	var names []string
+	for e := range state.Entities {
+		switch {
+		case u.holds(e.Policies.List()):
+			names = append(names, "the entity "+request.QuoteName(e.Name))
+			u.Entities.Add(e.Name)
+		case granting.Includes(&e):
+			u.Members.Add(e.Name)
+		default:
+			continue
+		}
+		owners[e.ID] = true
+		for id := range e.Merged.All {
+			owners[id] = true
+		}
+	}
+	slices.Sort(names)
+	u.users = append(u.users, names...)
+	return owners
+}
+
+func (u *policyUsage) addTokenRoles(state *fsm.Frozen) {
+	const sizeOfName = 16
+	for name, role := range state.Roles {
+		if !u.spend(sizeOfName * len(role.AllowedPolicies)) {
+			return
+		}
+		if u.holds(role.AllowedPolicies) {
+			u.Roles.Add("auth/token/roles/" + name)
+			u.users = append(u.users, "the token role "+request.QuoteName(name))
+		}
+	}
+}
+
+func (u *policyUsage) addLoginMethods(rq *request.Context, state *fsm.Frozen) {
+	quoted, _ := json.Marshal(u.policy) // a text cannot fail
+	encoded := quoted[1 : len(quoted)-1]
+	for mt, stored := range state.Mounts {
+		if !u.spend(0) {
+			return
+		}
+		kind := rq.Node.Engines.Of(&mt)
+		if kind == nil {
+			continue
+		}
+		for _, prefix := range engine.PolicyEntries(kind.Method) {
+			stored.Walk(prefix, func(key string, e storage.Entry) bool {
+				if !u.spend(len(e.Value)) {
+					return false
+				}
+				// Decoding costs much more than the search for the name.
+				if bytes.Contains(bytes.ToLower(e.Value), encoded) && u.holds(engine.AssignedPolicies(e.Value)) {
+					u.Roles.Add(mt.Path + key)
+					u.users = append(u.users,
+						request.QuoteName(key)+" of "+request.QuoteName(strings.TrimSuffix(mt.Path, "/")))
+				}
+				return true
+			})
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package wire
+
+// PolicyHolders is the data of sys/grove/policy-holders.
+type PolicyHolders struct {
+	Tokens         uint64       `json:"tokens"`
+	IdentityTokens uint64       `json:"identity_tokens"` // have the policy only through their entity
+	Groups         CountedNames `json:"groups"`
+	Entities       CountedNames `json:"entities"`
+	Members        CountedNames `json:"members"` // entities that have the policy only through groups
+	Roles          CountedNames `json:"roles"`
+	HeldWith       []string     `json:"held_with"` // the other policies of the holders
+	Incomplete     bool         `json:"incomplete"`
+}
+
+// CountedNames is the beginning of a list, and its full length.
+type CountedNames struct {
+	Count uint64   `json:"count"`
+	Names []string `json:"names"`
+}
+
+const maxCountedNames = 1000
+
+// Add counts a name, and keeps it if there is room.
+func (c *CountedNames) Add(name string) {
+	if c.Count++; len(c.Names) < maxCountedNames {
+		c.Names = append(c.Names, name)
+	}
+}
