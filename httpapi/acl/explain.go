@@ -108,8 +108,7 @@ func matchedRules(p *policy.Policy, anyCase int, id Identity, r *Request, decidi
 		}
 		m := MatchedRule{
 			Policy: p.Name, Pattern: PatternText(&p.Rules[i]), Capabilities: []string{}, Conditional: own.conditional(),
-			Decides: deciding.permission != nil && own.text == deciding.text && own.glob == deciding.glob &&
-				own.incomplete == deciding.incomplete && own.bits&policy.Deny == deciding.bits&policy.Deny,
+			Decides: own.partOf(deciding),
 		}
 		if own.bits != 0 {
 			m.Capabilities = own.capabilities()

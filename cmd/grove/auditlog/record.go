@@ -23,6 +23,7 @@ type Record struct {
 	Repeated bool
 
 	Type, ID, Operation, Path, Mount, MountType []byte
+	Accessor, DisplayName                       []byte // of the caller
 	// Policies, Limits and Origin are the JSON of those members of "auth".
 	Policies, Limits, Origin []byte
 	// HasCaller reports that the request had a valid token, and Wrapped that it asked for wrapping.
@@ -80,13 +81,19 @@ func (r *Record) locate(text []byte) bool {
 
 func (r *Record) locateAuth(c *jsonwalk.Cursor) {
 	c.Object(func(name []byte) {
-		switch value := c.Value(); string(name) {
+		switch string(name) {
+		case "accessor":
+			r.Accessor = c.Unquoted()
+		case "display_name":
+			r.DisplayName = c.Unquoted()
 		case "policies":
-			r.Policies = value
+			r.Policies = c.Value()
 		case "limits":
-			r.Limits = value
+			r.Limits = c.Value()
 		case "origin":
-			r.Origin = value
+			r.Origin = c.Value()
+		default:
+			c.Value()
 		}
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -47,19 +46,22 @@ func (f *whoFlags) run(s *session, args []string) error {
 		return err
 	}
 	var matches []auditlog.Match
-	for _, file := range args[1:] {
-		if err := s.scanAuditFile(auditlog.Search{Names: names}, file,
-			func(m auditlog.Match) { matches = append(matches, m) }); err != nil {
-			return err
-		}
+	var sum *auditlog.Summary
+	if err := s.withAuditFiles(args[1:], func(files *auditlog.Files) (err error) {
+		matches, sum, err = auditlog.Search{Names: names}.Find(s.ctx, files)
+		return err
+	}); err != nil {
+		return err
 	}
-	slices.SortStableFunc(matches, func(a, b auditlog.Match) int { return a.Time.Compare(b.Time) })
+	s.warnAboutFiles(auditlog.Problems(sum.Files))
 	switch {
 	case len(matches) == 0:
 		return process.Exit(2,
 			errors.New("no record names this accessor; each device hashes with its own salt, "+
 				"which is lost when the device is disabled"))
 	case s.print.ForHumans():
+		defer s.warn("These are the records of one token. For all that descends from it, use " +
+			"`grove incident report -accessor=ACCESSOR FILE…`.")
 		return printAuditMatches(s.env.Stdout, matches)
 	}
 	return s.printValue(matches)
@@ -114,23 +116,6 @@ func (f *whoFlags) namesOf(s *session, accessor string) ([]string, error) {
 	return names, nil
 }
 
-func (s *session) scanAuditFile(search auditlog.Search, name string, found func(auditlog.Match)) error {
-	in, err := s.openInput(name)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	switch records, err := search.Scan(name, in, found); {
-	case errors.Is(err, auditlog.ErrTruncated):
-		s.warn("%v: the records after the first %d are missing", err, records)
-	case err != nil:
-		return err
-	case records == 0:
-		s.warn("%s has no audit records", name)
-	}
-	return nil
-}
-
 // openInput opens a file, or standard input for the name "-".
 func (s *session) openInput(name string) (io.ReadCloser, error) {
 	if name == "-" {
@@ -149,16 +134,13 @@ func printAuditMatches(w io.Writer, matches []auditlog.Match) error {
 	}
 	var rows [][]string
 	for _, m := range matches {
-		when := ""
-		if !m.Time.IsZero() {
-			when = m.Time.UTC().Format(time.RFC3339)
-		}
+		when := auditTime(m.Time)
 		switch q := m.Entry.Request; {
 		case m.Relation == auditlog.Cut:
 			rows = append(rows, []string{when, string(m.Relation), "", fmt.Sprintf("see %s:%d", m.File, m.Line), ""})
 		case m.Entry.Type != "request" || !answered[q.ID]:
 			client, _ := q.Data["client_address"].(string)
-			if !isAuthorizationCheck(q.Path) {
+			if !auditlog.IsAuthorizationCheck(q.Path) {
 				client = ""
 			}
 			rows = append(rows, []string{
@@ -170,14 +152,10 @@ func printAuditMatches(w io.Writer, matches []auditlog.Match) error {
 	return output.WriteTable(w, []string{"Time", "Token is", "Address", "Request", "Result"}, rows)
 }
 
-func isAuthorizationCheck(path string) bool {
-	return strings.HasPrefix(path+"/", "sys/grove/authorize/")
-}
-
 // describeAuditedRequest shows the questions of an authorization check instead of its route.
 func describeAuditedRequest(m *auditlog.Match) string {
 	q := m.Entry.Request
-	if questions, _ := q.Data["questions"].([]any); isAuthorizationCheck(q.Path) && len(questions) > 0 {
+	if questions, _ := q.Data["questions"].([]any); auditlog.IsAuthorizationCheck(q.Path) && len(questions) > 0 {
 		return strings.Trim(output.Text(questions), "[]")
 	}
 	return q.Operation + " " + q.Path

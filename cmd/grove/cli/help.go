@@ -71,6 +71,8 @@ var examples = map[string]string{
 	"audit list":    "grove audit list -detailed",
 	"audit who":     "grove audit who fSFDDbwrfN8BL0mbLMd8Evxl /var/log/grove/audit.log*",
 
+	"incident report": "grove incident report -method=github -since=36h /var/log/grove",
+
 	"migrate": "grove migrate -from=https://vault.example.com:8200 -from-token-file=reader.token -dry-run",
 	"migrate adopt": "grove migrate adopt -from=https://vault.example.com:8200 " +
 		"-from-token-file=adoption.token -for=168h",
@@ -242,6 +244,7 @@ var examples = map[string]string{
 	"policy list":   "grove policy list",
 	"policy read":   "grove policy read ci",
 	"policy test":   "grove policy test -policy=ci read secret/data/ci/deploy",
+	"policy usage":  "grove policy usage -draft=ci.hcl ci /var/log/grove",
 	"policy write":  "grove policy write ci ci.hcl",
 
 	"token budget":       "grove token budget -requests=20000 -accessor fSFDDbwrfN8BL0mbLMd8Evxl",

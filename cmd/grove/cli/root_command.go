@@ -173,7 +173,7 @@ func newPolicyGroup(env *process.Env) *cobra.Command {
 		newPolicyWrite(env),
 		newPolicyDelete(env),
 		newPolicyTest(env),
-		newPolicyFmt(env))
+		newPolicyFmt(env), newPolicyUsage(env))
 }
 
 func newAuthGroup(env *process.Env) *cobra.Command {

@@ -1,0 +1,106 @@
+package exposure
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// typedRoute returns the type of the mount, a space, and the path within the mount. All login
+// methods have the type "auth" here.
+func typedRoute(x *exchange) string {
+	switch {
+	case strings.HasPrefix(x.Path, "sys/"), strings.HasPrefix(x.Path, "identity/"):
+		return strings.Replace(x.Path, "/", " ", 1)
+	case x.Class == "auth":
+		return "auth " + x.route
+	}
+	return x.Type + " " + x.route
+}
+
+// notChanges matches the writes that only ask something, or make or renew a credential with an origin. Any
+// other write is a change, so a new route cannot be missing from the report.
+var notChanges = regexp.MustCompile(`^(?:cubbyhole .*` +
+	`|auth (?:login|create|create-orphan|(?:lookup|renew)(?:-self|-accessor)?|revoke-self|oidc)(?:/.*)?` +
+	`|auth role/[^/]+/(?:secret-id|custom-secret-id|secret-id(?:-accessor)?/lookup)` +
+	`|sys (?:wrapping|tools|capabilities[a-z-]*|audit-hash|internal|renew|leases/(?:lookup|renew)|mfa/validate)(?:/.*)?` +
+	`|sys grove/(?:authorize|explain|why|policy-check|token-preview|descendants|keys/rotate-self)(?:/.*)?` +
+	`|sys grove/oauth2/(?:token|introspect)|identity (?:lookup/.*|oidc/introspect)` +
+	`|transit (?:hash|random)(?:/.*)?|pki ocsp|ssh (?:lookup|verify)|webhook leases)$`)
+
+// changeKinds names the changes. The first match counts.
+var changeKinds = []struct {
+	kind    string
+	pattern *regexp.Regexp
+}{
+	{"secret", regexp.MustCompile(`^kv |^sys grove/(kv/|migration/secret)|^database rotate-`)},
+	{"policy", regexp.MustCompile(`^sys (polic(y|ies)/|grove/(switches|delegation))`)},
+	{"audit", regexp.MustCompile(`^sys (audit|config/auditing)/`)},
+	{"mount", regexp.MustCompile(`^sys (auth/|mounts/|remount)`)},
+	{"MFA", regexp.MustCompile(`^identity mfa/`)},
+	{"group", regexp.MustCompile(`^identity group|^auth (groups|map/teams)/|^sys grove/migration/group`)},
+	{"user", regexp.MustCompile(`^auth (map/)?users/|^sys locked-users/`)},
+	{"entity", regexp.MustCompile(`^identity (entity|alias)|^sys grove/(entities|migration/entity)`)},
+	{"role", regexp.MustCompile(`^\S+ (oidc/|static-)?roles?/|^auth certs/`)},
+	{"lock", regexp.MustCompile(`^sys grove/(own/)?(locks|incidents)/`)},
+	{"revocation", regexp.MustCompile(`^(auth|sys|pki|ssh) (.*/)?revoke`)},
+	{"login method", regexp.MustCompile(`^auth `)},
+	{"key", regexp.MustCompile(`^(transit|pki|ssh) |^identity oidc/key/`)},
+	{"cluster", regexp.MustCompile(`^sys (storage/|rotate|rekey|generate-root|seal|grove/(join-token|unseal|rotate-))`)},
+}
+
+// changeKind returns "" if the request is no change.
+func changeKind(x *exchange) string {
+	route := typedRoute(x)
+	if !x.writes() || notChanges.MatchString(route) {
+		return ""
+	}
+	for _, k := range changeKinds {
+		if k.pattern.MatchString(route) {
+			return k.kind
+		}
+	}
+	return "other"
+}
+
+// changeDetail names the object and the fields of a change. It shows no values except for paths, because a
+// device with log_raw has secrets there.
+func changeDetail(x *exchange) string {
+	var fields []string
+	for _, name := range slices.Sorted(maps.Keys(x.Data)) {
+		isPath := x.Point == "sys/" && (name == "from" || name == "to" || name == "path")
+		if isPath && x.pathField(name) != "" {
+			name += "=" + x.pathField(name)
+		}
+		fields = append(fields, name)
+	}
+	if x.outcome.Object != "" {
+		return x.outcome.Object + ": " + joinSome(fields)
+	}
+	return joinSome(fields)
+}
+
+// keyUses matches the requests that use a key, with templates for the key and the operation.
+var keyUses = []struct {
+	pattern        *regexp.Regexp
+	key, operation string
+}{
+	{regexp.MustCompile(`^transit (encrypt|decrypt|rewrap|sign|verify|hmac|datakey/[^/]+)/([^/]+).*`), "keys/$2", "$1"},
+	{regexp.MustCompile(`^transit keys/([^/]+)/csr$`), "keys/$1", "csr"},
+	{regexp.MustCompile(`^pki (issuer/[^/]+)/((?:issue|sign).*)`), "$1", "$2"},
+	{regexp.MustCompile(`^(?:pki|ssh) (issue|sign|sign-verbatim)/(.+)`), "roles/$2", "$1"},
+	{regexp.MustCompile(`^pki (?:root/)?(sign-.*)`), "issuer/default", "$1"},
+	{regexp.MustCompile(`^identity oidc/token/(.+)`), "oidc/role/$1", "sign"},
+}
+
+// usedKey returns the path of the key that a request uses, or of the role that selects it.
+func usedKey(x *exchange) (key, operation string) {
+	route := typedRoute(x)
+	for _, k := range keyUses {
+		if x.Operation != "help" && k.pattern.MatchString(route) {
+			return x.Point + k.pattern.ReplaceAllString(route, k.key), k.pattern.ReplaceAllString(route, k.operation)
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,130 @@
+package exposure
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// collector gathers the requests of the source in the first pass.
+type collector struct {
+	matcher *sourceMatcher
+	since   time.Time
+	report  Report
+	history *history
+
+	pending  map[string][]byte // request records without a response so far, by ID
+	answered map[string]bool
+	keys     map[[2]string]KeyUse // by key and operation
+	callers  map[string]*Caller
+}
+
+func newCollector(s token.Source) *collector {
+	c := &collector{
+		matcher: newSourceMatcher(s), history: newHistory(), report: Report{Changes: []Change{}},
+		pending: map[string][]byte{}, answered: map[string]bool{},
+		keys: map[[2]string]KeyUse{}, callers: map[string]*Caller{},
+	}
+	if s.Since != 0 {
+		c.since = s.Since.Time().UTC()
+	}
+	return c
+}
+
+func (c *collector) visit(r *auditlog.Record) error {
+	if r.Time.Before(c.since) || !r.IsResponse() && string(r.Type) != "request" {
+		return nil
+	}
+	switch d := c.matcher.descentOf(r.Origin); {
+	case d != descendant && c.pending[string(r.ID)] == nil: // the caller may have ended before the response
+		if d == unknownOrigin && r.HasCaller && r.IsResponse() && !r.Repeated {
+			c.addUnknownCaller(r)
+		}
+	case r.IsResponse():
+		return c.add(r.Text)
+	case !c.answered[string(r.ID)]:
+		c.pending[string(r.ID)] = bytes.Clone(r.Text)
+	}
+	return nil
+}
+
+func (c *collector) addUnknownCaller(r *auditlog.Record) {
+	c.report.NoOrigin.Requests++
+	name := r.Accessor
+	if name == nil { // a batch token
+		name = r.DisplayName
+	}
+	caller := c.callers[string(name)]
+	if caller == nil {
+		if len(c.callers) == maxCallers {
+			return
+		}
+		caller = &Caller{Accessor: string(r.Accessor), DisplayName: string(r.DisplayName)}
+		c.callers[string(name)] = caller
+	}
+	caller.Requests++
+	caller.Include(r.Time)
+}
+
+// add takes the last record of a request.
+func (c *collector) add(record []byte) error {
+	x, err := decodeExchange(record)
+	if err != nil {
+		return err
+	}
+	c.history.addOwn(x) // also a repeated one, which may have the hashes of another device
+	if c.answered[x.ID] {
+		return nil
+	}
+	delete(c.pending, x.ID)
+	c.answered[x.ID] = true
+	c.report.Requests++
+	c.report.Include(x.time)
+	if x.failed() {
+		c.report.Refused++
+	} else if key, operation := usedKey(x); key != "" {
+		c.addKeyUse(x, key, operation)
+	} else if kind := changeKind(x); kind != "" {
+		c.report.Changes = append(c.report.Changes, Change{
+			Time: x.time, Kind: kind, Operation: x.Operation, Path: x.Path, Detail: changeDetail(x),
+			Certain: x.succeeded(), Caller: x.entry.Auth.DisplayName, Address: x.RemoteAddress, RequestID: x.ID,
+		})
+	}
+	return nil
+}
+
+func (c *collector) addKeyUse(x *exchange, key, operation string) {
+	use := c.keys[[2]string{key, operation}]
+	if use.Key, use.Operation = key, operation; x.succeeded() {
+		use.Requests++
+	} else {
+		use.Unanswered++
+	}
+	use.Include(x.time)
+	c.keys[[2]string{key, operation}] = use
+}
+
+// finish adds the requests without a response, and sorts the lists.
+func (c *collector) finish() *Report {
+	for _, record := range c.pending {
+		_ = c.add(record) // a damaged record says nothing
+	}
+	r := &c.report
+	r.Keys, r.NoOrigin.Callers = slices.AppendSeq([]KeyUse{}, maps.Values(c.keys)), []Caller{}
+	slices.SortFunc(r.Keys, func(a, b KeyUse) int {
+		return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.Operation, b.Operation))
+	})
+	slices.SortFunc(r.Changes, func(a, b Change) int {
+		return cmp.Or(a.Time.Compare(b.Time), strings.Compare(a.RequestID, b.RequestID))
+	})
+	for _, name := range slices.Sorted(maps.Keys(c.callers)) {
+		r.NoOrigin.Callers = append(r.NoOrigin.Callers, *c.callers[name])
+	}
+	return r
+}

@@ -1,0 +1,67 @@
+package exposure
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// descent is the relation of a caller to the source.
+type descent uint8
+
+const (
+	unrelated descent = iota
+	descendant
+	unknownOrigin
+)
+
+// sourceMatcher judges the origins in records, and decodes few of them.
+type sourceMatcher struct {
+	source token.Source
+	hints  [][]byte // an origin without any of these texts is unrelated
+	cache  map[string]descent
+}
+
+const maxCachedOrigins = 4096
+
+// verbatimStart matches a beginning of a name that an origin neither escapes nor cuts.
+var verbatimStart = regexp.MustCompile(`^[\w/.@-]{0,64}`)
+
+func newSourceMatcher(s token.Source) *sourceMatcher {
+	m := &sourceMatcher{source: s, cache: map[string]descent{}, hints: [][]byte{[]byte(`\`)}}
+	names := append([]string{s.Method, s.Mount, s.Path, string(token.GapStep), string(token.UnknownStep)}, s.Owners...)
+	for _, id := range s.Tokens {
+		names = append(names, id.String())
+	}
+	for _, name := range names {
+		if name != "" {
+			m.hints = append(m.hints, []byte(verbatimStart.FindString(name)))
+		}
+	}
+	return m
+}
+
+func (m *sourceMatcher) descentOf(origin []byte) descent {
+	if len(origin) <= len("null") {
+		return unknownOrigin
+	}
+	d, cached := m.cache[string(origin)]
+	if cached || !slices.ContainsFunc(m.hints, func(hint []byte) bool { return bytes.Contains(origin, hint) }) {
+		return d
+	}
+	var trail token.Trail
+	switch err := json.Unmarshal(origin, &trail); {
+	case err == nil && m.source.Covers(trail):
+		d = descendant
+	case err != nil || !trail.IsComplete():
+		d = unknownOrigin
+	}
+	if len(m.cache) == maxCachedOrigins {
+		clear(m.cache)
+	}
+	m.cache[string(origin)] = d
+	return d
+}

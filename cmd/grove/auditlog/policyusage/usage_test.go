@@ -1,0 +1,90 @@
+package policyusage
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+const teamPolicy = `
+path "kv/{{identity.entity.aliases.people.name}}/*" { capabilities = ["create", "read", "delete"] }
+path "kv/bob/locked" { capabilities = ["deny"] }
+path "app/shop/*" { capabilities = ["read", "update"] }
+path "app/shop/admin/*" { capabilities = ["patch"] }
+path "sys/audit" { capabilities = ["read", "sudo"] }
+path "unused/*" { capabilities = ["read"] }`
+
+func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
+	type obj = apitest.Obj
+	const root = apitest.RootID
+	s := apitest.NewAuditedServer(t)
+	s.Configure(apitest.AllEngines, func(c *httpapi.Config) { c.Audit = s.Trail })
+	s.Enable("f", s.File)
+	s.Enable("g", s.File)
+	s.Post(root, "sys/mounts/kv", obj{"type": "kv"}).Want(204)
+	s.CreateBob("people")
+	s.Put(root, "sys/policies/acl/team", obj{"policy": teamPolicy})
+	login := s.Login("people", "pw").Want(200)
+	inner := s.Post(root, "identity/group", obj{"name": "inner", "policies": "extra", "member_entity_ids": login.Text("auth.entity_id")})
+	s.Post(root, "identity/group", obj{"name": "outer", "policies": "team", "member_group_ids": inner.Text("data.id")}).Want(200)
+	holders := s.Get(root, "sys/grove/policy-holders/Team").Is("data.tokens", 0).Is("data.identity_tokens", 1).
+		Is("data.groups.names", []any{"outer"}).Is("data.members.count", 1)
+	if got := fmt.Sprint(holders.At("data.held_with")); !strings.Contains(got, "extra") {
+		t.Errorf("held with %s, want extra among them", got)
+	}
+	bob := login.Text("auth.client_token")
+	s.Post(bob, "kv/bob/a", obj{"color": "red"}).Want(204)
+	s.Get(bob, "kv/bob/locked").Want(403)
+	s.Get(bob, "sys/grove/authorize?path=app/shop/1&capability=read").Want(200)
+	s.Get(bob, "sys/audit").Want(200)
+
+	analyze := func(draft string) *Usage {
+		files, err := auditlog.Open([]string{s.File}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer files.Close()
+		u, err := Analyze(t.Context(), files, Query{Name: "team", Draft: parse(t, draft), Read: func(path string, into any) (bool, error) {
+			data := s.Get(root, path).At("data")
+			text, _ := json.Marshal(data)
+			return data != nil, json.Unmarshal(text, into)
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return u
+	}
+	u := analyze(teamPolicy)
+	var got []string
+	for _, r := range u.Rules {
+		got = append(got, fmt.Sprint(r.Used, r.Requests))
+	}
+	if want := []string{"[create] 1", "[deny] 1", "[read] 1", "[] 0", "[read sudo] 1", "[] 0"}; !slices.Equal(got, want) || u.Unexplained > 0 {
+		t.Errorf("got %q and %d unexplained requests, want %q and none", got, u.Unexplained, want)
+	}
+	if strings.Contains(u.Narrower, "unused/") || !strings.Contains(u.Narrower, "app/shop/admin/") {
+		t.Errorf("got %s, want only the unused rule that hides a broader one", u.Narrower)
+	}
+	for _, c := range []struct {
+		old, new           string
+		refused, uncertain int
+	}{
+		{"", "", 0, 0},
+		{`, "sudo"`, "", 1, 0},
+		{"app/shop/*", "app/other/*", 1, 0},
+		{"kv/bob/locked", "kv/bob/a", 1, 0},
+		{`["create"]`, `["create"] allowed_parameters = { color = [] }`, 0, 0},
+		{`["create"]`, `["create"] denied_parameters = { color = [] }`, 1, 0},
+		{`["create"]`, `["create"] allowed_parameters = { color = ["red"] }`, 0, 1},
+	} {
+		if d := analyze(strings.Replace(u.Narrower, c.old, c.new, 1)).Draft; d.Refused != c.refused || d.Uncertain != c.uncertain {
+			t.Errorf("%+v: got %+v", c, d)
+		}
+	}
+}
