@@ -30,6 +30,8 @@ func TestGuides(t *testing.T) {
 		"docs/backups.md":           nil,
 		"docs/point-in-time.md":     {"jq", "openssl"},
 		"docs/audit.md":             nil,
+		"docs/incident-report.md":   nil,
+		"docs/policy-usage.md":      nil,
 		"docs/monitoring.md":        nil,
 		"docs/root-token.md":        {"openssl"},
 		"docs/upgrading.md":         nil,

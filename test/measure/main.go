@@ -59,6 +59,7 @@ var experiments = []experiment{
 	{"delegation", performancePage, measureDelegation},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
+	{"audit-report", performancePage, measureAuditReport},
 	{"keys", performancePage, measureKeys},
 	{"customers", performancePage, measureCustomers},
 	{"archive", performancePage, measureArchive},

@@ -7,5 +7,5 @@ import (
 )
 
 func newIncident(env *process.Env) *cobra.Command {
-	return group("incident", "Find, contain and end everything that a stolen login has made")
+	return group("incident", "Find, contain and end everything that a stolen login has made", newIncidentReport(env))
 }

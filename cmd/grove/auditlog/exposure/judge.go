@@ -40,6 +40,7 @@ type trackedSecret struct {
 	exists  bool // certainly
 	deleted bool
 	movedTo string
+	wasRead bool   // under this name, or under one from which it was moved
 	doubt   string // why content may not be the present value
 }
 
@@ -127,7 +128,8 @@ func (s *trackedSecret) addRead(e *event) {
 		s.Versions = slices.Insert(s.Versions, i, e.version)
 	}
 	s.family.certain, s.family.readAs = s.family.certain || e.certain, cmp.Or(s.family.readAs, s.Path)
-	if e.oldVersion {
+	if s.wasRead = true; e.oldVersion {
+		s.exists = s.exists || e.certain
 		s.family.learn(e.values)
 		return
 	}
@@ -144,7 +146,7 @@ func (s *trackedSecret) copyTo(to *trackedSecret, e *event) {
 	}
 	to.replace(s.content)
 	if to.exists, to.deleted, to.doubt = s.exists && e.certain, s.deleted, s.doubt; e.action == moveSecret && e.certain {
-		s.movedTo, s.exists, s.doubt = to.Path, false, ""
+		s.movedTo, s.exists, s.doubt, to.wasRead = to.Path, false, "", to.wasRead || s.wasRead
 	}
 }
 
@@ -167,7 +169,8 @@ func (s *trackedSecret) conclude() bool {
 	}
 	s.Detail = strings.TrimSuffix("read as "+s.family.readAs+"; "+s.Detail, "; ")
 	// The copy of a folder does not tell whether the secret was in it.
-	return s.family.readAs != "" && (s.exists || s.content.read) && !s.deleted && s.movedTo == "" && s.State != Changed
+	isCopy := s.family.readAs != "" && (s.exists || s.content.read) && !s.deleted
+	return (s.wasRead || isCopy) && s.movedTo == "" && s.State != Changed
 }
 
 // compare judges the present value by what the source knows.

@@ -1,9 +1,6 @@
 package exposure
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // names is the set of the secrets that the source has read, with their names before and after copies and
 // moves. The names that such requests connect form a family.
