@@ -32,7 +32,7 @@ func (t *auditTrail) outcome(rs *wire.Response, err error) *audit.Outcome {
 	}
 	if rs != nil {
 		if o.Status = cmp.Or(rs.Status, http.StatusOK); rs.Wrap != nil {
-			o.WrappedValue = rq.Outcome.Secret.Value
+			o.WrappedValue = t.mask.memberNames(rq.Outcome.Secret.Value)
 		}
 	}
 	return o

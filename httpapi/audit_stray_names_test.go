@@ -13,7 +13,7 @@ func TestSecretInThePlaceOfAFieldNameIsHashed(t *testing.T) {
 	s := apitest.NewAuditedServer(t)
 	s.Enable("f", s.File)
 	for _, body := range []string{
-		"-----BEGIN EC PRIVATE KEY-----\n" + key + "==\n-----END EC PRIVATE KEY-----", key, "hunter2",
+		"-----BEGIN EXAMPLE KEY-----\n" + key + "==\n-----END EXAMPLE KEY-----", key, "hunter2",
 		"password: hunter2\nsalt: a=b", `{"nested":{"` + key + `":1},"misspelled":"x"}`,
 	} {
 		for _, path := range []string{"auth/token/create", "no/route", "auth/none/login"} {

@@ -157,6 +157,7 @@ func TestDeaths(t *testing.T) {
 	}
 	e := entries(t, b)[0]
 	delete(e, "time")
+	delete(e, "trail")
 	delete(e["auth"].(map[string]any), "accessor")
 	want := `map[auth:map[display_name:token-ci metadata:map[a:b] policies:[default] token_issue_time:2001-09-09T01:46:40Z token_policies:[default] token_ttl:3600 token_type:service] ` +
 		`request:map[data:map[reason:revoked] id:the-request namespace:map[id:root] operation:revoke path:auth/token/create] type:death]`

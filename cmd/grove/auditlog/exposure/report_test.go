@@ -32,6 +32,7 @@ func newTheft(t *testing.T) *theft {
 	s := &theft{AuditedServer: &apitest.AuditedServer{Trail: audit.New(audit.Config{}), File: t.TempDir() + "/audit.log"}}
 	t.Cleanup(s.Trail.Close)
 	s.Server = apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) { c.Audit = s.Trail })
+	s.RaiseClusterVersion()
 	s.Post(root, "sys/mounts/kv", obj{"type": "kv-v2"}).Want(204)
 	s.Post(root, "sys/mounts/v1", obj{"type": "kv"}).Want(204)
 	s.write(root, "a", "u1", "p1")

@@ -12,31 +12,40 @@ import (
 // an unused rule stays, without capabilities, if a broader grant would take its place. No pattern is made more
 // specific, because it could then outrank a deny.
 func narrow(p *policy.Policy, used []policy.Capability, others []policy.Rule) (rules []policy.Rule) {
-	granted := slices.Clone(p.Rules)
-	for i := range granted {
-		if r := &granted[i]; r.Capabilities != policy.Deny && !limitsRouteWithoutGrant(r) {
-			r.Capabilities = used[i] | r.Capabilities&policy.List // list is decided below
+	all := slices.Concat(p.Rules, others)
+	own := all[:len(p.Rules)]
+	for i := range own {
+		if !limitsRouteWithoutGrant(&own[i]) {
+			own[i].Capabilities &= used[i] | policy.Deny
 		}
 	}
-	all := slices.Concat(granted, others)
-	for i, r := range granted {
-		var below policy.Capability // of the rules that r hides or restricts
-		for j := range all {
-			if j != i && mayHide(&r, &all[j]) {
-				below |= all[j].Capabilities &^ policy.Deny
+	// A list passes over the rules that lack the capability, and would get the sudo or the wrapping of another.
+	for changed := true; changed; {
+		changed = false
+		for i := range own {
+			if lost := p.Rules[i].Capabilities &^ own[i].Capabilities; lost&hiddenGrants(all, i)&policy.List != 0 {
+				own[i].Capabilities, changed = own[i].Capabilities|policy.List, true
 			}
 		}
-		// A list passes over the rules that lack the capability, and would get the sudo or the wrapping of another.
-		if below&policy.List == 0 && !limitsRouteWithoutGrant(&r) {
-			r.Capabilities &= used[i] | policy.Deny
-		}
+	}
+	for i, r := range own {
 		switch {
 		case r.IsTemplate() && !p.TemplatesActive() && r.Capabilities != policy.Deny: // a write would activate it
-		case r.Capabilities != 0 || below != 0:
+		case r.Capabilities != 0 || hiddenGrants(all, i) != 0:
 			rules = append(rules, r)
 		}
 	}
 	return rules
+}
+
+// hiddenGrants returns the capabilities of the rules that rule i may hide or restrict.
+func hiddenGrants(rules []policy.Rule, i int) (grants policy.Capability) {
+	for j := range rules {
+		if more := rules[j].Capabilities &^ (grants | policy.Deny); j != i && more != 0 && mayHide(&rules[i], &rules[j]) {
+			grants |= more
+		}
+	}
+	return grants
 }
 
 func isConditional(r *policy.Rule) bool {

@@ -27,6 +27,7 @@ func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
 	s.Configure(apitest.AllEngines, func(c *httpapi.Config) { c.Audit = s.Trail })
 	s.Enable("f", s.File)
 	s.Enable("g", s.File)
+	s.RaiseClusterVersion()
 	s.Post(root, "sys/mounts/kv", obj{"type": "kv"}).Want(204)
 	s.CreateBob("people")
 	s.Put(root, "sys/policies/acl/team", obj{"policy": teamPolicy})
