@@ -43,7 +43,13 @@ var plantedBugs = []plantedBug{
 		{"httpapi/quotaapi/rate_limit_holder.go", "found.id != found.own && !f.node", "PLANTED || found.id != found.own && !f.node"},
 	}},
 	{"agent-changes-password", "a limited token sets its owner's password, and logs in without limits", "changes the password", []edit{
-		{"httpapi/request/own_credentials.go", "case c.FromLogin() ||", "case PLANTED || c.FromLogin() ||"},
+		{"httpapi/request/own_credentials.go", "case isLogin(c), !hasOwner(c):", "case PLANTED, isLogin(c), !hasOwner(c):"},
+	}},
+	{"agent-certificate-logs-in", "the certificate of a limited token logs in", "log in with an issued certificate", []edit{
+		{"engine/cert/login.go", ".BarsLogin() {", ".BarsLogin() && !PLANTED {"},
+	}},
+	{"revoked-certificate-logs-in", "a login ignores Grove's own revocations", "log in with an issued certificate", []edit{
+		{"httpapi/internal/enginecall/client_certificate.go", "return c.RevokedAt != 0", "return c.RevokedAt != 0 && !PLANTED"},
 	}},
 	{"restore-undoes-offboarding", "a restore revives offboarded tokens, and entities that were disabled and deleted", "restores the backup", []edit{
 		{"fsm/internal/core/entities_and_groups.go", "if a.Meta.Supports(CreatorVersion) {", "if !PLANTED && a.Meta.Supports(CreatorVersion) {"},

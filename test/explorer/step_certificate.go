@@ -48,6 +48,7 @@ var certificateRoutes = []certificateRoute{
 func (f *fixture) setUpAuthorities(s *apitest.Server) {
 	write(s, "sys/mounts/pki", object{"type": "pki", "config": object{"max_lease_ttl": proofLifetime.String()}})
 	f.rootSerial = write(s, "pki/root/generate/internal", rootFields).Text("data.serial_number")
+	f.trustOwnAuthority(s)
 	write(s, "pki/config/issuers", object{"default_follows_latest_issuer": true})
 	write(s, "sys/mounts/ssh", object{"type": "ssh"})
 	write(s, "ssh/issuers/import", sshIssuerFields)
@@ -86,7 +87,8 @@ type certificate struct {
 	// mayBeRevoked is set once the server has lacked the holder, which can be earlier than in the model,
 	// or a restore has undone a renewal.
 	mayBeRevoked bool
-	ocsp         call // the zero value for SSH
+	ocsp         call               // the zero value for SSH
+	client       *clientCertificate // nil for SSH
 }
 
 func certificateStep(g *generator) step {
@@ -102,14 +104,14 @@ func certificateStep(g *generator) step {
 			name: route.name, by: by, call: post(path, w.certificateRequests[route.needs]), access: access{needs: route.needs},
 			// Nothing could revoke the certificate of a batch token, and a last use leaves no token.
 			forbidden: func() reason { return refuseIf(holder != nil && (holder.batch || holder.uses == 1), beyondLimits) },
-			effect:    func(envelope) *key { w.addCertificate(route.mount, holder); return nil },
+			effect:    func(envelope) *key { w.addCertificate(route.mount, by.token, holder); return nil },
 		}, d)
 	})
 }
 
 // addCertificate records the new certificate of a mount. It asks the mount, because the response may
 // be wrapped. That also finds a certificate that a refused or a repeated request has stored.
-func (w *world) addCertificate(mount string, holder *token) {
+func (w *world) addCertificate(mount string, requester, holder *token) {
 	serials := w.mustAdminister(call{method: "LIST", path: mount + "/certs"}).envelope().Data.Keys
 	if serials = slices.DeleteFunc(serials, func(s string) bool { return w.serials[s] }); len(serials) != 1 {
 		w.fail("a request does not store exactly one certificate", "%s has the new serials %q", mount, serials)
@@ -118,6 +120,7 @@ func (w *world) addCertificate(mount string, holder *token) {
 	c := &certificate{name: fmt.Sprint("c", w.stepNumber), mount: mount, serial: serials[0], holder: holder}
 	c.end = w.endOfCertificate(c.serial)
 	if mount == "pki" {
+		c.client = w.newClientCertificate(c.serial, requester)
 		question, err := ocsp.CreateRequest(w.readX509(c.serial), w.readX509("ca"), nil)
 		w.node.check(err)
 		c.ocsp = call{path: "pki/ocsp", body: string(question)}.with("Content-Type", "application/ocsp-request")
@@ -191,6 +194,7 @@ func (w *world) checkCertificates() {
 		if c.mount == "pki" {
 			answer, err := ocsp.ParseResponse(w.mustAdminister(c.ocsp).body, nil)
 			w.judgeStatus("OCSP", c, err == nil && answer.Status == ocsp.Good)
+			w.checkCertificateLogin(c)
 		}
 	}
 }

@@ -13,39 +13,22 @@ func (*Engine) RevocationKey(ca engine.CertificateRef) string {
 	return revokedPrefix + idOfDigest(ca.Digest)
 }
 
-// RevokesChain reports whether the mount has revoked an issuer in the chain of a login, or knows of a
-// revoked CA above its end. Any mount can import a public certificate, so a mount speaks only for the
-// certificates that it has signed or whose keys it has.
-func (e *Engine) RevokesChain(rq *engine.Request, chain []engine.CertificateRef) bool {
-	for n, ref := range chain {
-		_, marked := rq.Storage.Peek(e.RevocationKey(ref))
-		signer, isLast := storedSigner(rq, ref), n == len(chain)-1
-		if !marked && (signer == "" || !isLast) {
-			continue
-		}
-		a, err := e.authority(rq)
-		if err != nil {
-			return true
-		}
-		hasKey := func(i *issuer) bool { return i.key != nil && i.revocationEntry() == e.RevocationKey(ref) }
-		if marked && (signer != "" || slices.ContainsFunc(a.Issuers, hasKey)) ||
-			isLast && e.revokedAncestor(rq, a, a.issuerFor(signer), nil) != nil {
-			return true
-		}
-	}
-	return false
+// HasKeyOf reports whether a CA is an issuer of the mount with a key.
+func (e *Engine) HasKeyOf(rq *engine.Request, ca engine.CertificateRef) bool {
+	a, err := e.authority(rq)
+	return err == nil && slices.ContainsFunc(a.Issuers, func(i *issuer) bool {
+		return i.key != nil && sha256.Sum256(i.cert.RawTBSCertificate) == ca.Digest
+	})
 }
 
-// storedSigner returns the signer of a certificate that the mount stores, or "".
-func storedSigner(rq *engine.Request, ref engine.CertificateRef) signerID {
-	stored, found := rq.Certificates.Find(engine.Serial(ref.Serial))
-	if !found {
-		return ""
+// IssuerNamed returns the CA for an engine.Certificate.Issuer, if the mount still has it.
+func (e *Engine) IssuerNamed(rq *engine.Request, signer string) (ca engine.CertificateRef, found bool) {
+	if a, err := e.authority(rq); err == nil {
+		if i := a.issuerFor(signerID(signer)); i != nil {
+			return engine.CertificateRefs([]*x509.Certificate{i.cert})[0], true
+		}
 	}
-	if c, err := x509.ParseCertificate(stored.Bytes); err != nil || sha256.Sum256(c.RawTBSCertificate) != ref.Digest {
-		return ""
-	}
-	return signerID(stored.Issuer)
+	return ca, false
 }
 
 func barsLogin(rq *engine.Request, asOwner bool) bool {

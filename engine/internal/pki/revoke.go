@@ -67,11 +67,6 @@ func (a *authority) signedCertificate(rq *engine.Request) (*x509.Certificate, si
 	if i == nil {
 		return nil, "", engine.Invalid("no issuer of this mount has signed the certificate")
 	}
-	// Otherwise any mount could import a public CA, and stop the logins of that CA's certificates.
-	if _, stored := rq.Certificates.Find(engine.SerialOf(c.SerialNumber)); i.key == nil && !stored {
-		return nil, "", engine.Invalid("this mount lacks the key of the certificate's issuer, so it cannot publish " +
-			"its status: import that key first, or use the mount that has it")
-	}
 	return c, i.signer, nil
 }
 

@@ -1,8 +1,10 @@
 package enginecall
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
+	"path"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
@@ -12,25 +14,63 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// StoredCertificates returns what the mounts of the local replica store of a chain, in its order. A
-// disabled mount keeps its revoked certificates.
-func StoredCertificates(rq *request.Context, chain []engine.CertificateRef) (stored []fsm.Certificate) {
-	for _, ref := range chain {
-		var found []fsm.Certificate
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			for uuid := range new(m.Certificates().View()).Mounts {
-				if c, ok := m.Certificates().Find(uuid, string(ref.Serial), rq.Node.LocalInstant()); ok {
-					found = append(found, c)
-				}
-			}
-		})
-		for _, c := range found {
-			if hasDigest(c.Bytes, ref.Digest) {
-				stored = append(stored, c)
+// certificateAuthority is an engine whose certificates can log in.
+type certificateAuthority interface {
+	// RevocationKey returns the storage key that marks a CA as revoked.
+	RevocationKey(ca engine.CertificateRef) string
+	HasKeyOf(rq *engine.Request, ca engine.CertificateRef) bool
+	IssuerNamed(rq *engine.Request, issuer string) (ca engine.CertificateRef, found bool)
+}
+
+// authorityMount is an enabled mount of a certificateAuthority.
+type authorityMount struct {
+	certificateAuthority
+	call *engine.Request
+}
+
+// chainReader looks the certificates of a client up in all mounts of the local replica. Any mount can
+// import a public certificate and revoke it, so a mount speaks only for what it has signed or could sign.
+type chainReader struct {
+	rq     *request.Context
+	mounts map[string]authorityMount // by UUID
+}
+
+func newChainReader(rq *request.Context) chainReader {
+	r := chainReader{rq, map[string]authorityMount{}}
+	var mounts ordered.Tree[mount.Mount]
+	rq.Node.Store.View(func(m *fsm.Machine) { mounts = ordered.Tree[mount.Mount](m.MountTable().ByPath()) })
+	for _, mt := range ordered.All(mounts) {
+		if t := rq.Node.Engines.Of(&mt); t != nil {
+			if e, ok := t.Engine.(certificateAuthority); ok {
+				r.mounts[mt.UUID] = authorityMount{e, ReadMount(rq, new(mt))}
 			}
 		}
 	}
+	return r
+}
+
+// StoredCertificates returns what the mounts of the local replica store of a chain, in its order. A
+// disabled mount keeps its revoked certificates.
+func StoredCertificates(rq *request.Context, chain []engine.CertificateRef) (stored []fsm.Certificate) {
+	if len(chain) == 0 {
+		return nil
+	}
+	r := newChainReader(rq)
+	for _, ref := range chain {
+		stored = append(stored, r.findRows(ref)...)
+	}
 	return stored
+}
+
+func (r chainReader) findRows(ref engine.CertificateRef) (rows []fsm.Certificate) {
+	r.rq.Node.Store.View(func(m *fsm.Machine) {
+		for uuid := range new(m.Certificates().View()).Mounts {
+			if c, ok := m.Certificates().Find(uuid, string(ref.Serial), r.rq.Node.LocalInstant()); ok {
+				rows = append(rows, c)
+			}
+		}
+	})
+	return slices.DeleteFunc(rows, func(c fsm.Certificate) bool { return !hasDigest(c.Bytes, ref.Digest) || r.isForeign(&c) })
 }
 
 // hasDigest also accepts the digest of the whole certificate; see chainOfLogin.
@@ -39,31 +79,60 @@ func hasDigest(der []byte, digest [sha256.Size]byte) bool {
 	return err == nil && (sha256.Sum256(c.RawTBSCertificate) == digest || sha256.Sum256(der) == digest)
 }
 
-// issuerRevoker is an engine that records the revocations of its issuers in its storage.
-type issuerRevoker interface {
-	// RevocationKey returns the storage key that marks a CA as revoked.
-	RevocationKey(engine.CertificateRef) string
-	// RevokesChain reports whether the mount knows of a revoked CA in a chain or above it.
-	RevokesChain(rq *engine.Request, chain []engine.CertificateRef) bool
+// storingRoutes are the last segments of the routes that store a certificate without signing it.
+var storingRoutes = []string{"import", "revoke", "revoke-with-key"}
+
+// isForeign reports whether a client has sent a certificate to a mount that lacks the key of its issuer.
+func (r chainReader) isForeign(c *fsm.Certificate) bool {
+	mt, enabled := r.mounts[c.Mount]
+	if !enabled || c.Role != "" || !slices.Contains(storingRoutes, path.Base(c.Path)) {
+		return false
+	}
+	ca, found := mt.IssuerNamed(mt.call, c.Issuer)
+	return !found || !mt.HasKeyOf(mt.call, ca)
 }
 
-// ChainRevoked implements engine.Request.ChainRevoked.
+// maxChain bounds the search among CAs that have signed each other.
+const maxChain = 16
+
+// ChainRevoked implements engine.Request.ChainRevoked. A chain ends at the certificate that the login
+// method trusts, so the search continues with the issuers of that one.
 func ChainRevoked(rq *request.Context, chain []engine.CertificateRef) bool {
 	if len(chain) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(StoredCertificates(rq, chain), func(c fsm.Certificate) bool { return c.RevokedAt != 0 }) ||
-		hasRevokedIssuer(rq, chain) || hasIssuerRevokedByDisabledMount(rq, chain)
+	r := newChainReader(rq)
+	for i := 0; i < len(chain); i++ {
+		rows := r.findRows(chain[i])
+		if slices.ContainsFunc(rows, func(c fsm.Certificate) bool { return c.RevokedAt != 0 }) ||
+			r.isRevokedIssuer(chain[i], rows) {
+			return true
+		}
+		if i == len(chain)-1 && i < maxChain && len(rows) > 0 {
+			if ca, found := r.issuerOf(&rows[0]); found {
+				chain = append(slices.Clip(chain), ca)
+			}
+		}
+	}
+	return hasIssuerRevokedByDisabledMount(rq, chain)
 }
 
-func hasRevokedIssuer(rq *request.Context, chain []engine.CertificateRef) bool {
-	var mounts ordered.Tree[mount.Mount]
-	rq.Node.Store.View(func(m *fsm.Machine) { mounts = ordered.Tree[mount.Mount](m.MountTable().ByPath()) })
-	for _, mt := range ordered.All(mounts) {
-		if t := rq.Node.Engines.Of(&mt); t != nil {
-			if e, ok := t.Engine.(issuerRevoker); ok && e.RevokesChain(ReadMount(rq, new(mt)), chain) {
-				return true
-			}
+// issuerOf finds no issuer for a root.
+func (r chainReader) issuerOf(row *fsm.Certificate) (ca engine.CertificateRef, found bool) {
+	mt, enabled := r.mounts[row.Mount]
+	if c, err := x509.ParseCertificate(row.Bytes); !enabled || err != nil || bytes.Equal(c.RawIssuer, c.RawSubject) {
+		return ca, false
+	}
+	return mt.IssuerNamed(mt.call, row.Issuer)
+}
+
+// isRevokedIssuer finds the revocations that are on no CRL: those of a root, and of a CA whose parent is
+// elsewhere. rows are those of the CA.
+func (r chainReader) isRevokedIssuer(ca engine.CertificateRef, rows []fsm.Certificate) bool {
+	for uuid, mt := range r.mounts { // order: any one decides
+		hasSigned := slices.ContainsFunc(rows, func(c fsm.Certificate) bool { return c.Mount == uuid })
+		if _, marked := mt.call.Storage.Peek(mt.RevocationKey(ca)); marked && (hasSigned || mt.HasKeyOf(mt.call, ca)) {
+			return true
 		}
 	}
 	return false
@@ -72,7 +141,7 @@ func hasRevokedIssuer(rq *request.Context, chain []engine.CertificateRef) bool {
 func hasIssuerRevokedByDisabledMount(rq *request.Context, chain []engine.CertificateRef) bool {
 	var keys []string
 	for _, t := range rq.Node.Engines.Secrets { // order: fills a set
-		if e, ok := t.Engine.(issuerRevoker); ok {
+		if e, ok := t.Engine.(certificateAuthority); ok {
 			for _, ref := range chain {
 				keys = append(keys, e.RevocationKey(ref))
 			}
