@@ -115,7 +115,7 @@ func New(cfg Config) (http.Handler, error) {
 	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	node.MaskTokens = maskTokens
-	node.LintRoutes = request.DescribeRoutes(routes)
+	node.LintRoutes = request.DescribeRoutes(slices.Concat(routes, combinedapi.Routes()))
 	ro.register(routes, cluster.Metrics)
 	if cfg.Audit != nil {
 		cfg.Audit.MaskStoredTokens(ro.maskStoredToken)

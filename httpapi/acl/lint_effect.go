@@ -71,8 +71,8 @@ func (l *linter) review(policyName string, rule *policy.Rule) (warnings []string
 	}
 	r := newLintedRule(policyName, rule)
 	problems := l.parameterProblems(r)
-	if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.priorityProblem(r), l.twinProblem(r),
-		l.missingRouteProblem(r), l.issuerProblem(r), l.optionalSegmentProblem(r)); why != "" {
+	if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.priorityProblem(r), l.routeProblem(r),
+		l.partialRootProblem(r)); why != "" {
 		problems = []string{why}
 	}
 	for _, why := range problems {

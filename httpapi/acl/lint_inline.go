@@ -47,7 +47,7 @@ func ReviewInline(api API, set token.RuleSet, paths ...string) (warnings []strin
 		if len(paths) > 0 && !slices.ContainsFunc(paths, matches) || r.denies() && deniesSecrets(api, r, p.Rules) {
 			continue
 		}
-		if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.twinProblem(r), l.missingRouteProblem(r)); why != "" {
+		if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.routeProblem(r)); why != "" {
 			warnings = append(warnings, fmt.Sprintf("the inline rule for %q %s", r.written, why))
 		}
 	}

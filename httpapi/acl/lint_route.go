@@ -1,10 +1,17 @@
 package acl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 )
+
+// routeProblem reports a deny that misses its operation, or one of the paths to it.
+func (l *linter) routeProblem(r *lintedRule) string {
+	return cmp.Or(l.twinProblem(r), l.missingRouteProblem(r), l.issuerProblem(r), l.optionalSegmentProblem(r),
+		l.engineTwinProblem(r), ceremonyProblem(r))
+}
 
 // twinRoute is an operation with two paths. A rule for one of them does not hold for the other.
 type twinRoute struct{ start, otherStart, rest string }
@@ -19,6 +26,8 @@ var twinRoutes = []twinRoute{
 	{"sys/leases/renew", "sys/renew", "/*"}, {"sys/renew", "sys/leases/renew", "/*"},
 	{"sys/auth/", "sys/mounts/auth/", "+/tune"},
 	{"sys/grove/switches/delegation", "sys/grove/delegation", ""},
+	{"sys/rotate/root/", "sys/rotate/recovery/", "+"}, {"sys/rotate/recovery/", "sys/rotate/root/", "+"},
+	{"sys/tools/hash", "sys/tools/hash/sha2-256", ""}, {"sys/tools/random", "sys/tools/random/32", ""},
 }
 
 // twinProblem reports a deny that leaves a second path of the same operation open.
@@ -35,6 +44,67 @@ func (l *linter) twinProblem(r *lintedRule) string {
 		if m := l.decidingRule(other); m.grants() && !parseShape(other).within(r.shape) {
 			return fmt.Sprintf("leaves %q open, which does the same: deny that path too", shorten(other))
 		}
+	}
+	return ""
+}
+
+// engineTwins lists the paths below a mount that give the same result. rest follows each of the starts.
+var engineTwins = []struct {
+	rest   string
+	starts []string
+}{
+	{"+", []string{"issue/", "sign/", "issuer/default/issue/", "issuer/default/sign/"}},
+	{"+", []string{"sign-verbatim/", "issuer/default/sign-verbatim/"}},
+	{"", []string{"sign-verbatim", "issuer/default/sign-verbatim", "sign-verbatim/" + someText}},
+	{"sign-intermediate", []string{"root/", "issuer/default/"}},
+	{"sign-self-issued", []string{"root/", "issuer/default/"}},
+	{"+", []string{"root/generate/", "root/rotate/", "issuers/generate/root/"}},
+	{"+", []string{"intermediate/generate/", "issuers/generate/intermediate/"}},
+	{"", []string{"config/ca", "issuers/import", "issuers/import/bundle"}},
+	{"", []string{"intermediate/set-signed", "issuers/import/cert"}},
+	{"", []string{"config/issuers", "root/replace"}},
+	{"+", []string{"export/encryption-key/", "backup/", "byok-export/" + someText + "/"}},
+	{"+", []string{"export/signing-key/", "backup/", "byok-export/" + someText + "/"}},
+	{"", []string{"restore", "restore/" + someText}},
+}
+
+// engineTwinProblem is twinProblem for the mount of an engine that serves both paths.
+func (l *linter) engineTwinProblem(r *lintedRule) string {
+	if !r.denies() || l.api == nil {
+		return ""
+	}
+	mount := l.api.MountOf(r.literalStart())
+	if mount.Routes == nil || mount.KVVersion != 0 {
+		return ""
+	}
+	serves := func(s shape) bool { return len(l.matchingRoutes(s, mount.Path, mount.Routes)) > 0 }
+	for _, twins := range engineTwins {
+		for _, start := range twins.starts {
+			denied, overlaps := r.intersect(parseShape(mount.Path + start + twins.rest))
+			if !overlaps || !serves(denied) {
+				continue
+			}
+			for _, otherStart := range twins.starts {
+				other := mount.Path + otherStart + strings.TrimPrefix(denied.example(), mount.Path+start)
+				if s := parseShape(other); !s.within(r.shape) && l.decidingRule(other).grants() && serves(s) {
+					return fmt.Sprintf("leaves %q open, which does the same: deny that path too",
+						shorten(strings.Replace(other, "/issuer/default/", "/issuer/+/", 1)))
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// ceremonyProblem reports a deny of a route for unseal keys whose twin asks no policy.
+func ceremonyProblem(r *lintedRule) string {
+	const problem = "does not cover %q, which does the same without a token: only the listener option %s closes that"
+	switch {
+	case !r.denies():
+	case strings.HasPrefix(r.Path, "sys/generate-root-token/"):
+		return fmt.Sprintf(problem, "sys/generate-root/*", "disable_unauthed_generate_root_endpoints")
+	case strings.HasPrefix(r.Path, "sys/rotate/root/"), strings.HasPrefix(r.Path, "sys/rotate/recovery/"):
+		return fmt.Sprintf(problem, "sys/rekey/*", "disable_unauthed_rekey_endpoints")
 	}
 	return ""
 }

@@ -129,6 +129,9 @@ func putPolicy(rq *request.Context, text string) (*wire.Response, error) {
 	grantSnapshotRead(rq, &p)
 	old, _ := findPolicy(rq) // a missing policy has no templates
 	_, err = rq.Propose(&fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p})
+	if advice := acl.RootAdvice(&p); err == nil && advice != "" {
+		rq.Advise("%s", advice)
+	}
 	if err == nil && old.HasInactiveTemplates() && p.Templates != nil {
 		rq.Advise("The templates of policy %s matched nothing until now, and apply from now on",
 			request.QuoteName(name))

@@ -1,0 +1,95 @@
+package acl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/policy"
+)
+
+// rootGrant describes the routes with which a writer can obtain all other rights.
+type rootGrant struct {
+	patterns []string
+	reason   string
+	sudo     bool   // the rule must have it
+	start    string // of the rule's path, if a wider pattern does not grant the route
+	// assigns says that the writer names policies, which a constraint on parameters can limit.
+	assigns bool
+}
+
+var rootGrants = []rootGrant{
+	{patterns: []string{"sys/policies/acl/*", "sys/policy/*"}, reason: "a policy of any name can grant every path"},
+	{
+		patterns: []string{
+			"auth/token/roles/+", "auth/+/role/+", "auth/+/users/+", "auth/+/groups/+", "auth/+/certs/+", "auth/+/map/+/+",
+			"auth/+/role/+/policies", "auth/+/users/+/policies",
+		},
+		reason: "a role or an account of any name can have every policy", assigns: true,
+	},
+	{
+		patterns: []string{
+			"identity/entity", "identity/entity/+/+", "identity/entity-alias*",
+			"identity/group", "identity/group/+/+", "identity/group-alias*",
+		},
+		reason: "an entity, a group or an alias can lead to every policy", assigns: true,
+	},
+	{
+		patterns: []string{"auth/token/create", "auth/token/create-orphan"},
+		reason:   "a creator with sudo can choose the policies of its tokens", sudo: true, assigns: true,
+	},
+	{patterns: []string{"sys/auth/+"}, reason: "its holder can enable a login method that it controls", sudo: true},
+	{
+		patterns: []string{"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"},
+		reason:   "its holder can replace the whole state", sudo: true,
+	},
+	{
+		patterns: []string{"sys/grove/undo/+"}, start: "sys/grove/undo/",
+		reason: "an undo brings revoked tokens and deleted policies back", sudo: true,
+	},
+}
+
+// rootReason returns why r can amount to root, or "". partial reports that r selects objects by the start
+// of their names, so that it looks like a safe delegation.
+func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
+	area, _, _ := strings.Cut(r.Path, "/")
+	if r.denies() || r.Capabilities&(policy.Create|policy.Update) == 0 ||
+		!slices.Contains([]string{"sys", "auth", "identity", "+"}, area) { // the author of "*" means root
+		return "", false
+	}
+	for _, g := range rootGrants {
+		if g.sudo && r.Capabilities&policy.Sudo == 0 || g.assigns && r.restrictsParameters() ||
+			!strings.HasPrefix(r.Path, g.start) {
+			continue
+		}
+		for _, pattern := range g.patterns {
+			route := parseShape(pattern)
+			if common, ok := r.intersect(route); ok && l.decidingRule(common.example()).grants() {
+				last := len(route.segments) - 1
+				namesObject := route.segments[last] == "+" || route.segments[last] == ""
+				return g.reason, namesObject && r.glob && len(r.segments) > last && r.segments[last] != ""
+			}
+		}
+	}
+	return "", false
+}
+
+// partialRootProblem reports a grant that the start of a name does not confine.
+func (l *linter) partialRootProblem(r *lintedRule) string {
+	if reason, partial := l.rootReason(r); partial {
+		return "can amount to root, because " + reason
+	}
+	return ""
+}
+
+// RootAdvice names, in ASCII, the first grant that can amount to root and that Review does not report, or
+// returns "". Such a grant is usually meant, so it should not change the status of a response.
+func RootAdvice(p *policy.Policy) string {
+	l := &linter{policies: []policy.Policy{*p}}
+	for _, r := range l.allRules() {
+		if reason, partial := l.rootReason(r); reason != "" && !partial {
+			return fmt.Sprintf("The rule for %+.64q can amount to root, because %s", r.written, reason)
+		}
+	}
+	return ""
+}
