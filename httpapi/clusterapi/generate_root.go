@@ -36,19 +36,21 @@ const (
 // access to this node's disk, to which the node writes a random one-time key.
 //
 // As in Vault, starting and canceling an attempt needs no token. Only one attempt exists at a time,
-// which bounds memory and disk use.
+// which bounds memory and disk use. A listener that closes these routes still serves the operator with
+// the disk, who has no token. Its requests without a token cannot read, cancel or delay any other attempt.
 type RootGeneration struct {
 	KeyFile string // receives the key; "" disables root generation
 	// SealKey, if set, encrypts the content of KeyFile, so that reading the disk does not suffice.
 	SealKey func([]byte) ([]byte, error)
 
-	mu          sync.Mutex
-	nonce       string // identifies the current attempt; "" if there is none
-	key         string
-	otp         string    // one-time pad that encodes the token
-	keyEnd, end time.Time // of key, and of the attempt
-	proof       keyProof
-	ttl         time.Duration // the shortest that a step has named; 0 if none has
+	mu            sync.Mutex
+	nonce         string // identifies the current attempt; "" if there is none
+	key           string
+	otp           string    // one-time pad that encodes the token
+	keyEnd, end   time.Time // of key, and of the attempt
+	proof         keyProof
+	atClosedRoute bool          // the attempt has started there
+	ttl           time.Duration // the shortest that a step has named; 0 if none has
 }
 
 // rootGrant describes the token of a completed attempt.
@@ -81,8 +83,29 @@ var (
 func (a *API) readRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.expire(rq.Node.Now())
+	if err := g.admit(rq); err != nil {
+		return nil, err
+	}
 	return &wire.Response{PlainBody: g.status(a.provableKeys(rq))}, nil
+}
+
+var errRootRoutesClosed = errDisabled("disable_unauthed_generate_root_endpoints", "sys/generate-root-token")
+
+// isAtClosedRoute reports whether a request uses a route without a token, although its listener closes those.
+func isAtClosedRoute(rq *request.Context) bool {
+	return request.ListenerOf(rq.Ctx).NoRootByKeys && strings.HasPrefix(rq.Path, "sys/generate-root/")
+}
+
+// admit ends an attempt that takes too long, and refuses a request that must not touch the present one.
+// g.mu is held.
+func (g *RootGeneration) admit(rq *request.Context) error {
+	if rq.Node.Now().After(g.end) {
+		g.cancel()
+	}
+	if g.nonce != "" && !g.atClosedRoute && isAtClosedRoute(rq) {
+		return errRootRoutesClosed
+	}
+	return nil
 }
 
 // status describes the attempt. g.mu is held.
@@ -115,7 +138,7 @@ func (a *API) startRootGeneration(rq *request.Context, g *RootGeneration) (*wire
 		return nil, apierror.BadRequest("OTP string is wrong length: it has %d bytes, want %d",
 			len(otp), token.IDLength)
 	}
-	status, err := g.start(otp, ttl, &m, rq.Node.Now(), a.provableKeys(rq))
+	status, err := g.start(rq, otp, ttl, &m, a.provableKeys(rq))
 	if err != nil {
 		return nil, err
 	}
@@ -136,6 +159,9 @@ func parseRootTTL(rq *request.Context) (time.Duration, error) {
 func (a *API) cancelRootGeneration(rq *request.Context, g *RootGeneration) (*wire.Response, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if err := g.admit(rq); err != nil {
+		return nil, err
+	}
 	g.cancel()
 	return nil, nil
 }
@@ -152,10 +178,10 @@ func (a *API) updateRootGeneration(rq *request.Context, g *RootGeneration) (*wir
 	}
 	key, keys := strings.TrimSpace(rq.Fields.Text("key")), a.provableKeys(rq)
 	share, isShare := a.asUnsealKey(key, keys)
-	if isShare && rq.Caller.Hash.IsZero() && request.ListenerOf(rq.Ctx).NoRootByKeys {
-		return nil, errDisabled("disable_unauthed_generate_root_endpoints", "sys/generate-root-token")
+	if isShare && isAtClosedRoute(rq) {
+		return nil, errRootRoutesClosed
 	}
-	out, grant, err := g.submit(rq.Fields.Text("nonce"), key, share, keys, ttl, rq.Node.Now())
+	out, grant, err := g.submit(rq, key, share, keys, ttl)
 	if err != nil || !out.Complete {
 		return &wire.Response{PlainBody: out}, err
 	}
@@ -248,7 +274,7 @@ func isEmergency(rq *request.Context) bool {
 
 // start begins an attempt.
 func (g *RootGeneration) start(
-	otp string, ttl time.Duration, m *tokencrypto.Random, now time.Time, keys fsm.UnsealKeySet,
+	rq *request.Context, otp string, ttl time.Duration, m *tokencrypto.Random, keys fsm.UnsealKeySet,
 ) (rootStatus, error) {
 	var key [32]byte
 	m.Fill(key[:])
@@ -258,13 +284,21 @@ func (g *RootGeneration) start(
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.expire(now); g.nonce != "" {
+	if err := g.admit(rq); err != nil {
+		return rootStatus{}, err
+	}
+	if g.atClosedRoute && !isAtClosedRoute(rq) {
+		g.cancel()
+	}
+	if g.nonce != "" {
 		return rootStatus{}, apierror.BadRequest("root generation already in progress")
 	}
 	text := hex.EncodeToString(key[:])
 	if err := g.writeKey([]byte(text + "\n")); err != nil {
 		return rootStatus{}, fmt.Errorf("writing the key of a root generation: %w", err)
 	}
+	now := rq.Node.Now()
+	g.atClosedRoute = isAtClosedRoute(rq)
 	g.nonce, g.key, g.otp, g.ttl, g.keyEnd = nonce, text, otp, ttl, now.Add(rootGenerationLife)
 	if g.end = g.keyEnd; !keys.IsZero() {
 		g.end = now.Add(ceremonyLife)
@@ -285,11 +319,14 @@ func (g *RootGeneration) writeKey(content []byte) (err error) {
 // one ends the attempt, and returns its grant. A wrong key does not change the attempt, because any
 // client could send one.
 func (g *RootGeneration) submit(
-	nonce, key string, share fsm.ShareFingerprint, keys fsm.UnsealKeySet, ttl time.Duration, now time.Time,
+	rq *request.Context, key string, share fsm.ShareFingerprint, keys fsm.UnsealKeySet, ttl time.Duration,
 ) (status rootStatus, grant rootGrant, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.expire(now)
+	if err := g.admit(rq); err != nil {
+		return status, grant, err
+	}
+	nonce, now := rq.Fields.Text("nonce"), rq.Node.Now()
 	fromDisk := subtle.ConstantTimeCompare([]byte(key), []byte(g.key)) == 1 && !now.After(g.keyEnd)
 	switch {
 	case g.nonce == "":
@@ -314,13 +351,6 @@ func (g *RootGeneration) submit(
 	status.Progress, status.Complete, grant = status.Required, true, rootGrant{g.otp, g.ttl}
 	g.cancel()
 	return status, grant, nil
-}
-
-// expire ends an attempt that takes too long. g.mu is held.
-func (g *RootGeneration) expire(now time.Time) {
-	if g.nonce != "" && now.After(g.end) {
-		g.cancel()
-	}
 }
 
 // cancel ends the current attempt, if any, and invalidates its key. g.mu is held.

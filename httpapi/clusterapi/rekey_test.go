@@ -224,6 +224,9 @@ func TestOnlyKeysOfARootTokenGenerateOne(t *testing.T) {
 	}{
 		{"sudo", s.TokenWithPolicy(sudoOnSys), 400},
 		{"a narrowed root token", narrowed, 400},
+		{"a root token with limited uses", s.Token(obj{"num_uses": 3}), 400},
+		{"the last use of a root token", s.Token(obj{"num_uses": 1}), 400},
+		{"a root token with a budget", s.Token(obj{"budget_requests": 3}), 400},
 		{"root", rootID, 200},
 	} {
 		t.Log("the keys of", c.name)
@@ -262,4 +265,28 @@ func TestListenerRefusesKeysWithoutAToken(t *testing.T) {
 			t.Errorf("%s: got %d %s, want 405", path, w.Code, w.Body)
 		}
 	}
+}
+
+func TestClosedRoutesCannotDisturbAnAttempt(t *testing.T) {
+	t.Parallel()
+	s, _ := newKeyServer(t, escrow)
+	open := s.Handler
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		open.ServeHTTP(w, r.WithContext(request.Listener{NoRekey: true, NoRootByKeys: true}.Context()))
+	})
+	// The operator with the data directory has no token, and an attempt of that kind blocks no other.
+	s.Put("", "sys/generate-root/attempt", nil).Want(200)
+	s.Delete("", "sys/generate-root/attempt").Want(204)
+	s.Put("", "sys/generate-root/attempt", nil).Want(200)
+	nonce := s.Put(rootID, "sys/generate-root-token/attempt", nil).Want(200).Text("data.nonce")
+	s.Put(rootID, "sys/generate-root-token/update", obj{"nonce": nonce, "key": "a"}).Want(200)
+	s.Put(rootID, "sys/rotate/root/init", obj{"secret_shares": 1}).Want(200)
+	for _, path := range []string{"generate-root/attempt", "rekey/init", "rekey/verify", "rekey-recovery-key/init"} {
+		for _, method := range []string{"GET", "PUT", "DELETE"} {
+			s.Call(method, "", "sys/"+path, nil).Refused(405, "disable_unauthed")
+		}
+	}
+	s.Put("", "sys/generate-root/update", obj{"nonce": "which?"}).Want(405)
+	s.Get(rootID, "sys/rotate/root/init").Is("data.started", true)
+	s.Put(rootID, "sys/generate-root-token/update", obj{"nonce": nonce, "key": "b"}).Want(200).Is("data.complete", true)
 }

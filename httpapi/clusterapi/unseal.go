@@ -270,7 +270,7 @@ func encodeKeys(keys [][]byte) (inHex, inBase64 []string) {
 }
 
 // replaceUnsealKeys generates unseal keys, which end the earlier ones. They only admit nodes, unless the
-// caller is a root token that no creator has narrowed.
+// caller is a root token without limits.
 func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	split, err := parseKeySplit(rq, "secret")
 	switch {
@@ -310,7 +310,8 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case !byRoot:
 		note = admittingKeysNote
-		rq.Warn("these keys open no snapshot and generate no root token: only a root token creates keys that do")
+		rq.Warn("these keys open no snapshot and generate no root token: only a root token creates keys that do, " +
+			"and only if it has no inline rules, number of uses or budget")
 	case description.Escrow.IsZero():
 		note = admittingKeysNote
 		rq.Warn("these keys open no snapshot, because the upgrade of the cluster is not finished: " +

@@ -226,9 +226,10 @@ func (rq *Context) RequireBarrier() error {
 	return nil
 }
 
-// CallerIsRoot reports whether the caller is a root token that no creator has narrowed.
+// CallerIsRoot reports whether the caller is a root token without inline rules, uses or a budget. The routes
+// that ask for one give keys or states with which a caller could shed such limits.
 func (rq *Context) CallerIsRoot() bool {
-	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
+	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == "" && !isConfined(&rq.Caller)
 }
 
 // AllowTime lets the request take d from now on, whatever the timeouts of the listener are.

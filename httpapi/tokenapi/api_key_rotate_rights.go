@@ -45,6 +45,9 @@ func checkTakeover(rq *request.Context, target *token.Record, anyTree bool) erro
 				"would outlive yours: create a new token and revoke this one, or use "+rotatesAny+" with sudo")
 	}
 	if reason := t.obstacle(); reason != "" {
+		if rq.Input.WrapTTL > 0 && strings.HasPrefix(reason, notAllowedAt) {
+			reason += " without wrapping"
+		}
 		return apierror.New(http.StatusForbidden,
 			"permission denied: you can rotate only a token that you could create, but "+reason)
 	}
@@ -328,12 +331,15 @@ func asObject(meta map[string]string) map[string]any {
 // decide evaluates the caller's policies for the creation of the target. usual are the policies of a
 // token whose creator names none.
 //
+// The creation counts as unwrapped. A caller that must wrap could open a wrapped rotation itself, while the
+// receiver of the first key finds its wrapping token intact.
+//
 // The record does not tell how fields such as ttl were spelled. The request that created a descendant
 // had those that are required, so their absence does not count for a descendant.
 func (t *takeover) decide(path string, fields map[string]any, usual []string) acl.Decision {
 	rq := t.rq
 	rules := rq.Node.TokenACL(&rq.Caller, 0)
-	r := acl.Request{Op: acl.Update, Path: path, Data: fields, Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL}
+	r := acl.Request{Op: acl.Update, Path: path, Data: fields}
 	settings := t.settings(fields["policies"])
 	// A creation gets the default TTL without naming it. A descendant may have named one that was cut.
 	ro, _ := findRole(rq, t.target.Role)

@@ -504,3 +504,22 @@ path "auth/token/create/key" { capabilities = ["update"] }`)
 		t.Errorf("got the issuers %q, want %q", rec.Login.Issuers, want)
 	}
 }
+
+func TestCreatorThatMustWrapCannotRotate(t *testing.T) {
+	s := newKeyServer(t)
+	s.Put(rootID, keyRole, obj{"orphan": false}).Want(204)
+	for _, bound := range []string{`min_wrapping_ttl = "1s"`, `max_wrapping_ttl = "90s"`} {
+		courier := s.TokenWithPolicy(`path "sys/grove/*" { capabilities = ["update", "sudo"] }
+			path "auth/token/create*" {
+				capabilities = ["update"]
+				` + bound + "\n}")
+		wrapped := func(path string, body obj) *apitest.Response {
+			return s.Call("POST", courier, path, body, "X-Vault-Wrap-TTL", "60")
+		}
+		for _, path := range []string{"auth/token/create", "auth/token/create/key"} {
+			accessor := wrapped(path, nil).Want(200).Text("wrap_info.wrapped_accessor")
+			wrapped("sys/grove/own/tokens/"+accessor+"/rotate", nil).Refused(403, "without wrapping")
+			wrapped("sys/grove/keys/rotate", obj{"accessor": accessor}).Refused(403, "without wrapping")
+		}
+	}
+}

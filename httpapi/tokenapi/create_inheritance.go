@@ -26,6 +26,7 @@ func (d *tokenDraft) inherit() error {
 		return nil
 	}
 	creator, known := rq.Node.ServiceProfile(&rq.Caller)
+	creator, withheld := d.withholdCustomer(creator)
 	overridden, inherited := creator.Overrides(rec.Meta), creator.Bequest(rec)
 	switch {
 	case rec.Orphan() && !known:
@@ -38,7 +39,7 @@ func (d *tokenDraft) inherit() error {
 		rq.Warn("gateways, introspection and identity tokens show the creator's metadata instead of the key %.64q: "+
 			"another value needs sudo or a token role", overridden[0])
 	}
-	if !storable || !known || inherited != nil && rec.Type == token.Batch && !rec.Orphan() {
+	if !storable || !known || inherited != nil && rec.Type == token.Batch && !rec.Orphan() && !withheld {
 		return nil
 	}
 	rec.Settled, rec.Inherited = !rec.Orphan(), inherited

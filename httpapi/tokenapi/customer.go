@@ -103,7 +103,7 @@ func (d *tokenDraft) customerOf(meta map[string]string) (token.BudgetID, error) 
 			return 0, fmt.Errorf("your token belongs to the customer %q, so its tokens need that value in the "+
 				"metadata key customer", d.ownCustomer)
 		}
-		return 0, nil
+		return 0, d.checkCustomerClaim(meta)
 	}
 	if name == "" {
 		return 0, fmt.Errorf("the role %q has a plan, so each key needs the name of its customer in the metadata: "+

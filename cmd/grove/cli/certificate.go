@@ -27,7 +27,7 @@ func newCertificateList(env *process.Env) *cobra.Command {
 	criteria.String("issuer", "", "issuer, as -format=json shows it")
 	criteria.String("role", "", "role that has issued the certificate")
 	criteria.String("accessor", "", "accessor of the token that has requested it")
-	criteria.String("owner", "", "name or ID of that token's entity")
+	criteria.String("owner", "", "name, ID or METHOD:NAME of that token's entity")
 	criteria.String("expires-within", "", "only those that expire within this time, such as 30d")
 	criteria.Bool("revoked", false, "only revoked ones; with =false, only the others")
 	criteria.Bool("tied", false, "only those that end with their token; with =false, only the others")

@@ -91,3 +91,12 @@ add-keys -customer=acme -plan=free `+old+` → refuses checks with a cost above 
 		}
 	}
 }
+
+func TestCustomerSetupCountsUses(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	runScript(t, s, "customer", "setup shop -plan=free=5 → Success")
+	s.Get(apitest.RootID, "sys/grove/gateways/shop").Is("data.charge", true)
+	s.Post(apitest.RootID, "sys/grove/gateways/shop", apitest.Obj{"charge": false}).Want(204)
+	runScript(t, s, "customer", "setup shop -plan=free=5 → grove write sys/grove/gateways/shop charge=true")
+}

@@ -175,8 +175,8 @@ func newEnforcementWrite(env *process.Env) *cobra.Command {
 		"name or ID of a TOTP method that satisfies the enforcement; repeatable")
 	fl.StringArrayVar(&f.paths, "auth-path", nil, "path of a login method, such as ldap; repeatable")
 	fl.StringArrayVar(&f.types, "auth-type", nil, "type of login methods, such as userpass; repeatable")
-	fl.StringArrayVar(&f.groups, "group", nil, "name or ID of a group, which includes its subgroups; repeatable")
-	fl.StringArrayVar(&f.entities, "entity", nil, "name or ID of an entity; repeatable")
+	fl.StringArrayVar(&f.groups, "group", nil, "name, ID or METHOD:NAME of a group, which includes its subgroups; repeatable")
+	fl.StringArrayVar(&f.entities, "entity", nil, "name, ID or METHOD:NAME of an entity; repeatable")
 	return c
 }
 

@@ -36,6 +36,14 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 			ids = append(ids, text)
 			continue
 		}
+		if strings.Contains(text, ":") { // it may be METHOD:NAME
+			id, err := s.findIdentityID(identityKind(kind), text)
+			if err != nil {
+				return nil, err
+			}
+			ids = append(ids, id)
+			continue
+		}
 		a, err := s.put("looking up the "+kind, "identity/lookup/"+kind, map[string]any{"name": text})
 		if err != nil {
 			return nil, err

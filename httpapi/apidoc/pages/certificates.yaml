@@ -15,7 +15,7 @@ routes:
       issuer: The `issuer` of a listed certificate.
       role: The name of the role.
       accessor: The accessor of the token that has requested the certificate. The token may have ended.
-      owner: The name or ID of that token's entity.
+      owner: The name or ID of that token's entity, or `METHOD:NAME` for one of its aliases.
       expires_within: (type duration) Selects the certificates that expire within this time.
       revoked: Selects only the revoked certificates, or with `false` only the others. By default, both
         are listed.

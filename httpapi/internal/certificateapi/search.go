@@ -121,7 +121,7 @@ func decodeQuery(rq *request.Context) (q fsm.CertificateQuery, err error) {
 // entity can still be named by its ID.
 func ownerIDs(rq *request.Context, nameOrID string) (ids []identity.ID, err error) {
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		if e, found := m.Identities().Find(nameOrID); found {
+		if e, found := request.FindEntity(m, nameOrID); found {
 			ids = slices.AppendSeq([]identity.ID{e.ID}, e.Merged.All)
 		}
 	})
@@ -129,7 +129,7 @@ func ownerIDs(rq *request.Context, nameOrID string) (ids []identity.ID, err erro
 		ids = append(ids, id)
 	}
 	if ids == nil {
-		return nil, apierror.BadRequest("owner %.64q: no entity has this name or ID", nameOrID)
+		return nil, apierror.BadRequest("owner %.64q: no entity has this name or ID, or this alias in the form METHOD:NAME", nameOrID)
 	}
 	return ids, nil
 }

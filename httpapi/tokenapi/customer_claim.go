@@ -1,0 +1,59 @@
+package tokenapi
+
+import (
+	"errors"
+	"maps"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/httpapi/internal/customername"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// Applications take the metadata key customer for the party that pays. A creator outside of a customer
+// therefore needs sudo or a role with a plan to give a token that customer's name.
+
+var errCustomerClaimed = errors.New("the metadata names a customer, but no plan would count this token: " +
+	"use a token role with key_plan, or a token with sudo")
+
+// noCustomer is the profile that overrides every claim of a customer.
+var noCustomer = request.Profile{Meta: map[string]string{budget.CustomerKey: ""}}
+
+// checkCustomerClaim refuses metadata that names an existing customer, under any spelling of the key or
+// the name. A creator may pass on the name that Grove vouches for in its own token.
+func (d *tokenDraft) checkCustomerClaim(meta map[string]string) error {
+	rq := d.rq
+	if rq.Auth.Decision.Sudo {
+		return nil
+	}
+	for _, key := range noCustomer.Overrides(meta) {
+		id, err := customername.ID(meta[key])
+		if err != nil || meta[key] == d.ownCustomer {
+			continue
+		}
+		var exists bool
+		rq.Node.Store.View(func(m *fsm.Machine) { _, exists = m.TokenBudgets().Account(id, 0) })
+		if creator, _ := rq.Node.ServiceProfile(&rq.Caller); exists && creator.Meta[budget.CustomerKey] != meta[key] {
+			return errCustomerClaimed
+		}
+	}
+	return nil
+}
+
+// withholdCustomer adds an empty customer to the profile of a creator without one, if the new token claims
+// one in a cluster with plans. A customer of that name may be created later.
+func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profile, withheld bool) {
+	if _, has := creator.Meta[budget.CustomerKey]; has || len(noCustomer.Overrides(d.rec.Meta)) == 0 {
+		return creator, false
+	}
+	d.rq.Node.Store.View(func(m *fsm.Machine) {
+		budgets := m.TokenBudgets()
+		withheld = len(budgets.Plans()) > 0 && budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
+	})
+	if withheld {
+		meta := maps.Clone(noCustomer.Meta)
+		maps.Copy(meta, creator.Meta)
+		creator.Meta = meta
+	}
+	return creator, withheld
+}
