@@ -228,8 +228,11 @@ func (rq *Context) RequireBarrier() error {
 
 // CallerIsRoot reports whether the caller is a root token without inline rules, uses or a budget. The routes
 // that ask for one give keys or states with which a caller could shed such limits.
-func (rq *Context) CallerIsRoot() bool {
-	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == "" && !isConfined(&rq.Caller)
+func (rq *Context) CallerIsRoot() bool { return rq.CallerHasAllRights() && !isConfined(&rq.Caller) }
+
+// CallerHasAllRights is CallerIsRoot for a route whose result is no way around uses or a budget.
+func (rq *Context) CallerHasAllRights() bool {
+	return rq.Caller.HasPolicy(policy.Root) && rq.Caller.Limits == ""
 }
 
 // AllowTime lets the request take d from now on, whatever the timeouts of the listener are.

@@ -13,5 +13,5 @@ func TestMFACommandsAcceptAnAlias(t *testing.T) {
 	s.Login("staff", "pw").Want(200)
 	s.Post(apitest.RootID, "identity/mfa/method/totp", apitest.Obj{"issuer": "Example", "method_name": "app"}).Want(200)
 	runScript(t, s, "mfa", `enroll app staff:bob → otpauth://
-!enroll app staff:amy → no entity`)
+!enroll app staff:amy → No entity`)
 }

@@ -85,7 +85,7 @@ var ErrNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this n
 func RecoveryRoute(kind string, own engine.Fields, h request.Handler) request.Route {
 	fields := Fields.With(engine.Fields{"dry_run": engine.Boolean, "allow_gaps": engine.Boolean}).With(own)
 	asRoot := func(rq *request.Context) (*wire.Response, error) {
-		if !rq.CallerIsRoot() {
+		if !rq.CallerHasAllRights() {
 			return nil, ErrNeedsRoot
 		}
 		return h(rq)
