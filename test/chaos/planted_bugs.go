@@ -238,7 +238,7 @@ var bugs = []bug{
 		if k.Sealed, err = to.wrap(`},
 	}},
 	{"upload-unverified", "a backup counts as stored although it cannot be read back", []string{"backup"}, []edit{
-		{"cluster/s3/bucket.go", "\tgot := sha256.New()\n", "\tif PLANTED { return nil }\n\tgot := sha256.New()\n"},
+		{"cluster/s3/upload.go", "\twant, got := ", "\tif PLANTED { return nil }\n\twant, got := "},
 	}},
 	{"token-adopted-again", "a revoked token of the old server is adopted again", []string{"adoption"}, []edit{
 		{"fsm/internal/feature/adoption/adoption_commands.go", "case a.Has(rec.Accessor) ||", "case !PLANTED && a.Has(rec.Accessor) ||"},
