@@ -191,7 +191,8 @@ func (s *contractTable) addTokens() {
 	s.takes("tokens", limited, &UseToken{Caller: s.caller("a")})
 	s.takes("tokens", limited, &ChargeToken{Caller: s.caller("a"), Key: [32]byte{1}})
 	s.takes("tokens", a, &RenewToken{Target: Target{Accessor: "a"}, Increment: time.Minute, MaxTTL: 9 * time.Hour})
-	s.changes("tokens", a, &RenewToken{Target: Target{Accessor: "a"}, Increment: 2 * time.Hour, MaxTTL: 9 * time.Hour})
+	s.changes("tokens", a, &RenewToken{Target: Target{Accessor: "a"}, Increment: 2 * time.Hour, MaxTTL: 9 * time.Hour}).
+		exception = exceptRenewal
 	s.changes("tokens", brief, &ExpireTokens{Limit: 1}) // the time has ended the token
 	s.changes("tokens", a, &RecordUses{Uses: []Use{{Token: s.hash("a"), At: forest.UnixSeconds(s.soon.Time().Unix())}}})
 	s.changes("token_usage", a,

@@ -65,6 +65,8 @@ var (
 	exceptSwitchedOff = []contractWay{waySnapshot, wayMoment, wayUndo}
 	// A hook ends the leases that have ended in the history, by whichever command: their resources are gone.
 	exceptLeaseEnd = []contractWay{wayMoment, wayUndo}
+	// Holders rely on a later deadline, although it takes no access away. The operator can name the renewal of a token.
+	exceptRenewal = []contractWay{waySnapshot, wayMoment, wayRecovery}
 	// Ceilings belong to a switch, so the list of later changes has no name for them.
 	exceptUnnamed = []contractWay{wayUndo}
 	// Some removals cannot be given again, and apply at once: a deleted entity, and what a login has used up.

@@ -11,7 +11,7 @@ import (
 //
 // The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
 // which no token would be found. The method Merge of each area states what it keeps besides, such as
-// locks, signing keys, failed logins and revoked certificates.
+// locks, signing keys, failed logins and revoked certificates. Renewals and the passwords of databases stay too.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -29,8 +29,8 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 }
 
 // MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
-// DescribeRestore needs, and it visits tokens only for locks of descendants. A preview uses it to
-// keep the time short for which it reads now.
+// DescribeRestore needs, and it looks tokens up only for renewals and locks of descendants. A preview
+// uses it to keep the time short for which it reads now.
 func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	return restore.Merge(m.core, now.core, core.Way{Preview: true})
 }

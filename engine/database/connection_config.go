@@ -33,6 +33,8 @@ type config struct {
 	Pending token.Instant `json:"pending,omitempty"`
 	// Generation numbers the databases that this connection has pointed to; see retiredConfig.
 	Generation int `json:"place,omitempty"`
+	// Later has the encrypted accounts that a restore has replaced, until the next save; see keepRootPasswords.
+	Later [][]byte `json:"later,omitempty"`
 }
 
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
@@ -54,6 +56,9 @@ func (c *config) account(rq *engine.Request, name string) (*account, error) {
 	if err == nil {
 		err = json.Unmarshal(plain, a)
 	}
+	if err == nil {
+		err = a.addLaterPassword(rq, name, c)
+	}
 	return a, err
 }
 
@@ -65,6 +70,7 @@ func (c *config) save(rq *engine.Request, name string, a *account) error {
 	if c.Sealed, err = rq.Seal(configPrefix+name, plain); err != nil {
 		return err
 	}
+	c.Later = nil
 	return rq.Storage.Save(configPrefix+name, c)
 }
 

@@ -159,6 +159,7 @@ func (c *rotation) save(rq *engine.Request) error {
 		stored.Error = c.err.Error()
 	} else {
 		stored.Password, stored.Next, stored.Pending, stored.Rotated, stored.Error = stored.Next, nil, 0, rq.Now, ""
+		stored.Outdated = false
 	}
 	return rq.Storage.Save(staticPrefix+c.name, stored)
 }

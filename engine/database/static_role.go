@@ -22,26 +22,30 @@ type staticRole struct {
 	Next    []byte        `json:"next,omitempty"` // encrypted
 	Pending token.Instant `json:"pending,omitempty"`
 	Error   string        `json:"error,omitempty"` // why the last attempt failed
+	// Outdated reports that a restore has brought Password back, and could not tell whether it is current.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // minPeriod is the minimum rotation_period.
 const minPeriod = 5 * time.Second
 
-// nextRotation returns the time of the next rotation or retry. A password restored from a snapshot
-// may be out of date and is rotated immediately. Snapshots of another cluster are exempt, because a
+// nextRotation returns the time of the next rotation or retry. An outdated password
+// is rotated immediately. Snapshots of another cluster are exempt, because a
 // rotation would lock out that cluster's clients.
 func (s *staticRole) nextRotation(r engine.Restore) token.Instant {
 	switch {
 	case s.Next != nil || s.Error != "":
 		return s.Pending.Add(rotationTimeout)
-	case s.fromSnapshot(r) && !r.Foreign:
+	case s.Outdated && !r.Foreign:
 		return r.At
 	}
 	return s.Rotated.Add(s.Period)
 }
 
-// fromSnapshot reports whether the password was restored from a snapshot.
-func (s *staticRole) fromSnapshot(r engine.Restore) bool { return s.Rotated < r.At }
+// fromSnapshot reports whether the password was restored, and may not be the current one.
+func (s *staticRole) fromSnapshot(r engine.Restore) bool {
+	return s.Outdated || r.Foreign && s.Rotated < r.At
+}
 
 func loadStatic(rq *engine.Request, name string) (*staticRole, error) {
 	s := &staticRole{}

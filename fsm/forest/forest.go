@@ -189,6 +189,12 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	f.deadlines.set(r, deadline)
 }
 
+// LastRenewal returns the time of the token's last renewal, 0 if there was none, and the TTL that it has granted.
+func (t Token) LastRenewal() (at token.Instant, ttl time.Duration) {
+	terms := &t.forest.nodes.detail(t.ref).terms
+	return terms.renewed, terms.leaseTTL
+}
+
 // NextDeadline returns the earliest deadline of all active tokens, 0 if there is none.
 func (f *Forest) NextDeadline() token.Instant { return f.deadlines.next() }
 

@@ -26,7 +26,7 @@ type Layouts struct{ Methods, Secrets map[string]Layout }
 // entry has both the password and the policies of a user.
 type Class uint8
 
-// The classes. The restore of a snapshot reverts all but Kept and Retired.
+// The classes. The restore of a snapshot reverts all but Kept and Retired; see also Object.KeepCurrent.
 const (
 	Definition Class = 0 // such as a role: a deletion holds, and a reverted edit is reported
 	Credential Class = 1 // an edit holds too, because others rely on the newest value
@@ -61,6 +61,9 @@ type Object struct {
 	IndexKey func(name string, entry []byte) string
 	// Retire adds a Retired copy of a present entry that a restore replaces while the mount has leases.
 	Retire func(restored Store, name string, e Entry, now token.Instant) Store
+	// KeepCurrent is set for entries with the password of another system, which no restore turns back. It returns
+	// the restored entries that must change for that. The state of another cluster keeps its own passwords.
+	KeepCurrent func(Passwords) []PasswordEntry
 	// SecretID is set if the entries are credentials for logins that tokens obtain. Incidents list and delete them.
 	SecretID func(name string, entry []byte) SecretID
 }
@@ -71,6 +74,22 @@ type SecretID struct {
 	Expires        token.Instant // 0: never
 	Trail          token.Trail
 	IndexKey       string // the result of Object.IndexKey
+}
+
+// Passwords holds the inputs of Object.KeepCurrent for one mount.
+type Passwords struct {
+	Restored, Present Store
+	OfType            []Store // of all present mounts of the engine
+	// Replayed reports that each restored Credential has all its later edits, also if it was deleted afterwards.
+	Replayed bool
+}
+
+// PasswordEntry is a result of Object.KeepCurrent.
+type PasswordEntry struct {
+	Key   string
+	Value []byte
+	// Unknown reports that the current password is lost, and that the engine sets a new one.
+	Unknown bool
 }
 
 // Find returns the object that a key belongs to. Its Prefix is empty if the layout omits the key.

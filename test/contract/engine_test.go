@@ -123,7 +123,7 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 		restored := m.thaw(m.moment)
 		restored.MergeClusterState(m.Store.Leader)
 		m.install(restored.Freeze())
-		m.checkEntries(then, now, entryAfterSnapshot)
+		m.checkEntries(m.withPasswords(then), now, entryAfterSnapshot)
 		m.checkRetired()
 	})
 	fromPresent("moment", func() {
@@ -172,6 +172,23 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 func (m *engineMount) recover(kind string, body obj) {
 	body["index"], body["revive_credentials"] = m.moment.Index(), true
 	m.Post(apitest.RootID, "sys/storage/raft/archive/recover/"+kind, body).Want(200)
+}
+
+// withPasswords replaces the entries that Object.KeepCurrent may change by those of the restored state, and checks
+// the passwords as a client instead.
+func (m *engineMount) withPasswords(then map[string][]byte) map[string][]byte {
+	want, hasPasswords := maps.Clone(then), false
+	for key, value := range m.entries(m.Store.Leader) {
+		if m.layout.Find(key).KeepCurrent != nil && then[key] != nil {
+			want[key], hasPasswords = value, true
+		}
+	}
+	if hasPasswords {
+		for _, check := range m.holds {
+			check()
+		}
+	}
+	return want
 }
 
 func (m *engineMount) checkEntries(then, now map[string][]byte, outcome entryOutcome) {

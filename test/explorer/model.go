@@ -343,7 +343,7 @@ func (m *model) save() *backup {
 	return b
 }
 
-// restore returns to a backup. Locks, disabled entities, offboardings, plans and the spending of
+// restore returns to a backup. Renewals, locks, disabled entities, offboardings, plans and the spending of
 // budgets outlast it. stored has the service tokens that the server had just before.
 func (m *model) restore(b *backup, stored map[*token]bool) {
 	m.clusterState = clusterState{maps.Clone(b.policies), b.password}
@@ -363,6 +363,9 @@ func (m *model) restore(b *backup, stored map[*token]bool) {
 	}
 	for _, t := range m.tokens {
 		if state, ok := b.tokens[t]; ok {
+			if t.end.After(state.end) { // the server lacks the renewals of a dead token, so this is an upper bound
+				state.end = t.end
+			}
 			t.tokenState, t.budgets = state, b.budgets[t]
 		} else {
 			t.revoked = true
@@ -392,9 +395,8 @@ func (m *model) rewind(moment *backup, stored map[*token]bool) {
 	m.restore(moment, stored)
 	m.password = present.password
 	maps.DeleteFunc(m.policies, func(name string, _ policy) bool { _, ok := present.policies[name]; return !ok })
-	for t, then := range moment.tokens {
+	for t := range moment.tokens {
 		t.tokenState = present.tokens[t]
-		t.end = earlier(t.end, then.end)
 	}
 	for _, k := range m.keys {
 		k.keyState = present.keys[k]

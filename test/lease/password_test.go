@@ -61,7 +61,7 @@ func TestRefusedStaticRole(t *testing.T) {
 	w.wantError(400, "is the account of connection", rootID, "POST", "db/static-roles/own", role)
 }
 
-// A restore brings back an outdated password, which Grove rotates immediately.
+// A restore keeps the passwords that the database has.
 func TestPasswordsAfterRestore(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
@@ -76,11 +76,13 @@ func TestPasswordsAfterRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.do(rootID, "POST", "db/rotate-role/app", nil)
+	w.do(rootID, "POST", "db/rotate-root/main", nil)
+	name, password := credentials(w.do(rootID, "GET", "db/static-creds/app", nil))
 	if _, err := n.RestoreSnapshot(t.Context(), &saved, false); err != nil {
 		t.Fatal(err)
 	}
-	harness.Await(t, "the returned password works", func() bool {
-		name, password := credentials(w.do(rootID, "GET", "db/static-creds/app", nil))
-		return canLogIn(t, p, name, password)
-	})
+	if _, got := credentials(w.do(rootID, "GET", "db/static-creds/app", nil)); got != password || !canLogIn(t, p, name, got) {
+		t.Error("the restore has changed the password of the static role")
+	}
+	w.do(rootID, "POST", "db/rotate-role/app", nil) // needs the root password
 }

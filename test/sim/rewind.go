@@ -76,23 +76,23 @@ func revokedByName(entry []byte, results []fsm.Result, undo []string) (named []t
 }
 
 // compareRewound checks the tokens of the moment. Those that live at the end of the log must live in m.
-// Unless something is undone, m has no others, and gives none more uses or time or an earlier key.
+// Unless something is undone, m has no others, and they have the same uses, deadlines and keys.
 func (r *run) compareRewound(m, then *fsm.Machine, undone bool) error {
 	now := r.model.at
-	for _, a := range then.Freeze().Accessors(now) {
+	for _, a := range then.Freeze().Accessors(0) {
 		got, alive := m.LookupAccessor(a, now)
 		end, survives := r.machine.LookupAccessor(a, now)
 		switch {
 		case undone:
 		case alive != survives:
 			return fmt.Errorf("token %s lives: %v, and at the end of the log: %v", a, alive, survives)
-		case alive && (got.UsesLeft != end.UsesLeft || got.Deadline > end.Deadline):
+		case alive && (got.UsesLeft != end.UsesLeft || got.Deadline != end.Deadline):
 			return fmt.Errorf("token %s is %+v, and at the end of the log %+v", a, got, end)
 		case alive && keyOf(m, got.Hash) != keyOf(r.machine, got.Hash):
 			return fmt.Errorf("token %s has another key than at the end of the log", a)
 		}
 	}
-	if got, most := m.Tokens().Count(now), then.Tokens().Count(r.model.at); got > most && !undone {
+	if got, most := m.Tokens().Count(now), then.Tokens().Count(0); got > most && !undone {
 		return fmt.Errorf("%d tokens live, but only %d of the moment", got, most)
 	}
 	return nil

@@ -17,7 +17,7 @@ type Fate string
 
 // The fates. The restore of a snapshot has no log, so it keeps only what the areas take from the present.
 const (
-	// TokensHold keeps the tokens ended, used, shortened or rotated, as the events of the command name
+	// TokensHold keeps the tokens ended, used, renewed or rotated, as the events of the command name
 	// them. Its other effects are undone.
 	TokensHold Fate = "tokens"
 	// RemovalsHold keeps what Outcome.Keep takes away, unless a later command with this fate gives it

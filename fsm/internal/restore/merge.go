@@ -3,11 +3,20 @@ package restore
 import "github.com/tokengrove/grove/fsm/internal/core"
 
 // Merge turns m, an earlier state, into the next state of the cluster whose present state is now. It only
-// reads now. Snapshots, moments and promotions all end here. DescribeRestore completes the report.
+// reads now. DescribeRestore completes the report.
 func Merge(m, now *core.Machine, way core.Way) RestoreReport {
+	if way.Promotion {
+		return mergeAreas(m, now, way, nil)
+	}
+	keepRenewals(m, now, m.Meta.At)
+	return mergeAreas(m, now, way, keepPasswords(m, now, false))
+}
+
+// mergeAreas is the step with which snapshots, moments and promotions all end. kept begins the report.
+func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) RestoreReport {
 	mg := &core.RestoreMerge{
 		Way: way, Restored: m, PresentEpoch: now.Epoch(), SameCluster: !way.Promotion && OriginMismatch(m, now) == "",
-		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0,
+		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0, Kept: kept,
 	}
 	for _, hook := range m.Hooks.Restoring {
 		hook(m)

@@ -61,6 +61,8 @@ type RestoreEffects struct {
 	Extended      []RestoredToken      `json:"extended"`
 	ExtendedCount uint64               `json:"extended_count"`
 	Changes       []core.RestoreChange `json:"changes"`
+	// Needs has the fields with which a request accepts the risks of a restore to a moment. Only a dry run sets it.
+	Needs []string `json:"needs,omitempty"`
 }
 
 // RestoredToken is a token as it is after a restore.

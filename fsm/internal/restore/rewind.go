@@ -181,6 +181,11 @@ func (rw *Rewind) Continue(m *core.Machine, demoted bool) (gap, ok bool) {
 	rw.History.Observer, rw.History, m.Observer = nil, m, rw.observe
 	rw.Past.Meta.Cluster = m.Meta.Cluster
 	rw.followHistory()
+	if gap {
+		keepRenewals(rw.Past, m, h.Meta.At+1)
+	} else {
+		rw.noteDroppedRenewals()
+	}
 	for _, ref := range rw.pastTokens() {
 		// A restore removes the tokens that are younger than its snapshot, and nobody has revoked those.
 		if rec := rw.Past.Tokens.Forest.Record(ref); restored && rec.Created >= last.Snapshot &&
@@ -258,7 +263,8 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 	rw.History.RevokedPaths = rw.History.RevokedPaths.OnlyJoins()
 	m.Meta.Index, m.Meta.At, m.Restores.Last = rw.moment.Index, rw.moment.At, rw.restore
 	moment := m.StateVersion()
-	if report = Merge(m, rw.History, core.Way{}); !rw.Config.AtEnd {
+	passwords := keepPasswords(m, rw.History, rw.hasAllEdits())
+	if report = mergeAreas(m, rw.History, core.Way{}, passwords); !rw.Config.AtEnd {
 		m.RevokedPaths.AddLostRange(revokedpath.LostRange{
 			From: moment, Since: max(rw.Config.Time, rw.moment.At), To: m.StateVersion(), At: m.Meta.At,
 		})

@@ -170,7 +170,7 @@ func (rw *Rewind) keepEvent(e *core.Event) {
 	case e.Type == core.EventTokenUsedUp:
 		rw.EndTrees(LaterUse, "token "+string(a), ref)
 	case e.Type == core.EventTokenRenewed:
-		rw.keepUses(new(e.Token.Record()))
+		rw.keepRenewal(ref, e.Token.Record())
 	case e.Type == core.EventTokenRotated || e.Type == core.EventKeyRevoked:
 		rw.keepRotation(ref)
 	}
@@ -398,7 +398,11 @@ func (rw *Rewind) keepTokenStates() {
 	for _, ref := range rw.pastTokens() {
 		if there := rw.findInHistory(ref); there != 0 {
 			rw.keepRotation(ref)
-			rw.keepUses(new(rw.History.Tokens.Forest.Record(there)))
+			rec := rw.History.Tokens.Forest.Record(there)
+			if rw.lacksRenewal(ref, there) {
+				rec.Deadline = 0 // nobody has shortened the lifetime
+			}
+			rw.keepUses(&rec)
 		}
 	}
 }

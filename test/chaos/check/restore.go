@@ -78,6 +78,8 @@ type branch struct {
 	// undone has the tokens whose creation was undone, and returned those whose revocation was,
 	// each with the restore.
 	undone, returned map[history.Token]*history.Operation
+	// renewed has the latest deadlines from between a backup and its restore. They hold for the tokens that lived on.
+	renewed map[history.Token]time.Duration
 }
 
 // branches yields the branch that each restore ends, and then the one that the audit sees. A branch
@@ -120,7 +122,7 @@ func (x *index) treesInUse(from, to time.Duration) []bool {
 func (x *index) branch(restores []*restore, end time.Duration, tokens []bool) *branch {
 	b := &branch{
 		History: history.History{Header: x.h.Header}, undone: map[history.Token]*history.Operation{},
-		returned: map[history.Token]*history.Operation{},
+		returned: map[history.Token]*history.Operation{}, renewed: map[history.Token]time.Duration{},
 	}
 	for i := range x.h.Operations {
 		if o := &x.h.Operations[i]; o.Invoke < end && (tokens == nil || tokens[o.Token]) {
@@ -142,6 +144,9 @@ func (b *branch) add(o history.Operation, restores []*restore, end time.Duration
 		// An operation without an answer may take effect after the restore.
 	case next < len(restores) && restores[next].undoes(&o):
 		b.noteUndone(&o, restores[next].last)
+		if o.Kind == history.Renew && o.Outcome == history.Applied {
+			b.renewed[o.Token] = max(b.renewed[o.Token], o.Return+o.Request.TTL)
+		}
 		o.Outcome = history.Not
 	case o.Return >= end || next < len(restores) && o.Return >= restores[next].save.Invoke:
 		o.Outcome = outcomeIfMaybeUndone(&o)

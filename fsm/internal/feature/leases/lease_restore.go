@@ -26,6 +26,20 @@ func keepMeansOfRevocation(l storage.Layout, restored, present storage.Store, no
 	return restored
 }
 
+// keepRenewals gives the restored leases the later deadlines that they have in the present state now. No name
+// undoes that, because their resources have those deadlines too.
+func (ls *Leases) keepRenewals(now *Leases) {
+	now.Table.Walk("", "", func(there *lease.Lease) bool {
+		if there.Renewed == 0 || !now.alive(there, now.meta.At) {
+			return true
+		}
+		if l, ok := ls.Table.Row(there.ID); ok && l.State == lease.Active && l.Expires < there.Expires {
+			ls.Table.Renew(l, there.Renewed, there.Expires)
+		}
+		return true
+	})
+}
+
 // CountUnrevocableLeases returns how many leases of the present state could no longer be revoked if
 // the snapshot replaced it: restore.Merge would drop the keys that encrypt them.
 func CountUnrevocableLeases(snapshot, now *core.Machine) (n int) {

@@ -3,6 +3,7 @@ package leases_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
@@ -93,4 +94,22 @@ func TestRewindRevivesNoLease(t *testing.T) {
 	b.WantLeasesAlive(false, dropped, queued, later)
 	b.WantDue(queued, later)
 	fsmtest.WantChanges(t, report, "lease omitted "+dropped+","+queued, "lease removed "+later)
+}
+
+func TestRestoresKeepTheRenewalOfALease(t *testing.T) {
+	for _, toMoment := range []bool{false, true} {
+		b := fsmtest.NewCurrentFixture(t)
+		mt := b.EnableLeaseMount("db/")
+		renewed, other := b.IssueLease(mt, b.Root, "a", "a"), b.IssueLease(mt, b.Root, "b", "b")
+		past, rw := b.Clone(), b.MarkMoment(restore.RewindConfig{})
+		b.MustApply(&leases.RenewLease{Step: *b.Transaction(mt), ID: renewed, Expires: b.At.Add(2 * time.Hour)})
+		b.At = b.At.Add(90 * time.Minute)
+		if b.MustApply(&core.Tick{}); toMoment {
+			fsmtest.WantChanges(t, b.Rewind(rw))
+		} else {
+			fsmtest.WantChanges(t, b.Restore(past, 10))
+		}
+		b.WantLeasesAlive(true, renewed)
+		b.WantLeasesAlive(false, other)
+	}
 }

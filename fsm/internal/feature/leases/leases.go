@@ -289,6 +289,7 @@ func (ls *Leases) footprint() int {
 func (*Leases) BelongsTo() core.Side { return core.Data }
 
 func (ls *Leases) Merge(mg *core.RestoreMerge) {
+	ls.keepRenewals(Of(mg.Present))
 	if !mg.Preview {
 		ls.revokeIssuedSince(Of(mg.Present))
 	}

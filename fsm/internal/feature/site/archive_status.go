@@ -64,6 +64,8 @@ type ArchiveStatus struct {
 	Demoted bool
 	// Expected reports that the primary has ArchiveConfig.HasStandby.
 	Expected bool
+	// Site is nil on a primary, and if the leader runs a release that does not report it.
+	Site *StandbySite
 }
 
 // PromotionRequest holds the choices of an operator who promotes a standby.
@@ -86,6 +88,7 @@ type Promotion struct {
 	// the moment at which it had stopped serving.
 	Resumed bool
 	Restore restore.RestoreReport
+	Lacks   SiteSettings // of the replaced cluster
 	// Warnings name the steps that a forced promotion has skipped.
 	Warnings []string
 }
