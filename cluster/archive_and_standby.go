@@ -21,7 +21,7 @@ func (n *Node) newArchiver() *archiver.Service {
 		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
 		DataDir: n.cfg.DataDir, Now: n.cfg.Now,
 		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
-		Openers: n.archiveOpeners,
+		Openers: n.archiveOpeners, CallMember: n.callMember,
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
 			return n.backup.Install(ctx, m, how)
 		},
@@ -136,7 +136,7 @@ func (n *Node) serveFlushArchive(ctx context.Context, how []byte) ([]byte, error
 	return nil, n.archiver.Flush(ctx, false)
 }
 
-// LocalArchiveStatus returns the progress of this node, which is zero unless it leads.
+// LocalArchiveStatus returns the progress of this node. See archiver.Service.Status.
 func (n *Node) LocalArchiveStatus() fsm.ArchiveStatus { return n.archiver.Status() }
 
 // ArchiveStatus returns the progress of the leader.
@@ -144,12 +144,22 @@ func (n *Node) ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error) {
 	return queryLeader[fsm.ArchiveStatus](ctx, n.leader, rpc.CallArchiveStatus, nil)
 }
 
-func (n *Node) serveArchiveStatus(context.Context, []byte) ([]byte, error) {
+func (n *Node) serveArchiveStatus(ctx context.Context, _ []byte) ([]byte, error) {
 	st := n.archiver.Status()
 	if st.Node == "" {
 		return nil, rpc.ErrNotLeader
 	}
+	if st.Site != nil {
+		st.Site.Copies = n.archiver.Copies(ctx)
+	}
 	return json.Marshal(st)
+}
+
+func (n *Node) serveStandbyCopy(ctx context.Context, arg []byte) ([]byte, error) {
+	if from := rpc.CallerOf(ctx); from != "" && !n.raft.HasServer(from) {
+		return nil, rpc.RefusedError("node " + from + " is not a member of the cluster")
+	}
+	return n.archiver.ServeCopy(ctx, arg)
 }
 
 // PromoteStandby makes this cluster the primary of its archive. After fsm.Invalid it is still a standby.

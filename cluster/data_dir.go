@@ -13,7 +13,7 @@ import (
 // dataDirEntries are the files and folders that a node keeps in its data directory. Set-up scripts
 // put others there, often as root.
 var dataDirEntries = []string{
-	"acknowledged", "credentials.json", "grove.json", "log-conflict", "raft", "raft.db", "snapshots", "wal",
+	"acknowledged", "credentials.json", "grove.json", "log-conflict", "raft", "raft.db", "snapshots", "standby", "wal",
 }
 
 // restrictDataDir makes the data directory accessible to this user only. If the directory itself

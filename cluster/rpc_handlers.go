@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/rpc"
 )
@@ -41,6 +43,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
 		rpc.CallCatchUpStandby: n.raft.RequireMember(n.serveCatchUpStandby),
 		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
+		rpc.CallStandbyCopy:    n.serveStandbyCopy,
 		rpc.CallTryArchive:     n.serveTrial(n.tryArchive),
 		rpc.CallTryAudit:       n.serveTrial(n.tryAuditDevice),
 
@@ -55,6 +58,14 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallFollowUnsealKeys: n.shamirSeal.serveFollow,
 	}
 	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.backup.ServeRestoreStream}
+}
+
+// callMember makes a call to a member, which may be this node.
+func (n *Node) callMember(ctx context.Context, member raft.Server, kind byte, arg []byte) ([]byte, error) {
+	if string(member.ID) == n.raft.ID() {
+		return n.peers.rpc.CallLocal(ctx, kind, arg)
+	}
+	return n.peers.rpc.Call(ctx, string(member.Address), kind, arg)
 }
 
 // queryLeader makes a call to the leader and decodes its JSON result.

@@ -97,13 +97,7 @@ func (n *Node) tryOnMembers(ctx context.Context, kind byte, arg []byte) (failed,
 	var mu sync.Mutex
 	for _, member := range n.raft.Servers() {
 		calls.Go(func() {
-			var failure []byte
-			var err error
-			if string(member.ID) == n.raft.ID() {
-				failure, err = n.peers.rpc.CallLocal(ctx, kind, arg)
-			} else {
-				failure, err = n.peers.rpc.Call(ctx, string(member.Address), kind, arg)
-			}
+			failure, err := n.callMember(ctx, member, kind, arg)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

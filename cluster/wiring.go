@@ -94,6 +94,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.archiver.WatchClaims(n.tasks.Context()) })
+	n.tasks.Go(func() { n.archiver.KeepCopy(n.tasks.Context()) })
 	n.tasks.Go(func() { n.archiver.LogAfterUnloggedTokens(n.tasks.Context()) })
 	if !n.cfg.Tune.NoGossip {
 		n.peers.gossip.Start(n.identity.current.ClusterID)

@@ -100,7 +100,7 @@ type object struct {
 
 	number uint64
 	hash   [sha256.Size]byte // of the stored bytes
-	size   int
+	stored []byte            // nil for an object that this process has written
 	key    seal.Key
 }
 
@@ -206,7 +206,7 @@ func decodeObject(key seal.Key, number uint64, data []byte) (*object, error) {
 		return nil, err
 	}
 	o, err := decrypt[object](key, chainName(number)+string(claim), body)
-	if o.number, o.hash, o.key, o.size = number, sha256.Sum256(data), key, len(data); err == nil {
+	if o.number, o.hash, o.key, o.stored = number, sha256.Sum256(data), key, data; err == nil {
 		err = o.check()
 	}
 	if err != nil {

@@ -56,7 +56,7 @@ func (r *readAhead) fill(ctx context.Context, a *Archive, first uint64) error {
 			r.streak = 0
 			break
 		}
-		r.ahead, r.streak, r.largest = append(r.ahead, o), r.streak+1, max(r.largest, o.size)
+		r.ahead, r.streak, r.largest = append(r.ahead, o), r.streak+1, max(r.largest, len(o.stored))
 	}
 	return errs[0]
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
@@ -30,6 +31,11 @@ type follower struct {
 	rival   archive.Tenure  // the last result of LatestRival
 
 	checkedEnd, reloaded time.Time
+	hasReadStore         bool // to its end, at least once
+
+	// These fields describe the copies of the members. copyKeys have opened the one that was loaded last.
+	surveyed, copyFailed time.Time
+	copyKeys             []seal.Key
 
 	// keyRefusal is the result of checkOwnKeys at the time checkedKeysAt, for the seal keys of this cluster and
 	// the primary.
@@ -61,7 +67,14 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 	st.Last, st.Verified, st.Primary = f.cursor.Moment(), f.cursor.Verified().Index, m.ClusterIdentity().ClusterID
 	st.Primary = cmp.Or(f.successor(), st.Primary)
 	st.Demoted, st.Expected = f.endsWithDemotion(0) && !f.hasRival(), primary.HasStandby
-	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err); err != nil {
+	st.Site = &fsm.StandbySite{NeedsRotation: errors.Is(f.keyRefusal, archive.ErrNeedsRotation)}
+	var tooOld error
+	f.svc.cfg.Replica.View(func(own *fsm.Machine) {
+		if st.Site.Lacks = own.LackedSettings(m); own.ClusterVersion() < m.ClusterVersion() {
+			tooOld = fmt.Errorf("the primary has cluster version %d: upgrade all nodes of this site", m.ClusterVersion())
+		}
+	})
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err, tooOld); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
@@ -114,10 +127,10 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 
 // read succeeds if the cursor and the root tokens of this cluster are current.
 func (f *follower) read(ctx context.Context, c fsm.ArchiveConfig) error {
-	if err := f.connect(ctx, c); err != nil {
+	err := f.readNewest(ctx, c, time.Since(f.checkedEnd) >= endCheckInterval)
+	if f.hasReadStore = f.hasReadStore || err == nil; !f.isConnected(c) {
 		return err
 	}
-	err := f.catchUp(ctx, time.Since(f.checkedEnd) >= endCheckInterval)
 	if err := cmp.Or(f.recordRetiredKeys(ctx), f.recordSharedTokens(ctx, c), err); err != nil {
 		return err
 	}
@@ -170,9 +183,13 @@ func (f *follower) checkAbandoned() error {
 		f.cursor.Moment())
 }
 
+func (f *follower) isConnected(c fsm.ArchiveConfig) bool {
+	return f.archive != nil && f.config == versionOf(c)
+}
+
 // connect opens the archive again when the configuration has other credentials or keys. The cursor goes on.
 func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
-	if f.archive != nil && f.config == versionOf(c) {
+	if f.isConnected(c) {
 		return nil
 	}
 	a, err := f.svc.open(ctx, c, archive.Keys{Unwrap: f.svc.cfg.Seal.UnwrapSealKey})

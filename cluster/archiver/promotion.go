@@ -82,8 +82,12 @@ func (p *promotion) run(ctx context.Context) error {
 		return rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim, the primary stops nevertheless", err))
 	}
 	primaryStops := time.Now().Add(claimWait)
-	if _, err := p.attempt(ctx, incomplete, p.readAll); err != nil {
+	if read, err := p.attempt(ctx, incomplete, p.readAll); err != nil {
 		return rpc.RefusedError(fmt.Sprintf("%v; the primary stops serving nevertheless", err))
+	} else if !read {
+		if silent := p.loadNewestCopy(ctx); len(silent) > 0 {
+			p.warn("a newer copy of the archive may be left out", fmt.Errorf("the nodes %q do not answer", silent))
+		}
 	}
 	if p.hasRival() {
 		p.warn("any writes that another primary has acknowledged are left out", fmt.Errorf(
@@ -103,7 +107,7 @@ func (p *promotion) run(ctx context.Context) error {
 		}
 	}
 	st, r := p.status(), &p.report
-	r.Primary = p.cursor.Machine().ClusterIdentity().ClusterID
+	r.Primary, r.Lacks = p.cursor.Machine().ClusterIdentity().ClusterID, st.Site.Lacks
 	r.Last, r.Verified, r.Resumed = st.Last, st.Verified, p.isBehindOwnState(p.config)
 	age := max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
 	if r.Complete = complete && !r.Resumed; !r.Complete {
@@ -165,15 +169,15 @@ func (p *promotion) warn(consequence string, cause error) {
 }
 
 func (p *promotion) readAll(ctx context.Context) error {
-	if err := p.connect(ctx, p.config); err != nil {
-		return err
-	}
-	p.reloaded = time.Time{}
-	return p.catchUp(ctx, true)
+	p.reloaded, p.copyFailed = time.Time{}, time.Time{}
+	return p.readNewest(ctx, p.config, true)
 }
 
 // checkBeforeClaim finds what is likely to fail, because the claim stops the primary.
 func (p *promotion) checkBeforeClaim(ctx context.Context) error {
+	if p.Force && p.cursor == nil && !p.reachesStore(ctx) {
+		p.loadNewestCopy(ctx)
+	}
 	if p.Force && p.cursor != nil {
 		return nil
 	}
@@ -254,8 +258,12 @@ func (p *promotion) takeOver(ctx context.Context, t archive.Tenure) error {
 func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed bool) (err error) {
 	m, s := p.cursor.Machine(), fsm.Succession{Setup: setup, Claimed: claimed, Complete: p.report.Complete}
 	p.cursor, p.damage = nil, nil
+	keys := p.copyKeys
+	if p.archive != nil {
+		keys = append(p.archive.SealKeys(), keys...)
+	}
 	p.report.Restore, err = p.svc.cfg.Install(ctx, m, backup.Installation{
-		Force: true, Promotion: true, SealKeys: p.archive.SealKeys(),
+		Force: true, Promotion: true, SealKeys: keys,
 		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, s) },
 	})
 	if refused, ok := err.(rpc.RefusedError); ok {

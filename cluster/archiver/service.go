@@ -16,9 +16,12 @@
 // The tenure is replicated. A primary that finds an earlier one at the end of the archive therefore knows
 // that the store has missed its promotion, and claims the archive without an operator.
 //
-// A standby is an ordinary cluster with its own members, keys and log. The state of the primary is only
+// A standby is an ordinary cluster with its own members, keys and log. The state of the primary is a machine
 // in its leader's memory, so nothing can act on it, and a promotion is a restore. A new leader reads
 // the newest base again.
+//
+// Each node of a standby copies the end of the archive to its disk, without a replay. An election does not
+// consider those copies, so a leader without the store reads the newest one of any member.
 package archiver
 
 import (
@@ -32,6 +35,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/backup"
@@ -69,6 +73,8 @@ type Config struct {
 	Openers func() (archive.Openers, error)
 	// Install is backup.Service.Install.
 	Install func(context.Context, *fsm.Machine, backup.Installation) (fsm.RestoreReport, error)
+	// CallMember makes a call to a member, which may be this node.
+	CallMember func(ctx context.Context, member raft.Server, kind byte, arg []byte) ([]byte, error)
 	// Freshness returns the age of the replica, and when it last became current after MaxInterruption.
 	Freshness func() (age time.Duration, resumed time.Time)
 	// Recovered returns when the replica last became current after a ShortInterruption or a longer one.
@@ -82,10 +88,12 @@ type Service struct {
 	fence fence
 	calls detach.Detacher // to all stores
 
+	copied atomic.Pointer[copyProgress] // nil before the first step of KeepCopy
+
 	unloggedToken chan struct{} // wakes LogAfterUnloggedTokens
 }
 
-// New returns a Service. Its owner runs WatchClaims and LogAfterUnloggedTokens, and Lead and
+// New returns a Service. Its owner runs WatchClaims, KeepCopy and LogAfterUnloggedTokens, and Lead and
 // NoteLostFollowers while the node leads.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, unloggedToken: make(chan struct{}, 1)}

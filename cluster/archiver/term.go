@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -167,6 +168,8 @@ func (t *term) step(ctx context.Context) (err error) {
 	}
 	if t.status = st; err == nil || t.shipper != nil && st.Last.Index == applied {
 		t.caughtUp = begin
+	} else if t.follower != nil && !t.follower.hasReadStore && st.Last.At != 0 {
+		t.caughtUp = st.Last.At.Time() // a restart does not make the state younger
 	}
 	return err
 }
@@ -185,8 +188,19 @@ func (t *term) dropUselessRestore() {
 	}
 }
 
-// Status returns the progress of this node. It is zero unless the node leads.
+// Status returns the progress of this node. Unless the node leads, that is only its copy of the archive.
 func (s *Service) Status() fsm.ArchiveStatus {
+	st := s.leaderStatus()
+	if c := s.config(); c.Role.Follows() {
+		st.Site = new(*cmp.Or(st.Site, new(fsm.StandbySite)))
+		st.Site.Copies = []fsm.StandbyCopy{s.localCopy(c)}
+	} else {
+		st.Site = nil
+	}
+	return st
+}
+
+func (s *Service) leaderStatus() fsm.ArchiveStatus {
 	t := s.term.Load()
 	if t == nil {
 		return fsm.ArchiveStatus{}
@@ -197,7 +211,7 @@ func (s *Service) Status() fsm.ArchiveStatus {
 	st := t.status
 	st.Node = s.cfg.Raft.ID()
 	if c.Enabled() && (c.Role.Follows() || st.Last.Index != applied) {
-		st.Lag = time.Since(t.caughtUp)
+		st.Lag = max(0, time.Since(t.caughtUp))
 	}
 	if c.Enabled() && !c.Role.Follows() && st.Last.Index != 0 {
 		st.LagEntries = applied - min(applied, st.Last.Index)

@@ -59,7 +59,7 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 		return nil, refusal(err)
 	}
 	defer svc.previewSem.Release()
-	r, present, err := svc.replayToPresent(ctx, ask.ArchiveRewind)
+	r, present, err := svc.replayToPresent(ctx, withGaps(ask))
 	if err != nil {
 		return nil, refusal(err)
 	}
@@ -100,28 +100,11 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 			if err = svc.reachPausedState(ctx, r); err == nil {
 				_, report, _, err = r.rewind.Merge()
 			}
-			return refusal(cmp.Or(err, checkAccepted(&report, ask)))
+			_, lacking := checkRisks(r, &report, ask, false)
+			return refusal(cmp.Or(lacking, err))
 		},
 		Merge: func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
 	})
-}
-
-// checkAccepted refuses to keep changes that no report shows, or to undo edits that may have taken
-// access away, unless the operator accepts that. rewound is nil for the end of an archive.
-func checkAccepted(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) error {
-	if rewound == nil || rewound.Later == nil {
-		return nil
-	} else if text := rewound.Later.DescribeHeldAgain(); text != "" && !ask.HoldAgain {
-		return errors.New(text)
-	} else if risk := rewound.Later.DescribeUnlisted(); risk != "" && !ask.KeepUnlisted {
-		return fmt.Errorf("%s. Read them in a dry run with -list-from=%s, undo those that must not hold, and accept "+
-			"the others with -keep-unlisted (keep_unlisted=true)", risk, rewound.Later.Next)
-	} else if ask.RevertRules || len(rewound.Later.Rules) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the restore would undo later edits, and give back any access that they have taken away: %s. "+
-		"Check a dry run, accept that with -revert-rules (revert_rules=true), and afterwards repeat the edits "+
-		"that must hold", fsm.SummarizeChanges(rewound.Later.Rules))
 }
 
 // reachPausedState makes the history equal to the replica, so that the merge may read it instead.
@@ -155,8 +138,9 @@ func compareStates(replayed, replica *fsm.Frozen) (string, error) {
 
 // installForeign restores a moment of another cluster's history, as a forced restore of a snapshot does.
 func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
-	m, rewound, err := svc.foreignState(r, ask.Force)
-	if err = cmp.Or(err, checkAccepted(rewound.RestoreReport, ask)); err != nil {
+	m, rewound, err := svc.foreignState(r)
+	_, lacking := checkRisks(r, rewound.RestoreReport, ask, true)
+	if err = cmp.Or(lacking, err); err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
 	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})
@@ -173,20 +157,12 @@ type foreignRewind struct {
 }
 
 // foreignState returns the state that the other cluster would have after its own restore to the moment.
-func (svc *Service) foreignState(r *replay, force bool) (*fsm.Machine, foreignRewind, error) {
+func (svc *Service) foreignState(r *replay) (*fsm.Machine, foreignRewind, error) {
 	var f foreignRewind
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		f.sameTokens = m.ClusterIdentity().Salt == r.history.ClusterIdentity().Salt
 	})
-	switch {
-	case !force:
-		return nil, f, fsm.Errorf(fsm.Invalid, "the moment belongs to the cluster %s, whose state this cluster does "+
-			"not continue: to restore it anyway, add force", r.history.ClusterIdentity().ClusterID)
-	case r.cursor.Abandoned() && !r.ask.AllowGaps:
-		return nil, f, fsm.Errorf(fsm.Invalid, "the cluster has disabled or moved its archive after %v, and went on "+
-			"without this one, so its later revocations would be undone unnoticed: accept that with allow_gaps",
-			r.cursor.Moment())
-	case r.rewind == nil:
+	if r.rewind == nil {
 		return r.history, f, nil
 	}
 	m, report, err := svc.mergeReplay(r, 0) // complete needs only the numbers of the tokens
@@ -222,7 +198,7 @@ func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (
 		return report, errSecondState
 	}
 	defer svc.previewSem.Release()
-	r, present, err := svc.replayToPresent(ctx, ask.ArchiveRewind)
+	r, present, err := svc.replayToPresent(ctx, withGaps(ask))
 	if err != nil {
 		return report, err
 	}
@@ -231,14 +207,17 @@ func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (
 		m, report, err := svc.mergeReplay(r, previewListLimit)
 		if err == nil {
 			report.Keys, report.Unreadable = m.SnapshotKeys(), svc.lacksSealKey(m)
+			report.Effects.Needs, err = checkRisks(r, &report, ask, false)
 		}
 		return report, err
 	}
-	m, rewound, err := svc.foreignState(r, ask.Force)
-	if err != nil {
+	m, rewound, err := svc.foreignState(r)
+	needs, lacking := checkRisks(r, rewound.RestoreReport, ask, true)
+	if err = cmp.Or(lacking, err); err != nil {
 		return report, err
 	}
 	if report, err = svc.preview(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()}); err == nil {
+		report.Effects.Needs = needs
 		rewound.complete(&report)
 	}
 	return report, err

@@ -27,6 +27,7 @@ type replay struct {
 	history *fsm.Machine
 	ended   bool
 	damaged bool  // damage follows the history, and no later state has been reached
+	gap     error // the refusal of the first gap, also if the request allows it
 	flushed error // of the attempt to complete the archive
 }
 
@@ -176,10 +177,21 @@ func (r *replay) catchUp(ctx context.Context) error {
 const riskOfGaps = "a revocation, a deletion or a changed password of that time could be undone unnoticed. " +
 	"Nothing was changed: accept that with allow_gaps"
 
+// noteGap returns the refusal of a gap, or nil if the request allows gaps.
+func (r *replay) noteGap(format string, args ...any) error {
+	if r.gap == nil {
+		r.gap = fsm.Errorf(fsm.Invalid, format, args...)
+	}
+	if r.ask.AllowGaps {
+		return nil
+	}
+	return r.gap
+}
+
 // skipDamage treats the entries from a damaged object to the next base as a gap. It reports whether there is one.
 func (r *replay) skipDamage(ctx context.Context, damage error) (bool, error) {
-	if !r.ask.AllowGaps {
-		return false, fsm.Errorf(fsm.Invalid, "%v. The writes after it are unknown, so %s", damage, riskOfGaps)
+	if err := r.noteGap("%v. The writes after it are unknown, so %s", damage, riskOfGaps); err != nil {
+		return false, err
 	}
 	r.damaged = true
 	return r.cursor.SkipDamage(ctx)
@@ -195,14 +207,14 @@ func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
 		r.rewind.NoteGap(!ok)
 	}
 	r.damaged = false
-	if !gap || r.ask.AllowGaps {
+	if !gap {
 		return nil
 	}
 	cause := ""
 	if r.flushed != nil {
 		cause = " (" + r.flushed.Error() + ")"
 	}
-	return fsm.Errorf(fsm.Invalid, "the archive lacks the writes between %v and %s%s, so %s",
+	return r.noteGap("the archive lacks the writes between %v and %s%s, so %s",
 		end, m.Now(0).Time().UTC().Format(time.RFC3339Nano), cause, riskOfGaps)
 }
 

@@ -50,6 +50,7 @@ const (
 	CallRestoreMoment  byte = 60
 	CallTryArchive     byte = 61
 	CallTryAudit       byte = 62
+	CallStandbyCopy    byte = 63
 
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41

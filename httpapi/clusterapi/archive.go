@@ -30,7 +30,7 @@ type Archive interface {
 	ArchiveTimelines(ctx context.Context, access fsm.ArchiveAccess) ([]fsm.ArchiveTimeline, error)
 	// AbandonArchive tells the readers of the archive that the cluster is about to go on without it.
 	AbandonArchive(ctx context.Context) error
-	// ArchiveStatus asks the leader. LocalArchiveStatus is zero on other nodes.
+	// ArchiveStatus asks the leader. On other nodes, LocalArchiveStatus has only their copy of the archive.
 	ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error)
 	LocalArchiveStatus() fsm.ArchiveStatus
 	PromoteStandby(ctx context.Context, ask fsm.PromotionRequest) (fsm.Promotion, error)

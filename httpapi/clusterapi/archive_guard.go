@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -43,6 +44,14 @@ func (risk archiveRisk) refusal(rq *request.Context, cause error) error {
 	return apierror.BadRequest("nothing was changed, because this cluster cannot write to its archive, or "+
 		"read it back: %s. See `grove operator archive status` and the server's log, and try again, "+
 		"or accept that with -ignore-archive (%s)", risk, ignoreArchive)
+}
+
+// withRefusal adds the refusal of a dry run to that of requireArchive, so that a script learns of both at once.
+func withRefusal(first, ofDryRun error) error {
+	if e, ok := errors.AsType[*fsm.Error](ofDryRun); ok && e.Code == fsm.Invalid {
+		return apierror.New(http.StatusBadRequest, first.Error(), e.Error())
+	}
+	return first
 }
 
 // flushArchive and verifyArchive do nothing unless the cluster writes an archive.

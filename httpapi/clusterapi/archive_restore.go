@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -49,7 +50,7 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if ask.DryRun {
 		show = showPreview
 	} else if err := requireArchive(rq, riskOfRestore); err != nil {
-		return nil, err
+		return nil, withRefusal(err, checkOtherFields(rq, ask))
 	}
 	// A replay can take minutes, and an operator who ends the command expects that nothing is restored.
 	c, err := rq.Node.History.RestoreMoment(rq.Input.HTTP.Context(), ask)
@@ -62,6 +63,9 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 			"revocations too", max(0, rq.State.Now.Sub(c.At)).Round(time.Second))
 	}
 	addLaterChanges(rq, data, c.Later)
+	if ask.DryRun && c.Effects != nil {
+		data["needs"] = wire.OrEmpty(c.Effects.Needs)
+	}
 	if !ask.RevertRules && c.Later != nil && len(c.Later.Rules) > 0 { // only a dry run gets here
 		rq.Warn("the restore needs -revert-rules (revert_rules=true)")
 	}
@@ -72,6 +76,24 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the restore needs -keep-unlisted (keep_unlisted=true)")
 	}
 	return wire.System(data), nil
+}
+
+// checkOtherFields returns the refusal that a restore would get with ignore_archive. The store is failing, so it
+// does not wait long.
+func checkOtherFields(rq *request.Context, ask fsm.ArchiveRestore) error {
+	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
+	defer cancel()
+	ask.DryRun = true
+	c, err := rq.Node.History.RestoreMoment(ctx, ask)
+	if err != nil || c.Effects == nil {
+		return err
+	}
+	lacking := slices.DeleteFunc(c.Effects.Needs, rq.Fields.Boolean)
+	if len(lacking) == 0 {
+		return nil
+	}
+	return fsm.Errorf(fsm.Invalid, "the restore also needs -%s: a dry run tells why",
+		strings.ReplaceAll(strings.Join(lacking, " -"), "_", "-"))
 }
 
 func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) {
@@ -142,7 +164,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	if l.Kept+l.Undone > 0 {
 		rq.Warn("of the later revocations, deletions and other changes that take access away, %d still hold and "+
-			"%d are undone; to undo one that holds, add its name to undo", l.Kept, l.Undone)
+			"%d are undone; to undo one that holds, add its name to undo, or give its request to `grove undo`",
+			l.Kept, l.Undone)
 	}
 	if l.Next != "" {
 		rq.Warn("only %d of the later changes are listed; a dry run with -list-from=%s (list_from) continues the list",

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -23,14 +24,32 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the primary does not expect a standby, so after a promotion it would serve again if it cannot " +
 			"reach the archive: run `grove operator archive enable -has-standby` there")
 	}
+	site := cmp.Or(st.Site, new(fsm.StandbySite))
 	return wire.System(wire.ArchiveStatus{
-		Enabled: c.Enabled(), Location: locationURL(c.Location),
+		ClusterID: rq.Node.ClusterIdentity().ClusterID,
+		Enabled:   c.Enabled(), Location: locationURL(c.Location),
 		Role: c.Role.String(), RoleSince: formatInstant(c.RoleSince), Successor: c.Successor,
 		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(st.Last.At),
 		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
 		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
 		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
+		NeedsRotation: site.NeedsRotation, Copies: describeCopies(site.Copies), Lacks: describeSettings(site.Lacks),
 	}), nil
+}
+
+func describeCopies(copies []fsm.StandbyCopy) []wire.StandbyCopy {
+	rows := make([]wire.StandbyCopy, len(copies))
+	for i, c := range copies {
+		rows[i] = wire.StandbyCopy{
+			Node: c.Node, Reachable: !c.Silent, Last: describeMoment(c.Last),
+			LagSeconds: c.Lag.Round(time.Millisecond).Seconds(), Error: c.Error,
+		}
+	}
+	return rows
+}
+
+func describeSettings(s fsm.SiteSettings) wire.SiteSettings {
+	return wire.SiteSettings{AuditDevices: wire.OrEmpty(s.AuditDevices), SnapshotSchedules: wire.OrEmpty(s.SnapshotSchedules)}
 }
 
 // collectArchive yields the role of the cluster, and on the leader its progress.
@@ -41,6 +60,9 @@ func (a *API) collectArchive(n *request.Node, yield func(metric.Metric)) {
 	}
 	yield(metric.Metric{ID: metric.ArchiveRole, LabelValue: c.Role.String(), Value: 1})
 	st := a.Archive.LocalArchiveStatus()
+	if st.Site != nil {
+		yield(metric.Metric{ID: metric.StandbyCopyLag, Value: st.Site.Copies[0].Lag.Seconds()})
+	}
 	if st.Node == "" {
 		return
 	}

@@ -31,7 +31,8 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 		return a.previewRestore(rq, force)
 	}
 	if err := requireArchive(rq, riskOfRestore); err != nil {
-		return nil, err
+		_, other := a.Snapshots.PreviewRestore(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+		return nil, withRefusal(err, other)
 	}
 	c, err := a.Snapshots.RestoreSnapshot(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
 	if err != nil {
@@ -154,6 +155,20 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 		}
 	}
 	warnOfTransitKeys(rq, c.Effects.Changes)
+	warnOfPasswords(rq, c.Effects.Changes)
+}
+
+// warnOfPasswords explains the passwords of databases that a restore cannot keep.
+func warnOfPasswords(rq *request.Context, changes []fsm.RestoreChange) {
+	for _, c := range changes {
+		switch {
+		case c.Effect != fsm.RestoreRemoves:
+		case c.Kind == "database/password":
+			rq.Warn("static roles get NEW PASSWORDS at once, because their current ones are unknown: %s", c.Summary())
+		case c.Kind == "database/config":
+			rq.Warn("ROOT PASSWORDS from rotate-root are lost with later connections (%d).", c.Count)
+		}
+	}
 }
 
 // warnOfTransitKeys explains the loss of key versions, which only a snapshot of another cluster causes.

@@ -96,10 +96,21 @@ func warnOfOwnWrites(rq *request.Context) {
 // warnOfStandby waits for the first reading with new keys, and tells the operator what a promotion still needs.
 func (a *API) warnOfStandby(rq *request.Context) {
 	readErr := rq.CatchUpStandby(token.Hash{})
-	if st, err := a.Archive.ArchiveStatus(rq.Ctx); err == nil && st.Error != "" {
+	st, err := a.Archive.ArchiveStatus(rq.Ctx)
+	if err == nil && st.Error != "" {
 		rq.Warn("%s", st.Error)
 	} else if readErr != nil {
 		rq.Warn("%v", readErr)
+	}
+	if st.Site != nil {
+		warnOfLacks(rq, st.Site.Lacks)
+	}
+}
+
+// warnOfLacks names the settings of the other site that end with a promotion of this one.
+func warnOfLacks(rq *request.Context, lacks fsm.SiteSettings) {
+	if text := describeSettings(lacks).String(); text != "" {
+		rq.Warn("THIS SITE LACKS %s of the other one. A promotion does not bring them along: set them up here", text)
 	}
 }
 
@@ -159,9 +170,10 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
+	warnOfLacks(rq, p.Lacks)
 	return wire.System(wire.Promotion{
 		Replaced: p.Primary, Last: describeMoment(p.Last), Complete: p.Complete,
 		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
-		Tokens: p.Restore.Tokens, Index: p.Restore.Applied,
+		Tokens: p.Restore.Tokens, Index: p.Restore.Applied, Lacks: describeSettings(p.Lacks),
 	}), nil
 }

@@ -73,6 +73,7 @@ const (
 	ArchiveLagEntries
 	ArchiveFailing
 	ArchiveGap
+	StandbyCopyLag
 	ClusterVersion
 	MaxClusterVersion
 	BackupAge
@@ -456,6 +457,11 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_archive_failing", Type: Gauge,
 		Help:    "It is 1 while the last attempt to write, prune or follow the archive has failed.",
 		Details: "Only the leader reports it. `grove operator archive status` shows the error.",
+	},
+	StandbyCopyLag: {
+		Name: "grove_standby_copy_lag_seconds", Type: Gauge,
+		Help:    "Time since the copy on this node's disk last had the whole archive.",
+		Details: "Each node of a standby reports it. Without a copy, it is the time since the cluster became a standby.",
 	},
 	ArchiveGap: {
 		Name: "grove_archive_last_gap_timestamp_seconds", Type: Gauge,

@@ -67,6 +67,7 @@ routes:
     description: A standby also answers this route to other tokens than root tokens. Times have the format
       of RFC 3339, and are empty texts if they are unknown.
     data:
+      cluster_id: (string) The ID of this cluster.
       enabled: (boolean) Whether the cluster has an archive.
       location: (string) Its `file://` or `s3://` URL.
       role: (string) One of `primary`, `demoting`, `standby`, and `replaced` for a standby that was the
@@ -87,6 +88,9 @@ routes:
       verified_index: (integer) On a standby, the last index at which its state hash equalled the primary's.
         It is 0 before the first comparison since the standby has read a base snapshot.
       demoted: (boolean) On a standby, whether the archive ends with the demotion of the primary.
+      needs_rotation: (boolean) On a standby, whether a promotion needs a rotation of its seal key first.
+      copies: (list of standby_copy) On a standby, the copy of the archive on each node.
+      lacks: (site_settings) On a standby, the settings of the primary that it lacks.
 
   - route: GET sys/storage/raft/archive/timelines
     summary: Lists the moments that can be restored.
@@ -106,7 +110,8 @@ routes:
 
   - route: POST sys/storage/raft/standby/demote
     summary: Stops this primary from serving, and makes it a standby once the archive has every write.
-    description: The role is `demoting` until then, which usually takes a second.
+    description: The role is `demoting` until then, which usually takes a second. The primary cannot tell whether a
+      standby is ready, so read the status of that site first, as `grove operator standby switch` does.
     permission: It needs a root token.
     errors:
       400: The archive cannot be written now. The cluster goes on serving.
@@ -146,7 +151,7 @@ routes:
       primary keeps its own state if that is newer than the archive.
     permission: It needs a root token.
     parameters:
-      force: Uses the state that the standby has if the archive is damaged or unreachable. If the claim
+      force: Uses the newest state that a node of the standby has if the archive is damaged or unreachable. If the claim
         fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
     data:
       replaced_cluster_id: (string) The ID of the old primary.
@@ -157,10 +162,25 @@ routes:
       verified_index: (integer) As in the status.
       tokens: (integer) The number of live tokens.
       index: (integer) The log index of the promotion.
+      lacks: (site_settings) The settings of the old primary that this cluster lacks.
     errors:
       400: The cluster is not a standby, the archive is damaged or unreachable, or this cluster needs other keys.
         The message says whether the old primary was stopped.
 objects:
+  - name: standby_copy
+    summary: The end of the archive on the disk of one node.
+    fields:
+      node: (string) The ID of the node.
+      reachable: (boolean) Whether the node has answered the leader.
+      last: (object) The `timeline`, `index` and `time` of the copy's last moment. The timeline is 0 without a copy.
+      lag_seconds: (number) The time since the copy last had the whole archive. After a restart without the store,
+        it is the age of the last moment.
+      error: (string) The reason if the last attempt to extend the copy from the store has failed.
+  - name: site_settings
+    summary: Settings of a primary that a promotion does not bring along, and whose names the other site does not have.
+    fields:
+      audit_devices: (list of string) The paths of audit devices.
+      snapshot_schedules: (list of string) The names of schedules of automatic snapshots.
   - name: archive_span
     summary: A stretch of a timeline in which every moment can be restored.
     fields:

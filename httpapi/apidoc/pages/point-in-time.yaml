@@ -155,6 +155,8 @@ routes:
       later_held_again: (list of string) The names of the first 1,000 changes that hold although an earlier restore
         has undone them by name, except for revocations and uses.
       needs_hold_again: (boolean) Whether there are such changes, or others may return that an earlier restore has dropped.
+      needs: (list of string; optional) In a dry run, the fields that the restore needs among `force`, `allow_gaps`,
+        `hold_again`, `keep_unlisted` and `revert_rules`, whether the request has them or not.
       later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.
@@ -163,7 +165,7 @@ routes:
     errors:
       400: The archive lacks the moment or some later writes, one of its objects is damaged, no key
         opens it, `undo` has an unknown name,
-        or the request lacks `revert_rules`, `keep_unlisted` or `hold_again`.
+        or the request lacks fields of `needs`, all of which the message names.
         Nothing was changed.
     example: {time: <time>, dry_run: true}
 objects:

@@ -112,7 +112,7 @@ groups:
           summary: "The snapshots of the schedule {{ $labels.schedule }} of {{ $labels.job }} fail."
           description: The command grove operator raft snapshot schedules shows the error.
       - alert: GroveArchiveLags
-        expr: max by (job) (grove_archive_lag_seconds) > 60 or max by (job) (grove_archive_failing) > 0
+        expr: max by (job) (grove_archive_lag_seconds) > 60 or max by (job) (grove_archive_failing) > 0 or max by (job) (grove_standby_copy_lag_seconds) > 300
         for: 2m
         labels: {severity: warning}
         annotations:
