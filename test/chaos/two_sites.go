@@ -25,6 +25,9 @@ var siteBugs = []bug{
 		}
 `},
 	}},
+	{"frozen-copy", "the nodes of a standby never extend their copies", []string{sites.Copy}, []edit{
+		{"cluster/archiver/copy_keeper.go", `if k.id != "" {`, `if k.id != "" && !(PLANTED && k.last.Timeline != 0) {`},
+	}},
 	{"keyless-promotion", "a promotion forgets the seal key of the primary", []string{sites.Promotion, sites.Loss}, []edit{
 		{"cluster/seal_key_rotation.go", "keys.Others = slices.Concat(keys.Others, given)", `if !PLANTED {
 		keys.Others = slices.Concat(keys.Others, given)
@@ -130,7 +133,7 @@ func playSites(ctx context.Context, o options, bug, dir string, out io.Writer) (
 		defer func() { err = errors.Join(err, c.Stop()) }()
 		clusters = append(clusters, c)
 	}
-	return sites.Run(ctx, clusters[0], clusters[1], func(format string, args ...any) {
+	return sites.Run(ctx, clusters[0], clusters[1], o.binary, func(format string, args ...any) {
 		fmt.Fprintf(out, "  "+format+"\n", args...)
 	})
 }

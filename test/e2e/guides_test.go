@@ -28,7 +28,7 @@ func TestGuides(t *testing.T) {
 		"docs/kv.md":                {"openssl"},
 		"docs/recover.md":           {"openssl"},
 		"docs/backups.md":           nil,
-		"docs/point-in-time.md":     {"jq", "openssl"},
+		"docs/point-in-time.md":     nil,
 		"docs/audit.md":             nil,
 		"docs/incident-report.md":   nil,
 		"docs/policy-usage.md":      nil,

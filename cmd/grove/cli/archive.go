@@ -117,6 +117,10 @@ func archiveStatusRows(st *wire.ArchiveStatus) []output.Row {
 	add(st.LastGap != "", "Last Gap Ended", "%s", st.LastGap)
 	add(st.VerifiedIndex != 0, "State Hash", "equal to the primary's at index %d", st.VerifiedIndex)
 	add(st.Demoted, "Demoted", "the archive ends with the demotion of the primary")
+	for _, c := range st.Copies {
+		add(true, "Copy On "+c.Node, "%v", c)
+	}
+	add(st.Lacks.String() != "", "Site Lacks", "%v", st.Lacks)
 	add(st.Error != "", "Error", "%s", st.Error)
 	return rows
 }

@@ -28,6 +28,12 @@ func (f *accessFlags) register(c *cobra.Command) {
 	fl.Lookup("s3-region").Usage = "region of the bucket, also AWS_REGION (default us-east-1)"
 	fl.BoolVar(&f.sendCredentials, "s3-send-credentials", false,
 		"give the servers AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of this shell")
+	f.registerKeys(c)
+}
+
+// registerKeys is register for a command that takes no location.
+func (f *accessFlags) registerKeys(c *cobra.Command) {
+	fl := c.Flags()
 	fl.String("keys-file", "",
 		"file with the unseal keys or the seal key of the archive's cluster, one on each line; - asks for them")
 	f.keysFile = fl.Lookup("keys-file")

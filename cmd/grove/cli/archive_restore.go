@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,7 +29,7 @@ func (f *momentFlags) register(c *cobra.Command, withRequest bool) {
 	c.Flags().StringVar(&f.time, "time", "", "the moment: a time such as 2027-03-01T14:30:00Z, or an age such as 15m")
 	if withRequest {
 		c.Flags().StringVar(&f.before, "before", "",
-			"the moment: just before the request with this ID in the audit log, which is undone")
+			"the moment: just before the request with this ID in the list of grove undo or in the audit log, which is undone")
 	}
 	c.Flags().Uint64Var(&f.index, "index", 0, "the moment: just after the log entry with this index")
 	c.Flags().Uint64Var(&f.timeline, "timeline", 0, "look for the moment in this timeline, and not in the newest one")
@@ -53,14 +55,15 @@ func (s *session) replay(action, route string, body map[string]any) (*client.Res
 
 // archiveRestore holds the flags of `grove operator archive restore`.
 type archiveRestore struct {
-	ignoreArchive                 ignoreArchiveFlag
-	moment                        momentFlags
-	access                        accessFlags
-	undo                          nameList
-	listFrom                      string
-	end, allowGaps, force, dryRun bool
-	holdAgain                     bool
-	revertRules, keepUnlisted     bool
+	planFlags
+	ignoreArchive             ignoreArchiveFlag
+	moment                    momentFlags
+	access                    accessFlags
+	undo                      nameList
+	listFrom                  string
+	end, allowGaps, force     bool
+	holdAgain                 bool
+	revertRules, keepUnlisted bool
 }
 
 // nameList is a flag that may be repeated, and takes names with commas. Unlike a string slice of pflag, it
@@ -82,7 +85,8 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Long = "Replace the state of the running cluster with that at a moment of the archive. " +
 		"Everything that was created or written later is lost, but stays in the archive. " +
 		"Later revocations, rotations, disables, changed credentials and spent uses still hold, " +
-		"unless -undo names them. Run the command with -dry-run first: it lists them with their names. " +
+		"unless -undo names them. So do renewals and the passwords of databases. " +
+		"At a terminal, the command shows its plan and asks once. To take back one request, use `grove undo`. " +
 		"On a new cluster, name the location of the archive and its keys, and add -force. " + locationHelp
 	f.moment.register(c, true)
 	f.access.register(c)
@@ -98,7 +102,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
 		"go on although more later changes hold than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
+	f.planFlags.register(c)
 	return c
 }
 
@@ -114,16 +118,48 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	body["end"], body["allow_gaps"], body["force"], body["dry_run"] = f.end, f.allowGaps, f.force, f.dryRun
 	body["revert_rules"], body["keep_unlisted"], body["hold_again"] = f.revertRules, f.keepUnlisted, f.holdAgain
 	if s.flags.Changed("list-from") {
-		body["list_from"] = f.listFrom
+		body["list_from"], f.details = f.listFrom, true
 	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
+	}
+	if f.showsPlan(s) {
+		_, err := s.planMomentRestore(s.env.Stdout, body)
+		return err
+	} else if f.asks(s) {
+		if err := s.confirmMomentRestore(body); err != nil {
+			return err
+		}
 	}
 	a, err := s.replay("restoring from the archive", "restore", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err
 	}
 	return s.finishRestore(a)
+}
+
+// planMomentRestore sends a dry run, and prints its plan.
+func (s *session) planMomentRestore(w io.Writer, body map[string]any) (restorePlan, error) {
+	s.client.ExtendTimeout(fsm.ReplayTimeout)
+	a, err := s.client.ForPreparation().Call(s.ctx, http.MethodPut, archivePath+"restore", nil, body)
+	if err != nil {
+		return restorePlan{}, fmt.Errorf("error planning the restore: %w", err)
+	}
+	return s.showPlan(w, a)
+}
+
+// confirmMomentRestore shows the plan and asks. A yes adds the fields to body that accept the risks of that plan.
+func (s *session) confirmMomentRestore(body map[string]any) error {
+	preview := maps.Clone(body)
+	preview["dry_run"], preview["allow_gaps"] = true, true
+	plan, err := s.planMomentRestore(s.env.Stderr, preview)
+	if err != nil {
+		return err
+	}
+	for _, field := range plan.Needs {
+		body[field] = true
+	}
+	return s.confirmRestore()
 }
 
 var laterChangeColumns = []column{

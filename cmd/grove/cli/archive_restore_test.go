@@ -139,7 +139,7 @@ func TestRestoreToBeforeARequest(t *testing.T) {
 	l.run("write auth/approle/login role_id=web", "secret_id="+secretID)
 	later := team()
 
-	l.prints("operator archive restore -dry-run "+mistake, `revocation +filter meta.team == "a" +4 +true`,
+	l.prints("operator archive restore -dry-run -details "+mistake, `revocation +filter meta.team == "a" +4 +true`,
 		`revocation +token \w+ +1 +false`, `change +auth/userpass/user/amy +0 +false`, `tokens_returned +1\n`)
 	l.wantWorking(false, good)
 	l.refuses(`"0.1.1" names no change`, "operator archive restore -undo=0.1.1", mistake)
@@ -239,7 +239,7 @@ func TestRestoreUndoesNoRestrictionUnlessTheOperatorAcceptsThat(t *testing.T) {
 		t.Log(name)
 		c.edit()
 		l.refuses("taken away: "+c.want, restore)
-		l.prints(restore+" -dry-run", "need -revert-rules")
+		l.prints(restore+" -dry-run", "Needs -revert-rules")
 		l.run(restore + " -revert-rules")
 	}
 
@@ -297,11 +297,12 @@ func TestRestoreOnANewCluster(t *testing.T) {
 		command += keys
 		fresh.prints("operator archive drill"+keys+l.folder, `secrets_decrypted +3\n`)
 		fresh.refuses("add force", command)
-		fresh.prints(command+" -force -dry-run", `secrets_readable +true`, `tokens_returned +2\n`)
+		fresh.prints(command+" -force -dry-run -details", `secrets_readable +true`, `tokens_returned +2\n`)
 		if flag == moment {
-			if out := fresh.run(command + " -force -dry-run"); strings.Contains(out, "secret/later") {
+			if out := fresh.run(command + " -force -dry-run -details"); strings.Contains(out, "secret/later") {
 				t.Errorf("the report lists a secret that this cluster never had:\n%s", out)
 			}
+			fresh.refuses("needs -force -revert-rules:", command)
 			fresh.refuses("policy later", command+" -force")
 		}
 		fresh.run(command + " -force -revert-rules")
@@ -341,6 +342,7 @@ func TestMomentsBeforeADamagedObjectAreRestorable(t *testing.T) {
 	s := startDevServer(t)
 	fresh := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
 	command := "operator archive restore -force " + moment + keys + copied
+	fresh.refuses("needs -force -allow-gaps:", "operator archive restore "+moment+keys+copied)
 	fresh.refuses(damaged, command)
 	fresh.prints(command+" -allow-gaps -format=json", "THE END OF THE ARCHIVE IS DAMAGED")
 	fresh.root = l.root

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +17,8 @@ import (
 
 // restoreFlags are the flags of `grove operator raft snapshot restore`.
 type restoreFlags struct {
-	force, dryRun bool
+	planFlags
+	force         bool
 	s3            s3Flags
 	ignoreArchive ignoreArchiveFlag
 }
@@ -27,13 +30,12 @@ func newSnapshotRestore(env *process.Env) *cobra.Command {
 	c.Long = "Replace the state of the running cluster with a snapshot. " +
 		"Tokens that were revoked or used up after the snapshot work again; data created after it is lost. " +
 		"The cluster keeps its locks, signing keys, lockouts, audit devices, identity, members, peer certificates, " +
-		"join tokens and automatic snapshot settings. " +
-		"Run the command with -dry-run first: it lists the tokens that would work again, " +
-		"and everything else that would change. " + s3Help
+		"join tokens, automatic snapshot settings, renewals and the passwords of databases. " +
+		"At a terminal, the command shows its plan and asks once. " + s3Help
 	f.s3.register(c)
 	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change, and change nothing")
+	f.planFlags.register(c)
 	return c
 }
 
@@ -47,12 +49,16 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	if _, err := snapshot.Inspect(io.NewSectionReader(file, 0, size)); err != nil {
 		return fmt.Errorf("cannot restore %s: %w", args[0], err)
 	}
-	if err := f.confirmUnreadable(s, file, size); err != nil {
+	if err := f.confirm(s, file, size); err != nil {
 		return err
 	}
 	a, err := f.upload(s, file, size)
 	if err != nil {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
+	}
+	if f.showsPlan(s) {
+		_, err := s.showPlan(s.env.Stdout, a)
+		return err
 	}
 	if err := s.print.Warnings(a.Fields); err != nil {
 		return err
@@ -73,24 +79,26 @@ func (s *session) finishRestore(a *client.Response) error {
 		"do not repeat it, and wait until `grove operator archive status` shows no lag"))
 }
 
-// confirmUnreadable asks a person before a restore whose secrets the cluster cannot decrypt. A script
-// gets the same warning with the report of the restore.
-func (f *restoreFlags) confirmUnreadable(s *session, file io.ReaderAt, size int64) error {
-	if !f.force || f.dryRun || !s.canConfirm() {
+// confirm shows a person the plan, and asks. Other servers than Grove have no dry run, and so no plan.
+func (f *restoreFlags) confirm(s *session, file io.ReaderAt, size int64) error {
+	if !f.asks(s) {
 		return nil
 	}
-	// If the dry run fails, the restore reports the same cause, or the server has no dry runs.
-	preview, err := (&restoreFlags{force: true, dryRun: true}).upload(s, file, size)
-	if err != nil || preview.Data()["secrets_readable"] != false {
-		return nil
+	preview := *f
+	preview.dryRun = true
+	a, err := preview.upload(s, file, size)
+	if refusal, ok := errors.AsType[*client.APIError](err); ok && refusal.Status < http.StatusInternalServerError {
+		if _, path := refusal.Request(); strings.HasPrefix(path, snapshotPath) {
+			return fmt.Errorf("error restoring the snapshot: %w", err)
+		}
 	}
-	if err := s.print.Warnings(preview.Fields); err != nil {
-		return err
+	if err == nil {
+		_, err = s.showPlan(s.env.Stderr, a)
 	}
-	if !s.confirm("This cluster cannot decrypt the secrets of the snapshot. Restore it anyway?") {
-		return errors.New("nothing was restored")
+	if err != nil {
+		s.warn("Lost are all writes since the snapshot. The server gives no plan: %v", err)
 	}
-	return nil
+	return s.confirmRestore()
 }
 
 func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {

@@ -1,17 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -20,7 +19,7 @@ const standbyPath = "sys/storage/raft/standby/"
 func newOperatorStandby(env *process.Env) *cobra.Command {
 	return group("standby", "Follow the archive at a second site, and switch between the sites",
 		newStandbyFollow(env), newStandbyStatus(env), newStandbyPromote(env), newStandbyDemote(env),
-		newStandbyRevokeRoots(env))
+		newStandbySwitch(env), newStandbyRejoin(env), newStandbyRevokeRoots(env))
 }
 
 func newStandbyFollow(env *process.Env) *cobra.Command {
@@ -49,71 +48,53 @@ func newStandbyFollow(env *process.Env) *cobra.Command {
 func newStandbyStatus(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "status", "Show the role of the cluster, and whether it can be promoted",
 		cobra.NoArgs, func(s *session, _ []string) error {
-			// The leader needs a moment to notice that an operator has mended an error.
-			s.pollStatus(5*time.Second, isReady) // the next request reports an error
+			s.awaitReadiness(mendingTime) // the next request reports an error
 			st, err := s.showArchiveStatus()
 			if err == nil && !isReady(st) {
 				return process.Exit(2, errors.New("this cluster is not ready for a promotion"))
+			} else if err == nil && !isDurable(st) {
+				return process.Exit(2, errors.New("no node has a copy of the archive yet"))
 			}
 			return err
 		})
 	c.Long = "Show the same as `grove operator archive status`. The exit code is 2 unless this cluster is a standby " +
-		"that has the primary's state, no error, and a lag of less than ten seconds."
+		"that has the primary's state in memory and on a disk, no error, and a lag of less than ten seconds."
 	return c
 }
+
+// mendingTime is the time that a leader needs to notice that an operator has mended an error.
+const mendingTime = 5 * time.Second
+
+func follows(st wire.ArchiveStatus) bool { return st.Role == "standby" || st.Role == "replaced" }
 
 func isReady(st wire.ArchiveStatus) bool {
 	const maxLagSeconds = 10
 	return st.Primary != "" && st.Error == "" && st.LagSeconds < maxLagSeconds
 }
 
-func newStandbyPromote(env *process.Env) *cobra.Command {
-	var force bool
-	c := clientCommand(env, "promote", "Make this standby the primary, and stop the old one",
-		cobra.NoArgs, func(s *session, _ []string) error {
-			s.client.ExtendTimeout(fsm.ReplayTimeout)
-			a, err := s.put("promoting the standby", standbyPath+"promote", map[string]any{"force": force})
-			var p wire.Promotion
-			if err == nil {
-				err = a.DecodeData(&p)
-			}
-			if err != nil {
-				return err
-			}
-			span := time.Duration(p.MissingSeconds * float64(time.Second)).Round(100 * time.Millisecond)
-			missing := fmt.Sprint("the writes of at most the last ", span)
-			if p.Complete {
-				missing = "nothing"
-			}
-			return s.print.Object(a.Data(), []output.Row{
-				{Key: "Role", Value: "primary"}, {Key: "Replaced Cluster", Value: p.Replaced},
-				{Key: "State Of", Value: p.Last.Time}, {Key: "May Be Missing", Value: missing},
-				{Key: "Tokens", Value: p.Tokens},
-			})
-		})
-	c.Long = "Make this standby the primary. Afterwards the tokens of the old primary work here, " +
-		"and those of the standby do not. The archive then needs the unseal keys or the seal of this cluster."
-	c.Flags().BoolVar(&force, "force", false,
-		"if the archive is damaged or unreachable, use the state that the standby has")
-	return c
+// isDurable reports whether a standby would survive a restart without the store. Earlier releases list no copies.
+func isDurable(st wire.ArchiveStatus) bool {
+	return len(st.Copies) == 0 ||
+		slices.ContainsFunc(st.Copies, func(c wire.StandbyCopy) bool { return c.Last.Timeline != 0 })
 }
 
-func newStandbyDemote(env *process.Env) *cobra.Command {
-	c := clientCommand(env, "demote", "Stop serving, archive the last writes, and become a standby",
-		cobra.NoArgs, func(s *session, _ []string) error {
-			s.allowReadBack()
-			if _, err := s.put("demoting the primary", standbyPath+"demote", nil); err != nil {
-				return err
-			}
-			if err := s.awaitStandby(); err != nil {
-				return process.Exit(2, fmt.Errorf("this cluster has stopped serving, but the archive may lack its last "+
-					"writes: %w. Promote the other site when `grove operator archive status` shows the role standby here", err))
-			}
-			return s.printLine("Success! The archive has every write. Promote the other site now.")
+// hasReached reports whether a position in the archive is not before the last moment of a status.
+func hasReached(timeline uint32, index uint64, st wire.ArchiveStatus) bool {
+	return cmp.Or(cmp.Compare(timeline, st.Timeline), cmp.Compare(index, st.LastIndex)) >= 0
+}
+
+// awaitReadiness waits until a standby is ready, and its running nodes have that state on their disks.
+func (s *session) awaitReadiness(patience time.Duration) (wire.ArchiveStatus, error) {
+	var first *wire.ArchiveStatus
+	return s.pollStatus(patience, func(st wire.ArchiveStatus) bool {
+		if !isReady(st) {
+			return false
+		}
+		first = cmp.Or(first, &st)
+		return !slices.ContainsFunc(st.Copies, func(c wire.StandbyCopy) bool {
+			return c.Reachable && !hasReached(c.Last.Timeline, c.Last.Index, *first)
 		})
-	c.Long = "The first half of a planned switch. No site serves until `grove operator standby promote`. " +
-		"Keep this cluster running until then, so that it can confirm that no write is missing."
-	return c
+	})
 }
 
 func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
@@ -141,23 +122,19 @@ func newStandbyRevokeRoots(env *process.Env) *cobra.Command {
 	return c
 }
 
-// awaitStandby waits until a demoted cluster has shipped the rest of its log.
-func (s *session) awaitStandby() error {
-	st, err := s.pollStatus(30*time.Second, func(st wire.ArchiveStatus) bool { return st.Role != "demoting" })
-	if err == nil && st.Role != "standby" {
-		err = errors.New(strings.TrimRight("its role is "+st.Role+": "+st.Error, ":. "))
+// readArchiveStatus returns the status of the archive, and prints nothing.
+func (s *session) readArchiveStatus() (st wire.ArchiveStatus, err error) {
+	a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet, archivePath+"status", nil, nil)
+	if err == nil {
+		err = a.DecodeData(&st)
 	}
-	return err
+	return st, err
 }
 
 // pollStatus returns the first status of the archive for which done holds, or the last one within the patience.
 func (s *session) pollStatus(patience time.Duration, done func(wire.ArchiveStatus) bool) (wire.ArchiveStatus, error) {
 	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
-		var st wire.ArchiveStatus
-		a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet, archivePath+"status", nil, nil)
-		if err == nil {
-			err = a.DecodeData(&st)
-		}
+		st, err := s.readArchiveStatus()
 		if err != nil || done(st) || time.Now().After(deadline) {
 			return st, err
 		}

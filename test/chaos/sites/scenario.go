@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"strings"
 	"time"
 
@@ -38,6 +39,7 @@ const (
 	Inert     = "inert"     // a standby calls no webhook
 	Leases    = "leases"    // the promoted site ends the leases of the old one
 	Keys      = "keys"      // the keys of the old site do not open the writes of the promoted one
+	Copy      = "copy"      // a standby that restarts without the store keeps its state
 	Switch    = "switch"    // a planned switch loses nothing
 )
 
@@ -63,8 +65,9 @@ func violated(promise, format string, args ...any) error {
 
 // scenario is one run. a is the first primary, and b its standby.
 type scenario struct {
-	a, b *site
-	logf func(format string, args ...any)
+	a, b   *site
+	binary string // of the command line
+	logf   func(format string, args ...any)
 	// token is the root token of a, and after the promotion of both.
 	token string
 	hooks *receiver
@@ -76,12 +79,12 @@ type scenario struct {
 }
 
 // Run starts both clusters and plays the scenario. The caller stops them.
-func Run(ctx context.Context, a, b Cluster, logf func(format string, args ...any)) error {
+func Run(ctx context.Context, a, b Cluster, binary string, logf func(format string, args ...any)) error {
 	store, err := s3test.NewMemory()
 	if err != nil {
 		return err
 	}
-	s := &scenario{logf: logf, hooks: new(receiver)}
+	s := &scenario{binary: binary, logf: logf, hooks: new(receiver)}
 	if s.a, err = startSite(ctx, a, store, s.hooks); err != nil {
 		return err
 	}
@@ -149,7 +152,29 @@ func (s *scenario) loseSite(ctx context.Context) (err error) {
 	if err := s.a.Kill(ctx, s.a.all()...); err != nil {
 		return err
 	}
-	return s.promote(ctx, load.stop())
+	writes := load.stop()
+	if err := s.restartStandby(ctx); err != nil {
+		return err
+	}
+	return s.promote(ctx, writes)
+}
+
+// restartStandby kills all nodes of the standby, and starts them while the store is down.
+func (s *scenario) restartStandby(ctx context.Context) error {
+	task.Sleep(ctx, maxLoss)
+	before, err := s.b.insist(ctx, "GET", archivePath+"status", s.b.root, nil)
+	if err != nil {
+		return err
+	}
+	s.b.storeDown.Store(true)
+	defer s.b.storeDown.Store(false)
+	if err := errors.Join(s.b.Kill(ctx, s.b.all()...), s.b.Boot(ctx, s.b.all()...)); err != nil {
+		return err
+	}
+	if err := s.b.awaitStatus(ctx, s.b.root, fmt.Sprintf(`"last_time":%q`, before.Text("data", "last_time"))); err != nil {
+		return violated(Copy, "%v", err)
+	}
+	return nil
 }
 
 func (s *scenario) promote(ctx context.Context, writes []*write) error {
@@ -230,11 +255,19 @@ func (s *scenario) rejoin(ctx context.Context) error {
 	if err := s.a.awaitStatus(ctx, s.token, "standby follow -keys-file"); err != nil {
 		return violated(Keys, "%v", err)
 	}
-	if _, err := s.a.insist(ctx, "POST", standbyPath+"follow", s.token, fields{"unseal_keys": s.b.UnsealKey()}); err != nil {
-		return err
-	}
-	_, err := s.a.insist(ctx, "POST", "sys/grove/rotate-seal-key", s.token, nil)
+	_, err := s.operate(ctx, s.a, s.b.UnsealKey(), "rejoin", "-keys-file=-")
 	return err
+}
+
+// operate runs a subcommand of `grove operator standby` against a site, and returns all that it prints.
+func (s *scenario) operate(ctx context.Context, at *site, input string, args ...string) (string, error) {
+	c := exec.CommandContext(ctx, s.binary, append([]string{"operator", "standby"}, args...)...)
+	c.Env, c.Stdin = []string{"VAULT_ADDR=" + at.nodes[0].URL, "VAULT_TOKEN=" + s.token}, strings.NewReader(input)
+	out, err := c.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("standby %s: %w: %s", args[0], err, out)
+	}
+	return string(out), nil
 }
 
 // changeBack is a planned switch under load.
@@ -243,15 +276,9 @@ func (s *scenario) changeBack(ctx context.Context) error {
 	defer load.stop()
 	task.Sleep(ctx, phase/2)
 	begin := time.Now()
-	if _, err := s.b.insist(ctx, "POST", standbyPath+"demote", s.token, nil); err != nil {
-		return err
-	}
-	if err := s.b.awaitStatus(ctx, s.token, `"role":"standby"`); err != nil {
-		return violated(Switch, "%v", err)
-	}
-	report, err := s.a.insist(ctx, "POST", standbyPath+"promote", s.token, nil)
-	if err != nil || !strings.Contains(report.Raw, `"complete":true`) {
-		return violated(Switch, "the promotion answers %s, %v", report.Raw, err)
+	report, err := s.operate(ctx, s.b, "", "switch", "-format=json", s.a.nodes[0].URL)
+	if err != nil || !strings.Contains(report, `"complete": true`) {
+		return violated(Switch, "the switch answers %s, %v", report, err)
 	}
 	took := time.Since(begin)
 	if err := s.b.mustRefuse(ctx, s.token, phase/4); err != nil {

@@ -1,0 +1,188 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// siteSwitch holds the flags of `grove operator standby switch`. The command line leads the switch, because the
+// sites have no connection to each other.
+type siteSwitch struct {
+	tokenFile string
+	yes       yesFlag
+}
+
+func newStandbySwitch(env *process.Env) *cobra.Command {
+	f := &siteSwitch{}
+	c := clientCommand(env, "switch STANDBY_ADDRESS", "Check the standby, and hand over to it without losing a write",
+		cobra.ExactArgs(1), f.run)
+	c.Long = "Run this command against the primary, with a root token. It checks that the standby at the given address " +
+		"follows this cluster and can be promoted, demotes the primary, and promotes the standby. Clients get a 503 in " +
+		"between. If the command is interrupted, run it again. The settings for TLS apply to both sites. " +
+		"Afterwards, `grove operator standby rejoin` makes this cluster the standby."
+	c.Flags().StringVar(&f.tokenFile, "standby-token-file", "",
+		"file with a root token of a standby that does not know yours; - asks for it")
+	f.yes.register(c)
+	return c
+}
+
+func (f *siteSwitch) run(s *session, args []string) error {
+	if s.client.PrintsOnly() {
+		return errors.New("a switch takes several requests: print those of `standby demote` and `standby promote`")
+	}
+	s.client = s.client.Preparatory()
+	standby, err := f.connect(s, args[0])
+	if err != nil {
+		return err
+	}
+	own, theirs, err := checkSwitch(s, standby)
+	if err != nil {
+		return process.Exit(2, fmt.Errorf("nothing was changed: %w", err))
+	}
+	if f.yes.asks(s) {
+		s.warn("The standby is ready. No write is lost, and clients get a 503 until they use %s.", args[0])
+		s.warnOfLacks(&theirs)
+		if err := s.mustConfirm("Stop serving at "+s.client.Addr+", and promote the standby?", "nothing was changed"); err != nil {
+			return err
+		}
+		if own, _, err = checkSwitch(s, standby); err != nil { // the answer may have taken long
+			return process.Exit(2, fmt.Errorf("nothing was changed: %w", err))
+		}
+	}
+	stop := s.awaitStandby // an earlier run has begun the demotion
+	if own.Role == "primary" {
+		stop = s.demote
+	}
+	if err := stop(); err != nil {
+		return err
+	}
+	if err := standby.promote(false); err != nil {
+		return process.Exit(2, fmt.Errorf("%w\n\nNO SITE SERVES unless %s has the role primary. Repeat this command, "+
+			"or call the switch off with `grove operator standby promote` at %s", err, args[0], s.client.Addr))
+	}
+	s.warn("Point the clients to %s. Then run `grove operator standby rejoin` at %s.", args[0], s.client.Addr)
+	return nil
+}
+
+// connect returns a session with the standby.
+func (f *siteSwitch) connect(s *session, address string) (*session, error) {
+	if u, err := url.Parse(address); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("the address of the standby is %q: want https://host:port or http://host:port", address)
+	}
+	token, err := f.readToken(s)
+	standby := *s
+	standby.client = s.client.Preparatory()
+	standby.client.Addr, standby.client.Token = address, token
+	standby.allowReadBack()
+	return &standby, err
+}
+
+func (f *siteSwitch) readToken(s *session) (token string, err error) {
+	switch {
+	case !s.flags.Changed("standby-token-file"):
+		return s.client.Token, nil
+	case f.tokenFile == "-":
+		if s.canConfirm() {
+			fmt.Fprint(s.env.Stderr, "Root token of the standby (hidden): ")
+		}
+		token, err = s.readSecret()
+	case f.tokenFile != "":
+		token, err = textfile.Read(f.tokenFile)
+	}
+	if err == nil && len(strings.Fields(token)) != 1 {
+		err = errors.New("-standby-token-file: want a file with one root token of the standby, or -")
+	}
+	return strings.TrimSpace(token), err
+}
+
+// checkSwitch returns the status of both sites, and an error if the promotion of the standby is likely to fail.
+func checkSwitch(primary, standby *session) (own, theirs wire.ArchiveStatus, err error) {
+	switch own, err = primary.readArchiveStatus(); {
+	case err != nil:
+		return own, theirs, err
+	case !own.Enabled:
+		return own, theirs, errors.New("this cluster has no archive: see `grove operator archive enable`")
+	case own.ClusterID == "":
+		return own, theirs, errors.New("this server is too old for a switch: use `standby demote` and `standby promote`")
+	case follows(own) && own.Primary != "" && own.Primary != own.ClusterID:
+		return own, theirs, fmt.Errorf("the cluster at %s has the role %s: run the command against the primary",
+			primary.client.Addr, own.Role)
+	}
+	address := standby.client.Addr
+	// A standby admits this request like a promotion: it reads the archive to its end, and confirms the root token.
+	if _, err := standby.get("checking the standby", archivePath+"config"); err != nil && !isNotFound(err) {
+		return own, theirs, fmt.Errorf("%w\n\nThe standby must run, and accept a root token. Until its first "+
+			"promotion, give one of its own with -standby-token-file", err)
+	}
+	theirs, err = standby.pollStatus(mendingTime, func(st wire.ArchiveStatus) bool { return isReady(st) || !follows(st) })
+	switch {
+	case err != nil:
+	case !follows(theirs) || theirs.ClusterID == own.ClusterID:
+		err = fmt.Errorf("the cluster at %s is not a standby of this one: its role is %s", address, theirs.Role)
+	case !isReady(theirs):
+		err = fmt.Errorf("the standby at %s is not ready: %s", address, cmp.Or(theirs.Error, "it is still reading the archive"))
+	case theirs.Primary != own.ClusterID:
+		err = fmt.Errorf("the standby at %s follows the cluster %s, and this is %s", address, theirs.Primary, own.ClusterID)
+	case !hasReached(theirs.Timeline, theirs.LastIndex, own):
+		err = fmt.Errorf("the standby at %s lacks archived writes: it reads %s, and this cluster writes %s",
+			address, theirs.Location, own.Location)
+	}
+	return own, theirs, err
+}
+
+func newStandbyDemote(env *process.Env) *cobra.Command {
+	var yes yesFlag
+	c := clientCommand(env, "demote", "Stop serving, archive the last writes, and become a standby",
+		cobra.NoArgs, func(s *session, _ []string) error {
+			if !s.client.PrintsOnly() {
+				s.warn("After a demotion, NO SITE SERVES until one is promoted. This command cannot tell whether a " +
+					"standby is ready: `grove operator standby switch` checks that first.")
+			}
+			if yes.asks(s) {
+				if err := s.mustConfirm("Stop serving at "+s.client.Addr+"?", "nothing was changed"); err != nil {
+					return err
+				}
+			}
+			if err := s.demote(); err != nil {
+				return err
+			}
+			return s.printLine("Success! The archive has every write. Promote the other site now.")
+		})
+	c.Long = "The first half of `grove operator standby switch`, for an operator who cannot reach both sites. " +
+		"No site serves until `grove operator standby promote`. " +
+		"Keep this cluster running until then, so that it can confirm that no write is missing."
+	yes.register(c)
+	return c
+}
+
+// demote returns when the cluster of s is a standby.
+func (s *session) demote() error {
+	s.allowReadBack()
+	if _, err := s.put("demoting the primary", standbyPath+"demote", nil); err != nil {
+		return err
+	}
+	return s.awaitStandby()
+}
+
+// awaitStandby waits until a demoted cluster has shipped the rest of its log.
+func (s *session) awaitStandby() error {
+	st, err := s.pollStatus(30*time.Second, func(st wire.ArchiveStatus) bool { return st.Role != "demoting" })
+	if err == nil && st.Role != "standby" {
+		err = errors.New(strings.TrimRight("its role is "+st.Role+": "+st.Error, ":. "))
+	}
+	if err != nil {
+		return process.Exit(2, fmt.Errorf("this cluster has stopped serving, but the archive may lack its last "+
+			"writes: %w. Promote the other site when `grove operator archive status` shows the role standby here", err))
+	}
+	return nil
+}
