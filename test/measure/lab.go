@@ -22,7 +22,9 @@ type lab struct {
 	duration time.Duration
 	size     int
 	only     []string // loads as WORKLOAD-CLIENTS, or parts of the names of trials; empty: all
-	parallel int      // trials at a time
+	undoWait time.Duration
+	undoRate int
+	parallel int // trials at a time
 
 	grove, peer, previous, etcd string // binaries
 	profiles                    string // the folder for CPU profiles; "": none

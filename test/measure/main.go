@@ -31,7 +31,7 @@ type experiment struct {
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
 	"sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
-	"costs", "estimates", "model",
+	"undo", "costs", "estimates", "model",
 }
 
 const (
@@ -63,6 +63,7 @@ var experiments = []experiment{
 	{"keys", performancePage, measureKeys},
 	{"customers", performancePage, measureCustomers},
 	{"archive", performancePage, measureArchive},
+	{"undo", performancePage, measureUndo},
 	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
 	{"costs", capacityPage, measureCosts},
@@ -108,10 +109,12 @@ func run(ctx context.Context, args []string) (err error) {
 		l.only = append(l.only, name)
 		return nil
 	})
+	flags.DurationVar(&l.undoWait, "undo-wait", 10*time.Minute, "time between the mistake and its undo")
+	flags.IntVar(&l.undoRate, "undo-rate", 500, "requests a second of the other clients in the experiment undo")
 	write := flags.Bool("write", false, "replace the tables in the manual")
 	flags.Parse(args)
-	if l.rounds < 1 || l.parallel < 1 || l.duration <= 0 || l.size < 1000 {
-		return errors.New("-n and -parallel must be at least 1, -d positive, and -size at least 1000")
+	if l.rounds < 1 || l.parallel < 1 || l.undoRate < 1 || l.duration <= 0 || l.size < 1000 {
+		return errors.New("-n, -parallel and -undo-rate must be at least 1, -d positive, and -size at least 1000")
 	}
 	selected, err := selectExperiments(flags.Args())
 	if err != nil {

@@ -24,6 +24,7 @@ var fixtures = map[string]func(*lab){
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"point-in-time":  preparePointInTime,
+	"undo":           prepareUndo,
 	"api-keys":       prepareAPIKeys,
 	"kv-folders":     prepareKVFolders,
 	"migration":      prepareMigration,

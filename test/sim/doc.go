@@ -8,6 +8,6 @@
 //   - A replica that restores the previous index and applies the entry has the same snapshot rows.
 //
 // At the end, a replay of the whole log must produce these rows too, and a restore to a random moment
-// must keep all later revocations and uses. A failure reports the seed, the step and a command that
-// reproduces it.
+// must keep all later revocations and uses. An undo must then change no living token. A failure reports
+// the seed, the step and a command that reproduces it.
 package sim

@@ -66,6 +66,9 @@ func Run(seed uint64, steps int) (int, error) {
 		return int(r.seq), fmt.Errorf("seed %d: rewind %w\nrepeat: scripts/sim -seed %d -steps %d",
 			seed, err, seed, steps)
 	}
+	if err := r.undo(); err != nil {
+		return int(r.seq), fmt.Errorf("seed %d: undo: %w\nrepeat: scripts/sim -seed %d -steps %d", seed, err, seed, steps)
+	}
 	return int(r.seq), nil
 }
 

@@ -31,16 +31,17 @@ func (l *losses) countStored() (n int) {
 }
 
 // returnTokens returns the number of tokens that are left for the next round.
-func returnTokens(l *losses, basis Basis, c Cluster) (open int, err error) {
+func (u *Undo) returnTokens(basis Basis) (open int, err error) {
+	l, most := u.losses(), cmp.Or(u.ask.StepTokens, MaxStepTokens)
 	s := &tokenSteps{
-		losses: l, cluster: c, step: ReturnTokens{Basis: basis, Ended: l.ended}, reopened: map[token.BudgetID]bool{},
+		losses: l, cluster: u.cluster, step: ReturnTokens{Basis: basis, Ended: l.ended}, reopened: map[token.BudgetID]bool{},
 	}
 	view, current := l.Past.Tokens.Forest.LiveView(l.History.Meta.At), true
 	for i := 0; i < len(l.tokens) && current; i++ {
 		if t := l.tokens[i]; t.verdict.isOpen() {
 			s.add(t, view)
 		}
-		if len(s.step.Tokens) == MaxStepTokens || s.size >= recovery.MaxRecoveredBytes || i == len(l.tokens)-1 {
+		if len(s.step.Tokens) == most || s.size >= recovery.MaxRecoveredBytes || i == len(l.tokens)-1 {
 			current, err = s.propose()
 		}
 	}

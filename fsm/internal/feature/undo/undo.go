@@ -18,6 +18,8 @@ type Request struct {
 	Run    string // unique for this undo, such as the ID of its own request
 	DryRun bool
 	Now    token.Instant // at which a dry run judges
+	// StepTokens lowers the number of tokens in a step, so that small tests have several. 0 is MaxStepTokens.
+	StepTokens int
 	// Admit, unless it is nil, can stop the undo before each round. A replay may outlast the rights of its caller.
 	Admit func() error
 }
@@ -120,7 +122,7 @@ func (u *Undo) playRound() (open int, err error) {
 	if open, err = u.returnObjects(basis); err != nil || open > 0 { // tokens need their login method
 		return open + len(l.tokens), err
 	}
-	return returnTokens(l, basis, u.cluster)
+	return u.returnTokens(basis)
 }
 
 func (u *Undo) begin() error {

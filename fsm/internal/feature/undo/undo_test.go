@@ -1,0 +1,230 @@
+package undo_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/customer"
+	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/undo"
+	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// site is a cluster of one machine, with the log since its first destructive request.
+type site struct {
+	*fsmtest.Fixture
+	base       *core.Frozen
+	log        [][]byte
+	history    *core.Machine
+	broken     error  // returned by CatchUp
+	beforeStep func() // may be nil
+}
+
+var session = core.SessionID{1}
+
+func newSite(t *testing.T) *site {
+	s := &site{Fixture: fsmtest.NewCurrentFixture(t)}
+	s.MustApply(&core.OpenSession{Session: session, Node: "node"})
+	return s
+}
+
+// send applies the command of a request. From then on, all commands must pass the site.
+func (s *site) send(id string, c core.Command) core.Result {
+	s.Helper()
+	if s.base == nil {
+		s.base = s.M.Freeze()
+	}
+	r, err := s.Propose(s.ForRequest(id, c))
+	if err = cmp.Or(err, r.Err()); err != nil {
+		s.Fatalf("%T: %v", c, err)
+	}
+	return r
+}
+
+func (s *site) Propose(c core.Command) (core.Result, error) {
+	if _, isStep := c.(*undo.ReturnTokens); isStep && s.beforeStep != nil {
+		s.beforeStep()
+	}
+	kind, body, err := fsmtest.Registry.EncodeCommand(c)
+	s.Index++
+	group := core.Group{Session: session, Low: s.Index, Items: []core.Item{{Seq: s.Index, Kind: kind, Body: body}}}
+	s.log = append(s.log, core.AppendEntry(nil, core.Entry{At: s.At, Groups: []core.Group{group}}))
+	results, applyErr := s.M.Apply(s.Index, s.log[len(s.log)-1])
+	if err := cmp.Or(err, applyErr); err != nil {
+		s.Fatal(err)
+	}
+	return results[0], s.M.Check()
+}
+
+func (s *site) CatchUp() error {
+	for _, entry := range s.log[s.history.Index()-s.base.Index():] {
+		if _, err := s.history.Apply(s.history.Index()+1, entry); err != nil {
+			return err
+		}
+	}
+	return s.broken
+}
+
+func (*site) Pause() error { return nil }
+
+// wantUndo undoes a request, after a dry run that must report the same.
+func (s *site) wantUndo(id string, want ...string) {
+	s.Helper()
+	for _, dry := range []bool{true, false} {
+		s.history = fsmtest.RestoreFrozen(s.T, s.base)
+		u, _ := undo.New(s.history, undo.Request{ID: id, Run: fmt.Sprint(s.Index), DryRun: dry, Now: s.At}, *undo.Undone(s.M))
+		r, err := u.Run(s)
+		var got []string
+		for i, list := range [][]restore.UndoGroup{r.Returned, r.AlreadyBack, r.StaysAway, r.Outside} {
+			for _, g := range list {
+				got = append(got, fmt.Sprint(g.Count, " ", g.Kind, " ", []string{"returned", "back", string(g.Reason), "outside"}[i]))
+			}
+		}
+		if err != nil || !slices.Equal(got, want) {
+			s.Fatalf("undo of %s, dry run %v: got %q, %v; want %q\n%+v", id, dry, got, err, want, r)
+		}
+	}
+}
+
+func revoke(h token.Hash) core.Command { return &core.RevokeToken{Target: core.Target{Token: h}} }
+
+func TestRevocationSentTwiceNeedsBothUndone(t *testing.T) {
+	s := newSite(t)
+	s.CreateToken(s.Root, fsmtest.WithMeta("team", "a"))
+	s.send("first", s.RevokeByFilter(`meta.team == "a"`))
+	s.send("second", s.RevokeByFilter(`meta.team == "a"`))
+	s.wantUndo("first", "1 token ended")
+	s.wantUndo("second")
+	s.wantUndo("first", "1 token returned")
+	s.wantUndo("first", "1 token back")
+}
+
+func TestChildWaitsForTheUndoOfItsParent(t *testing.T) {
+	s := newSite(t)
+	parent := s.CreateToken(s.Root, nil)
+	child := s.CreateToken(parent, nil)
+	s.send("child", revoke(child))
+	s.send("parent", revoke(parent))
+	s.wantUndo("child", "1 token ended")
+	s.wantUndo("parent", "1 token returned")
+	s.wantUndo("child", "1 token returned")
+	s.send("again", revoke(child))
+	s.wantUndo("child", "1 token ended")
+	s.wantUndo("again", "1 token returned")
+}
+
+func TestUsesOfTheMistakeStaySpent(t *testing.T) {
+	s := newSite(t)
+	h := s.CreateToken(s.Root, func(r *token.Record) { r.NumUses = 2 })
+	s.send("first", &core.RevokeToken{Caller: s.As(h), Target: core.Target{Token: h}})
+	s.wantUndo("first", "1 token returned")
+	s.send("last", &core.RevokeToken{Caller: s.As(h), Target: core.Target{Token: h}})
+	s.wantUndo("last")
+	s.WantAlive(false, h)
+}
+
+func TestReasonsToStayAway(t *testing.T) {
+	for reason, since := range map[string]func(s *site, h token.Hash){
+		"expired": func(s *site, _ token.Hash) { s.At = s.At.Add(time.Hour) },
+		"unknown": func(s *site, _ token.Hash) { s.broken = undo.BrokenLog("a gap") },
+		"ended":   func(s *site, h token.Hash) { s.send("later", &core.RecordSelfRevocation{Key: h}) },
+		"name_taken": func(s *site, h token.Hash) {
+			s.send("later", s.CreateCommand(s.Root, func(r *token.Record) { r.Hash = h }))
+		},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			s := newSite(t)
+			h := s.CreateToken(s.Root, nil)
+			s.send("mistake", revoke(h))
+			since(s, h)
+			s.wantUndo("mistake", "1 token "+reason)
+		})
+	}
+}
+
+func TestFullBudgetRefusesUntilItHasRoom(t *testing.T) {
+	s := newSite(t)
+	create := s.CreateCommand(s.Root, nil)
+	create.Budgets = []budget.Limits{{Tokens: 2}}
+	parent := s.MustApply(create).Token.Hash
+	s.send("mistake", revoke(s.CreateToken(parent, nil)))
+	successor := s.send("create", s.CreateCommand(parent, nil)).Token.Hash
+	s.wantUndo("mistake", "1 token refused")
+	s.send("room", revoke(successor))
+	s.wantUndo("mistake", "1 token returned")
+}
+
+func TestCustomerReturnsWithItsUsageBeforeItsKeys(t *testing.T) {
+	s := newSite(t)
+	key := s.CreateToken(s.Root, nil)
+	s.MustApply(&customer.PutPlan{Name: "pro", Requests: new(uint64(9))})
+	s.MustApply(&customer.JoinCustomer{Key: fsmtest.MustLookup(s.Fixture, key).Accessor, ID: 7, Name: "acme", Plan: "pro"})
+	s.MustApply(&core.SpendBudget{Caller: s.As(key), Cost: 4})
+	s.send("keys", revoke(key))
+	s.send("customer", &customer.DeleteCustomer{ID: 7, Name: "acme", EraseUsage: true})
+	s.wantUndo("keys", "1 token refused")
+	s.wantUndo("customer", "1 customer returned")
+	s.wantUndo("keys", "1 token returned")
+	if a, _ := s.M.TokenBudgets().Account(7, s.At); a.Budget.Spent != 4 {
+		t.Errorf("got %d spent requests, want 4", a.Budget.Spent)
+	}
+}
+
+func TestOrphansAreListed(t *testing.T) {
+	s := newSite(t)
+	parent := s.CreateToken(s.Root, nil)
+	s.CreateToken(parent, nil)
+	s.send("mistake", &core.RevokeOrphan{Target: core.Target{Token: parent}})
+	s.wantUndo("mistake", "1 token returned", "1 orphan outside")
+}
+
+func TestOtherRevocationsDelayNoStep(t *testing.T) {
+	s := newSite(t)
+	s.send("mistake", revoke(s.CreateToken(s.Root, fsmtest.WithMeta("team", "a"))))
+	s.beforeStep = func() {
+		s.send("other", revoke(token.Hash{99}))
+		s.send("other", s.RevokeByFilter(`meta.team == "b"`))
+		s.send("other", &core.RevokePrefix{Prefix: "auth/other"})
+	}
+	s.wantUndo("mistake", "1 token returned")
+}
+
+func TestOvertakenRevocationsAreStale(t *testing.T) {
+	s := newSite(t)
+	h := s.CreateToken(s.Root, nil)
+	s.send("mistake", revoke(h))
+	underWay := []core.Command{
+		&core.RecordSelfRevocation{Key: h},
+		&leases.RevokeLease{Caller: s.As(s.Root), ID: core.LeaseID("auth/token/create", h)},
+		&holder.RevokeOwn{Caller: s.As(s.Root), Selection: &holder.OwnSelection{Filter: `policy == "default"`}},
+	}
+	s.wantUndo("mistake", "1 token returned")
+	for _, c := range underWay {
+		if !s.send("late", c).Stale {
+			t.Errorf("%T was applied without its token, want it stale", c)
+		}
+	}
+}
+
+func TestRestoreToAMomentKeepsAnUndo(t *testing.T) {
+	s := newSite(t)
+	parent := s.CreateToken(s.Root, nil)
+	child := s.CreateToken(parent, nil)
+	rw := s.MarkMoment(restore.RewindConfig{})
+	s.At = s.At.Add(time.Second)
+	young := s.CreateToken(parent, nil)
+	s.send("mistake", revoke(parent))
+	s.wantUndo("mistake", "3 token returned")
+	s.send("on purpose", revoke(child))
+	s.Rewind(rw)
+	s.WantAlive(true, parent)
+	s.WantAlive(false, child, young)
+}

@@ -1,0 +1,89 @@
+package sim
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+// undoCluster implements fsm.UndoCluster at the end of a run. The model knows no undo, so package twin
+// judges what returns. Here the steps meet the states of all features, and replicas must agree on them.
+type undoCluster struct {
+	*run
+	history *fsm.Machine
+}
+
+// undo undoes the last entry with the request "r1". No token that lives may change.
+func (r *run) undo() error {
+	first := len(r.log) - 1
+	for first > 0 && !fsm.EntryHasRequest(r.log[first], "r1") {
+		first--
+	}
+	c := undoCluster{r, fsm.New()}
+	before, err := restore(r.before)
+	if err = cmp.Or(err, c.replayTo(first)); err != nil || first == 0 || before.ClusterVersion() < fsm.UndoVersion {
+		return err
+	}
+	u, err := fsm.NewUndo(c.history, fsm.UndoRequest{ID: "r1"}, nil)
+	if err == nil {
+		_, err = u.Run(c)
+	}
+	if _, refused := errors.AsType[*fsm.Error](err); err != nil && !refused { // a stale request, or a full memory budget
+		return err
+	}
+	for _, a := range before.Freeze().Accessors(r.model.at) {
+		want, _ := before.LookupAccessor(a, r.model.at)
+		if got, _ := r.machine.LookupAccessor(a, r.model.at); !reflect.DeepEqual(got, want) {
+			return fmt.Errorf("token %s is %+v, and was %+v", a, got, want)
+		}
+	}
+	return nil
+}
+
+func (c undoCluster) replayTo(index int) error {
+	for _, entry := range c.log[c.history.Index():index] {
+		if _, err := c.history.Apply(c.history.Index()+1, entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c undoCluster) CatchUp() error { return c.replayTo(len(c.log)) }
+
+// Propose also applies the entry to a replica that has restored the previous index.
+func (c undoCluster) Propose(command fsm.Command) (none fsm.Result, err error) {
+	it, err := item(0, command)
+	if err != nil {
+		return none, err
+	}
+	replica, err := restore(c.before)
+	if err != nil {
+		return none, err
+	}
+	results, err := c.apply(fsm.Group{Items: []fsm.Item{it}})
+	if err != nil {
+		return none, err
+	}
+	if _, err := replica.Apply(c.index, c.log[c.index-1]); err != nil {
+		return none, err
+	}
+	if c.before, err = encodeRows(c.machine); err != nil {
+		return none, err
+	}
+	if rows, err := encodeRows(replica); err != nil || !bytes.Equal(rows, c.before) {
+		return none, errors.Join(fmt.Errorf("a restored replica has other rows after %T", command), err)
+	}
+	return results[0], c.machine.Check()
+}
+
+func (c undoCluster) Pause() error {
+	deaths := c.machine.Tokens().PendingDeaths(math.MaxInt)
+	_, err := c.Propose(&fsm.PurgeDead{After: deaths.After, Steps: deaths.Steps})
+	return err
+}

@@ -1,0 +1,81 @@
+package twin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm"
+)
+
+// undoMode tells what happens to an undo.
+type undoMode string
+
+const (
+	dryRun      undoMode = "dry run"
+	interrupted undoMode = "interrupted" // its node dies
+	contested   undoMode = "contested"   // a rival may run between its steps
+	rival       undoMode = "rival"
+)
+
+var errInterrupted = errors.New("interrupted")
+
+// busyCluster implements fsm.UndoCluster, and lets other requests come first.
+type busyCluster struct {
+	*twins
+	mode    undoMode
+	history *fsm.Machine
+}
+
+func (w *twins) undo(mode undoMode) {
+	w.script = append(w.script, "UNDO "+string(mode))
+	history, err := w.before.Thaw()
+	w.check(err)
+	u, err := fsm.NewUndo(history, fsm.UndoRequest{
+		ID: mistakeID, Run: fmt.Sprint(len(w.script)), DryRun: mode == dryRun, Now: w.now, StepTokens: pick(w, 1, 2, 0),
+	}, w.mistaken.UndoneRequests())
+	w.check(err)
+	report, err := u.Run(busyCluster{w, mode, history})
+	if !errors.Is(err, errInterrupted) {
+		w.check(err)
+	}
+	w.script = append(w.script, fmt.Sprintf("REPORT %v, away %v", report.Returned, report.StaysAway))
+	for _, g := range slices.Concat(report.Returned, report.StaysAway) {
+		if err == nil {
+			w.counts[g.Kind+" "+cmp.Or(string(g.Reason), "returned")] += g.Count
+		}
+	}
+}
+
+func (c busyCluster) CatchUp() error {
+	for _, entry := range c.log[c.history.Index()-c.before.Index():] {
+		if _, err := c.history.Apply(c.history.Index()+1, entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c busyCluster) Propose(command fsm.Command) (r fsm.Result, err error) {
+	switch {
+	case c.mode == dryRun:
+		c.failf("a dry run proposes %T", command)
+	case c.mode == interrupted && c.IntN(3) == 0:
+		return r, errInterrupted
+	case c.mode == contested && c.IntN(12) == 0:
+		c.undo(rival)
+		c.play(4, spending)
+	}
+	c.play(c.IntN(3), pick(c.twins, everything, everything, spending))
+	if c.IntN(12) == 0 { // a restart from a snapshot
+		c.mistaken, err = c.mistaken.Freeze().Thaw()
+		c.check(err)
+	}
+	r = c.apply(c.mistaken, command)
+	c.script = append(c.script, fmt.Sprintf("STEP %T stale=%v %q %s", command, r.Stale, r.Report, r.Message))
+	c.wantNoMoreThanTwin(c.lost)
+	return r, nil
+}
+
+func (busyCluster) Pause() error { return nil }
