@@ -78,8 +78,9 @@ func (s *contractTable) addUndo(t *testing.T) {
 	s.add(effectGivesAgain, "tokens.Record.Accessor", &BeginUndo{}, s.create("a", ""), &RevokeToken{Target: Target{Accessor: "a"}},
 		&ReturnTokens{Basis: basis, Ended: s.soon, Tokens: []undo.ReturningToken{{Record: s.record("a")}}})
 
-	s.add(effectGivesAgain, "customers.Name", &PutPlan{Name: "p"}, &PutCustomer{ID: 7, Name: "c", Plan: "p"},
-		&DeleteCustomer{ID: 7, Name: "c"}, &undo.ReturnCustomer{
+	s.add(effectGivesAgain, "token_budgets.Spent", &PutPlan{Name: "p"}, &PutCustomer{ID: 7, Name: "c", Plan: "p"},
+		s.create("a", ""), &JoinCustomer{Key: "a", ID: 7, Name: "c"}, &SpendBudget{Caller: s.caller("a"), Cost: 1},
+		&RevokeToken{Target: Target{Accessor: "a"}}, &DeleteCustomer{ID: 7, Name: "c", EraseUsage: true}, &undo.ReturnCustomer{
 			Customer: budget.Customer{ID: 7, Name: "c"}, Budget: budget.Budget{RefillAt: budget.Monthly.After(s.soon)}, Plan: "p",
 		})
 }

@@ -11,7 +11,7 @@ import (
 var featureImports = map[string][]string{
 	"site":     {"members"},
 	"journal":  {"kvstore"},
-	"undo":     {"adoption", "wrapping", "leases", "search", "entity", "customer", "holder", "recovery", "journal"},
+	"undo":     {"adoption", "wrapping", "leases", "search", "entity", "customer", "holder", "recovery", "journal", "incident"},
 	"search":   {"tokenusage", "leases"},
 	"incident": {"leases"},
 	"notice":   {"leases", "search"},

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -72,6 +73,10 @@ func endedNames(m *core.Machine, c core.Command) (names []string, known bool) {
 		for _, a := range c.Targets[:min(len(c.Targets), core.MaxHolderLocks)] {
 			names = append(names, accessorName(a))
 		}
+	case *incident.PutIncident:
+		return nil, !c.End
+	case *incident.EndCredentials:
+		names = []string{anyOrphaning}
 	case *core.DisableMount:
 		names = []string{pathName(c.Path)}
 	case *core.AddCeilings, *core.PutDelegation, *core.PutSwitch:

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
@@ -24,6 +25,10 @@ type losses struct {
 	outside  ordered.Tree[restore.Thing] // by kind and name
 	// ceilingsAdded reports that the children of earlier releases have got their ceilings since.
 	ceilingsAdded bool
+
+	// Only a restore to a moment has these fields. The second one is an index of the first, made on demand.
+	atMoment          *forest.LiveView
+	accessorsAtMoment map[token.Accessor]bool
 }
 
 // lostToken is a token that the request has ended. The copy has it as long as it may return.
@@ -36,6 +41,10 @@ type lostToken struct {
 }
 
 func (l *losses) beforeCommand(c core.Command) {
+	if l.Config.Mode == restore.RewindForRestore && l.atMoment == nil {
+		_, at := l.Moment()
+		l.atMoment = l.Past.Tokens.Forest.Freeze().LiveView(at)
+	}
 	if l.Config.Mode != restore.RewindForUndo || !l.IsMistake() {
 		return
 	}
@@ -97,6 +106,9 @@ func (l *losses) afterCommand(c core.Command, r *core.Result) {
 		l.followOwners(c)
 	}
 	l.followLimits(c)
+	if c, ok := c.(*incident.PutIncident); ok && c.End {
+		l.followEnding(&c.Source)
+	}
 }
 
 func (l *losses) addLostTokens() {
@@ -142,10 +154,19 @@ func (l *losses) followLimits(c core.Command) {
 	}
 }
 
+// followEnding judges the lost tokens when an incident ends, because the present may have forgotten it.
+func (l *losses) followEnding(source *token.Source) {
+	for _, t := range l.tokens {
+		ref := l.Past.Tokens.FindLive(core.Target{Token: t.hash})
+		if ref != 0 && t.verdict.isOpen() && source.Covers(l.Past.Tokens.Forest.Token(ref).Trail()) {
+			t.verdict = verdicts[sourceEnded]
+		}
+	}
+}
+
 // followReturn handles a step of an earlier undo. Its tokens live in the history again, which tells their
 // further fate. A restore to a moment before their end keeps them, although it repeats that end.
 func (l *losses) followReturn(step *ReturnTokens, outcomes []outcome) {
-	_, at := l.Moment()
 	for i, o := range outcomes {
 		rec := &step.Tokens[i].Record
 		if o != returned {
@@ -156,9 +177,20 @@ func (l *losses) followReturn(step *ReturnTokens, outcomes []outcome) {
 		}
 		if l.Past.Tokens.Forest.FindAccessor(rec.Accessor) != 0 {
 			delete(l.Revived, rec.Hash)
-		} else if l.Config.Mode == restore.RewindForRestore && !l.Step.Undone && rec.Created <= at && at <= step.Ended {
+		} else if !l.Step.Undone && l.livedAtMoment(rec.Accessor) {
 			ref := l.History.Tokens.Forest.Find(rec.Hash)
 			new(CopyToken(l.History, ref, l.Past.Tokens.Budgets.Table.Has)).insert(l.Past)
 		}
 	}
+}
+
+// livedAtMoment is false outside of a restore.
+func (l *losses) livedAtMoment(a token.Accessor) bool {
+	if l.atMoment != nil && l.accessorsAtMoment == nil {
+		l.accessorsAtMoment = map[token.Accessor]bool{}
+		for ref := range l.atMoment.Tokens {
+			l.accessorsAtMoment[l.atMoment.Accessor(ref)] = true
+		}
+	}
+	return l.accessorsAtMoment[a]
 }

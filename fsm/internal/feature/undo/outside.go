@@ -26,7 +26,7 @@ func (l *losses) addOutside(c core.Command) {
 		before, had := leases.CertificatesOf(l.Past).FindByID(row.ID(), now)
 		after, _ := leases.CertificatesOf(l.History).FindByID(row.ID(), now)
 		if had && before.RevokedAt == 0 && after.RevokedAt != 0 {
-			add("certificate", row.Serial(), "its revocation is published: its holder must ask for a new one")
+			add("certificate", leases.SerialText(row.Serial()), "its revocation is published: its holder must ask for a new one")
 		}
 	}
 	const unstored = "Grove does not store batch tokens, so any that the request has ended stay ended"

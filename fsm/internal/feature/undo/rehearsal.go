@@ -2,7 +2,9 @@ package undo
 
 import (
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -28,8 +30,18 @@ func (r rehearsal) Propose(c core.Command) (core.Result, error) {
 	return results[0], nil
 }
 
-// Pause removes the dead tokens, as the leader would.
+// Pause removes the dead tokens and finishes the revocations of leases, as the leader would.
 func (r rehearsal) Pause() error {
 	restore.RemoveDeadTokens(r.machine)
+	var due []leases.FinishRevocation
+	leases.Of(r.machine).Table.Due(r.machine.Now(r.now), func(l *lease.Lease) bool {
+		due = append(due, leases.FinishRevocation{ID: l.ID, Turn: l.Turn})
+		return true
+	})
+	for i := range due {
+		if _, err := r.Propose(&due[i]); err != nil {
+			return err
+		}
+	}
 	return nil
 }

@@ -28,6 +28,7 @@ const (
 	mountMissing  outcome = 5
 	otherCustomer outcome = 6
 	notAdmitted   outcome = 7
+	sourceEnded   outcome = 8
 )
 
 // CauseUndo is the cause in the event of a returned token.

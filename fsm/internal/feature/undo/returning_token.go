@@ -1,9 +1,12 @@
 package undo
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -70,6 +73,8 @@ func (t *ReturningToken) insert(m *core.Machine) outcome {
 		return putOff
 	case rec.FromLogin() && !hasLoginMount(m, rec):
 		return mountMissing
+	case isEndedByIncident(m, rec):
+		return sourceEnded
 	case len(t.Cubbyhole) > 0 && wrapping.Of(m).Full():
 		return notAdmitted
 	case !ts.ReleaseKeys(rec.Hash, t.Keys):
@@ -101,6 +106,18 @@ func hasLoginMount(m *core.Machine, rec *token.Record) bool {
 		}
 	}
 	return false
+}
+
+// isEndedByIncident keeps such a token out, so that no ending has to run again. Hooks.AdmitToken refuses a token
+// that is only contained.
+func isEndedByIncident(m *core.Machine, rec *token.Record) bool {
+	var trail token.Trail
+	return slices.ContainsFunc(*incident.Of(m), func(in *incident.Incident) bool {
+		if trail == nil {
+			trail = m.Tokens.TrailOf(rec, "")
+		}
+		return in.EndedAt != 0 && in.Source.Covers(trail)
+	})
 }
 
 // checkBudgets returns the outcome as far as budgets and customers decide it.

@@ -37,6 +37,7 @@ type Cluster interface {
 // BrokenLog tells an operator why the commands since a request are unknown.
 type BrokenLog string
 
+// Error returns the reason.
 func (b BrokenLog) Error() string { return string(b) }
 
 // maxIdleRounds is the number of rounds without progress after which the open things stay away.

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
@@ -219,7 +220,6 @@ func TestRestoreToAMomentKeepsAnUndo(t *testing.T) {
 	parent := s.CreateToken(s.Root, nil)
 	child := s.CreateToken(parent, nil)
 	rw := s.MarkMoment(restore.RewindConfig{})
-	s.At = s.At.Add(time.Second)
 	young := s.CreateToken(parent, nil)
 	s.send("mistake", revoke(parent))
 	s.wantUndo("mistake", "3 token returned")
@@ -227,4 +227,17 @@ func TestRestoreToAMomentKeepsAnUndo(t *testing.T) {
 	s.Rewind(rw)
 	s.WantAlive(true, parent)
 	s.WantAlive(false, child, young)
+}
+
+func TestIncidentsKeepTokensAway(t *testing.T) {
+	for end, want := range map[bool][2]string{false: {"refused", "returned"}, true: {"ended", "ended"}} {
+		s := newSite(t)
+		thief := s.CreateToken(s.Root, nil)
+		source := token.Source{Tokens: []token.StepID{token.StepIDOf(fsmtest.MustLookup(s.Fixture, thief).Accessor)}}
+		s.send("mistake", revoke(s.CreateToken(thief, func(r *token.Record) { r.Parent = token.Hash{} })))
+		s.send("incident", &incident.PutIncident{Name: "i", Source: source, End: end})
+		s.wantUndo("mistake", "1 token "+want[0])
+		s.send("release", &incident.ReleaseIncident{Name: "i"})
+		s.wantUndo("mistake", "1 token "+want[1])
+	}
 }

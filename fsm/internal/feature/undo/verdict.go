@@ -38,6 +38,7 @@ var (
 var verdicts = map[outcome]verdict{
 	returned:      cameBack,
 	idTaken:       away(restore.AwayTaken, "another token has its ID"),
+	sourceEnded:   away(restore.AwayEnded, "an incident has ended its origin"),
 	mountMissing:  away(restore.AwayEnded, "its login method is disabled or has another path"),
 	otherCustomer: away(restore.AwayRefused, "its customer was deleted, or its tree has joined a customer"),
 	notAdmitted: away(restore.AwayRefused,
