@@ -52,7 +52,7 @@ func TestAccessAndInput(t *testing.T) {
 	for _, bad := range []string{id[:8], strings.ToUpper(id)} {
 		s.Post(apitest.RootID, "sys/grove/undo/"+bad, nil).Refused(400, "36 characters")
 	}
-	s.Post(apitest.RootID, route, apitest.Obj{"dryrun": true}).Want(400)
+	s.Post(apitest.RootID, route, apitest.Obj{"force": true}).Want(400)
 
 	caller := grant(route)
 	h.replay = func() { s.Post(apitest.RootID, "auth/token/revoke", apitest.Obj{"token": caller}) }

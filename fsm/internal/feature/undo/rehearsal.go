@@ -35,7 +35,7 @@ func (r rehearsal) Pause() error {
 	restore.RemoveDeadTokens(r.machine)
 	var due []leases.FinishRevocation
 	leases.Of(r.machine).Table.Due(r.machine.Now(r.now), func(l *lease.Lease) bool {
-		due = append(due, leases.FinishRevocation{ID: l.ID, Turn: l.Turn})
+		due = append(due, leases.FinishRevocation{ID: l.ID, Turn: l.Revocation.Turn})
 		return true
 	})
 	for i := range due {
