@@ -69,6 +69,10 @@ func withLastGood(err error, last fsm.ArchiveMoment) error {
 // Archive is a store with the keys that open its objects. It is safe for concurrent use, but its
 // cursors and writers are not.
 type Archive struct {
+	// SkipStateHashes makes cursors ignore the primary's consistency checks, each of which reads the whole state.
+	// The objects are authenticated all the same.
+	SkipStateHashes bool
+
 	store  Store
 	shares []shamir.Share
 	unwrap func(context.Context, keyring.WrappedKey) (seal.Key, error)

@@ -225,7 +225,7 @@ func (c *Cursor) compareHash() error {
 		}
 		c.checkpoint, c.verified = nil, want
 	}
-	if u.Checkpoint() == c.machine.Index() {
+	if u.Checkpoint() == c.machine.Index() && !c.archive.SkipStateHashes {
 		c.checkpoint = c.machine.Freeze()
 	}
 	return nil

@@ -30,6 +30,7 @@ func (svc *Service) Undo(ctx context.Context, ask fsm.UndoRequest) (report fsm.U
 		return report, archiveError(err)
 	}
 	defer a.Close()
+	a.SkipStateHashes = true // an outage lasts as long as this replay, and drills compare them
 	if c.cursor, err = replayToRequest(ctx, a, ask.ID); err != nil {
 		return report, archiveError(err)
 	}

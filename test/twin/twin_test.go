@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -38,6 +39,7 @@ type twins struct {
 }
 
 func TestTwins(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the machines are small and short-lived
 	counts := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		w := &twins{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), seed: seed, mistaken: fsm.New(), twin: fsm.New(), counts: counts}
