@@ -40,7 +40,10 @@ var ErrDamaged = errors.New("the record is damaged")
 // Decode decodes the text of a record. The result has a Request and an Auth.
 func Decode(text []byte) (*audit.Entry, error) {
 	e, d := new(audit.Entry), json.NewDecoder(bytes.NewReader(text))
-	if d.UseNumber(); d.Decode(e) != nil || e.Request == nil {
+	d.UseNumber()
+	err := d.Decode(e)
+	_, partial := errors.AsType[*json.UnmarshalTypeError](err) // a collector has changed a type: the rest is usable
+	if err != nil && !partial || e.Request == nil {
 		return nil, ErrDamaged
 	}
 	if e.Auth == nil {
@@ -67,6 +70,8 @@ func (r *Record) locate(text []byte) bool {
 		case "request":
 			hasRequest = true
 			r.locateRequest(c)
+		case "response":
+			skipResponse(c)
 		case "trail":
 			r.locateTrail(c)
 		case "log", "message", "MESSAGE":
@@ -75,8 +80,35 @@ func (r *Record) locate(text []byte) bool {
 			c.Value()
 		}
 	})
-	r.Text = text[:c.At]
-	return !c.Failed && hasRequest && len(r.Type) > 0 && r.Time.UnmarshalText(when) == nil
+	r.Text, r.Time = text[:c.At], ParseTime(when)
+	return !c.Failed && hasRequest && len(r.Type) > 0 && !r.Time.IsZero()
+}
+
+// ParseTime parses the time of a record, also as collectors rewrite it. It returns zero if that fails.
+func ParseTime(text []byte) (t time.Time) {
+	if t.UnmarshalText(text) == nil {
+		return t
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
+		if t, err := time.Parse(layout, strings.Replace(string(text), " ", "T", 1)); err == nil {
+			return t
+		}
+	}
+	return time.Time{}
+}
+
+// skipResponse jumps to the trail, which follows the response in the lines of a device. That is safe only if
+// no other record starts in between.
+func skipResponse(c *jsonwalk.Cursor) {
+	const longestEnd = 256
+	rest := c.Text[c.At:]
+	end := max(0, len(rest)-longestEnd)
+	if i := bytes.Index(rest[end:], []byte(`},"trail":{"device":`)); i >= 0 && bytes.HasPrefix(c.Text, recordStart) &&
+		bytes.Count(rest[end+i:], []byte("}")) == 3 && !bytes.Contains(rest, recordStart) {
+		c.At += end + i + 1
+	} else {
+		c.Value()
+	}
 }
 
 func (r *Record) locateAuth(c *jsonwalk.Cursor) {
@@ -140,7 +172,7 @@ func (r *Record) locateTrail(c *jsonwalk.Cursor) {
 // status is 0 for a request that was admitted.
 func Outcome(e *audit.Entry) audit.Outcome {
 	switch p := e.Response; {
-	case p != nil && p.Outcome != nil:
+	case p != nil && p.Outcome != nil && p.Outcome.Status != 0:
 		return *p.Outcome
 	case e.Error != "":
 		return audit.Outcome{Status: http.StatusForbidden}

@@ -21,8 +21,8 @@ type Visitor struct {
 	Record func(*Record) error
 	// Fragment, if set, gets the text that belongs to no whole record.
 	Fragment func(file string, line int, text []byte)
-	// Wants, if set, selects the lines to parse. The summary is then meaningless.
-	Wants func(line []byte) bool
+	// Wants, if set, lets the scan skip most records of other requests. The summary is then meaningless.
+	Wants func(operation, path []byte) bool
 }
 
 // Summary describes the files of a scan.
@@ -67,7 +67,7 @@ func (s *Summary) RequireRecords() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no file has audit records, which are lines of JSON: %s", Problems(s.Files)[0])
+	return fmt.Errorf("no file has audit records, which are JSON with a time in RFC 3339: %s", Problems(s.Files)[0])
 }
 
 // scanner is the state of one scan.
@@ -165,7 +165,7 @@ var recordStart = []byte(`{"time":`)
 // scanLine visits the records of a line. After a crash or a full disk, a line can hold a cut record and
 // then a whole one.
 func (s *scanner) scanLine(line []byte) {
-	if s.Wants != nil && !s.Wants(line) {
+	if s.Wants != nil && !s.mayWant(line) {
 		return
 	}
 	r := &s.record
@@ -195,6 +195,23 @@ func (s *scanner) scanLine(line []byte) {
 	}
 	if len(line) > 0 && len(bytes.Trim(line, " \t\r\n[],\x00\x1a\ufeff")) > 0 {
 		s.addFragment(line)
+	}
+}
+
+// mayWant finds the requests in a line without parsing it, if it has the layout of a device. Data that imitates
+// a request can only add one.
+func (s *scanner) mayWant(line []byte) bool {
+	for first := true; ; first = false {
+		_, rest, found := bytes.Cut(line, []byte(`},"operation":"`))
+		if !found {
+			return first
+		}
+		operation, rest, _ := bytes.Cut(rest, []byte(`"`))
+		rest, found = bytes.CutPrefix(rest, []byte(`,"path":"`))
+		path, rest, _ := bytes.Cut(rest, []byte(`"`))
+		if line = rest; !found || bytes.IndexByte(path, '\\') >= 0 || s.Wants(operation, path) {
+			return true
+		}
 	}
 }
 

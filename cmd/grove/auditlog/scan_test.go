@@ -33,6 +33,7 @@ func summarize(t *testing.T, files *Files) (sum *Summary, repeated int) {
 
 func TestScanReadsFilesAsPeopleSaveThem(t *testing.T) {
 	two, array := request+"\n"+foreign+"\n", "["+request+","+foreign+"]"
+	answer := head + `"request":{},"response":{"data":{"a":{},"trail":{"device":"x"}}},"trail":{"device":"d"},"type":"response"}`
 	indented := func(text string) string {
 		var b bytes.Buffer
 		json.Indent(&b, []byte(text), "", "  ")
@@ -54,6 +55,8 @@ func TestScanReadsFilesAsPeopleSaveThem(t *testing.T) {
 		"indented":           {indented(request) + indented(foreign), nil},
 		"sorted keys":        {`{"request": {}, "time": "2027-01-15T08:00:00Z", "type": "request"}` + "\n" + request, nil},
 		"container log":      {`{"log":` + strconv.Quote(request+"\n") + `,"time":"2027-01-15T08:00:00Z"}` + "\n" + foreign, nil},
+		"other times":        {strings.ReplaceAll(two, "T08:00:00Z", " 09:00:00+0100"), nil},
+		"cut response":       {answer[:60] + answer + "\n" + answer, []int{1}},
 		"title":              {"Audit of node 1\n\n" + two, []int{1}},
 		"cut":                {two + request[:80], []int{3}},
 		"huge line":          {strings.Repeat("x", maxLine-20) + two + "end", []int{1, 3}},

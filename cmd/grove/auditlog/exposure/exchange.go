@@ -27,7 +27,7 @@ func decodeExchange(record []byte) (*exchange, error) {
 	}
 	x := &exchange{Request: e.Request, entry: e, outcome: auditlog.Outcome(e)}
 	x.route = strings.TrimPrefix(x.Path, x.Point)
-	x.time, _ = time.Parse(time.RFC3339Nano, e.Time) // the scan has checked it
+	x.time = auditlog.ParseTime([]byte(e.Time))
 	if e.Response != nil {
 		x.response = *e.Response
 	}

@@ -67,7 +67,7 @@ func (h *history) complete(ctx context.Context, files *auditlog.Files) (*names, 
 		}
 		searched = len(n.kinds) + len(h.opened)
 		if _, err := files.Scan(ctx, auditlog.Visitor{
-			Wants:  func(line []byte) bool { return !isOnlyRequest(line) },
+			Wants:  h.wantedRequests(n),
 			Record: func(r *auditlog.Record) error { return h.visit(r, n) },
 		}); err != nil {
 			return nil, err
@@ -83,9 +83,30 @@ func (h *history) complete(ctx context.Context, files *auditlog.Files) (*names, 
 	return n, nil
 }
 
-// isOnlyRequest spares half of the lines their parsing. Every response record has the text searched for.
-func isOnlyRequest(line []byte) bool {
-	return bytes.HasSuffix(line, []byte(`"type":"request"}`)) && !bytes.Contains(line, []byte(`sponse"`))
+// wantedRequests returns a first selection by the last segment of the path, which needs no mount.
+func (h *history) wantedRequests(n *names) func(operation, path []byte) bool {
+	for hash := range h.opened {
+		if !h.explained[hash] {
+			return nil // any request may have been wrapped
+		}
+	}
+	endings := map[string]bool{"rotate": true}
+	for name := range n.kinds {
+		endings[name[strings.LastIndexByte(name, '/')+1:]] = true
+	}
+	return func(operation, path []byte) bool {
+		if string(operation) == "read" {
+			return n.kinds[string(path)] == DatabasePassword
+		}
+		return endings[string(path[bytes.LastIndexByte(path, '/')+1:])] || mayChangeSecrets(path)
+	}
+}
+
+// mayChangeSecrets selects the routes of describeSystemWrite.
+func mayChangeSecrets(path []byte) bool {
+	route, ok := bytes.CutPrefix(path, []byte("sys/"))
+	starts := []string{"grove/kv/", "grove/undo/", "grove/migration/secret", "remount", "mounts/", "storage/"}
+	return ok && slices.ContainsFunc(starts, func(start string) bool { return bytes.HasPrefix(route, []byte(start)) })
 }
 
 func (h *history) visit(r *auditlog.Record, n *names) error {
@@ -111,7 +132,6 @@ func (h *history) visit(r *auditlog.Record, n *names) error {
 func mayConcern(r *auditlog.Record, n *names) bool {
 	reads := string(r.Operation) == "read" || string(r.Operation) == "list"
 	route := bytes.TrimPrefix(r.Path, r.Mount)
-	starts := func(prefix string) bool { return bytes.HasPrefix(route, []byte(prefix)) }
 	_, name, _ := bytes.Cut(route, []byte("/"))
 	switch string(r.MountType) {
 	case "kv":
@@ -119,10 +139,9 @@ func mayConcern(r *auditlog.Record, n *names) bool {
 	case "database":
 		return n.concerns(string(r.Mount) + "static-creds/" + string(name))
 	case "transit":
-		return !reads && starts("keys/")
+		return !reads && bytes.HasPrefix(route, []byte("keys/"))
 	}
-	return !reads && string(r.Mount) == "sys/" && (starts("grove/kv/") || starts("remount") || starts("mounts/") ||
-		starts("storage/") || starts("grove/undo/") || starts("grove/migration/secret"))
+	return !reads && mayChangeSecrets(r.Path)
 }
 
 // maxDelay exceeds the time between an effect and its record, together with the skew of the nodes' clocks.

@@ -175,7 +175,7 @@ func TestReportListsKeysAndChanges(t *testing.T) {
 	s.Post(s.thief, "t/keys/k", nil)
 	s.Post(s.thief, "t/encrypt/k", obj{"plaintext": "YQ=="}).Want(200)
 	s.Post(s.thief, "sys/policies/acl/door", obj{"policy": "#", "dry_run": true}) // no dry run
-	s.Post(s.thief, "sys/policies/acl/bad", obj{"policy": "{"}).Want(400)
+	s.Post(s.thief, "sys/policies/acl/bad", obj{"policy": "nonsense"}).Want(400)
 	s.Post(s.thief, "auth/token/roles/create", nil)
 	s.Post(s.thief, "identity/group", obj{"name": "admins"})
 	s.Post(s.thief, "sys/capabilities-self", obj{"path": "x"})

@@ -45,13 +45,11 @@ func (c *Cursor) Object(member func(name []byte)) {
 		return
 	}
 	for !c.Failed && c.peek() == '"' {
-		start := c.At
-		c.skipString()
-		end := c.At
-		if !c.accept(':') {
+		start, end := c.At, closingQuote(c.Text, c.At)
+		if c.At = min(end+1, len(c.Text)); !c.accept(':') {
 			break
 		}
-		if member(c.Text[start+1 : end-1]); c.accept(',') {
+		if member(c.Text[start+1 : end]); c.accept(',') {
 			continue
 		}
 		c.Failed = c.Failed || !c.accept('}')
@@ -66,7 +64,8 @@ func (c *Cursor) Value() []byte {
 	start := c.At
 	switch first {
 	case '"':
-		c.skipString()
+		end := closingQuote(c.Text, start)
+		c.At, c.Failed = min(end+1, len(c.Text)), c.Failed || end == len(c.Text)
 	case '{', '[':
 		c.skipNested()
 	default:
@@ -92,39 +91,38 @@ func (c *Cursor) Unquoted() []byte {
 	return []byte(text)
 }
 
-func (c *Cursor) skipString() {
-	for text, at := c.Text, c.At+1; ; {
-		n := bytes.IndexByte(text[at:], '"')
+// closingQuote returns the end of the string that starts at a position, or len(text) if it has none.
+func closingQuote(text []byte, at int) int {
+	for {
+		n := bytes.IndexByte(text[at+1:], '"')
 		if n < 0 {
-			c.At, c.Failed = len(text), true
-			return
+			return len(text)
 		}
 		at += n + 1
 		escaped := false
-		for i := at - 2; text[i] == '\\'; i-- {
+		for i := at - 1; text[i] == '\\'; i-- {
 			escaped = !escaped
 		}
 		if !escaped {
-			c.At = at
-			return
+			return at
 		}
 	}
 }
 
 func (c *Cursor) skipNested() {
-	for depth := 0; c.At < len(c.Text); {
-		switch c.Text[c.At] {
+	text, depth := c.Text, 0
+	for at := c.At; at < len(text); at++ {
+		switch text[at] {
 		case '"':
-			c.skipString()
-			continue
+			at = closingQuote(text, at)
 		case '{', '[':
 			depth++
 		case '}', ']':
-			depth--
-		}
-		if c.At++; depth == 0 {
-			return
+			if depth--; depth == 0 {
+				c.At = at + 1
+				return
+			}
 		}
 	}
-	c.Failed = true
+	c.At, c.Failed = len(text), true
 }
