@@ -159,6 +159,7 @@ var building = append([]action{
 		c.Writes = []fsm.Write{{Kind: fsm.WritePut, Key: "user", Value: []byte(s.fresh.Accessor)}}
 		return c
 	}},
+	writeVersion,
 	{"write secret", func(m *fsm.Machine, s *subject) fsm.Command {
 		return &fsm.WriteSecret{
 			Caller: as(m, rootHash), Path: fsm.SecretPath{Mount: "kv/", UUID: "kv", Name: s.name + "/" + string(s.fresh.Accessor)},
@@ -193,7 +194,8 @@ var mistakes = []action{
 	}},
 }
 
-var everything = slices.Concat(building, building, spending, mistakes, []action{
+var everything = slices.Concat(building, building, spending, mistakes, objectMistakes, []action{
+	changeVersions("undelete", kv.Undelete),
 	{"expire", func(*fsm.Machine, *subject) fsm.Command { return &fsm.ExpireTokens{Limit: 100} }},
 	{"revoke key", func(m *fsm.Machine, s *subject) fsm.Command { return &fsm.RevokeKey{Key: s.key, Leaked: s.flag} }},
 	{"revoke self", func(m *fsm.Machine, s *subject) fsm.Command {

@@ -80,6 +80,7 @@ func objectsOf(m *fsm.Machine) string {
 		fmt.Fprintf(&b, "%s: policy %q, role %q, mount %q with %q, disabled %v; ", name, p.Text, r.AllowedPolicies, mt.Path,
 			m.MountTable().Storage(mt.UUID).Find("user").Value, e.Disabled)
 	}
+	describeVersions(&b, m)
 	secrets := m.Secrets().Table(secretMount.UUID)
 	secrets.ListRecursively("", "", func(name string) bool {
 		s, _ := secrets.Secret(name)

@@ -132,7 +132,7 @@ func hasEffect(c fsm.Command, r *fsm.Result) bool {
 func (w *twins) makeMistake() {
 	w.before = w.mistaken.Freeze()
 	for range pick(w, 1, 1, 2, 3) {
-		a, s := pick(w, mistakes...), w.newSubject()
+		a, s := pick(w, pick(w, mistakes, mistakes, mistakes, objectMistakes)...), w.newSubject()
 		c, err := fsm.NewForRequest(mistakeID, a.command(w.mistaken, s))
 		w.check(err)
 		w.script = append(w.script, fmt.Sprintf("MISTAKE %s %v %s", a.name, s, w.apply(w.mistaken, c).Message))

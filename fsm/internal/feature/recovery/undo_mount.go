@@ -34,13 +34,16 @@ func (*mountLoss) settle(*undoNotes) {}
 
 func (l *mountLoss) follow(u *undoNotes, c core.Command) {
 	mt := &l.content.Mount
+	if c.Kind() == core.KindDisableMount && u.disabled.UUID == mt.UUID { // it was back, so this content is outdated
+		l.ended[mountName(mt.Path)] = true
+	}
 	if l.accounts.follow(u, mt, c); u.Step.Undone {
 		return
 	}
 	switch c := c.(type) {
 	case *core.DisableMount:
 		// As in a restore, disabling the replacement of a KV mount takes no access away from the former secrets.
-		if u.disabled.UUID == mt.UUID || c.Path == mt.Path && (u.disabled.UUID == "" || mt.Type != core.SecretsMountType) {
+		if c.Path == mt.Path && (u.disabled.UUID == "" || mt.Type != core.SecretsMountType) {
 			l.ended[mountName(mt.Path)] = true
 		}
 	case *entity.DeleteGroupAlias, *ratequota.DeleteRateQuota, *leases.DeleteLeaseQuota:
