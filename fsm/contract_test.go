@@ -27,6 +27,12 @@ type contractCase struct {
 	exception []contractWay
 }
 
+func (c contractCase) command() Command { return c.log[len(c.log)-1] }
+
+func (c contractCase) name() string {
+	return reflect.TypeOf(c.command()).Elem().Name() + " " + string(c.effect) + " " + c.probe
+}
+
 // contractEffect tells what a command does to access.
 type contractEffect string
 
@@ -124,10 +130,10 @@ func TestGoingBackContract(t *testing.T) {
 	base, cases := contractCases(t, empty)
 	m, shown := base.thaw(t), map[Kind]bool{}
 	for _, c := range cases {
-		command := c.log[len(c.log)-1]
-		name, fate := reflect.TypeOf(command).Elem().Name(), contractFate(t, m, command)
+		command := c.command()
+		fate := contractFate(t, m, command)
 		shown[command.Kind()] = shown[command.Kind()] || c.shows(fate)
-		t.Run(name+" "+string(c.effect)+" "+c.probe, func(t *testing.T) {
+		t.Run(c.name(), func(t *testing.T) {
 			if c.bare {
 				c.run(t, empty, fate)
 			} else {

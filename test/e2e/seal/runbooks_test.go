@@ -1,0 +1,86 @@
+package seal
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/test/s3test"
+)
+
+// TestRunbooks takes one cluster through all five runbooks. The test plays the part of systemd.
+func TestRunbooks(t *testing.T) {
+	t.Parallel()
+	store := s3test.Start(t)
+	a, b, fresh := newCluster(t, 3), startWithStore(t, store), newCluster(t, 1)
+	survivor := a.Nodes[0]
+	for _, c := range []*cluster{a, fresh} {
+		for _, nd := range c.Nodes {
+			nd.Env = append(nd.Env, store.Environment()...)
+		}
+	}
+	a.Restart(a.Nodes...)
+	a.Initialize()
+	keysOfA := keysIn(a.WantOutput(survivor, 0, "", "operator", "rekey"))
+	keysOfB := keysIn(b.WantOutput(b.Nodes[0], 0, "", "operator", "rekey"))
+	a.Write(archiveRoutes+"config", s3Archive(store, map[string]any{"has_standby": true}))
+	b.Write(standbyRoutes+"follow", s3Archive(store, map[string]any{"unseal_keys": keysOfA[:3]}))
+	service := a.Create(survivor, a.Root, map[string]any{"policies": []string{"default"}, "display_name": "shop"})
+	wantService := func(status int, c *cluster) {
+		t.Helper()
+		c.Expect(status, c.Nodes[0], "GET", "auth/token/lookup-self", service, nil)
+	}
+
+	p := a.OpenPage("docs/runbooks.md", "sudo systemctl", ":", "sudo -u grove ", "", "sudo ", "",
+		"/var/lib/grove", "$data", "grove1", survivor.Name, "10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
+		"example-archive/production", store.Bucket+"/site", "eu-central-1", "us-east-1",
+		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
+		"https://grove.new.example.com:8200", fresh.Nodes[0].URL)
+	p.Env = append(append(p.Env, store.Environment()...), "root_of_a="+a.Root, "root_of_b="+b.Root, "an_old_token="+service)
+	for _, file := range []string{"keys-of-b.txt", "old-keys.txt"} {
+		p.WriteFile(file, strings.Join(keysOfB[:3], "\n"))
+	}
+
+	// A mistake.
+	a.WantOutput(survivor, 0, "", "token", "revoke", `-filter=display_name == "token-shop"`, "-yes")
+	wantService(403, a)
+	p.Env = append(p.Env, "ID="+regexp.MustCompile(`[0-9a-f-]{36}`).FindString(a.WantOutput(survivor, 0, "", "undo")))
+	p.Run("grove undo")
+	wantService(200, a)
+
+	// A lost node.
+	a.Nodes[2].Kill()
+	p.Env = append(p.Env, "data="+filepath.Clean(a.Nodes[2].Data()))
+	p.Run("On the new machine")
+	a.Restart(a.Nodes[2])
+	p.Run("autopilot state")
+	a.AwaitVoters(3)
+
+	// A lost quorum. The lookup lets the survivor catch up.
+	wantService(200, a)
+	a.Kill()
+	p.Env = append(p.Env, "data="+survivor.Data())
+	p.Run("On each survivor")
+	a.Restart(survivor)
+	p.Run("until grove token lookup")
+	wantService(200, a)
+
+	// A lost site.
+	a.awaitShipped()
+	a.Kill()
+	p.RunChecked(p.Example("VAULT_TOKEN=$root_of_b"))
+	wantService(200, b)
+	a.Restart(survivor)
+	a.AwaitLeader()
+	p.RunChecked(p.Example("rejoin"))
+
+	// All lost.
+	a.Kill()
+	b.Kill()
+	fresh.Restart(fresh.Nodes...)
+	fresh.AwaitStatus(200, fresh.Nodes[0], "GET", "sys/init", "", nil)
+	p.Follow()
+	wantService(200, fresh)
+}
