@@ -60,8 +60,6 @@ routes:
     summary: Tells who has a policy, also through entities and groups.
     description: The policy need not exist. Batch tokens are not counted, and each list of holders has at
       most 1,000 names.
-    parameters:
-      name: The name of the policy.
     data:
       tokens: (integer) The number of tokens that list the policy.
       identity_tokens: (integer) The number of further tokens whose entity has the policy, itself or through a group.
