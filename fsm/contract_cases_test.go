@@ -232,7 +232,8 @@ func (s *contractTable) addLocks() {
 	end.End = true
 	s.takes("incidents", &contain)
 	s.changes("incidents", &contain, &ReleaseIncident{Name: "i"})
-	s.takes("tokens", s.create("a", "root"), &end, &EndCredentials{Name: "i", Revision: 1, Tokens: []token.Accessor{"a"}})
+	s.takes("tokens", s.create("a", "root"), &end,
+		&EndCredentials{Name: "i", Revision: 1, Tokens: []token.Accessor{"a"}}).exception = exceptEnding
 	lock := &PutLock{Lock: Lock{Name: "l", Filter: `path == "auth/u/a"`}}
 	s.takes("locks", lock)
 	s.changes("locks", lock, &DeleteLock{Name: "l"})

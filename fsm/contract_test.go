@@ -77,6 +77,8 @@ var (
 	exceptUnnamed = []contractWay{wayUndo}
 	// Some removals cannot be given again, and apply at once: a deleted entity, and what a login has used up.
 	exceptFinal = []contractWay{wayRecovery}
+	// Every restore repeats the ending of an incident.
+	exceptEnding = []contractWay{waySnapshot, wayUndo}
 	// A snapshot undoes no disabling or offboarding of an entity, but the operator can name the command.
 	exceptDisabledEntity = []contractWay{waySnapshot}
 )
