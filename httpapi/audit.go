@@ -133,7 +133,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
-		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, rq.Origins().Caller(), &known
+		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, t.mask.origin(rq.Origins().Caller()), &known
 	}
 	if e := rq.Node.Audit.Write(r); e != nil {
 		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq), "error", e)

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -230,7 +231,7 @@ func (m *tokenMask) auth(a *audit.Auth) {
 	if a == nil {
 		return
 	}
-	a.DisplayName = m.displayName(a.DisplayName)
+	a.DisplayName, a.Origin = m.displayName(a.DisplayName), m.origin(a.Origin)
 	if slices.ContainsFunc(a.Policies, m.isToken) {
 		a.Policies, a.TokenPolicies = maskEach(a.Policies, m.text), maskEach(a.TokenPolicies, m.text)
 	}
@@ -248,6 +249,20 @@ func (m *tokenMask) auth(a *audit.Auth) {
 			a.Metadata[k] = v
 		}
 	}
+}
+
+// origin masks the paths of a trail.
+func (m *tokenMask) origin(t token.Trail) token.Trail {
+	masked := t
+	for i, line := range t {
+		for j := range line {
+			if path := m.text(line[j].Path); path != line[j].Path {
+				masked = masked.Then() // a copy
+				masked[i][j].Path = path
+			}
+		}
+	}
+	return masked
 }
 
 // memberNames masks the names in JSON as encoding/json writes it.

@@ -40,6 +40,9 @@ func (t Token) TellsOrigin() bool {
 // HasChildren reports whether other tokens, dead or alive, are linked below the token.
 func (t Token) HasChildren() bool { return t.forest.nodes.detail(t.ref).links.child != 0 }
 
+// HasChildren is Token.HasChildren for a token of the frozen copy.
+func (z *Frozen) HasChildren(r Ref) bool { return z.detail(r).links.child != 0 }
+
 // Trail is Token.Trail for a token of the frozen copy.
 func (z *Frozen) Trail(r Ref) token.Trail { return z.trailWith(r, z.step(r)) }
 

@@ -16,6 +16,15 @@ type TrailScreen struct {
 	// step is that of the last token, and node that token. Neighbors often differ only in their IDs.
 	step token.Step
 	node node
+	// makers are those of the last call of Trail, which shares them with its siblings.
+	makers   token.Trail
+	sharedBy siblings
+}
+
+// siblings are the tokens with one parent and one stored origin.
+type siblings struct {
+	parent Ref
+	origin uint32
 }
 
 // Screening is the result of a TrailScreen for one token.
@@ -51,6 +60,16 @@ func (s *TrailScreen) Screen(r Ref) Screening {
 		s.tokens[next] = result
 	}
 	return s.tokens[r]
+}
+
+// Trail is Frozen.Trail, and faster for consecutive tokens of one maker.
+func (s *TrailScreen) Trail(r Ref) token.Trail {
+	z := s.frozen
+	own := siblings{z.nodes.at(uint32(r)).parent, sparseAt(z.origins.ofToken.pages, r)}
+	if own != s.sharedBy || own == (siblings{}) {
+		s.makers, s.sharedBy = z.trailWith(r), own
+	}
+	return s.makers.Then(z.step(r))
 }
 
 func (s *TrailScreen) readStep(r Ref) {

@@ -117,9 +117,9 @@ func (s *search) findTokens() {
 		if screening.Suspect {
 			c := Credential{
 				Kind: kind, Name: string(view.Accessor(ref)), DisplayName: view.DisplayName(ref), Expires: view.End(ref),
-				Trail: view.Trail(ref), endsWithParent: trees[view.Parent(ref)],
+				Trail: screen.Trail(ref), endsWithParent: trees[view.Parent(ref)],
 			}
-			if s.consider(c, 0) && coversTree(&s.Source, c.Trail) {
+			if s.consider(c, 0) && view.HasChildren(ref) && coversTree(&s.Source, c.Trail) {
 				trees[ref] = true
 			}
 		} else if screening.Incomplete {

@@ -131,6 +131,28 @@ func TestIncidentsHoldOnEachWayBack(t *testing.T) {
 	}
 }
 
+func TestUndoReturnsNoTokenOfAClosedIncident(t *testing.T) {
+	b := fixture{fsmtest.NewCurrentFixture(t)}
+	thief := b.CreateToken(b.Root, nil)
+	rec := fsmtest.MustLookup(b.Fixture, thief)
+	b.end(token.Source{Tokens: b.ids(thief)})
+	b.MustApply(&incident.ReleaseIncident{Name: "i"})
+	if _, r := b.M.InsertToken(&rec, b.M.Tokens.Forest.Find(b.Root), 0); r.Code != core.Forbidden {
+		t.Errorf("got the code %d, want a refusal", r.Code)
+	}
+}
+
+func TestPromotionKeepsTheIncidentsOfThePrimary(t *testing.T) {
+	b := fixture{fsmtest.NewCurrentFixture(t)}
+	thief := b.CreateToken(b.Root, nil)
+	b.MustApply(&incident.PutIncident{Name: "i", Source: token.Source{Tokens: b.ids(thief)}, End: true})
+	restore.Merge(b.M, fsmtest.NewCurrentFixture(t).M, core.Way{Promotion: true})
+	b.wantContained(true, thief)
+	if got := b.plan(); len(got) != 1 || len(got[0].Tokens) != 1 {
+		t.Errorf("got the steps %v, want one with the token", got)
+	}
+}
+
 func TestFullTableForgetsOnlyReleasedIncidents(t *testing.T) {
 	b := fixture{fsmtest.NewCurrentFixture(t)}
 	var all []core.Command

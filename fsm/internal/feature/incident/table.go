@@ -89,17 +89,22 @@ func (t *Incidents) repeatEndings(m *core.Machine) {
 	t.replace(m, next)
 }
 
-// admitToken refuses a new token that would be contained, such as that of a login. A closed incident
-// cannot cover the child of a token that works.
+// admitToken refuses a token that would be contained, such as that of a login or one that an undo returns.
 func admitToken(m *core.Machine, rec *token.Record, _ forest.Ref) (core.Result, bool) {
 	ts := &m.Tokens
-	if len(ts.Containments.All) == 0 || len(ts.Containments.Stored) == 0 && !rec.Orphan() {
+	isNewChild := !rec.Orphan() && rec.Created == m.Meta.At // its parent works, so no closed incident covers it
+	if len(ts.Containments.All) == 0 || isNewChild && !Of(m).mayCoverTokensFrom(rec.Created) {
 		return core.Result{}, true
 	}
 	if locks := ts.ContainmentsOf(ts.TrailOf(rec, "")); len(locks) > 0 {
 		return core.Refuse(core.Forbidden, refusal.SourceContained, locks[0].Name), false
 	}
 	return core.Result{}, true
+}
+
+// mayCoverTokensFrom reports whether an incident was still open at a time.
+func (t Incidents) mayCoverTokensFrom(at token.Instant) bool {
+	return slices.ContainsFunc(t, func(in *Incident) bool { return in.ReleasedAt == 0 || at < in.Source.Until })
 }
 
 func (t *Incidents) Check(m *core.Machine) error {
