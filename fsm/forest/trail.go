@@ -37,6 +37,15 @@ func (t Token) TellsOrigin() bool {
 	return false
 }
 
+// OriginOfCopy returns the origin that a copy of the token must store. An orphan that is still linked to its
+// revoked parent has not stored its own yet.
+func (t Token) OriginOfCopy() token.Origin {
+	if f := t.forest; f.nodes.get(t.ref).parent != f.Parent(t.ref) {
+		return t.Makers().Pack()
+	}
+	return t.forest.origins.of(t.ref)
+}
+
 // HasChildren reports whether other tokens, dead or alive, are linked below the token.
 func (t Token) HasChildren() bool { return t.forest.nodes.detail(t.ref).links.child != 0 }
 

@@ -131,6 +131,7 @@ func appendJSONText(b []byte, text string) []byte {
 	return append(append(append(b, '"'), text...), '"')
 }
 
+// UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Step) UnmarshalJSON(text []byte) error {
 	instantOf := func(t time.Time) (i Instant) {
 		if !t.IsZero() {

@@ -59,9 +59,13 @@ func (id StepID) appendTo(b []byte) []byte {
 	return hex.AppendEncode(b, binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(id)))
 }
 
-func (id StepID) String() string               { return string(id.appendTo(nil)) }
+// String returns 16 hexadecimal digits.
+func (id StepID) String() string { return string(id.appendTo(nil)) }
+
+// MarshalText returns the digits of String.
 func (id StepID) MarshalText() ([]byte, error) { return id.appendTo(nil), nil }
 
+// UnmarshalText is the inverse of MarshalText.
 func (id *StepID) UnmarshalText(text []byte) error {
 	n, err := strconv.ParseUint(string(text), 16, 64)
 	if err != nil || len(text) != 16 {

@@ -22,7 +22,8 @@ var engineNameRule = rule{
 			return nil
 		}
 		for _, n := range f.nodes {
-			if engineText.MatchString(stringLiteral(n)) {
+			isStepKind := f.in("fsm/token") && stringLiteral(n) == "secret_id" // a word of audit records, not a stored key
+			if engineText.MatchString(stringLiteral(n)) && !isStepKind {
 				found = append(found, f.at(n, "%q belongs to an engine: declare it in its layout.go", stringLiteral(n)))
 			}
 		}

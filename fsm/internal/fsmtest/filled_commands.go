@@ -8,12 +8,14 @@ import (
 
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -87,6 +89,9 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[site.PutUnsealKeys](): {"Replaces"},
 	reflect.TypeFor[site.RotateSealKey](): {"Escrow", "NextEscrow"},
 	reflect.TypeFor[mount.Tuning]():       {"ManagedKeys", "ListedType"},
+
+	reflect.TypeFor[leases.ChangeCertificates](): {"Origin"},
+	reflect.TypeFor[certificate.Row]():           {"Origin"},
 
 	reflect.TypeFor[core.Lock]():             {"Dialect", "Descendants"},
 	reflect.TypeFor[notice.Notice]():         {"Dialect", "Certificates"},

@@ -92,7 +92,7 @@ func (t *Incidents) repeatEndings(m *core.Machine) {
 // admitToken refuses a token that would be contained, such as that of a login or one that an undo returns.
 func admitToken(m *core.Machine, rec *token.Record, _ forest.Ref) (core.Result, bool) {
 	ts := &m.Tokens
-	isNewChild := !rec.Orphan() && rec.Created == m.Meta.At // its parent works, so no closed incident covers it
+	isNewChild := !rec.Orphan() && rec.Created == m.Meta.At // no closed incident covers its working parent
 	if len(ts.Containments.All) == 0 || isNewChild && !Of(m).mayCoverTokensFrom(rec.Created) {
 		return core.Result{}, true
 	}

@@ -33,6 +33,7 @@ type ReturningToken struct {
 func CopyToken(m *core.Machine, ref forest.Ref, exists func(token.BudgetID) bool) ReturningToken {
 	ts, f := &m.Tokens, m.Tokens.Forest
 	t := ReturningToken{Record: f.Record(ref), LastUsed: f.Token(ref).LastUsed()}
+	t.Record.Login.Origin = f.Token(ref).OriginOfCopy()
 	if parent := f.Parent(ref); parent != 0 {
 		t.Parent = new(f.Token(parent).Copy()).Accessor()
 	}
