@@ -138,7 +138,8 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 }
 
 func (s *matrixServer) createToken(fields obj) {
-	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }`}).Want(204)
+	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }
+		path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }`}).Want(204)
 	s.Post(rootID, "auth/token/roles/person", obj{"allowed_entity_aliases": "amy", "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}).Want(204)
 	person := s.Post(rootID, "auth/token/create/person", obj{
 		"entity_alias": "amy", "policies": "all", "ttl": "1h", "meta": obj{"team": "a"}, "budget_requests": 1000,
