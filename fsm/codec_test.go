@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -69,6 +70,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&core.PutRole{Role: role.Role{KeyPlan: "p", KeyKnownCustomersOnly: true}}, "\x18\x33\x61p\x18\x34\xf5"},
 		{&core.CreateToken{Budgets: []budget.Limits{{WarnPercent: 8, KeptPeriods: 9}}}, "\x0a\x81\xa2\x04\x08\x05\x09"},
 		{&core.ResizeBudget{WarnPercent: new(uint8(1)), KeptPeriods: new(uint8(2))}, "\x07\x01\x08\x02"},
+		{&core.CreateToken{Token: token.Record{Login: token.Login{Origin: "o"}}}, "\x15\xa1\x18\x30\x61o"},
+		{&leases.ChangeCertificates{Origin: "o"}, "\x18\x1e\x61o"},
 		{&core.CreateToken{Customer: 7}, "\x0b\x07"},
 		{&apikey.ImportKeys{Keys: []apikey.ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},
