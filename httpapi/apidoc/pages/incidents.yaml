@@ -115,6 +115,12 @@ routes:
       keys: (list of string) The names.
       key_info: (map of incident) The incidents, by name.
 
+  - route: GET sys/grove/incidents
+    summary: Lists the incidents, as `LIST` does.
+    data:
+      keys: (list of string) The names.
+      key_info: (map of incident) The incidents, by name.
+
   - route: POST sys/grove/incidents/{name}/end
     summary: Revokes the descendants of an incident's source for good.
     description: With a source, it also creates the incident. The state is `ending` if the removal takes
