@@ -94,6 +94,7 @@ func disturb(
 	l, err := load.New(ctx, load.Config{
 		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells(),
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
+		Trail: t.AuditTrail(),
 	})
 	if err != nil {
 		return nil, err

@@ -16,4 +16,7 @@
 //	step_*.go             the steps, each with its effect on the model
 //	entrances.go          the ways to present a credential, and the checks after each step
 //	script.go             generating, playing and shrinking scripts
+//
+// The files theft_*.go play a second kind of script, in which an operator contains and ends a stolen
+// login. Its model, theft_model.go, is exact: all credentials but the thief's must keep working.
 package explorer

@@ -49,7 +49,7 @@ func newNode(f *fixture) *node {
 	keys := seal.New(n.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
 	api, err := httpapi.New(httpapi.Config{
 		Store: n, Cluster: &apitest.Cluster{State: f.status}, Now: func() time.Time { return n.now }, Version: "1.2.3",
-		Operations: httpapi.Operations{Keys: keys, Events: n.events, History: n},
+		Operations: httpapi.Operations{Keys: keys, Events: n.events, History: n, Audit: f.audit},
 		Engines:    f.engines(keys),
 		Limits:     httpapi.Limits{LoginRate: -1},
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/fsm"
@@ -205,6 +206,7 @@ type fixture struct {
 	status  fsm.ClusterStatus
 	methods map[string]engine.Method
 	node    *node
+	audit   *audit.Broker // nil without a device
 
 	accessors      map[string]string // of mounts
 	entityIDs      map[string]string // by holder
@@ -252,6 +254,7 @@ func newFixture(t *testing.T) *fixture {
 // engines returns the login methods of the fixture, and new secrets engines.
 func (f *fixture) engines(sealer engine.Sealer) httpapi.Engines {
 	withLeases, leaseless := registry.SecretsEngines()
+	withLeases["loan"] = loanEngine{}
 	return httpapi.Engines{Methods: f.methods, Secrets: withLeases, Leaseless: leaseless, Sealer: sealer}
 }
 

@@ -20,6 +20,8 @@
 //	P21  an undo left a token of the mistake away, or changed what had happened since
 //	P20  a majority served too late or too slowly, a node misreported its health or the failure
 //	     tolerance, or a run with sick spells has not judged these
+//	P22  a thief's credential worked while it was contained or ended, a bystander's stopped, or the
+//	     report differed from the secrets that were read
 //
 // Further promises have names:
 //

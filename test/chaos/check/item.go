@@ -13,6 +13,10 @@ var promises = map[history.Topic]string{
 	history.NarrowedTokens:  "delegation",
 	history.ImportedKeys:    "import",
 	history.Passcode:        "mfa",
+	history.ContainedLogin:  "P22",
+	history.StolenLogin:     "P22",
+	history.Bystanders:      "P22",
+	history.TheftReport:     "P22",
 	history.SealedSecret:    "seal",
 	history.Ciphertext:      "transit",
 	history.Certificate:     "certificate",
@@ -163,7 +167,7 @@ func (it *item) validDuring(o *history.Operation) *history.Operation {
 		return nil
 	}
 	kept := it.topic == history.Ciphertext || it.topic == history.Certificate ||
-		it.topic == history.ArchivedMoment // by every restore
+		it.topic == history.ArchivedMoment || it.topic == history.TheftReport // by every restore
 	return it.find(func(e *history.Operation) bool {
 		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
 			e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)

@@ -33,6 +33,13 @@ var itemCases = []itemCase{
 	{history.Passcode, itemUsedUp, nil, "mfa: logins with a used passcode"},
 	{history.Passcode, itemUsedUp, afterRestore, "mfa:   of them, after a later restore"},
 
+	{history.ContainedLogin, itemEnded, nil, "theft: requests with a contained credential"},
+	{history.StolenLogin, itemValid, nil, "theft: requests with a released credential"},
+	{history.StolenLogin, itemEnded, nil, "theft: requests with a credential that an incident has ended"},
+	{history.StolenLogin, itemEnded, afterKill, "theft:   of them, at a node that was killed since"},
+	{history.Bystanders, itemValid, nil, "theft: requests of bystanders and spared branches"},
+	{history.TheftReport, itemValid, nil, "theft: reports from the audit records of all nodes"},
+
 	{history.SealedSecret, itemValid, nil, "seal: reads of an acknowledged secret"},
 	{history.SealedSecret, itemValid, afterSealRotation, "seal:   of them, after a later rotation of the seal key"},
 	{history.SealedSecret, itemValid, afterKill, "seal:   of them, at a node that was killed since"},

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+
+	"github.com/tokengrove/grove/test/chaos/target"
 )
 
 // auditFolder is the default audit_directory of a node.
 const auditFolder = "/var/log/grove"
 
-// auditPipe is the audit file of a node: a named pipe whose records are discarded.
+// auditPipe is the audit file of a node: a named pipe that the cluster's AuditTrail reads.
 type auditPipe struct {
 	file    *os.File
 	blocked sync.RWMutex // held while nothing may be read
@@ -22,14 +24,19 @@ type auditPipe struct {
 
 // enableAudit gives each node a pipe, and makes these the only audit device.
 func (c *Cluster) enableAudit(ctx context.Context) (err error) {
+	c.trail = new(target.AuditTrail)
 	for _, n := range c.nodes {
 		if n.audit, err = openAuditPipe(filepath.Join(n.auditDir(), "pipe")); err != nil {
 			return err
 		}
+		n.audit.reading.Go(func() { c.trail.Collect(n.audit) })
 	}
 	device := map[string]any{"type": "file", "options": map[string]string{"file_path": auditFolder + "/pipe"}}
 	return c.nodes[0].send(ctx, http.MethodPost, "sys/audit/pipe", c.token, device, nil)
 }
+
+// AuditTrail implements target.Target.
+func (c *Cluster) AuditTrail() *target.AuditTrail { return c.trail }
 
 func openAuditPipe(path string) (*auditPipe, error) {
 	if err := errors.Join(syscall.Mkfifo(path, 0o600), os.Chown(path, groveUser, groveUser)); err != nil {
@@ -39,17 +46,12 @@ func openAuditPipe(path string) (*auditPipe, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &auditPipe{file: file}
-	p.reading.Go(p.discardRecords)
-	return p, nil
+	return &auditPipe{file: file}, nil
 }
 
-func (p *auditPipe) discardRecords() {
-	for buffer := make([]byte, 1<<16); ; p.awaitRelease() {
-		if _, err := p.file.Read(buffer); err != nil {
-			return
-		}
-	}
+func (p *auditPipe) Read(b []byte) (int, error) {
+	p.awaitRelease()
+	return p.file.Read(b)
 }
 
 func (p *auditPipe) awaitRelease() {

@@ -41,7 +41,8 @@ type Config struct {
 // Cluster is a target of containers. It implements target.Target.
 type Cluster struct {
 	cfg       Config
-	project   string // also the name of the folder and the image
+	trail     *target.AuditTrail // nil without sick spells
+	project   string             // also the name of the folder and the image
 	dir       string
 	key       string
 	nodes     []*node

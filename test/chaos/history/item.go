@@ -14,6 +14,15 @@ const (
 	ImportedKeys Topic = "imported-keys"
 	// Passcode is a TOTP passcode, which has one use. A login without it is a misuse.
 	Passcode Topic = "passcode"
+	// ContainedLogin is all that descends from a stolen login, until an incident contains it.
+	ContainedLogin Topic = "contained-login"
+	// StolenLogin is the same credentials from their release, if there is one, until an incident ends them.
+	StolenLogin Topic = "stolen-login"
+	// Bystanders are another login of the same account, and a spared branch of the stolen one. They never end.
+	Bystanders Topic = "bystanders"
+	// TheftReport is the secrets that a thief has read. A use builds the report from the audit records,
+	// which must have exactly those. No restore undoes it.
+	TheftReport Topic = "theft-report"
 	// SealedSecret is a secret that is written once. A use is a read that must return its value.
 	SealedSecret Topic = "sealed-secret"
 	// Ciphertext is the result of an encryption. A use is a decryption that must return its plaintext.

@@ -34,6 +34,9 @@ func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	if err := l.newClient(0).restoreMoments(); err != nil {
 		return nil, err
 	}
+	if err := l.reportThefts(ctx); err != nil {
+		return nil, err
+	}
 	a := &history.Audit{At: l.cfg.Clock.Now()}
 	for node := range l.cfg.Nodes {
 		keys, err := l.list(ctx, node)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/adoption"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
@@ -132,6 +133,11 @@ type body struct {
 		Error     string
 
 		FailureTolerance int `json:"failure_tolerance"` // of the autopilot
+
+		// Fields of an incident, and of its secret IDs.
+		State    string
+		Source   struct{ Selector token.Source }
+		SecretID string `json:"secret_id"`
 
 		// Fields of the transit engine.
 		Ciphertext string

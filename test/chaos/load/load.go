@@ -27,6 +27,8 @@ type Config struct {
 	RestoreInterval time.Duration
 	// Moments is the number of moments that the audit restores from an archive; 0 for no archive.
 	Moments int
+	// Trail has the audit records of the nodes; nil if they have no device.
+	Trail *target.AuditTrail
 	// Probes adds the probes of service and health.
 	Probes bool
 	Seed   uint64
@@ -62,7 +64,8 @@ type Load struct {
 	mfa      mfaUser
 	// sealedReads has a function for each sealed secret that reads it on all nodes. Run sets it.
 	sealedReads []func()
-	decryptions []func() // the same for each ciphertext
+	decryptions []func()        // the same for each ciphertext
+	thefts      []stolenSecrets // one client of Run appends to it
 	pki, ssh    certificateRounds
 	moments     []moment // Run sets it
 }
@@ -115,6 +118,7 @@ func (l *Load) setup() []request {
 	}
 	requests = append(requests, personSetup(l.keyPrefix)...)
 	requests = append(requests, quotaSetup(l.keyPrefix), transitSetup(l.keyPrefix))
+	requests = append(requests, l.theftSetup()...)
 	for i := range paths {
 		requests = append(requests, request{
 			method: "POST", path: "auth/token/roles/" + role(i),
@@ -224,7 +228,7 @@ func (l *Load) Run(ctx context.Context) {
 	for _, rounds := range [][]round{
 		{(*client).delegate}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
-		{l.pki.play}, {l.ssh.play},
+		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin},
 	} {
 		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })
 	}

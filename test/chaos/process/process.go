@@ -49,6 +49,9 @@ func (c *Cluster) Nodes() []target.Node {
 // Host implements target.Target.
 func (*Cluster) Host() string { return "127.0.0.1" }
 
+// AuditTrail implements target.Target.
+func (*Cluster) AuditTrail() *target.AuditTrail { return nil }
+
 // Start implements target.Target.
 func (c *Cluster) Start(ctx context.Context) (string, error) {
 	err := c.cluster.Start(ctx)

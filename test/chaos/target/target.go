@@ -36,6 +36,8 @@ type Target interface {
 	// Host returns the IP address at which the nodes reach this machine, after Start. It is on
 	// loopback or in a network of the run, and no fault affects it.
 	Host() string
+	// AuditTrail returns the audit records of the nodes after Start, or nil if they have no device.
+	AuditTrail() *AuditTrail
 	// Disturb injects the faults of the seed's schedule and records each in log, until ctx ends. It
 	// completes the current fault before it returns. Equal seeds give equal schedules. An error
 	// means that the test itself failed, or that a node is in a state that no fault explains.

@@ -1,0 +1,219 @@
+package explorer
+
+import (
+	"slices"
+	"time"
+)
+
+// credentialKind is something that a holder can obtain.
+type credentialKind string
+
+const (
+	serviceToken    credentialKind = "token"
+	batchToken      credentialKind = "batch token"
+	wrappingToken   credentialKind = "wrapping token"
+	secretID        credentialKind = "secret ID"
+	x509Certificate credentialKind = "X.509 certificate"
+	sshCertificate  credentialKind = "SSH certificate"
+	leasedSecret    credentialKind = "lease"
+	signedJWT       credentialKind = "JWT"
+)
+
+// credential is the model of a theft's credential. The model forgets none, and no maker.
+type credential struct {
+	name    string
+	kind    credentialKind
+	secrets []string // all that work, the newest last; none while it is wrapped
+	id      string   // its accessor, serial number or lease ID, if it has one
+
+	maker     *credential // nil for a login with a proof from outside
+	made      time.Time
+	rotations []handover
+	path      string // of the request that made it
+	method    string // the mount of a login
+	owner     string // the holder for whom a token counts
+
+	parent  *credential // it ends with this token
+	content *credential // of a wrapping token
+	expires time.Time   // zero if it outlasts the script
+	// gone is set when it has ended for another reason than an incident. It is then no longer judged.
+	gone bool
+	// endedByIncident is set when it must never work again.
+	endedByIncident bool
+
+	logsIn     bool  // a secret ID or certificate has logged in, so it must go on doing so
+	repeatable *call // its last request with an Idempotency-Key
+	lastJudged reason
+}
+
+// handover says that another token has received a key of a credential.
+type handover struct {
+	to *credential
+	at time.Time
+}
+
+func (c *credential) secret() string { return c.secrets[len(c.secrets)-1] }
+
+func (c *credential) canAct() bool {
+	return len(c.secrets) > 0 && (c.kind == serviceToken || c.kind == batchToken)
+}
+
+// isOver reports whether c has ended, by itself or with its parent.
+func (c *credential) isOver(now time.Time) bool {
+	return c != nil && (c.gone || c.endedByIncident || !c.expires.IsZero() && now.After(c.expires) || c.parent.isOver(now))
+}
+
+// sources returns the credentials through which somebody has obtained c.
+func (c *credential) sources(until time.Time) (all []handover) {
+	if c.maker != nil {
+		all = append(all, handover{c.maker, c.made})
+	}
+	for _, r := range c.rotations {
+		if r.at.Before(until) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// The manual promises an exact answer for origins within these bounds, and otherwise one that errs against
+// the thief. The model's chains lack the root token and its secret ID, with which the server's may start.
+const (
+	exactHops   = 16 - 2
+	exactChains = 3
+)
+
+// measure returns the length of the longest chain of credentials that leads to c, and the number of chains.
+func (c *credential) measure(until time.Time) (hops, chains int) {
+	if c.maker == nil {
+		chains = 1
+	}
+	for _, s := range c.sources(until) {
+		h, n := s.to.measure(s.at)
+		if s.at != c.made {
+			h++ // a rotation is a hop of its own
+		}
+		hops, chains = max(hops, h), chains+n
+	}
+	return hops + 1, chains
+}
+
+// incident is what the operator has declared stolen. It has one of the first four fields.
+type incident struct {
+	method, path, owner string
+	start               *credential
+
+	since  time.Time // zero for all times
+	spared []*credential
+	name   string
+	ended  bool
+}
+
+// startsAt reports whether c itself was in the thief's hands at a time. A method or a path is compromised
+// for what it issues after the theft. A token or its owner is compromised whatever the age of the token.
+func (i *incident) startsAt(c *credential, at time.Time) bool {
+	if i.start != nil || i.owner != "" {
+		return (c == i.start || i.owner != "" && c.owner == i.owner) && !at.Before(i.since)
+	}
+	return (i.method != "" && c.method == i.method || i.path != "" && c.path == i.path) && !c.made.Before(i.since)
+}
+
+// covers reports whether c was the thief's at a time.
+func (i *incident) covers(c *credential, at time.Time) bool { return i.hasChain(c, at, false) }
+
+// hasChain reports whether some chain of credentials that leads to c has a stolen one and no spared one.
+// Sparing a token does not spare the key that a thief has given it.
+func (i *incident) hasChain(c *credential, at time.Time, stolen bool) bool {
+	if c == nil {
+		return stolen
+	}
+	byRotation := func(r handover) bool { return r.at.Before(at) && i.hasChain(r.to, r.at, stolen) }
+	return slices.ContainsFunc(c.rotations, byRotation) ||
+		!slices.Contains(i.spared, c) && i.hasChain(c.maker, c.made, stolen || i.startsAt(c, at))
+}
+
+// mayCover reports whether the server may take c for the thief's. That includes a credential beyond the exact
+// bounds which only the time or a spared branch sets apart.
+func (i *incident) mayCover(c *credential, at time.Time) bool {
+	if hops, chains := c.measure(at); hops <= exactHops && chains <= exactChains {
+		return i.covers(c, at)
+	}
+	widest := *i
+	widest.since, widest.spared = time.Time{}, nil
+	return widest.covers(c, at)
+}
+
+// The reasons of a theft.
+const (
+	isContained reason = "it is contained"
+	wasEnded    reason = "an incident has ended it"
+	// unjudged allows both answers.
+	unjudged reason = "the model does not judge it"
+)
+
+// theftModel says which credentials must work, and which must not.
+type theftModel struct {
+	credentials []*credential
+	incident    *incident // nil unless one is contained or ended, and not released
+	reads       []secretRead
+	rewritten   map[string]time.Time // the last change of each secret
+}
+
+// secretRead is a response that had the value of a secret.
+type secretRead struct {
+	path string
+	by   *credential
+	at   time.Time
+}
+
+// verdict returns the reason why the server must refuse c, or admitted if it must accept c.
+func (m *theftModel) verdict(c *credential, now time.Time) reason {
+	switch {
+	case c.endedByIncident:
+		return wasEnded
+	case c.isOver(now):
+		return unjudged
+	case c.kind == signedJWT: // Grove answers for it as for its token
+		return m.verdict(c.maker, now)
+	case m.incident == nil || !m.incident.mayCover(c, now):
+		return admitted
+	case m.incident.covers(c, now):
+		return isContained
+	}
+	return unjudged
+}
+
+// end ends what the incident covers. The other service tokens lose at most their parent.
+func (m *theftModel) end(now time.Time) {
+	verdicts := map[*credential]reason{}
+	for _, c := range m.credentials {
+		verdicts[c] = m.verdict(c, now)
+	}
+	for c, why := range verdicts {
+		c.endedByIncident, c.gone = why == isContained || why == wasEnded, why == unjudged
+		if why == admitted && c.kind == serviceToken && verdicts[c.parent] != admitted {
+			c.detach()
+		}
+	}
+}
+
+// detach makes c an orphan. It keeps the deadlines of its ancestors, which may have limited its own.
+func (c *credential) detach() {
+	for ; c.parent != nil; c.parent = c.parent.parent {
+		if !c.parent.expires.IsZero() {
+			c.expires = earlier(c.expires, c.parent.expires)
+		}
+	}
+}
+
+// exposed returns the secrets that were read by the credentials that isThiefs selects. The value is true
+// if the secret has not changed since.
+func (m *theftModel) exposed(isThiefs func(*credential, time.Time) bool) map[string]bool {
+	secrets := map[string]bool{}
+	for _, r := range m.reads {
+		if isThiefs(r.by, r.at) {
+			secrets[r.path] = !m.rewritten[r.path].After(r.at)
+		}
+	}
+	return secrets
+}
