@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/internal/camount"
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/incidentui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
@@ -44,6 +45,7 @@ func families() []page.Family {
 		overview.Family(),
 		holderui.Family(),
 		tokenui.Family(),
+		incidentui.Family(),
 		customerui.Family(),
 		secrets.Family(),
 		leaseui.Family(),

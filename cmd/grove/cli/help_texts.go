@@ -49,6 +49,19 @@ var descriptions = map[string]string{
 		"It needs an archive, and is safe to repeat. " +
 		"The exit code is 2 if nothing could return, or if a thing is refused or uncertain.",
 
+	"incident show": "Show the tokens, secret IDs, certificates and leases that descend from a source, also through " +
+		"credentials that have ended, and what Grove cannot end. Name an incident, or a source with " + sourceChoice +
+		". The command changes nothing.",
+	"incident contain": "Make every node refuse all that descends from a source, and new logins from it, until " +
+		"`grove incident release`. You choose NAME, and name the source with " + sourceChoice +
+		". For an existing incident, the command changes the spared branches.",
+	"incident end": "Revoke the tokens, secret IDs, certificates and leases that an incident contains, except for " +
+		"its spared branches and those of -spare. This cannot be undone. New logins from the source stay refused until " +
+		"`grove incident release`. With a source, the command opens the incident and ends it at once.",
+	"incident release": "Let the source of an incident log in again. Its contained credentials work again too, " +
+		"unless `grove incident end` has ended them.",
+	"incident list": "List the incidents with their states and sources. Those that still refuse logins come first.",
+
 	"migrate": "Show a plan, then copy the policies, token roles, login methods, " +
 		"identities and KV secrets of the server at -from. " +
 		"The command stores nothing there, deletes no object in Grove, and lists what cannot come along. " +

@@ -3,12 +3,15 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const (
@@ -29,8 +32,8 @@ const sourceChoice = "one of -method, -path, -owner, -accessor and -token"
 
 // incidentSource holds the flags with which the commands of `grove incident` name what was stolen.
 type incidentSource struct {
-	since string
-	spare []string
+	since          string
+	spare, unspare []string
 }
 
 func (f *incidentSource) register(c *cobra.Command) {
@@ -61,7 +64,7 @@ func (f *incidentSource) fields(s *session) (map[string]any, error) {
 	case len(body) > 1:
 		return nil, errors.New("an incident has one source: use only " + sourceChoice)
 	case len(body) == 0 && f.since != "":
-		return nil, errors.New("-since needs " + sourceChoice + "; an incident keeps its time")
+		return nil, errors.New("-since needs " + sourceChoice)
 	case len(body) == 0:
 		return nil, nil
 	}
@@ -88,24 +91,49 @@ func (f *incidentSource) query(s *session, args []string) (body map[string]any, 
 	if err := checkIncidentName(args[0]); err != nil {
 		return nil, nil, err
 	}
-	body = map[string]any{"incident": args[0]}
-	if len(f.spare) > 0 {
-		body["spare"], err = f.allSpared(s, args[0])
-	}
-	return body, args[1:], err
+	body, stored, err := f.change(s, args[0])
+	return searchOf(body, &stored), args[1:], err
 }
 
-// allSpared returns the branches that an incident spares already, and those of -spare. The API replaces
-// the list, which would end a service that the operator has spared with an earlier command.
-func (f *incidentSource) allSpared(s *session, name string) ([]string, error) {
-	var incident struct{ Source struct{ Spare []string } }
-	a, err := s.query("reading the incident", http.MethodGet, incidentsPath+name, nil)
-	if err == nil {
-		err = a.DecodeData(&incident)
-	} else if hasStatus(err, http.StatusNotFound) {
-		err = nil // the incident is new, or the next request fails
+// change returns the body of a write to an incident, and the incident if it exists. -spare adds to its
+// branches. The API replaces them, which would end a service that an earlier command has spared.
+func (f *incidentSource) change(s *session, name string) (body map[string]any, stored wire.Incident, err error) {
+	if body, err = f.fields(s); err == nil {
+		stored, err = s.readIncident(name)
 	}
-	return append(incident.Source.Spare, f.spare...), err
+	switch {
+	case err != nil:
+		return nil, stored, err
+	case body == nil && stored.Name == "":
+		return nil, stored, process.Exit(2, errors.New("no incident has this name: see grove incident list, "+
+			"or name a source with "+sourceChoice))
+	case body == nil:
+		body = map[string]any{}
+	}
+	spared := []string{}
+	for _, id := range stored.Source.Spare {
+		spared = append(spared, id.String())
+	}
+	for _, id := range f.unspare {
+		i := slices.Index(spared, id)
+		if i < 0 {
+			return nil, stored, fmt.Errorf("-unspare: want one of the spared branches, which are %v", spared)
+		}
+		spared = slices.Delete(spared, i, i+1)
+	}
+	if len(f.spare)+len(f.unspare) > 0 {
+		body["spare"] = append(spared, f.spare...)
+	}
+	return body, stored, nil
+}
+
+// searchOf returns the body for descendantsPath that previews a change.
+func searchOf(change map[string]any, stored *wire.Incident) map[string]any {
+	body := map[string]any{}
+	if maps.Copy(body, change); stored.Name != "" {
+		body["incident"] = stored.Name
+	}
+	return body
 }
 
 var incidentNamePattern = regexp.MustCompile(`^[\w.-]{1,64}$`)
