@@ -1,0 +1,158 @@
+package revocation
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// maxCounted is the number of stored tokens, leases and certificates above which a request does not scan
+// them only to count its survivors.
+const maxCounted = 100_000
+
+// survivors are the credentials that descend from the targets of a request, and that it leaves alive.
+type survivors struct {
+	scope    fsm.Scope    // the targets, if the state still has them
+	source   token.Source // names targets that have ended, too
+	suspends bool         // the leases and tied certificates of the targets stay
+	flag     string       // of `grove incident show`; "" if no single source has all targets
+}
+
+// survivorsOf derives the source from the scope. It is zero for a scope without tokens.
+func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
+	s := survivors{scope: scope}
+	switch only := scope.Filter.Required(); {
+	case scope.Accessor != "":
+		s.source.Tokens, s.flag = []token.StepID{token.StepIDOf(scope.Accessor)}, sourceFlag("accessor", string(scope.Accessor))
+	case len(scope.Prefixes) > 0 && strings.HasPrefix(scope.Prefixes[0], "auth/"):
+		s.source.Path = scope.Prefixes[len(scope.Prefixes)-1]
+		s.flag = sourceFlag("path", s.source.Path)
+	case len(scope.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
+	case only[0].Field == filter.Path && strings.HasSuffix(only[0].Value, "/login"):
+		s.source.Path, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
+	case only[0].Field == filter.Owner && only[0].Value != "":
+		id := only[0].Value
+		rq.Node.Store.View(func(m *fsm.Machine) {
+			if e, found := m.Identities().ByName(id); found {
+				id = e.ID.String()
+			}
+		})
+		s.source, s.flag = descendants.OfOwner(rq, id), sourceFlag("owner", id)
+	}
+	return s
+}
+
+// sourceFlag returns "" for a value that is not safe in a header or in a pasted command.
+func sourceFlag(name, value string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./@-"
+	if len(value) > 128 || strings.Trim(value, safe) != "" {
+		return ""
+	}
+	return " -" + name + "=" + value
+}
+
+func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
+
+// notice counts the survivors in a state. It is "" if there are none.
+func (s survivors) notice(rq *request.Context, state *fsm.Frozen) string {
+	if state.Header().Version < fsm.OriginVersion || s.flag == "" && s.scope.Filter == nil && s.source.Path+s.source.Method == "" {
+		return ""
+	}
+	search := state.Search(rq.State.Now)
+	targets, err := search.Targets(s.scope)
+	if err != nil { // the request reports a filter that is too costly
+		return ""
+	}
+	if s.scope.Filter != nil {
+		for ref := range targets.All {
+			s.source.Tokens = append(s.source.Tokens, token.StepIDOf(search.View.Accessor(ref)))
+		}
+		slices.Sort(s.source.Tokens)
+	}
+	found := state.Descendants(fsm.DescendantQuery{
+		Source: s.source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Except: targets, ExceptHeld: !s.suspends,
+	})
+	if found.Total() == 0 {
+		return ""
+	}
+	return "These tokens have made orphans or other credentials that keep working: " + wire.CountsText(found.Counts) +
+		". To end those too, start with " + s.command() + "."
+}
+
+// advise follows a successful write that needs no scan itself. It reports whether it has added a notice.
+func (s survivors) advise(rq *request.Context) bool {
+	var stored int
+	var hasOrigins bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		figures := m.Metrics()
+		stored, hasOrigins = m.Tokens().Forest.Len()+figures.Leases+figures.Certificates, m.ClusterVersion() >= fsm.OriginVersion
+	})
+	if !hasOrigins {
+		return false
+	}
+	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
+	if stored <= maxCounted && rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
+		if state, err := rq.Node.Store.Freeze(); err == nil {
+			text = s.notice(rq, state)
+		}
+	}
+	return tell(rq.Advise, text)
+}
+
+func tell(channel func(format string, args ...any), notice string) bool {
+	if notice != "" {
+		channel("%s", notice)
+	}
+	return notice != ""
+}
+
+// AdviseOfPrefixSurvivors says what the revocation of a prefix has left alive.
+func AdviseOfPrefixSurvivors(rq *request.Context, prefix string) {
+	if s := survivorsOf(rq, fsm.Scope{Prefixes: []string{prefix}}); s.source.Path != "" {
+		s.advise(rq)
+	}
+}
+
+// WantsSurvivors reports whether the revocation of one token must say what it leaves alive. That is a routine
+// request, which pays for a scan only if its client asks.
+func WantsSurvivors(rq *request.Context) bool {
+	return rq.Input.HTTP.Header.Get("X-Grove-Describe") == "survivors"
+}
+
+// AdviseOfTokenSurvivors says what the revocation of a token has left alive.
+func AdviseOfTokenSurvivors(rq *request.Context, a token.Accessor) {
+	survivorsOf(rq, fsm.Scope{Accessor: a}).advise(rq)
+}
+
+// AdviseOfMethodSurvivors says what the disabling or the move of a login method has left alive.
+func AdviseOfMethodSurvivors(rq *request.Context, method token.Source) {
+	s := survivors{source: method, flag: sourceFlag("method", method.Method)}
+	if !s.advise(rq) && method.Mount != "" {
+		rq.Advise("Any orphans and JWTs that the method's tokens have made keep working: see %s.", s.command())
+	}
+}
+
+// AdviseOfOwnerSurvivors says what the disabling or the deletion of an entity has left alive.
+func AdviseOfOwnerSurvivors(rq *request.Context, id identity.ID) {
+	if f, err := filter.Parse(fsm.OwnerFilter(id)); err == nil {
+		s := survivorsOf(rq, fsm.Scope{Filter: f})
+		s.suspends = true
+		s.advise(rq)
+	}
+}
+
+// WarnOfLockSurvivors says what a lock leaves alive outside of the trees of its matches.
+func WarnOfLockSurvivors(rq *request.Context, f *filter.Filter) {
+	if state, err := rq.Node.Store.Freeze(); err == nil {
+		s := survivorsOf(rq, fsm.Scope{Filter: f})
+		s.suspends = true
+		tell(rq.Warn, s.notice(rq, state))
+	}
+}
