@@ -14,6 +14,7 @@ type Source struct {
 	Mount  string `cbor:"2,keyasint,omitempty" json:"mount,omitempty"`
 	Path   string `cbor:"3,keyasint,omitempty" json:"path,omitempty"`
 	// Owners and Tokens select tokens of any age, and the credentials that those have made from Since on.
+	// Tokens is sorted.
 	Owners []string `cbor:"4,keyasint,omitempty" json:"owners,omitempty"`
 	Tokens []StepID `cbor:"5,keyasint,omitempty" json:"tokens,omitempty"`
 
@@ -101,10 +102,14 @@ func (s *Source) Names(step *Step) bool {
 	if step.Kind == GapStep {
 		return s.mayBeIn(step)
 	}
-	return slices.Contains(s.Tokens, step.ID) || step.Owner != "" && slices.Contains(s.Owners, step.Owner) ||
+	_, named := slices.BinarySearch(s.Tokens, step.ID)
+	return named || step.Owner != "" && slices.Contains(s.Owners, step.Owner) ||
 		s.Mount != "" && s.Mount == step.Mount || s.Method != "" && step.isToken() && step.isBelow(s.Method) ||
 		s.Path != "" && step.Kind != RootStep && step.isBelow(s.Path)
 }
+
+// maxTokensInGaps bounds the cost of a gap. An incident has one token; only a count of survivors has more.
+const maxTokensInGaps = 64
 
 func (s *Source) mayBeIn(gap *Step) bool {
 	has := func(tag uint64, text string) bool { return text != "" && gap.mayHave(textFact(tag, text)) }
@@ -113,7 +118,7 @@ func (s *Source) mayBeIn(gap *Step) bool {
 	}
 	return has(mountTag, s.Mount) || hasPath(tokenPathTag, s.Method) || hasPath(pathTag, s.Path) ||
 		slices.ContainsFunc(s.Owners, func(id string) bool { return has(ownerTag, id) }) ||
-		slices.ContainsFunc(s.Tokens, func(id StepID) bool { return gap.mayHave(idFact(id)) })
+		len(s.Tokens) <= maxTokensInGaps && slices.ContainsFunc(s.Tokens, func(id StepID) bool { return gap.mayHave(idFact(id)) })
 }
 
 // isBelow reports whether the path of the step starts with the whole segments of prefix, or may have done

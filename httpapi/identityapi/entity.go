@@ -77,6 +77,7 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 		adviseOfMissingPolicies(rq, c.Policies)
 		if rq.Fields.Boolean("disabled") {
 			revocation.AdviseOfTiedCertificates(rq)
+			revocation.AdviseOfOwnerSurvivors(rq, t.id)
 		}
 	}
 	return rs, err
@@ -94,7 +95,7 @@ func deleteEntityByName(rq *request.Context) (*wire.Response, error) {
 	}
 	id, _ := entities.find(rq)
 	c := &fsm.DeleteEntities{Caller: rq.CommandCaller(), IDs: []identity.ID{id}, Name: nameForArchive(rq)}
-	return propose(rq, c, nil)
+	return commitDeletion(rq, c)
 }
 
 func deleteEntities(rq *request.Context) (*wire.Response, error) {
@@ -113,7 +114,15 @@ func deleteEntities(rq *request.Context) (*wire.Response, error) {
 }
 
 func proposeDeletion(rq *request.Context, ids ...identity.ID) (*wire.Response, error) {
-	return propose(rq, &fsm.DeleteEntities{Caller: rq.CommandCaller(), IDs: ids}, nil)
+	return commitDeletion(rq, &fsm.DeleteEntities{Caller: rq.CommandCaller(), IDs: ids})
+}
+
+func commitDeletion(rq *request.Context, c *fsm.DeleteEntities) (*wire.Response, error) {
+	rs, err := propose(rq, c, nil)
+	if err == nil && len(c.IDs) == 1 && !c.IDs[0].IsZero() {
+		revocation.AdviseOfOwnerSurvivors(rq, c.IDs[0])
+	}
+	return rs, err
 }
 
 func mergeEntities(rq *request.Context) (*wire.Response, error) {

@@ -91,6 +91,9 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	}
 	revocation.WarnOfRootTokens(rq, report.RootTokens)
 	revocation.AdviseOfTiedCertificates(rq)
+	if rq.Op == acl.Update {
+		revocation.WarnOfLockSurvivors(rq, f)
+	}
 	advice := "Set descendants=true to lock them, too."
 	if f.ReadsOwners() { // such a lock cannot have descendants
 		advice = "A lock of only owners and groups, without a negation, covers them."

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -58,6 +59,7 @@ func revokePrefix(rq *request.Context, prefix string) (*wire.Response, error) {
 		warnNothingRevoked(rq, prefix)
 	}
 	rq.Outcome.RevokedTokens = r.Count
+	revocation.AdviseOfPrefixSurvivors(rq, prefix)
 	return nil, awaitRevoked(rq, prefix, prefix+"/")
 }
 
@@ -86,6 +88,9 @@ func warnNothingRevoked(rq *request.Context, prefix string) {
 // revokeForce is like revokePrefix, but drops leases whose external revocation fails.
 func revokeForce(rq *request.Context, prefix string) (*wire.Response, error) {
 	r, err := rq.Propose(&fsm.RevokeForce{Caller: rq.CommandCaller(), Prefix: prefix})
+	if err == nil {
+		revocation.AdviseOfPrefixSurvivors(rq, prefix)
+	}
 	return showRevokedPrefix(rq, &r, err)
 }
 

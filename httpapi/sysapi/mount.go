@@ -13,6 +13,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/authority"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -258,7 +260,13 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 
 // disableAuth unmounts an auth method, which deletes its data and revokes its tokens.
 func disableAuth(rq *request.Context) (*wire.Response, error) {
-	return nil, rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: mountPath(rq, &authMounts)})
+	path := mountPath(rq, &authMounts)
+	method := descendants.OfMethod(rq, path)
+	err := rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
+	if err == nil {
+		revocation.AdviseOfMethodSurvivors(rq, method)
+	}
+	return nil, err
 }
 
 // disableSecret unmounts a secrets engine. Its leases end before the response; their external

@@ -9,6 +9,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -30,6 +32,9 @@ func remount(rq *request.Context) (*wire.Response, error) {
 		wire.LegacySystem(map[string]any{"migration_id": migrationID(rq, from, to)}))
 	if err == nil {
 		adviseOfMissedSecrets(rq, to)
+		if strings.HasPrefix(to, "auth/") {
+			revocation.AdviseOfMethodSurvivors(rq, descendants.OfMethod(rq, to))
+		}
 	}
 	return rs, err
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -25,6 +26,28 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	rq.KeyResolver().WarnIfTokenSurvives(id)
 	r, err := rq.Propose(rq.KeyResolver().RevocationOf(id))
 	return showRevoked(rq, &r, err)
+}
+
+// withSurvivors lets the revocation of one token say what it leaves alive, if the client asks.
+func withSurvivors(revoke request.Handler) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
+		if !revocation.WantsSurvivors(rq) {
+			return revoke(rq)
+		}
+		if err := rq.RequireBarrier(); err != nil {
+			return nil, err
+		}
+		target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
+		if id := token.ID(rq.Fields.Text("token")); id != "" {
+			target.Token = rq.KeyResolver().FindRevoked(id).Token
+		}
+		rec, _ := rq.Tokens().Find(target)
+		rs, err := revoke(rq)
+		if err == nil && rq.Outcome.RevokedTokens > 0 {
+			revocation.AdviseOfTokenSurvivors(rq, rec.Accessor)
+		}
+		return rs, err
+	}
 }
 
 // showRevoked reports the number of revoked tokens in a header, because Vault's response has no

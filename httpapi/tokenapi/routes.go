@@ -25,7 +25,7 @@ func Routes() []request.Route {
 			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)},
 		},
 		{Path: "auth/token/revoke", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(tokenField, revokeToken, showRevoked).WithDryRun(tokenScope),
+			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeToken), showRevoked).WithDryRun(tokenScope),
 		}},
 		{Path: "auth/token/lookup", Ops: request.Ops{
 			acl.Read:   request.Query(tokenField, lookupToken),
@@ -50,11 +50,12 @@ func Routes() []request.Route {
 			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
 		}},
 		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(accessorField, revokeAccessor, showRevokedAccessor).
+			acl.Update: request.WriteWithReplay(accessorField, withSurvivors(revokeAccessor), showRevokedAccessor).
 				WithDryRun(accessorScope),
 		}},
 		{Path: "auth/token/revoke-orphan", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(tokenField, revokeOrphan, showRevokedOrphan).WithDryRun(orphanScope),
+			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeOrphan), showRevokedOrphan).
+				WithDryRun(orphanScope),
 		}},
 		{Path: "auth/token/accessors" + request.OptionalSlash, Entrance: request.BySudo, Workload: request.LargeList,
 			Ops: request.Ops{

@@ -36,7 +36,8 @@ func (l *Limits) PolicyLabels(names []string) []string {
 // it stays one column of a table.
 const NarrowedRoot = "root(narrowed)"
 
-// DescribeHeader, with the value "limits", asks a creation for NewTokenLimits as its data.
+// DescribeHeader, with the value "limits", asks a creation for NewTokenLimits as its data. With
+// "survivors", it asks the revocation of a token to say what it leaves alive.
 const DescribeHeader = "X-Grove-Describe"
 
 // NewTokenLimits holds the fields of a lookup that restrict a token beyond its policies and its TTL.

@@ -25,6 +25,9 @@ var bugs = []bug{
 	}
 	return t.Index != 0 && index > t.Index ||`},
 	}},
+	{"secret-id-hides-thief", "the login with a secret ID does not continue its origin", []string{"P22"}, []edit{
+		{"httpapi/mounts/login_origin.go", `if l.Origin == "" &&`, `if (PLANTED || l.Origin == "") &&`},
+	}},
 	{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
 		{"cluster/task/coalescer.go", "\t\tq.next = nil\n\t\tif r == nil {", "\t\tif !PLANTED {\n\t\t\tq.next = nil\n\t\t}\n\t\tif r == nil {"},
 		{"cluster/task/coalescer.go", "\t\tclose(r.done)\n", `		if PLANTED {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,7 @@ func overlayOfBugs(t *testing.T) *planted.Overlay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range plantedBugs {
+	for _, b := range slices.Concat(plantedBugs, theftBugs) {
 		for _, e := range b.edits {
 			if err := overlay.Edit(b.name, e.file, e.old, e.new); err != nil {
 				t.Error(err)
@@ -48,18 +49,22 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", file, "-o", binary).CombinedOutput(); err != nil {
 		t.Fatalf("go test -c: %v\n%s", err, out)
 	}
-	explore := func(bug string, seeds int) (string, error) {
-		cmd := exec.Command(binary, "-test.run=^TestExplore$", fmt.Sprint("-explorer.seeds=", seeds))
+	explore := func(test, bug string, seeds int) (string, error) {
+		cmd := exec.Command(binary, "-test.run=^("+test+")$", fmt.Sprint("-explorer.seeds=", seeds))
 		cmd.Env = append(os.Environ(), planted.Variable+"="+bug)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	if out, err := explore("", controlSeeds); err != nil {
+	if out, err := explore("TestExplore|TestTheft", "", controlSeeds); err != nil {
 		t.Fatalf("the run without an active bug fails: %v\n%s", err, out)
 	}
-	for _, b := range plantedBugs {
+	for i, b := range slices.Concat(plantedBugs, theftBugs) {
+		test := "TestExplore"
+		if i >= len(plantedBugs) {
+			test = "TestTheft"
+		}
 		t.Run(b.name, func(t *testing.T) {
-			out, err := explore(b.name, *seeds)
+			out, err := explore(test, b.name, *seeds)
 			if err == nil || !strings.Contains(out, b.finding) {
 				t.Errorf("want a finding with %q", b.finding)
 			}

@@ -154,6 +154,7 @@ func (t *theft) checkShown(i *incident, source object) shown {
 		case c.id == "":
 		case !listed && stolen && !c.isOver(t.w.now):
 			t.w.fail("show: the thief's "+string(c.kind)+" is missing", "the credential is %s", c.name)
+		case c.kind != serviceToken && !stolen && c.parent != nil && i.mayCover(c.parent, t.w.now): // it ends with its token
 		case listed && !i.mayCover(c, t.w.now):
 			t.w.fail("show: it has a bystander's "+string(c.kind), "the credential is %s", c.name)
 		case listed && c.endedByIncident:

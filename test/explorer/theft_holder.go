@@ -259,10 +259,15 @@ func rewrappingStep(g *theftGenerator) theftStep {
 		if t.verdict(c, t.w.now) == unjudged {
 			return
 		}
-		_, next := t.act("rewrap", c.maker, post("sys/wrapping/rewrap", object{"token": c.secret()}), delivery{})
+		by := c.maker
+		for by.kind == wrappingToken {
+			by = by.maker
+		}
+		_, next := t.act("rewrap", by, post("sys/wrapping/rewrap", object{"token": c.secret()}), delivery{})
 		if next != nil {
 			t.judge("rewrap", c, t.verdict(c, t.w.now), true)
 			c.gone, next.content, next.path = true, c.content, c.path
+			next.maker, next.rotations = c, []handover{{by, t.w.now}}
 		}
 	})
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -107,7 +106,7 @@ func (s *session) addLaterCredentials(a *client.Response, d *wire.Descendants, b
 // containCommand returns the command that contains what was shown. It has a fixed time in place of a
 // duration, and an accessor in place of a token.
 func containCommand(source *wire.IncidentSource, now time.Time) string {
-	command := "grove incident contain " + source.SuggestName(now) + " -" + source.Field() + "=" + shellWord(source.Name)
+	command := "grove incident contain " + source.SuggestName(now) + " -" + source.Field() + "=" + quoteForShell(source.Name)
 	if !source.Since.IsZero() {
 		command += " -since=" + source.Since.Format(time.RFC3339Nano)
 	}
@@ -121,11 +120,9 @@ func spareFlags(source *wire.IncidentSource) (flags string) {
 	return flags
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:@-]+$`)
-
-// shellWord quotes a name, which a thief may have chosen, for a command that the operator pastes.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
+// quoteForShell quotes a name, which a thief may have chosen, for a command that the operator pastes.
+func quoteForShell(text string) string {
+	if shellWord.MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

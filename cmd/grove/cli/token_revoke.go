@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // revokeFlags are the flags of `grove token revoke`.
@@ -33,6 +34,9 @@ func newTokenRevoke(env *process.Env) *cobra.Command {
 			}
 			if f.dryRun {
 				return s.printDryRun(path, body)
+			}
+			if !s.client.PrintsOnly() {
+				s.client.SetHeader(wire.DescribeHeader, "survivors")
 			}
 			a, err := s.put("revoking token", path, body)
 			if err != nil {

@@ -34,7 +34,7 @@ func ExpectedTokens(rq *request.Context) (*uint64, error) {
 
 // Propose proposes a command that revokes scope, and renders its report.
 func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Response, error) {
-	before, err := searchForLeases(rq)
+	before, err := stateBefore(rq)
 	if err != nil {
 		return nil, err
 	}
@@ -43,26 +43,23 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 	if err != nil {
 		return nil, err
 	}
-	if report.LeasesUncounted && before != nil {
-		if preview, err := before.Preview(scope, rq.Caller.Hash); err == nil {
+	tell(rq.Advise, survivorsOf(rq, scope).notice(rq, before)) // in a header, so that a repeat has the same body
+	if report.LeasesUncounted && rq.State.BarrierPassed {
+		if preview, err := before.Search(rq.State.Now).Preview(scope, rq.Caller.Hash); err == nil {
 			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
 		}
 	}
 	return wire.System(reportData(rq, &report, r.Index, r.At, false)), nil
 }
 
-// searchForLeases returns the state just before a revocation if apply will not count its leases,
-// and nil otherwise.
-func searchForLeases(rq *request.Context) (*fsm.Search, error) {
-	var needed bool
-	rq.Node.Store.View(func(m *fsm.Machine) { needed = m.Leases().TooManyToReport() })
-	switch {
-	case !needed:
-		return nil, nil
-	case !rq.State.BarrierPassed:
+// stateBefore returns the state just before a revocation. It must be current if apply will not count the leases.
+func stateBefore(rq *request.Context) (*fsm.Frozen, error) {
+	var countsLeases bool
+	rq.Node.Store.View(func(m *fsm.Machine) { countsLeases = m.Leases().TooManyToReport() })
+	if countsLeases && !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
 	}
-	return rq.Selection().Search()
+	return rq.Node.Store.Freeze()
 }
 
 // Replay renders the stored result of Propose for a retry.
@@ -84,10 +81,11 @@ func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.Revocation
 
 // DryRun reports the effect that revoking the scope would have.
 func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
-	s, err := rq.Selection().Search()
+	state, err := rq.Node.Store.Freeze()
 	if err != nil {
 		return nil, err
 	}
+	s := state.Search(rq.State.Now)
 	report, err := s.Preview(scope, rq.Caller.Hash)
 	if err != nil {
 		return nil, err
@@ -104,6 +102,7 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 		WarnOfUnadoptedTokens(rq)
 	}
 	data := reportData(rq, &report, s.Index(), rq.State.Now, true)
+	tell(rq.Warn, survivorsOf(rq, scope).notice(rq, state))
 	if scope.Detached != nil {
 		detached, err := s.Preview(fsm.Scope{Filter: scope.Detached, KeepChildren: true}, rq.Caller.Hash)
 		if err != nil {

@@ -25,7 +25,7 @@ type survivors struct {
 	flag     string       // of `grove incident show`; "" if no single source has all targets
 }
 
-// survivorsOf derives the source from the scope. It is zero for a scope without tokens.
+// survivorsOf derives the source from the scope. It is empty for a scope without tokens.
 func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 	s := survivors{scope: scope}
 	switch only := scope.Filter.Required(); {
@@ -40,7 +40,7 @@ func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 	case only[0].Field == filter.Owner && only[0].Value != "":
 		id := only[0].Value
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			if e, found := m.Identities().ByName(id); found {
+			if e, found := m.Identities().EntityByName(id); found {
 				id = e.ID.String()
 			}
 		})
@@ -58,11 +58,15 @@ func sourceFlag(name, value string) string {
 	return " -" + name + "=" + value
 }
 
+func (s survivors) isEmpty() bool {
+	return s.scope.Filter == nil && len(s.source.Tokens) == 0 && s.source.Path == "" && s.source.Method == ""
+}
+
 func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
 
 // notice counts the survivors in a state. It is "" if there are none.
 func (s survivors) notice(rq *request.Context, state *fsm.Frozen) string {
-	if state.Header().Version < fsm.OriginVersion || s.flag == "" && s.scope.Filter == nil && s.source.Path+s.source.Method == "" {
+	if state.Header().Version < fsm.OriginVersion || s.isEmpty() {
 		return ""
 	}
 	search := state.Search(rq.State.Now)
@@ -88,15 +92,14 @@ func (s survivors) notice(rq *request.Context, state *fsm.Frozen) string {
 
 // advise follows a successful write that needs no scan itself. It reports whether it has added a notice.
 func (s survivors) advise(rq *request.Context) bool {
-	var stored int
-	var hasOrigins bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		figures := m.Metrics()
-		stored, hasOrigins = m.Tokens().Forest.Len()+figures.Leases+figures.Certificates, m.ClusterVersion() >= fsm.OriginVersion
-	})
-	if !hasOrigins {
+	if s.isEmpty() || !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return false
 	}
+	var stored int
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		figures := m.Metrics()
+		stored = m.Tokens().Forest.Len() + figures.Leases + figures.Certificates
+	})
 	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
 	if stored <= maxCounted && rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
 		if state, err := rq.Node.Store.Freeze(); err == nil {
@@ -115,15 +118,13 @@ func tell(channel func(format string, args ...any), notice string) bool {
 
 // AdviseOfPrefixSurvivors says what the revocation of a prefix has left alive.
 func AdviseOfPrefixSurvivors(rq *request.Context, prefix string) {
-	if s := survivorsOf(rq, fsm.Scope{Prefixes: []string{prefix}}); s.source.Path != "" {
-		s.advise(rq)
-	}
+	survivorsOf(rq, fsm.Scope{Prefixes: []string{prefix}}).advise(rq)
 }
 
 // WantsSurvivors reports whether the revocation of one token must say what it leaves alive. That is a routine
 // request, which pays for a scan only if its client asks.
 func WantsSurvivors(rq *request.Context) bool {
-	return rq.Input.HTTP.Header.Get("X-Grove-Describe") == "survivors"
+	return rq.Input.HTTP.Header.Get(wire.DescribeHeader) == "survivors"
 }
 
 // AdviseOfTokenSurvivors says what the revocation of a token has left alive.
@@ -134,8 +135,8 @@ func AdviseOfTokenSurvivors(rq *request.Context, a token.Accessor) {
 // AdviseOfMethodSurvivors says what the disabling or the move of a login method has left alive.
 func AdviseOfMethodSurvivors(rq *request.Context, method token.Source) {
 	s := survivors{source: method, flag: sourceFlag("method", method.Method)}
-	if !s.advise(rq) && method.Mount != "" {
-		rq.Advise("Any orphans and JWTs that the method's tokens have made keep working: see %s.", s.command())
+	if !s.advise(rq) && method.Mount != "" && rq.Node.SupportsVersion(fsm.OriginVersion) {
+		rq.Advise("Any orphan batch tokens and JWTs that its tokens have made keep working: see %s.", s.command())
 	}
 }
 

@@ -42,7 +42,7 @@ func TestRequestsSayWhatTheyLeaveAlive(t *testing.T) {
 		want                    string
 	}{
 		{"DELETE sys/auth/staff", "", "", 204, ofTree + " To end those too, start with `grove incident show -method=auth/staff`"},
-		{"DELETE sys/auth/approle", "", "", 204, "Any orphans and JWTs"},
+		{"DELETE sys/auth/approle", "", "", 204, "orphan batch tokens and JWTs"},
 		{"DELETE sys/auth/missing", "", "", 204, ""},
 		{"POST sys/remount", `{"from": "auth/staff", "to": "auth/people"}`, "", 200, ofTree},
 		{"POST sys/leases/revoke-prefix/auth/staff", "", "", 204, ofTree},
@@ -64,7 +64,7 @@ func TestRequestsSayWhatTheyLeaveAlive(t *testing.T) {
 			t.Parallel()
 			s, values := newServer(t)
 			method, path, _ := strings.Cut(values.Replace(c.request), " ")
-			r := s.Do(method, root, path, values.Replace(c.body), "X-Grove-Describe", c.describe).Want(c.status)
+			r := s.Call(method, root, path, values.Replace(c.body), wire.DescribeHeader, c.describe).Want(c.status)
 			got := strings.Join(r.Header.Values(wire.WarningHeader), " ") + string(r.Raw)
 			if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, c.want)

@@ -18,6 +18,10 @@ type Query struct {
 	Source  token.Source
 	Now     token.Instant   // 0: the time of the last entry
 	Layouts storage.Layouts // tell where login methods store credentials
+	// Except, if set, has tokens of the same frozen copy that are no results. With ExceptHeld, neither are
+	// their leases and tied certificates.
+	Except     *forest.Selection
+	ExceptHeld bool
 	// Visit, if set, receives each credential, in an order that differs between replicas.
 	Visit func(*Credential)
 }
@@ -88,6 +92,7 @@ func FindDescendants(f *core.Frozen, q Query) *Descendants {
 // consider counts a credential, and visits it if it is a result. holder is the token with which it ends, or 0.
 func (s *search) consider(c Credential, holder forest.Ref) (isResult bool) {
 	switch {
+	case s.ExceptHeld && holder != 0 && s.Except.Has(holder):
 	case s.Source.Covers(c.Trail), holder != 0 && s.Source.Covers(s.tokens.Trail(holder)):
 		if s.Counts.add(c.Kind); s.Visit != nil {
 			s.Visit(new(c))
@@ -109,6 +114,9 @@ func (s *search) findTokens() {
 			if _, holds := s.holders[view.Hash(ref)]; holds {
 				s.holders[view.Hash(ref)] = ref
 			}
+		}
+		if s.Except != nil && s.Except.Has(ref) {
+			continue
 		}
 		screening, kind := screen.Screen(ref), token.TokenStep
 		if screening.Wrapping {

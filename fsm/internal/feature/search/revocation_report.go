@@ -19,17 +19,29 @@ const (
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
 func (s *Search) Preview(scope Scope, caller token.Hash) (core.RevocationReport, error) {
-	revoked := s.View.NewRevocation(core.MaxReportSample)
-	if err := s.addScope(revoked.Selection, &scope); err != nil {
+	revoked, err := s.revocationOf(&scope)
+	if err != nil {
 		return core.RevocationReport{}, err
-	}
-	if !scope.KeepChildren {
-		revoked.AddDescendants()
 	}
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
 	report.Certificates = s.countCertificates(revoked, &scope)
 	return report, nil
+}
+
+// Targets returns the tokens that the revocation of a scope would end.
+func (s *Search) Targets(scope Scope) (*forest.Selection, error) {
+	revoked, err := s.revocationOf(&scope)
+	return revoked.Selection, err
+}
+
+func (s *Search) revocationOf(scope *Scope) (*forest.Revocation, error) {
+	revoked := s.View.NewRevocation(core.MaxReportSample)
+	err := s.addScope(revoked.Selection, scope)
+	if err == nil && !scope.KeepChildren {
+		revoked.AddDescendants()
+	}
+	return revoked, err
 }
 
 // PreviewLock describes the service tokens that a lock would suspend. Leases are not counted.
