@@ -144,8 +144,12 @@ func (t *theft) checkShown(i *incident, source object) shown {
 	var answer struct{ Data shown }
 	r := t.w.mustAdminister(post("sys/grove/descendants", apitest.Merged(source, object{"limit": 1000})))
 	t.w.node.check(json.Unmarshal(r.body, &answer))
+	names := map[string]bool{}
+	for _, c := range answer.Data.Credentials { // the SSH engine prints serial numbers without colons
+		names[c.Name], names[strings.ReplaceAll(c.Name, ":", "")] = true, true
+	}
 	for _, c := range t.credentials {
-		listed := slices.Contains(answer.Data.Credentials, struct{ Name string }{c.id})
+		listed := names[c.id]
 		switch stolen := i.covers(c, t.w.now); {
 		case c.kind == signedJWT:
 			if stolen && !slices.Contains(answer.Data.BeyondReach, struct{ Kind string }{"jwt"}) {

@@ -44,6 +44,7 @@ func (t *theft) add(c *credential) *credential {
 // theftStep is one line of a theft's script. Like a step, it does nothing if a credential is missing.
 type theftStep struct {
 	number int
+	singly bool // see world
 	text   string
 	play   func(t *theft)
 }
@@ -145,7 +146,7 @@ func (r *theftRun) take(t *theft, s theftStep) {
 	if t.w.finding != nil {
 		return
 	}
-	t.w.stepNumber, t.w.outcome = s.number, ""
+	t.w.stepNumber, t.w.singly, t.w.outcome = s.number, s.singly, ""
 	t.tick()
 	known := len(t.credentials)
 	s.play(t)
@@ -163,7 +164,7 @@ func (f *theftFixture) explore(seed uint64, steps int, counts tally) (r theftRun
 	g := newTheftGenerator(t, seed)
 	for i, generate := range g.outline(steps) {
 		s := generate(g)
-		s.number = i + 1
+		s.number, s.singly = i+1, g.percent(75)
 		r.take(t, s)
 	}
 	r.finding = t.finish()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
@@ -44,10 +45,10 @@ type theftFixture struct {
 
 func newTheftFixture(t *testing.T) *theftFixture {
 	f := &theftFixture{fixture: newFixture(t)}
-	f.audit = audit.New(audit.Config{Stdout: &f.records})
+	f.audit = audit.New(audit.Config{Stdout: &f.records, Now: func() time.Time { return f.node.now }})
 	t.Cleanup(f.audit.Close)
 	w := newWorld(f.fixture, tally{}, false)
-	rules := object{"policy": policy{grants: staffRights | followEvents | rotateAny}.text() + theftRules}
+	rules := object{"policy": policy{grants: staffRights | followEvents | rotateAny | wrapValues}.text() + theftRules}
 	setup := []call{
 		post("sys/policies/acl/staff", rules),
 		post("sys/policies/acl/customer", rules),

@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 func TestTheft(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // as in TestExplore
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))   // each audit record would wake another thread
 	f, counts := newTheftFixture(t), tally{}
 	found := map[string]bool{}
 	for i := range uint64(*seeds) {

@@ -20,6 +20,7 @@ type world struct {
 	thorough bool // every credential visits every entrance after each step
 
 	stepNumber int
+	singly     bool // the step sends no combined requests, which cost four audit records for one
 	actor      *key // of the present step; nil for the administrator and for logins
 	outcome    string
 	finding    *finding
@@ -91,7 +92,7 @@ func (w *world) judge(what string, k *key, why reason, wasAdmitted bool) bool {
 }
 
 // combines reports whether the present step uses combined requests.
-func (w *world) combines() bool { return w.stepNumber%2 == 1 }
+func (w *world) combines() bool { return w.stepNumber%2 == 1 && !w.singly }
 
 // neighbours surround a part. The model notices a part that gets their rights or their response.
 var neighbours = []combined.Part{{Path: "auth/token/lookup-self", Token: root}}

@@ -90,8 +90,5 @@ func whyHint(err error) string {
 	if path = strings.TrimPrefix(path, mountLookupPath); path == explainapi.WhyPath || loginPath.MatchString(path) {
 		return ""
 	}
-	if !shellWord.MatchString(path) {
-		path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return fmt.Sprintf("To find out why, run: grove token why %s %s", capabilityOfMethod[method], path)
+	return fmt.Sprintf("To find out why, run: grove token why %s %s", capabilityOfMethod[method], quoteForShell(path))
 }

@@ -32,11 +32,11 @@ func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 	case scope.Accessor != "":
 		s.source.Tokens, s.flag = []token.StepID{token.StepIDOf(scope.Accessor)}, sourceFlag("accessor", string(scope.Accessor))
 	case len(scope.Prefixes) > 0 && strings.HasPrefix(scope.Prefixes[0], "auth/"):
-		s.source.Path = scope.Prefixes[len(scope.Prefixes)-1]
-		s.flag = sourceFlag("path", s.source.Path)
+		s.source.Method = scope.Prefixes[len(scope.Prefixes)-1] // unlike Path, it names only tokens
+		s.flag = sourceFlag("path", s.source.Method)
 	case len(scope.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
 	case only[0].Field == filter.Path && strings.HasSuffix(only[0].Value, "/login"):
-		s.source.Path, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
+		s.source.Method, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
 	case only[0].Field == filter.Owner && only[0].Value != "":
 		id := only[0].Value
 		rq.Node.Store.View(func(m *fsm.Machine) {
@@ -59,7 +59,7 @@ func sourceFlag(name, value string) string {
 }
 
 func (s survivors) isEmpty() bool {
-	return s.scope.Filter == nil && len(s.source.Tokens) == 0 && s.source.Path == "" && s.source.Method == ""
+	return s.scope.Filter == nil && len(s.source.Tokens) == 0 && s.source.Method == ""
 }
 
 func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
