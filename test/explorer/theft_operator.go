@@ -3,6 +3,7 @@ package explorer
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -141,7 +142,7 @@ func methodEndingStep(g *theftGenerator) theftStep {
 	return theftStep{text: "the administrator sends " + request.method + " " + request.path, play: func(t *theft) {
 		t.w.mustAdminister(request)
 		for _, c := range t.credentials {
-			c.gone = c.gone || c.method == a.mount
+			c.gone = c.gone || c.method == a.mount || c.kind == wrappingToken && strings.HasPrefix(c.path, "auth/"+a.mount+"/")
 		}
 	}}
 }
