@@ -17,6 +17,9 @@ import (
 // them only to count its survivors.
 const maxCounted = 100_000
 
+// maxExpiredSteps bounds the work of counting the live tokens, which holds the read lock.
+const maxExpiredSteps = 1000
+
 // survivors are the credentials that descend from the targets of a request, and that it leaves alive.
 type survivors struct {
 	scope    fsm.Scope    // the targets, if the state still has them
@@ -95,13 +98,14 @@ func (s survivors) advise(rq *request.Context) bool {
 	if s.isEmpty() || !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return false
 	}
-	var stored int
+	var few bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		figures := m.Metrics()
-		stored = m.Tokens().Forest.Len() + figures.Leases + figures.Certificates
+		tokens, counted := m.Tokens().CountWithin(rq.State.Now, maxExpiredSteps)
+		few = counted && int(tokens)+figures.Leases+figures.Certificates <= maxCounted
 	})
 	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
-	if stored <= maxCounted && rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
+	if few && rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
 		if state, err := rq.Node.Store.Freeze(); err == nil {
 			text = s.notice(rq, state)
 		}

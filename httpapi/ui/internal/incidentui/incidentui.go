@@ -28,7 +28,7 @@ func Family() page.Family {
 	return page.Family{
 		Name: "incidents", Files: files, Funcs: template.FuncMap{"credentials": wire.CountsText},
 		Links: []page.Link{{
-			Group: page.TokensGroup, Label: "Incidents", URL: pageURL, Icon: "alert",
+			Group: page.PeopleGroup, Label: "Incidents", URL: pageURL, Icon: "alert",
 			Needs: page.Need(descendantsPath, "update", "sudo"),
 		}},
 		Routes: []page.Route{{Path: pageURL, Get: serve, Post: serve}},
