@@ -113,6 +113,9 @@ func (b *builder) addPage(name string, source *pageSource, declared map[string]d
 	b.Pages = append(b.Pages, page)
 	b.declareTexts(name, source.Parameters)
 	for _, o := range source.Objects {
+		if other := b.Objects[o.Name]; other != nil {
+			b.problem(name, "the page %s also has an object %q", other.Page, o.Name)
+		}
 		object := &Object{Name: o.Name, Page: name, Summary: o.Summary, Fields: b.fields(name+": "+o.Name, o.Fields)}
 		b.Objects[o.Name], page.Objects = object, append(page.Objects, object)
 	}

@@ -60,7 +60,7 @@ objects:
       expires: (time; optional) The time at which it ends by itself.
       presumed: (boolean; optional) Whether only the digest of a very long origin matches the source.
       origin: (list of any) The lines of its [origin](../creators.md#origins).
-  - name: branch
+  - name: incident_branch
     summary: A credential with all that descends from it.
     fields:
       +: credential_names
@@ -90,7 +90,7 @@ routes:
       includes_caller: (boolean) Whether the token of this request descends from the source.
       credentials: (list of descendant) One page, the oldest first.
       next: (string) The parameter `after` for the next page, empty on the last one.
-      branches: (list of branch) The 100 largest of the source's own credentials and of those that they
+      branches: (list of incident_branch) The 100 largest of the source's own credentials and of those that they
         have made directly.
       beyond_reach: (list of beyond_reach) What may go on working outside of Grove.
       without_origin: (credential_counts) The other credentials of the cluster whose makers are not recorded.
