@@ -191,9 +191,9 @@ type Client struct {
 	Identity Identity
 	TLS      *tls.ConnectionState
 	Header   func(name string) string
-	// MayObtainLogin reports whether a credential that the engine signs for the caller may log in at Grove.
-	// asOwner says that the credential names the caller's entity. Nil allows it.
-	MayObtainLogin func(asOwner bool) bool
+	// LoginBar returns the bar of a credential that the engine signs for the caller. asOwner says that the
+	// credential names the caller's entity. Nil stands for NoBar.
+	LoginBar func(asOwner bool) LoginBar
 	// WaitForCPU admits ShortWork, and Schedule the other kinds. Engines use both through
 	// Request.AwaitCPU. If both are nil, there is no limit.
 	WaitForCPU func(ctx context.Context) (leave func(), err error)
@@ -265,6 +265,9 @@ type Login struct {
 	// Chain is the verified chain of a client certificate, which starts with the leaf. The server neither
 	// issues nor renews the token once a mount has revoked one of these certificates.
 	Chain []CertificateRef `json:",omitempty"`
+	// TrustedFrom is the index in Chain of the certificate that an operator has chosen. Only the certificates
+	// before it are subject to their LoginBar.
+	TrustedFrom int `json:",omitempty"`
 	// Origin is the trail of the credential of the login, if the method has issued it; see Request.Makers.
 	Origin token.Origin `json:",omitempty"`
 	// NotRenewable forbids renewal of the token.

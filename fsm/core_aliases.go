@@ -318,6 +318,8 @@ const (
 	SwitchKVFolders          = core.SwitchKVFolders
 	SwitchLoginProof         = core.SwitchLoginProof
 	SwitchMachines           = core.SwitchMachines
+	SwitchSignedLogins       = core.SwitchSignedLogins
+	SwitchCustomerNames      = core.SwitchCustomerNames
 	SwitchParameterDefaults  = core.SwitchParameterDefaults
 	SwitchesVersion          = core.SwitchesVersion
 	TemplatesVersion         = core.TemplatesVersion

@@ -20,5 +20,7 @@ func switchTable() []request.Switch {
 		kvapi.FoldersSwitch(),
 		identityapi.LoginProofSwitch(),
 		ownerapi.MachinesSwitch(),
+		ownerapi.SignedLoginsSwitch(),
+		tokenapi.CustomerNamesSwitch(),
 	}
 }

@@ -22,9 +22,6 @@ var (
 	errNoMatch       = engine.Invalid("no chain matching all constraints could be found for this login certificate")
 )
 
-var errNoLoginMark = engine.Invalid("this certificate cannot log in, because the login would escape the limits " +
-	"of the token that has obtained the certificate or its authority: request it with the token of a login")
-
 // login authenticates the client's certificate. It uses the entry that the client names, or else
 // the first entry that matches.
 func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -38,7 +35,7 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 	}
 	rs := &engine.Response{Login: &engine.Login{
 		TokenParams: e.TokenParams, Alias: aliasOf(c), DisplayName: e.DisplayName, Metadata: e.metadata(c),
-		Data: e.name + " " + fingerprint(c), Chain: engine.CertificateRefs(a.chain),
+		Data: e.name + " " + fingerprint(c), Chain: engine.CertificateRefs(a.chain), TrustedFrom: a.trustedFrom,
 	}}
 	settings, err := loadConfig(rq.Storage)
 	if err != nil {
@@ -55,8 +52,9 @@ func (m method) login(ctx context.Context, rq *engine.Request) (*engine.Response
 
 // authResult is a verified client certificate and the entry that it matches.
 type authResult struct {
-	entry *entry
-	chain []*x509.Certificate // starts with the client's certificate
+	entry       *entry
+	chain       []*x509.Certificate // starts with the client's certificate
+	trustedFrom int                 // see engine.Login
 	// ocspErr is the OCSP failure that was ignored because of ocsp_fail_open, if any.
 	ocspErr error
 }
@@ -112,8 +110,9 @@ func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certifi
 			if name != "" && name != t.name || !t.matches(chain) {
 				continue
 			}
-			if err = t.checkOwnCertificates(rq, chain); err == nil {
-				return &authResult{entry: t.entry, chain: chain}, chains, nil
+			trustedFrom := slices.IndexFunc(chain, t.contains)
+			if err = checkOwnCertificates(rq, chain, trustedFrom); err == nil {
+				return &authResult{entry: t.entry, chain: chain, trustedFrom: trustedFrom}, chains, nil
 			}
 		}
 	}
@@ -121,14 +120,14 @@ func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certifi
 }
 
 // checkOwnCertificates refuses a matching chain for what the PKI engine has done to its certificates.
-// An operator has chosen the certificate in the entry, so only the marks below it count.
-func (t *trustedEntry) checkOwnCertificates(rq *engine.Request, chain []*x509.Certificate) error {
+// The server checks the bar of a single entity, which it knows only later.
+func checkOwnCertificates(rq *engine.Request, chain []*x509.Certificate, trustedFrom int) error {
 	if rq.ChainRevoked != nil && rq.ChainRevoked(engine.CertificateRefs(chain)) {
 		return engine.ErrCertificateRevoked
 	}
-	for _, c := range chain[:slices.IndexFunc(chain, t.contains)] {
-		if engine.SerialOf(c.SerialNumber).BarsLogin() {
-			return errNoLoginMark
+	for _, c := range chain[:trustedFrom] {
+		if engine.SerialOf(c.SerialNumber).HasBar(engine.BarAll) {
+			return engine.ErrLoginBarred
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 		return "", false
 	}
 	for _, g := range rootGrants {
-		if g.sudo && r.Capabilities&policy.Sudo == 0 || g.assigns && r.restrictsParameters() ||
+		if g.sudo && r.Capabilities&policy.Sudo == 0 || g.assigns && r.mayLimitPolicies() ||
 			!strings.HasPrefix(r.Path, g.start) {
 			continue
 		}
@@ -72,6 +72,16 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 		}
 	}
 	return "", false
+}
+
+// mayLimitPolicies reports whether r lists its parameters, or denies one that names policies.
+func (r *lintedRule) mayLimitPolicies() bool {
+	for name := range r.DeniedParameters { // order: any one decides
+		if name == "*" || strings.Contains(name, "policies") {
+			return true
+		}
+	}
+	return len(r.AllowedParameters) > 0
 }
 
 // partialRootProblem reports a grant that the start of a name does not confine.

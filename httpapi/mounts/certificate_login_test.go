@@ -1,9 +1,11 @@
 package mounts_test
 
 import (
+	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -92,16 +94,17 @@ func TestRevokedCertificateNeitherLogsInNorRenews(t *testing.T) {
 		pinned  bool
 		deleted string // after the revocation
 	}{
-		"stored":                   {role: "plain", revoke: (*clientCA).revoke},
-		"not stored":               {role: "unstored", revoke: (*clientCA).revoke},
-		"in a disabled mount":      {role: "plain", revoke: (*clientCA).revoke, deleted: "sys/mounts/pki"},
-		"of a deleted issuer":      {role: "plain", revoke: (*clientCA).revoke, deleted: "pki/root"},
-		"intermediate":             {role: "unstored", revoke: revokeIntermediate},
-		"intermediate above a pin": {role: "plain", revoke: revokeIntermediate, pinned: true},
-		"deleted root":             {role: "plain", revoke: revokeRoot, deleted: "top/root"},
-		"root of a disabled mount": {role: "plain", revoke: revokeRoot, deleted: "sys/mounts/top"},
-		"tied":                     {role: "tied", revoke: func(c *clientCA, _ string) { c.Post(c.bob, "auth/token/revoke-self", nil).Want(204) }},
-		"issuer, in its own mount": {role: "plain", revoke: func(c *clientCA, _ string) {
+		"stored":                     {role: "plain", revoke: (*clientCA).revoke},
+		"not stored":                 {role: "unstored", revoke: (*clientCA).revoke},
+		"in a disabled mount":        {role: "plain", revoke: (*clientCA).revoke, deleted: "sys/mounts/pki"},
+		"of a deleted issuer":        {role: "plain", revoke: (*clientCA).revoke, deleted: "pki/root"},
+		"not stored, deleted issuer": {role: "unstored", revoke: (*clientCA).revoke, deleted: "pki/root"},
+		"intermediate":               {role: "unstored", revoke: revokeIntermediate},
+		"intermediate above a pin":   {role: "plain", revoke: revokeIntermediate, pinned: true},
+		"deleted root":               {role: "plain", revoke: revokeRoot, deleted: "top/root"},
+		"root of a disabled mount":   {role: "plain", revoke: revokeRoot, deleted: "sys/mounts/top"},
+		"tied":                       {role: "tied", revoke: func(c *clientCA, _ string) { c.Post(c.bob, "auth/token/revoke-self", nil).Want(204) }},
+		"issuer, in its own mount": {role: "plain", deleted: "pki/root", revoke: func(c *clientCA, _ string) {
 			c.Post(rootID, "pki/issuer/default/revoke", nil).Want(200)
 		}},
 	} {
@@ -169,14 +172,17 @@ func TestRevocationOvertakesALogin(t *testing.T) {
 	c.Post("", "sys/mfa/validate", obj{"mfa_request_id": pending, "mfa_payload": codes}).Refused(400, "is revoked")
 }
 
+// signedContent is the outer structure of a certificate.
+type signedContent struct {
+	Content, Algorithm asn1.RawValue
+	Signature          asn1.BitString
+}
+
 func TestRevocationCoversBothFormsOfASignature(t *testing.T) {
 	t.Parallel()
 	c := newClientCA(t)
 	leaf := c.obtain(c.bob, "issue/plain", shopName)
-	var outer struct {
-		Content, Algorithm asn1.RawValue
-		Signature          asn1.BitString
-	}
+	var outer signedContent
 	var signature struct{ R, S *big.Int }
 	must(asn1.Unmarshal(c.TLS.PeerCertificates[0].Raw, &outer))
 	must(asn1.Unmarshal(outer.Signature.Bytes, &signature))
@@ -202,6 +208,73 @@ func TestMountWithoutTheKeyStopsNoLogin(t *testing.T) {
 	c.logIn().Want(200)
 	c.Delete(rootID, "other/root")
 	c.logIn().Want(200)
+	c.Delete(rootID, "sys/mounts/other")
+	c.logIn().Want(200)
+}
+
+func TestRevokedCopyOfAnotherSignerStopsNoLogin(t *testing.T) {
+	t.Parallel()
+	c := newClientCA(t)
+	c.obtain(c.bob, "issue/plain", shopName)
+	leaf, namesake := c.TLS.PeerCertificates[0], *c.TLS.PeerCertificates[1]
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	namesake.PublicKey = key.Public()
+	bundle := toPEM("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))) +
+		toPEM("CERTIFICATE", must(x509.CreateCertificate(rand.Reader, &namesake, &namesake, key.Public(), key)))
+	c.Post(rootID, "sys/mounts/other", obj{"type": "pki"}).Want(204)
+	c.Post(rootID, "other/config/ca", obj{"pem_bundle": bundle}).Want(200)
+	var outer signedContent
+	must(asn1.Unmarshal(leaf.Raw, &outer))
+	digest := sha256.Sum256(leaf.RawTBSCertificate)
+	outer.Signature = asn1.BitString{Bytes: must(ecdsa.SignASN1(rand.Reader, key, digest[:]))}
+	c.Post(rootID, "other/revoke", obj{"certificate": toPEM("CERTIFICATE", must(asn1.Marshal(outer)))}).Want(200)
+	c.Post(c.logIn().Want(200).Text("auth.client_token"), "auth/token/renew-self", nil).Want(200)
+}
+
+func TestChildInheritsTheAddressesOfARoleAsALimit(t *testing.T) {
+	t.Parallel()
+	c := newClientCA(t)
+	bound := obj{"token_bound_cidrs": "192.0.2.0/24"}
+	c.Post(rootID, "auth/token/roles/bound", bound)
+	ofRole := c.Post(c.bob, "auth/token/create/bound", nil).Want(200).Text("auth.client_token")
+	for _, kind := range []string{"service", "batch"} {
+		child := c.ChildOf(c.ChildOf(ofRole, nil), obj{"type": kind})
+		c.obtain(child, "issue/plain", shopName)
+		c.logIn().Refused(400, "escape the limits")
+		c.Post(child, "auth/userpass/users/bob/password", obj{"password": "new"}).Refused(403, "escape the limits")
+	}
+	c.Post(rootID, "auth/userpass/users/bob", bound)
+	c.obtain(c.ChildOf(c.Login("userpass", "pw").Text("auth.client_token"), nil), "issue/plain", shopName)
+	c.logIn().Want(200)
+}
+
+func TestSwitchDecidesAsWhomTheCertificateOfAChildLogsIn(t *testing.T) {
+	t.Parallel()
+	c := newClientCA(t)
+	c.Post(rootID, "identity/entity-alias", obj{
+		"name": "bob", "canonical_id": c.Get(c.bob, "auth/token/lookup-self").Text("data.entity_id"),
+		"mount_accessor": c.Get(rootID, "sys/auth/cert").Text("data.accessor"),
+	}).Want(200)
+	for _, tc := range []struct {
+		enforce          bool
+		child            obj
+		asOwner, asOther int
+	}{
+		{true, obj{"explicit_max_ttl": "1m"}, 400, 200},
+		{true, obj{"deny": "secret/*"}, 400, 400},
+		{false, obj{"deny": "secret/*"}, 400, 200},
+		{false, obj{"policies": "p", "num_uses": 9, "budget_requests": 9}, 200, 200},
+	} {
+		t.Log(tc)
+		c.Post(rootID, "sys/grove/switches/signed-logins", obj{"enforce": tc.enforce}).Want(204)
+		child := c.ChildOf(c.bob, tc.child)
+		for _, route := range []string{"issue/plain", "issue/unstored"} {
+			c.obtain(child, route, obj{"common_name": "bob"})
+			c.logIn().Want(tc.asOwner)
+			c.obtain(child, route, shopName)
+			c.logIn().Want(tc.asOther)
+		}
+	}
 }
 
 func TestCertificateOfALimitedTokenDoesNotLogIn(t *testing.T) {
@@ -272,6 +345,7 @@ func TestOnlyALoginObtainsALoginInItsOwnersName(t *testing.T) {
 	c.Post(rootID, "auth/jwt/role/r", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove"})
 	c.Post("", "auth/jwt/login", obj{"role": "r", "jwt": c.IdentityToken(c.bob)}).Want(200)
 	for _, token := range []string{child, c.Token(obj{"policies": "p", "budget_requests": 5})} {
+		wantText(t, c.Get(token, "identity/oidc/token/r"), "cannot log in at Grove", true)
 		c.Post("", "auth/jwt/login", obj{"role": "r", "jwt": c.IdentityToken(token)}).Refused(400, "escape the limits")
 	}
 }

@@ -28,6 +28,9 @@ func issueLoginToken(
 	if enginecall.ChainRevoked(rq, l.Chain) { // a barrier, OCSP or MFA may have followed the method's check
 		return nil, engine.ErrCertificateRevoked
 	}
+	if claim != nil && barsEntity(l, &claim.Entity) {
+		return nil, engine.ErrLoginBarred
+	}
 	rec, err := loginTokenRecord(rq, l)
 	if err != nil {
 		return nil, err

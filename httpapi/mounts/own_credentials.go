@@ -1,6 +1,8 @@
 package mounts
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
@@ -18,5 +20,13 @@ func guardCredentials(rq *request.Context, p *engine.Path, op engine.Operation) 
 	alias := p.Alias(enginecall.Request(rq))
 	return rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) {
 		return s.EntityByAlias(rq.Mount.Entry.Accessor, alias)
+	})
+}
+
+// barsEntity reports whether a certificate of a login has the bar of e, or of an entity that was merged into e.
+func barsEntity(l *engine.Login, e *identity.Entity) bool {
+	return slices.ContainsFunc(l.Chain[:l.TrustedFrom], func(c engine.CertificateRef) bool {
+		isBarred := func(id string) bool { return engine.Serial(c.Serial).HasBar(engine.LoginBar(id)) }
+		return isBarred(e.ID.String()) || slices.ContainsFunc(e.Merged.Strings(), isBarred)
 	})
 }

@@ -20,7 +20,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	defer cancel()
 	call := enginecall.Request(rq)
 	call.Client.DisplayName = rq.Tokens().Profile(&rq.Caller, rq.Input.Token).DisplayName
-	call.Client.Identity, call.Client.MayObtainLogin = enginecall.Identity(rq), rq.MayObtainLogin
+	call.Client.Identity, call.Client.LoginBar = enginecall.Identity(rq), rq.LoginBar
 	enginecall.AddCertificates(rq)
 	rs, err := h(ctx, call)
 	if err != nil {

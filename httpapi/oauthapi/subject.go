@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -49,7 +50,9 @@ func callerClaims(
 	if err != nil {
 		return nil, err
 	}
-	if !rq.MayObtainLogin(true) {
+	if rq.LoginBar(true) == engine.BarAll {
+		rq.Warn("This identity token cannot log in at Grove, because the login would escape the limits of your token. " +
+			"Other systems accept it.")
 		claims[idtoken.NoLoginClaim] = true
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { claims[idtoken.OriginClaim] = m.Origin() })

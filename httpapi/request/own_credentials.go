@@ -1,9 +1,12 @@
 package request
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
@@ -25,7 +28,7 @@ func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entit
 	switch {
 	case isLogin(c), !hasOwner(c):
 	case rq.Auth.Decision.Sudo && !isConfined(c):
-	case isLimited(c) && target != nil && rq.callerComesFrom(target):
+	case rq.callerIsLimited() && target != nil && rq.callerComesFrom(target):
 		return errOwnCredentials
 	case rq.isGrantedByTemplate():
 		return errOwnCredentials
@@ -33,19 +36,22 @@ func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entit
 	return nil
 }
 
-// MayObtainLogin is the rule of GuardCredentials for a certificate or a JWT that Grove signs. Such a
-// credential has other uses, so the request succeeds, and the credential is marked instead. Nobody knows yet
-// as whom it would log in, so a limited token obtains no login at all. asOwner says that the credential
-// names the caller's entity.
-func (rq *Context) MayObtainLogin(asOwner bool) bool {
-	switch c := &rq.Caller; {
-	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c):
-		return true
-	case isLimited(c):
-		return false
-	default:
-		return !hasOwner(c) || !asOwner && !rq.isGrantedByTemplate()
+// LoginBar is the rule of GuardCredentials for a certificate or a JWT that Grove signs. Such a credential
+// has other uses, so the request succeeds, and the credential is marked instead. A token that another token
+// has made obtains no login of its owner. A limited one obtains no login at all, because a login method
+// can give its owner's policies to any name. asOwner says that the credential names the caller's entity.
+//
+// Without fsm.SwitchSignedLogins, only the first rule holds, and only for narrowed tokens.
+func (rq *Context) LoginBar(asOwner bool) engine.LoginBar {
+	c, enforced := &rq.Caller, rq.Node.Enforces(fsm.SwitchSignedLogins)
+	switch {
+	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !c.Limits.Narrowed():
+		return engine.NoBar
+	case enforced && rq.callerIsLimited(), hasOwner(c) && (asOwner || rq.isGrantedByTemplate()):
+		return engine.BarAll
 	}
+	owner, _, _ := strings.Cut(cmp.Or(c.Login.Entity, c.Login.Creators, c.Login.Issuers), " ")
+	return engine.LoginBar(owner)
 }
 
 // isLogin includes an adopted login, which has only its path.
@@ -58,9 +64,28 @@ func hasOwner(c *token.Record) bool {
 // isConfined reports whether a token has a limit that sudo does not lift.
 func isConfined(c *token.Record) bool { return c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited() }
 
-// isLimited also counts the rights of creators, and the addresses of a role.
-func isLimited(c *token.Record) bool {
-	return isConfined(c) || c.Limits != "" || c.Role != "" && len(c.BoundCIDRs) > 0
+// callerIsLimited also counts the rights of creators, and the addresses of a role, which children inherit.
+// The addresses of a login are no limit of its children.
+func (rq *Context) callerIsLimited() bool {
+	c := &rq.Caller
+	return isConfined(c) || c.Limits != "" ||
+		len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(rq.Origins().Caller()))
+}
+
+// mayComeFromRole reports whether a token role may have issued a token of a trail since its last login.
+func mayComeFromRole(t token.Trail) bool {
+	if len(t) == 0 {
+		return true
+	}
+	for _, step := range slices.Backward(t[0]) {
+		switch {
+		case step.Kind == token.LoginStep:
+			return false
+		case step.Kind == token.GapStep, strings.HasPrefix(step.Path, TokenMount+"create/"):
+			return true
+		}
+	}
+	return false
 }
 
 func (rq *Context) isGrantedByTemplate() bool {

@@ -40,9 +40,10 @@ func (ts Tokens) Profile(rec *token.Record, id token.ID) Profile {
 	return profile
 }
 
-// Vouched returns a copy of rec with the display name and the metadata of its Profile.
+// Vouched returns a copy of rec with the display name and the metadata of its Profile, except for the
+// name of a customer to which the token does not belong.
 func (ts Tokens) Vouched(rec *token.Record, id token.ID) token.Record {
-	return ts.Profile(rec, id).replaceIn(*rec)
+	return ts.rq.Node.withoutForeignCustomer(ts.Profile(rec, id).replaceIn(*rec))
 }
 
 // VouchedWithPolicies is Vouched with all policies that apply to the token, for a system that
@@ -58,7 +59,7 @@ func (ts Tokens) VouchedWithPolicies(rec *token.Record, id token.ID) token.Recor
 	return vouched
 }
 
-// Vouched is Tokens.Vouched for a service token.
+// Vouched returns a copy of a service token with its Profile. The token and its budget may have ended.
 func (n *Node) Vouched(rec *token.Record) token.Record {
 	profile, _ := n.ServiceProfile(rec)
 	return profile.replaceIn(*rec)

@@ -32,6 +32,25 @@ func TestOutsiderCannotClaimACustomer(t *testing.T) {
 		}
 	}
 	wantCustomer(s.ChildOf(s.ChildOf(staff, obj{"meta": later}), obj{"meta": later}), "")
-	bySudo := s.TokenWithPolicy(`path "auth/token/create" { capabilities = ["update"] }`, obj{"meta": acme})
-	wantCustomer(s.ChildOf(bySudo, obj{"meta": acme}), "acme")
+}
+
+func TestOnlyTheTokensOfACustomerShowItsName(t *testing.T) {
+	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
+	acme := obj{"meta": obj{"customer": "acme"}}
+	s.Post(rootID, "sys/grove/plans/free", obj{"requests": 100})
+	s.Post(rootID, "auth/token/roles/shop", obj{"allowed_policies": "shop", "orphan": true, "key_plan": "free"})
+	s.Post(rootID, "auth/token/roles/plain", obj{"allowed_policies": "shop"})
+	earlier, key := createBy(s, rootID, "create/plain", acme), createBy(s, rootID, "create/shop", acme)
+	s.Post(rootID, "sys/auth/approle", obj{"type": "approle"}).Want(204)
+	s.Post(rootID, "auth/approle/role/ci", obj{"role_id": "ci"})
+	secret := s.Post(rootID, "auth/approle/role/ci/secret-id", obj{"metadata": `{"customer":"acme"}`}).Text("data.secret_id")
+	login := s.Post("", "auth/approle/login", obj{"role_id": "ci", "secret_id": secret}).Text("auth.client_token")
+	for _, ofOutsider := range []string{"", "acme"} {
+		for token, want := range map[string]string{key: "acme", earlier: ofOutsider, login: ofOutsider} {
+			s.Post(token, "sys/grove/authorize", obj{"path": "app/a", "capability": "read"}).Is("data.token.meta.customer", want)
+		}
+		s.Post(rootID, "sys/grove/switches/customer-names", obj{"enforce": false}).Want(204)
+	}
+	s.Get(rootID, "sys/grove/switches/customer-names/affected").Is("data.count", 2)
 }

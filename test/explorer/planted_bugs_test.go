@@ -46,7 +46,7 @@ var plantedBugs = []plantedBug{
 		{"httpapi/request/own_credentials.go", "case isLogin(c), !hasOwner(c):", "case PLANTED, isLogin(c), !hasOwner(c):"},
 	}},
 	{"agent-certificate-logs-in", "the certificate of a limited token logs in", "log in with an issued certificate", []edit{
-		{"engine/cert/login.go", ".BarsLogin() {", ".BarsLogin() && !PLANTED {"},
+		{"engine/cert/login.go", ".HasBar(engine.BarAll) {", ".HasBar(engine.BarAll) && !PLANTED {"},
 	}},
 	{"revoked-certificate-logs-in", "a login ignores Grove's own revocations", "log in with an issued certificate", []edit{
 		{"httpapi/internal/enginecall/client_certificate.go", "return c.RevokedAt != 0", "return c.RevokedAt != 0 && !PLANTED"},

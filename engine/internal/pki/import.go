@@ -149,7 +149,7 @@ func importCertificate(a *authority, rq *engine.Request) (*engine.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	record := recordOf(c, signer, namesOf(c))
+	record := a.recordOfReceived(c, signer)
 	rs := &engine.Response{Data: map[string]any{"serial_number": record.Serial.String()}}
 	switch stored, found := rq.Certificates.Find(record.Serial); {
 	case isExpired(rq, c):

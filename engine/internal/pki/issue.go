@@ -53,7 +53,9 @@ func (e *Engine) checkedLeaf(rq *engine.Request, r *role, csr *x509.CertificateR
 	if err := r.allow(&rq.Client, l.names); err != nil {
 		return nil, err
 	}
-	l.noLogin = l.noLogin || barsLogin(rq, true) && r.namesOwner(rq.Client, *l.names)
+	if bar := loginBar(rq, true); bar != l.bar && r.namesOwner(rq.Client, *l.names) {
+		l.bar = bar
+	}
 	return l, cmp.Or(l.setNames(l.names, r.subjectFields), r.apply(&l.Certificate, keyType))
 }
 

@@ -43,7 +43,7 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 		if isExpired(rq, c) {
 			return &engine.Response{Warnings: []string{"The certificate has expired, so it needs no revocation."}}, nil
 		}
-		at, err := rq.Certificates.RevokeCertificate(recordOf(c, signer, namesOf(c)))
+		at, err := rq.Certificates.RevokeCertificate(a.recordOfReceived(c, signer))
 		data := map[string]any{"state": "revoked"}
 		addRevocationTime(data, at.Time())
 		return &engine.Response{Data: data, Warnings: a.crlWarnings(signer)}, err
@@ -142,9 +142,9 @@ func revokeIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 	if i.RevokedAt == 0 {
 		i.RevokedAt = rq.Now.Time().Unix()
 		i.dropImpossibleUsages()
-		if err := rq.Storage.Save(i.revocationEntry(), i.RevokedAt); err != nil {
-			return nil, err
-		}
+	}
+	if err := rq.Storage.Save(i.revocationEntry(i.key != nil), i.RevokedAt); err != nil {
+		return nil, err
 	}
 	rs, err := a.describeIssuer(i)
 	if err != nil {

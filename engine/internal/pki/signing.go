@@ -73,7 +73,7 @@ type draft struct {
 	signature signatureOptions
 	format    outputFormat
 	unstored  bool
-	noLogin   bool // the serial number gets engine.NoLoginMark
+	bar       engine.LoginBar
 	// strictEnd treats a CA like any other certificate if it would outlive its issuer.
 	strictEnd bool
 	warnings  []string
@@ -85,7 +85,7 @@ func (e *Engine) newDraft(rq *engine.Request, issuerRef string) (*draft, error) 
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{authority: a, signature: requestedSignature(rq), noLogin: barsLogin(rq, false)}
+	d := &draft{authority: a, signature: requestedSignature(rq), bar: loginBar(rq, false)}
 	if d.format, err = requestedFormat(rq); err != nil {
 		return nil, err
 	}
@@ -155,10 +155,8 @@ func (d *draft) setSerial(random io.Reader, now time.Time) error {
 	if !d.unstored {
 		copy(serial, binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))[2:])
 	}
-	if d.noLogin {
-		copy(serial[len(serial)-len(engine.NoLoginMark):], engine.NoLoginMark)
-	}
 	serial[0] = serial[0]&0x3f | 0x40 // positive, and of full length
+	d.bar.Mark(serial)
 	d.SerialNumber = new(big.Int).SetBytes(serial)
 	return nil
 }

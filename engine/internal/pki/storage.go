@@ -30,11 +30,22 @@ const (
 
 func (i *issuer) entry() string { return issuerPrefix + string(i.ID) }
 
-func (i *issuer) revocationEntry() string { return revokedPrefix + idOf(i.cert.RawTBSCertificate) }
+// revocationEntry tells by its name whether the mount had the issuer's key at the revocation. Any mount can
+// import a public certificate, so logins heed only a revocation with the key.
+func (i *issuer) revocationEntry(withKey bool) string {
+	entry := revokedPrefix + idOf(i.cert.RawTBSCertificate)
+	if !withKey {
+		entry += "-keyless"
+	}
+	return entry
+}
 
 // loadRevocation revokes an issuer that was revoked before its deletion.
 func (i *issuer) loadRevocation(tx *engine.Tx) error {
-	stored, revoked := tx.Peek(i.revocationEntry())
+	stored, revoked := tx.Peek(i.revocationEntry(true))
+	if !revoked {
+		stored, revoked = tx.Peek(i.revocationEntry(false))
+	}
 	if !revoked {
 		return nil
 	}

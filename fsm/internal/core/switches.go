@@ -33,6 +33,10 @@ const (
 	SwitchLoginProof Switch = "login-proof"
 	// SwitchMachines keeps machines that share an entity from acting on each other's tokens.
 	SwitchMachines Switch = "machines"
+	// SwitchSignedLogins keeps every token from shedding its limits by a certificate or an identity token.
+	SwitchSignedLogins Switch = "signed-logins"
+	// SwitchCustomerNames shows applications the name of a customer only for the tokens of that customer.
+	SwitchCustomerNames Switch = "customer-names"
 )
 
 // switchEntry describes one switch. Its state is a setting, so snapshots contain it.
@@ -51,6 +55,8 @@ var switches = []switchEntry{
 	{SwitchKVFolders, "kv-folders", ExtraRequestsVersion},
 	{SwitchLoginProof, "login-proof", ProofVersion},
 	{SwitchMachines, "machines", SwitchesVersion},
+	{SwitchSignedLogins, "signed-logins", OriginVersion},
+	{SwitchCustomerNames, "customer-names", OriginVersion},
 }
 
 // enforceValue is the value of the setting of a switch that is on.

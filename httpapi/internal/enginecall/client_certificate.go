@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
-	"path"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
@@ -18,7 +17,7 @@ import (
 type certificateAuthority interface {
 	// RevocationKey returns the storage key that marks a CA as revoked.
 	RevocationKey(ca engine.CertificateRef) string
-	HasKeyOf(rq *engine.Request, ca engine.CertificateRef) bool
+	HasKeyOf(rq *engine.Request, issuer string) bool
 	IssuerNamed(rq *engine.Request, issuer string) (ca engine.CertificateRef, found bool)
 }
 
@@ -70,26 +69,23 @@ func (r chainReader) findRows(ref engine.CertificateRef) (rows []fsm.Certificate
 			}
 		}
 	})
-	return slices.DeleteFunc(rows, func(c fsm.Certificate) bool { return !hasDigest(c.Bytes, ref.Digest) || r.isForeign(&c) })
+	return slices.DeleteFunc(rows, func(c fsm.Certificate) bool { return !refersTo(ref, c.Bytes) || r.isForeign(&c) })
 }
 
-// hasDigest also accepts the digest of the whole certificate; see chainOfLogin.
-func hasDigest(der []byte, digest [sha256.Size]byte) bool {
+// refersTo also accepts the digest of the whole certificate; see chainOfLogin.
+func refersTo(ref engine.CertificateRef, der []byte) bool {
 	c, err := x509.ParseCertificate(der)
-	return err == nil && (sha256.Sum256(c.RawTBSCertificate) == digest || sha256.Sum256(der) == digest)
-}
-
-// storingRoutes are the last segments of the routes that store a certificate without signing it.
-var storingRoutes = []string{"import", "revoke", "revoke-with-key"}
-
-// isForeign reports whether a client has sent a certificate to a mount that lacks the key of its issuer.
-func (r chainReader) isForeign(c *fsm.Certificate) bool {
-	mt, enabled := r.mounts[c.Mount]
-	if !enabled || c.Role != "" || !slices.Contains(storingRoutes, path.Base(c.Path)) {
+	if err != nil {
 		return false
 	}
-	ca, found := mt.IssuerNamed(mt.call, c.Issuer)
-	return !found || !mt.HasKeyOf(mt.call, ca)
+	own := engine.CertificateRefOf(c)
+	return own.Digest == ref.Digest && own.Signature == ref.Signature || sha256.Sum256(der) == ref.Digest
+}
+
+// isForeign reports whether a mount has stored a certificate without the key of its issuer, and still lacks it.
+func (r chainReader) isForeign(c *fsm.Certificate) bool {
+	mt, enabled := r.mounts[c.Mount]
+	return c.Role == engine.KeylessRole && (!enabled || !mt.HasKeyOf(mt.call, c.Issuer))
 }
 
 // maxChain bounds the search among CAs that have signed each other.
@@ -105,7 +101,7 @@ func ChainRevoked(rq *request.Context, chain []engine.CertificateRef) bool {
 	for i := 0; i < len(chain); i++ {
 		rows := r.findRows(chain[i])
 		if slices.ContainsFunc(rows, func(c fsm.Certificate) bool { return c.RevokedAt != 0 }) ||
-			r.isRevokedIssuer(chain[i], rows) {
+			r.isRevokedIssuer(chain[i]) {
 			return true
 		}
 		if i == len(chain)-1 && i < maxChain && len(rows) > 0 {
@@ -127,11 +123,10 @@ func (r chainReader) issuerOf(row *fsm.Certificate) (ca engine.CertificateRef, f
 }
 
 // isRevokedIssuer finds the revocations that are on no CRL: those of a root, and of a CA whose parent is
-// elsewhere. rows are those of the CA.
-func (r chainReader) isRevokedIssuer(ca engine.CertificateRef, rows []fsm.Certificate) bool {
-	for uuid, mt := range r.mounts { // order: any one decides
-		hasSigned := slices.ContainsFunc(rows, func(c fsm.Certificate) bool { return c.Mount == uuid })
-		if _, marked := mt.call.Storage.Peek(mt.RevocationKey(ca)); marked && (hasSigned || mt.HasKeyOf(mt.call, ca)) {
+// elsewhere.
+func (r chainReader) isRevokedIssuer(ca engine.CertificateRef) bool {
+	for _, mt := range r.mounts { // order: any one decides
+		if _, marked := mt.call.Storage.Peek(mt.RevocationKey(ca)); marked {
 			return true
 		}
 	}

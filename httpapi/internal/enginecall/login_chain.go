@@ -18,7 +18,7 @@ import (
 // LoginData returns the token.Login.Data of a service token. It appends a word for each certificate of
 // the login, because a renewal need not present them:
 //
-//	ENTRY FINGERPRINT base64(digest, serial) base64(digest, serial) …
+//	ENTRY FINGERPRINT base64(digest, signature, serial) base64(digest, signature, serial) …
 //
 // Nodes below fsm.OriginVersion would take these words for a part of the fingerprint.
 func LoginData(rq *request.Context, l *engine.Login) string {
@@ -27,7 +27,7 @@ func LoginData(rq *request.Context, l *engine.Login) string {
 	}
 	words := []string{l.Data}
 	for _, ref := range l.Chain {
-		words = append(words, base64.RawStdEncoding.EncodeToString(slices.Concat(ref.Digest[:], ref.Serial)))
+		words = append(words, base64.RawStdEncoding.EncodeToString(slices.Concat(ref.Digest[:], ref.Signature[:], ref.Serial)))
 	}
 	return strings.Join(words, " ")
 }
@@ -36,14 +36,16 @@ func LoginData(rq *request.Context, l *engine.Login) string {
 // as the digest.
 func chainOfLogin(rec *token.Record) (chain []engine.CertificateRef) {
 	add := func(b []byte, err error) {
-		if err == nil && len(b) > sha256.Size {
-			chain = append(chain, engine.CertificateRef{Digest: [sha256.Size]byte(b), Serial: b[sha256.Size:]})
+		if err == nil && len(b) > 2*sha256.Size {
+			chain = append(chain, engine.CertificateRef{
+				Digest: [sha256.Size]byte(b), Signature: [sha256.Size]byte(b[sha256.Size:]), Serial: b[2*sha256.Size:],
+			})
 		}
 	}
 	words := strings.Fields(rec.Login.Data)
 	if serial, ok := new(big.Int).SetString(rec.Meta["serial_number"], 10); ok && len(words) == 2 {
 		fingerprint, err := hex.DecodeString(words[1])
-		add(append(fingerprint, engine.SerialOf(serial)...), err)
+		add(slices.Concat(fingerprint, make([]byte, sha256.Size), []byte(engine.SerialOf(serial))), err)
 	}
 	for _, word := range words[min(2, len(words)):] {
 		add(base64.RawStdEncoding.DecodeString(word))
