@@ -22,7 +22,7 @@ func (n *Node) ForeignCustomerKeys(rec *token.Record) (keys []string) {
 			if ro, _ := m.Rules().Role(rec.Role); ro.KeyPlan != "" || budgets.Chain(rec.Budget, 0).Customer() != nil {
 				return
 			}
-			id, err := customername.ID(name)
+			id, err := customername.ID(strings.TrimSpace(name))
 			if _, exists := budgets.Account(id, 0); err == nil && exists {
 				keys = append(keys, key)
 			}

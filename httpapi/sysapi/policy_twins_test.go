@@ -57,6 +57,10 @@ func TestGrantThatCanAmountToRootGetsAWarning(t *testing.T) {
 		}
 		grant(path, `"read"`).Want(204).Advises()
 	}
+	for denied, status := range map[string]int{"token_ttl": 200, "*": 204} {
+		rule := `path "auth/approle/role/red-*" { capabilities = ["update"], denied_parameters = { %q = [] } }`
+		s.Put(rootID, "sys/policies/acl/p", obj{"policy": fmt.Sprintf(rule, denied)}).Want(status)
+	}
 	for _, path := range []string{"sys/*", "sys/policies/acl/*", "sys/policies/acl/red", "auth/token/create*", "sys/grove/undo/*"} {
 		grant(path, `"update", "sudo"`).Want(204).Advises("amount to root")
 	}

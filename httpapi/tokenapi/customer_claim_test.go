@@ -44,10 +44,10 @@ func TestOnlyTheTokensOfACustomerShowItsName(t *testing.T) {
 	earlier, key := createBy(s, rootID, "create/plain", acme), createBy(s, rootID, "create/shop", acme)
 	s.Post(rootID, "sys/auth/approle", obj{"type": "approle"}).Want(204)
 	s.Post(rootID, "auth/approle/role/ci", obj{"role_id": "ci"})
-	secret := s.Post(rootID, "auth/approle/role/ci/secret-id", obj{"metadata": `{"customer":"acme"}`}).Text("data.secret_id")
+	secret := s.Post(rootID, "auth/approle/role/ci/secret-id", obj{"metadata": `{"customer":"ACME "}`}).Text("data.secret_id")
 	login := s.Post("", "auth/approle/login", obj{"role_id": "ci", "secret_id": secret}).Text("auth.client_token")
-	for _, ofOutsider := range []string{"", "acme"} {
-		for token, want := range map[string]string{key: "acme", earlier: ofOutsider, login: ofOutsider} {
+	for _, names := range []map[string]string{{key: "acme", earlier: "", login: ""}, {earlier: "acme", login: "ACME "}} {
+		for token, want := range names {
 			s.Post(token, "sys/grove/authorize", obj{"path": "app/a", "capability": "read"}).Is("data.token.meta.customer", want)
 		}
 		s.Post(rootID, "sys/grove/switches/customer-names", obj{"enforce": false}).Want(204)
