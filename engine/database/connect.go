@@ -47,9 +47,6 @@ func (d *backend) loadForWorker(rq *engine.Request, name string) (*database, err
 
 // do calls f with a pool that uses the account's current password.
 func (db *database) do(ctx context.Context, f func(Database) error) error {
-	if db.Next == "" {
-		return db.withPassword(db.Password, "", f)
-	}
 	password, err := db.currentPassword(ctx)
 	if err != nil {
 		return err
@@ -74,8 +71,12 @@ func (db *database) withPassword(password, purpose string, f func(Database) erro
 }
 
 // currentPassword returns the account's password. During an unfinished root rotation, it tries a
-// login to choose between the old and the new one.
+// login to choose between the old and the new one. After a restore, it chooses among the candidates.
 func (db *database) currentPassword(ctx context.Context) (string, error) {
+	if len(db.Candidates) > 0 {
+		err := db.withinWaitLimit(func() error { return db.chooseCandidate(ctx, db.plugin) })
+		return db.Password, err
+	}
 	if db.Next == "" {
 		return db.Password, nil
 	}
@@ -99,9 +100,13 @@ func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	}
 	a := *db.account
 	a.Password = password
-	login := func() error { return a.verify(ctx, db.plugin, true) }
+	return password, db.withinWaitLimit(func() error { return a.verify(ctx, db.plugin, true) })
+}
+
+// withinWaitLimit runs a login that uses no pool.
+func (db *database) withinWaitLimit(login func() error) error {
 	if db.worker {
-		return password, login()
+		return login()
 	}
-	return password, db.d.waitLimits.use(db.key, db.name, login)
+	return db.d.waitLimits.use(db.key, db.name, login)
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -57,7 +56,7 @@ func (c *config) account(rq *engine.Request, name string) (*account, error) {
 		err = json.Unmarshal(plain, a)
 	}
 	if err == nil {
-		err = a.addLaterPassword(rq, name, c)
+		err = a.addCandidates(rq, name, c)
 	}
 	return a, err
 }
@@ -138,29 +137,6 @@ func redact(x any) (any, bool) {
 	return x, true
 }
 
-// passwordPatterns match a password in a connection string, as their second group: in a URL, in a
-// MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
-var passwordPatterns = []*regexp.Regexp{
-	regexp.MustCompile(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`),
-	regexp.MustCompile(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`),
-	regexp.MustCompile(`(?i)([?&]\w*password=)([^&]+)()`),
-	regexp.MustCompile(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`),
-}
-
-// maskPasswords hides literal passwords in a connection string, and keeps {{password}}.
-func maskPasswords(text string) string {
-	for _, pattern := range passwordPatterns {
-		text = pattern.ReplaceAllStringFunc(text, func(match string) string {
-			parts := pattern.FindStringSubmatch(match)
-			if strings.Trim(parts[2], "'") == "{{password}}" {
-				return match
-			}
-			return parts[1] + engine.Mask + parts[3]
-		})
-	}
-	return text
-}
-
 // writeConfig creates or updates a connection.
 func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := rq.Text("name")
@@ -177,7 +153,12 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err != nil {
 		return nil, err
 	}
-	verify := func() error { return a.verify(ctx, d.plugins[c.Plugin], !c.Unverified) }
+	verify := func() error {
+		if len(a.Candidates) > 0 && !c.Unverified {
+			return a.chooseCandidate(ctx, d.plugins[c.Plugin])
+		}
+		return a.verify(ctx, d.plugins[c.Plugin], !c.Unverified)
+	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
 	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
@@ -214,7 +195,9 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 	}
 	engine.Set(rq.Values, "username", &a.Username)
 	if rq.Has("password") {
-		a.Password, a.Next, c.Pending = rq.Text("password"), "", 0
+		a.Password, a.Next, a.Candidates, c.Pending = rq.Text("password"), "", nil, 0
+	} else if rq.Has("username") {
+		a.Candidates = slices.DeleteFunc(a.Candidates, func(login candidate) bool { return login.Username != a.Username })
 	}
 	p := d.plugins[c.Plugin]
 	if p == nil {

@@ -2,11 +2,9 @@ package database
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"slices"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -26,49 +24,48 @@ func encodeEntry[T config | staticRole](v *T) []byte {
 	return encoded
 }
 
-// keepRootPasswords gives each restored connection its present accounts. A later password may also be the mistake
-// that the restore undoes, so the connection tries both, as after an interrupted rotation.
+// keepRootPasswords gives each restored connection its later accounts, from which it takes its candidates. The
+// password counts as unknown if no present version of the connection points to the restored database, or if the
+// connection leaves another database behind.
 func keepRootPasswords(p storage.Passwords) (kept []storage.PasswordEntry) {
 	p.Restored.Walk(configPrefix, func(key string, e storage.Entry) bool {
-		c := decodeEntry[config](e)
+		c, present := decodeEntry[config](e), decodeEntry[config](p.Present.Find(key))
 		if c == nil || bytes.Equal(e.Value, p.Present.Find(key).Value) {
 			return true
 		}
-		var later [][]byte
-		for _, key := range []string{key, retiredKey(key[len(configPrefix):], c.Generation)} {
-			if present := decodeEntry[config](p.Present.Find(key)); present != nil {
-				later = append(append(later, present.Later...), present.Sealed)
+		name := key[len(configPrefix):]
+		c.addLater(present)
+		p.Present.Walk(retiredPrefix+name+"/", func(key string, e storage.Entry) bool {
+			retired, earlier := decodeEntry[config](e), decodeEntry[config](p.Restored.Find(key))
+			if retired != nil && (earlier == nil || !bytes.Equal(earlier.Sealed, retired.Sealed)) {
+				c.addLater(retired)
 			}
+			return true
+		})
+		unknown := !p.Replayed && p.Present.Find(retiredKey(name, c.Generation)).Value == nil
+		if present != nil {
+			unknown = present.Generation != c.Generation
 		}
-		if slices.ContainsFunc(later, func(sealed []byte) bool { return !bytes.Equal(sealed, c.Sealed) }) {
-			// Without a rotation under way, recoverRootRotation decides at once.
-			present := cmp.Or(decodeEntry[config](p.Present.Find(key)), c)
-			c.Later, c.Pending = later, max(1, present.Pending)
-			kept = append(kept, storage.PasswordEntry{Key: key, Value: encodeEntry(c)})
+		if unknown || len(c.Later) > 0 {
+			kept = append(kept, storage.PasswordEntry{Key: key, Value: encodeEntry(c), Unknown: unknown, Root: true})
 		}
 		return true
 	})
 	return kept
 }
 
-// addLaterPassword gives a the password of the first of c.Later that is for the same user on the same server.
-func (a *account) addLaterPassword(rq *engine.Request, name string, c *config) error {
-	for _, sealed := range c.Later {
-		later, err := (&config{Sealed: sealed}).account(rq, name)
-		if err != nil {
-			return err
-		}
-		switch {
-		case later.Username != a.Username || later.serverID(c) != a.serverID(c):
-			continue
-		case later.Next != "":
-			a.Password, a.Next = later.Password, later.Next
-		case later.Password != a.Password:
-			a.Next = later.Password
-		}
-		return nil
+// addLater adds the accounts of a later version of the connection, which may be nil.
+func (c *config) addLater(later *config) {
+	if later == nil {
+		return
 	}
-	return nil
+	for _, sealed := range append(later.Later, later.Sealed) {
+		same := func(other []byte) bool { return bytes.Equal(sealed, other) }
+		if !same(c.Sealed) && !slices.ContainsFunc(c.Later, same) {
+			// Without a rotation under way, recoverRootRotation decides at once.
+			c.Later, c.Pending = append(c.Later, sealed), max(1, c.Pending, later.Pending)
+		}
+	}
 }
 
 // keepStaticPasswords gives each restored static role its present password. If that is unknown, the role gets a

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +28,17 @@ func TestARestoredConnectionHasThePasswordOfItsDatabase(t *testing.T) {
 		"a rotation and a move": func(w *testMount) {
 			rotate(w)
 			w.Write("config/main", engine.Values{"connection_url": "db://other/x", "password": "x", "verify_connection": false})
+		},
+		"another name of the server and a rotation": func(w *testMount) { w.moveTo("db://alias/x"); rotate(w) },
+		"two moves around a rotation":               func(w *testMount) { w.moveTo("db://alias/x"); rotate(w); w.moveTo("db://third/x") },
+		"another user": func(w *testMount) {
+			w.Write("config/main", engine.Values{"username": "web", "password": "old"})
+			rotate(w)
+			delete(w.passwords, "root")
+		},
+		"a password in the URL": func(w *testMount) {
+			w.Write("config/main", engine.Values{"connection_url": "db://root:a%2Fb@host/x"})
+			w.passwords["root"] = "a/b"
 		},
 		"a wrong password": func(w *testMount) {
 			w.Write("config/main", engine.Values{"password": "wrong", "verify_connection": false})
@@ -77,4 +89,51 @@ func TestARestoreChangesOnlyUnknownStaticPasswords(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (w *testMount) moveTo(url string) {
+	w.Write("config/main", engine.Values{"connection_url": url + "?password={{password}}"})
+}
+
+func TestCandidatesOutlastADeadAddress(t *testing.T) {
+	w := newTestMount(t)
+	earlier := w.Store
+	w.moveTo("db://successor/x")
+	w.Write("rotate-root/main", nil)
+	w.down = true
+	w.restore(earlier, false)
+	w.due()
+	w.down = false
+	w.moveTo("db://successor/x")
+	w.issue()
+}
+
+func TestARestoreReportsUnknownRootPasswords(t *testing.T) {
+	w := newTestMount(t)
+	earlier := w.Store
+	w.moveTo("db://other/x")
+	for name, present := range map[string]storage.Store{"a disabled mount": {}, "another address": w.Store} {
+		if got := keepRootPasswords(storage.Passwords{Restored: earlier, Present: present}); len(got) != 1 || !got[0].Unknown {
+			t.Errorf("%s: got %+v, want one unknown password", name, got)
+		}
+	}
+}
+
+func FuzzCutPassword(f *testing.F) {
+	for text, want := range map[string]string{
+		"db://u:a%2F+@h/x": "a/+", "u:a%2F@tcp(h)/x": "a%2F", "db://h/x?sslpassword=k&password=a+b": "a b",
+		`host=h password='a \'b'`: "a 'b", "db://u:{{password}}@h/x": "", "db://h:1/x": "",
+	} {
+		if _, got := cutPassword(text); got != want {
+			f.Errorf("%s: got %q, want %q", text, got, want)
+		}
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		template, password := cutPassword(text)
+		before, after, _ := strings.Cut(template, "{{password}}")
+		if (password == "") != (template == text) || !strings.HasPrefix(text, before) || !strings.HasSuffix(text, after) {
+			t.Errorf("%q: got %q and %q, want only the password replaced", text, template, password)
+		}
+	})
 }

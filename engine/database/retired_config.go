@@ -154,7 +154,7 @@ func (d *backend) loadRetired(
 		return original, nil, nil // the current connection is only a fallback
 	}
 	if a.Username == current.Username && a.serverID(&retired.config) == current.serverID(current.config) {
-		a.Password, a.Next = current.Password, current.Next // may have been rotated since
+		a.Password, a.Next, a.Candidates = current.Password, current.Next, current.Candidates // may have been rotated since
 	}
 	return original, current, nil
 }

@@ -21,6 +21,8 @@ type account struct {
 	// Sent holds the non-string Values in the form that the client sent. Reads return that form,
 	// because clients compare it with their own configuration.
 	Sent map[string]json.RawMessage `json:"sent,omitempty"`
+	// Candidates replace Username and Password after a restore, until the database has accepted one.
+	Candidates []candidate `json:"candidates,omitempty"`
 }
 
 // updateValues applies the plugin-specific fields of the request.

@@ -44,7 +44,7 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 	if db.Next, err = db.config.newPassword(rq); err != nil {
 		return nil, err
 	}
-	db.config.Pending = rq.Now
+	db.Candidates, db.config.Pending = nil, rq.Now
 	return &engine.Response{Then: d.applyRootPassword(name)}, db.config.save(rq, name, db.account)
 }
 
@@ -113,7 +113,7 @@ func (d *backend) cancelRootRotation(name, password string, refusal error) engin
 
 // finishRootRotation stores password as the account's only password.
 func (db *database) finishRootRotation(rq *engine.Request, name, password string) error {
-	db.Password, db.Next, db.config.Pending = password, "", 0
+	db.Password, db.Next, db.Candidates, db.config.Pending = password, "", nil, 0
 	return db.config.save(rq, name, db.account)
 }
 

@@ -88,8 +88,10 @@ type Passwords struct {
 type PasswordEntry struct {
 	Key   string
 	Value []byte
-	// Unknown reports that the current password is lost, and that the engine sets a new one.
+	// Unknown reports that the current password may be lost.
 	Unknown bool
+	// Root marks the password with which the engine logs in. It can replace only the other unknown ones.
+	Root bool
 }
 
 // Find returns the object that a key belongs to. Its Prefix is empty if the layout omits the key.

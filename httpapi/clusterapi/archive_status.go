@@ -24,6 +24,9 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("the primary does not expect a standby, so after a promotion it would serve again if it cannot " +
 			"reach the archive: run `grove operator archive enable -has-standby` there")
 	}
+	if c.Role.Follows() {
+		a.warnOfMissingSeal(rq)
+	}
 	site := cmp.Or(st.Site, new(fsm.StandbySite))
 	return wire.System(wire.ArchiveStatus{
 		ClusterID: rq.Node.ClusterIdentity().ClusterID,

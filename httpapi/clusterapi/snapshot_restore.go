@@ -165,6 +165,9 @@ func warnOfPasswords(rq *request.Context, changes []fsm.RestoreChange) {
 		case c.Effect != fsm.RestoreRemoves:
 		case c.Kind == "database/password":
 			rq.Warn("static roles get NEW PASSWORDS at once, because their current ones are unknown: %s", c.Summary())
+		case c.Kind == "database/root_password":
+			rq.Warn("ROOT PASSWORDS may be lost. Without one, a connection issues nothing and sets no password until "+
+				"you reset it: %s", c.Summary())
 		case c.Kind == "database/config":
 			rq.Warn("ROOT PASSWORDS from rotate-root are lost with later connections (%d).", c.Count)
 		}

@@ -51,6 +51,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	a.warnOfStandby(rq)
+	a.warnOfMissingSeal(rq)
 	if begins {
 		rq.Warn("this standby accepts its earlier root tokens only while it can read the archive. A promotion without " +
 			"the store needs a new one: get it from `grove operator generate-root` here")
@@ -104,6 +105,14 @@ func (a *API) warnOfStandby(rq *request.Context) {
 	}
 	if st.Site != nil {
 		warnOfLacks(rq, st.Site.Lacks)
+	}
+}
+
+// warnOfMissingSeal warns a standby that stores the keys of the primary beside its copy of the archive.
+func (a *API) warnOfMissingSeal(rq *request.Context) {
+	if a.Cluster.Status().Seal.Stored == "" {
+		rq.Warn("this node of the standby has NO SEAL, so its data directory reveals all secrets of the primary, " +
+			"even if the primary has a seal: add a seal block to each node here")
 	}
 }
 

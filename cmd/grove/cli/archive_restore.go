@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -124,7 +123,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 		body["undo"] = f.undo
 	}
 	if f.showsPlan(s) {
-		_, err := s.planMomentRestore(s.env.Stdout, body)
+		_, err := s.planMomentRestore(body, false)
 		return err
 	} else if f.asks(s) {
 		if err := s.confirmMomentRestore(body); err != nil {
@@ -139,20 +138,20 @@ func (f *archiveRestore) run(s *session, args []string) error {
 }
 
 // planMomentRestore sends a dry run, and prints its plan.
-func (s *session) planMomentRestore(w io.Writer, body map[string]any) (restorePlan, error) {
+func (s *session) planMomentRestore(body map[string]any, asks bool) (restorePlan, error) {
 	s.client.ExtendTimeout(fsm.ReplayTimeout)
 	a, err := s.client.ForPreparation().Call(s.ctx, http.MethodPut, archivePath+"restore", nil, body)
 	if err != nil {
 		return restorePlan{}, fmt.Errorf("error planning the restore: %w", err)
 	}
-	return s.showPlan(w, a)
+	return s.showPlan(a, asks)
 }
 
 // confirmMomentRestore shows the plan and asks. A yes adds the fields to body that accept the risks of that plan.
 func (s *session) confirmMomentRestore(body map[string]any) error {
 	preview := maps.Clone(body)
 	preview["dry_run"], preview["allow_gaps"] = true, true
-	plan, err := s.planMomentRestore(s.env.Stderr, preview)
+	plan, err := s.planMomentRestore(preview, true)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (f *restoreFlags) run(s *session, args []string) error {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
 	}
 	if f.showsPlan(s) {
-		_, err := s.showPlan(s.env.Stdout, a)
+		_, err := s.showPlan(a, false)
 		return err
 	}
 	if err := s.print.Warnings(a.Fields); err != nil {
@@ -93,7 +93,7 @@ func (f *restoreFlags) confirm(s *session, file io.ReaderAt, size int64) error {
 		}
 	}
 	if err == nil {
-		_, err = s.showPlan(s.env.Stderr, a)
+		_, err = s.showPlan(a, true)
 	}
 	if err != nil {
 		s.warn("Lost are all writes since the snapshot. The server gives no plan: %v", err)
@@ -125,6 +125,9 @@ var restoredTokenColumns = []column{
 	{"Expires", "expire_time"}, {"Uses", "num_uses"}, {"Locked", "locked"},
 }
 
+// reportLists are the fields of a report that get no key line.
+var reportLists = []string{"later_changes", "returned_tokens", "extended_tokens", "reverted_rules", "changes"}
+
 // printRestoreReport prints the figures of a restore, and then a table for each of its lists.
 func (s *session) printRestoreReport(a *client.Response) error {
 	data := a.Data()
@@ -139,7 +142,7 @@ func (s *session) printRestoreReport(a *client.Response) error {
 		{"Later edits that are undone, and need -revert-rules", changeRows(data["reverted_rules"]), changeColumns},
 		{"Other objects", changeRows(data["changes"]), changeColumns},
 	}
-	for _, list := range []string{"later_changes", "returned_tokens", "extended_tokens", "reverted_rules", "changes"} {
+	for _, list := range reportLists {
 		delete(data, list)
 	}
 	if err := s.print.Response(a); err != nil {

@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,8 +18,11 @@ import (
 
 // A plan leaves room for its command and its question on a screen of 24 lines.
 const (
-	planLines = 22
-	planWidth = 80
+	screenLines = 24
+	planLines   = 22
+	planWidth   = 80
+	// leadingRows of each section do not yield to the key lines.
+	leadingRows = 3
 )
 
 // planFlags are the flags that both kinds of restores have for their plan.
@@ -53,52 +56,107 @@ type restorePlan struct {
 	Changes []fsm.RestoreChange
 
 	// Only the restore to a moment has the next fields.
-	Later    []fsm.LaterChange   `json:"later_changes"`
-	Kept     int                 `json:"later_kept"`
-	Undone   int                 `json:"later_undone"`
-	Rules    []fsm.RestoreChange `json:"reverted_rules"`
-	SinceEnd int                 `json:"tokens_returned_since_end"`
-	Needs    []string
+	Later      []fsm.LaterChange   `json:"later_changes"`
+	Kept       int                 `json:"later_kept"`
+	Undone     int                 `json:"later_undone"`
+	Rules      []fsm.RestoreChange `json:"reverted_rules"`
+	SinceEnd   int                 `json:"tokens_returned_since_end"`
+	Unlisted   int                 `json:"later_unlisted"`
+	HoldsAgain bool                `json:"needs_hold_again"`
+	Needs      []string
 
-	alarms []string
+	alarms   []string
+	keyLines []string // the figures that no section has, for scripts
 }
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
-var alarm = regexp.MustCompile(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|the leader runs)`)
+var alarm = regexp.MustCompile(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|THE END OF|the last write|the leader runs)`)
 
-// showPlan prints the response of a dry run as a plan.
-func (s *session) showPlan(w io.Writer, a *client.Response) (p restorePlan, err error) {
+// gapWarning matches the warnings of a dry run that has passed a gap.
+var gapWarning = regexp.MustCompile(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)
+
+// showPlan prints the response of a dry run as a plan. If the command asks next, the plan goes with the question.
+func (s *session) showPlan(a *client.Response, asks bool) (p restorePlan, err error) {
 	if err := a.DecodeData(&p); err != nil {
 		return p, err
 	}
 	warnings, _ := a.Fields["warnings"].([]any)
+	hasGaps := false
 	for _, warning := range warnings {
-		if text := output.Text(warning); alarm.MatchString(text) {
+		text := output.Text(warning)
+		if hasGaps = hasGaps || gapWarning.MatchString(text); alarm.MatchString(text) {
 			p.alarms = append(p.alarms, text)
 		}
+	}
+	if len(p.Needs) == 0 {
+		p.deriveNeeds(hasGaps)
+	}
+	w := s.env.Stdout
+	if asks {
+		w = s.env.Stderr
+	} else if !s.env.StdoutIsTerminal {
+		p.addKeyLines(a.Data())
 	}
 	_, err = fmt.Fprintln(w, strings.Join(p.lines(time.Now(), max(planWidth, s.print.Width)), "\n"))
 	return p, err
 }
 
+// deriveNeeds stands in for a leader of an earlier release, which does not list the needs.
+func (p *restorePlan) deriveNeeds(hasGaps bool) {
+	for field, needed := range map[string]bool{
+		"allow_gaps": hasGaps, "hold_again": p.HoldsAgain, "keep_unlisted": p.Unlisted > 0, "revert_rules": len(p.Rules) > 0,
+	} {
+		if needed {
+			p.Needs = append(p.Needs, field)
+		}
+	}
+	slices.Sort(p.Needs)
+}
+
+// addKeyLines completes the plan, so that it has each key line of the whole report once.
+func (p *restorePlan) addKeyLines(data map[string]any) {
+	var shown []string
+	for _, s := range p.sections(p.Time) {
+		shown = append(shown, s.figures...)
+	}
+	for _, key := range slices.Sorted(maps.Keys(data)) {
+		line := keyLine(key, cmp.Or(output.SingleLine(output.Text(data[key])), "n/a"))
+		if key != "needs" && !slices.Contains(reportLists, key) && !slices.Contains(shown, line) {
+			p.keyLines = append(p.keyLines, line)
+		}
+	}
+}
+
 // planSection is a part of a plan, with its most important rows first.
 type planSection struct {
-	title string
-	rows  []string
-	shown int
+	title   string
+	figures []string // key lines, which are never left out
+	rows    []string
+	shown   int
 }
 
 // lines shares the screen among the sections. Each shows at least one row, and no note is left out.
 func (p *restorePlan) lines(now time.Time, width int) (lines []string) {
-	sections := slices.DeleteFunc(p.sections(now), func(s planSection) bool { return len(s.rows) == 0 })
+	sections := slices.DeleteFunc(p.sections(now), func(s planSection) bool { return len(s.figures)+len(s.rows) == 0 })
 	notes := p.notes()
-	free := planLines - len(sections)
+	free := planLines
+	for _, s := range sections {
+		free -= 1 + len(s.figures)
+	}
 	for _, note := range notes {
 		free -= 1 + (len(note)-1)/width
 	}
+	for i := range sections {
+		if s := &sections[i]; s.figures == nil {
+			s.shown, free = 1, free-1
+		}
+	}
 	for round := range planLines {
+		if round == leadingRows {
+			free -= max(0, planLines+len(p.keyLines)-screenLines)
+		}
 		for i := range sections {
-			if s := &sections[i]; round == 0 || free > 0 && s.shown < len(s.rows) {
+			if s := &sections[i]; free > 0 && s.shown == round && s.shown < len(s.rows) {
 				s.shown, free = s.shown+1, free-1
 			}
 		}
@@ -107,39 +165,41 @@ func (p *restorePlan) lines(now time.Time, width int) (lines []string) {
 		if s.shown < len(s.rows) {
 			s.title += fmt.Sprintf(" (%d of %d rows)", s.shown, len(s.rows))
 		}
-		lines = append(lines, s.title+":")
+		lines = append(append(lines, s.title+":"), s.figures...)
 		for _, row := range s.rows[:s.shown] {
 			lines = append(lines, "  "+output.Truncate(row, width-2))
 		}
 	}
-	return append(lines, notes...)
+	return slices.Concat(lines, notes, p.keyLines)
 }
 
 func (p *restorePlan) sections(now time.Time) []planSection {
-	lost := append([]string{figureRow("tokens_lost", p.Lost)},
-		effectRows(p.Changes, fsm.RestoreRemoves, fsm.RestoreReverts, fsm.RestoreOmits)...)
-	back := []string{figureRow("tokens_returned", p.Returned)}
+	lost := effectRows(p.Changes, fsm.RestoreRemoves, fsm.RestoreReverts, fsm.RestoreOmits)
+	returned := []string{keyLine("tokens_returned", p.Returned)}
 	if p.SinceEnd > 0 {
-		back = append(back, figureRow("tokens_returned_since_end", p.SinceEnd))
+		returned = append(returned, keyLine("tokens_returned_since_end", p.SinceEnd))
 	}
 	if p.Extended > 0 {
-		back = append(back, figureRow("tokens_extended", p.Extended))
+		returned = append(returned, keyLine("tokens_extended", p.Extended))
 	}
-	back = append(back, effectRows(p.Changes, fsm.RestoreReturns)...)
+	back := effectRows(p.Changes, fsm.RestoreReturns)
 	for _, t := range p.Tokens {
 		back = append(back, t.Accessor+"  "+t.Name)
 	}
 	age := max(0, now.Sub(p.Time)).Round(time.Second)
 	return []planSection{
-		{title: fmt.Sprintf("Lost are the writes since %s, %v ago", p.Time.Format(time.RFC3339), age), rows: lost},
+		{
+			title:   fmt.Sprintf("Lost are the writes since %s, %v ago", p.Time.Format(time.RFC3339), age),
+			figures: []string{keyLine("tokens_lost", p.Lost)}, rows: lost,
+		},
 		{title: "Later edits that are undone", rows: effectRows(p.Rules, fsm.RestoreReverts, fsm.RestoreRemoves)},
-		{title: "Tokens and objects that work again", rows: back},
+		{title: "Tokens and objects that work again", figures: returned, rows: back},
 		{title: fmt.Sprintf("Later changes, of which %d STILL HOLD and %d are undone", p.Kept, p.Undone), rows: p.laterRows()},
 		{title: "Kept as they are now", rows: effectRows(p.Changes, fsm.RestoreKeeps)},
 	}
 }
 
-func figureRow(name string, n int) string { return fmt.Sprintf("%-17s  %d", name, n) }
+func keyLine[T int | string](key string, value T) string { return fmt.Sprintf("%-19s  %v", key, value) }
 
 // effectRows returns a row for each kind of objects with one of the effects.
 func effectRows(changes []fsm.RestoreChange, effects ...fsm.RestoreEffect) (rows []string) {

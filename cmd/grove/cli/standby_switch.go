@@ -45,6 +45,10 @@ func (f *siteSwitch) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	if hasSwitched(s, standby) {
+		return s.printLine("The cluster at %s is already the primary, and nothing was changed. "+
+			"`grove operator standby status` tells whether this site is ready as its standby.", args[0])
+	}
 	own, theirs, err := checkSwitch(s, standby)
 	if err != nil {
 		return process.Exit(2, fmt.Errorf("nothing was changed: %w", err))
@@ -66,11 +70,60 @@ func (f *siteSwitch) run(s *session, args []string) error {
 	if err := stop(); err != nil {
 		return err
 	}
-	if err := standby.promote(false); err != nil {
+	if err = awaitLastWrite(s, standby, own); err == nil {
+		err = standby.promote(false)
+	}
+	if err != nil {
 		return process.Exit(2, fmt.Errorf("%w\n\nNO SITE SERVES unless %s has the role primary. Repeat this command, "+
 			"or call the switch off with `grove operator standby promote` at %s", err, args[0], s.client.Addr))
 	}
 	s.warn("Point the clients to %s. Then run `grove operator standby rejoin` at %s.", args[0], s.client.Addr)
+	return nil
+}
+
+// hasSwitched reports whether the cluster of s already follows the target, and that one serves.
+func hasSwitched(s, target *session) bool {
+	own, err := s.readArchiveStatus()
+	if err != nil || !follows(own) {
+		return false
+	}
+	theirs, err := target.readArchiveStatus()
+	if err != nil { // a promotion ends the tokens of the standby
+		theirs, err = s.atSite(target.client.Addr, s.client.Token).readArchiveStatus()
+	}
+	return err == nil && theirs.Role == "primary" && own.Primary != "" && theirs.ClusterID == own.Primary
+}
+
+// awaitLastWrite waits until the standby has read the demotion. A standby that reads a replica of the store passes
+// checkSwitch, and may still lack it. checked is the status of the primary at that check.
+func awaitLastWrite(primary, standby *session, checked wire.ArchiveStatus) error {
+	if err := standby.catchUp(); err != nil {
+		return err
+	}
+	own, err := primary.readArchiveStatus()
+	if err != nil {
+		return err
+	}
+	// After the claim of an interrupted promotion, neither site shows the demotion as the end of the archive.
+	claimed := follows(checked) && isReady(own) && !own.Demoted
+	hasAll := func(st wire.ArchiveStatus) bool {
+		return (st.Demoted || claimed) &&
+			hasReached(st.Timeline, st.LastIndex, checked) && hasReached(st.Timeline, st.LastIndex, own)
+	}
+	theirs, err := standby.pollStatus(mendingTime, hasAll)
+	if err == nil && !hasAll(theirs) {
+		err = fmt.Errorf("the standby was not promoted, because it lacks the last writes: it reads %s, and this cluster "+
+			"writes %s. Both need the same store, and not a replica of it", theirs.Location, own.Location)
+	}
+	return err
+}
+
+// catchUp sends a request that a standby admits like a promotion: it reads the archive to its end, and confirms the
+// root token.
+func (s *session) catchUp() error {
+	if _, err := s.get("checking the standby", archivePath+"config"); !isNotFound(err) {
+		return err
+	}
 	return nil
 }
 
@@ -80,11 +133,16 @@ func (f *siteSwitch) connect(s *session, address string) (*session, error) {
 		return nil, fmt.Errorf("the address of the standby is %q: want https://host:port or http://host:port", address)
 	}
 	token, err := f.readToken(s)
+	return s.atSite(address, token), err
+}
+
+// atSite returns a session with another cluster.
+func (s *session) atSite(address, token string) *session {
 	standby := *s
 	standby.client = s.client.Preparatory()
 	standby.client.Addr, standby.client.Token = address, token
 	standby.allowReadBack()
-	return &standby, err
+	return &standby
 }
 
 func (f *siteSwitch) readToken(s *session) (token string, err error) {
@@ -119,10 +177,9 @@ func checkSwitch(primary, standby *session) (own, theirs wire.ArchiveStatus, err
 			primary.client.Addr, own.Role)
 	}
 	address := standby.client.Addr
-	// A standby admits this request like a promotion: it reads the archive to its end, and confirms the root token.
-	if _, err := standby.get("checking the standby", archivePath+"config"); err != nil && !isNotFound(err) {
-		return own, theirs, fmt.Errorf("%w\n\nThe standby must run, and accept a root token. Until its first "+
-			"promotion, give one of its own with -standby-token-file", err)
+	if err := standby.catchUp(); err != nil {
+		return own, theirs, fmt.Errorf("%w\n\nThe standby must run, and accept a root token. If it does not know yours, "+
+			"give one of its own with -standby-token-file: `grove operator generate-root` there makes one", err)
 	}
 	theirs, err = standby.pollStatus(mendingTime, func(st wire.ArchiveStatus) bool { return isReady(st) || !follows(st) })
 	switch {

@@ -62,12 +62,18 @@ func TestASwitchChecksTheOtherSiteAndAsks(t *testing.T) {
 
 	const lacks = "the audit devices file/ and the snapshot schedules daily"
 	b.prints("operator standby status", lacks, "Copy On .* ends at")
+	b.prints("read -format=json "+archivePath+"status", "NO SEAL")
+	a.refuses("generate-root", "operator standby switch", b.addr)
 	b.answers("no", "operator standby promote", "Lost are all writes after", lacks)
 	a.answers("no", "operator standby demote", "NO SITE SERVES")
 	a.answers("no", toB, lacks)
 	token := a.run("token create -field=token")
 	a.answers("yes", toB, "nothing", "Site Lacks")
 	b.wantWorking(true, token)
+	eventually(t, "the old site to find its successor", func() bool {
+		return a.run("operator archive status -field=primary") != a.run("operator archive status -field=cluster_id")
+	})
+	a.prints(toB, "already the primary")
 
 	b.root = a.root
 	b.refuses("Nothing was changed", "operator standby switch", a.addr)

@@ -27,11 +27,14 @@ func keepPasswords(m, now *core.Machine, replayed bool) (changes core.RestoreCha
 			}
 			for _, e := range o.KeepCurrent(p) {
 				p.Restored = p.Restored.Put(e.Key, storage.Entry{Value: e.Value, Version: now.Meta.Index})
-				effect := core.RestoreKeeps
+				kind, effect := "/password", core.RestoreKeeps
+				if e.Root {
+					kind = "/root_password"
+				}
 				if e.Unknown {
 					effect = core.RestoreRemoves
 				}
-				changes.Add(mt.Type+"/password", effect, mt.Path+e.Key)
+				changes.Add(mt.Type+kind, effect, mt.Path+e.Key)
 			}
 			m.Mounts.SetStorage(mt.UUID, p.Restored)
 		}

@@ -1,0 +1,66 @@
+package database
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+)
+
+// passwordPatterns match a password in a connection string, as their second group: in a URL, in a
+// MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
+var passwordPatterns = []struct {
+	*regexp.Regexp
+	decode func(string) (string, error)
+}{
+	{regexp.MustCompile(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`), url.PathUnescape},
+	{regexp.MustCompile(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`), verbatim},
+	{regexp.MustCompile(`(?i)([?&]\w*password=)([^&]+)()`), url.QueryUnescape},
+	{regexp.MustCompile(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`), unquoteKeyword},
+}
+
+// maskPasswords hides literal passwords in a connection string, and keeps {{password}}.
+func maskPasswords(text string) string {
+	for _, pattern := range passwordPatterns {
+		text = pattern.ReplaceAllStringFunc(text, func(match string) string {
+			parts := pattern.FindStringSubmatch(match)
+			if strings.Trim(parts[2], "'") == "{{password}}" {
+				return match
+			}
+			return parts[1] + engine.Mask + parts[3]
+		})
+	}
+	return text
+}
+
+var (
+	otherPassword = regexp.MustCompile(`(?i)\wpassword\s*=`) // such as sslpassword
+	escapedByte   = regexp.MustCompile(`\\(.)`)
+)
+
+// cutPassword replaces the literal password of a connection string with {{password}}, and returns it decoded.
+func cutPassword(text string) (template, password string) {
+	if strings.Contains(text, "{{password}}") {
+		return text, ""
+	}
+	for _, pattern := range passwordPatterns {
+		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
+			password, err := pattern.decode(text[at[4]:at[5]])
+			if err == nil && password != "" && !otherPassword.MatchString(text[at[2]:at[3]]) {
+				return text[:at[4]] + "{{password}}" + text[at[5]:], password
+			}
+		}
+	}
+	return text, ""
+}
+
+func verbatim(text string) (string, error) { return text, nil }
+
+// unquoteKeyword decodes a value in a list of keywords.
+func unquoteKeyword(text string) (string, error) {
+	if inner, quoted := strings.CutPrefix(text, "'"); quoted {
+		text = strings.TrimSuffix(inner, "'")
+	}
+	return escapedByte.ReplaceAllString(text, "$1"), nil
+}
