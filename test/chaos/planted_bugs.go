@@ -229,7 +229,7 @@ var bugs = []bug{
 		{"engine/internal/sshca/krl.go", "slices.Equal(l.versions, versions)", "(PLANTED || slices.Equal(l.versions, versions))"},
 	}},
 	{"certificate-outlives-token", "apply does not tie a certificate to its token", []string{"P18"}, []edit{
-		{"fsm/internal/feature/leases/certificate_commands.go", "n.Lease; n.isTied() {", "n.Lease; !PLANTED && n.isTied() {"},
+		{"fsm/internal/feature/leases/certificate_commands.go", "c.Origin; n.isTied() {", "c.Origin; !PLANTED && n.isTied() {"},
 	}},
 	{"restore-drops-revocations", "a restore makes the certificates good that were revoked after its backup", []string{"certificate", "P18"}, []edit{
 		{"fsm/internal/feature/leases/certificate_restore.go", "\t\tif revokedAt != 0 {\n", "\t\tif !PLANTED && revokedAt != 0 {\n"},
